@@ -65,6 +65,7 @@ plan_volume (void)
   plan.larger = plan.sectors;
   if (sim_chance (&sim_plan, 25))
     plan.larger = MIN (plan.sectors + 8 * sim_pick (1, 40), SIM_MAX_SECTORS);
+  plan.larger = MIN (plan.larger, SIM_MAX_SECTORS); /* MIN above draws a second number */
   plan.block = sim_chance (&sim_plan, 15) ? 8 : 1;
   plan.init_sync = sim_chance (&sim_plan, 25);
 }
