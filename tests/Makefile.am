@@ -148,6 +148,7 @@ plugin_tests = \
 	plugin/test-owner.sh \
 	clients/test-flush-clients.sh \
 	plugin/test-displaced.sh \
+	plugin/test-links.sh \
 	plugin/test-log-change.sh \
 	plugin/test-add-safety.sh \
 	plugin/test-added-log.sh \

@@ -18,16 +18,8 @@
 static int
 find_leg (struct assembly *a, const struct change *change, char **error)
 {
-  struct dm_mirror *mirror = assembly_mirror (a);
-  g_autofree char *id = NULL, *message = NULL;
-  int leg = dm_mirror_find_leg (mirror, change->what);
-  struct spec *spec = leg < 0 ? spec_parse_region (change->what, &message) : NULL;
+  int leg = legs_find_slot (assembly_mirror (a), change->what);
 
-  if (spec != NULL) {
-    id = spec_id (spec);
-    leg = dm_mirror_find_leg (mirror, id);
-    spec_unref (spec);
-  }
   if (leg < 0)
     *error = g_strdup_printf ("there is no leg '%s'; 'dmioctl status' shows the legs: give a number, a "
                               "name, or a SPEC as it is there", change->what);

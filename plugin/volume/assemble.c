@@ -281,12 +281,21 @@ remove_replaced (void *context, unsigned int leg, char **error)
   return -1;
 }
 
+/* If a link has led the leg to another file, its copy of the log follows. */
 static int
 open_copies (void *context, const char *id, char **error)
 {
   struct assembly *a = context;
+  bool left;
+  int r;
 
-  return legs_is_given_up (a->legs, id) ? -EAGAIN : copies_open_later (a->copies, a->log, id, error);
+  if (legs_is_given_up (a->legs, id))
+    return -EAGAIN;
+  left = copies_give_up_left (a->copies, a->log, id);
+  r = copies_open_later (a->copies, a->log, id, error);
+  if (r == 0 && left)
+    copies_add_beside (a->copies, a->log, id);
+  return r;
 }
 
 static bool
@@ -458,11 +467,17 @@ copies_follow_leg (struct assembly *a, unsigned int slot)
   copies_give_up_lost (a->copies, a->log);
 }
 
+/* A copy of the log that the leg has left behind goes first: it may be gone with its disk, and the
+ * mirror would not take the leg without it.
+ */
 int
 assembly_add (struct assembly *a, const struct legs_addition *addition, char **error)
 {
-  int slot = legs_add (a->legs, a->mirror, a->log, addition, error);
+  int slot = legs_find_slot (a->mirror, addition->text);
 
+  if (slot >= 0)
+    copies_give_up_left (a->copies, a->log, dm_mirror_leg_id (a->mirror, slot));
+  slot = legs_add (a->legs, a->mirror, a->log, addition, error);
   if (slot >= 0)
     copies_follow_leg (a, slot);
   return slot;

@@ -79,12 +79,13 @@ beside_is_place (const char *place, const char *id)
 {
   g_autofree char *message = NULL;
   struct spec *region = spec_parse_region (id, &message);
+  g_autofree char *path = region != NULL ? spec_canonical_path (region) : NULL;
   GString *beside;
   bool is;
 
   if (region == NULL)
     return false;
-  beside = g_string_new (region->device);
+  beside = g_string_new (path);
   g_string_append (beside, BESIDE_SUFFIX);
   g_string_replace (beside, ",", ",,", 0);
   is = !region->is_uri && strcmp (beside->str, place) == 0;

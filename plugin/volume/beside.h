@@ -34,7 +34,7 @@ extern char *beside_link (const struct spec *region);
  */
 extern int beside_make_link (const char *path, const char *target);
 
-/* True if PLACE, of a copy as the log records it, is beside the leg with this id. */
+/* True if PLACE, of a copy as the log records it, is beside the file to which this id of a leg leads now. */
 extern bool beside_is_place (const char *place, const char *id);
 
 /* Open that file read-only and without a lock.  Returns NULL and a message in *ERROR, to be freed

@@ -427,19 +427,20 @@ copies_move (struct copies *copies, struct dm_log *log, const char *from,
 }
 
 /*----------------------------------------------------------------------
- * Copies beside legs that are removed
+ * Copies beside legs that are removed, or are elsewhere now
  */
 
 /* Called with the lock.  Where a copy was moved away from, a link was left. */
 static void
 remove_link (const char *id)
 {
-  g_autofree char *message = NULL, *link = NULL;
+  g_autofree char *message = NULL, *file = NULL, *link = NULL;
   struct spec *region = spec_parse_region (id, &message);
   g_autofree char *target = region != NULL ? beside_link (region) : NULL;
 
   if (target != NULL) {
-    link = g_strconcat (region->device, BESIDE_SUFFIX, NULL);
+    file = spec_canonical_path (region);
+    link = g_strconcat (file, BESIDE_SUFFIX, NULL);
     unlink (link);
   }
   spec_unref (region);
@@ -452,11 +453,11 @@ give_up (struct copies *copies, struct dm_log *log, const char *id, char **error
   struct removal r = { .copies = copies, .log = log, .leg_goes = true, .error = error };
   unsigned int i;
 
-  for (i = 0; i < copies->n && r.copy == NULL; i++)
-    if (g_strcmp0 (copies->list[i].leg, id) == 0)
-      r.copy = &copies->list[i];
-  if (r.copy != NULL && !take_away (&r))
-    return false;
+  for (i = copies->n; i > 0; i--) {
+    r.copy = &copies->list[i - 1];
+    if (g_strcmp0 (r.copy->leg, id) == 0 && !take_away (&r))
+      return false;
+  }
   if (copies->are_beside)
     remove_link (id);
   return true;
@@ -493,11 +494,35 @@ copies_give_up_lost (struct copies *copies, struct dm_log *log)
   unsigned int i;
 
   pthread_mutex_lock (&copies->lock);
-  for (i = copies->n; i > 0; i--) {
+  for (i = copies->n; i > 0; i = MIN (i - 1, copies->n)) {
     g_autofree char *id = g_strdup (copies->list[i - 1].leg), *error = NULL;
 
     if (id != NULL && !is_leg (log, id) && !give_up (copies, log, id, &error))
       report_error ("%s", error);
   }
   pthread_mutex_unlock (&copies->lock);
+}
+
+bool
+copies_give_up_left (struct copies *copies, struct dm_log *log, const char *id)
+{
+  bool found = false, in_use;
+  unsigned int i;
+
+  pthread_mutex_lock (&copies->lock);
+  for (i = copies->n; i > 0; i--) {
+    g_autofree char *error = NULL;
+    const struct removal r = {
+      .copies = copies, .log = log, .copy = &copies->list[i - 1], .leg_goes = true, .error = &error,
+    };
+
+    if (g_strcmp0 (r.copy->leg, id) != 0 || !copies_is_left_behind (copies, r.copy))
+      continue;
+    found = true;
+    number_of (log, r.copy, &in_use);
+    if (!in_use && !take_away (&r))
+      report_error ("%s", error);
+  }
+  pthread_mutex_unlock (&copies->lock);
+  return found;
 }

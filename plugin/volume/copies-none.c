@@ -10,7 +10,6 @@
 #include <config.h>
 
 #include <stdlib.h>
-#include <string.h>
 
 #include <glib.h>
 
@@ -62,7 +61,7 @@ objection (struct dm_log *log, const struct spec *spec, bool alone)
 
   for (i = 0; i < dm_log_num_legs (log); i++) {
     dm_log_get_leg (log, i, &leg);
-    if (strcmp (leg.id, id) != 0)
+    if (!spec_ids_meet (leg.id, id))
       continue;
     if (leg.state != DM_LOG_IN_SYNC)
       return "is out of sync: it has missed writes";

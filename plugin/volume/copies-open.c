@@ -68,15 +68,6 @@ check_copy (struct copy *copy, bool may_be_read_only, char **message)
   return EINVAL;
 }
 
-static bool
-is_same_path (const struct spec *a, const struct spec *b)
-{
-  g_autofree char *path = spec_canonical_path (a);
-  g_autofree char *other = spec_canonical_path (b);
-
-  return !a->is_uri && !b->is_uri && strcmp (path, other) == 0;
-}
-
 /* Is a region on the same file or device?  Then *DIRECT is the direct= of that region. */
 static bool
 is_on_region (const struct copies *copies, const struct spec *spec,
@@ -87,7 +78,7 @@ is_on_region (const struct copies *copies, const struct spec *spec,
   bool found = false;
 
   for (i = 0; i < n; i++) {
-    if (!found && is_same_path (spec, regions[i])) {
+    if (!found && spec_is_same_path (spec, regions[i])) {
       found = true;
       *direct = regions[i]->direct;
     }
@@ -175,7 +166,7 @@ copies_find (struct copies *copies, const struct spec *spec)
 
   for (copy = copies->list; copy < copies->list + copies->n; copy++)
     if (copy->spec->sector == spec->sector &&
-        (is_same_path (copy->spec, spec) ||
+        (spec_is_same_path (copy->spec, spec) ||
          (spec->is_uri && strcmp (copy->spec->absolute, spec->absolute) == 0)))
       return copy;
   return NULL;
@@ -393,6 +384,31 @@ open_named_later (struct copies *copies, struct dm_log *log)
   return r;
 }
 
+bool
+copies_is_left_behind (const struct copies *copies, const struct copy *copy)
+{
+  struct spec *region = legs_find_spec (copies->legs, copy->leg);
+  g_autofree char *path = region != NULL ? spec_canonical_path (region) : NULL;
+
+  spec_unref (region);
+  return path != NULL && beside_file_mode (path) != 0 &&
+    !beside_is_place (copy->place, copy->leg);
+}
+
+/* The copy beside REGION, which is the leg with this id: a new one, unless the start has found it by
+ * its recorded place while a link did not lead there.
+ */
+static struct copy *
+find_or_append_beside (struct copies *copies, const struct spec *region, const char *id)
+{
+  unsigned int i;
+
+  for (i = 0; i < copies->n; i++)
+    if (copies->list[i].leg == NULL && beside_is_place (copies->list[i].place, id))
+      return &copies->list[i];
+  return copies->n < DM_IO_MAX_REGIONS ? append_beside (copies, region, id, 0) : NULL;
+}
+
 struct copy *
 copies_find_beside (struct copies *copies, const char *id)
 {
@@ -402,16 +418,16 @@ copies_find_beside (struct copies *copies, const char *id)
   unsigned int i;
 
   for (i = 0; i < copies->n; i++)
-    if (g_strcmp0 (copies->list[i].leg, id) == 0)
+    if (g_strcmp0 (copies->list[i].leg, id) == 0 &&
+        !copies_is_left_behind (copies, &copies->list[i]))
       return &copies->list[i];
   region = legs_find_spec (copies->legs, id);
   if (region == NULL)
     return NULL;
   path = spec_canonical_path (region);
   copy = copies_follow (copies, region);
-  if (copy == NULL && !region->is_uri && beside_file_mode (path) != 0 &&
-      copies->n < DM_IO_MAX_REGIONS)
-    copy = append_beside (copies, region, id, 0);
+  if (copy == NULL && !region->is_uri && beside_file_mode (path) != 0)
+    copy = find_or_append_beside (copies, region, id);
   spec_unref (region);
   return copy;
 }
@@ -425,22 +441,36 @@ is_no_copy (int err)
   return err == ENOENT || err == EISDIR || err == EINVAL;
 }
 
+/* Open the copy beside the leg with this id.  Returns 0, or a positive errno and a message.  A link
+ * may lead to a leg of another mirror now, which must not be overwritten.
+ */
+static int
+open_beside_later (struct copies *copies, struct dm_log *log, const char *id, char **message)
+{
+  struct copy *copy = copies_find_beside (copies, id);
+  struct spec *region;
+  bool allowed;
+
+  if (copy == NULL || copy->region.bdev != NULL)
+    return 0;
+  region = legs_find_spec (copies->legs, id);
+  allowed = region == NULL || beside_allows (region, log, true, message);
+  spec_unref (region);
+  return allowed ? copies_open_one_later (copies, log, copy, message) : EEXIST;
+}
+
 int
 copies_open_later (struct copies *copies, struct dm_log *log, const char *id,
                    char **error)
 {
   g_autofree char *message = NULL;
-  struct copy *copy;
   int err = 0, r = 0;
 
   pthread_mutex_lock (&copies->lock);
   if (!copies->are_beside)
     r = open_named_later (copies, log);
-  else {
-    copy = copies_find_beside (copies, id);
-    if (copy != NULL && copy->region.bdev == NULL)
-      err = copies_open_one_later (copies, log, copy, &message);
-  }
+  else
+    err = open_beside_later (copies, log, id, &message);
   pthread_mutex_unlock (&copies->lock);
   if (err == 0 || is_no_copy (err))
     return r;

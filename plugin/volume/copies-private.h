@@ -75,6 +75,11 @@ extern int copies_end_one (struct copy *copy, bool may_be_read_only,
 /* An open copy, as the log knows it; its strings belong to COPY. */
 extern struct dm_log_copy copies_describe (const struct copy *copy);
 
+/* For a copy that has a leg: true if a symbolic link in the name of that leads to another file now, so
+ * that the copy is no longer beside it.
+ */
+extern bool copies_is_left_behind (const struct copies *copies, const struct copy *copy);
+
 /* Called with the lock: the copy beside the leg with this id, or NULL if there cannot be one.  If
  * the leg was added after the start, its copy is put into the list here.
  */

@@ -34,7 +34,8 @@ extern bool copies_open (struct copies *copies, const struct params *params);
 /* While the mirror runs, from any thread: open the copies that are not open and may have
  * been used with the leg with this id, and give them to LOG.  Returns 0; -EAGAIN if a copy
  * that log= names cannot be opened now; or another negative errno, with a message in *ERROR
- * to be freed with g_free, if a copy may be beside the leg and cannot be opened.
+ * to be freed with g_free, if a copy may be beside the leg and cannot be opened, or is
+ * the log of another mirror.
  */
 extern int copies_open_later (struct copies *copies, struct dm_log *log,
                               const char *id, char **error);
@@ -52,6 +53,10 @@ extern bool copies_give_up (struct copies *copies, struct dm_log *log,
                             const char *id, char **error);
 /* Do so for all that are beside no leg any more, as legs have moved. */
 extern void copies_give_up_lost (struct copies *copies, struct dm_log *log);
+/* A symbolic link in the name of the leg with this id may lead to another file now: remove the copy
+ * beside the old file, unless it is still in use.  True if there was such a copy.
+ */
+extern bool copies_give_up_left (struct copies *copies, struct dm_log *log, const char *id);
 
 /* The user adds, removes or moves copies while the mirror runs.  TEXT, FROM: the number of a copy, its
  * place or its SPEC; of a new copy and TO the SPEC.  The log has recorded the change durably when they

@@ -64,6 +64,25 @@ row_of (struct legs *legs, struct dm_mirror *mirror, unsigned int slot)
   return legs_find_id (legs, dm_mirror_leg_id (mirror, slot));
 }
 
+int
+legs_find_slot (struct dm_mirror *mirror, const char *text)
+{
+  g_autofree char *message = NULL, *id = NULL;
+  int slot = dm_mirror_find_leg (mirror, text);
+  struct spec *spec = slot < 0 ? spec_parse_region (text, &message) : NULL;
+  unsigned int i;
+
+  if (spec == NULL)
+    return slot;
+  id = spec_id (spec);
+  spec_unref (spec);
+  slot = dm_mirror_find_leg (mirror, id);
+  for (i = 0; i < dm_mirror_num_legs (mirror) && slot < 0; i++)
+    if (dm_mirror_leg_id (mirror, i) != NULL && spec_ids_meet (dm_mirror_leg_id (mirror, i), id))
+      slot = dm_mirror_find_leg (mirror, dm_mirror_leg_id (mirror, i)); /* not one that was removed */
+  return slot;
+}
+
 /* The leg in SLOT was removed, or has moved. */
 static void
 set_removed (struct legs *legs, struct open_leg *leg, unsigned int slot)
@@ -90,12 +109,27 @@ has_free_row (const struct legs *legs)
   return legs->n < DM_IO_MAX_REGIONS;
 }
 
+/* The row of the region SPEC, or else of one that is at the same place by another path.  A disk that has
+ * got another device name is not at its place, though a link has followed it: it has to move.
+ */
+static struct open_leg *
+find_place (struct legs *legs, const struct spec *spec)
+{
+  g_autofree char *id = spec_id (spec), *path = spec_canonical_path (spec);
+  struct open_leg *leg = legs_find_id (legs, id), *each;
+
+  for (each = legs->legs; each < legs->legs + legs->n && leg == NULL; each++)
+    if (each->spec != NULL && spec_ids_meet (each->id, id) &&
+        (beside_file_mode (path) != 0 || strcmp (each->first_path, path) == 0))
+      leg = each;
+  return leg;
+}
+
 /* The row for this SPEC, which may have been there before: then *IS_NEW is false. */
 static struct open_leg *
 find_or_append (struct legs *legs, struct spec *spec, bool *is_new, char **error)
 {
-  g_autofree char *id = spec_id (spec);
-  struct open_leg *leg = legs_find_id (legs, id);
+  struct open_leg *leg = find_place (legs, spec);
 
   *is_new = leg == NULL;
   if (!spec->is_uri && !g_path_is_absolute (spec->device))
@@ -141,6 +175,11 @@ find_to_add (struct legs *legs, struct dm_mirror *mirror, const char *text, bool
   *is_new = false;
   if (leg != NULL && leg->removed < 0)
     return leg;
+  if (slot < 0 && g_path_is_absolute (text)) { /* another path to a leg that was not named at the start? */
+    slot = legs_find_slot (mirror, text);
+    if (slot >= 0 && row_of (legs, mirror, slot) != NULL)
+      slot = -1;
+  }
   return find_spec (legs, slot >= 0 ? dm_mirror_leg_id (mirror, slot) : text, is_new, error);
 }
 
@@ -351,6 +390,15 @@ set_given_up (struct legs *legs, struct open_leg *leg, bool given_up)
   pthread_mutex_unlock (&legs->lock);
 }
 
+/* The log beside a known leg is looked at and overwritten by the mirror, unless it is of another one. */
+static bool
+gives_up_log (const struct open_leg *leg, struct dm_log *log, bool known, enum dm_mirror_add add)
+{
+  g_autofree char *message = NULL;
+
+  return add == DM_MIRROR_ADD_OVERWRITE && (!known || !beside_allows (leg->spec, log, true, &message));
+}
+
 static int
 add_here (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struct open_leg *leg,
           bool known, const struct legs_addition *a, char **error)
@@ -367,7 +415,7 @@ add_here (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struc
   description = legs_describe (leg);
   description.add = a->add;
   description.replaces = a->replaces;
-  set_given_up (legs, leg, !known && a->add == DM_MIRROR_ADD_OVERWRITE);
+  set_given_up (legs, leg, gives_up_log (leg, log, known, a->add));
   slot = dm_mirror_add (mirror, &description, error);
   if (slot >= 0)
     legs_record_identity (leg, log, slot);

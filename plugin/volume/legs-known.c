@@ -41,11 +41,26 @@ get_known (struct dm_log *log, unsigned long slots, struct known_legs *legs)
   }
 }
 
+/* The place of a region as the log writes it, which may be another path to the same file. */
+static const char *
+known_place (const struct known_legs *legs, const char *id)
+{
+  unsigned int i;
+
+  for (i = 0; i < legs->n; i++)
+    if (strcmp (legs->known[i].place, id) == 0)
+      return id;
+  for (i = 0; i < legs->n; i++)
+    if (spec_ids_meet (legs->known[i].place, id))
+      return legs->known[i].place;
+  return id;
+}
+
 static struct given_region
-get_given (const struct open_leg *leg)
+get_given (const struct known_legs *known, const struct open_leg *leg)
 {
   return (struct given_region) {
-    .text = leg->spec->text, .name = leg->spec->name, .place = leg->id,
+    .text = leg->spec->text, .name = leg->spec->name, .place = known_place (known, leg->id),
     .identity = leg->identity, .missing = leg->region.bdev == NULL,
   };
 }
@@ -151,7 +166,7 @@ legs_recognise (struct legs *legs, struct dm_log *log)
 
   get_known (log, ~0UL, &known);
   for (i = 0; i < legs->n; i++)
-    given[i] = get_given (&legs->legs[i]);
+    given[i] = get_given (&known, &legs->legs[i]);
   recognise (known.n, known.known, legs->n, given, results);
   for (i = 0; i < legs->n; i++) {
     if (results[i].message != NULL && results[i].leg >= 0)
@@ -181,11 +196,12 @@ legs_recognise (struct legs *legs, struct dm_log *log)
 int
 legs_find_moved (const struct open_leg *leg, struct dm_log *log, unsigned long slots)
 {
-  const struct given_region given = get_given (leg);
+  struct given_region given;
   struct recognised result;
   struct known_legs known;
 
   get_known (log, slots, &known);
+  given = get_given (&known, leg);
   recognise (known.n, known.known, 1, &given, &result);
   g_free (result.message);
   return slot_of (&known, result.leg);

@@ -116,6 +116,7 @@ legs_append (struct legs *legs, struct spec *spec)
   legs->n = MAX (legs->n, i + 1);
   legs->legs[i] = (struct open_leg) {
     .spec = spec_ref (spec), .id = spec_id (spec), .removed = -1,
+    .first_path = spec_canonical_path (spec),
   };
   return &legs->legs[i];
 }
@@ -124,6 +125,7 @@ void
 legs_forget (struct open_leg *leg)
 {
   g_free (leg->id);
+  g_free (leg->first_path);
   g_free (leg->identity);
   spec_unref (leg->spec);
   *leg = (struct open_leg) { .spec = NULL };

@@ -22,6 +22,7 @@
 struct open_leg {
   struct spec *spec;            /* NULL: this row is free */
   char *id;                     /* spec_id */
+  char *first_path;             /* spec_canonical_path when it was named */
   char *identity;               /* identity_of when it was opened; or NULL */
   struct bdev_opening *opening; /* from legs_begin to legs_open */
   struct io_region region;      /* bdev NULL: it is missing */

@@ -57,6 +57,9 @@ extern void legs_unopen (struct legs *legs, struct io_region *region);
  * mirror's.  They return -1 with a message in *ERROR, to be freed with g_free, if nothing has changed.
  */
 
+/* The slot of the leg with this number or name, or at the place to which this SPEC leads; or -1. */
+extern int legs_find_slot (struct dm_mirror *mirror, const char *text);
+
 /* Stop using a leg, and close it. */
 extern int legs_fail (struct dm_mirror *mirror, unsigned int slot, char **error);
 
@@ -87,7 +90,7 @@ extern int legs_grow (struct legs *legs, struct dm_mirror *mirror, struct dm_log
 
 /* True if one of these is being done just now, which may take long. */
 extern bool legs_are_changing (struct legs *legs);
-/* True if the copy of a log beside this leg, which is new, is just being removed, as the user wishes. */
+/* True if the copy of a log beside this leg, which is being added, is just being removed, as the user wishes. */
 extern bool legs_is_given_up (struct legs *legs, const char *id);
 
 /* The specs of all regions, each to be released with spec_unref.  Returns how many, up to

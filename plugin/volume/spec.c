@@ -288,14 +288,36 @@ spec_absolute_text (const struct spec *spec)
 char *
 spec_id (const struct spec *spec)
 {
-  g_autofree char *device = spec->is_uri ? g_strdup (spec->absolute) :
-    spec_canonical_path (spec);
-  GString *id = g_string_new (device);
+  GString *id = g_string_new (spec->absolute);
 
   g_string_replace (id, ",", ",,", 0);
   if (spec->sector != 0)
     g_string_append_printf (id, ",sector=%" PRIu64, spec->sector);
   return g_string_free (id, FALSE);
+}
+
+bool
+spec_is_same_path (const struct spec *a, const struct spec *b)
+{
+  g_autofree char *path = spec_canonical_path (a);
+  g_autofree char *other = spec_canonical_path (b);
+
+  return !a->is_uri && !b->is_uri && strcmp (path, other) == 0;
+}
+
+bool
+spec_ids_meet (const char *a, const char *b)
+{
+  g_autofree char *message = NULL, *other_message = NULL;
+  struct spec *one = spec_parse_region (a, &message);
+  struct spec *other = spec_parse_region (b, &other_message);
+  bool meet = strcmp (a, b) == 0 ||
+    (one != NULL && other != NULL && one->sector == other->sector &&
+     spec_is_same_path (one, other));
+
+  spec_unref (one);
+  spec_unref (other);
+  return meet;
 }
 
 /* What is wrong with the sectors that SPEC names, or NULL. */

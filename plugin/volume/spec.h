@@ -50,13 +50,20 @@ extern bool spec_names_clash (const struct spec *a, const struct spec *b);
  */
 extern char *spec_canonical_path (const struct spec *spec);
 
+/* True if both are paths, and the same when symbolic links are resolved. */
+extern bool spec_is_same_path (const struct spec *a, const struct spec *b);
+
 /* A SPEC that means the same in every directory, to be freed with g_free. */
 extern char *spec_absolute_text (const struct spec *spec);
 
-/* The id by which the log recognises a region: its canonical path or URI, and its first
- * sector if that is not 0.  To be freed with g_free.
+/* The id by which the log recognises a region: its absolute path or URI, and its first
+ * sector if that is not 0.  Symbolic links are not resolved: the region is whatever they lead to
+ * when it is opened.  To be freed with g_free.
  */
 extern char *spec_id (const struct spec *spec);
+
+/* True if two ids lead to the same place now, perhaps through symbolic links. */
+extern bool spec_ids_meet (const char *a, const char *b);
 
 /* Set *REGION to the sectors of the open device BDEV that SPEC means.  Returns false if the
  * device does not have them, with a message in *ERROR, to be freed with g_free.

@@ -77,3 +77,16 @@ same a.disk c.disk
 start_mirror "$log" "$a" "$b"
 dmioctl wait
 stop_server
+
+# A leg that is named by a link is also found by its device name, and moves to a new one.
+start_mirror "$log" "$tmp/by-id/A" "$tmp/by-id/B"
+dmioctl fail "$a"
+dmioctl add "$a"
+wait_in_sync
+[ "$(status '.legs[1].spec')" = "$tmp/by-id/A" ]
+dmioctl fail "$a"
+attach c.disk
+ln -sfn "$loop" by-id/A
+dmioctl move 1 "$loop"
+wait_in_sync
+stop_server
