@@ -17,6 +17,7 @@
 #include "text/log.h"
 #include "volume/beside.h"
 #include "volume/copies.h"
+#include "volume/identity.h"
 
 /* Open the copies of the log that exist beside the regions, read-only and without a
  * lock.  Returns how many; *OK becomes false if one cannot be opened.
@@ -49,27 +50,45 @@ peek_beside (const struct legs *legs, struct dm_log_copy *list, bool *ok)
   return n;
 }
 
+/* The legs that the region may be.  If it has a copy of the log beside it, and has been moved or copied with that, it
+ * may be any.
+ */
+static unsigned long
+find_legs (struct dm_log *log, const struct spec *spec)
+{
+  g_autofree char *id = spec_id (spec), *identity = identity_of (spec), *beside = beside_path (spec);
+  unsigned long all = 0, found = 0;
+  struct dm_log_leg leg;
+  unsigned int i;
+
+  for (i = 0; i < dm_log_num_legs (log); i++) {
+    dm_log_get_leg (log, i, &leg);
+    if (leg.state == DM_LOG_VACANT)
+      continue;
+    all |= 1UL << i;
+    if (spec_ids_meet (leg.id, id) || (identity != NULL && g_strcmp0 (leg.identity, identity) == 0))
+      found |= 1UL << i;
+  }
+  return found == 0 && beside != NULL ? all : found;
+}
+
 /* Why, according to LOG, the region must not be used without a log; or NULL.  ALONE:
  * it is the only one, so there is none from which it could differ.
  */
 static const char *
 objection (struct dm_log *log, const struct spec *spec, bool alone)
 {
-  g_autofree char *id = spec_id (spec);
+  unsigned long legs = find_legs (log, spec);
   struct dm_log_leg leg;
   unsigned int i;
 
   for (i = 0; i < dm_log_num_legs (log); i++) {
     dm_log_get_leg (log, i, &leg);
-    if (!spec_ids_meet (leg.id, id))
-      continue;
-    if (leg.state != DM_LOG_IN_SYNC)
-      return "is out of sync: it has missed writes";
-    return dm_log_is_dirty (log) && !alone ?
-      "may differ from the others, as the last server did not end in order" :
-      NULL;
+    if (legs & 1UL << i && leg.state != DM_LOG_IN_SYNC)
+      return legs == 1UL << i ? "is out of sync: it has missed writes" : "may be a leg that has missed writes";
   }
-  return NULL;
+  return legs != 0 && dm_log_is_dirty (log) && !alone ?
+    "may differ from the others, as the last server did not end in order" : NULL;
 }
 
 static bool

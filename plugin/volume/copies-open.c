@@ -441,22 +441,26 @@ is_no_copy (int err)
   return err == ENOENT || err == EISDIR || err == EINVAL;
 }
 
-/* Open the copy beside the leg with this id.  Returns 0, or a positive errno and a message.  A link
- * may lead to a leg of another mirror now, which must not be overwritten.
- */
+/* A link may lead the leg with this id to a leg of another mirror now, which must not be overwritten. */
+static bool
+is_ours (struct copies *copies, struct dm_log *log, const char *id, char **message)
+{
+  struct spec *region = legs_find_spec (copies->legs, id);
+  bool allowed = region == NULL || beside_allows (region, log, true, message);
+
+  spec_unref (region);
+  return allowed;
+}
+
+/* Open the copy beside the leg with this id.  Returns 0, or a positive errno and a message. */
 static int
 open_beside_later (struct copies *copies, struct dm_log *log, const char *id, char **message)
 {
   struct copy *copy = copies_find_beside (copies, id);
-  struct spec *region;
-  bool allowed;
 
   if (copy == NULL || copy->region.bdev != NULL)
     return 0;
-  region = legs_find_spec (copies->legs, id);
-  allowed = region == NULL || beside_allows (region, log, true, message);
-  spec_unref (region);
-  return allowed ? copies_open_one_later (copies, log, copy, message) : EEXIST;
+  return is_ours (copies, log, id, message) ? copies_open_one_later (copies, log, copy, message) : EEXIST;
 }
 
 int
@@ -467,10 +471,12 @@ copies_open_later (struct copies *copies, struct dm_log *log, const char *id,
   int err = 0, r = 0;
 
   pthread_mutex_lock (&copies->lock);
-  if (!copies->are_beside)
+  if (copies->are_beside)
+    err = open_beside_later (copies, log, id, &message);
+  else if (is_ours (copies, log, id, &message))
     r = open_named_later (copies, log);
   else
-    err = open_beside_later (copies, log, id, &message);
+    err = EEXIST;
   pthread_mutex_unlock (&copies->lock);
   if (err == 0 || is_no_copy (err))
     return r;

@@ -116,12 +116,34 @@ point d2
 is_whole 2
 
 # It leads to a leg of another mirror: that is overwritten only if the user says so.
-start
+meet_other_mirror ()
+{
+  start "${@:2}"
+  "${nbdkit[@]}" -U - "$DMIO_PLUGIN" d2/b.img init=clean --run true
+  point d2
+  logged 'd2/b\.img\.dmlog is the log of .*--overwrite'
+  ! dmioctl add b.img || die "a leg of another mirror was added"
+  [ "$(state 1)" = failed ]
+  holds d2/b.img 0 1048576 0
+  dmioctl add --overwrite b.img
+  is_whole "$@"
+}
+meet_other_mirror 2
+meet_other_mirror 1 log=log
+
+start log=log
+stop_server
 "${nbdkit[@]}" -U - "$DMIO_PLUGIN" d2/b.img init=clean --run true
 point d2
-logged 'd2/b\.img\.dmlog is the log of .*--overwrite'
-! dmioctl add b.img || die "a leg of another mirror was added"
-[ "$(state 1)" = failed ]
+refused_mirror 'd2/b\.img\.dmlog is the log of' a.img b.img log=log
 holds d2/b.img 0 1048576 0
-dmioctl add --overwrite b.img
-is_whole 2
+
+# log=none knows a leg that has missed writes also when the link leads elsewhere, and is wary of a copy of it.
+start
+dmioctl fail 1
+client "write 0 65536 0x63" flush
+stop_server
+cp -p d1/* d2
+rm b.img
+refused_mirror "log=none: region 'd1/b.img' is out of sync" a.img d1/b.img log=none
+refused_mirror "log=none: region 'd2/b.img' may be a leg that has missed writes" a.img d2/b.img log=none
