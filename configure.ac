@@ -33,10 +33,17 @@ PKG_CHECK_MODULES([GLIB], [glib-2.0 >= 2.74])
 PKG_CHECK_MODULES([NBDKIT], [nbdkit >= 1.32])
 PKG_CHECK_MODULES([LIBNBD], [libnbd >= 1.14])
 PKG_CHECK_MODULES([LIBURING], [liburing >= 2.3])
+PKG_CHECK_MODULES([LIBXXHASH], [libxxhash >= 0.8])
 PKG_CHECK_MODULES([LIBUDEV], [libudev])
 PKG_CHECK_MODULES([JSON_GLIB], [json-glib-1.0 >= 1.6])
 PKG_CHECK_MODULES([JSONRPC_GLIB], [jsonrpc-glib-1.0 >= 3.42])
 PKG_CHECK_MODULES([MICROHTTPD], [libmicrohttpd >= 0.9.75])
+
+dnl On x86, libxxhash can be built to choose vector instructions when it runs.
+saved_LIBS=$LIBS
+LIBS="$LIBS $LIBXXHASH_LIBS"
+AC_CHECK_HEADER([xxh_x86dispatch.h], [AC_CHECK_FUNCS([XXH3_64bits_dispatch])])
+LIBS=$saved_LIBS
 
 dnl The compiler checks the formats of nbdkit_error only if it is told
 dnl that printf knows %m.

@@ -10,7 +10,7 @@
 # shellcheck disable=SC2034
 packages_build=(autoconf automake gcc libc6-dev libglib2.0-dev
                 libjson-glib-dev libjsonrpc-glib-1.0-dev libmicrohttpd-dev libnbd-dev
-                libudev-dev liburing-dev libtool make nbdkit
+                libudev-dev liburing-dev libxxhash-dev libtool make nbdkit
                 nbdkit-plugin-dev perl pkg-config)
 
 # Also needed by quickstart.sh.

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) \
-	$(GLIB_CFLAGS) $(LIBNBD_CFLAGS) $(LIBURING_CFLAGS)
+	$(GLIB_CFLAGS) $(LIBNBD_CFLAGS) $(LIBURING_CFLAGS) $(LIBXXHASH_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
@@ -106,9 +106,19 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-remove.c \
 	dm-log/log-slots.c \
 	dm-log/log-stamps.c \
+	dm-log/log-sums.c \
 	dm-log/log-where.c \
 	dm-log/log-words.c \
 	dm-log/log-write.c \
+	dm-sum/dm-sum.h \
+	dm-sum/sum-cache.c \
+	dm-sum/sum-copies.c \
+	dm-sum/sum-entries.c \
+	dm-sum/sum-format.c \
+	dm-sum/sum-format.h \
+	dm-sum/sum-io.c \
+	dm-sum/sum-private.h \
+	dm-sum/sum-start.c \
 	dm-mirror/mirror.c \
 	dm-mirror/dm-mirror.h \
 	dm-mirror/mirror-add.c \
@@ -123,6 +133,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/mirror-grow.c \
 	dm-mirror/mirror-keeper.c \
 	dm-mirror/mirror-legs.c \
+	dm-mirror/mirror-mend.c \
 	dm-mirror/mirror-move.c \
 	dm-mirror/mirror-partial.c \
 	dm-mirror/mirror-read.c \
@@ -134,8 +145,12 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/mirror-scrub.c \
 	dm-mirror/mirror-sets.c \
 	dm-mirror/mirror-status.c \
+	dm-mirror/mirror-summer.c \
+	dm-mirror/mirror-sums.c \
+	dm-mirror/mirror-survey.c \
 	dm-mirror/mirror-threads.c \
 	dm-mirror/mirror-types.h \
+	dm-mirror/mirror-verify.c \
 	dm-mirror/mirror-work.c \
 	dm-mirror/mirror-write.c \
 	dm-mirror/mirror.h \
@@ -143,7 +158,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/range-lock.h \
 	dm-mirror/read-balance.c \
 	dm-mirror/read-balance.h
-libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) -lpthread
+libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 
 # What of it other programs can use.
 lib_LTLIBRARIES = libdmio.la
@@ -166,9 +181,9 @@ include_HEADERS = dm-io.h
 pkgconfigdir = $(libdir)/pkgconfig
 pkgconfig_DATA = libdmio.pc
 
-man_MANS = dm-log/dmio-log.5 dm_io.3 libdmio.3
+man_MANS = dm-log/dmio-log.5 dm-sum/dmio-sum.5 dm_io.3 libdmio.3
 CLEANFILES = $(man_MANS)
-EXTRA_DIST = libdmio.map failures.md dm-log/dmio-log.pod dm_io.pod libdmio.pod
+EXTRA_DIST = libdmio.map failures.md dm-log/dmio-log.pod dm-sum/dmio-sum.pod dm_io.pod libdmio.pod
 
 SUFFIXES = .pod .3 .5
 .pod.3:

@@ -69,6 +69,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/params.h \
 	volume/part.c \
 	volume/part.h \
+	volume/sum-files.c \
+	volume/sum-files.h \
 	volume/recognise.c \
 	volume/recognise.h \
 	volume/spec.c \

@@ -53,6 +53,7 @@ unit_tests = \
 	unit/test-mirror-retry \
 	unit/test-mirror-scrub \
 	unit/test-mirror-start \
+	unit/test-mirror-sums \
 	unit/test-mirror-unnoticed \
 	unit/test-mirror-clean \
 	unit/test-mirror-user \
@@ -109,6 +110,8 @@ plugin_tests = \
 	clients/test-fio-verify.sh \
 	clients/test-hangup.sh \
 	plugin/test-install.sh \
+	plugin/test-integrity.sh \
+	plugin/test-integrity-files.sh \
 	plugin/test-log-copies.sh \
 	plugin/test-log-first-start.sh \
 	plugin/test-log-geometry.sh \
@@ -365,6 +368,7 @@ sim_test_sim_SOURCES = \
 	sim/sim-plan.c \
 	sim/sim-plan.h \
 	sim/sim-record.c \
+	sim/sim-sums.c \
 	sim/sim-sync.c
 sim_test_sim_LDADD = ../lib/libdmio-core.la $(GLIB_LIBS)
 sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated))
@@ -427,6 +431,7 @@ EXTRA_DIST = \
 	lib/load.py \
 	plugin/rooms.py \
 	lib/remotes.sh \
+	lib/scrub.sh \
 	run.sh \
 	sim/sim-long.sh \
 	lib/source.sh \

@@ -56,6 +56,10 @@ tests:
         values: 0x9 1x50
       - series: dmio_leg_repaired_bytes_total{instance="b", leg="1", region="b.img"}
         values: 0x9 4096x50
+      - series: dmio_leg_wrong_bytes_total{instance="b", leg="1", region="b.img"}
+        values: 0x9 4096x50
+      - series: dmio_events_total{instance="b", event="data-lost"}
+        values: 0x9 1x50
       - series: dmio_events_total{instance="b", event="scrub-difference"}
         values: 0x9 1x50
       - series: dmio_leg_request_seconds_sum{instance="b", leg="0", region="a.img", operation="write"}
@@ -115,6 +119,20 @@ tests:
             exp_annotations:
               summary: The regions of the mirror b differ.
               description: A disk has changed data by itself.  'dmioctl scrub status' says where.
+      - eval_time: 30m
+        alertname: DmioWrongData
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b, leg: "1", region: b.img}
+            exp_annotations:
+              summary: Region 1 (b.img) has returned wrong data.
+              description: It has been written again.  Look at the disk before there is more.
+      - eval_time: 30m
+        alertname: DmioDataLost
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: b, event: data-lost}
+            exp_annotations:
+              summary: A block of the mirror b is wrong on all regions.
+              description: "'dmioctl scrub start' finds all such blocks."
       - eval_time: 40m
         alertname: DmioSlowLeg
         exp_alerts:

@@ -54,6 +54,20 @@ groups:
           summary: The regions of the mirror {{ $labels.instance }} differ.
           description: A disk has changed data by itself.  'dmioctl scrub status' says where.
 
+      - alert: DmioWrongData
+        expr: increase(dmio_leg_wrong_bytes_total[1d]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) has returned wrong data.
+          description: It has been written again.  Look at the disk before there is more.
+
+      - alert: DmioDataLost
+        expr: increase(dmio_events_total{event="data-lost"}[1d]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A block of the mirror {{ $labels.instance }} is wrong on all regions.
+          description: "'dmioctl scrub start' finds all such blocks."
+
       - alert: DmioSlowLeg
         expr: |
           rate(dmio_leg_request_seconds_sum{operation="write"}[10m])

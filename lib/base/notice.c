@@ -64,6 +64,18 @@ static const struct {
     "bc10125c51b546ff9109477a5eff0f8c" },
   [NOTICE_SCRUB_ENDED] = { "scrub-ended", G_LOG_LEVEL_MESSAGE,
     "bfb9f45c51874c939e07db54b47fad6d" },
+  [NOTICE_LEG_WRONG] = { "leg-wrong", G_LOG_LEVEL_WARNING,
+    "4b8c83a7171c4fb89be3243449db28cd" },
+  [NOTICE_DATA_LOST] = { "data-lost", G_LOG_LEVEL_WARNING,
+    "9d68be29683e41b6810302ab7f58fcbb" },
+  [NOTICE_SUMS_COMPLETE] = { "checksums-complete", G_LOG_LEVEL_MESSAGE,
+    "d8e0c116a24f42cab2d568222281f278" },
+  [NOTICE_SUMS_COPY_FAILED] = { "checksum-copy-failed", G_LOG_LEVEL_WARNING,
+    "7e6380038f434c56a39eb9a84dc76aa2" },
+  [NOTICE_SUMS_COPY_USED] = { "checksum-copy-used", G_LOG_LEVEL_MESSAGE,
+    "2fa1404029c14078948263e30df28f0a" },
+  [NOTICE_SUMS_LOST] = { "checksums-lost", G_LOG_LEVEL_WARNING,
+    "5627a3fce4a542409895701e09509fc8" },
 };
 
 static void (*handler) (const struct notice *notice);

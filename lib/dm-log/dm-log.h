@@ -249,6 +249,29 @@ extern int dm_log_keep_lease (struct dm_log *log);
 extern void dm_log_quiesce (struct dm_log *log);
 
 /*----------------------------------------------------------------------
+ * Checksums.  The log only says which copies of them are up to date: see dm-sum.h.
+ */
+
+/* The token of the checksums: a copy that has it is true for all chunks that are clean (I1).  0: the
+ * mirror has no checksums.
+ */
+extern uint64_t dm_log_sums (struct dm_log *log);
+/* Set the token.  Before dm_log_start it is recorded with that; later this is durable when it returns 0.
+ * -EIO: no copy can be written; then it is recorded when one can.
+ */
+extern int dm_log_set_sums (struct dm_log *log, uint64_t token);
+/* Call this between dm_log_clean_begin and dm_log_clean_end: the commit that makes the chosen chunks
+ * clean records this token first.
+ */
+extern void dm_log_clean_sums (struct dm_log *log, uint64_t token);
+
+/* Set PLACES[i], of DM_IO_MAX_REGIONS, to the place of a copy that knows of all writes that have begun,
+ * or to NULL.  These are the copies in use; if there are none, the last that were.  A copy keeps its i,
+ * and its string, which is the log's own, has an address that no other ever has.
+ */
+extern void dm_log_current_places (struct dm_log *log, const char **places);
+
+/*----------------------------------------------------------------------
  * After a crash, or a write that has failed on all legs in sync (R2, W4)
  */
 

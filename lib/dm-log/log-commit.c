@@ -237,6 +237,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
     log->super_wanted++;
   }
   *super_version = log->super_staged = log->super_wanted;
+  log->super.sums = log->sums;
   log->super.num_legs = log->num_legs;
   for (i = 0; i < log->num_legs; i++) {
     log->super.legs[i] = log->legs[i].info;
@@ -357,6 +358,8 @@ forget_disk (struct dm_log *log)
 void
 log_died (struct dm_log *log)
 {
+  if (!log->dead)
+    log->before_death = log->current;
   log->dead = true;
   log->current = 0;
   log->joining = 0;

@@ -181,6 +181,11 @@ dm_log_clean_end (struct dm_log *log)
   }
   if (!log_has_dirty (log))
     log_end_lease (log);
+  if (n > 0 && log->sums != 0 && log->next_sums != 0) {
+    log->sums = log->next_sums; /* a commit writes the superblock before it clears bits (I1) */
+    log->super_wanted++;
+  }
+  log->next_sums = 0;
   if (n > 0)
     r = log_commit (log, true);
   pthread_mutex_unlock (&log->lock);

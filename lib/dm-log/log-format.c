@@ -40,6 +40,7 @@
 #define AT_MAP_BLOCKS 120
 #define AT_HISTORY 128
 #define AT_LEGS 640
+#define AT_SUMS 3712
 
 /* Each leg in it. */
 #define LEG_SIZE 48
@@ -70,7 +71,7 @@
 
 G_STATIC_ASSERT (MAGIC_SIZE == AT_VERSION - AT_MAGIC);
 G_STATIC_ASSERT (AT_HISTORY + LOG_HISTORY * 8 == AT_LEGS);
-G_STATIC_ASSERT (AT_LEGS + LOG_MAX_LEGS * LEG_SIZE <= AT_CHECKSUM);
+G_STATIC_ASSERT (AT_LEGS + LOG_MAX_LEGS * LEG_SIZE == AT_SUMS);
 G_STATIC_ASSERT (AT_DATA + LOG_BLOCK_WORDS * 8 == AT_CHECKSUM);
 G_STATIC_ASSERT (AT_STRING + DM_LOG_MAX_ID <= AT_CHECKSUM);
 G_STATIC_ASSERT (AT_NAMES + DM_LOG_MAX_ID + DM_LOG_MAX_NAME <= AT_CHECKSUM);
@@ -264,6 +265,7 @@ log_encode_super (void *block, const struct log_super *super,
   put32 (block, AT_QUIET, super->quiet);
   put32 (block, AT_ORDERLY, super->orderly);
   put32 (block, AT_MAP_BLOCKS, super->map_blocks);
+  put64 (block, AT_SUMS, super->sums);
   for (i = 0; i < super->num_history; i++)
     put64 (block, AT_HISTORY + i * 8, super->history[i]);
   for (i = 0; i < super->num_legs; i++)
@@ -332,6 +334,7 @@ log_decode_super (const void *block, struct log_super *super,
   super->num_legs = get32 (block, AT_NUM_LEGS);
   super->num_history = get32 (block, AT_NUM_HISTORY);
   super->copies = get64 (block, AT_COPIES);
+  super->sums = get64 (block, AT_SUMS);
   super->quiet = get32 (block, AT_QUIET);
   super->orderly = get32 (block, AT_ORDERLY) != 0;
   super->map_blocks = super->version > 1 ? get32 (block, AT_MAP_BLOCKS) :

@@ -128,6 +128,7 @@ struct log_super {
   unsigned int map_blocks;      /* see struct log_geometry */
   unsigned int num_legs;
   uint64_t copies;              /* those in use: bit i is copy number i */
+  uint64_t sums;                /* see dm_log_sums */
   struct log_super_leg legs[LOG_MAX_LEGS];
 };
 

@@ -202,6 +202,7 @@ load (struct log_finds *f)
     return NULL;
   }
   log->super = *super;
+  log->sums = super->sums;
   log->may_have_heard = log->may_have_heard_last = ~UINT64_C (0);
   log->super_wanted++;
   log->durable_sequence = super->sequence;

@@ -19,7 +19,7 @@
  * log-release.c    closes copies, and opens them again
  *
  * Above them are the functions that a running mirror calls: log-stamps.c, log-legs.c,
- * log-recovery.c, log-reconcile.c and log-dirty.c (writes, cleaning, the start).
+ * log-recovery.c, log-reconcile.c, log-sums.c and log-dirty.c (writes, cleaning, the start).
  *
  * log-new.c makes a new log.  log-load.c loads an old one: log-choose.c decides which copies can
  * be believed (log-epochs.c compares two of them), and log-merge.c merges their bitmaps.
@@ -136,6 +136,8 @@ struct dm_log {
    */
   uint64_t lease, latest_stamp;
   unsigned int quiet;           /* log_super.quiet, as the copies have it */
+  uint64_t sums;                /* see dm_log_sums; for the next superblock */
+  uint64_t next_sums;           /* see dm_log_clean_sums; 0: there is none */
 
   /* Commits, which are numbered. */
   bool leading;                 /* a thread is writing one, or keeps others from it */
@@ -162,6 +164,7 @@ struct dm_log {
   unsigned long current;        /* copies in use */
   unsigned long last;           /* copies that were in use last.  If the log is dead, only these can
                                  * be used again: see log-commit.c */
+  unsigned long before_death;   /* current, when the log died */
   uint64_t durable_sequence;    /* of the superblock that all copies in use have */
 
   /* The rest, and the fields of copies in use, belong to the thread that has set leading; until

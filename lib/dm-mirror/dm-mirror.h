@@ -10,6 +10,9 @@
  * mirror remembers nothing: a write that fails on any leg has failed, and that leg is not read
  * until the mirror is freed, unless it is the last.
  *
+ * With a log it can also have checksums (dm-sum.h).  Then whatever is read or copied is verified,
+ * and a leg that has wrong data gets the right data from another (I3, I4).
+ *
  * Offsets and counts are in sectors of the volume.  Legs are in the slots that the log has for them,
  * which may differ from the order in which they are given; a parameter "leg" is a slot.  The user
  * knows a leg by its number (dm_mirror_leg_number) or a name.  Functions that wait
@@ -25,6 +28,7 @@
 #include "block-device/block-device.h"
 #include "dm-io.h"
 #include "dm-log/dm-log.h"
+#include "dm-sum/dm-sum.h"
 
 struct dm_mirror;
 
@@ -75,6 +79,9 @@ enum dm_mirror_read {
 /* A field that is zero has its default.
  * log: NULL, or what dm_log_new or dm_log_load returned.  The mirror calls dm_log_start.  The log
  *   must live as long as the mirror, which does not free it.
+ * sums: NULL, or what dm_sum_new returned for that log.  The mirror calls dm_sum_start, and does not
+ *   free it.
+ * integrity: with sums: the mirror is to have checksums.
  * degraded: start although a leg in sync, or a copy of the log that was in use, is missing.
  * larger: legs may be larger than the log says, and then their stamps do not show if they were changed;
  *   their sizes are to be recorded with dm_mirror_grow.
@@ -97,6 +104,8 @@ enum dm_mirror_read {
 struct dm_mirror_options {
   enum dm_mirror_read policy;
   struct dm_log *log;
+  struct dm_sum *sums;
+  bool integrity;
   bool degraded;
   bool larger;
   unsigned int quorum;
@@ -147,14 +156,16 @@ extern unsigned int dm_mirror_block_size (const struct dm_mirror *mirror);
  */
 
 /* Read from a leg that is in sync for these sectors (R1).  If that fails, read from another; with
- * a log, the sectors are then written again to the leg that could not be read.
+ * a log, the sectors are then written again to the leg that could not be read.  The same happens if a
+ * block does not have its checksum; if it has that on no leg, the request fails (I3).
  */
 extern bool dm_mirror_read (struct dm_mirror *mirror, void *data,
                             sector_t sector, sector_t count,
                             struct dm_io_result *results);
 
 /* Do OP on all legs: DM_IO_WRITE, DM_IO_DISCARD or DM_IO_WRITE_ZEROES.  DATA is for DM_IO_WRITE
- * only.  Requests that overlap are done one after another, in the same order on all legs (W5).
+ * only.  Requests that overlap are done one after another, in the same order on all legs (W5).  With
+ * checksums, one that covers only a part of a block fails if that block has its checksum on no leg (I5).
  */
 extern bool dm_mirror_write (struct dm_mirror *mirror, enum dm_io_op op,
                              unsigned int flags, const void *data,
@@ -215,6 +226,7 @@ struct dm_mirror_leg_status {
   enum dm_mirror_state state;
   uint64_t since;               /* when that began, or at least the mirror: nsec since 1970 */
   uint64_t repaired;            /* bytes that could not be read and were written again */
+  uint64_t wrong;               /* bytes that were read, were wrong, and were written again */
   bool by_user;                 /* FAILED by dm_mirror_fail */
   bool stuck;                   /* it does not come back before the user does something */
   uint64_t out_of_sync;         /* bytes, in whole chunks */
@@ -232,6 +244,10 @@ struct dm_mirror_status {
   unsigned int log_copies, log_copies_all; /* in use, and all; 0, 0: no log */
   struct dm_log_copy_status copies[DM_IO_MAX_REGIONS]; /* all */
   const char *uuid;             /* of the log, or NULL */
+  bool integrity;               /* it has checksums: */
+  unsigned int sum_copies;      /* in so many copies, */
+  uint64_t to_sum;              /* but not yet of so many bytes */
+  uint64_t lost;                /* how often a block was needed that has its checksum on no leg */
   const char *refusing;         /* why writes fail now, or NULL */
   struct dm_mirror_leg_status legs[DM_IO_MAX_REGIONS];
 };
@@ -330,29 +346,45 @@ extern void dm_mirror_set_rate (struct dm_mirror *mirror, uint64_t rate);
 extern void dm_mirror_set_paused (struct dm_mirror *mirror, bool paused);
 extern bool dm_mirror_is_paused (const struct dm_mirror *mirror);
 
+/* Turn checksums on or off; only for a mirror with sums, after dm_mirror_start.  A thread of the mirror takes
+ * them from the legs.  Returns what dm_sum_turn does, or -EAGAIN if the thread cannot be started.
+ */
+extern int dm_mirror_set_integrity (struct dm_mirror *mirror, bool on);
+
 /*----------------------------------------------------------------------
  * Scrub
  */
 
-/* Consecutive sectors in which legs differ in the same way.  The sets have bit i for slot i. */
+/* Consecutive sectors in which legs differ in the same way, from each other or from the checksums.  The sets
+ * have bit i for slot i.
+ */
 struct dm_mirror_difference {
   sector_t sector, count;
   unsigned long legs;           /* those that were compared */
-  unsigned long wrong;          /* of these, the minority; 0: there is no majority */
+  unsigned long wrong;          /* of these, those that are wrong, perhaps all; 0: nobody knows */
+  bool by_sum;                  /* the checksums say so; else the majority does, or the user */
+  bool repaired;                /* they are right now, or not in sync any more */
 };
-typedef void dm_mirror_difference_fn (void *context, const struct dm_mirror_difference *difference);
 
-/* Compare the legs in sync with each other from SECTOR on, which is below dm_mirror_sectors, and call
- * FOUND for each difference, in order, with no lock held.  Only for a mirror with a log.  Waits
- * for I/O; if clients are active it leaves them half of the time.  Sets *COUNT to how many sectors were
- * dealt with, and returns
+struct dm_mirror_scrub {
+  bool repair;                  /* write again to the legs that are known to be wrong */
+  int from;                     /* -1; or, with repair, the leg that is right wherever no leg has the checksum */
+  /* Called for each difference, in order, with no lock held. */
+  void (*found) (void *context, const struct dm_mirror_difference *difference);
+  void *context;
+};
+
+/* Compare the legs in sync with each other, and with the checksums if there are any, from SECTOR on, which is
+ * below dm_mirror_sectors.  Checksums that are not known are taken where the legs agree.  Only for a mirror with
+ * a log.  Waits for I/O; if clients are active it leaves them half of the time.  Sets *COUNT to how many sectors
+ * were dealt with, and returns
  *   0        they were compared,
  *   1        all legs have zeroes there, and nothing had to be read,
  *   -EIO     they cannot be read from any leg,
- *   -EAGAIN  none were, since fewer than two legs are in sync, one is recovering or cannot be reached, they
- *            may differ there since a crash (R2), or old writes may still land (S5): try again later.
+ *   -EAGAIN  none were, since there is nothing to compare a leg with, one is recovering or cannot be reached,
+ *            they may differ there since a crash (R2), or old writes may still land (S5): try again later.
  */
-extern int dm_mirror_scrub (struct dm_mirror *mirror, sector_t sector, sector_t *count,
-                            dm_mirror_difference_fn *found, void *context);
+extern int dm_mirror_scrub (struct dm_mirror *mirror, const struct dm_mirror_scrub *scrub, sector_t sector,
+                            sector_t *count);
 
 #endif /* DMIO_DM_MIRROR_H */

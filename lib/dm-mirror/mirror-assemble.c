@@ -28,7 +28,7 @@
 
 #include "dm-mirror/mirror.h"
 
-/* What is found out about the legs.  All but late and stamps are sets of legs. */
+/* What is found out about the legs.  All but late, other_history and stamps are sets of legs. */
 struct findings {
   unsigned long given;          /* named by the caller */
   unsigned long there;          /* open */
@@ -38,6 +38,7 @@ struct findings {
   unsigned long unchanged;      /* stamps show that nobody has written them */
   unsigned long stamped;        /* with a stamp in the log */
   unsigned long distrusted;     /* perhaps written without the copies of the log that are there */
+  bool other_history;           /* the source may have been, too */
   unsigned long in_doubt;       /* writes of the last server may still land there (S5) */
   uint64_t late;                /* how long after the start they may, nsec */
   unsigned long behind;         /* last written earlier than other legs */
@@ -164,6 +165,7 @@ trust_one (struct dm_mirror *m, struct findings *f)
   unsigned long source = 1UL << mirror_given_first (m, m->in_sync);
 
   f->distrusted = mirror_all_legs (m) & ~source;
+  f->other_history = !(f->unchanged & source);
   if (f->stamped & source)
     f->distrusted &= ~f->unchanged;
   else                          /* nothing shows whether the source has changed */
@@ -377,6 +379,27 @@ report_legs (struct dm_mirror *m)
                      m->legs[i].reason);
 }
 
+/* All checks have passed: the checksums and the log are written for the first time. */
+static bool
+start_log (struct dm_mirror *m, const struct findings *f, char **error)
+{
+  int r;
+
+  if (m->sums != NULL && dm_sum_start (m->sums, m->options.integrity, !f->other_history) < 0) {
+    mirror_refuse (error, "not enough memory for the checksums; say integrity-cache= with less");
+    return false;
+  }
+  dm_log_distrust (m->log, f->distrusted & ~f->there);
+  r = dm_log_start (m->log, ~m->in_sync, f->lost | (f->distrusted & f->there));
+  if (r < 0)
+    mirror_refuse (error, "the log cannot be written: %s", g_strerror (-r));
+  else if (dm_sum_is_on (m->sums)) {
+    dm_sum_confirm (m->sums);
+    mirror_make_sum_copies (m);
+  }
+  return r == 0;
+}
+
 bool
 mirror_assemble (struct dm_mirror *m, unsigned int num_legs,
                  const struct dm_mirror_leg *legs, char **error)
@@ -386,7 +409,6 @@ mirror_assemble (struct dm_mirror *m, unsigned int num_legs,
   struct findings f = { .stamps = stamps };
   uint64_t now = clock_date ();
   unsigned int i;
-  int r;
 
   m->started = clock_now ();
   m->sectors = dm_log_volume (m->log);
@@ -399,13 +421,8 @@ mirror_assemble (struct dm_mirror *m, unsigned int num_legs,
     return false;
   choose_behind (m, &f);
   choose_doubtful (m, &f);
-  dm_log_distrust (m->log, f.distrusted & ~f.there);
-  r = dm_log_start (m->log, ~m->in_sync,
-                    f.lost | (f.distrusted & f.there));
-  if (r < 0) {
-    mirror_refuse (error, "the log cannot be written: %s", g_strerror (-r));
+  if (!start_log (m, &f, error))
     return false;
-  }
   set_states (m, &f);
   mirror_begin_doubt (m, f.in_doubt, m->started + f.late);
   for (i = 0; i < m->num_legs; i++)

@@ -71,12 +71,13 @@ try_to_close (struct dm_mirror *m, unsigned int leg)
   /* The copies beside a leg that was removed are removed by the user, too. */
   bool released = !(mirror_all_legs (m) & 1UL << leg) ||
     dm_log_release (m->log, leg, &kept);
+  bool sums_closed = m->sums == NULL || dm_sum_close_unused (m->sums);
 
   if (!released || mirror_is_leg_busy (m, leg))
     return soon;
   if (!bdev_is_released (l->region.bdev))
     why = close_device (m, leg);
-  return why == NULL && kept ? only_copy : why;
+  return why != NULL ? why : kept ? only_copy : sums_closed ? NULL : soon;
 }
 
 /* Called with closing.  Returns true unless it is worth trying again soon.  A request may have begun

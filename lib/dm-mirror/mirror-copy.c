@@ -16,6 +16,10 @@
  * need be (R2).  What is zero on the source is made zero on the target, unless it is already:
  * holes stay holes.
  *
+ * With checksums, what is read is verified before it is written (I4).  If it is wrong, or legs are made equal
+ * where no checksum is sure, all legs in sync are surveyed, and the best that they have is copied.  Its checksum
+ * counts from then on (I2).
+ *
  * Locks: the range of a piece; below it state_lock and those of the log.
  */
 
@@ -54,6 +58,9 @@ struct piece {
   unsigned long *sources;       /* every leg that is read is added to this set */
   sector_t sector, count;
   unsigned char *buffer;
+  bool equalize;                /* legs in sync are made equal */
+  bool verified;                /* there are checksums, and the piece consists of whole blocks */
+  uint64_t ticket;              /* then: from mirror_ticket */
 };
 
 /* Any leg in sync can be the source. */
@@ -78,45 +85,6 @@ flush_sources (struct dm_mirror *m, unsigned long legs)
 {
   if (COUNT (mirror_used (m)) > 1)
     mirror_flush_legs (m, legs & mirror_used (m) & ~mirror_unflushed (m));
-}
-
-/* Write DATA, or zeroes if it is NULL, to the targets that are still used.  One that fails is
- * dropped, so its copy does not count.  Returns 0; or -EIO if one that has failed stays in sync
- * (W4), or the log cannot be written.
- */
-static int
-write_targets (const struct piece *p, unsigned long targets, const void *data,
-               sector_t sector, sector_t count)
-{
-  struct dm_mirror *m = p->mirror;
-  const struct dm_io_request req = {
-    .op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
-    .mem = {
-      .type = DM_IO_VM,
-      .length = data != NULL ? count * DM_IO_SECTOR_SIZE : 0,
-      .ptr.vm = (void *) data,
-    },
-  };
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
-  struct mirror_failure failure = {
-    .op = req.op, .sector = sector, .count = count, .results = results,
-    .shown = p->shown,
-  };
-
-  targets &= mirror_used (m);
-  if (targets == 0)
-    return 0;
-  /* Reading may have taken longer than the lease, and no thread renews that while the mirror
-   * ends.
-   */
-  if (dm_log_keep_lease (m->log) < 0)
-    return -EIO;
-  failure.legs = mirror_run (m, &req, targets, sector, count, results);
-  if (failure.legs != 0)
-    mirror_failed (m, &failure);
-  __atomic_add_fetch (&m->copied, count * DM_IO_SECTOR_SIZE,
-                      __ATOMIC_RELAXED);
-  return (failure.legs & mirror_in_sync (m)) == 0 ? 0 : -EIO;
 }
 
 /* How many of COUNT sectors, from SECTOR on, read as zero according to the leg's extents. */
@@ -150,23 +118,7 @@ zero_targets (const struct piece *p, sector_t sector, sector_t count)
   FOR_EACH_LEG (i, p->targets & ~targets & mirror_used (m))
     if (zero_run (m, i, sector, count) < count)
       targets |= 1UL << i;
-  return write_targets (p, targets, NULL, sector, count);
-}
-
-static void
-log_unread (struct dm_mirror *m, unsigned int leg, sector_t sector,
-            sector_t count, int error)
-{
-  const struct failure failure = {
-    .region = leg,
-    .op = DM_IO_READ,
-    .offset = sector * DM_IO_SECTOR_SIZE,
-    .length = count * DM_IO_SECTOR_SIZE,
-    .error = error,
-    .consequence = "reading from the next region in sync, to copy it",
-  };
-
-  failure_log_add (m->failures, &failure);
+  return mirror_write_copy (m, targets, p->shown, NULL, sector, count);
 }
 
 /* Read from one of LEGS that is in sync, and if that fails from another.  If the leg has left the
@@ -190,7 +142,7 @@ read_source (struct dm_mirror *m, unsigned long legs, bool in_part,
   while (left != 0) {
     leg = choose_source (m, left);
     if (mirror_read_leg (m, leg, buffer, sector, count, &result) != 0) {
-      log_unread (m, leg, sector, count, result.error);
+      mirror_log_unread (m, leg, sector, count, result.error, "reading from the next region in sync, to copy it");
       if (result.error == EIO && !(mirror_offline (m) & 1UL << leg)) {
         *bad |= 1UL << leg;
         r = -EIO;
@@ -213,15 +165,6 @@ is_sound (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count
   return mirror_in_sync_for (m, sector, count) & 1UL << leg;
 }
 
-static void
-say_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector,
-               sector_t count)
-{
-  __atomic_add_fetch (&m->legs[leg].repaired, count * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
-  mirror_tell (m, leg, NOTICE_LEG_REPAIRED, ": %" PRIu64 " bytes at offset %" PRIu64 " that could not be "
-               "read have been written again", count * DM_IO_SECTOR_SIZE, sector * DM_IO_SECTOR_SIZE);
-}
-
 /* Called with the range locked, when the data of one leg, SHOWN, has been written to LEGS, which
  * could not be read.  A leg that still cannot be read has failed (R1).
  */
@@ -239,7 +182,7 @@ check_rewritten (struct dm_mirror *m, unsigned long legs, unsigned long shown,
     if (mirror_read_leg (m, i, buffer, sector, count, &results[i]) != 0)
       failure.legs |= 1UL << i;
     else
-      say_rewritten (m, i, sector, count);
+      mirror_tell_rewritten (m, i, sector, count);
   if (failure.legs != 0)
     mirror_failed (m, &failure);
 }
@@ -252,15 +195,31 @@ static void
 rewrite (struct dm_mirror *m, unsigned int source, unsigned long legs,
          unsigned long written, void *buffer, sector_t sector, sector_t count)
 {
-  const struct piece piece = { .mirror = m, .shown = 1UL << source };
-  unsigned long absent;
+  unsigned long shown = 1UL << source, absent;
 
   legs &= mirror_used (m);
   if (legs == 0 || dm_log_begin (m->log, sector, count, &absent) < 0)
     return;
-  write_targets (&piece, legs & ~written, buffer, sector, count);
-  check_rewritten (m, legs & mirror_used (m), piece.shown, buffer, sector, count);
+  mirror_write_copy (m, legs & ~written, shown, buffer, sector, count);
+  check_rewritten (m, legs & mirror_used (m), shown, buffer, sector, count);
   dm_log_end (m->log, sector, count);
+}
+
+/* Write DATA, which SOURCE has, to the targets.  The legs in WRONG have something else, whatever their extents
+ * say.  Sets *TARGETS to those that had to be written.
+ */
+static int
+write_data (const struct piece *p, unsigned int source, unsigned long wrong, const void *data,
+            sector_t sector, sector_t count, unsigned long *targets)
+{
+  struct piece rest = *p;
+
+  rest.targets &= ~(1UL << source) | p->rewritten | wrong;
+  rest.shown = p->rewritten != 0 ? 1UL << source : 0;
+  rest.rewritten |= wrong;
+  *targets = rest.targets;
+  return memory_is_zero (data, count * DM_IO_SECTOR_SIZE) ? zero_targets (&rest, sector, count) :
+    mirror_write_copy (p->mirror, rest.targets, rest.shown, data, sector, count);
 }
 
 /* Copy sectors that may be data.  If no leg can read all of them, copy each half by itself, down
@@ -269,11 +228,10 @@ rewrite (struct dm_mirror *m, unsigned int source, unsigned long legs,
 static int
 copy_data (const struct piece *p, sector_t sector, sector_t count)
 {
-  unsigned long bad;
+  unsigned long bad, written;
   int source = read_source (p->mirror, -1UL, false, p->buffer, sector, count,
                             &bad), r;
   sector_t half = mirror_half (p->mirror, count);
-  struct piece rest = *p;
 
   if (source == -EIO && half > 0 && !mirror_stopping (p->mirror)) {
     r = copy_data (p, sector, half);
@@ -284,13 +242,81 @@ copy_data (const struct piece *p, sector_t sector, sector_t count)
   *p->sources |= 1UL << source;
   if (bad != 0 && !is_sound (p->mirror, source, sector, count))
     return copy_data (p, sector, count);
-  rest.targets &= ~(1UL << source) | p->rewritten;
-  rest.shown = p->rewritten != 0 ? 1UL << source : 0;
-  rest.rewritten |= bad;        /* even if it is zero there according to their extents */
-  r = memory_is_zero (p->buffer, count * DM_IO_SECTOR_SIZE) ?
-    zero_targets (&rest, sector, count) :
-    write_targets (&rest, rest.targets, p->buffer, sector, count);
-  rewrite (p->mirror, source, bad, rest.targets, p->buffer, sector, count);
+  r = write_data (p, source, bad, p->buffer, sector, count, &written);
+  rewrite (p->mirror, source, bad, written, p->buffer, sector, count);
+  return r;
+}
+
+/* A block that has its checksum on no leg is copied to recovering legs all the same: it cannot be read there either,
+ * and without it they would never be in sync, which would leave all other blocks with fewer copies.
+ */
+static int
+copy_finding (void *context, const struct mirror_survey *s, const struct mirror_finding *f)
+{
+  struct piece p = *(const struct piece *) context;
+  unsigned long written;
+  int r;
+
+  if (f->verdict == MIRROR_UNREAD)
+    return copy_data (&p, f->sector, f->count);
+  if (f->verdict == MIRROR_UNPROVED)
+    return s->away == 0 && s->bad_sector ? NOT_READ : NOT_COPIED;
+  if (f->verdict == MIRROR_LOST) {
+    p.targets &= ~s->legs;
+    p.rewritten = 0;
+  }
+  mirror_settle (s, f);
+  *p.sources |= s->legs & 1UL << f->source;
+  r = write_data (&p, f->source, ~s->legs & 1UL << f->source, f->data, f->sector, f->count, &written);
+  if (r == 0 && p.equalize)
+    mirror_learn (s, f);
+  return r;
+}
+
+/* The same as copy_data, for a piece that is verified. */
+static int
+copy_verified (const struct piece *p, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = p->mirror;
+  unsigned long bad = 0, written;
+  int source = p->equalize && !mirror_sums_are_sure (m, sector, count) ? -1 :
+    read_source (m, -1UL, false, p->buffer, sector, count, &bad), r;
+
+  if (source >= 0 && bad == 0 && mirror_count_right (m, p->buffer, sector, count) == count) {
+    *p->sources |= 1UL << source;
+    return write_data (p, source, 0, p->buffer, sector, count, &written);
+  }
+  r = mirror_survey_all (m, p->equalize ? MIRROR_TO_EQUALIZE : MIRROR_TO_READ, sector, count, copy_finding,
+                         (void *) p);
+  return r == 0 || r == NOT_READ ? r : NOT_COPIED;
+}
+
+/* The extents of the source say that these sectors are zero.  Is that to be believed without reading? */
+static bool
+may_be_zero (const struct piece *p, sector_t sector, sector_t count)
+{
+  if (mirror_count_zero (p->mirror, sector, count) < count)
+    return false;
+  FOR_EACH_LEG (i, p->equalize ? sources (p->mirror) : 0)
+    if (zero_run (p->mirror, i, sector, count) < count)
+      return false;
+  return true;
+}
+
+/* ZERO is the piece for sectors that are zero. */
+static int
+copy_extent (const struct piece *p, const struct piece *zero, const struct bdev_extent *extent,
+             sector_t sector, sector_t count)
+{
+  int r;
+
+  if (!p->verified)
+    return extent->zero ? zero_targets (zero, sector, count) : copy_data (p, sector, count);
+  if (!extent->zero || !may_be_zero (p, sector, count))
+    return copy_verified (p, sector, count);
+  r = zero_targets (zero, sector, count);
+  if (r == 0 && p->equalize && p->ticket != DM_SUM_NO_TICKET)
+    dm_sum_set_zero (p->mirror->sums, p->ticket, sector / DM_SUM_SECTORS, dm_sum_blocks (count));
   return r;
 }
 
@@ -313,12 +339,12 @@ find_extents (const struct piece *p, sector_t at, unsigned long *source,
     extents[0] = (struct bdev_extent) { .length = length };
     n = 1;
   }
-  return bdev_round_extents (extents, n, m->block_size);
+  return bdev_round_extents (extents, n, p->verified ? DM_SUM_BYTES : m->block_size);
 }
 
 /* Called with the range of the piece locked. */
 static int
-copy_piece (const struct piece *p)
+copy_piece (struct piece *p)
 {
   sector_t at = p->sector, end = p->sector + p->count, length;
   struct bdev_extent extents[MAX_EXTENTS];
@@ -326,6 +352,9 @@ copy_piece (const struct piece *p)
   unsigned long source;
   int n, i, r = 0;
 
+  p->verified = mirror_can_verify (p->mirror, p->sector, p->count);
+  if (p->verified)
+    p->ticket = mirror_ticket (p->mirror, p->sector, p->count);
   while (at < end) {
     n = find_extents (p, at, &source, extents);
     *p->sources |= source;
@@ -333,8 +362,7 @@ copy_piece (const struct piece *p)
     zero.shown = p->rewritten != 0 ? source : 0;
     for (i = 0; i < n && at < end; i++) {
       length = MIN (extents[i].length / DM_IO_SECTOR_SIZE, end - at);
-      r = worse (r, extents[i].zero ? zero_targets (&zero, at, length) :
-                 copy_data (p, at, length));
+      r = worse (r, copy_extent (p, &zero, &extents[i], at, length));
       at += length;
     }
   }
@@ -367,7 +395,7 @@ rewritten_of (const struct dm_mirror *m, const struct mirror_item *item)
  * lost nothing that the last server flushed.
  */
 static int
-reconcile_piece (const struct piece *p, const struct mirror_item *item)
+reconcile_piece (struct piece *p, const struct mirror_item *item)
 {
   struct dm_mirror *m = p->mirror;
   unsigned long absent;
@@ -393,7 +421,7 @@ copy_locked (struct dm_mirror *m, struct mirror_item *item, sector_t sector,
 {
   struct piece piece = {
     .mirror = m, .sector = sector, .count = count, .buffer = buffer,
-    .sources = &item->sources,
+    .sources = &item->sources, .equalize = item->reconcile || item->rewrite,
   };
   struct range_lock range;
   int r = -EIO;
@@ -401,7 +429,7 @@ copy_locked (struct dm_mirror *m, struct mirror_item *item, sector_t sector,
   range_lock (&m->ranges, &range, sector, count);
   piece.targets = targets_of (m, item);
   piece.rewritten = rewritten_of (m, item);
-  if (item->reconcile || item->rewrite)
+  if (piece.equalize)
     r = reconcile_piece (&piece, item);
   else if (piece.targets != 0)
     r = copy_piece (&piece);
@@ -417,7 +445,7 @@ mirror_make_alike (struct dm_mirror *m, sector_t sector, sector_t count,
   struct mirror_item item = { .reconcile = true };
   struct piece piece = {
     .mirror = m, .sector = sector, .count = count, .buffer = buffer,
-    .sources = &item.sources,
+    .sources = &item.sources, .equalize = true,
   };
   struct range_lock range;
   unsigned long absent;
@@ -455,6 +483,7 @@ mirror_zero_end (struct dm_mirror *m, struct mirror_item *item)
   FOR_EACH_LEG (i, legs)
     if (zero > 0)
       zero = zero_run (m, i, sector, zero);
+  zero = mirror_count_zero (m, sector, zero);
   if (!(sources (m) & 1UL << source))
     zero = 0;                   /* it was dropped, so it may have lost writes */
   range_unlock (&m->ranges, &range);
@@ -497,17 +526,52 @@ mirror_copy_item (struct dm_mirror *m, struct mirror_item *item,
  * Repairing legs that could not be read (R1)
  */
 
+/* A part of the volume, with its range locked, and the legs that could not be read there. */
+struct repair {
+  struct dm_mirror *mirror;
+  unsigned long legs;
+  unsigned char *buffer;
+};
+
+static void
+repair_unverified (const struct repair *r, sector_t sector, sector_t count)
+{
+  unsigned long bad;
+  int source;
+
+  do
+    source = read_source (r->mirror, ~r->legs, true, r->buffer, sector, count, &bad);
+  while (source >= 0 && !is_sound (r->mirror, source, sector, count));
+  if (source >= 0)
+    rewrite (r->mirror, source, bad | r->legs, 0, r->buffer, sector, count);
+}
+
+static int
+repair_finding (void *context, const struct mirror_survey *s, const struct mirror_finding *f)
+{
+  const struct repair *r = context;
+  unsigned long in_part = r->legs & ~s->legs & mirror_used (r->mirror); /* a survey does not read these */
+
+  if (f->verdict == MIRROR_UNREAD)      /* but one of them may have it */
+    repair_unverified (r, f->sector, f->count);
+  else if (mirror_settle (s, f) && in_part != 0)
+    mirror_mend (s, f, in_part);
+  return 0;
+}
+
 void
 mirror_repair (struct dm_mirror *m, unsigned long legs, sector_t sector,
                sector_t count)
 {
-  g_autofree unsigned char *buffer =
-    g_try_malloc (MIN (count, MIRROR_PIECE) * DM_IO_SECTOR_SIZE);
-  sector_t end = sector + count;
+  g_autofree unsigned char *buffer = NULL;
+  struct repair repair = { .mirror = m, .legs = legs };
   struct range_lock range;
-  unsigned long bad;
-  int source;
+  sector_t end;
 
+  if (dm_sum_is_on (m->sums))
+    mirror_whole_blocks (m, &sector, &count);
+  end = sector + count;
+  repair.buffer = buffer = g_try_malloc (MIN (count, MIRROR_PIECE) * DM_IO_SECTOR_SIZE);
   if (buffer == NULL) {
     g_warning ("no memory to rewrite what could not be read");
     return;
@@ -515,11 +579,10 @@ mirror_repair (struct dm_mirror *m, unsigned long legs, sector_t sector,
   for (; sector < end; sector += count) {
     count = MIN (MIRROR_PIECE, end - sector);
     range_lock (&m->ranges, &range, sector, count);
-    do
-      source = read_source (m, ~legs, true, buffer, sector, count, &bad);
-    while (source >= 0 && !is_sound (m, source, sector, count));
-    if (source >= 0)
-      rewrite (m, source, bad | legs, 0, buffer, sector, count);
+    if (mirror_can_verify (m, sector, count))
+      mirror_survey_all (m, MIRROR_TO_READ, sector, count, repair_finding, &repair);
+    else
+      repair_unverified (&repair, sector, count);
     range_unlock (&m->ranges, &range);
   }
 }

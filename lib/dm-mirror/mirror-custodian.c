@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The custodian, a thread.  It flushes the legs and marks dirty chunks clean that are idle (W2),
- * records the stamps of the legs, and notices files of legs and of log copies that are deleted or
+/* The custodian, a thread.  It flushes the legs and the checksums, marks dirty chunks clean that are idle
+ * (W2, I1), records the stamps of the legs, and notices files of legs and of log copies that are deleted or
  * replaced while they are in use.  Copies of the log that have failed are brought into use again.
  * state_lock is not held during I/O to legs.
  */
@@ -93,9 +93,12 @@ mirror_clean (struct dm_mirror *m)
    * the leg was revived in an outage.  mirror_stamp has taken state_lock since the flush, so
    * unflushed has all such legs.
    */
-  if (mirror_flush_legs (m, legs) == 0 && mirror_stamp (m) &&
-      mirror_unflushed (m) == 0)
+  if (mirror_flush_legs (m, legs) < 0 || !mirror_stamp (m) || mirror_unflushed (m) != 0)
+    return;
+  if (m->sums == NULL)
     dm_log_clean_end (m->log);
+  else if (dm_sum_sync (m->sums, true) && dm_log_clean_end (m->log) == 0)
+    dm_sum_confirm (m->sums);
 }
 
 static void

@@ -344,6 +344,57 @@ mirror_flush_legs (struct dm_mirror *m, unsigned long legs)
   return -EIO;
 }
 
+int
+mirror_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long shown, const void *data,
+                   sector_t sector, sector_t count)
+{
+  const struct dm_io_request req = {
+    .op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
+    .mem = {
+      .type = DM_IO_VM,
+      .length = data != NULL ? count * DM_IO_SECTOR_SIZE : 0,
+      .ptr.vm = (void *) data,
+    },
+  };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  struct mirror_failure failure = {
+    .op = req.op, .sector = sector, .count = count, .results = results,
+    .shown = shown,
+  };
+
+  targets &= mirror_used (m);
+  if (targets == 0)
+    return 0;
+  /* Reading may have taken longer than the lease, and no thread renews that while the mirror
+   * ends.
+   */
+  if (dm_log_keep_lease (m->log) < 0)
+    return -EIO;
+  failure.legs = mirror_run (m, &req, targets, sector, count, results);
+  if (failure.legs != 0)
+    mirror_failed (m, &failure);
+  __atomic_add_fetch (&m->copied, count * DM_IO_SECTOR_SIZE,
+                      __ATOMIC_RELAXED);
+  return (failure.legs & mirror_in_sync (m)) == 0 ? 0 : -EIO;
+}
+
+void
+mirror_touch_legs (struct dm_mirror *m, unsigned long legs, const char *advice)
+{
+  struct bdev_stamp stamp;
+  int r;
+
+  FOR_EACH_LEG (i, legs) {
+    r = bdev_touch (m->legs[i].region.bdev);
+    if (r < 0 && !__atomic_exchange_n (&m->legs[i].untouchable, true, __ATOMIC_RELAXED))
+      g_warning ("region %u (%s): its time of modification cannot be set: %s; %s",
+                 mirror_number (m, i), m->legs[i].name, g_strerror (-r), advice);
+    r = bdev_stamp (m->legs[i].region.bdev, &stamp);
+    if (r < 0)
+      mirror_failed_flush (m, i, -r);
+  }
+}
+
 bool
 mirror_is_last (struct dm_mirror *m, unsigned int leg)
 {

@@ -18,8 +18,8 @@
 /* What is being copied while the volume grows is copied again, as its last chunk may have been shorter
  * then.
  */
-int
-dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
+static int
+grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
 {
   struct bdev_stamp stamps[DM_IO_MAX_REGIONS] = { 0 };
   sector_t before = mirror_sectors (m);
@@ -42,5 +42,25 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   if (r == 0 && volume > before)
     notice (NOTICE_VOLUME_GROWN, -1, NULL, "the volume has grown from %" PRIu64 " to %" PRIu64 " bytes",
             before * DM_IO_SECTOR_SIZE, volume * DM_IO_SECTOR_SIZE);
+  return r;
+}
+
+/* If the last block was short, it gets another checksum when it is made equal. */
+int
+dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
+{
+  const uint64_t unknown = 0;
+  sector_t before = mirror_sectors (m), last = before - before % DM_SUM_SECTORS;
+  struct range_lock range;
+  int r;
+
+  if (m->sums == NULL)
+    return grow (m, volume, sectors);
+  dm_sum_grow (m->sums, volume);
+  range_lock (&m->ranges, &range, last, DM_SUM_SECTORS);
+  if (last < before && volume > before)
+    dm_sum_set (m->sums, DM_SUM_NO_TICKET, last / DM_SUM_SECTORS, 1, &unknown);
+  r = grow (m, volume, sectors);
+  range_unlock (&m->ranges, &range);
   return r;
 }

@@ -220,6 +220,17 @@ mirror_read_leg (struct dm_mirror *m, unsigned int leg, void *data,
   return result->error;
 }
 
+void
+mirror_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  struct io_region where;
+
+  FOR_EACH_LEG (i, legs) {
+    where = mirror_on_leg (m, i, sector, count);
+    bdev_uncache (where.bdev, where.sector * DM_IO_SECTOR_SIZE, where.count * DM_IO_SECTOR_SIZE);
+  }
+}
+
 sector_t
 mirror_half (const struct dm_mirror *m, sector_t count)
 {

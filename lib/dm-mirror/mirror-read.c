@@ -34,24 +34,6 @@ choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector,
   return read_balance_choose (&m->balance, legs, sector, count);
 }
 
-static void
-log_failed_read (struct dm_mirror *m, unsigned int leg, sector_t sector,
-                 sector_t count, int error, bool last)
-{
-  struct failure failure = {
-    .region = leg,
-    .op = DM_IO_READ,
-    .offset = sector * DM_IO_SECTOR_SIZE,
-    .length = count * DM_IO_SECTOR_SIZE,
-    .error = error,
-    .consequence = last ? "no other region in sync is left to read" :
-      "reading from the next region in sync",
-  };
-
-  if (!bdev_is_released (m->legs[leg].region.bdev)) /* else the user has just failed it */
-    failure_log_add (m->failures, &failure);
-}
-
 /* Read from one leg that is in sync for these sectors after another, until one succeeds.  Adds
  * those that fail to *FAILED.
  */
@@ -78,7 +60,8 @@ read_once (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
     left = r.legs & ~tried;
     if (results[leg].error == 0)
       continue;                 /* it has left its set meanwhile, and may show wrong data */
-    log_failed_read (m, leg, sector, count, results[leg].error, left == 0);
+    mirror_log_unread (m, leg, sector, count, results[leg].error, left == 0 ?
+                       "no other region in sync is left to read" : "reading from the next region in sync");
   }
   return false;
 }
@@ -213,21 +196,49 @@ read_alike (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
 /* If a write to these chunks has failed on all legs in sync meanwhile, what was read may include a
  * part of it, which may be gone after the chunks have been reconciled (W4): so read again.
  */
-bool
-dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector,
-                sector_t count, struct dm_io_result *results)
+static bool
+read_settled (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool verified,
+              struct dm_io_result *results)
 {
   unsigned int all, before, now;
   bool ok;
 
-  mirror_note_request (m);
   do {
     all = count_differences (m);
     before = sum_differences (m, all, sector, count);
-    ok = read_alike (m, data, sector, count, results);
+    ok = read_alike (m, data, sector, count, results) && (!verified || mirror_verify (m, data, sector, count));
     now = count_differences (m);
   } while (now != all && before != sum_differences (m, now, sector, count));
   return ok;
+}
+
+/* Only whole blocks can be verified. */
+static bool
+read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count, struct dm_io_result *results)
+{
+  g_autofree unsigned char *blocks = NULL;
+  sector_t first = sector, all = count;
+
+  mirror_whole_blocks (m, &first, &all);
+  if (all == count)
+    return read_settled (m, data, sector, count, true, results);
+  memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
+  blocks = g_try_malloc (all * DM_IO_SECTOR_SIZE);
+  if (blocks == NULL)
+    g_warning ("no memory to read whole blocks, which could be verified");
+  if (blocks == NULL || !read_settled (m, blocks, first, all, true, results))
+    return false;
+  memcpy (data, blocks + (sector - first) * DM_IO_SECTOR_SIZE, count * DM_IO_SECTOR_SIZE);
+  return true;
+}
+
+bool
+dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector,
+                sector_t count, struct dm_io_result *results)
+{
+  mirror_note_request (m);
+  return dm_sum_is_on (m->sums) ? read_verified (m, data, sector, count, results) :
+    read_settled (m, data, sector, count, false, results);
 }
 
 static int
@@ -270,7 +281,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
   } while (r < 0 && left != 0);
   if (differences != count_differences (m))
     return all_data (extents, count);
-  return r < 0 ? r : bdev_round_extents (extents, r, m->block_size);
+  return r < 0 ? r : mirror_verify_extents (m, sector, extents, bdev_round_extents (extents, r, m->block_size));
 }
 
 int

@@ -370,21 +370,11 @@ static bool
 show_change (struct dm_mirror *m)
 {
   unsigned long legs = mirror_in_sync (m), absent;
-  struct bdev_stamp stamp;
-  int r;
 
   if (dm_log_begin (m->log, 0, 1, &absent) < 0)
     return false;
-  FOR_EACH_LEG (i, legs) {
-    r = bdev_touch (m->legs[i].region.bdev);
-    if (r < 0)
-      g_warning ("region %u (%s): its time of modification cannot be set: %s; do not start "
-                 "with only copies of the log that were not in use when a leg was added",
-                 mirror_number (m, i), m->legs[i].name, g_strerror (-r));
-    r = bdev_stamp (m->legs[i].region.bdev, &stamp);
-    if (r < 0)
-      mirror_failed_flush (m, i, -r);
-  }
+  mirror_touch_legs (m, legs, "do not start with only copies of the log that were not in use when a leg "
+                     "was added");
   dm_log_end (m->log, 0, 1);
   return true;
 }

@@ -19,15 +19,15 @@
  * One leg
  */
 
-/* Log what was left out of the lines about this leg, if it is time to. */
+/* Log what was left out of these lines, if it is time to. */
 static void
-catch_up (struct dm_mirror *m, unsigned int leg)
+catch_up (struct dm_mirror *m, struct line_limit *lines)
 {
   g_autofree char *line = NULL;
   GLogLevelFlags level;
 
   pthread_mutex_lock (&m->report_lock);
-  line = line_limit_end (&m->legs[leg].lines, &level);
+  line = line_limit_end (lines, &level);
   pthread_mutex_unlock (&m->report_lock);
   if (line != NULL)
     g_log (G_LOG_DOMAIN, level, "%s", line);
@@ -36,16 +36,25 @@ catch_up (struct dm_mirror *m, unsigned int leg)
 void
 mirror_report_left_out (struct dm_mirror *m)
 {
-  FOR_EACH_LEG (i, mirror_all_legs (m))
-    catch_up (m, i);
+  FOR_EACH_LEG (i, mirror_all_legs (m)) {
+    catch_up (m, &m->legs[i].lines[LINES_OF_STATE]);
+    if (m->sums != NULL)
+      catch_up (m, &m->legs[i].lines[LINES_OF_DATA]);
+  }
 }
 
-/* What a leg that keeps failing and returning does all the time. */
+static bool
+is_of_data (enum notice_kind kind)
+{
+  return kind == NOTICE_LEG_WRONG || kind == NOTICE_DATA_LOST;
+}
+
+/* What a leg does all the time that keeps failing and returning, or has much wrong data. */
 static bool
 is_repetitive (enum notice_kind kind)
 {
   return kind == NOTICE_LEG_FAILED || kind == NOTICE_LEG_USED || kind == NOTICE_LEG_RECOVERING ||
-    kind == NOTICE_LEG_IN_SYNC;
+    kind == NOTICE_LEG_IN_SYNC || is_of_data (kind);
 }
 
 static void
@@ -54,11 +63,12 @@ tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *
   struct leg *l = &m->legs[leg];
   unsigned int number = mirror_number (m, leg);
   g_autofree char *message = g_strdup_printf ("region %u (%s)%s", number, l->name, what);
+  struct line_limit *lines = &l->lines[is_of_data (kind) ? LINES_OF_DATA : LINES_OF_STATE];
   bool logged;
 
-  catch_up (m, leg);
+  catch_up (m, lines);
   pthread_mutex_lock (&m->report_lock);
-  logged = !is_repetitive (kind) || line_limit_allows (&l->lines, notice_level (kind), message);
+  logged = !is_repetitive (kind) || line_limit_allows (lines, notice_level (kind), message);
   pthread_mutex_unlock (&m->report_lock);
   notice_tell (&(struct notice) {
     .kind = kind, .leg = number, .name = l->name, .message = message, .unlogged = !logged,
@@ -75,6 +85,31 @@ mirror_tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const
   what = g_strdup_vprintf (fmt, args);
   va_end (args);
   tell (m, leg, kind, what);
+}
+
+void
+mirror_tell_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  __atomic_add_fetch (&m->legs[leg].repaired, count * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
+  mirror_tell (m, leg, NOTICE_LEG_REPAIRED, ": %" PRIu64 " bytes at offset %" PRIu64 " that could not be "
+               "read have been written again", count * DM_IO_SECTOR_SIZE, sector * DM_IO_SECTOR_SIZE);
+}
+
+void
+mirror_log_unread (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count, int error,
+                   const char *consequence)
+{
+  const struct failure failure = {
+    .region = leg,
+    .op = DM_IO_READ,
+    .offset = sector * DM_IO_SECTOR_SIZE,
+    .length = count * DM_IO_SECTOR_SIZE,
+    .error = error,
+    .consequence = consequence,
+  };
+
+  if (!bdev_is_released (m->legs[leg].region.bdev)) /* else the user has just failed it */
+    failure_log_add (m->failures, &failure);
 }
 
 /* Called with state_lock.  True if this leg is recovering and another tenth is done; *LEFT: chunks. */

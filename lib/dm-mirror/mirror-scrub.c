@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Scrub: legs in sync are read and compared, to find data that a disk has changed by itself.  Where
- * they differ nothing is written: only the user knows more.  A block that one leg cannot read is written
- * again there (R1), but only if the others agree on it.
+/* Scrub: legs in sync are read and compared, with each other and with the checksums, to find data that a disk has
+ * changed by itself.  Where they differ nothing is written, unless the user wants that.  A block that one leg cannot
+ * read is written again there (R1), but only if the others agree on it.  Checksums that are new are taken in the same
+ * way.
  *
  * A difference is no proof while a write is under way, so what is compared is locked; nor where legs may
  * differ since a crash (R2) or an old write may still land (S5), nor on a leg that recovers.  The copiers
@@ -21,216 +22,139 @@
 
 #include "dm-mirror/mirror.h"
 
-/* How many sectors are compared at once, under one range lock; and in one call. */
-#define PIECE 512
+/* How many sectors are compared in one call; and how many zeroes, if their checksums have to be looked at. */
 #define WINDOW 4096
+#define ZERO_WINDOW (2 * 1024 * 1024)
 
-/* Differences are told in blocks of this many sectors. */
-#define BLOCK (DM_IO_PAGE_SIZE / DM_IO_SECTOR_SIZE)
-
-/* The same sectors of several legs. */
-struct piece {
+/* One call of dm_mirror_scrub or mirror_take_sums. */
+struct scrubber {
   struct dm_mirror *mirror;
-  sector_t sector, count;
+  const struct dm_mirror_scrub *scrub;
+  bool filling;                 /* it is for the checksums, so legs may be recovering */
+  uint64_t ticket;              /* then: for dm_sum_fill */
   unsigned long legs;
-  unsigned long bad;            /* of these, those that cannot be read */
-  unsigned char *data;          /* COUNT sectors of each leg, one leg after another */
-  bool differ;                  /* those that can be read do */
+  struct mirror_survey survey;
+  bool unread;                  /* of the last piece: no leg can read it */
+  unsigned int n;               /* its differences */
+  struct dm_mirror_difference differences[MIRROR_SURVEY_BLOCKS];
 };
 
 /*----------------------------------------------------------------------
- * Comparing
- */
-
-/* What LEG has at AT, which counts from the beginning of the piece. */
-static const unsigned char *
-data_of (const struct piece *p, unsigned int leg, sector_t at)
-{
-  return p->data + (COUNT (p->legs & ((1UL << leg) - 1)) * p->count + at) * DM_IO_SECTOR_SIZE;
-}
-
-/* The legs that can be read and have the same as LEG there. */
-static unsigned long
-alike (const struct piece *p, unsigned int leg, sector_t at, sector_t count)
-{
-  unsigned long legs = 0;
-
-  FOR_EACH_LEG (i, p->legs & ~p->bad)
-    if (memcmp (data_of (p, i, at), data_of (p, leg, at), count * DM_IO_SECTOR_SIZE) == 0)
-      legs |= 1UL << i;
-  return legs;
-}
-
-/* The legs that differ from more than half of all; or 0, if there is no such majority. */
-static unsigned long
-find_wrong (const struct piece *p, sector_t at, sector_t count)
-{
-  unsigned long all = p->legs & ~p->bad, legs;
-
-  FOR_EACH_LEG (i, all) {
-    legs = alike (p, i, at, count);
-    if (2 * COUNT (legs) > COUNT (all))
-      return all & ~legs;
-  }
-  return 0;
-}
-
-/* Do the legs that could be read, at least one, differ? */
-static bool
-differ (const struct piece *p, sector_t at, sector_t count)
-{
-  unsigned long legs = p->legs & ~p->bad;
-
-  return alike (p, FIRST (legs), at, count) != legs;
-}
-
-/* Tell where they do. */
-static void
-tell_differences (const struct piece *p, dm_mirror_difference_fn *found, void *context)
-{
-  struct dm_mirror_difference d = { .legs = p->legs & ~p->bad };
-  sector_t at, count;
-  unsigned long wrong;
-  bool here;
-
-  for (at = 0; at < p->count; at += count) {
-    count = MIN (BLOCK, p->count - at);
-    here = differ (p, at, count);
-    wrong = here ? find_wrong (p, at, count) : 0;
-    if (d.count > 0 && (!here || wrong != d.wrong)) {
-      found (context, &d);
-      d.count = 0;
-    }
-    if (here && d.count == 0)
-      d.sector = p->sector + at;
-    d.count += here ? count : 0;
-    d.wrong = wrong;
-  }
-  if (d.count > 0)
-    found (context, &d);
-}
-
-/*----------------------------------------------------------------------
- * Reading
+ * One piece
  */
 
 /* The legs to compare; 0 if that has to wait. */
 static unsigned long
-comparable (const struct dm_mirror *m)
+comparable (const struct scrubber *c)
 {
+  const struct dm_mirror *m = c->mirror;
   unsigned long legs = mirror_in_sync (m);
   unsigned long not_now = mirror_offline (m) | mirror_unflushed (m) |
     __atomic_load_n (&m->in_doubt, __ATOMIC_ACQUIRE);
 
-  return mirror_recovering (m) == 0 && (legs & not_now) == 0 && COUNT (legs) > 1 ? legs : 0;
+  return (c->filling || mirror_recovering (m) == 0) && (legs & not_now) == 0 &&
+    (COUNT (legs) > 1 || dm_sum_is_on (m->sums)) ? legs : 0;
 }
 
-static void
-log_bad (const struct piece *p, unsigned int leg, int error)
-{
-  const struct failure failure = {
-    .region = leg,
-    .op = DM_IO_READ,
-    .offset = p->sector * DM_IO_SECTOR_SIZE,
-    .length = p->count * DM_IO_SECTOR_SIZE,
-    .error = error,
-    .consequence = "its blocks are read one by one",
-  };
-
-  if (!bdev_is_released (p->mirror->legs[leg].region.bdev)) /* else the user has just failed it */
-    failure_log_add (p->mirror->failures, &failure);
-}
-
-/* Returns 0, or -EAGAIN if a connection was lost: that says nothing about the data. */
-static int
-read_legs (struct piece *p)
-{
-  struct dm_io_result result;
-
-  p->bad = 0;
-  FOR_EACH_LEG (i, p->legs) {
-    if (mirror_read_leg (p->mirror, i, (unsigned char *) data_of (p, i, 0), p->sector, p->count,
-                         &result) == 0)
-      continue;
-    if (result.error == ENOTCONN)
-      return -EAGAIN;
-    log_bad (p, i, result.error);
-    p->bad |= 1UL << i;
-  }
-  return 0;
-}
-
-/* False if some of these chunks may differ, since a crash (R2) or a write that failed on all legs (W4). */
-static bool
-should_be_alike (const struct piece *p)
-{
-  sector_t chunk = dm_log_chunk (p->mirror->log);
-  uint64_t end = (p->sector + p->count + chunk - 1) / chunk;
-
-  return dm_log_next_unreconciled (p->mirror->log, p->sector / chunk, end) == end;
-}
-
-/* Called with the range locked.  A leg that has left the set while it was read may show anything.  Nor may
- * one that has lost a write, of which only a flush tells.
+/* Called with the range locked.  False if the legs have changed; or if some of these chunks may differ, since a crash
+ * (R2) or a write that failed on all legs (W4).
  */
-static int
-read_and_compare (struct piece *p)
+static bool
+should_be_alike (const struct scrubber *c, sector_t sector, sector_t count)
 {
-  int r = comparable (p->mirror) == p->legs && should_be_alike (p) ? read_legs (p) : -EAGAIN;
+  sector_t chunk = dm_log_chunk (c->mirror->log);
+  uint64_t end = MIN ((sector + count + chunk - 1) / chunk, mirror_chunks (c->mirror));
 
-  p->differ = r == 0 && p->bad != p->legs && differ (p, 0, p->count);
-  if (p->differ)
-    mirror_flush_legs (p->mirror, p->legs);
-  return r == 0 && comparable (p->mirror) != p->legs ? -EAGAIN : r;
+  return comparable (c) == c->legs && dm_log_next_unreconciled (c->mirror->log, sector / chunk, end) == end;
+}
+
+/* Called with the range locked.  True if the legs that were wrong have been written again. */
+static bool
+repair (struct scrubber *c, struct mirror_finding *f)
+{
+  struct mirror_survey *s = &c->survey;
+  int from = c->scrub->from;
+
+  if (!c->scrub->repair || f->verdict == MIRROR_UNPROVED)
+    return false;
+  if (f->verdict != MIRROR_PROVED && from >= 0 && s->legs & ~s->bad & 1UL << from)
+    mirror_overrule (s, f, from);
+  return f->verdict != MIRROR_UNDECIDED && f->verdict != MIRROR_LOST && mirror_mend (s, f, f->wrong | s->bad);
+}
+
+/* Called with the range locked. */
+static void
+take_finding (struct scrubber *c, struct mirror_finding *f)
+{
+  struct mirror_survey *s = &c->survey;
+  bool by_sum = f->verdict == MIRROR_PROVED || f->verdict == MIRROR_LOST || f->verdict == MIRROR_UNPROVED;
+  bool repaired;
+
+  if (f->verdict == MIRROR_AGREED || (f->verdict == MIRROR_MAJORITY && c->filling))
+    mirror_learn (s, f);
+  c->unread = s->bad == s->legs && f->verdict != MIRROR_PROVED;
+  if (f->wrong == 0)
+    return;
+  c->differences[c->n] = (struct dm_mirror_difference) {
+    .sector = f->sector, .count = f->count, .legs = s->legs & ~s->bad, .wrong = f->wrong, .by_sum = by_sum,
+  };
+  repaired = repair (c, f);
+  if (!by_sum)
+    c->differences[c->n].wrong = f->verdict == MIRROR_UNDECIDED ? 0 : f->wrong;
+  c->differences[c->n++].repaired = repaired;
 }
 
 /* Compare COUNT sectors, and tell of differences if all legs can read them or ANYHOW is set.  Returns 0 or
  * -EAGAIN.
  */
 static int
-look (struct piece *p, sector_t sector, sector_t count, bool anyhow,
-      dm_mirror_difference_fn *found, void *context)
+look (struct scrubber *c, sector_t sector, sector_t count, bool anyhow)
 {
+  struct mirror_survey *s = &c->survey;
   struct range_lock range;
-  int r;
+  unsigned int i;
+  bool ok;
 
-  p->sector = sector;
-  p->count = count;
-  range_lock (&p->mirror->ranges, &range, sector, count);
-  r = read_and_compare (p);
-  range_unlock (&p->mirror->ranges, &range);
-  if (r == 0 && p->differ && (p->bad == 0 || anyhow))
-    tell_differences (p, found, context);
-  return r;
+  c->n = 0;
+  range_lock (&c->mirror->ranges, &range, sector, count);
+  ok = should_be_alike (c, sector, count) && mirror_survey (s, sector, count) == 0 && s->away == 0 &&
+    s->legs == c->legs && comparable (c) == c->legs;
+  for (i = 0; ok && (s->bad == 0 || anyhow) && i < s->n; i++)
+    take_finding (c, &s->findings[i]);
+  range_unlock (&c->mirror->ranges, &range);
+  for (i = 0; i < c->n; i++)
+    c->scrub->found (c->scrub->context, &c->differences[i]);
+  return ok ? 0 : -EAGAIN;
 }
 
 /* Compare *COUNT sectors; or if a leg cannot read all of them, only up to the block that it cannot read,
- * as a disk may need long for each try.  UNIT: sectors of a block.  Sets *COUNT to how many are done.
+ * as a disk may need long for each try.  Sets *COUNT to how many are done.
  */
 static int
-scrub_piece (struct piece *p, sector_t sector, sector_t *count, sector_t unit,
-             dm_mirror_difference_fn *found, void *context)
+scrub_piece (struct scrubber *c, sector_t sector, sector_t *count)
 {
-  sector_t all = *count, done;
-  int r = look (p, sector, all, false, found, context);
+  const struct mirror_survey *s = &c->survey;
+  sector_t all = *count, done, n = 0;
+  int r = look (c, sector, all, false);
 
-  if (r < 0 || p->bad == 0)
+  if (r < 0 || s->bad == 0)
     return r;
-  for (done = 0; done < all; done += p->count) {
-    r = look (p, sector + done, MIN (unit, all - done), true, found, context);
-    if (r < 0 || p->bad != 0)
+  for (done = 0; done < all; done += n) {
+    n = MIN (DM_SUM_SECTORS, all - done);
+    r = look (c, sector + done, n, true);
+    if (r < 0 || s->bad != 0)
       break;
   }
   *count = done;
   if (done == all)
     return 0;                   /* it could be read now */
-  if (r < 0 || p->bad == p->legs) {
-    *count = done > 0 ? done : p->count;
+  if (r < 0 || c->unread) {
+    *count = done > 0 ? done : n;
     return done > 0 ? 0 : r < 0 ? r : -EIO; /* the next call tells of it */
   }
-  if (!p->differ)
-    mirror_repair (p->mirror, p->bad, p->sector, p->count);
-  *count += p->count;
+  if (c->n == 0)
+    mirror_repair (c->mirror, s->bad, sector + done, n);
+  *count += n;
   return 0;
 }
 
@@ -255,19 +179,32 @@ zero_on_all (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t 
   return count;
 }
 
-/* This has taken since BEGUN (clock_now).  If clients are active, leave them as much time. */
-static void
-leave_time (struct dm_mirror *m, uint64_t begun)
+/* How many of COUNT sectors need not be read, in whole blocks: they are zero on all legs, and no checksum says
+ * otherwise.
+ */
+static sector_t
+skip_zeroes (struct scrubber *c, sector_t sector, sector_t count)
 {
-  uint64_t now = clock_now (), until = now + MIN (now - begun, NSEC_PER_SEC);
-  struct mirror_work *w = &m->work;
+  struct dm_mirror *m = c->mirror;
+  sector_t zero = zero_on_all (m, c->legs, sector, count);
+  struct range_lock range;
+  uint64_t ticket;
 
-  if (!mirror_clients_active (m))
-    return;
-  pthread_mutex_lock (&w->lock);
-  while (!w->stop && clock_now () < until)
-    mirror_wait_until (&w->changed, &w->lock, until);
-  pthread_mutex_unlock (&w->lock);
+  zero -= zero < count ? zero % DM_SUM_SECTORS : 0;
+  if (zero == 0 || !dm_sum_is_on (m->sums))
+    return zero;
+  count = MIN (zero, ZERO_WINDOW);
+  range_lock (&m->ranges, &range, sector, count);
+  ticket = mirror_ticket (m, sector, count);
+  zero = mirror_count_zero (m, sector, zero_on_all (m, c->legs, sector, count));
+  zero -= sector + zero < mirror_sectors (m) ? zero % DM_SUM_SECTORS : 0;
+  if (ticket == DM_SUM_NO_TICKET || !should_be_alike (c, sector, zero))
+    zero = 0;
+  if (c->filling)
+    dm_sum_fill (m->sums, c->ticket, dm_sum_blocks (sector + zero), true);
+  dm_sum_set_zero (m->sums, ticket, sector / DM_SUM_SECTORS, dm_sum_blocks (zero));
+  range_unlock (&m->ranges, &range);
+  return zero;
 }
 
 /* True if the copiers have tried to make all chunks equal, and have failed with some. */
@@ -308,21 +245,16 @@ find_alike (struct dm_mirror *m, sector_t sector, sector_t *count)
 
 /* Compare up to *COUNT sectors, piece by piece.  Sets *COUNT to how many are done. */
 static int
-scrub_window (struct piece *p, sector_t sector, sector_t *count, dm_mirror_difference_fn *found,
-              void *context)
+scrub_window (struct scrubber *c, sector_t sector, sector_t *count)
 {
-  sector_t unit = MAX (BLOCK, p->mirror->block_size / DM_IO_SECTOR_SIZE);
   sector_t all = *count, done = 0, n = 0;
-  struct io_region where;
   int r = 0;
 
-  FOR_EACH_LEG (i, p->legs) {
-    where = mirror_on_leg (p->mirror, i, sector, all);
-    bdev_uncache (where.bdev, where.sector * DM_IO_SECTOR_SIZE, where.count * DM_IO_SECTOR_SIZE);
-  }
+  if (!c->filling)
+    mirror_uncache (c->mirror, c->legs, sector, all);
   while (r == 0 && done < all) {
-    n = MIN (PIECE, all - done);
-    r = scrub_piece (p, sector + done, &n, unit, found, context);
+    n = MIN (MIRROR_SURVEY, all - done);
+    r = scrub_piece (c, sector + done, &n);
     if (r == 0)
       done += n;
   }
@@ -330,30 +262,58 @@ scrub_window (struct piece *p, sector_t sector, sector_t *count, dm_mirror_diffe
   return done > 0 ? 0 : r;      /* the next call tells of it */
 }
 
-int
-dm_mirror_scrub (struct dm_mirror *m, sector_t sector, sector_t *count,
-                 dm_mirror_difference_fn *found, void *context)
+static int
+scrub_from (struct scrubber *c, sector_t sector, sector_t *count)
 {
-  struct piece p = { .mirror = m, .legs = comparable (m) };
-  sector_t unit = MAX (BLOCK, m->block_size / DM_IO_SECTOR_SIZE), zero;
+  struct dm_mirror *m = c->mirror;
   uint64_t begun = clock_now ();
-  int r = p.legs == 0 ? -EAGAIN : find_alike (m, sector, count);
+  sector_t zero;
+  int r;
 
+  c->survey = (struct mirror_survey) { .mirror = m, .purpose = MIRROR_TO_LEARN };
+  c->legs = comparable (c);
+  r = c->legs == 0 ? -EAGAIN : find_alike (m, sector, count);
   if (r < 0)
     return r;
-  zero = zero_on_all (m, p.legs, sector, *count);
-  if (zero < *count)
-    zero -= zero % unit;
+  zero = skip_zeroes (c, sector, *count);
   if (zero > 0) {
     *count = zero;
     return 1;
   }
   *count = MIN (*count, WINDOW - sector % WINDOW);
-  p.data = g_try_malloc (COUNT (p.legs) * PIECE * DM_IO_SECTOR_SIZE);
-  if (p.data == NULL)
+  r = scrub_window (c, sector, count);
+  mirror_survey_clear (&c->survey);
+  mirror_leave_time (m, begun);
+  return r;
+}
+
+/* SECTOR is inside a block if the volume ended there, and has grown: that block is compared again. */
+int
+dm_mirror_scrub (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sector_t sector, sector_t *count)
+{
+  struct scrubber c = { .mirror = m, .scrub = scrub };
+  sector_t before = sector % DM_SUM_SECTORS;
+  int r = scrub_from (&c, sector - before, count);
+
+  if (r != -EAGAIN)
+    *count -= before;
+  return r;
+}
+
+int
+mirror_take_sums (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sector_t *count)
+{
+  struct scrubber c = { .mirror = m, .scrub = scrub, .filling = true, .ticket = dm_sum_ticket (m->sums) };
+  struct dm_sum_status status;
+  sector_t sector;
+  int r;
+
+  dm_sum_get_status (m->sums, &status);
+  sector = status.filled * DM_SUM_SECTORS;
+  if (status.copies == 0 || sector >= mirror_sectors (m))
     return -EAGAIN;
-  r = scrub_window (&p, sector, count, found, context);
-  g_free (p.data);
-  leave_time (m, begun);
+  r = scrub_from (&c, sector, count);
+  if (r == 0 || r == -EIO)
+    dm_sum_fill (m->sums, c.ticket, dm_sum_blocks (sector + *count), false);
   return r;
 }

@@ -26,6 +26,8 @@ set_member (unsigned long *set, unsigned int leg, bool member)
 void
 mirror_note_loss (struct dm_mirror *m)
 {
+  if (m->sums != NULL)          /* first: who sees the new count finds no checksum sure that is not */
+    dm_sum_doubt (m->sums);
   __atomic_add_fetch (&m->losses, 1, __ATOMIC_ACQ_REL);
   notice_tell (&(struct notice) {
     .kind = NOTICE_WRITES_LOST, .leg = -1, .unlogged = true, /* the cause is logged */

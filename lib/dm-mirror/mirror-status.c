@@ -58,6 +58,7 @@ leg_status (struct dm_mirror *m, unsigned int leg,
   status->state = l->state;
   status->since = l->since != 0 ? l->since : m->began;
   status->repaired = __atomic_load_n (&l->repaired, __ATOMIC_RELAXED);
+  status->wrong = __atomic_load_n (&l->wrong, __ATOMIC_RELAXED);
   status->by_user = l->by_user;
   status->stuck = l->stuck || (l->state == DM_MIRROR_MISSING && !l->given);
   status->reason = open == NULL ? g_strdup (reason) : g_strdup_printf ("%s; %s", reason, open);
@@ -108,6 +109,18 @@ mirror_why_refusing (struct dm_mirror *m)
     "fewer regions can be relied on than quorum= wants";
 }
 
+static void
+sums_status (struct dm_mirror *m, struct dm_mirror_status *status)
+{
+  struct dm_sum_status sums;
+
+  dm_sum_get_status (m->sums, &sums);
+  status->integrity = sums.on;
+  status->sum_copies = sums.copies;
+  status->to_sum = sums.on ? status->size - MIN (sums.filled * DM_SUM_BYTES, status->size) : 0;
+  status->lost = __atomic_load_n (&m->lost, __ATOMIC_RELAXED);
+}
+
 void
 dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
 {
@@ -131,6 +144,8 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
     status->log_copies_all = i;
     status->uuid = dm_log_uuid (m->log);
   }
+  if (m->sums != NULL)
+    sums_status (m, status);
   pthread_mutex_lock (&m->state_lock);
   status->in_sync = COUNT (mirror_in_sync (m));
   FOR_EACH_LEG (leg, mirror_all_legs (m))

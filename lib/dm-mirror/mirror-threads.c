@@ -8,12 +8,15 @@
  * - the keeper, which watches the legs in use, the reviver, which retries failed ones, and the
  *   finder, which opens missing ones (mirror-keeper.c);
  * - the custodian, which cleans idle chunks (mirror-custodian.c);
+ * - the summer, once there are checksums, which takes those that are missing (mirror-summer.c);
  * - the lease thread, here, which extends the lease while chunks are dirty or a leg recovers.
  * They are separate because each may have to wait long: for a server, a flush or the log.  The
  * copiers sleep on work.changed, all others on state_changed.
  */
 
 #include <config.h>
+
+#include <errno.h>
 
 #include <glib.h>
 
@@ -60,6 +63,19 @@ start (struct dm_mirror *m, void *(*run) (void *mirror))
   return -err;
 }
 
+static int
+start_summer (struct dm_mirror *m)
+{
+  int r = 0;
+
+  pthread_mutex_lock (&m->state_lock);
+  if (!m->has_summer)
+    r = start (m, mirror_summer);
+  m->has_summer = r == 0;
+  pthread_mutex_unlock (&m->state_lock);
+  return r;
+}
+
 int
 mirror_start_threads (struct dm_mirror *m)
 {
@@ -75,6 +91,19 @@ mirror_start_threads (struct dm_mirror *m)
     r = start (m, lease_thread);
   for (i = 0; r == 0 && i < MIRROR_COPIERS; i++)
     r = start (m, mirror_copier);
+  return r == 0 && dm_sum_is_on (m->sums) ? start_summer (m) : r;
+}
+
+int
+dm_mirror_set_integrity (struct dm_mirror *m, bool on)
+{
+  int r = on && start_summer (m) < 0 ? -EAGAIN : dm_sum_turn (m->sums, on);
+
+  if (dm_sum_is_on (m->sums))
+    mirror_make_sum_copies (m);
+  pthread_mutex_lock (&m->state_lock);
+  pthread_cond_broadcast (&m->state_changed); /* for the summer */
+  pthread_mutex_unlock (&m->state_lock);
   return r;
 }
 

@@ -30,6 +30,9 @@
 #define MIRROR_FIRST_DELAY NSEC_PER_SEC
 #define MIRROR_LAST_DELAY (60 * NSEC_PER_SEC)
 
+/* Lines about a leg are limited apart from each other: those about its state, and about wrong data. */
+enum { LINES_OF_STATE, LINES_OF_DATA, LINES_KINDS };
+
 struct leg {
   struct io_region region;      /* set before the leg is used first; bdev NULL: not open */
   char *name, *id;
@@ -61,7 +64,8 @@ struct leg {
   uint64_t doubt_until;         /* clock_now until when writes of the last server may land, so
                                  * that chunks are in doubt (S5) */
 
-  struct line_limit lines;      /* about it, in the log; owned by report_lock */
+  struct line_limit lines[LINES_KINDS]; /* about it, in the log; owned by report_lock */
+  bool untouchable;             /* atomic: a warning has said that its time of modification cannot be set */
   bool displaced;               /* the custodian's: it has warned that the file was replaced */
 
   /* Atomic: the date (clock_date) of the last write to a leg that is no longer used.  A file with
@@ -69,6 +73,7 @@ struct leg {
    */
   uint64_t left;
   uint64_t repaired;            /* atomic: bytes that could not be read and were written again */
+  uint64_t wrong;               /* atomic: bytes that were wrong and were written again */
   unsigned int closings;        /* atomic: how often it was closed; see mirror-close.c */
   bool unstamped;               /* atomic: the log has no stamp of the leg since it left */
 };
@@ -97,6 +102,7 @@ struct dm_mirror {
   sector_t sectors;             /* atomic: see mirror_sectors */
   unsigned int block_size;
   struct dm_log *log;           /* or NULL */
+  struct dm_sum *sums;          /* or NULL */
   struct dm_mirror_options options;
   unsigned int quorum;
   struct range_locks ranges;
@@ -141,6 +147,7 @@ struct dm_mirror {
   bool unreconciled;            /* atomic: chunks may differ between legs in sync */
   uint64_t copied;              /* atomic: bytes copied since the start */
   uint64_t rate;                /* atomic: bytes copied per second, lately */
+  uint64_t lost;                /* atomic: see struct dm_mirror_status */
 
   pthread_mutex_t rewriting;    /* one thread rewrites at a time; owns the next three */
   uint64_t rewrite_at, rewrite_delay; /* the next try (clock_now), and the delay after it */
@@ -155,8 +162,9 @@ struct dm_mirror {
    */
   pthread_mutex_t closing;
   unsigned int in_flight[DM_IO_MAX_REGIONS]; /* atomic: requests of mirror_run on each leg */
+  bool has_summer;              /* owned by state_lock: that thread has been started */
   unsigned int num_threads;
-  pthread_t threads[MIRROR_COPIERS + 5];
+  pthread_t threads[MIRROR_COPIERS + 6];
   struct leg legs[DM_IO_MAX_REGIONS];
 };
 

@@ -143,3 +143,17 @@ mirror_wake (struct dm_mirror *m)
   pthread_cond_broadcast (&m->work.changed);
   pthread_mutex_unlock (&m->work.lock);
 }
+
+void
+mirror_leave_time (struct dm_mirror *m, uint64_t begun)
+{
+  uint64_t now = clock_now (), until = now + MIN (now - begun, NSEC_PER_SEC);
+  struct mirror_work *w = &m->work;
+
+  if (!mirror_clients_active (m))
+    return;
+  pthread_mutex_lock (&w->lock);
+  while (!w->stop && clock_now () < until)
+    mirror_wait_until (&w->changed, &w->lock, until);
+  pthread_mutex_unlock (&w->lock);
+}

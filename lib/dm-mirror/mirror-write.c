@@ -118,9 +118,9 @@ conclude (struct dm_mirror *m, unsigned long legs,
                      failure->sector, failure->count);
 }
 
-/* Called with the range locked. */
+/* Called with the range locked.  SUMS is NULL if there are no checksums. */
 static bool
-write_legs (struct dm_mirror *m, const struct dm_io_request *req,
+write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct mirror_change_sums *sums,
             sector_t sector, sector_t count, struct dm_io_result *results)
 {
   struct mirror_failure failure = {
@@ -133,7 +133,7 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req,
 
   if (m->log != NULL) {
     memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
-    if (!has_quorum (m, -1UL, sector, count) ||
+    if (!has_quorum (m, -1UL, sector, count) || (sums != NULL && !mirror_begin_sums (m, sums)) ||
         dm_log_begin (m->log, sector, count, &absent) < 0)
       return false;
   }
@@ -141,29 +141,56 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req,
   legs = (legs | mirror_used (m)) & ~absent;
   failure.legs = mirror_run (m, req, legs, sector, count, results);
   ok = conclude (m, legs, &failure);
+  if (sums != NULL)
+    mirror_end_sums (m, sums, (mirror_in_sync (m) & ~failure.others) == 0);
   if (m->log != NULL)
     dm_log_end (m->log, sector, count);
   return ok && losses == count_losses (m);
 }
 
 /* Lock the range when none of its chunks is in doubt on all legs in sync any more (S5).  The lock
- * is not held during the wait, so that mirror_rewrite can write there.
+ * is not held during the wait, so that mirror_rewrite can write there.  Returns true if there are
+ * checksums: then whole blocks are locked.  If they are turned on later, nobody takes those of this
+ * range before it is unlocked.
  */
-static void
+static bool
 lock_range (struct dm_mirror *m, struct range_lock *range, sector_t sector,
             sector_t count)
 {
-  bool again;
+  sector_t first, end;
+  bool sums, again;
 
   do {
     if (m->log != NULL)
       mirror_await_doubt (m, sector, count);
     mend_quorum (m, sector, count);
-    range_lock (&m->ranges, range, sector, count);
-    again = m->log != NULL && mirror_must_await_doubt (m, sector, count);
+    sums = dm_sum_is_on (m->sums);
+    first = sums ? sector - sector % DM_SUM_SECTORS : sector;
+    end = sums ? dm_sum_blocks (sector + count) * DM_SUM_SECTORS : sector + count;
+    range_lock (&m->ranges, range, first, end - first);
+    again = sums != dm_sum_is_on (m->sums) || (m->log != NULL && mirror_must_await_doubt (m, sector, count));
     if (again)
       range_unlock (&m->ranges, range);
   } while (again);
+  return sums;
+}
+
+/* Called with the range locked.  A discard may do nothing, and would not say so: then the checksums would be wrong. */
+static bool
+write_with_sums (struct dm_mirror *m, struct dm_io_request *req, sector_t sector, sector_t count,
+                 struct dm_io_result *results)
+{
+  struct mirror_change_sums sums = {
+    .data = req->op == DM_IO_WRITE ? req->mem.ptr.vm : NULL, .sector = sector, .count = count,
+  };
+
+  if (req->op == DM_IO_DISCARD && !dm_mirror_fast_zero (m)) {
+    memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
+    return true;
+  }
+  if (req->op == DM_IO_DISCARD)
+    req->op = DM_IO_WRITE_ZEROES;
+  return write_legs (m, req, &sums, sector, count, results);
 }
 
 bool
@@ -184,8 +211,8 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags,
   bool ok;
 
   mirror_note_request (m);
-  lock_range (m, &range, sector, count);
-  ok = write_legs (m, &req, sector, count, results);
+  ok = lock_range (m, &range, sector, count) ? write_with_sums (m, &req, sector, count, results) :
+    write_legs (m, &req, NULL, sector, count, results);
   range_unlock (&m->ranges, &range);
   return ok;
 }

@@ -30,11 +30,15 @@
  * A recovering leg on which only chunks in doubt (S5) are out of sync is used like a leg in sync
  * in all other chunks: see mirror-partial.c.
  *
+ * With checksums, ranges are locked in whole blocks of DM_SUM_BYTES, and the checksum of a block is set
+ * only with its range locked.  So under that lock a block that does not have its checksum is wrong, or the
+ * leg has lost a write, which a flush shows: see mirror-survey.c.
+ *
  * Locks, in the order in which they are taken: closing, reconciling, rewriting, ranges, state_lock,
- * work.lock, and the log's own.  state_lock owns changes of the states and sets of legs; the sets
- * are read without it.  It is held while the log is written, so that changes of states have the
- * same order on disk; but never during I/O to a leg, so that a leg can be dropped without waiting
- * for it.  The lock of the failure log, and report_lock, are leaves.
+ * work.lock, those of the checksums, and the log's own.  state_lock owns changes of the states and sets of legs; the
+ * sets are read without it.  It is held while the log is written, so that changes of states have the same order on
+ * disk; but never during I/O to a leg, so that a leg can be dropped without waiting for it.  The lock of the failure
+ * log, and report_lock, are leaves.
  */
 
 #include <config.h>
@@ -103,7 +107,8 @@ free_mirror (struct dm_mirror *m)
     g_free (m->legs[i].id);
     g_free (m->legs[i].label);
     g_free (m->legs[i].reason);
-    line_limit_clear (&m->legs[i].lines);
+    line_limit_clear (&m->legs[i].lines[LINES_OF_STATE]);
+    line_limit_clear (&m->legs[i].lines[LINES_OF_DATA]);
   }
   g_free (m);
 }
@@ -128,6 +133,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   g_assert (num_legs >= 1 && num_legs <= DM_IO_MAX_REGIONS);
   m->options = *options;
   m->log = options->log;
+  m->sums = options->sums;
   m->quorum = MAX (options->quorum, 1);
   m->began = clock_date ();
   m->block_size = largest_block (num_legs, legs);
@@ -161,13 +167,15 @@ dm_mirror_free (struct dm_mirror *m)
   if (m == NULL)
     return;
   mirror_stop_threads (m);
-  for (i = 0; i < m->num_legs; i++)
-    m->legs[i].lines.begun = 0; /* what was left out is logged now */
+  for (i = 0; i < m->num_legs; i++) /* what was left out is logged now */
+    m->legs[i].lines[LINES_OF_STATE].begun = m->legs[i].lines[LINES_OF_DATA].begun = 0;
   mirror_report_left_out (m);
   if (m->log != NULL) {
     mirror_flush_legs (m, mirror_used (m));
     mirror_clean (m);           /* this leaves what was written since the last call */
     mirror_clean (m);
+    if (dm_sum_is_on (m->sums))
+      dm_sum_sync (m->sums, false); /* those that were taken of clean chunks */
     if (!dm_log_is_dirty (m->log))
       mirror_stamp (m);
     mirror_leave_recovering (m);

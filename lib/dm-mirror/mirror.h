@@ -12,6 +12,10 @@
  *   mirror-doubt.c      chunks in doubt (S5)
  *   mirror-partial.c    recovering legs on which only chunks in doubt are out of sync
  *   mirror-failure.c    drops legs that fail (W3, W4)
+ *   mirror-sums.c       compares data with checksums, and sets these
+ *   mirror-survey.c     reads all legs in sync, and finds out which are right
+ *   mirror-mend.c       writes again to legs that are wrong (I3)
+ *   mirror-verify.c     verifies what clients read, and sets the checksums of what they write (I3, I5)
  *   mirror-copy.c       copies from leg to leg
  *   mirror-rewrite.c    writes dirty chunks again to legs whose flush has failed (F1)
  *   mirror-reconcile.c  makes legs equal before they are read (R2)
@@ -19,7 +23,7 @@
  *   mirror-close.c      closes legs that were removed or that the user has failed, and opens these again
  *
  * Above these are mirror-read.c and mirror-write.c, which clients call; mirror-copiers.c,
- * mirror-custodian.c and mirror-keeper.c, which are threads that mirror-threads.c starts; and
+ * mirror-custodian.c, mirror-keeper.c and mirror-summer.c, which are threads that mirror-threads.c starts; and
  * mirror-check.c, mirror-assemble.c and mirror-add.c, which check legs and accept them, at the
  * start and later.  mirror-move.c, mirror-remove.c, mirror-grow.c and mirror-scrub.c do what the user wishes.
  *
@@ -94,6 +98,9 @@ extern int mirror_read_leg (struct dm_mirror *m, unsigned int leg, void *data,
                             sector_t sector, sector_t count,
                             struct dm_io_result *result);
 
+/* Let the next read of these sectors come from the disks of LEGS, as far as that is possible. */
+extern void mirror_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count);
+
 /* About half of COUNT, in whole blocks; 0 if COUNT is not more than one block. */
 extern sector_t mirror_half (const struct dm_mirror *m, sector_t count);
 
@@ -118,6 +125,11 @@ extern void mirror_tell (struct dm_mirror *m, unsigned int leg, enum notice_kind
 extern void mirror_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind,
                            const char *fmt, ...)
   __attribute__ ((__format__ (__printf__, 4, 5)));
+/* Count and tell that sectors of a leg which could not be read have been written again. */
+extern void mirror_tell_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count);
+/* Log that a read of a leg has failed with ERROR, and what follows from that. */
+extern void mirror_log_unread (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count, int error,
+                               const char *consequence);
 /* Tell of each leg of whose recovery another tenth is done.  To be called from time to time. */
 extern void mirror_report_progress (struct dm_mirror *m);
 /* Tell if writes are refused from now on, or no longer.  To be called from time to time. */
@@ -154,6 +166,8 @@ extern bool mirror_must_rest (struct dm_mirror *m, const struct mirror_item *ite
  * Returns earlier if the copiers are stopped or paused.
  */
 extern void mirror_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes);
+/* Some other work has taken since BEGUN.  If clients are active, leave them as much time. */
+extern void mirror_leave_time (struct dm_mirror *m, uint64_t begun);
 
 /*----------------------------------------------------------------------
  * mirror-sets.c: after the start, only this file changes the states of legs and the sets in_sync,
@@ -315,6 +329,18 @@ extern void mirror_failed_flush (struct dm_mirror *m, unsigned int leg,
 /* Flush LEGS, and call mirror_failed for those that fail.  Returns 0, or -EIO if any has failed. */
 extern int mirror_flush_legs (struct dm_mirror *m, unsigned long legs);
 
+/* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the warning if that
+ * is not possible.
+ */
+extern void mirror_touch_legs (struct dm_mirror *m, unsigned long legs, const char *advice);
+
+/* With the range locked: write DATA that was read from a leg, or zeroes if it is NULL, to those TARGETS that are still
+ * used.  SHOWN: see struct mirror_failure.  A target that fails is dropped, so its copy does not count.  Returns 0; or
+ * -EIO if one that has failed stays in sync (W4), or the log cannot be written.
+ */
+extern int mirror_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long shown, const void *data,
+                              sector_t sector, sector_t count);
+
 /* Wait until the log has recorded durably all legs that have left the sets.  Returns 0 or -EIO. */
 extern int mirror_await_drops (struct dm_mirror *m);
 
@@ -331,6 +357,131 @@ extern bool mirror_is_last (struct dm_mirror *m, unsigned int leg);
  * sync can be reached, only warn.
  */
 extern void mirror_displaced (struct dm_mirror *m, unsigned int leg, enum bdev_place place);
+
+/*----------------------------------------------------------------------
+ * mirror-sums.c.  A block is one of DM_SUM_BYTES; the last of the volume may be shorter.
+ */
+
+/* Widen a range to whole blocks. */
+extern void mirror_whole_blocks (const struct dm_mirror *m, sector_t *sector, sector_t *count);
+/* True if there are checksums, and these sectors are whole blocks.  The next four functions are only for such. */
+extern bool mirror_can_verify (const struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* dm_sum_ticket, for checksums of what is about to be read from the legs in sync; DM_SUM_NO_TICKET if an old write may
+ * still change that (S5).
+ */
+extern uint64_t mirror_ticket (struct dm_mirror *m, sector_t sector, sector_t count);
+/* With the range locked: these blocks hold DATA now, or zeroes if it is NULL. */
+extern void mirror_set_sums (struct dm_mirror *m, uint64_t ticket, const void *data, sector_t sector, sector_t count);
+/* How many sectors of DATA come before the first block that does not have its checksum, though that is sure. */
+extern sector_t mirror_count_right (struct dm_mirror *m, const void *data, sector_t sector, sector_t count);
+extern bool mirror_sums_are_sure (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* How many of any COUNT sectors come before the first block that is sure not to be zero. */
+extern sector_t mirror_count_zero (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/*----------------------------------------------------------------------
+ * mirror-survey.c.  Called with the range locked; also for a mirror without checksums.
+ */
+
+/* How many sectors, and blocks, a survey can have. */
+#define MIRROR_SURVEY 512
+#define MIRROR_SURVEY_BLOCKS (MIRROR_SURVEY / DM_SUM_SECTORS)
+
+enum mirror_verdict {
+  /* The checksums are sure: */
+  MIRROR_PROVED,                /* the data has them */
+  MIRROR_LOST,                  /* no leg has them */
+  MIRROR_UNPROVED,              /* no leg that can be read has them */
+  /* They are not: */
+  MIRROR_AGREED,                /* all legs that can be read have the data */
+  MIRROR_MAJORITY,              /* most of them have */
+  MIRROR_UNDECIDED,             /* they differ, and the data is the best guess */
+  MIRROR_UNREAD,                /* none can be read */
+};
+
+/* Consecutive blocks of which a survey has found out the same. */
+struct mirror_finding {
+  sector_t sector, count;
+  enum mirror_verdict verdict;
+  const unsigned char *data;    /* in the memory of the survey; not with UNPROVED and UNREAD */
+  unsigned int source;          /* the leg that it was read from, which may be recovering */
+  unsigned long wrong;          /* legs in sync that have returned something else, or without the checksums */
+};
+
+enum mirror_purpose {
+  MIRROR_TO_READ,
+  MIRROR_TO_LEARN,              /* checksums are taken of what the legs have */
+  MIRROR_TO_EQUALIZE,           /* the data is written to all legs, which were flushed before if need be */
+};
+
+/* The caller sets the first two fields, and the others to zero. */
+struct mirror_survey {
+  struct dm_mirror *mirror;
+  enum mirror_purpose purpose;
+
+  sector_t sector, count;
+  uint64_t ticket;              /* see mirror_ticket; DM_SUM_NO_TICKET also without checksums */
+  unsigned long legs;           /* those in sync; of these, */
+  unsigned long away, bad;      /* those that cannot be reached, and others that cannot be read */
+  unsigned long unflushed;      /* see struct dm_mirror */
+  bool bad_sector;              /* a leg may be able to read a part */
+  unsigned int n;               /* 0 if there is a bad sector, and more than one block */
+  struct mirror_finding findings[MIRROR_SURVEY_BLOCKS];
+
+  unsigned char *data;          /* COUNT sectors of each leg, one leg after another */
+  size_t size;
+};
+
+/* Survey COUNT sectors, at most MIRROR_SURVEY, from the beginning of a block on.  Returns 0; -EAGAIN if legs have
+ * changed their states or lost writes meanwhile; -ENOMEM.  mirror_survey_clear frees the memory.
+ */
+extern int mirror_survey (struct mirror_survey *s, sector_t sector, sector_t count);
+extern void mirror_survey_clear (struct mirror_survey *s);
+/* The user says that this leg, which was read, is right: that counts as a majority would. */
+extern void mirror_overrule (const struct mirror_survey *s, struct mirror_finding *f, unsigned int leg);
+
+/* Survey any number of whole blocks, and call FOUND for each finding, in order.  Returns 0; or a negative errno,
+ * perhaps one of FOUND: -ENODATA only if there was no other.
+ */
+typedef int mirror_finding_fn (void *context, const struct mirror_survey *s, const struct mirror_finding *f);
+extern int mirror_survey_all (struct dm_mirror *m, enum mirror_purpose purpose, sector_t sector, sector_t count,
+                              mirror_finding_fn *found, void *context);
+
+/*----------------------------------------------------------------------
+ * mirror-mend.c.  Called with the range of the survey still locked.
+ */
+
+/* Write the data of a finding to LEGS, and see that they have it then.  True if none stays in use without it. */
+extern bool mirror_mend (const struct mirror_survey *s, const struct mirror_finding *f, unsigned long legs);
+/* Do what needs no word of the user: mend the legs that cannot be read, or are proved to be wrong; or tell that the
+ * blocks are lost.  Returns true if the data of the finding can be given to a client.
+ */
+extern bool mirror_settle (const struct mirror_survey *s, const struct mirror_finding *f);
+/* All legs in sync have the data of a finding, or most have: take its checksums, unless they are sure already. */
+extern void mirror_learn (const struct mirror_survey *s, const struct mirror_finding *f);
+
+/*----------------------------------------------------------------------
+ * mirror-verify.c
+ */
+
+/* DATA has been read for these whole blocks: replace what does not have its checksum.  False if no leg has a block. */
+extern bool mirror_verify (struct dm_mirror *m, void *data, sector_t sector, sector_t count);
+/* N extents begin at SECTOR: end them where they say zero of a block that is not.  Returns how many are left. */
+extern int mirror_verify_extents (struct dm_mirror *m, sector_t sector, struct bdev_extent *extents, int n);
+
+/* The checksums of a write.  The caller sets the first three fields, and has the whole blocks locked. */
+struct mirror_change_sums {
+  const unsigned char *data;    /* NULL: zeroes */
+  sector_t sector, count;
+  uint64_t ticket;
+  sector_t whole, whole_end;    /* the blocks that it covers as a whole */
+  uint64_t head, tail;          /* checksums of those before and behind them, if it has a part of these */
+};
+/* Before the write.  False if it must not be done: the rest of a block of which it has a part is wrong on all legs. */
+extern bool mirror_begin_sums (struct dm_mirror *m, struct mirror_change_sums *c);
+/* After it, before dm_log_end.  DONE: all legs in sync have done it. */
+extern void mirror_end_sums (struct dm_mirror *m, const struct mirror_change_sums *c, bool done);
 
 /*----------------------------------------------------------------------
  * mirror-copy.c
@@ -577,6 +728,19 @@ extern void mirror_finish_replacing (struct dm_mirror *m);
 extern void *mirror_keeper (void *mirror);
 extern void *mirror_reviver (void *mirror);
 extern void *mirror_finder (void *mirror);
+
+/*----------------------------------------------------------------------
+ * mirror-scrub.c and mirror-summer.c
+ */
+
+/* As dm_mirror_scrub, to fill in the next checksums: also while legs recover, and from the majority if they differ.
+ * -EAGAIN also if there are none to be filled in.
+ */
+extern int mirror_take_sums (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sector_t *count);
+
+extern void *mirror_summer (void *mirror);
+/* Checksums have just been turned on: make their copies now, so that what clients write gets them at once. */
+extern void mirror_make_sum_copies (struct dm_mirror *m);
 
 /*----------------------------------------------------------------------
  * mirror-threads.c

@@ -121,9 +121,24 @@ log_move (struct assembly *a, const struct change *change, char **error)
 }
 
 static bool
+integrity_on (struct assembly *a, const struct change *change, char **error)
+{
+  return assembly_set_integrity (a, true, error);
+}
+
+static bool
+integrity_off (struct assembly *a, const struct change *change, char **error)
+{
+  return assembly_set_integrity (a, false, error);
+}
+
+static bool
 start_scrub (struct assembly *a, const struct change *change, char **error)
 {
-  return scrub_start (change->rate, error);
+  const struct change source = { .what = change->from };
+  int from = change->from != NULL ? find_leg (a, &source, error) : -1;
+
+  return (change->from == NULL || from >= 0) && scrub_start (change->rate, change->repair || from >= 0, from, error);
 }
 
 static bool
@@ -155,6 +170,8 @@ static const struct change_method methods[] = {
   { "log_add", "copy", CHANGE_NO_TO, log_add },
   { "log_remove", "copy", CHANGE_NO_TO, log_remove },
   { "log_move", "copy", CHANGE_NEEDS_TO, log_move },
+  { "integrity_on", NULL, CHANGE_NO_TO, integrity_on },
+  { "integrity_off", NULL, CHANGE_NO_TO, integrity_off },
   { "scrub_start", NULL, CHANGE_NO_TO, start_scrub },
   { "scrub_pause", NULL, CHANGE_NO_TO, pause_scrub },
   { "scrub_resume", NULL, CHANGE_NO_TO, resume_scrub },

@@ -16,6 +16,8 @@ struct change {
   char *to;                     /* its new place or name, or what replaces it */
   enum dm_mirror_add add;
   uint64_t rate;                /* bytes per second; 0: no limit */
+  bool repair;
+  char *from;                   /* the leg that is right */
 };
 
 struct change_method {

@@ -150,6 +150,7 @@ free_job (struct job *job)
   g_free (job->error);
   g_free (job->change.what);
   g_free (job->change.to);
+  g_free (job->change.from);
   g_free (job);
 }
 
@@ -231,7 +232,7 @@ static bool
 parse_change (const struct change_method *method, struct rpc_call *call, GVariant *params,
               struct change *change)
 {
-  gboolean full = FALSE, overwrite = FALSE;
+  gboolean full = FALSE, overwrite = FALSE, repair = FALSE;
   g_autoptr (GVariant) value = g_variant_lookup_value (params, "rate", NULL);
   gint64 rate = value == NULL ? 0 :
     g_variant_is_of_type (value, G_VARIANT_TYPE_INT64) ? g_variant_get_int64 (value) : -1;
@@ -239,6 +240,7 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
   *change = (struct change) {
     .what = method->what != NULL ? parse_string (params, method->what) : NULL,
     .to = parse_string (params, "to"),
+    .from = parse_string (params, "repair_from"),
   };
   if (change->what == NULL && method->what != NULL)
     rpc_error (call, RPC_INVALID_PARAMS, "%s must be %s", method->what,
@@ -249,12 +251,15 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
                method->to == CHANGE_NEEDS_TO ? "needs" : "does not have");
   else if (!parse_flag (params, "full", &full) || !parse_flag (params, "overwrite", &overwrite))
     rpc_error (call, RPC_INVALID_PARAMS, "full and overwrite must be true or false");
+  else if (!parse_flag (params, "repair", &repair))
+    rpc_error (call, RPC_INVALID_PARAMS, "repair must be true or false");
   else if (rate < 0)
     rpc_error (call, RPC_INVALID_PARAMS, "rate must be a number of bytes per second; 0 is no limit");
   else {
     change->add = overwrite ? DM_MIRROR_ADD_OVERWRITE :
       full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
     change->rate = rate;
+    change->repair = repair;
     return true;
   }
   return false;

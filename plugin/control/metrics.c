@@ -44,6 +44,9 @@ volume (GString *text, const struct dm_mirror_status *status)
          status->to_reconcile);
   gauge (text, "log_copies", NULL, "Copies of the log.", status->log_copies_all);
   gauge (text, "log_copies_in_use", NULL, "Copies of the log that are written.", status->log_copies);
+  gauge (text, "integrity", NULL, "1 if the mirror has checksums.", status->integrity);
+  gauge (text, "checksum_copies", NULL, "Copies of the checksums that are up to date.", status->sum_copies);
+  gauge (text, "checksums_to_fill_bytes", "bytes", "What has got no checksums yet.", status->to_sum);
   family (text, "copied_bytes", "counter", "bytes", "Copied from leg to leg.");
   g_string_append_printf (text, "dmio_copied_bytes_total %" PRIu64 "\n", status->copied);
 }
@@ -91,6 +94,9 @@ states (GString *text, const struct dm_mirror_status *status, char **labels)
   for (i = 0; i < status->num_legs; i++)
     g_string_append_printf (text, "dmio_leg_repaired_bytes_total{%s} %" PRIu64 "\n", labels[i],
                             status->legs[i].repaired);
+  family (text, "leg_wrong_bytes", "counter", "bytes", "What was wrong on a leg and was written again.");
+  for (i = 0; i < status->num_legs; i++)
+    g_string_append_printf (text, "dmio_leg_wrong_bytes_total{%s} %" PRIu64 "\n", labels[i], status->legs[i].wrong);
 }
 
 static const char *const operations[MEASURED_KINDS] = {

@@ -13,31 +13,13 @@
 #include <glib.h>
 
 #include "control/scrub-file.h"
-#include "volume/spec.h"
+#include "volume/beside.h"
 
 #define GROUP "scrub"
 
 static const char *const state_words[] = {
   [SCRUB_NONE] = "none", [SCRUB_RUNNING] = "running", [SCRUB_PAUSED] = "paused",
 };
-
-/* Returns the name for a copy of the log that is a file, to be freed with g_free; or NULL. */
-static char *
-name_beside (const char *place)
-{
-  g_autofree char *error = NULL;
-  struct spec *spec = place != NULL ? spec_parse_log (place, &error) : NULL;
-  char *name = NULL;
-  int length;
-
-  if (spec != NULL && !spec->is_uri && g_file_test (spec->device, G_FILE_TEST_IS_REGULAR)) {
-    length = strlen (spec->device) - (g_str_has_suffix (spec->device, ".dmlog") ? strlen (".dmlog") : 0);
-    name = spec->sector == 0 ? g_strdup_printf ("%.*s.dmscrub", length, spec->device) :
-      g_strdup_printf ("%.*s.%" PRIu64 ".dmscrub", length, spec->device, (uint64_t) spec->sector);
-  }
-  spec_unref (spec);
-  return name;
-}
 
 /* Returns the names of all, to be freed with g_ptr_array_unref; and sets *UUID, to be freed with g_free, to
  * that of the log.
@@ -53,7 +35,7 @@ find_names (struct dm_mirror *mirror, char **uuid)
   dm_mirror_get_status (mirror, &status);
   *uuid = g_strdup (status.uuid);
   for (i = 0; i < status.log_copies_all; i++) {
-    name = name_beside (status.copies[i].place);
+    name = beside_copy_path (status.copies[i].place, ".dmscrub");
     if (name != NULL)
       g_ptr_array_add (names, name);
   }
@@ -75,6 +57,7 @@ put_result (GKeyFile *file, const char *group, const struct scrub_result *r)
   g_key_file_set_uint64 (file, group, "differences", r->differences);
   g_key_file_set_uint64 (file, group, "different", r->different);
   g_key_file_set_uint64 (file, group, "unread", r->unread);
+  g_key_file_set_uint64 (file, group, "repaired", r->repaired);
 }
 
 /* What is missing is 0. */
@@ -88,6 +71,7 @@ get_result (GKeyFile *file, const char *group, struct scrub_result *r)
   r->differences = g_key_file_get_uint64 (file, group, "differences", NULL);
   r->different = g_key_file_get_uint64 (file, group, "different", NULL);
   r->unread = g_key_file_get_uint64 (file, group, "unread", NULL);
+  r->repaired = g_key_file_get_uint64 (file, group, "repaired", NULL);
 }
 
 static void
@@ -98,8 +82,9 @@ put_list (GKeyFile *file, const struct scrub_record *record)
   for (i = 0; i < record->n; i++) {
     const struct scrub_difference *d = &record->list[i];
     g_autofree char *key = g_strdup_printf ("%u", i);
-    g_autofree char *value = g_strdup_printf ("%" PRIu64 " %" PRIu64 " %" PRIx64 " %" PRIx64, d->offset,
-                                              d->length, d->legs, d->wrong);
+    g_autofree char *value = g_strdup_printf ("%" PRIu64 " %" PRIu64 " %" PRIx64 " %" PRIx64 "%s%s", d->offset,
+                                              d->length, d->legs, d->wrong, d->by_sum ? " checksum" : "",
+                                              d->repaired ? " repaired" : "");
 
     g_key_file_set_string (file, "differences", key, value);
   }
@@ -118,6 +103,8 @@ get_list (GKeyFile *file, struct scrub_record *record)
     if (value == NULL || sscanf (value, "%" SCNu64 " %" SCNu64 " %" SCNx64 " %" SCNx64, &d->offset,
                                  &d->length, &d->legs, &d->wrong) != 4)
       return;
+    d->by_sum = strstr (value, " checksum") != NULL;
+    d->repaired = strstr (value, " repaired") != NULL;
   }
 }
 
@@ -132,6 +119,9 @@ compose (const struct scrub_record *record, const char *uuid, size_t *length)
   g_key_file_set_uint64 (file, GROUP, "date", record->date);
   g_key_file_set_string (file, GROUP, "state", state_words[record->state]);
   g_key_file_set_uint64 (file, GROUP, "rate", record->rate);
+  g_key_file_set_boolean (file, GROUP, "repair", record->repair);
+  if (record->from >= 0)
+    g_key_file_set_integer (file, GROUP, "from", record->from);
   put_result (file, "now", &record->now);
   put_result (file, "last", &record->last);
   put_list (file, record);
@@ -174,6 +164,7 @@ take (const char *name, const char *uuid, struct scrub_record *record)
 {
   g_autoptr (GKeyFile) file = g_key_file_new ();
   g_autofree char *mirror = NULL;
+  g_autoptr (GError) no_source = NULL;
   uint64_t date;
 
   if (!g_key_file_load_from_file (file, name, G_KEY_FILE_NONE, NULL))
@@ -185,6 +176,10 @@ take (const char *name, const char *uuid, struct scrub_record *record)
   record->date = date;
   record->state = get_state (file);
   record->rate = g_key_file_get_uint64 (file, GROUP, "rate", NULL);
+  record->repair = g_key_file_get_boolean (file, GROUP, "repair", NULL);
+  record->from = g_key_file_get_integer (file, GROUP, "from", &no_source);
+  if (no_source != NULL)
+    record->from = -1;
   get_result (file, "now", &record->now);
   get_result (file, "last", &record->last);
   get_list (file, record);
@@ -200,7 +195,7 @@ scrub_files_read (struct scrub_files *files, struct dm_mirror *mirror, struct sc
   guint i;
 
   *files = (struct scrub_files) { .names = find_names (mirror, &uuid) };
-  *record = (struct scrub_record) { .date = 0 };
+  *record = (struct scrub_record) { .from = -1 };
   for (i = 0; uuid != NULL && i < files->names->len; i++)
     if (take (files->names->pdata[i], uuid, record))
       found = true;

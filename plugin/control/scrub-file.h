@@ -25,6 +25,7 @@
 struct scrub_difference {
   uint64_t offset, length;      /* bytes */
   uint64_t legs, wrong;         /* see struct dm_mirror_difference */
+  bool by_sum, repaired;
 };
 
 /* What one scrub has found. */
@@ -34,6 +35,7 @@ struct scrub_result {
   uint64_t size;                /* and all, when it ended */
   uint64_t differences;         /* how many places */
   uint64_t different, unread;   /* bytes */
+  uint64_t repaired;            /* of those that are different */
 };
 
 enum scrub_state { SCRUB_NONE, SCRUB_RUNNING, SCRUB_PAUSED };
@@ -42,6 +44,8 @@ struct scrub_record {
   uint64_t date;                /* clock_date: the latest of several files counts */
   enum scrub_state state;
   uint64_t rate;                /* bytes per second at most; 0: no limit */
+  bool repair;
+  int from;                     /* number of the leg that is right, or -1 */
   struct scrub_result now;      /* if it is running or paused */
   struct scrub_result last;     /* of the last one that has ended */
   unsigned int n;               /* differences in the list, which are the last ones */

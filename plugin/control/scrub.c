@@ -76,11 +76,13 @@ static void
 tell_difference (const struct scrub_difference *d)
 {
   g_autofree char *all = name_legs (d->legs), *wrong = name_legs (d->wrong);
+  bool several = d->wrong & (d->wrong - 1);
 
   if (d->wrong != 0)
-    notice (NOTICE_SCRUB_DIFFERENCE, d->wrong & (d->wrong - 1) ? -1 : __builtin_ctzll (d->wrong), NULL,
-            "scrub: of %s, %s differ%s from the others: %" PRIu64 " bytes at offset %" PRIu64, all, wrong,
-            d->wrong & (d->wrong - 1) ? "" : "s", d->length, d->offset);
+    notice (NOTICE_SCRUB_DIFFERENCE, several ? -1 : __builtin_ctzll (d->wrong), NULL,
+            "scrub: of %s, %s differ%s from the %s: %" PRIu64 " bytes at offset %" PRIu64 "%s", all, wrong,
+            several ? "" : "s", d->by_sum ? "checksums" : "others", d->length, d->offset,
+            d->repaired ? "; repaired" : "");
   else
     notice (NOTICE_SCRUB_DIFFERENCE, -1, NULL, "scrub: %s differ, and there is no majority that shows "
             "which is right: %" PRIu64 " bytes at offset %" PRIu64, all, d->length, d->offset);
@@ -95,6 +97,7 @@ add_difference (const struct scrub_difference *d)
     memmove (r->list, r->list + 1, --r->n * sizeof r->list[0]);
   r->list[r->n++] = *d;
   r->now.different += d->length;
+  r->now.repaired += d->repaired ? d->length : 0;
   if (++r->now.differences <= MOST_TOLD)
     tell_difference (d);
 }
@@ -111,11 +114,12 @@ sum_up (const struct scrub_result *r)
 {
   g_autofree char *unread = r->unread == 0 ? NULL :
     g_strdup_printf ("; %" PRIu64 " bytes could not be read from any region", r->unread);
+  g_autofree char *repaired = r->repaired == 0 ? NULL : g_strdup_printf (", %" PRIu64 " are repaired", r->repaired);
 
   if (r->differences == 0)
     return g_strdup_printf ("no difference%s", unread != NULL ? unread : "");
-  return g_strdup_printf ("%" PRIu64 " bytes differ%s; 'dmioctl scrub status' shows where", r->different,
-                          unread != NULL ? unread : "");
+  return g_strdup_printf ("%" PRIu64 " bytes differ%s%s; 'dmioctl scrub status' shows where", r->different,
+                          repaired != NULL ? repaired : "", unread != NULL ? unread : "");
 }
 
 /* DONE: all has been compared; else the user has stopped it. */
@@ -154,7 +158,7 @@ on_difference (void *context, const struct dm_mirror_difference *d)
 {
   const struct scrub_difference difference = {
     .offset = d->sector * DM_IO_SECTOR_SIZE, .length = d->count * DM_IO_SECTOR_SIZE,
-    .legs = numbers_of (d->legs), .wrong = numbers_of (d->wrong),
+    .legs = numbers_of (d->legs), .wrong = numbers_of (d->wrong), .by_sum = d->by_sum, .repaired = d->repaired,
   };
 
   g_array_append_val ((GArray *) context, difference);
@@ -189,6 +193,15 @@ is_done (void)
   return scrub.record.now.done >= dm_mirror_sectors (scrub.mirror) * DM_IO_SECTOR_SIZE;
 }
 
+/* The slot of the leg with this number, or -1. */
+static int
+slot_of (int number)
+{
+  g_autofree char *text = g_strdup_printf ("%d", number);
+
+  return number < 0 ? -1 : dm_mirror_find_leg (scrub.mirror, text);
+}
+
 /* Called with the lock: compare the next piece.  If the scrub is stopped or paused meanwhile, that does
  * not count.
  */
@@ -197,8 +210,9 @@ compare_next (void)
 {
   sector_t sector = scrub.record.now.done / DM_IO_SECTOR_SIZE, count;
   unsigned int run = scrub.run;
+  struct dm_mirror_scrub how = { .repair = scrub.record.repair, .found = on_difference };
   g_autoptr (GArray) found = NULL;
-  int r;
+  int from = scrub.record.from, r;
 
   if (is_done ()) {
     end_scrub (true);
@@ -206,7 +220,9 @@ compare_next (void)
   }
   pthread_mutex_unlock (&scrub.lock);
   found = g_array_new (FALSE, FALSE, sizeof (struct scrub_difference));
-  r = dm_mirror_scrub (scrub.mirror, sector, &count, on_difference, found);
+  how.from = slot_of (from);
+  how.context = found;
+  r = dm_mirror_scrub (scrub.mirror, &how, sector, &count);
   pthread_mutex_lock (&scrub.lock);
   if (run == scrub.run && scrub.record.state == SCRUB_RUNNING)
     take_result (r, count, found);
@@ -288,12 +304,30 @@ await_kept (void)
     pthread_cond_wait (&scrub.changed, &scrub.lock);
 }
 
+/* False with a message in *ERROR if the leg in this slot is not in sync. */
+static bool
+can_be_source (unsigned int slot, char **error)
+{
+  struct dm_mirror_status status;
+  unsigned int i;
+
+  dm_mirror_get_status (scrub.mirror, &status);
+  for (i = 0; i < status.num_legs; i++)
+    if (status.legs[i].slot == slot && status.legs[i].state != DM_MIRROR_IN_SYNC)
+      *error = g_strdup_printf ("region '%s' is not in sync, so others cannot be repaired from it; name one that is",
+                                status.legs[i].name);
+  dm_mirror_status_clear (&status);
+  return *error == NULL;
+}
+
 bool
-scrub_start (uint64_t rate, char **error)
+scrub_start (uint64_t rate, bool repair, int from, char **error)
 {
   struct scrub_record *r = &scrub.record;
   bool ok = false;
 
+  if (from >= 0 && !can_be_source (from, error))
+    return false;
   pthread_mutex_lock (&scrub.lock);
   if (r->state != SCRUB_NONE)
     *error = g_strdup_printf ("a scrub is %s; 'dmioctl scrub %s' first", r->state == SCRUB_PAUSED ?
@@ -302,13 +336,16 @@ scrub_start (uint64_t rate, char **error)
   else if (need_thread (error)) {
     r->state = SCRUB_RUNNING;
     r->rate = rate;
+    r->repair = repair;
+    r->from = from < 0 ? -1 : (int) dm_mirror_leg_number (scrub.mirror, from);
     r->now = (struct scrub_result) { .began = clock_date () };
     r->n = 0;
     scrub.run++;
     scrub.waiting = false;
     scrub.next = 0;
     scrub.known = true;
-    notice (NOTICE_SCRUB_BEGUN, -1, NULL, "scrub has begun: all regions in sync are read and compared");
+    notice (NOTICE_SCRUB_BEGUN, -1, NULL, "scrub has begun: all regions in sync are read and compared%s",
+            repair ? ", and those that are wrong repaired" : "");
     await_kept ();
     ok = true;
   }
@@ -386,6 +423,7 @@ result_as_variant (const struct scrub_result *r)
   message_put (&object, "progress", g_variant_new_double (floor (1000.0 * MIN (r->done, size) / size) / 10));
   message_put (&object, "differences", g_variant_new_uint64 (r->differences));
   message_put (&object, "different", g_variant_new_uint64 (r->different));
+  message_put (&object, "repaired", g_variant_new_uint64 (r->repaired));
   message_put (&object, "unread", g_variant_new_uint64 (r->unread));
   return g_variant_builder_end (&object);
 }
@@ -399,6 +437,8 @@ put_status (GVariantBuilder *object)
                                                       r->state == SCRUB_NONE ? "none" :
                                                       scrub.waiting ? "waiting" : "running"));
   message_put (object, "rate_limit", g_variant_new_uint64 (r->rate));
+  message_put (object, "repair", g_variant_new_boolean (r->repair));
+  message_put (object, "repair_from", r->from < 0 ? message_null () : g_variant_new_uint32 (r->from));
   message_put (object, "now", result_as_variant (&r->now));
   message_put (object, "last", result_as_variant (&r->last));
 }
@@ -429,6 +469,8 @@ list_as_variant (void)
     message_put (&object, "length", g_variant_new_uint64 (d->length));
     message_put (&object, "legs", numbers_as_variant (d->legs));
     message_put (&object, "wrong", numbers_as_variant (d->wrong));
+    message_put (&object, "by_checksum", g_variant_new_boolean (d->by_sum));
+    message_put (&object, "repaired", g_variant_new_boolean (d->repaired));
     g_variant_builder_add_value (&list, g_variant_builder_end (&object));
   }
   return g_variant_builder_end (&list);

@@ -23,8 +23,9 @@ extern void scrub_close (void);
 
 /* For a mirror with a log; by any thread.  These return when the change is kept; false with a message in
  * *ERROR, to be freed with g_free, if nothing has changed.  RATE: bytes per second at most; 0: no limit.
+ * REPAIR and FROM: see struct dm_mirror_scrub.
  */
-extern bool scrub_start (uint64_t rate, char **error);
+extern bool scrub_start (uint64_t rate, bool repair, int from, char **error);
 extern bool scrub_pause (char **error);
 extern bool scrub_resume (char **error);
 extern bool scrub_stop (char **error);

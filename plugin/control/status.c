@@ -74,6 +74,7 @@ leg_as_variant (const struct dm_mirror_leg_status *leg)
   message_put (&object, "replaces", leg->replaces < 0 ? message_null () :
        g_variant_new_uint32 (leg->replaces));
   message_put (&object, "repaired", g_variant_new_uint64 (leg->repaired));
+  message_put (&object, "wrong", g_variant_new_uint64 (leg->wrong));
   message_put (&object, "reads", work_as_variant (leg->slot, MEASURED_READS));
   message_put (&object, "writes", work_as_variant (leg->slot, MEASURED_WRITES));
   message_put (&object, "flushes", work_as_variant (leg->slot, MEASURED_FLUSHES));
@@ -122,6 +123,20 @@ log_as_variant (const struct dm_mirror_status *status)
   return g_variant_builder_end (&object);
 }
 
+static GVariant *
+integrity_as_variant (const struct dm_mirror_status *status)
+{
+  GVariantBuilder object;
+
+  if (!status->integrity)
+    return message_null ();
+  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  message_put (&object, "copies", g_variant_new_uint32 (status->sum_copies));
+  message_put (&object, "to_fill", g_variant_new_uint64 (status->to_sum));
+  message_put (&object, "lost", g_variant_new_uint64 (status->lost));
+  return g_variant_builder_end (&object);
+}
+
 GVariant *
 status_as_variant (struct dm_mirror *mirror)
 {
@@ -146,6 +161,7 @@ status_as_variant (struct dm_mirror *mirror)
   message_put (&object, "rate_limit", g_variant_new_uint64 (status.rate_limit));
   message_put (&object, "paused", g_variant_new_boolean (dm_mirror_is_paused (mirror)));
   message_put (&object, "log", log_as_variant (&status));
+  message_put (&object, "integrity", integrity_as_variant (&status));
   message_put (&object, "scrub", scrub_as_variant ());
   dm_mirror_status_clear (&status);
   return g_variant_builder_end (&object);

@@ -29,6 +29,21 @@ struct wait {
   gint64 until;                 /* g_get_monotonic_time; G_MAXINT64: for ever */
 };
 
+/* True if all legs are in sync, and no checksums have to be filled in. */
+static bool
+is_complete (struct dm_mirror *mirror)
+{
+  struct dm_mirror_status status;
+  bool filling;
+
+  if (!dm_mirror_is_in_sync (mirror))
+    return false;
+  dm_mirror_get_status (mirror, &status);
+  filling = status.to_sum > 0;
+  dm_mirror_status_clear (&status);
+  return !filling;
+}
+
 static void
 answer_late (struct dm_mirror *mirror, struct rpc_call *call)
 {
@@ -41,6 +56,8 @@ answer_late (struct dm_mirror *mirror, struct rpc_call *call)
     if (status.legs[i].reason != NULL)
       g_string_append_printf (reasons, "; region %u: %s", status.legs[i].number,
                               status.legs[i].reason);
+  if (status.to_sum > 0)
+    g_string_append_printf (reasons, "; %" PRIu64 " bytes have no checksums yet", status.to_sum);
   rpc_error (call, RPC_FAILED, "not in sync yet%s: %u of %u legs are, and %"
              PRIu64 " bytes are to be reconciled%s",
              dm_mirror_is_paused (mirror) ?
@@ -59,7 +76,7 @@ try_to_answer (struct dm_mirror *mirror, struct wait *wait, bool in_sync)
     rpc_reply (wait->call, status_as_variant (mirror));
   else if (rpc_is_gone (wait->call))
     rpc_error (wait->call, RPC_FAILED, "gone");
-  else if (g_get_monotonic_time () >= wait->until || dm_mirror_is_paused (mirror))
+  else if (g_get_monotonic_time () >= wait->until || (dm_mirror_is_paused (mirror) && !dm_mirror_is_in_sync (mirror)))
     answer_late (mirror, wait->call);
   else
     return false;
@@ -72,7 +89,7 @@ try_to_answer (struct dm_mirror *mirror, struct wait *wait, bool in_sync)
 void
 waits_look (struct waits *waits)
 {
-  bool in_sync = dm_mirror_is_in_sync (waits->mirror);
+  bool in_sync = is_complete (waits->mirror);
   GList *calls = g_steal_pointer (&waits->calls), *l;
 
   for (l = calls; l != NULL; l = l->next) {
@@ -107,7 +124,7 @@ waits_add (struct waits *waits, struct rpc_call *call, GVariant *params)
                "seconds");
     return;
   }
-  if (dm_mirror_is_in_sync (waits->mirror)) {
+  if (is_complete (waits->mirror)) {
     rpc_reply (call, status_as_variant (waits->mirror));
     return;
   }

@@ -57,6 +57,24 @@ judge_log (GVariant *status, GString *line)
   return WARNING;
 }
 
+/* Append what is wrong with the checksums. */
+static enum level
+judge_integrity (GVariant *status, GString *line)
+{
+  g_autoptr (GVariant) integrity = g_variant_lookup_value (status, "integrity", G_VARIANT_TYPE_VARDICT);
+
+  if (integrity == NULL)
+    return OK;
+  if (value_get_number (integrity, "lost") > 0) {
+    g_string_append (line, "; blocks were needed that no leg has right");
+    return CRITICAL;
+  }
+  if (value_get_number (integrity, "copies") > 0)
+    return OK;
+  g_string_append (line, "; no copy of the checksums can be written");
+  return WARNING;
+}
+
 int
 check_status (void)
 {
@@ -67,7 +85,7 @@ check_status (void)
     try_to_call (stream, "status", no_params (), &error) : NULL;
   g_autoptr (GPtrArray) legs = NULL;
   g_autoptr (GString) line = NULL;
-  enum level level;
+  enum level level, of_sums;
   guint i;
 
   if (status == NULL)
@@ -75,6 +93,8 @@ check_status (void)
   volume = text_volume (status);
   line = g_string_new (volume);
   level = judge_log (status, line);
+  of_sums = judge_integrity (status, line);
+  level = MAX (level, of_sums);
   refused = value_get_line (status, "writes_refused");
   if (*refused != '\0') {
     g_string_append_printf (line, "; writes are refused: %s", refused);

@@ -91,6 +91,7 @@ static void
 print_status (GVariant *status)
 {
   text_print_status (status);
+  scrub_print_integrity (status, false);
   print_scrub (status);
 }
 
@@ -446,15 +447,37 @@ command_log_move (char **arguments)
   change_log ("log_move", arguments[0], arguments[1], text_print_log);
 }
 
+static void
+print_integrity (GVariant *status)
+{
+  scrub_print_integrity (status, true);
+}
+
+void
+command_integrity_on (char **unused)
+{
+  call_alone ("integrity_on", print_integrity);
+}
+
+void
+command_integrity_off (char **unused)
+{
+  call_alone ("integrity_off", print_integrity);
+}
+
 void
 command_scrub_start (char **unused)
 {
   uint64_t rate = options.rate != NULL ? parse_rate (options.rate) : 0;
   g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autofree char *from = options.repair_from != NULL ? name_leg (stream, options.repair_from) : NULL;
   GVariantDict params;
 
   g_variant_dict_init (&params, NULL);
   g_variant_dict_insert (&params, "rate", "x", (gint64) rate);
+  g_variant_dict_insert (&params, "repair", "b", options.repair);
+  if (from != NULL)
+    g_variant_dict_insert (&params, "repair_from", "s", from);
   call_and_print (stream, "scrub_start", g_variant_dict_end (&params), print_scrub);
 }
 

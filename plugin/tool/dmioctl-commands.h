@@ -14,11 +14,11 @@
 
 /* The options of the command line. */
 struct dmioctl_options {
-  gboolean as_json, full, overwrite, cancel;
+  gboolean as_json, full, overwrite, cancel, repair;
   gboolean watch, check;
   double timeout;               /* seconds */
   gint64 since;                 /* number of an event */
-  char *exec, *listen, *rate;
+  char *exec, *listen, *rate, *repair_from;
   int exit_status;              /* set by a command that has succeeded, in its way */
 };
 extern struct dmioctl_options options;
@@ -43,6 +43,8 @@ extern void command_log_list (char **arguments);
 extern void command_log_add (char **arguments);
 extern void command_log_remove (char **arguments);
 extern void command_log_move (char **arguments);
+extern void command_integrity_on (char **arguments);
+extern void command_integrity_off (char **arguments);
 extern void command_scrub_start (char **arguments);
 extern void command_scrub_pause (char **arguments);
 extern void command_scrub_resume (char **arguments);

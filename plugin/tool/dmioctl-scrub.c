@@ -18,11 +18,14 @@ print_found (GVariant *result)
 {
   uint64_t different = value_get_number (result, "different"), unread = value_get_number (result, "unread");
   g_autofree char *differ = text_size (different), *cannot = text_size (unread);
+  g_autofree char *repaired = text_size (value_get_number (result, "repaired"));
 
   if (different > 0)
     printf ("%s differ", differ);
   else
     printf ("no difference");
+  if (value_get_number (result, "repaired") > 0)
+    printf (", %s repaired", repaired);
   if (unread > 0)
     printf (", %s cannot be read", cannot);
 }
@@ -92,7 +95,9 @@ print_difference (GVariant *difference)
   printf ("offset %" PRIu64 ", %" PRIu64 " bytes: ", value_get_number (difference, "offset"),
           value_get_number (difference, "length"));
   print_legs (wrong->len > 0 ? wrong : legs);
-  printf (" differ%s%s\n", wrong->len == 1 ? "s" : "", wrong->len > 0 ? " from the others" : "");
+  printf (" differ%s%s%s\n", wrong->len == 1 ? "s" : "", wrong->len == 0 ? "" :
+          value_get_bool (difference, "by_checksum") ? " from the checksums" : " from the others",
+          value_get_bool (difference, "repaired") ? "; repaired" : "");
 }
 
 void
@@ -104,4 +109,30 @@ scrub_print_all (GVariant *scrub)
   print_summary (scrub, true);
   for (i = 0; i < list->len; i++)
     print_difference (list->pdata[i]);
+}
+
+void
+scrub_print_integrity (GVariant *status, bool also_off)
+{
+  g_autoptr (GVariant) integrity = g_variant_lookup_value (status, "integrity", G_VARIANT_TYPE_VARDICT);
+  g_autofree char *to_fill = NULL;
+  uint64_t copies, lost;
+
+  if (integrity == NULL) {
+    if (also_off)
+      printf ("checksums: off\n");
+    return;
+  }
+  copies = value_get_number (integrity, "copies");
+  lost = value_get_number (integrity, "lost");
+  to_fill = text_size (value_get_number (integrity, "to_fill"));
+  if (copies == 0)
+    printf ("checksums: on, but no copy of them can be written, so nothing is verified");
+  else
+    printf ("checksums: on, in %" PRIu64 " cop%s", copies, copies == 1 ? "y" : "ies");
+  if (copies > 0 && value_get_number (integrity, "to_fill") > 0)
+    printf ("; %s have none yet", to_fill);
+  if (lost > 0)
+    printf ("; blocks that no leg has right were needed %" PRIu64 " time%s", lost, lost == 1 ? "" : "s");
+  printf ("\n");
 }

@@ -8,6 +8,8 @@
 #ifndef DMIOCTL_SCRUB_H
 #define DMIOCTL_SCRUB_H
 
+#include <stdbool.h>
+
 #include <glib.h>
 
 /* One line: how far it is, or what the last one has found. */
@@ -15,5 +17,8 @@ extern void scrub_print (GVariant *scrub);
 
 /* Both, and where legs differ. */
 extern void scrub_print_all (GVariant *scrub);
+
+/* A line about the checksums in STATUS, if they are on or ALSO_OFF is true. */
+extern void scrub_print_integrity (GVariant *status, bool also_off);
 
 #endif /* DMIOCTL_SCRUB_H */

@@ -252,10 +252,13 @@ print_legs (GVariant *status, bool speeds)
     bool used = g_strcmp0 (state, "in sync") == 0 || g_strcmp0 (state, "recovering") == 0;
     g_autofree char *line = describe_leg (leg, get_rate (status), name_width, state_width);
     g_autofree char *reads = get_speed (leg, "reads"), *writes = get_speed (leg, "writes");
+    g_autofree char *wrong = text_size (value_get_number (leg, "wrong"));
 
     printf ("%s%s%s", line, speeds && used ? reads : "", speeds && used ? writes : "");
     if (speeds && count_errors (leg) > 0)
       printf ("; %" PRIu64 " error%s", count_errors (leg), count_errors (leg) == 1 ? "" : "s");
+    if (speeds && value_get_number (leg, "wrong") > 0)
+      printf ("; %s were wrong, and are repaired", wrong);
     printf ("\n");
   }
 }

@@ -117,6 +117,10 @@ static const GOptionEntry replace_options[] = {
 static const GOptionEntry scrub_options[] = {
   { "rate", 0, 0, G_OPTION_ARG_STRING, &options.rate,
     "Read at most so many bytes per second of each leg", "SIZE" },
+  { "repair", 0, 0, G_OPTION_ARG_NONE, &options.repair,
+    "Write again to legs that the checksums, or most legs, show to be wrong", NULL },
+  { "repair-from", 0, 0, G_OPTION_ARG_FILENAME, &options.repair_from,
+    "The same; where no leg has the checksum, this one is right", "LEG" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -142,7 +146,7 @@ static const struct command {
   { "wait", "", command_wait, wait_options,
     "until all legs are in sync",
     "Wait until all legs are in sync, and all that may differ since a crash has been\n"
-    "made equal." },
+    "made equal.  With checksums, also until all blocks have one." },
   { "fail", "LEG", command_fail, NULL,
     "use a leg no more",
     "Stop using a leg, until 'add'.  The log records what is written meanwhile.\n"
@@ -200,10 +204,18 @@ static const struct command {
   { "log move", "COPY SPEC", command_log_move, NULL,
     "keep a copy of the log there instead",
     "Make a copy of the log at another place, and then remove the one that is named." },
+  { "integrity on", "", command_integrity_on, NULL,
+    "keep checksums, and verify all that is read",
+    "Keep a checksum of each block of 4 KiB, also after a restart.  They are taken from the legs\n"
+    "in the background.  A leg that returns wrong data is repaired from another." },
+  { "integrity off", "", command_integrity_off, NULL,
+    "keep checksums no more",
+    "Verify nothing any more, and remove the checksums." },
   { "scrub start", "", command_scrub_start, scrub_options,
     "read and compare all legs",
-    "Read all legs in sync, and compare them, to find what a disk has changed by itself.\n"
-    "Nothing is written where they differ.  This goes on after a restart." },
+    "Read all legs in sync, and compare them with each other and with the checksums, to find\n"
+    "what a disk has changed by itself.  Without --repair nothing is written where they differ.\n"
+    "This goes on after a restart." },
   { "scrub pause", "", command_scrub_pause, NULL,
     "compare nothing until 'scrub resume'",
     "Compare nothing until 'scrub resume', also after a restart." },

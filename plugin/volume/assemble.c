@@ -16,6 +16,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -28,12 +29,14 @@
 #include "volume/assemble.h"
 #include "volume/copies.h"
 #include "volume/legs-known.h"
+#include "volume/sum-files.h"
 
 struct assembly {
   const struct params *params;
   struct legs *legs;
   struct copies *copies;        /* NULL: no log */
   struct dm_log *log;
+  struct dm_sum *sums;          /* with a log */
   unsigned int num_new_copies;  /* created although others existed */
   struct dm_mirror *mirror;
 };
@@ -231,6 +234,16 @@ add_copies (struct assembly *a, unsigned int num_loaded)
   return true;
 }
 
+/* Only if the user asks for checksums now: a mirror that has them is started also if their files are missing. */
+static bool
+check_integrity (const struct assembly *a)
+{
+  if (a->params->integrity != INTEGRITY_ON || copies_any_file (a->copies))
+    return true;
+  report_error ("integrity=on: " SUM_FILES_NEEDED "; say log=FILE, too");
+  return false;
+}
+
 static bool
 open_log (struct assembly *a)
 {
@@ -238,7 +251,7 @@ open_log (struct assembly *a)
   char *error = NULL;
   unsigned int n;
 
-  if (!copies_open (a->copies, a->params))
+  if (!copies_open (a->copies, a->params) || !check_integrity (a))
     return false;
   n = copies_get (a->copies, copies);
   if (n > 0)
@@ -298,12 +311,29 @@ open_copies (void *context, const char *id, char **error)
   return r;
 }
 
+static void
+new_sums (struct assembly *a)
+{
+  a->sums = dm_sum_new (a->log, &sum_files, a->params->integrity_cache != 0 ? a->params->integrity_cache :
+                        DM_SUM_CACHE);
+  copies_set_sums (a->copies, a->sums);
+}
+
+static bool
+wants_integrity (const struct assembly *a)
+{
+  return a->params->integrity == INTEGRITY_ON ||
+    (a->params->integrity == INTEGRITY_NOT_SAID && a->log != NULL && dm_log_sums (a->log) != 0);
+}
+
 static bool
 new_mirror (struct assembly *a)
 {
   const struct dm_mirror_options options = {
     .policy = a->params->read,
     .log = a->log,
+    .sums = a->sums,
+    .integrity = wants_integrity (a),
     .degraded = a->params->degraded,
     .larger = a->params->grow,
     .quorum = a->params->quorum,
@@ -414,6 +444,8 @@ assemble_all (struct assembly *a)
     return false;
   if (a->params->log_none ? !copies_allow_none (a->legs) : !open_log (a))
     return false;
+  if (a->log != NULL)
+    new_sums (a);
   return new_mirror (a);
 }
 
@@ -426,6 +458,8 @@ assemble (const struct params *params)
   if (assemble_all (a)) {
     if (a->copies != NULL)
       copies_give_up_lost (a->copies, a->log);
+    if (params->integrity == INTEGRITY_OFF)
+      copies_remove_sums (a->copies);
     if (params->grow && params->init == INIT_NOT_SAID)
       grow (a);
     report (a);
@@ -489,6 +523,24 @@ assembly_grow (struct assembly *a, char **error)
   return legs_grow (a->legs, a->mirror, a->log, error);
 }
 
+bool
+assembly_set_integrity (struct assembly *a, bool on, char **error)
+{
+  int r;
+
+  if (on && !copies_any_file (a->copies)) {
+    *error = g_strdup (SUM_FILES_NEEDED "; make one with 'dmioctl log add FILE'");
+    return false;
+  }
+  r = dm_mirror_set_integrity (a->mirror, on);
+  if (r == -EIO)
+    *error = g_strdup_printf ("checksums are %s, but no copy of the log can be written: that is forgotten if the "
+                              "server ends before one can", on ? "on" : "off");
+  else if (r < 0)
+    *error = g_strdup_printf ("checksums cannot be turned on: %s; try again", g_strerror (-r));
+  return r == 0;
+}
+
 int
 assembly_move (struct assembly *a, unsigned int slot, const char *text, char **error)
 {
@@ -531,6 +583,7 @@ assembly_free (struct assembly *a)
   if (a == NULL)
     return;
   dm_mirror_free (a->mirror);
+  dm_sum_free (a->sums);
   if (a->log != NULL)
     dm_log_free (a->log);
   copies_free (a->copies);

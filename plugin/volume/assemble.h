@@ -35,6 +35,8 @@ extern int assembly_add (struct assembly *a, const struct legs_addition *additio
 extern int assembly_move (struct assembly *a, unsigned int slot, const char *text,
                           char **error);
 extern int assembly_remove (struct assembly *a, unsigned int slot, char **error);
+/* dm_mirror_set_integrity.  False with a message in *ERROR, to be freed with g_free. */
+extern bool assembly_set_integrity (struct assembly *a, bool on, char **error);
 /* legs_grow */
 extern int assembly_grow (struct assembly *a, char **error);
 

@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -159,4 +160,21 @@ beside_give_up (const struct spec *region, struct dm_log *log)
                "wishes", region->text, path,
                whose != NULL ? whose : "this mirror without it");
   dm_bdev_close (bdev);
+}
+
+char *
+beside_copy_path (const char *place, const char *suffix)
+{
+  g_autofree char *error = NULL;
+  struct spec *spec = place != NULL ? spec_parse_log (place, &error) : NULL;
+  char *path = NULL;
+  int length;
+
+  if (spec != NULL && !spec->is_uri && g_file_test (spec->device, G_FILE_TEST_IS_REGULAR)) {
+    length = strlen (spec->device) - (g_str_has_suffix (spec->device, BESIDE_SUFFIX) ? strlen (BESIDE_SUFFIX) : 0);
+    path = spec->sector == 0 ? g_strdup_printf ("%.*s%s", length, spec->device, suffix) :
+      g_strdup_printf ("%.*s.%" PRIu64 "%s", length, spec->device, (uint64_t) spec->sector, suffix);
+  }
+  spec_unref (spec);
+  return path;
 }

@@ -37,7 +37,12 @@ extern int beside_make_link (const char *path, const char *target);
 /* True if PLACE, of a copy as the log records it, is beside the file to which this id of a leg leads now. */
 extern bool beside_is_place (const char *place, const char *id);
 
-/* Open that file read-only and without a lock.  Returns NULL and a message in *ERROR, to be freed
+/* The path of a file that belongs to the copy of the log at PLACE: like that, with SUFFIX instead of BESIDE_SUFFIX.
+ * To be freed with g_free; NULL if PLACE is NULL, or not in a regular file.
+ */
+extern char *beside_copy_path (const char *place, const char *suffix);
+
+/* Open the file beside a region read-only and without a lock.  Returns NULL and a message in *ERROR, to be freed
  * with free, if that fails.
  */
 extern struct block_device *beside_open (const char *path, char **error);

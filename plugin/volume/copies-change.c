@@ -28,6 +28,10 @@
 #include "volume/beside.h"
 #include "volume/copies-private.h"
 #include "volume/part.h"
+#include "volume/sum-files.h"
+
+/* How long the removal of a copy waits for requests to its checksums. */
+#define CLOSE_NSEC (10 * NSEC_PER_SEC)
 
 static void refuse (char **error, const struct spec *spec, const char *fmt, ...)
   __attribute__ ((__format__ (__printf__, 3, 4)));
@@ -295,11 +299,29 @@ open_to_erase (const struct copy *copy)
   free (error);
 }
 
+/* A file can be removed only when the requests have ended that were under way on it.  One that hangs is left. */
+static void
+remove_sums (const struct removal *r)
+{
+  uint64_t until = clock_now () + CLOSE_NSEC;
+
+  while (!dm_sum_close_unused (r->copies->sums) && clock_now () < until)
+    g_usleep (G_USEC_PER_SEC / 100);
+  sum_files_remove (r->copy->place);
+}
+
+/* The last copy of the log is refused for its own sake. */
 static bool
 take_away (const struct removal *r)
 {
+  unsigned int all;
   int err = 0;
 
+  if (!dm_sum_hand_over (r->copies->sums, r->copy->place) && dm_log_copies (r->log, &all) > 1) {
+    refuse (r->error, r->copy->spec, "has the only checksums that are up to date beside it; make another copy with "
+            "'dmioctl log add FILE' first, or say 'dmioctl integrity off'");
+    return false;
+  }
   if (r->copy->region.bdev != NULL) {
     open_to_erase (r->copy);
     err = -dm_log_remove_copy (r->log, r->copy->region.bdev, detach, (void *) r);
@@ -314,6 +336,7 @@ take_away (const struct removal *r)
     refuse (r->error, r->copy->spec, "cannot be removed: %s", g_strerror (err));
   if (err != 0)
     return false;
+  remove_sums (r);
   if (r->copy->region.bdev != NULL)
     remove_file (r->copy);
   copies_drop (r->copies, r->copy);
@@ -525,4 +548,36 @@ copies_give_up_left (struct copies *copies, struct dm_log *log, const char *id)
   }
   pthread_mutex_unlock (&copies->lock);
   return found;
+}
+
+/*----------------------------------------------------------------------
+ * The checksums beside the copies
+ */
+
+bool
+copies_any_file (struct copies *copies)
+{
+  const struct copy *copy;
+  bool any = false;
+
+  pthread_mutex_lock (&copies->lock);
+  for (copy = copies->list; copy < copies->list + copies->n; copy++)
+    any = any || (copy->region.bdev != NULL ? sum_files_possible (copy->place) : copy->mode != 0);
+  pthread_mutex_unlock (&copies->lock);
+  return any;
+}
+
+void
+copies_set_sums (struct copies *copies, struct dm_sum *sums)
+{
+  copies->sums = sums;
+}
+
+void
+copies_remove_sums (struct copies *copies)
+{
+  unsigned int i;
+
+  for (i = 0; i < copies->n; i++)
+    sum_files_remove (copies->list[i].place);
 }

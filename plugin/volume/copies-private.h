@@ -25,6 +25,7 @@ struct copy {
 
 struct copies {
   struct legs *legs;
+  struct dm_sum *sums;
   unsigned int timeout;         /* of NBD servers, seconds */
   bool are_beside;              /* each is beside a leg: there was no log= */
   pthread_mutex_t lock;         /* owns the rest after the start; see copies-open.c */

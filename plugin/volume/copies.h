@@ -13,6 +13,7 @@
 #include <stdbool.h>
 
 #include "dm-log/dm-log.h"
+#include "dm-sum/dm-sum.h"
 #include "volume/legs.h"
 #include "volume/params.h"
 
@@ -68,6 +69,15 @@ extern bool copies_remove (struct copies *copies, struct dm_log *log,
                            const char *text, char **error);
 extern bool copies_move (struct copies *copies, struct dm_log *log,
                          const char *from, const char *to, char **error);
+
+/* True if a copy is in a regular file, or will be: so there can be checksums beside it. */
+extern bool copies_any_file (struct copies *copies);
+/* At the start.  SUMS are the checksums beside the copies: those of a copy that is removed are first given to the
+ * others.
+ */
+extern void copies_set_sums (struct copies *copies, struct dm_sum *sums);
+/* At the start: remove the files of the checksums. */
+extern void copies_remove_sums (struct copies *copies);
 
 /* For log=none: true if there is no log beside LEGS, or if it says that all of them are
  * alike.  Else false after report_error.

@@ -21,6 +21,7 @@
 #include "volume/params.h"
 
 #define MAX_TIMEOUT 86400       /* seconds */
+#define MIN_CACHE (16 * 1024)
 #define MIN_CHUNK (DM_LOG_MIN_CHUNK * DM_IO_SECTOR_SIZE)
 #define MAX_CHUNK (DM_LOG_MAX_CHUNK * DM_IO_SECTOR_SIZE)
 
@@ -234,6 +235,31 @@ set_resync_rate (struct params *p, const char *value)
   return 0;
 }
 
+static int
+set_integrity (struct params *p, const char *value)
+{
+  if (strcmp (value, "on") != 0 && strcmp (value, "off") != 0) {
+    report_error ("integrity=%s: it can be on or off", value);
+    return -1;
+  }
+  p->integrity = strcmp (value, "on") == 0 ? INTEGRITY_ON : INTEGRITY_OFF;
+  return 0;
+}
+
+static int
+set_integrity_cache (struct params *p, const char *value)
+{
+  int64_t size = nbdkit_parse_size (value);
+
+  if (size < MIN_CACHE) {
+    report_error ("integrity-cache=%s: give a number of bytes, at least %dK, such as 64M", value,
+                  MIN_CACHE / 1024);
+    return -1;
+  }
+  p->integrity_cache = size;
+  return 0;
+}
+
 static const struct {
   const char *key;
   int (*set) (struct params *p, const char *value);
@@ -248,6 +274,8 @@ static const struct {
   { "grow", set_grow, .of_log = true },
   { "quorum", set_quorum, .of_log = true },
   { "resync-rate", set_resync_rate, .of_log = true },
+  { "integrity", set_integrity, .of_log = true },
+  { "integrity-cache", set_integrity_cache, .of_log = true },
   { .key = "control", .set = set_control },
   { .key = "read", .set = set_read },
   { .key = "timeout", .set = set_timeout },
@@ -264,7 +292,7 @@ params_set (struct params *p, const char *key, const char *value)
   if (i == G_N_ELEMENTS (known)) {
     report_error ("unknown parameter '%s'; known are region=SPEC, "
                   "log=SPEC|none, init=clean|sync, chunk=SIZE, degraded=yes, grow=yes, "
-                  "quorum=N, resync-rate=SIZE, control=SOCKET, "
+                  "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, control=SOCKET, "
                   "read=balance|first and timeout=SECONDS (a file with '=' "
                   "in its name needs region= before it)", key);
     return -1;

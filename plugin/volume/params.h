@@ -20,6 +20,8 @@ enum params_init {
   INIT_SYNC,                    /* copy the first over the others */
 };
 
+enum params_integrity { INTEGRITY_NOT_SAID, INTEGRITY_OFF, INTEGRITY_ON };
+
 struct params {
   unsigned int given;           /* a bit for each known parameter: it was given */
   unsigned int num_regions;
@@ -36,6 +38,8 @@ struct params {
   bool grow;
   char *control;                /* absolute path; NULL: no socket */
   uint64_t resync_rate;         /* bytes per second; 0: no limit */
+  enum params_integrity integrity;
+  uint64_t integrity_cache;     /* bytes; 0: not said */
 };
 
 /* Check and store one parameter.  Returns 0, or -1 after report_error. */
@@ -73,6 +77,10 @@ extern void params_clear (struct params *params);
   "resync-rate=SIZE\n"                                                  \
   "               Copy at most SIZE per second to regions that are\n"   \
   "               out of sync (default: no limit).\n"                   \
+  "integrity=on   Keep a checksum of each block, and verify all that\n" \
+  "               is read; until integrity=off.\n"                      \
+  "integrity-cache=SIZE\n"                                              \
+  "               Memory for checksums (default 64M).\n"                \
   "control=SOCKET Unix socket for dmioctl(1).\n"                        \
   "read=balance   Read from the region that can be expected to answer\n" \
   "               first (default), or\n"                                \

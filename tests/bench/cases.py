@@ -122,13 +122,14 @@ NO_LOG = "log=none"
 NEW_LOG = "init=clean"          # copies of it are made beside the regions
 
 
-def dmio(spec=same, threads=None, log=NO_LOG, before=False):
+def dmio(spec=same, threads=None, log=NO_LOG, before=False, more=()):
     """spec: a function that makes a region's SPEC of its name.
     before: the plugin that --before names.
+    more: other parameters.
     """
     def command(options, socket, regions):
         plugin = options.before if before else options.plugin
-        return (nbdkit(socket, threads) + [plugin, log]
+        return (nbdkit(socket, threads) + [plugin, log, *more]
                 + ["region=" + spec(region) for region in regions])
     return command
 
@@ -300,6 +301,31 @@ BEFORE = replace(
                                                  at_least(1))])
            for case in log("before").cases])
 
+
+def integrity(name, cases, spec=same, on_disk=False):
+    """What checksums cost when all of the volume is dirty."""
+    volume = 256 * MiB
+    everything = {"rw": "write", "bs": MiB, "iodepth": 8, "io_size": volume}
+    return Group(
+        name, volume,
+        [Peer("on", 2, dmio(spec, log=NEW_LOG, more=["integrity=on"])),
+         Peer("off", 2, dmio(spec, log=NEW_LOG))],
+        [replace(case, warm_up=everything) for case in cases], on_disk)
+
+
+INTEGRITY = integrity(
+    "integrity",
+    [random_4k(rw, 32, Comparison("on", "off", at_least(0.92)))
+     for rw in ("randwrite", "randread")]
+    + [sequential(rw, Comparison("on", "off", at_least(0.9)))
+       for rw in ("write", "read")])
+
+INTEGRITY_DIRECT = integrity(
+    "integrity-direct",
+    [random_4k(rw, 1, Comparison("on", "off", at_most(1.05)), figure="latency")
+     for rw in ("randwrite", "randread")],
+    direct, on_disk=True)
+
 # Each write of each region goes to the same disk.
 DIRECT = Group(
     "direct", 128 * MiB,
@@ -383,5 +409,5 @@ GROUPS = [
     TMPFS, log("log", 0.95), log("log-disk", on_disk=True), DIRECT, NBD,
     NBD_SLOW_WRITES, NBD_SLOW_READS, REGIONS,
     memory("files"), memory("direct", direct, on_disk=True),
-    memory("nbd", uri, file_server), BEFORE,
+    memory("nbd", uri, file_server), BEFORE, INTEGRITY, INTEGRITY_DIRECT,
 ]

@@ -9,7 +9,9 @@
 # change any more once it was read; the regions are alike as soon as the server
 # says so.  The next crash may come before that.
 #
-# DMIO_ROUNDS: how often, in all.
+# With checksums, no leg is ever said to be wrong.
+#
+# DMIO_ROUNDS: how often, in all.  DMIO_INTEGRITY: on or off, in all of them.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -27,6 +29,7 @@ crash ()
   start_crash_load -k -a
   nap 600
   kill_server
+  not_logged 'not have their checksums|taken anew'
   end_crash_load
   start_mirror "$@"
   if [ "$(random_below 4)" -eq 0 ]; then
@@ -49,7 +52,7 @@ crashes ()
 {
   local number=$1 n
   shift
-  rm -f blocks ./*.img ./*.dmlog
+  rm -f blocks ./*.img ./*.dmlog ./*.dmsum
   make_regions 32M "${@: -$legs}"
   start_mirror init=clean "$@"
   for n in $(seq "$number"); do
@@ -64,12 +67,13 @@ crashes ()
   check_volume
   settle
   stop_server
+  not_logged 'not have their checksums|taken anew'
   same ./*.img
   log_is_clean a.img.dmlog
 }
 
 # Chunks as small as can be, so that most are clean at a crash; then, with one
 # mebibyte, all are dirty.
-legs=2 crashes $(( rounds / 3 )) chunk=64K a.img b.img
-legs=3 crashes $(( rounds / 3 )) chunk=64K a.img b.img c.img
-legs=2 crashes $(( rounds - rounds / 3 * 2 )) a.img b.img
+legs=2 crashes $(( rounds / 3 )) chunk=64K "integrity=${DMIO_INTEGRITY:-on}" integrity-cache=16K a.img b.img
+legs=3 crashes $(( rounds / 3 )) chunk=64K "integrity=${DMIO_INTEGRITY:-off}" a.img b.img c.img
+legs=2 crashes $(( rounds - rounds / 3 * 2 )) "integrity=${DMIO_INTEGRITY:-off}" a.img b.img

@@ -66,6 +66,7 @@ get_copies (struct volume *v, struct dm_log_copy *copies)
           .count = dm_bdev_sectors (v->copies[i]),
         },
         .name = dm_bdev_name (v->copies[i]),
+        .place = v->sum_copies[i] != NULL ? dm_bdev_name (v->copies[i]) : NULL,
       };
   return n;
 }
@@ -129,8 +130,11 @@ volume_close (struct volume *v)
   volume_stop (v);
   for (i = 0; i < v->num_legs; i++)
     mock_close (v->legs[i]);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < VOLUME_COPIES; i++) {
     mock_close (v->copies[i]);
+    if (v->sum_copies[i] != NULL)
+      mock_close (v->sum_copies[i]);
+  }
 }
 
 /*----------------------------------------------------------------------
@@ -192,6 +196,7 @@ volume_again (struct volume *v, unsigned int num_legs, sector_t sectors,
 static void
 forget_log (struct volume *v)
 {
+  dm_sum_free (g_steal_pointer (&v->options.sums));
   dm_log_free (v->log);
   v->log = NULL;
 }
@@ -208,9 +213,45 @@ volume_load (struct volume *v)
     g_error ("dm_log_load: %s", error);
 }
 
+static struct volume *with_sums;
+
+static int
+open_sums (const char *place, sector_t sectors, struct io_region *region, char **error)
+{
+  struct block_device *bdev = with_sums->sum_copies[place[strlen (place) - 1] - '0'];
+
+  if (region->bdev == NULL)
+    mock_reopen (bdev);
+  *region = (struct io_region) { .bdev = bdev, .count = dm_bdev_sectors (bdev) };
+  g_assert_cmpuint (sectors, <=, region->count);
+  return 0;
+}
+
+static void
+close_sums (struct io_region *region, bool remove)
+{
+}
+
+void
+volume_with_sums (struct volume *v, uint64_t cache)
+{
+  char name[] = "sum?";
+  unsigned int i;
+
+  for (i = 0; i < VOLUME_COPIES; i++) {
+    name[3] = '0' + i;
+    v->sum_copies[i] = mock_open (name, ((v->sectors + ROOM) / 3968 + 2) * 4096, &volume_thin);
+  }
+  with_sums = v;
+  v->sum_cache = cache;
+  v->options.integrity = true;
+  forget_log (v);               /* its copies need places */
+}
+
 static struct dm_mirror *
 make_mirror (struct volume *v, char **error)
 {
+  static const struct dm_sum_store store = { open_sums, close_sums };
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
   unsigned int i, leg, n = 0;
 
@@ -226,6 +267,8 @@ make_mirror (struct volume *v, char **error)
     n++;
   }
   v->options.log = v->log;
+  if (v->sum_copies[0] != NULL)
+    v->options.sums = dm_sum_new (v->log, &store, v->sum_cache);
   return dm_mirror_new (n, legs, &v->options, error);
 }
 
@@ -299,8 +342,11 @@ volume_crash (struct volume *v, uint64_t seed)
   volume_stop (v);
   for (i = 0; i < v->num_legs; i++)
     mock_power_cut (v->legs[i], seed + i);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < VOLUME_COPIES; i++) {
     mock_power_cut (v->copies[i], ~seed - i);
+    if (v->sum_copies[i] != NULL)
+      mock_power_cut (v->sum_copies[i], 3 * seed + i);
+  }
   mock_power_on ();
 }
 

@@ -45,6 +45,7 @@ struct volume {
   sector_t sectors, chunk;
   struct block_device *legs[DM_IO_MAX_REGIONS];
   struct block_device *copies[VOLUME_COPIES];
+  struct block_device *sum_copies[VOLUME_COPIES]; /* NULL until volume_with_sums */
 
   /* For the next start.  Sets of legs, and of copies, are bits. */
   unsigned long given;          /* legs that are named */
@@ -52,6 +53,7 @@ struct volume {
   bool backwards;               /* legs are named in reverse order */
   unsigned long copies_given;
   sector_t odd_count;           /* if it is not 0: the sectors of leg 1 */
+  uint64_t sum_cache;
   struct dm_mirror_options options;
 
   /* Closed gates for a test.  They are not in a test's function because operations may still wait
@@ -73,6 +75,9 @@ extern void volume_open (struct volume *v, unsigned int num_legs,
                          unsigned long in_sync,
                          const struct mock_options *options);
 extern void volume_close (struct volume *v);
+
+/* From the next start on the mirror has checksums, on the devices "sum0" and "sum1", with so many bytes of cache. */
+extern void volume_with_sums (struct volume *v, uint64_t cache);
 
 /* Start the mirror with its threads, or without them: then nothing happens by itself. */
 extern void volume_start (struct volume *v);

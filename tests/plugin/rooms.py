@@ -19,7 +19,7 @@ import sys
 # From the bottom up.  The public header is below all.
 ROOMS = [
     "lib", "lib/base", "lib/block-device", "lib/block-device/file",
-    "lib/block-device/nbd", "lib/dm-io", "lib/dm-log", "lib/dm-mirror",
+    "lib/block-device/nbd", "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror",
     "plugin/text", "plugin/volume", "plugin/control", "plugin/tool", "plugin",
 ]
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)

@@ -33,13 +33,13 @@ offers ()
   [ "$offered" = "$(printf '%s\n' "${@:2}" | sort -u)" ]
 }
 
-offers 'dmioctl ' add events fail grow help log metrics move pause rate remove rename replace resume scrub status wait
+offers 'dmioctl ' add events fail grow help integrity log metrics move pause rate remove rename replace resume scrub status wait
 offers 'dmioctl re' remove rename replace resume
 offers 'dmioctl help r' rate remove rename replace resume
 offers 'dmioctl log ' add list move remove
 offers 'dmioctl log m' move
 offers 'dmioctl scrub s' start status stop
-offers 'dmioctl scrub start --r' --rate
+offers 'dmioctl scrub start --r' --rate --repair --repair-from
 offers 'dmioctl replace --' --cancel --help --json --overwrite --socket
 offers 'dmioctl log add --j' --json
 offers 'dmioctl wait --t' --timeout

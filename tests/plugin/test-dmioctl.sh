@@ -28,7 +28,7 @@ fails ()
 # Not understood, or nobody there.
 all='status, events, metrics, wait, fail, add, remove, replace, move, rename, grow, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
-all+='scrub start, scrub pause, scrub resume, scrub stop, scrub status, help'
+all+='integrity on, integrity off, scrub start, scrub pause, scrub resume, scrub stop, scrub status, help'
 fails "what to do: $all"
 fails "unknown command .x.; there are $all" x
 fails 'unknown command .x.' -s "$control" x status
@@ -93,7 +93,7 @@ jq -e --arg tmp "$tmp" --argjson idle "$idle" '
   (.legs[1].since | test("^20[0-9]{2}-[0-9]{2}-[0-9]{2}T[0-9:]{8}[.][0-9]{3}Z$")) and
   (.legs[1] | del(.since)) == {"number": 1, "spec": "b b.img", "state": "in sync",
     "out_of_sync": 0, "progress": 100, "reason": null, "by_user": false, "stuck": false,
-    "name": null, "replaces": null, "repaired": 0, "reads": $idle, "writes": $idle,
+    "name": null, "replaces": null, "repaired": 0, "wrong": 0, "reads": $idle, "writes": $idle,
     "flushes": $idle}' status.json
 dmioctl wait
 dmioctl wait --timeout 0

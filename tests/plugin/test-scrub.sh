@@ -10,49 +10,11 @@
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh
 . "$srcdir/lib/mirror.sh"
+# shellcheck source=lib/scrub.sh
+. "$srcdir/lib/scrub.sh"
 requires_python_nbd
 requires nbdcopy libnbd-bin
 set -x
-
-fails ()
-{
-  ! dmioctl "${@:2}" 2> error.text || die "dmioctl ${*:2} succeeds"
-  cat error.text
-  grep -E "^dmioctl: .*$1" error.text
-}
-
-scrub ()
-{
-  dmioctl scrub status --json | jq -r "$1"
-}
-
-is_over ()
-{
-  [ "$(scrub .now)" = null ]
-}
-
-# flip FILE SEED NUMBER: change so many bits, at random places, and leave the file's time as it was.  Prints the
-# numbers of their blocks.
-flip ()
-{
-  $python - "$@" <<'PYTHON'
-import os, random, sys
-name, seed, number = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-rng = random.Random(seed)
-times = os.stat(name)
-blocks = set()
-with open(name, "r+b", buffering=0) as f:
-    bits = rng.sample(range(times.st_size * 8), number)
-    for bit in bits:
-        f.seek(bit // 8)
-        byte = f.read(1)[0]
-        f.seek(bit // 8)
-        f.write(bytes([byte ^ 1 << bit % 8]))
-        blocks.add(bit // 8 // 4096)
-os.utime(name, ns=(times.st_atime_ns, times.st_mtime_ns))
-print(*sorted(blocks), sep="\n")
-PYTHON
-}
 
 # found WRONG: the blocks in which the scrub has found the legs of that list wrong.
 found ()

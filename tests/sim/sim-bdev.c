@@ -158,18 +158,30 @@ bdev_touched (struct block_device *bdev, uint64_t date)
   return !dev->remote && (bdev->released || dev->mtime > date);
 }
 
+static bool
+is_hole (struct sim_device *dev, uint32_t sector)
+{
+  const unsigned char *block;
+
+  if (dev->kind != SIM_LEG) {
+    block = dev->cached_block[sector / (SIM_BLOCK / SECTOR)];
+    return block == NULL || memory_is_zero (block, SIM_BLOCK);
+  }
+  if (dev->flags[sector] & SIM_LYING)
+    return sim_shown (dev, sector) == 0;
+  return !(dev->flags[sector] & SIM_ALLOCATED) && dev->cached[sector] == 0;
+}
+
 /* The length of what is alike from a sector on. */
 static uint32_t
-alike (const struct sim_device *dev, uint32_t sector, uint32_t end,
+alike (struct sim_device *dev, uint32_t sector, uint32_t end,
        bool *hole)
 {
   uint32_t i;
 
-#define IS_HOLE(s) (!(dev->flags[s] & SIM_ALLOCATED) && dev->cached[s] == 0)
-  *hole = IS_HOLE (sector);
-  for (i = sector + 1; i < end && IS_HOLE (i) == *hole; i++)
+  *hole = is_hole (dev, sector);
+  for (i = sector + 1; i < end && is_hole (dev, i) == *hole; i++)
     ;
-#undef IS_HOLE
   return i - sector;
 }
 
@@ -198,6 +210,11 @@ int
 bdev_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
   return 0;
+}
+
+void
+bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
 }
 
 bool

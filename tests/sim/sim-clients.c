@@ -639,7 +639,7 @@ sim_count_in_recovery (enum sim_event event)
 void
 sim_run_clients (void)
 {
-  struct sim_fiber *fibers[MAX_CLIENTS + 2];
+  struct sim_fiber *fibers[MAX_CLIENTS + 3];
   unsigned int n = 0, i;
 
   memset (changes, 0, plan.larger * sizeof changes[0]);
@@ -653,6 +653,8 @@ sim_run_clients (void)
     fibers[n++] = sim_spawn (sim_bad_luck, NULL, "bad luck");
     fibers[n++] = sim_spawn (sim_user, NULL, "user");
   }
+  if (sim_with_sums)
+    fibers[n++] = sim_spawn (sim_sums_fiber, NULL, "sums");
   while (n > 0)
     sim_join (fibers[--n]);
   if (sim_chance (&sim_plan, 20))
@@ -702,4 +704,5 @@ sim_await_in_sync (void)
   if (i == PATIENCE)
     sim_fail ("not in sync after %d seconds", PATIENCE);
   read_all ();
+  sim_check_sums ();
 }

@@ -44,7 +44,7 @@ sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
   dev->present = true;
   dev->leg = -1;
   snprintf (dev->name, sizeof dev->name, "%s%u",
-            kind == SIM_LEG ? "/leg" : "/log", number);
+            kind == SIM_LEG ? "/leg" : kind == SIM_COPY ? "/log" : "/sum", number);
   dev->bdev.name = dev->name;
   dev->bdev.size = (uint64_t) sectors * SECTOR;
   dev->bdev.block_size = SECTOR;
@@ -102,9 +102,9 @@ sim_devices_clear (void)
 
   while (sim_num_devices > 0) {
     dev = sim_devices[--sim_num_devices];
-    if (dev->kind == SIM_COPY)
+    if (dev->kind != SIM_LEG)
       free_blocks (dev);
-    for (i = 0; dev->kind == SIM_COPY && dev->saved &&
+    for (i = 0; dev->kind != SIM_LEG && dev->saved &&
          i <= dev->sectors / PER_BLOCK; i++)
       g_free (dev->saved_block[i]);
     g_free (dev->saved_block);
@@ -115,6 +115,7 @@ sim_devices_clear (void)
     g_free (dev->stable);
     g_free (dev->cached);
     g_free (dev->flags);
+    g_free (dev->lies);
     g_free (dev->done_at);
     g_free (dev->dirty);
     g_free (dev);
@@ -207,7 +208,7 @@ sim_set_back (struct sim_device *dev)
   sim_device_blank (dev);
   for (i = 0; i < dev->sectors; i++)
     dev->flags[i] = dev->saved_flags[i] & SIM_ALLOCATED;
-  if (dev->kind == SIM_COPY)
+  if (dev->kind != SIM_LEG)
     set_blocks_back (dev);
   else {
     memcpy (dev->stable, dev->saved_values,
@@ -288,10 +289,9 @@ sim_encode (void *data, sim_value value, uint32_t sector)
 {
   uint32_t word[2] = { value, value == 0 ? 0 : sector };
 
-  if (value == 0)
+  if (value == 0 || sim_with_sums) /* else the rest does not matter */
     memset (data, 0, SECTOR);
-  else
-    memcpy (data, word, sizeof word);
+  memcpy (data, word, sizeof word);
 }
 
 static sim_value
@@ -349,6 +349,8 @@ forget (struct sim_device *dev, uint32_t sector)
 static void
 touch (struct sim_device *dev, uint32_t sector, uint64_t begun)
 {
+  if (dev->lies != NULL)
+    sim_lie_in_write (dev, sector);
   if (dev->flags[sector] & SIM_BAD) {
     dev->flags[sector] &= ~SIM_BAD;
     dev->num_bad--;
@@ -425,6 +427,8 @@ sim_read_sectors (struct sim_device *dev, uint32_t sector, uint32_t count,
     read_values (dev, sector, count, data);
   else
     read_bytes (dev, sector, count, data);
+  if (dev->lies != NULL)
+    sim_lie_in_read (dev, sector, count, data);
 }
 
 /*----------------------------------------------------------------------

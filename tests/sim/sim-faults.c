@@ -141,6 +141,8 @@ sim_set_clock (void)
 static void
 strike (struct sim_device *dev, unsigned int kind)
 {
+  if (dev->spared)
+    return;
   dev->faulty = true;
   sim_count_in_recovery (SIM_FAULT_RECOVERY);
   sim_trace ("%s: fault %u", dev->name, kind);
@@ -169,7 +171,7 @@ sim_beside (const struct sim_device *dev)
   if (!plan.beside || dev->number >= plan.num_legs ||
       dev->number >= plan.num_copies)
     return NULL;
-  return dev->kind == SIM_LEG ? copies[dev->number] : legs[dev->number];
+  return dev->kind != SIM_COPY ? copies[dev->number] : legs[dev->number];
 }
 
 /* Wait for a change to be sent to the device, so that it can be late. */

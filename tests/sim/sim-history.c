@@ -409,6 +409,7 @@ start_mirror (void)
     sim_note_late (record.in_sync & ~in_sync_before, killed_at);
   /* If it starts with outdated copies, the others will contradict them from now on. */
   phase.over = phase.stale;
+  sim_open_sums (mirror_log, &options);
   mirror = dm_mirror_new (n, list, &options, &error);
   if (mirror == NULL)
     phase.over = false;
@@ -473,6 +474,7 @@ serve (void)
   }
   else if (mirror != NULL)
     dm_mirror_free (g_steal_pointer (&mirror));
+  sim_close_sums ();
   dm_log_free (mirror_log);
 }
 
@@ -502,10 +504,10 @@ choose_present (void)
 
   for (i = 0; i < SIM_MAX_LEGS; i++)
     if (legs[i] != NULL)
-      legs[i]->present = !sim_chance (&sim_plan, 20);
+      legs[i]->present = !sim_chance (&sim_plan, 20) || legs[i]->spared;
   sim_record_read (&record, false, SIM_ALL_COPIES);
   for (i = 0; i < plan.num_copies; i++)
-    copies[i]->present = !phase.created || !sim_chance (&sim_plan, 20);
+    copies[i]->present = !phase.created || !sim_chance (&sim_plan, 20) || copies[i]->spared;
   if (sim_chance (&sim_plan, 98))
     for (i = 0; i < plan.num_copies; i++)
       if (record.current & 1UL << i && sim_chance (&sim_plan, 70)) {
@@ -535,13 +537,15 @@ begin_phase (bool last)
   }
   if (!last && phase.number > 0 && sim_chance (&sim_plan, 50))
     choose_present ();
-  if (phase.number > 0 && phase.created)
+  if (phase.number > 0 && phase.created && !sim_has_liars ())
     sim_replace_some ();
+  if (phase.number > 0)
+    sim_damage_sums ();
   phase.copies = 0;
   phase.trouble = false;
   for (i = 0; i < sim_num_devices; i++) {
     sim_devices[i]->faulty = sim_is_faulty (sim_devices[i]);
-    phase.trouble |= sim_devices[i]->faulty && sim_devices[i]->present;
+    phase.trouble |= sim_devices[i]->faulty && sim_devices[i]->present && sim_devices[i]->kind != SIM_SUMS;
     if (sim_devices[i]->kind == SIM_COPY && sim_devices[i]->present &&
         !sim_devices[i]->faulty)
       phase.copies |= 1UL << sim_devices[i]->number;
@@ -569,6 +573,8 @@ all_is_kept (void)
 
   for (i = 0; i < sim_num_devices; i++) {
     dev = sim_devices[i];
+    if (dev->kind == SIM_SUMS)
+      continue;
     if (dev->flush_failed || phase.lossy)
       return false;
     for (j = 0; j < dev->num_dirty; j++)
@@ -636,7 +642,8 @@ run_phase (bool last, uint64_t cut_at)
   phase.number++;
   sim_now += NSEC_PER_SEC * sim_pick (1, 100);
   if (phase.created && !last) {
-    sim_edit_unserved (phase.ended && sim_must_succeed ());
+    if (!sim_has_liars ())
+      sim_edit_unserved (phase.ended && sim_must_succeed ());
     sim_save_some ();
   }
   if (plan.clock_jumps && sim_chance (&sim_plan, 50))
@@ -720,6 +727,7 @@ sim_history (const struct sim_options *options)
   sim_late_super = false;
   sim_news = 0;
   sim_make_plan ();
+  sim_plan_sums (seed);
   while (phase.number < plan.phases && !phase.over) {
     cut_at = plan_cut ();
     if (options->cut_at != 0)

@@ -104,6 +104,20 @@ extern void sim_note_joined (void);
 extern void sim_note_late (unsigned long in_sync, uint64_t killed);
 extern unsigned long sim_as_known (const struct sim_record *seen);
 
+/* sim-sums.c; these do nothing in a history without checksums.  Make their devices, and choose who lies. */
+extern void sim_plan_sums (uint64_t seed);
+/* Before a start, others damage or replace a copy of the checksums. */
+extern void sim_damage_sums (void);
+/* Set what the mirror with this log needs for them; and free that. */
+extern void sim_open_sums (struct dm_log *log, struct dm_mirror_options *options);
+extern void sim_close_sums (void);
+/* A fiber: legs begin to lie, or the user scrubs and turns checksums off and on. */
+extern void *sim_sums_fiber (void *unused);
+/* In the end, when all legs are in sync: a scrub has to find all lies. */
+extern void sim_check_sums (void);
+/* True if legs lie in this history: then others leave all devices alone. */
+extern bool sim_has_liars (void);
+
 /* Those in these slots of the mirror. */
 extern unsigned long sim_legs_of (unsigned long slots);
 /* The state of a leg in the mirror that is served. */

@@ -163,6 +163,8 @@ pick_leg (void)
 
   if (dev == NULL)
     dev = legs[sim_below (&sim_plan, plan.num_legs)];
+  if (dev->spared || (sim_beside (dev) != NULL && sim_beside (dev)->spared))
+    return NULL;
   return dev->leg < 0 || sim_has_state (dev, DM_MIRROR_REMOVED) ? NULL : dev;
 }
 
@@ -202,7 +204,7 @@ remove_copy (struct sim_device *dev)
 {
   int r;
 
-  if (mirror->log->dead)
+  if (mirror->log->dead || dev->spared)
     return false;
   dev->faulty = true;
   r = dm_log_remove_copy (mirror->log, &dev->bdev, NULL, NULL);

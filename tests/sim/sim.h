@@ -25,6 +25,7 @@
  *   sim-faults.c   devices that fail in it
  *   sim-user.c     the user, who changes legs and copies of the log
  *   sim-people.c   others, who edit or replace them
+ *   sim-sums.c     histories with checksums: their copies, and legs that lie
  *   test-sim.c     many histories, and the replay of one
  *
  * All of it is one thread, so nothing here has locks.  Everything that
@@ -124,6 +125,15 @@ enum sim_event {
   SIM_ADD_COPY,
   SIM_GROW,
   SIM_GROW_LATER,
+  SIM_LIE_ONCE,
+  SIM_LIE_LASTING,
+  SIM_LIE_LOST_WRITE,
+  SIM_LIAR_MENDED,
+  SIM_SUMS_OLD,
+  SIM_SUMS_TORN,
+  SIM_SUMS_FOREIGN,
+  SIM_SUMS_LOST,
+  SIM_SUMS_TURNED,
   SIM_EVENTS
 };
 extern void sim_count (enum sim_event event);
@@ -192,7 +202,8 @@ extern int64_t sim_clock_error; /* that somebody has set the clock wrong by */
  * Devices
  */
 
-enum sim_kind { SIM_LEG, SIM_COPY };
+/* A leg, a copy of the log, or one of the checksums. */
+enum sim_kind { SIM_LEG, SIM_COPY, SIM_SUMS };
 
 #define SIM_BLOCK 4096          /* of a log copy */
 #define SIM_MAX_COPIES 3
@@ -200,7 +211,7 @@ enum sim_kind { SIM_LEG, SIM_COPY };
 #define SIM_MAX_SLOTS 16        /* of legs in the log: legs that are removed leave theirs */
 #define SIM_MAX_CHUNKS 140      /* more than two words of a bitmap */
 #define SIM_MAX_SECTORS (SIM_MAX_CHUNKS * DM_LOG_MIN_CHUNK) /* of the volume */
-#define SIM_MAX_DEVICES (SIM_MAX_COPIES + SIM_MAX_LEGS)
+#define SIM_MAX_DEVICES (2 * SIM_MAX_COPIES + SIM_MAX_LEGS)
 
 /* What a sector of a leg holds, instead of 512 bytes: 0 if they are zero,
  * else the number of the write that wrote it.
@@ -265,6 +276,8 @@ struct sim_device {
   bool set_back;                /* a copy, and it has got no superblock since */
   uint64_t set_back_to;         /* the number of the one that it had */
   bool behind;                  /* a leg was set back to what was clean */
+  bool spared;                  /* nothing goes wrong with it, and nobody takes it away: others lie */
+  sim_value *lies;              /* what sectors with SIM_LYING show instead of what they have */
 
   /* An older state of it: see sim_save. */
   bool saved;
@@ -277,6 +290,7 @@ struct sim_device {
 #define SIM_BAD 2               /* cannot be read until it is written */
 #define SIM_ALLOCATED 4
 #define SIM_FORGOTTEN 8         /* dirty, but no flush makes it stable */
+#define SIM_LYING 16
 
 extern struct sim_device *sim_devices[SIM_MAX_DEVICES];
 extern unsigned int sim_num_devices;
@@ -455,6 +469,20 @@ extern void sim_check_leg_write (struct sim_device *dev, uint32_t sector,
                                  uint32_t count);
 /* Power has been cut: what is said to be equal is. */
 extern void sim_check_cut (void);
+
+/*----------------------------------------------------------------------
+ * Checksums
+ */
+
+/* The history has them. */
+extern bool sim_with_sums;
+
+/* What a leg shows of a sector. */
+extern sim_value sim_shown (struct sim_device *dev, uint32_t sector);
+/* A read of a leg has got DATA: perhaps some of that is wrong. */
+extern void sim_lie_in_read (struct sim_device *dev, uint32_t sector, uint32_t count, unsigned char *data);
+/* A sector of a leg is about to be changed: perhaps it goes on showing what it had. */
+extern void sim_lie_in_write (struct sim_device *dev, uint32_t sector);
 
 /*----------------------------------------------------------------------
  * Histories

@@ -10,10 +10,9 @@
  *   test-sim --seed N [--verbose] [--cut STEP]
  *   test-sim --exhaustive N [--seed FIRST]
  *
- * The second form is for a long run by hand, which can tell how often each kind of
- * event has happened; the third repeats one history,
- * with each step of it; the last cuts the power at each step of the first
- * phase of N histories.
+ * With --sums, the mirrors have checksums.  The second form is for a long run by hand, which can tell how often each
+ * kind of event has happened; the third repeats one history, with each step of it; the last cuts the power at each
+ * step of the first phase of N histories.
  *
  * Children run some hundred histories each, since what a power cut leaves in
  * memory is not given back.  A finding ends the child; it tells seed
@@ -142,6 +141,15 @@ static const char *const event_names[SIM_EVENTS] = {
   [SIM_ADD_COPY] = "a copy of the log is added",
   [SIM_GROW] = "the volume grows",
   [SIM_GROW_LATER] = "the same at a start, as it could not before",
+  [SIM_LIE_ONCE] = "a leg returns wrong data once",
+  [SIM_LIE_LASTING] = "a leg returns wrong data until that is written again",
+  [SIM_LIE_LOST_WRITE] = "a leg loses a write without a word",
+  [SIM_LIAR_MENDED] = "wrong data is written again",
+  [SIM_SUMS_OLD] = "a copy of the checksums is set back",
+  [SIM_SUMS_TORN] = "a copy of the checksums is damaged",
+  [SIM_SUMS_FOREIGN] = "a copy of the checksums is another mirror's",
+  [SIM_SUMS_LOST] = "no copy of the checksums is left",
+  [SIM_SUMS_TURNED] = "the user turns checksums off or on",
 };
 
 void
@@ -213,7 +221,7 @@ report (int status)
   if (WIFSIGNALED (status))
     snprintf (shared->finding, sizeof shared->finding, "killed by %s",
               strsignal (WTERMSIG (status)));
-  printf ("# seed %" PRIu64, shared->seed);
+  printf ("# seed %" PRIu64 "%s", shared->seed, sim_with_sums ? " --sums" : "");
   if (shared->cut_at != 0)
     printf (" --cut %" PRIu64, shared->cut_at);
   printf (": %s\n", shared->finding);
@@ -267,21 +275,31 @@ run_exhaustively (uint64_t seed)
  * As a test, and by hand
  */
 
+/* Two tests, from number FIRST on: N histories, and the power cut at each step of CUT others. */
+static void
+run_tests (int first, int n, int cut)
+{
+  const char *with = sim_with_sums ? " with checksums" : "";
+  int i;
+
+  findings = 0;
+  run_histories (1, n);
+  printf ("%s %d - %d histories%s\n", findings == 0 ? "ok" : "not ok", first, n, with);
+  findings = 0;
+  for (i = 0; i < cut; i++)
+    run_exhaustively (1 + i);
+  printf ("%s %d - power cut at each step of %d histories%s\n", findings == 0 ? "ok" : "not ok", first + 1, cut, with);
+}
+
 static int
 run_test (void)
 {
-  int i;
-
-  printf ("1..%d\n", FIXED < ENOUGH_FOR_ALL ? 2 : 3);
-  run_histories (1, FIXED);
-  printf ("%s 1 - %d histories\n", findings == 0 ? "ok" : "not ok", FIXED);
-  findings = 0;
-  for (i = 0; i < EXHAUSTIVE; i++)
-    run_exhaustively (1 + i);
-  printf ("%s 2 - power cut at each step of %d histories\n",
-          findings == 0 ? "ok" : "not ok", EXHAUSTIVE);
+  printf ("1..%d\n", FIXED < ENOUGH_FOR_ALL ? 4 : 5);
+  run_tests (1, FIXED, EXHAUSTIVE);
+  sim_with_sums = true;
+  run_tests (3, FIXED / 4, EXHAUSTIVE / 2);
   if (FIXED >= ENOUGH_FOR_ALL)
-    printf ("%s 3 - each kind of event has happened\n",
+    printf ("%s 5 - each kind of event has happened\n",
             have_all_happened () ? "ok" : "not ok");
   return 0;
 }
@@ -296,7 +314,7 @@ seconds (void)
 }
 
 static gint64 histories, exhaustive, first_seed = -1, cut_step;
-static gboolean with_counts;
+static gboolean with_counts, with_sums;
 
 static void
 run_by_hand (uint64_t seed)
@@ -326,6 +344,7 @@ main (int argc, char **argv)
       "stop after so many findings (10)", "N" },
     { "counts", 0, 0, G_OPTION_ARG_NONE, &with_counts,
       "how often each kind of event has happened", NULL },
+    { "sums", 0, 0, G_OPTION_ARG_NONE, &with_sums, "with checksums", NULL },
     { "verbose", 0, 0, G_OPTION_ARG_NONE, &sim_verbose, "each step", NULL },
     G_OPTION_ENTRY_NULL
   };
@@ -344,6 +363,7 @@ main (int argc, char **argv)
     return 2;
   if (first_seed < 0 && histories == 0 && exhaustive == 0)
     return run_test ();
+  sim_with_sums = with_sums;
   run_by_hand (first_seed < 0 ? (uint64_t) time (NULL) << 20 :
                (uint64_t) first_seed);
   if (with_counts)

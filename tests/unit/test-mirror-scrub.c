@@ -29,6 +29,14 @@ on_found (void *context, const struct dm_mirror_difference *difference)
   f->list[f->n++] = *difference;
 }
 
+static int
+scrub_from (struct volume *v, sector_t sector, sector_t *count, struct findings *f)
+{
+  const struct dm_mirror_scrub how = { .from = -1, .found = on_found, .context = f };
+
+  return dm_mirror_scrub (v->mirror, &how, sector, count);
+}
+
 /* Scrub all of the volume.  Returns how many sectors no leg could read. */
 static sector_t
 scrub (struct volume *v, struct findings *f)
@@ -38,7 +46,7 @@ scrub (struct volume *v, struct findings *f)
 
   memset (f, 0, sizeof *f);
   for (at = 0; at < v->sectors; at += count) {
-    r = dm_mirror_scrub (v->mirror, at, &count, on_found, f);
+    r = scrub_from (v, at, &count, f);
     g_assert_true (r == 0 || r == 1 || r == -EIO);
     g_assert_cmpuint (count, >, 0);
     unread += r == -EIO ? count : 0;
@@ -112,7 +120,7 @@ assert_has_to_wait (struct volume *v)
   struct findings f = { .n = 0 };
   sector_t count;
 
-  g_assert_cmpint (dm_mirror_scrub (v->mirror, 0, &count, on_found, &f), ==, -EAGAIN);
+  g_assert_cmpint (scrub_from (v, 0, &count, &f), ==, -EAGAIN);
   g_assert_cmpuint (f.n, ==, 0);
 }
 
@@ -144,7 +152,7 @@ test_thin (struct volume *v, unsigned int unused)
 
   volume_start_quiet (v);
   volume_clear_traces (v);
-  g_assert_cmpint (dm_mirror_scrub (v->mirror, 0, &count, on_found, &f), ==, 1);
+  g_assert_cmpint (scrub_from (v, 0, &count, &f), ==, 1);
   g_assert_cmpuint (count, ==, v->sectors);
   g_assert_cmpuint (mock_count (v->legs[0], MOCK_READ), ==, 0);
 
@@ -230,13 +238,13 @@ test_unreadable_after_crash (struct volume *v, unsigned int unused)
   for (unsigned int leg = 0; leg < LEGS; leg++)
     volume_fail (v, leg, MOCK_READ, EIO, CHUNK + 2 * BLOCK, 1);
   volume_start (v);
-  AWAIT (dm_mirror_scrub (v->mirror, 0, &count, on_found, &f) != -EAGAIN);
+  AWAIT (scrub_from (v, 0, &count, &f) != -EAGAIN);
   leg_set (v, 1, 5, 2 * CHUNK, 1);
   /* From time to time the copiers try again, and the scrub has to wait. */
-  AWAIT (dm_mirror_scrub (v->mirror, CHUNK + BLOCK, &count, on_found, &f) == -EIO);
+  AWAIT (scrub_from (v, CHUNK + BLOCK, &count, &f) == -EIO);
   g_assert_cmpuint (count, ==, CHUNK - BLOCK);
   f.n = 0;
-  AWAIT (dm_mirror_scrub (v->mirror, 2 * CHUNK, &count, on_found, &f) == 0);
+  AWAIT (scrub_from (v, 2 * CHUNK, &count, &f) == 0);
   g_assert_cmpuint (f.n, ==, 1);
 }
 
@@ -282,7 +290,7 @@ scrubber_thread (void *arg)
   sector_t count;
 
   if (s->once)
-    s->result = dm_mirror_scrub (s->v->mirror, 0, &count, on_found, &s->findings);
+    s->result = scrub_from (s->v, 0, &count, &s->findings);
   else
     scrub (s->v, &s->findings);
   __atomic_store_n (&s->ended, true, __ATOMIC_RELEASE);

@@ -56,7 +56,7 @@ inside sh -e -x -c '
   nbdkit -U - dmio a.img b.img init=clean --run "nbdcopy data \$uri"
   cmp data a.img
   cmp data b.img'
-for page in nbdkit-dmio-plugin dmioctl dmio-log libdmio dm_io; do
+for page in nbdkit-dmio-plugin dmioctl dmio-log dmio-sum libdmio dm_io; do
   inside man "$page" > page.text
   grep -q DESCRIPTION page.text
 done

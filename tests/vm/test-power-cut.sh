@@ -11,9 +11,9 @@
 # should be.
 #
 # Once the regions and the copies of the log are four disks; once they are files
-# on the file systems of two.  What the machine does is in vm/init.
+# on the file systems of two, with checksums, which never give a false alarm.  What the machine does is in vm/init.
 #
-# DMIO_ROUNDS: how often power is lost, in all.
+# DMIO_ROUNDS: how often power is lost, in all.  DMIO_FILE_ROUNDS: how many of these are with files.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -59,11 +59,17 @@ start_machine ()
   die "the machine does not start"
 }
 
+no_alarm ()
+{
+  ! grep -E 'not have their checksums|taken anew' guest.log
+}
+
 cut_power ()
 {
   local disks=("${!remote_pid[@]}")
   kill -KILL "$vm_pid" "${remote_pid[@]}"
   kill_vm
+  no_alarm
   kill_remote "${disks[@]}"
   for disk in "${disks[@]}"; do
     restart_remote "$disk"
@@ -119,9 +125,11 @@ power_cuts ()
   settle "$scenario"
   echo > "/dev/tcp/127.0.0.1/$(( port + 1 ))"
   end_vm
+  no_alarm
   kill_remote "${@:4}"
   "same_$scenario"
 }
 
-power_cuts $(( (rounds + 1) / 2 )) disks 8M a b c d
-power_cuts $(( rounds / 2 )) files 64M a b
+with_files=${DMIO_FILE_ROUNDS:-$(( rounds / 2 ))}
+power_cuts $(( rounds - with_files )) disks 8M a b c d
+power_cuts "$with_files" files 64M a b

@@ -1,0 +1,117 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <glib.h>
+
+#include "block-device/file/open-file.h"
+#include "dm-sum/sum-format.h"
+#include "volume/beside.h"
+#include "volume/sum-files.h"
+
+#define SUFFIX ".dmsum"
+
+/* Create the file, with the owner and the permissions of the copy of the log, unless it is there.  Returns 0 or a
+ * negative errno; -EEXIST: something else is there, such as a link, which may lead to anything.  A file without a
+ * whole sector could not be opened as a device.
+ */
+static int
+create (const char *path, const char *place, uint64_t size)
+{
+  g_autofree char *error = NULL;
+  struct spec *spec;
+  struct stat st;
+  int r;
+
+  if (lstat (path, &st) == 0 && !S_ISREG (st.st_mode))
+    return -EEXIST;
+  if (lstat (path, &st) == 0)
+    return st.st_size >= DM_IO_SECTOR_SIZE || truncate (path, size) == 0 ? 0 : -errno;
+  spec = spec_parse_log (place, &error);
+  r = stat (spec->device, &st) == 0 ? open_file_create (path, size, &st) : -errno;
+  spec_unref (spec);
+  return r;
+}
+
+static int
+open_device (const char *path, struct io_region *region, char **error)
+{
+  const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED };
+  char *message = NULL;
+  int r;
+
+  region->bdev = dm_bdev_open (path, &options, &message);
+  r = region->bdev != NULL ? 0 : -errno;
+  if (r < 0)
+    *error = g_strdup (message != NULL ? message : g_strerror (-r));
+  free (message);
+  return r;
+}
+
+/* The file is changed only when it is open, and so locked: it may be something else that somebody uses. */
+static int
+open_file (const char *place, sector_t sectors, struct io_region *region, char **error)
+{
+  g_autofree char *path = beside_copy_path (place, SUFFIX);
+  int r = 0;
+
+  if (path == NULL)
+    return -ENOTSUP;
+  if (region->bdev == NULL) {
+    r = create (path, place, sectors * DM_IO_SECTOR_SIZE);
+    if (r == 0 && open_device (path, region, error) < 0)
+      return -EIO;
+  }
+  if (r == 0 && bdev_place (region->bdev) != BDEV_IN_PLACE)
+    r = -EEXIST;
+  if (r == 0 && dm_bdev_sectors (region->bdev) < sectors)
+    r = ftruncate (region->bdev->file->fd, sectors * DM_IO_SECTOR_SIZE) == 0 ? 0 : -errno;
+  if (r < 0) {
+    *error = g_strdup_printf ("%s cannot be made a file of their size: %s", path, g_strerror (-r));
+    return -EIO;
+  }
+  bdev_grown (region->bdev);
+  region->count = dm_bdev_sectors (region->bdev);
+  return 0;
+}
+
+static void
+close_file (struct io_region *region, bool remove)
+{
+  if (remove && bdev_place (region->bdev) == BDEV_IN_PLACE)
+    unlink (dm_bdev_name (region->bdev));
+  dm_bdev_close (region->bdev);
+}
+
+const struct dm_sum_store sum_files = { .open = open_file, .close = close_file };
+
+/* Only a file that has checksums, and that nobody uses. */
+void
+sum_files_remove (const char *place)
+{
+  g_autofree char *path = beside_copy_path (place, SUFFIX), *error = NULL;
+  struct io_region region = { .count = 1 };
+  unsigned char header[DM_IO_SECTOR_SIZE];
+
+  if (path == NULL || !g_file_test (path, G_FILE_TEST_IS_REGULAR) || open_device (path, &region, &error) < 0)
+    return;
+  close_file (&region, dm_io_sync_vm (1, &region, READ, header, NULL) == 0 && sum_has_magic (header));
+}
+
+bool
+sum_files_possible (const char *place)
+{
+  g_autofree char *path = beside_copy_path (place, SUFFIX);
+
+  return path != NULL;
+}
