@@ -21,6 +21,7 @@
 #include "block-device/file/open-file.h"
 #include "text/log.h"
 #include "volume/beside.h"
+#include "volume/identity.h"
 
 mode_t
 beside_file_mode (const char *path)
@@ -140,6 +141,50 @@ beside_allows (const struct spec *region, struct dm_log *log, bool known,
                               "server with it and that copy alone",
                               region->text, path);
   return *error == NULL;
+}
+
+static bool
+knows (struct dm_log *log, const char *identity)
+{
+  struct dm_log_leg leg;
+  unsigned int i;
+
+  for (i = 0; i < dm_log_num_legs (log); i++) {
+    dm_log_get_leg (log, i, &leg);
+    if (leg.state != DM_LOG_VACANT && g_strcmp0 (leg.identity, identity) == 0)
+      return true;
+  }
+  return false;
+}
+
+static bool
+is_known_beside (const struct spec *region, const char *identity)
+{
+  g_autofree char *path = beside_path (region), *error = NULL;
+  struct dm_log_copy copy = { .region.bdev = path != NULL ? beside_open (path, NULL) : NULL, .name = path };
+  struct dm_log *log;
+  bool known;
+
+  if (copy.region.bdev == NULL)
+    return false;
+  copy.region.count = dm_bdev_sectors (copy.region.bdev);
+  log = dm_log_load (1, &copy, &error);
+  known = log != NULL && knows (log, identity);
+  dm_log_free (log);
+  dm_bdev_close (copy.region.bdev);
+  return known;
+}
+
+bool
+beside_allows_return (const struct spec *region, struct dm_log *log, char **error)
+{
+  g_autofree char *identity = identity_of (region), *message = NULL;
+
+  if (identity == NULL || knows (log, identity) || beside_allows (region, log, true, &message) ||
+      !is_known_beside (region, identity))
+    return true;
+  *error = g_steal_pointer (&message);
+  return false;
 }
 
 void

@@ -54,6 +54,11 @@ extern struct block_device *beside_open (const char *path, char **error);
 extern bool beside_allows (const struct spec *region, struct dm_log *log,
                            bool known, char **error);
 
+/* The same for a leg of a mirror whose log is not beside its legs, or at a start.  A log that is left over from an
+ * earlier mirror does not count: it must know this very file as its leg, and LOG must not.
+ */
+extern bool beside_allows_return (const struct spec *region, struct dm_log *log, char **error);
+
 /* REGION has become a leg although beside_allows was false: remove the file beside it, if it is
  * still a log that knows what LOG does not, and nobody has it open.
  */

@@ -446,7 +446,8 @@ static bool
 is_ours (struct copies *copies, struct dm_log *log, const char *id, char **message)
 {
   struct spec *region = legs_find_spec (copies->legs, id);
-  bool allowed = region == NULL || beside_allows (region, log, true, message);
+  bool allowed = region == NULL ||
+    (copies->are_beside ? beside_allows (region, log, true, message) : beside_allows_return (region, log, message));
 
   spec_unref (region);
   return allowed;

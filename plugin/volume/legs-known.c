@@ -84,14 +84,11 @@ slot_of (const struct known_legs *legs, int number)
 
 /* Another file in the place of a leg is overwritten, but not if it is a leg of another mirror. */
 static bool
-may_take_place (const struct open_leg *leg, struct dm_log *log, unsigned int slot)
+may_take_place (const struct open_leg *leg, struct dm_log *log)
 {
   g_autofree char *error = NULL;
-  struct dm_log_leg known;
 
-  dm_log_get_leg (log, slot, &known);
-  if (leg->region.bdev == NULL || g_strcmp0 (known.identity, leg->identity) == 0 ||
-      beside_allows (leg->spec, log, true, &error))
+  if (leg->region.bdev == NULL || beside_allows_return (leg->spec, log, &error))
     return true;
   report_error ("%s", error);
   return false;
@@ -197,7 +194,7 @@ legs_recognise (struct legs *legs, struct dm_log *log)
     if (slot < 0)
       continue;                 /* the mirror refuses it, with the names of all legs */
     found |= 1UL << slot;
-    ok = may_take_place (&legs->legs[i], log, slot) && record (&legs->legs[i], log, slot);
+    ok = may_take_place (&legs->legs[i], log) && record (&legs->legs[i], log, slot);
   }
   ok = ok && settle_others (legs, &known, log, found);
   if (ok)
