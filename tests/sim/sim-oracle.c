@@ -319,15 +319,15 @@ wrong_value (uint32_t sector, sim_value value)
 }
 
 /* VALUE was read, of a write that ended at END: what is newer, and was read before, has
- * been lost.
+ * been lost.  Many writes have zero, so it is not always known WHICH was read.
  */
 static void
-pass (uint32_t sector, sim_value value, uint64_t begun, uint32_t end)
+pass (uint32_t sector, sim_value value, uint64_t begun, uint32_t end, bool which)
 {
   struct record *r;
 
   FOR_EACH (r, sector) {
-    if (r->value == value && r->seen == 0)
+    if (r->value == value && r->seen == 0 && which)
       r->seen = event;
     else if (r->value != value && r->seen != 0 && r->seen < begun &&
              r->passed == 0 && r->status != IN_FLIGHT && r->begin > end) {
@@ -390,7 +390,7 @@ sim_read_value (uint64_t begun, uint32_t sector, sim_value value,
   event++;
   if (weak)
     sim_count (SIM_READ_WEAK);
-  pass (sector, value, begun, end);
+  pass (sector, value, begun, end, matches == 1);
   decide (sector, value, begun, MAX (since, begun), ok, old);
 }
 

@@ -204,6 +204,8 @@ sim_can_edit (const struct sim_device *dev)
       sim_is_busy (dev))
     return false;
   sim_record_read (&record, true, SIM_ALL_COPIES);
+  if (record.valid && record.volume < plan.sectors) /* after a power cut it would be growing again */
+    return false;
   return record.stamp[dev->number] != 0 ||
     (dev->was_used && !sim_in_sync (&record, dev));
 }

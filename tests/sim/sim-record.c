@@ -352,6 +352,7 @@ sim_record_read (struct sim_record *record, bool stable, unsigned long seen)
   if (newest == NULL)
     return;
   summarize (record, newest);
+  record->volume = newest->super.volume;
   for (i = 0; i < sim_num_devices; i++) {
     dev = sim_devices[i];
     if (dev->kind != SIM_COPY || d[dev->number] == NULL)

@@ -439,6 +439,7 @@ extern void sim_oracle_leg_left (void);
  */
 struct sim_record {
   bool valid;                   /* there is a superblock */
+  uint32_t volume;              /* in sectors */
   unsigned long current;        /* copies, a set */
   unsigned long legs;           /* the devices that are legs, by number; so are those below */
   unsigned long in_sync;
