@@ -395,6 +395,7 @@ do_flush (unsigned int client)
 {
   struct dm_io_result results[DM_IO_MAX_REGIONS] = { { 0 } };
   uint64_t begun = sim_flush_begin ();
+  bool too_few = plan.quorum > 1 && !sim_must_succeed (); /* a leg that joins meanwhile does not get it */
   bool ok;
 
   sim_trace ("%s: flush", sim_fiber_name (sim_self ()));
@@ -406,7 +407,7 @@ do_flush (unsigned int client)
     sim_flush_end (begun, 1U << client);
   else
     sim_flush_failed (begun, 1U << client);
-  check_success (ok || told[client] != sim_news, "a flush");
+  check_success (ok || too_few || told[client] != sim_news, "a flush");
   if (!ok)
     hear (client, results);
 }
