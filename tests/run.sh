@@ -108,7 +108,7 @@ show_failures ()
     printf 'FAIL: %s: %s\n' "$1" "${test#tests/}"
     grep '^not ok' "$test.log" || true
     sed '/^+ finish$/q' "$test.log" | tail -n 25 | cut -c 1-300
-    awk '/^=== sanitizer/ { n = 15 } n-- > 0 { print substr ($0, 1, 300) }' "$test.log"
+    awk '/^=== sanitizer/ { n = 40 } n-- > 0 { print substr ($0, 1, 300) }' "$test.log"
   done | tee -a "$work/failures"
 }
 

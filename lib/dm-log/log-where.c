@@ -148,12 +148,14 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
 {
   const struct log_copy *copy;
   unsigned int slot = 0;
+  bool found;
 
   pthread_mutex_lock (&log->lock);
   for (; slot < log->num_copies; slot++)
     if (log_is_there (&log->copies[slot]) && i-- == 0)
       break;
-  if (slot < log->num_copies) {
+  found = slot < log->num_copies;
+  if (found) {
     copy = &log->copies[slot];
     *status = (struct dm_log_copy_status) {
       .number = copy->number, .place = copy->place,
@@ -162,5 +164,5 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
     };
   }
   pthread_mutex_unlock (&log->lock);
-  return slot < log->num_copies;
+  return found;
 }

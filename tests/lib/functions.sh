@@ -132,7 +132,10 @@ finish ()
     for log in "$tmp"/*.log "$tmp"/sanitizer.*; do
       [ -e "$log" ] || continue
       echo "=== ${log##*/}"
-      tail -n 60 "$log"
+      case $log in
+        *.log) tail -n 60 "$log" ;;
+        *) head -n 100 "$log" ;;        # a sanitizer says first what it has found
+      esac
     done >&2
   fi
   rm -rf -- "$tmp"

@@ -106,6 +106,7 @@ same_files ()
 power_cuts ()
 {
   local number=$1 scenario=$2 size=$3 disk n
+  [ "$number" -gt 0 ] || return 0
   rm -f blocks
   for disk in "${@:4}"; do
     make_regions "$size" "$disk.img"
