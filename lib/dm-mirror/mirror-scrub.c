@@ -104,6 +104,15 @@ take_finding (struct scrubber *c, struct mirror_finding *f)
   c->differences[c->n++].repaired = repaired;
 }
 
+/* True if no leg could be read, and none has a bad sector: they hang, or are in other trouble that may pass.  Blocks that
+ * are passed over for that would stay without checksums.
+ */
+static bool
+must_wait (const struct scrubber *c)
+{
+  return c->filling && c->survey.bad == c->survey.legs && !c->survey.bad_sector;
+}
+
 /* Compare COUNT sectors, and tell of differences if all legs can read them or ANYHOW is set.  Returns 0 or
  * -EAGAIN.
  */
@@ -118,7 +127,7 @@ look (struct scrubber *c, sector_t sector, sector_t count, bool anyhow)
   c->n = 0;
   range_lock (&c->mirror->ranges, &range, sector, count);
   ok = should_be_alike (c, sector, count) && mirror_survey (s, sector, count) == 0 && s->away == 0 &&
-    s->legs == c->legs && comparable (c) == c->legs;
+    s->legs == c->legs && comparable (c) == c->legs && !must_wait (c);
   for (i = 0; ok && (s->bad == 0 || anyhow) && i < s->n; i++)
     take_finding (c, &s->findings[i]);
   range_unlock (&c->mirror->ranges, &range);
@@ -200,9 +209,8 @@ skip_zeroes (struct scrubber *c, sector_t sector, sector_t count)
   zero -= sector + zero < mirror_sectors (m) ? zero % DM_SUM_SECTORS : 0;
   if (ticket == DM_SUM_NO_TICKET || !should_be_alike (c, sector, zero))
     zero = 0;
-  if (c->filling)
-    dm_sum_fill (m->sums, c->ticket, dm_sum_blocks (sector + zero), true);
-  dm_sum_set_zero (m->sums, ticket, sector / DM_SUM_SECTORS, dm_sum_blocks (zero));
+  dm_sum_found_zero (m->sums, c->filling ? c->ticket : ticket, sector / DM_SUM_SECTORS, dm_sum_blocks (zero),
+                     c->filling);
   range_unlock (&m->ranges, &range);
   return zero;
 }
@@ -314,6 +322,6 @@ mirror_take_sums (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sect
     return -EAGAIN;
   r = scrub_from (&c, sector, count);
   if (r == 0 || r == -EIO)
-    dm_sum_fill (m->sums, c.ticket, dm_sum_blocks (sector + *count), false);
+    dm_sum_fill (m->sums, c.ticket, dm_sum_blocks (sector + *count));
   return r;
 }

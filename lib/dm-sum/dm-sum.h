@@ -119,11 +119,15 @@ extern void dm_sum_doubt (struct dm_sum *sums);
 
 /* Checksums that are new are filled in from the first block to the last.  dm_sum_filled returns how many blocks
  * have been dealt with, and does not wait.  dm_sum_fill: the next ones, up to END, have been dealt with since this
- * ticket was taken; those that were not set stay unknown.  If ZERO is true they are zero, and dm_sum_set_zero follows
- * before anybody else writes them.
+ * ticket was taken; those that were not set stay unknown.
  */
 extern uint64_t dm_sum_filled (struct dm_sum *sums);
-extern void dm_sum_fill (struct dm_sum *sums, uint64_t ticket, uint64_t end, bool zero);
+extern void dm_sum_fill (struct dm_sum *sums, uint64_t ticket, uint64_t end);
+
+/* Since this ticket was taken, N blocks from FIRST on have been found to be zero, and nobody has written them.  Set their
+ * checksums; but change nothing once dm_sum_doubt has been called.  FILL: they are the next that have to be filled in.
+ */
+extern void dm_sum_found_zero (struct dm_sum *sums, uint64_t ticket, uint64_t first, uint64_t n, bool fill);
 
 /*----------------------------------------------------------------------
  * The copies

@@ -195,14 +195,14 @@ dm_sum_ticket (const struct dm_sum *s)
   return __atomic_load_n (&s->ticket, __ATOMIC_ACQUIRE);
 }
 
-/* Locked, but for the I/O.  N blocks of one page.  VALUES NULL: they are zero.  A page that is blank or damaged has
+/* Locked.  N blocks of PAGE, which may be NULL.  VALUES NULL: they are zero.  A page that is blank or damaged has
  * to be written for a checksum that is not sure, though it was not before either: once it is filled, or can be read
  * again, it would have a wrong one.
  */
 static void
-set_in_page (struct dm_sum *s, uint64_t ticket, uint64_t first, unsigned int n, const uint64_t *values)
+set_in_page (struct dm_sum *s, struct sum_page *page, uint64_t ticket, uint64_t first, unsigned int n,
+             const uint64_t *values)
 {
-  struct sum_page *page = get_settled (s, first, n);
   unsigned int at = first % SUM_PER_PAGE, i;
   uint64_t value;
   bool sure;
@@ -228,7 +228,7 @@ dm_sum_set (struct dm_sum *s, uint64_t ticket, uint64_t first, unsigned int n, c
   pthread_mutex_lock (&s->lock);
   for (; n > 0; first += part, values += part, n -= part) {
     part = in_page (first, n);
-    set_in_page (s, ticket, first, part, values);
+    set_in_page (s, get_settled (s, first, part), ticket, first, part, values);
   }
   pthread_mutex_unlock (&s->lock);
 }
@@ -244,7 +244,7 @@ dm_sum_set_zero (struct dm_sum *s, uint64_t ticket, uint64_t first, uint64_t n)
     part = count_blank (s, first, n);
     if (part == 0) {
       part = in_page (first, n);
-      set_in_page (s, ticket, first, part, NULL);
+      set_in_page (s, get_settled (s, first, part), ticket, first, part, NULL);
     }
   }
   pthread_mutex_unlock (&s->lock);
@@ -278,13 +278,36 @@ fill_in_page (struct dm_sum *s, uint64_t ticket, unsigned int n)
 }
 
 void
-dm_sum_fill (struct dm_sum *s, uint64_t ticket, uint64_t end, bool zero)
+dm_sum_fill (struct dm_sum *s, uint64_t ticket, uint64_t end)
 {
   pthread_mutex_lock (&s->lock);
   while (s->filled < end && ticket == s->ticket && s->current != 0)
-    if (zero)
-      s->filled = end;
-    else
-      fill_in_page (s, ticket, in_page (s->filled, end - s->filled));
+    fill_in_page (s, ticket, in_page (s->filled, end - s->filled));
+  pthread_mutex_unlock (&s->lock);
+}
+
+/* The ticket is looked at after the I/O, and blocks are set and filled in one step.  Else a doubt in between would leave
+ * blocks of clean chunks without checksums, and nothing takes those anew.
+ */
+void
+dm_sum_found_zero (struct dm_sum *s, uint64_t ticket, uint64_t first, uint64_t n, bool fill)
+{
+  struct sum_page *page;
+  uint64_t part;
+
+  pthread_mutex_lock (&s->lock);
+  for (; n > 0; first += part, n -= part) {
+    part = count_blank (s, first, n);
+    page = NULL;
+    if (part == 0) {
+      part = in_page (first, n);
+      page = get_settled (s, first, part);
+    }
+    if (ticket != s->ticket || s->current == 0)
+      break;
+    set_in_page (s, page, ticket, first, part, NULL);
+    if (fill)
+      s->filled = first + part;
+  }
   pthread_mutex_unlock (&s->lock);
 }

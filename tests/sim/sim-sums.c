@@ -10,8 +10,8 @@
  * they had before a write.  Then one leg, one copy of the log and its checksums are spared from all trouble but power
  * cuts, so the oracle's rules hold as they are: no wrong value is read or copied, and no read fails.  A lie only
  * covers what the leg has, and is told only where the design promises to find it: while the leg that is spared is in
- * sync, in blocks that have been filled in and to which no write has failed, and not in chunks that have yet to be made
- * equal after a crash (I2).
+ * sync, in blocks that have been filled in, had no bad sector before that, and to which no write has failed, and not in
+ * chunks that have yet to be made equal after a crash (I2).
  */
 
 #include <config.h>
@@ -37,7 +37,7 @@ static struct sim_device *honest;       /* the leg that is spared; NULL: no leg 
 static unsigned int misreads, lost_writes; /* of a thousand sectors */
 static bool turned_off;                 /* by the user */
 static struct dm_sum *sums;
-static bool write_failed[SIM_MAX_SECTORS / DM_SUM_SECTORS]; /* for each block */
+static bool exempt[SIM_MAX_SECTORS / DM_SUM_SECTORS]; /* for each block: it need not have a checksum */
 
 bool
 sim_has_liars (void)
@@ -158,7 +158,7 @@ sim_plan_sums (uint64_t seed)
   notice_set_handler (sim_with_sums ? on_notice : NULL);
   if (!sim_with_sums)
     return;
-  memset (write_failed, 0, sizeof write_failed);
+  memset (exempt, 0, sizeof exempt);
   rng.state = seed * 3 + UINT64_C (0x300000003);
   for (i = 0; i < plan.num_copies; i++)
     devices[i] = sim_device_new (SIM_SUMS, i, sum_page_at (sum_pages (dm_sum_blocks (plan.larger))), 0);
@@ -198,7 +198,7 @@ may_lie (const struct sim_device *dev, uint32_t sector)
 
   return mirror != NULL && sim_has_state (honest, DM_MIRROR_IN_SYNC) && are_sums_safe () && !phase.growing &&
     (mirror->in_doubt & mirror->in_sync) == 0 && at < plan.sectors && at / DM_SUM_SECTORS < sums->filled &&
-    !write_failed[at / DM_SUM_SECTORS] && !log_test_bit (mirror->log->unreconciled, at / plan.chunk);
+    !exempt[at / DM_SUM_SECTORS] && !log_test_bit (mirror->log->unreconciled, at / plan.chunk);
 }
 
 void
@@ -207,7 +207,16 @@ sim_sums_write_failed (uint32_t sector, uint32_t count)
   uint32_t block;
 
   for (block = sector / DM_SUM_SECTORS; block < dm_sum_blocks (sector + count); block++)
-    write_failed[block] = true;
+    exempt[block] = true;
+}
+
+void
+sim_sums_bad_sector (const struct sim_device *dev, uint32_t sector)
+{
+  uint32_t block = (sector - dev->start) / DM_SUM_SECTORS;
+
+  if (sums != NULL && dev->kind == SIM_LEG && block >= sums->filled && block < G_N_ELEMENTS (exempt))
+    exempt[block] = true;
 }
 
 /* Not a lie that is the truth, over something wrong: nobody would copy there, and the oracle looks below it. */

@@ -482,6 +482,8 @@ extern bool sim_with_sums;
 extern sim_value sim_shown (struct sim_device *dev, uint32_t sector);
 /* A read of a leg has got DATA: perhaps some of that is wrong. */
 extern void sim_lie_in_read (struct sim_device *dev, uint32_t sector, uint32_t count, unsigned char *data);
+/* A read of this sector has failed with EIO. */
+extern void sim_sums_bad_sector (const struct sim_device *dev, uint32_t sector);
 /* A sector of a leg is about to be changed: perhaps it goes on showing what it had. */
 extern void sim_lie_in_write (struct sim_device *dev, uint32_t sector);
 

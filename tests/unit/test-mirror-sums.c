@@ -639,6 +639,38 @@ test_fill_differs (struct volume *v, unsigned int unused)
   g_assert_true (d.count == BLOCK && d.wrong == 0 && !d.repaired);
 }
 
+/* The legs cannot be read for a while.  Their blocks are not passed over. */
+static void
+test_fill_waits (struct volume *v, unsigned int unused)
+{
+  volume_again (v, 2, SECTORS, CHUNK, 3, &volume_stamped);
+  volume_fill (v, 1);
+  volume_with_sums (v, 1);
+  volume_start_quiet (v);
+  volume_fail (v, 0, MOCK_READ, ETIMEDOUT, 0, 0);
+  volume_fail (v, 1, MOCK_READ, ETIMEDOUT, 0, 0);
+  fill_in (v);
+  g_assert_cmpuint (dm_sum_filled (v->options.sums), ==, 0);
+  volume_heal (v);
+  fill_in (v);
+  assert_proved (v, 0, 1);
+}
+
+/* A loss of writes comes while a scrub passes over holes.  Those of clean chunks keep their checksums. */
+static void
+test_doubt_among_zeroes (struct volume *v, unsigned int unused)
+{
+  uint64_t ticket;
+
+  begin (v);
+  g_assert_true (volume_write (v, 0, 0, BLOCK));
+  clean (v);
+  ticket = dm_sum_ticket (v->options.sums);
+  dm_sum_doubt (v->options.sums);
+  dm_sum_found_zero (v->options.sums, ticket, 0, 1, false);
+  assert_proved (v, 0, 0);
+}
+
 static const struct volume_test tests[] = {
   { "format", test_format, 0, &volume_plain },
   { "i3-read", test_read, 0, &volume_plain },
@@ -677,6 +709,8 @@ static const struct volume_test tests[] = {
   { "scrub/without/2", test_scrub_without, 2, &volume_plain },
   { "scrub/without/3", test_scrub_without, 3, &volume_plain },
   { "fill-differs", test_fill_differs, 0, &volume_plain },
+  { "fill-waits", test_fill_waits, 0, &volume_plain },
+  { "doubt-among-zeroes", test_doubt_among_zeroes, 0, &volume_plain },
 };
 
 int
