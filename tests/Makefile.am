@@ -423,6 +423,7 @@ EXTRA_DIST = \
 	lib/mirror.sh \
 	lib/preload.c \
 	crash/crash-compare.sh \
+	vm/lvm-compare.sh \
 	lib/functions.sh \
 	lib/release.sh \
 	nbd/in_flight.py \

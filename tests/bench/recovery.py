@@ -2,14 +2,16 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 
-"""How long recovery and start take, and what clients get meanwhile.
+"""How long recovery, scrub and start take, and what clients get meanwhile.
 
 Recovery is timed from the start of a server of a new mirror, of which all
 regions but the first lack everything, until dmioctl says that all are in
 sync: so the time to start is in it.
 """
 
+import json
 import os
+import shutil
 import subprocess
 import time
 from contextlib import ExitStack
@@ -152,6 +154,47 @@ def full(parent, name, options, table):
                   [Comparison("dmio", "nbdcopy", Aim(">=", 0.8))])
 
 
+# ---------------------------------------------------- scrub against cmp
+
+def timed(function, *arguments):
+    begin = time.monotonic()
+    function(*arguments)
+    return time.monotonic() - begin
+
+
+def run_scrub(options, directory):
+    dmioctl(options, directory, "scrub", "start")
+    end = time.monotonic() + RECOVERY_TIMEOUT
+    while time.monotonic() < end:
+        status = json.loads(dmioctl(options, directory, "scrub", "status", "--json"))
+        if status["now"] is None:
+            if status["list"]:
+                raise Failure("the scrub has found differences")
+            return
+        time.sleep(0.05)
+    raise Failure("the scrub does not end")
+
+
+def scrub(parameters, name, options, table):
+    """Two files in memory: on a disk a scrub does not use the page cache."""
+    with private_directory(options.dir) as directory, ExitStack() as stack:
+        check_space(directory, 2 * FULL, name)
+        progress(name + ": making files")
+        first, second = [os.path.join(directory, f) for f in FILES]
+        write_random(first, FULL)
+        shutil.copyfile(first, second)
+        server = start_mirror(stack, options, directory, "init=clean", *parameters)
+        wait_in_sync(options, directory)
+        speed = {"dmio": [], "cmp": []}
+        for n in range(options.full[0]):
+            progress("%s round %d" % (name, n + 1))
+            speed["dmio"].append(FULL / MiB / timed(run_scrub, options, directory))
+            speed["cmp"].append(FULL / MiB / timed(check_equal, directory))
+        stop(server)
+    progress("")
+    table.figures(name, "bandwidth", speed, [Comparison("dmio", "cmp", Aim(">=", 0.8))])
+
+
 # --------------------------------------------------- recovery when sparse
 
 THIN = TiB
@@ -215,17 +258,18 @@ def start_once(options, directory, *parameters):
         server = start_mirror(stack, options, directory, *parameters,
                               pause=0.01)
         seconds, memory = time.monotonic() - begin, peak_memory(server)
+        wait_in_sync(options, directory)
         stop(server)
     return seconds, memory
 
 
-def start(parent, name, options, table):
+def start(parent, parameters, name, options, table):
     """A clean mirror that is as large as can be, until it has answered."""
     seconds, memory = [], []
     with private_directory(getattr(options, parent)) as directory:
         for file in FILES:
             make_sparse(os.path.join(directory, file), LARGE)
-        start_once(options, directory, "init=clean")
+        start_once(options, directory, "init=clean", *parameters)
         for n in range(options.full[0]):
             progress("%s round %d" % (name, n + 1))
             figures = start_once(options, directory)
@@ -296,6 +340,9 @@ PARTS = [
     ("recovery-thin", partial(thin, "dir")),
     ("recovery-thin-disk", partial(thin, "disk_dir")),
     ("recovery-clients", partial(clients, "dir")),
-    ("start-16t", partial(start, "dir")),
-    ("start-16t-disk", partial(start, "disk_dir")),
+    ("scrub", partial(scrub, [])),
+    ("scrub-integrity", partial(scrub, ["integrity=on"])),
+    ("start-16t", partial(start, "dir", [])),
+    ("start-16t-disk", partial(start, "disk_dir", [])),
+    ("start-16t-integrity", partial(start, "disk_dir", ["integrity=on"])),
 ]

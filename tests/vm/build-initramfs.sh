@@ -8,7 +8,7 @@
 # Build the file system of the virtual machine of some tests: the script init
 # beside this one, a few programs of this machine, the files (programs and
 # plugins), which go to /bin, the shared libraries of them all, and the modules
-# of the kernel that will boot.  Needs no root.
+# of the kernel that will boot.  A FILE called NAME.ko is one more such module.  Needs no root.
 
 set -e -u -o pipefail
 
@@ -18,8 +18,14 @@ shift 2
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$PATH:/usr/sbin:/sbin
 
-programs="busybox nbd-client mkfs.ext4 e2fsck fstrim"
+programs=(busybox nbd-client mkfs.ext4 e2fsck fstrim)
 modules="virtio_pci virtio_net virtio_blk nbd"
+for p; do
+  case $p in
+    *.ko) modules+=" ${p%.ko}" ;;
+    *) programs+=("$p") ;;
+  esac
+done
 
 root=$(mktemp -d)
 trap 'rm -rf -- "$root"' EXIT
@@ -33,7 +39,7 @@ libraries ()
     sed -n -E 's,^([^/]*=> )?[[:space:]]*(/[^ ]+) \(.*,\2,p'
 }
 
-for p in $programs "$@"; do
+for p in "${programs[@]}"; do
   p=$(command -v "$p" || realpath -e "$p")
   cp -L "$p" "$root/bin"
   libraries "$p"
