@@ -82,8 +82,14 @@ void
 mirror_clean (struct dm_mirror *m)
 {
   unsigned long legs;
+  uint64_t chosen;
 
-  if (mirror_rewrite (m) < 0 || dm_log_clean_begin (m->log) == 0)
+  if (mirror_rewrite (m) < 0)
+    return;
+  chosen = dm_log_clean_begin (m->log);
+  if (dm_sum_is_on (m->sums))
+    mirror_retake_sums (m);
+  if (chosen == 0)
     return;
   /* state_lock: if a leg is just entering the sets, wait until the log has recorded it. */
   pthread_mutex_lock (&m->state_lock);

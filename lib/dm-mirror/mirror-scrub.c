@@ -104,8 +104,8 @@ take_finding (struct scrubber *c, struct mirror_finding *f)
   c->differences[c->n++].repaired = repaired;
 }
 
-/* True if no leg could be read, and none has a bad sector: they hang, or are in other trouble that may pass.  Blocks that
- * are passed over for that would stay without checksums.
+/* True if no leg could be read, and none has a bad sector: they hang, or are in other trouble that may pass.  Blocks
+ * that are passed over for that would stay without checksums.
  */
 static bool
 must_wait (const struct scrubber *c)
@@ -324,4 +324,55 @@ mirror_take_sums (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sect
   if (r == 0 || r == -EIO)
     dm_sum_fill (m->sums, c.ticket, dm_sum_blocks (sector + *count));
   return r;
+}
+
+/*----------------------------------------------------------------------
+ * Checksums that were lost
+ */
+
+static void
+ignore_difference (void *context, const struct dm_mirror_difference *difference)
+{
+}
+
+/* Also those that do not count as filled in yet: the summer may just have passed them.  False if it has to wait. */
+static bool
+retake (struct dm_mirror *m, sector_t sector, sector_t end)
+{
+  static const struct dm_mirror_scrub quietly = { .from = -1, .found = ignore_difference };
+  struct scrubber c = {
+    .mirror = m, .scrub = &quietly, .filling = true, .survey = { .mirror = m, .purpose = MIRROR_TO_LEARN },
+  };
+  sector_t count;
+  int r = 0;
+
+  for (; r != -EAGAIN && sector < end; sector += count) {
+    count = MIN (MIRROR_SURVEY, end - sector);
+    if (mirror_sums_are_sure (m, sector, count))
+      continue;
+    c.legs = comparable (&c);
+    r = c.legs == 0 ? -EAGAIN : scrub_piece (&c, sector, &count);
+  }
+  mirror_survey_clear (&c.survey);
+  return r != -EAGAIN;
+}
+
+/* How long the custodian does this at a time. */
+#define RETAKE_NSEC NSEC_PER_SEC
+
+/* Chunks that are not reconciled stay dirty anyway.  An empty write keeps the others so. */
+void
+mirror_retake_sums (struct dm_mirror *m)
+{
+  sector_t chunk = dm_log_chunk (m->log);
+  unsigned long absent;
+  uint64_t until = clock_now () + RETAKE_NSEC, i, since;
+
+  for (i = 0; (i = dm_sum_next_lacking (m->sums, i, &since)) < mirror_chunks (m); i++)
+    if (dm_log_next_unreconciled (m->log, i, i + 1) == i)
+      continue;
+    else if (clock_now () < until && retake (m, i * chunk, MIN ((i + 1) * chunk, mirror_sectors (m))))
+      dm_sum_retaken (m->sums, i, since);
+    else if (dm_log_begin (m->log, i * chunk, 1, &absent) == 0)
+      dm_log_end (m->log, i * chunk, 1);
 }

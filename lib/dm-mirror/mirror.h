@@ -738,6 +738,12 @@ extern void *mirror_finder (void *mirror);
  */
 extern int mirror_take_sums (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sector_t *count);
 
+/* Call this after dm_log_clean_begin.  Takes the checksums that chunks have lost: by a loss of writes, or by a write to
+ * a part of a block whose rest could not be read.  A chunk for which that has to wait stays dirty, so that the next
+ * server would take them (I2).  Blocks that differ between legs, or have a bad sector on all, stay without.
+ */
+extern void mirror_retake_sums (struct dm_mirror *m);
+
 extern void *mirror_summer (void *mirror);
 /* Checksums have just been turned on: make their copies now, so that what clients write gets them at once. */
 extern void mirror_make_sum_copies (struct dm_mirror *m);

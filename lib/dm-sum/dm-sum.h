@@ -117,6 +117,14 @@ extern void dm_sum_set_zero (struct dm_sum *sums, uint64_t ticket, uint64_t firs
 /* Writes that were not flushed may be lost: no checksum of a chunk that is dirty now is sure.  Does not wait. */
 extern void dm_sum_doubt (struct dm_sum *sums);
 
+/* A chunk lacks checksums from the moment that one of them may have stopped being sure.  dm_sum_next_lacking returns
+ * the next such chunk from FIRST on, or DM_SUM_NONE, and sets *SINCE.  dm_sum_retaken: all that can be taken anew there
+ * has been since then.  They do not wait.
+ */
+#define DM_SUM_NONE UINT64_MAX
+extern uint64_t dm_sum_next_lacking (struct dm_sum *sums, uint64_t first, uint64_t *since);
+extern void dm_sum_retaken (struct dm_sum *sums, uint64_t chunk, uint64_t since);
+
 /* Checksums that are new are filled in from the first block to the last.  dm_sum_filled returns how many blocks
  * have been dealt with, and does not wait.  dm_sum_fill: the next ones, up to END, have been dealt with since this
  * ticket was taken; those that were not set stay unknown.
@@ -124,8 +132,9 @@ extern void dm_sum_doubt (struct dm_sum *sums);
 extern uint64_t dm_sum_filled (struct dm_sum *sums);
 extern void dm_sum_fill (struct dm_sum *sums, uint64_t ticket, uint64_t end);
 
-/* Since this ticket was taken, N blocks from FIRST on have been found to be zero, and nobody has written them.  Set their
- * checksums; but change nothing once dm_sum_doubt has been called.  FILL: they are the next that have to be filled in.
+/* Since this ticket was taken, N blocks from FIRST on have been found to be zero, and nobody has written them.  Set
+ * their checksums; but change nothing once dm_sum_doubt has been called.  FILL: they are the next that have to be
+ * filled in.
  */
 extern void dm_sum_found_zero (struct dm_sum *sums, uint64_t ticket, uint64_t first, uint64_t n, bool fill);
 

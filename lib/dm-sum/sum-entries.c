@@ -24,6 +24,50 @@ in_page (uint64_t first, uint64_t n)
 }
 
 /*----------------------------------------------------------------------
+ * Chunks that lack checksums
+ */
+
+/* Locked, as is the next. */
+static bool
+is_lacking (const struct dm_sum *s, uint64_t chunk)
+{
+  return s->lacking[chunk / 64] >> chunk % 64 & 1;
+}
+
+static void
+set_lacking (struct dm_sum *s, uint64_t chunk)
+{
+  s->lacks++;
+  s->num_lacking += !is_lacking (s, chunk);
+  s->lacking[chunk / 64] |= UINT64_C (1) << chunk % 64;
+}
+
+uint64_t
+dm_sum_next_lacking (struct dm_sum *s, uint64_t first, uint64_t *since)
+{
+  uint64_t end;
+
+  pthread_mutex_lock (&s->lock);
+  end = s->on && s->num_lacking > 0 ? (s->blocks + s->chunk - 1) / s->chunk : 0;
+  while (first < end && !is_lacking (s, first))
+    first++;
+  *since = s->lacks;
+  pthread_mutex_unlock (&s->lock);
+  return first < end ? first : DM_SUM_NONE;
+}
+
+void
+dm_sum_retaken (struct dm_sum *s, uint64_t chunk, uint64_t since)
+{
+  pthread_mutex_lock (&s->lock);
+  if (since == s->lacks && is_lacking (s, chunk)) {
+    s->lacking[chunk / 64] &= ~(UINT64_C (1) << chunk % 64);
+    s->num_lacking--;
+  }
+  pthread_mutex_unlock (&s->lock);
+}
+
+/*----------------------------------------------------------------------
  * Doubtful chunks.  Locked.
  */
 
@@ -48,6 +92,7 @@ sum_doubt_dirty (struct dm_sum *s)
   for (i = dm_log_next_dirty (s->log, 0); i < end; i = dm_log_next_dirty (s->log, i + 1)) {
     s->num_doubtful += !is_doubtful (s, i);
     s->doubtful[i / 64] |= UINT64_C (1) << i % 64;
+    set_lacking (s, i);
   }
 }
 
@@ -217,6 +262,8 @@ set_in_page (struct dm_sum *s, struct sum_page *page, uint64_t ticket, uint64_t 
     page->sure[at] = sure;
     if (sure)
       page->values[at] = value;
+    else
+      set_lacking (s, (first + i) / s->chunk);
   }
 }
 
@@ -286,8 +333,8 @@ dm_sum_fill (struct dm_sum *s, uint64_t ticket, uint64_t end)
   pthread_mutex_unlock (&s->lock);
 }
 
-/* The ticket is looked at after the I/O, and blocks are set and filled in one step.  Else a doubt in between would leave
- * blocks of clean chunks without checksums, and nothing takes those anew.
+/* The ticket is looked at after the I/O, and blocks are set and filled in one step.  Else a doubt in between would
+ * leave blocks of clean chunks without checksums, and nothing takes those anew.
  */
 void
 dm_sum_found_zero (struct dm_sum *s, uint64_t ticket, uint64_t first, uint64_t n, bool fill)

@@ -90,6 +90,9 @@ struct dm_sum {
    */
   uint64_t *doubtful;
   uint64_t num_doubtful;
+  uint64_t *lacking;            /* a bit for each chunk: see dm_sum_next_lacking */
+  uint64_t num_lacking;
+  uint64_t lacks;               /* how often one was set */
 
   struct sum_page *pages;       /* max_pages; NULL until checksums have been on */
   unsigned int num_pages;       /* that have ever been used */

@@ -46,6 +46,7 @@ dm_sum_free (struct dm_sum *s)
   pthread_mutex_destroy (&s->tending);
   g_hash_table_destroy (s->table);
   g_free (s->doubtful);
+  g_free (s->lacking);
   g_free (s->pages);
   g_free (s);
 }
@@ -54,11 +55,15 @@ dm_sum_free (struct dm_sum *s)
 static bool
 allocate (struct dm_sum *s)
 {
+  uint64_t words = dm_log_largest (s->log) / dm_log_chunk (s->log) / 64 + 1;
+
   if (s->pages == NULL)
     s->pages = g_try_new0 (struct sum_page, s->max_pages);
   if (s->doubtful == NULL)
-    s->doubtful = g_try_new0 (uint64_t, dm_log_largest (s->log) / dm_log_chunk (s->log) / 64 + 1);
-  return s->pages != NULL && s->doubtful != NULL;
+    s->doubtful = g_try_new0 (uint64_t, words);
+  if (s->lacking == NULL)
+    s->lacking = g_try_new0 (uint64_t, words);
+  return s->pages != NULL && s->doubtful != NULL && s->lacking != NULL;
 }
 
 bool

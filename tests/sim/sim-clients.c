@@ -291,8 +291,6 @@ end_change (const struct change *c, bool ok, bool sure)
 
   if (!ok && is_any_leaving ())
     sim_oracle_leg_left ();
-  if (!ok)
-    sim_sums_write_failed (c->sector, c->count);
   for (i = 0; i < c->count; i++)
     changes[c->sector + i].in_flight--;
   sim_update_losses ();

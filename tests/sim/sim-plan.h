@@ -117,8 +117,6 @@ extern void *sim_sums_fiber (void *unused);
 extern void sim_check_sums (void);
 /* True if legs lie in this history: then others leave all devices alone. */
 extern bool sim_has_liars (void);
-/* A write has failed, so its blocks may have no checksums: legs do not lie there any more. */
-extern void sim_sums_write_failed (uint32_t sector, uint32_t count);
 
 /* Those in these slots of the mirror. */
 extern unsigned long sim_legs_of (unsigned long slots);

@@ -10,8 +10,8 @@
  * they had before a write.  Then one leg, one copy of the log and its checksums are spared from all trouble but power
  * cuts, so the oracle's rules hold as they are: no wrong value is read or copied, and no read fails.  A lie only
  * covers what the leg has, and is told only where the design promises to find it: while the leg that is spared is in
- * sync, in blocks that have been filled in, had no bad sector before that, and to which no write has failed, and not in
- * chunks that have yet to be made equal after a crash (I2).
+ * sync, in blocks that have been filled in and had no bad sector when their checksums were to be taken, and not in
+ * chunks that have yet to be made equal after a crash (I2), or to get back checksums that they have lost.
  */
 
 #include <config.h>
@@ -190,6 +190,12 @@ are_sums_safe (void)
   return false;
 }
 
+static bool
+is_lacking (uint32_t at)
+{
+  return sums->lacking != NULL && log_test_bit (sums->lacking, at / plan.chunk);
+}
+
 /* Would the mirror have to find a lie about this sector of a leg? */
 static bool
 may_lie (const struct sim_device *dev, uint32_t sector)
@@ -198,25 +204,17 @@ may_lie (const struct sim_device *dev, uint32_t sector)
 
   return mirror != NULL && sim_has_state (honest, DM_MIRROR_IN_SYNC) && are_sums_safe () && !phase.growing &&
     (mirror->in_doubt & mirror->in_sync) == 0 && at < plan.sectors && at / DM_SUM_SECTORS < sums->filled &&
-    !exempt[at / DM_SUM_SECTORS] && !log_test_bit (mirror->log->unreconciled, at / plan.chunk);
-}
-
-void
-sim_sums_write_failed (uint32_t sector, uint32_t count)
-{
-  uint32_t block;
-
-  for (block = sector / DM_SUM_SECTORS; block < dm_sum_blocks (sector + count); block++)
-    exempt[block] = true;
+    !exempt[at / DM_SUM_SECTORS] && !is_lacking (at) && !log_test_bit (mirror->log->unreconciled, at / plan.chunk);
 }
 
 void
 sim_sums_bad_sector (const struct sim_device *dev, uint32_t sector)
 {
-  uint32_t block = (sector - dev->start) / DM_SUM_SECTORS;
+  uint32_t at = sector - dev->start;
 
-  if (sums != NULL && dev->kind == SIM_LEG && block >= sums->filled && block < G_N_ELEMENTS (exempt))
-    exempt[block] = true;
+  if (sums != NULL && dev->kind == SIM_LEG && at < plan.larger &&
+      (at / DM_SUM_SECTORS >= sums->filled || is_lacking (at)))
+    exempt[at / DM_SUM_SECTORS] = true;
 }
 
 /* Not a lie that is the truth, over something wrong: nobody would copy there, and the oracle looks below it. */
@@ -328,7 +326,7 @@ is_filled (void)
   struct dm_sum_status status;
 
   dm_sum_get_status (sums, &status);
-  return status.copies == plan.num_copies && status.filled == dm_sum_blocks (plan.sectors);
+  return status.copies == plan.num_copies && status.filled == dm_sum_blocks (plan.sectors) && sums->num_lacking == 0;
 }
 
 void

@@ -671,6 +671,23 @@ test_doubt_among_zeroes (struct volume *v, unsigned int unused)
   assert_proved (v, 0, 0);
 }
 
+/* The rest of a block cannot be read when a part is written, nor when its chunk is to become clean. */
+static void
+test_retake (struct volume *v, unsigned int unused)
+{
+  begin (v);
+  volume_fail (v, 0, MOCK_READ, ETIMEDOUT, 0, 0);
+  volume_fail (v, 1, MOCK_READ, ETIMEDOUT, 0, 0);
+  g_assert_true (volume_write (v, 2, 1, 1));
+  clean (v);
+  g_assert_true (dm_log_is_dirty (v->log));
+  volume_heal (v);
+  clean (v);
+  g_assert_false (dm_log_is_dirty (v->log));
+  restart (v);
+  assert_proved (v, 1, 2);
+}
+
 static const struct volume_test tests[] = {
   { "format", test_format, 0, &volume_plain },
   { "i3-read", test_read, 0, &volume_plain },
@@ -710,6 +727,7 @@ static const struct volume_test tests[] = {
   { "scrub/without/3", test_scrub_without, 3, &volume_plain },
   { "fill-differs", test_fill_differs, 0, &volume_plain },
   { "fill-waits", test_fill_waits, 0, &volume_plain },
+  { "retake", test_retake, 0, &volume_plain },
   { "doubt-among-zeroes", test_doubt_among_zeroes, 0, &volume_plain },
 };
 
