@@ -13,6 +13,9 @@ mirror_three_files_LDADD = ../lib/libdmio.la
 EXTRA_DIST = \
 	building.md \
 	clients.md \
+	failover/README.md \
+	failover/dmio \
+	failover/kubernetes.yml \
 	functions.sh \
 	guestfish.sh \
 	kubernetes.yml \

@@ -29,6 +29,8 @@ libdmio_core_la_SOURCES = \
 	block-device/block-device.h \
 	block-device/flush.c \
 	block-device/run.c \
+	block-device/term.c \
+	block-device/term.h \
 	block-device/transfer.c \
 	block-device/transfer.h \
 	block-device/file/block-device-file.c \
@@ -64,6 +66,7 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/nbd-losses.c \
 	block-device/nbd/nbd-reconnect.c \
 	block-device/nbd/nbd-release.c \
+	block-device/nbd/nbd-terms.c \
 	block-device/nbd/nbd-uri.c \
 	block-device/nbd/nbd-uri.h \
 	block-device/nbd/nbd-waited.c \
@@ -107,6 +110,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-slots.c \
 	dm-log/log-stamps.c \
 	dm-log/log-sums.c \
+	dm-log/log-term.c \
 	dm-log/log-where.c \
 	dm-log/log-words.c \
 	dm-log/log-write.c \

@@ -7,17 +7,25 @@ AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) -I$(top_srcdir)/lib \
 	$(LIBNBD_CFLAGS) $(LIBUDEV_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 
-plugin_LTLIBRARIES = nbdkit-dmio-plugin.la
-nbdkit_dmio_plugin_la_SOURCES = \
-	dmio.c \
-	reply.c \
-	reply.h \
-	unaligned.c \
-	unaligned.h \
+plugin_LTLIBRARIES = nbdkit-dmio-plugin.la nbdkit-dmio-leg-plugin.la
+
+in_both_plugins = \
+	request/reply.c \
+	request/reply.h \
+	request/request.h \
+	request/unaligned.c \
+	request/unaligned.h \
 	text/escape.c \
 	text/escape.h \
 	text/log.c \
-	text/log.h \
+	text/log.h
+plugin_ldflags = $(SANITIZER_CFLAGS) \
+	-module -avoid-version -shared -Wl,-z,nodelete \
+	-Wl,--version-script=$(srcdir)/plugin.map
+
+nbdkit_dmio_plugin_la_SOURCES = \
+	dmio.c \
+	$(in_both_plugins) \
 	control/control-socket.c \
 	control/control-socket.h \
 	control/changes.c \
@@ -71,23 +79,32 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/part.h \
 	volume/sum-files.c \
 	volume/sum-files.h \
+	volume/terms.c \
+	volume/terms.h \
 	volume/recognise.c \
 	volume/recognise.h \
 	volume/spec.c \
 	volume/spec.h
 nbdkit_dmio_plugin_la_LIBADD = ../lib/libdmio-core.la \
 	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(LIBUDEV_LIBS) -lm
-nbdkit_dmio_plugin_la_LDFLAGS = $(SANITIZER_CFLAGS) \
-	-module -avoid-version -shared -Wl,-z,nodelete \
-	-Wl,--version-script=$(srcdir)/plugin.map
+nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
+
+nbdkit_dmio_leg_plugin_la_SOURCES = \
+	leg/fence.c \
+	leg/fence.h \
+	leg/leg.c \
+	$(in_both_plugins)
+nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-core.la $(GLIB_LIBS)
+nbdkit_dmio_leg_plugin_la_LDFLAGS = $(plugin_ldflags)
+EXTRA_nbdkit_dmio_leg_plugin_la_DEPENDENCIES = plugin.map
 
 # No program needs the .la file, but without it libtool does not know at the
 # uninstallation what it has installed.
 install-data-hook:
-	rm -f "$(DESTDIR)$(plugindir)/nbdkit-dmio-plugin.la"
+	rm -f "$(DESTDIR)$(plugindir)/nbdkit-dmio-plugin.la" "$(DESTDIR)$(plugindir)/nbdkit-dmio-leg-plugin.la"
 uninstall-hook:
-	rm -f "$(DESTDIR)$(plugindir)/nbdkit-dmio-plugin.so"
+	rm -f "$(DESTDIR)$(plugindir)/nbdkit-dmio-plugin.so" "$(DESTDIR)$(plugindir)/nbdkit-dmio-leg-plugin.so"
 
 bin_PROGRAMS = dmioctl
 dmioctl_SOURCES = \
@@ -120,9 +137,9 @@ dmioctl_LDADD = ../lib/libdmio-core.la \
 	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
-man_MANS = dmioctl.1 nbdkit-dmio-plugin.1
+man_MANS = dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1
 CLEANFILES = $(man_MANS)
-EXTRA_DIST = plugin.map dmioctl.pod nbdkit-dmio-plugin.pod
+EXTRA_DIST = plugin.map dmioctl.pod nbdkit-dmio-leg-plugin.pod nbdkit-dmio-plugin.pod
 
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = completions/dmioctl

@@ -17,7 +17,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,15 +35,12 @@
 #include "control/events.h"
 #include "control/measure.h"
 #include "dm-mirror/dm-mirror.h"
-#include "reply.h"
-#include "unaligned.h"
+#include "request/reply.h"
+#include "request/request.h"
 #include "volume/assemble.h"
 #include "volume/params.h"
 
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
-
-#define MAX_REQUEST_SIZE (64 * 1024 * 1024)
-#define MAX_EXTENTS 128         /* in one answer */
 
 /* -D dmio.io=1: log the result of each request on each region, and its time. */
 NBDKIT_DLL_PUBLIC int dmio_debug_io;
@@ -73,15 +69,10 @@ on_notice (const struct notice *notice)
 static void
 dmio_load (void)
 {
-  struct sigaction act;
-
   log_route ();
   notice_set_handler (on_notice);
   dmio.clients = g_hash_table_new_full (NULL, NULL, free, NULL);
-
-  /* Ignore SIGXFSZ, so that a write beyond RLIMIT_FSIZE fails with EFBIG. */
-  if (sigaction (SIGXFSZ, NULL, &act) == 0 && act.sa_handler == SIG_DFL)
-    signal (SIGXFSZ, SIG_IGN);
+  request_ignore_file_size_signal ();
 }
 
 /* Ends the mirror here, not in .unload, so that whoever waits for nbdkit to end
@@ -235,7 +226,7 @@ dmio_block_size (void *handle, uint32_t *minimum, uint32_t *preferred,
 {
   *minimum = dm_mirror_block_size (dmio.mirror);
   *preferred = DM_IO_PAGE_SIZE;
-  *maximum = MAX_REQUEST_SIZE;
+  *maximum = REQUEST_MAX_SIZE;
   return 0;
 }
 
@@ -286,19 +277,10 @@ dmio_can_fast_zero (void *handle)
  * Requests
  */
 
-/* False after a log line and EINVAL.  nbdkit lets such requests through: to it
- * the minimum block size is only advice to clients.
- */
 static bool
 check_aligned (const char *op, uint32_t count, uint64_t offset)
 {
-  unsigned int unit = dm_mirror_block_size (dmio.mirror);
-
-  if (((offset | count) & (unit - 1)) == 0)
-    return true;
-  unaligned_add (op, count, offset, unit);
-  nbdkit_set_error (EINVAL);
-  return false;
+  return request_is_aligned (op, count, offset, dm_mirror_block_size (dmio.mirror));
 }
 
 /* The results of a request.  num_legs is read before it begins, as legs may be
@@ -403,21 +385,14 @@ dmio_trim (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
   return change (DM_IO_DISCARD, NULL, count, offset, fua (flags));
 }
 
-/* Only a fast zero may fail with EOPNOTSUPP, before any region is touched: for
- * others nbdkit would take that as a request to write zeroes with .pwrite.
- */
 static int
 dmio_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 {
-  bool may_trim = flags & NBDKIT_FLAG_MAY_TRIM;
+  unsigned int io_flags;
 
-  if (flags & NBDKIT_FLAG_FAST_ZERO &&
-      !(may_trim && dm_mirror_fast_zero (dmio.mirror))) {
-    nbdkit_set_error (EOPNOTSUPP);
+  if (!request_zero_flags (flags, flags & NBDKIT_FLAG_FAST_ZERO && dm_mirror_fast_zero (dmio.mirror), &io_flags))
     return -1;
-  }
-  return change (DM_IO_WRITE_ZEROES, NULL, count, offset,
-                 fua (flags) | (may_trim ? 0 : DM_IO_NO_UNMAP));
+  return change (DM_IO_WRITE_ZEROES, NULL, count, offset, fua (flags) | io_flags);
 }
 
 static int
@@ -429,21 +404,14 @@ dmio_flush (void *handle, uint32_t flags)
   return reply (ok, DM_IO_FLUSH, 0, 0, 0, &outcome);
 }
 
-static uint32_t
-extent_type (const struct bdev_extent *extent)
-{
-  return (extent->hole ? NBDKIT_EXTENT_HOLE : 0) |
-    (extent->zero ? NBDKIT_EXTENT_ZERO : 0);
-}
-
 /* May report less than COUNT: the client asks again for what follows. */
 static int
 dmio_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags,
               struct nbdkit_extents *extents)
 {
-  struct bdev_extent extent[MAX_EXTENTS];
-  int max = flags & NBDKIT_FLAG_REQ_ONE ? 1 : MAX_EXTENTS;
-  int n, i;
+  struct bdev_extent extent[REQUEST_MAX_EXTENTS];
+  int max = flags & NBDKIT_FLAG_REQ_ONE ? 1 : REQUEST_MAX_EXTENTS;
+  int n;
 
   if (!check_aligned ("block status", count, offset))
     return -1;
@@ -455,13 +423,7 @@ dmio_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags,
     nbdkit_set_error (EIO);
     return -1;
   }
-  for (i = 0; i < n; i++) {
-    if (nbdkit_add_extent (extents, offset, extent[i].length,
-                           extent_type (&extent[i])) == -1)
-      return -1;
-    offset += extent[i].length;
-  }
-  return 0;
+  return request_add_extents (extents, offset, extent, n);
 }
 
 /* Only a hint, so errors are ignored: the read that follows reports them. */

@@ -33,6 +33,7 @@ unit_tests = \
 	unit/test-log-slots \
 	unit/test-log-version-1 \
 	unit/test-log-remove \
+	unit/test-log-term \
 	unit/test-log-where \
 	unit/test-mirror \
 	unit/test-mirror-crash \
@@ -79,6 +80,7 @@ unit_tests = \
 	unit/test-ring \
 	unit/test-ring-errors \
 	sim/test-sim \
+	sim/test-takeover \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-zeroes
@@ -92,6 +94,8 @@ plugin_tests = \
 	plugin/test-control.sh \
 	crash/test-crash.sh \
 	crash/test-life.sh \
+	crash/test-failover.sh \
+	nbd/test-terms.sh \
 	crash/test-crash-remotes.sh \
 	plugin/test-debug.sh \
 	plugin/test-completion.sh \
@@ -156,6 +160,7 @@ plugin_tests = \
 	plugin/test-add-safety.sh \
 	plugin/test-added-log.sh \
 	nbd/test-late-write.sh \
+	nbd/test-leg-server.sh \
 	plugin/test-other-disk.sh \
 	plugin/test-recovery-edited.sh \
 	plugin/test-recovery-failed-write.sh \
@@ -185,12 +190,14 @@ plugin_tests = \
 
 # Too slow with a sanitizer, and no different.
 slow_tests = \
+	plugin/test-resource-agent.sh \
 	plugin/test-examples.sh \
 	plugin/test-valgrind.sh
 
 # The same, and in a virtual machine, whose system is its own.
 vm_tests = \
 	clients/test-guestfish.sh \
+	vm/test-failover-guest.sh \
 	vm/test-kernel-client.sh \
 	vm/test-packages.sh \
 	vm/test-power-cut.sh
@@ -236,7 +243,7 @@ lib_libtest_la_LIBADD = ../lib/libdmio-core.la
 LDADD = lib/libtest.la $(GLIB_LIBS)
 
 unit_test_escape_SOURCES = unit/test-escape.c ../plugin/text/escape.c
-unit_test_reply_SOURCES = unit/test-reply.c ../plugin/reply.c
+unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 
 unit_test_log_version_1_SOURCES = unit/test-log-version-1.c
 unit_test_log_version_1_CPPFLAGS = $(AM_CPPFLAGS) -DTEST_DATA='"$(abs_srcdir)/data"'
@@ -368,10 +375,23 @@ sim_test_sim_SOURCES = \
 	sim/sim-plan.c \
 	sim/sim-plan.h \
 	sim/sim-record.c \
+	sim/sim-run.c \
+	sim/sim-run.h \
 	sim/sim-sums.c \
 	sim/sim-sync.c
 sim_test_sim_LDADD = ../lib/libdmio-core.la $(GLIB_LIBS)
 sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated))
+sim_test_takeover_SOURCES = \
+	sim/test-takeover.c \
+	sim/sim-fiber.c \
+	sim/sim-memory.c \
+	sim/sim-run.c \
+	sim/sim-sync.c \
+	sim/takeover.h \
+	sim/takeover-net.c \
+	sim/takeover-oracle.c
+sim_test_takeover_LDADD = $(sim_test_sim_LDADD)
+sim_test_takeover_LDFLAGS = $(sim_test_sim_LDFLAGS)
 
 clients_client_model_SOURCES = clients/client-model.c lib/nbd-load.c lib/nbd-load.h
 clients_client_model_LDADD = $(LIBNBD_LIBS) -lpthread
@@ -420,6 +440,7 @@ EXTRA_DIST = \
 	plugin/control.py \
 	coverage.sh \
 	lib/loops.sh \
+	lib/leg-servers.sh \
 	lib/mirror.sh \
 	lib/preload.c \
 	crash/crash-compare.sh \

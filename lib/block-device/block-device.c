@@ -193,6 +193,12 @@ bdev_reopen (struct block_device *bdev, char **error)
 }
 
 int
+bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **error)
+{
+  return bdev->leg_server != NULL ? bdev->ops->claim (bdev, claim, error) : 0;
+}
+
+int
 bdev_activate (struct block_device *bdev)
 {
   return bdev->ops->activate != NULL ? bdev->ops->activate (bdev) : 0;

@@ -22,6 +22,7 @@
 
 #include "base/memory.h"
 #include "base/mempool.h"
+#include "block-device/term.h"
 #include "dm-io.h"
 
 struct bdev_io;
@@ -97,6 +98,9 @@ struct bdev_ops {
   void (*start) (struct bdev_io *io);
   int (*activate) (struct block_device *bdev);
 
+  /* Needed if leg_server is set.  See bdev_claim. */
+  int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
+
   /* Optional.  See bdev_grown. */
   void (*grown) (struct block_device *bdev);
 
@@ -143,7 +147,7 @@ struct bdev_flush {
 };
 
 /* A backend embeds this at the start of its own struct.  The fields are set when the device is
- * opened and do not change, except flush and those marked atomic.
+ * opened or claimed, and do not change, except flush and those marked atomic.
  */
 struct block_device {
   const struct bdev_ops *ops;
@@ -157,7 +161,8 @@ struct block_device {
                                  * when it was opened */
   bool always_waits;            /* transfers are never just a copy in memory */
   uint64_t late;                /* nsec for which a server may still do changes after their
-                                 * connection has ended; 0: no server */
+                                 * connection has ended; 0: no server, or a leg server (T2) */
+  const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
   bool fua_by_flush;            /* FUA is a flush after the write */
   unsigned int block_size;      /* dm_bdev_block_size */
   size_t mem_align;             /* alignment of buffer addresses, at most a page; 1: lengths and
@@ -268,6 +273,26 @@ extern int bdev_activate (struct block_device *bdev);
  * flight.  See also workers_quiesce.
  */
 extern void bdev_quiesce (struct block_device *bdev);
+
+/* Have a leg server obey the term of CLAIM, which must live as long as the device.  Until then the device is read-only.
+ * When it returns 0, no request of an earlier term can land there any more (T2).  To be called once, with no operation
+ * in flight; for other devices it does nothing.  Else it returns a negative errno, with a message in *ERROR, to be
+ * freed with g_free, and the device has to be closed.  -EBUSY: bdev->leg_server has a term that supersedes this one.
+ */
+extern int bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **error);
+
+static inline bool
+bdev_is_unclaimed (const struct block_device *bdev)
+{
+  return bdev->leg_server != NULL && bdev->read_only;
+}
+
+/* True if it can be written, at least after bdev_claim. */
+static inline bool
+bdev_can_be_written (const struct block_device *bdev)
+{
+  return !bdev->read_only || bdev->leg_server != NULL;
+}
 
 /* Make a device that has failed usable again.  Afterwards it may have lost what was written
  * since its last successful flush, and changes that were in flight may still be done until

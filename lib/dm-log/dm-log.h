@@ -186,6 +186,55 @@ extern bool dm_log_get_copy (struct dm_log *log, unsigned int i,
                              struct dm_log_copy_status *status);
 
 /*----------------------------------------------------------------------
+ * Terms: one server at a time.  See also term.h.
+ */
+
+/* What the user has said.
+ *
+ * voters: 0: a commit counts when the copies in use have it, even a single one.  Else the log has so many copies,
+ *   and more than half of them must have a commit (T4).
+ * may_change: that may be another number than the log has recorded.
+ * degraded: and that even if copies are missing, on the user's word.
+ * takeover: start although another server may be running.
+ */
+struct dm_log_rules {
+  unsigned int voters;
+  bool may_change, degraded, takeover;
+};
+
+/* The first step of a start, before the log is loaded or made, also for a mirror without one.  Sets CLAIM->term to a
+ * term of HOST above all that these copies and the leg servers know.  Then has all leg servers obey it (bdev_claim),
+ * those of copies first: so what is read from them afterwards is final.  Refuses before that if another server is
+ * connected to one, if no majority is there, or if a takeover could not be certain.  False with a message in *ERROR, to
+ * be freed with g_free.  Leg servers that the start can do without may be left unclaimed (bdev_is_unclaimed): the
+ * caller has to close these, as if they were missing.
+ */
+extern bool dm_log_take_term (struct term_claim *claim, const char *host, const struct dm_log_rules *rules,
+                              unsigned int num_copies, const struct dm_log_copy *copies,
+                              unsigned int num_legs, struct block_device *const *legs, char **error);
+
+/* Before dm_log_start, which records them.  False with a message in *ERROR, to be freed with g_free, if too few copies
+ * were loaded for RULES, or if another server has taken a term meanwhile.
+ */
+extern bool dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_log_rules *rules,
+                             char **error);
+
+/* See struct dm_log_rules. */
+extern unsigned int dm_log_voters (const struct dm_log *log);
+/* True if a majority of the copies vouches that no other has recorded more.  Then no copy counts as missing, and any
+ * leg in sync has all that was acknowledged.
+ */
+extern bool dm_log_is_vouched (const struct dm_log *log);
+/* Before other threads use the log, and after a fork: have the devices of the copies look after their connections
+ * (bdev_activate), as the next function needs it.
+ */
+extern int dm_log_watch (struct dm_log *log);
+/* True if a majority of the copies is needed, and cannot be reached: another server may have taken over, so that the
+ * legs here have old data.  Does not wait.
+ */
+extern bool dm_log_is_cut_off (struct dm_log *log);
+
+/*----------------------------------------------------------------------
  * Writes
  */
 

@@ -267,14 +267,15 @@ may_have_missed_end (const struct log_find *find)
   return find->what == LOG_FIND_VALID && !find->current && !find->super.orderly;
 }
 
-/* Find the copies in doubt.  Returns 0 if a current copy can be used now; else the time to wait
- * until all doubts have ended, in nsec.
+/* Find the copies in doubt.  Returns 0 if a current copy can be used now, and enough others for a commit; else
+ * the time to wait until all doubts have ended, in nsec.
  */
 static uint64_t
 doubt (struct log_finds *f)
 {
   struct log_find *find;
   uint64_t longest = 0;
+  unsigned int sure = 0;
   bool any = false;
 
   f->disorderly = !ended_in_order (f);
@@ -283,8 +284,10 @@ doubt (struct log_finds *f)
     any = any || (find->current && !find->doubtful);
     if (find->doubtful)
       longest = MAX (longest, device_of (f, find)->late);
+    else
+      sure++;
   }
-  return any ? 0 : longest;
+  return any && sure > f->ruling->super.voters / 2 ? 0 : longest;
 }
 
 static void

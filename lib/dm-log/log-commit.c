@@ -28,6 +28,8 @@
  * that finds only the other copies notices that this one is missing.  For the same reason,
  * when all copies in use have failed, only one of these can be used again: they could not record
  * that any other copy came into use.
+ *
+ * With log-quorum=majority a commit fails, as if all copies had, once fewer than a majority are left (T4).
  */
 
 #include <config.h>
@@ -129,10 +131,11 @@ mark_superseded (struct dm_log *log, unsigned long in_use)
  * are in use then.
  *
  * False if all copies in use have failed.  The joining ones must not go on without them: the old
- * copies would not record that, and a start that finds only these would believe them.
+ * copies would not record that, and a start that finds only these would believe them.  If IS_COMMIT,
+ * also false if too few are left.
  */
 static bool
-write_super (struct dm_log *log, unsigned long *copies, unsigned long failed)
+write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bool is_commit)
 {
   unsigned long left = *copies | log->joining;
   /* If all copies had failed, some may have a superblock that the others have missed, so sequence
@@ -143,7 +146,7 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed)
 
   do {
     left &= ~failed;
-    if ((left & *copies) == 0)
+    if ((left & *copies) == 0 || (is_commit && !log_are_enough (log, left)))
       return false;
     log->last = left & *copies;
     numbers = copy_numbers (log, left);
@@ -297,13 +300,14 @@ commit_sets (struct dm_log *log, unsigned long *copies, uint64_t version)
                               (*copies | log->joining) & ~failed,
                               log->set_blocks, LOG_BEFORE_CLEARING);
   if (changed || failed != 0)
-    ok = write_super (log, copies, failed);
+    ok = write_super (log, copies, failed, true);
   pthread_mutex_lock (&log->lock);
 
   if (!ok)
     return false;
   log->current = *copies;
   log->durable_sequence = log->super.sequence;
+  log->known = log_position_of (&log->super);
   blocks_done (log, log->set_blocks, false);
   super_done (log, version);
   return true;
@@ -320,13 +324,14 @@ commit_clears (struct dm_log *log, unsigned long *copies)
   failed = log_write_blocks (log, &log->writer, *copies, log->clear_blocks,
                              LOG_AFTER_CLEARING);
   if (failed != 0)
-    ok = write_super (log, copies, failed);
+    ok = write_super (log, copies, failed, true);
   pthread_mutex_lock (&log->lock);
 
   if (!ok)
     return false;
   log->current = *copies;
   log->durable_sequence = log->super.sequence;
+  log->known = log_position_of (&log->super);
   log->quiet = log->super.quiet;
   blocks_done (log, log->clear_blocks, true);
   return true;
@@ -365,8 +370,9 @@ log_died (struct dm_log *log)
   log->joining = 0;
   log->legs_changed |= log->legs_change; /* not every copy has recorded it */
   forget_disk (log);
-  notice (NOTICE_LOG_LOST, -1, NULL, "no copy of the log can be written: all writes to the volume are "
-          "refused until one can be");
+  notice (NOTICE_LOG_LOST, -1, NULL, "%s", log->voters == 0 ?
+          "no copy of the log can be written: all writes to the volume are refused until one can be" :
+          "no majority of the copies of the log can be written: all writes to the volume are refused until it can be");
 }
 
 /* Locked, but for the I/O. */
@@ -470,7 +476,7 @@ log_catch_up (struct dm_log *log)
   log->behind = 0;
   if (!log->super.orderly && failed == 0)
     return 0;
-  if (write_super (log, &copies, failed)) {
+  if (write_super (log, &copies, failed, false)) {
     log->current = copies;
     return 0;
   }

@@ -69,7 +69,7 @@ log_unused_copies (struct dm_log *log)
         !log->copies[i].region.bdev->read_only &&
         !log_is_in_doubt (&log->copies[i]))
       copies |= 1UL << i;
-  return log->dead ? copies & log->last : copies & ~copies_away (log);
+  return log->dead ? log_revivers (log, copies) : copies & ~copies_away (log);
 }
 
 /* True if this copy is beside the leg, or on the leg's device BDEV. */
@@ -311,6 +311,8 @@ restore (struct dm_log *log, unsigned long copies)
       copies &= ~(1UL << i);
   }
   pthread_mutex_lock (&log->lock);
+  if (log->dead)
+    copies = log_revivers (log, copies);
   if (copies != 0)
     used = log_bring_in (log, copies, LOG_LABEL_USED);
   for (left = used; left != 0; left &= left - 1) {
@@ -419,14 +421,15 @@ copies_of (const struct dm_log *log, unsigned int leg,
 /* Returns 1 if this copy has recorded changes that this log, with SUPER, has not, and the leg may
  * have been used with it, or if it is beside the leg and another mirror's; else 0.  -EAGAIN: the copy
  * is on an NBD server and cannot be read now.  A local copy that cannot be read counts as 0: this
- * server has locked it, so no other has used it.
+ * server has locked it, so no other has used it.  So does any, if this server has a majority.
  */
 static int
 has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
                const struct log_super *super, const struct log_writer *writer)
 {
   struct log_find find;
-  int unseen = copy->region.bdev->late > 0 ? -EAGAIN : 0;
+  const struct block_device *bdev = copy->region.bdev;
+  int unseen = (bdev->late > 0 || bdev->leg_server != NULL) && log->voters == 0 ? -EAGAIN : 0;
 
   if (bdev_revive (copy->region.bdev) < 0)
     return unseen;

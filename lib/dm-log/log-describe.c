@@ -99,6 +99,8 @@ describe_super (struct describer *r)
   log_uuid_string (super->uuid, d->uuid);
   d->version = super->version;
   d->generation = super->generation;
+  d->term = super->term;
+  d->voters = super->voters;
   d->sequence = super->sequence;
   d->epoch = super->epoch;
   d->volume = super->volume;

@@ -26,6 +26,8 @@ struct log_description {
   char uuid[37];
   unsigned int version;
   uint64_t generation, sequence, epoch;
+  struct term term;             /* of the last server; number 0: not known */
+  unsigned int voters;          /* see struct dm_log_rules */
   sector_t volume, chunk;
   uint64_t chunks;
   uint64_t dirty;               /* chunks; with all chunks of invalid blocks */

@@ -223,9 +223,10 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   copies = log_unused_copies (log);
   /* The superblocks may name a copy that could not be read as one in use.  It is overwritten only
    * after they have durably recorded that it is not: otherwise, after a power cut in between, the
-   * next start would report it as missing.
+   * next start would report it as missing.  With a majority no copy is missed, and those in use may
+   * be too few for a commit.
    */
-  if (copies != 0 && log->copy_missing && log_commit (log, false) < 0)
+  if (copies != 0 && log->copy_missing && log->voters == 0 && log_commit (log, false) < 0)
     copies = 0;
   if (copies != 0)
     log_bring_in (log, copies, LOG_LABEL_USED);

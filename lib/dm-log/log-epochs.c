@@ -9,6 +9,9 @@
  * begin a new epoch and keep the old one in their history.  So two copies were last in use
  * together in the newest epoch that both have.  If one of them has recorded no change of the legs
  * since, the other has recorded all that matters.
+ *
+ * With a majority there is no split brain.  A server has read a majority of the copies before it writes one, so it
+ * knows all commits of lower terms (T4): whatever else a copy of a lower term has, was never committed.
  */
 
 #include <config.h>
@@ -39,6 +42,9 @@ log_knows_no_more (const struct log_super *super,
 
   if (memcmp (super->uuid, other->uuid, LOG_UUID) != 0)
     return false;
+  if (super->era != 0 && super->era == other->era && super->term.number != other->term.number &&
+      super->epoch != other->epoch)
+    return super->term.number < other->term.number;
   if (find_epoch (other, super->epoch) >= 0)
     return true;
   while (own < super->num_history &&

@@ -41,6 +41,10 @@
 #define AT_HISTORY 128
 #define AT_LEGS 640
 #define AT_SUMS 3712
+#define AT_TERM 3720
+#define AT_ERA 3728
+#define AT_VOTERS 3736
+#define AT_OWNER 3744
 
 /* Each leg in it. */
 #define LEG_SIZE 48
@@ -58,6 +62,9 @@
 
 /* The label, and a block with a string. */
 #define AT_LABEL_STATE 64
+#define AT_LABEL_ERA 72
+#define AT_LABEL_TERM 80
+#define AT_LABEL_GENERATION 88
 #define AT_LENGTH 64
 #define AT_STRING 68
 
@@ -72,6 +79,7 @@
 G_STATIC_ASSERT (MAGIC_SIZE == AT_VERSION - AT_MAGIC);
 G_STATIC_ASSERT (AT_HISTORY + LOG_HISTORY * 8 == AT_LEGS);
 G_STATIC_ASSERT (AT_LEGS + LOG_MAX_LEGS * LEG_SIZE == AT_SUMS);
+G_STATIC_ASSERT (AT_OWNER + TERM_OWNER <= AT_CHECKSUM);
 G_STATIC_ASSERT (AT_DATA + LOG_BLOCK_WORDS * 8 == AT_CHECKSUM);
 G_STATIC_ASSERT (AT_STRING + DM_LOG_MAX_ID <= AT_CHECKSUM);
 G_STATIC_ASSERT (AT_NAMES + DM_LOG_MAX_ID + DM_LOG_MAX_NAME <= AT_CHECKSUM);
@@ -266,6 +274,10 @@ log_encode_super (void *block, const struct log_super *super,
   put32 (block, AT_ORDERLY, super->orderly);
   put32 (block, AT_MAP_BLOCKS, super->map_blocks);
   put64 (block, AT_SUMS, super->sums);
+  put64 (block, AT_TERM, super->term.number);
+  put64 (block, AT_ERA, super->era);
+  put32 (block, AT_VOTERS, super->voters);
+  memcpy ((char *) block + AT_OWNER, super->term.owner, TERM_OWNER);
   for (i = 0; i < super->num_history; i++)
     put64 (block, AT_HISTORY + i * 8, super->history[i]);
   for (i = 0; i < super->num_legs; i++)
@@ -309,7 +321,7 @@ is_sane (const struct log_super *super)
   if (super->num_legs == 0 || super->num_legs > LOG_MAX_LEGS ||
       super->num_history > LOG_HISTORY ||
       super->num_history >= super->generation ||
-      super->quiet > super->num_history)
+      super->quiet > super->num_history || super->voters > LOG_MAX_COPIES || super->term.number > G_MAXINT64)
     return false;
   return are_sane (super->legs, super->num_legs);
 }
@@ -335,6 +347,10 @@ log_decode_super (const void *block, struct log_super *super,
   super->num_history = get32 (block, AT_NUM_HISTORY);
   super->copies = get64 (block, AT_COPIES);
   super->sums = get64 (block, AT_SUMS);
+  super->term.number = get64 (block, AT_TERM);
+  super->era = get64 (block, AT_ERA);
+  super->voters = get32 (block, AT_VOTERS);
+  memcpy (super->term.owner, (const char *) block + AT_OWNER, TERM_OWNER - 1);
   super->quiet = get32 (block, AT_QUIET);
   super->orderly = get32 (block, AT_ORDERLY) != 0;
   super->map_blocks = super->version > 1 ? get32 (block, AT_MAP_BLOCKS) :
@@ -352,12 +368,23 @@ log_decode_super (const void *block, struct log_super *super,
 
 void
 log_encode_label (void *block, const unsigned char *uuid, unsigned int copy,
-                  enum log_label_state state, GChecksum *checksum)
+                  enum log_label_state state, struct log_position known, GChecksum *checksum)
 {
   begin_block (block, uuid, 0,
                (struct log_place) { LOG_LABEL, copy, 0 });
   put32 (block, AT_LABEL_STATE, state);
+  put64 (block, AT_LABEL_ERA, known.era);
+  put64 (block, AT_LABEL_TERM, known.term);
+  put64 (block, AT_LABEL_GENERATION, known.generation);
   end_block (block, checksum);
+}
+
+struct log_position
+log_label_position (const void *block)
+{
+  return (struct log_position) {
+    get64 (block, AT_LABEL_ERA), get64 (block, AT_LABEL_TERM), get64 (block, AT_LABEL_GENERATION),
+  };
 }
 
 enum log_verdict

@@ -129,6 +129,9 @@ struct log_super {
   unsigned int num_legs;
   uint64_t copies;              /* those in use: bit i is copy number i */
   uint64_t sums;                /* see dm_log_sums */
+  struct term term;             /* of the server that wrote it; the count is 0 */
+  unsigned int voters;          /* see struct dm_log_rules */
+  uint64_t era;                 /* a random number, new whenever voters changes; 0 if that is 0 */
   struct log_super_leg legs[LOG_MAX_LEGS];
 };
 
@@ -140,14 +143,32 @@ enum log_label_state {
   LOG_LABEL_USED = 2,
 };
 
+/* How far a log with a majority has come: superblocks of one era are in this order. */
+struct log_position {
+  uint64_t era, term, generation;
+};
+
+static inline struct log_position
+log_position_of (const struct log_super *super)
+{
+  return (struct log_position) { super->era, super->term.number, super->generation };
+}
+
+static inline bool
+log_is_before (struct log_position a, struct log_position b)
+{
+  return a.term < b.term || (a.term == b.term && a.generation < b.generation);
+}
+
 /* Encode a block.  CHECKSUM must be of type G_CHECKSUM_SHA256; it is reset first.  SEQUENCE is
  * that of the last durable superblock.
  */
 extern void log_encode_super (void *block, const struct log_super *super,
                               GChecksum *checksum);
+/* KNOWN: the copy has taken part in no commit beyond this. */
 extern void log_encode_label (void *block, const unsigned char *uuid,
                               unsigned int copy, enum log_label_state state,
-                              GChecksum *checksum);
+                              struct log_position known, GChecksum *checksum);
 /* The description of the leg in this slot.  Its sequence number is 0, so that it always has the same
  * bytes: a torn write of what is there already does no harm.
  */
@@ -190,6 +211,8 @@ extern enum log_verdict log_decode_label (const void *block,
                                           unsigned int *copy,
                                           enum log_label_state *state,
                                           GChecksum *checksum);
+/* Of a label that is valid: see log_encode_label. */
+extern struct log_position log_label_position (const void *block);
 /* False if the block is not valid or describes another leg.  *NAMES is to be freed with
  * log_names_clear.
  */

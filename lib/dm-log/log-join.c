@@ -16,14 +16,39 @@
 
 #include "dm-log/log-private.h"
 
-/* Erase both superblocks of a copy, and write its label.  False if that fails. */
+static void
+encode_label (struct dm_log *log, struct log_writer *writer, unsigned int at, unsigned int copy,
+              enum log_label_state label)
+{
+  struct log_position known = { 0 };
+
+  if (log->voters != 0) {
+    pthread_mutex_lock (&log->lock);
+    known = log->known;
+    pthread_mutex_unlock (&log->lock);
+  }
+  log_encode_label (writer->buffer + at * LOG_BLOCK, log->uuid, log->copies[copy].number, label, known,
+                    writer->checksum);
+}
+
+static bool
+put_label (struct dm_log *log, struct log_writer *writer, unsigned int copy, enum log_label_state label)
+{
+  encode_label (log, writer, 0, copy, label);
+  return log_copies_io (log, writer, 1UL << copy, DM_IO_WRITE, DM_IO_FUA, LOG_LABEL_AT, 1) == 0;
+}
+
+/* Erase both superblocks of a copy, and write its label.  False if that fails.  With a majority the label is what
+ * counts from then on (log_count_votes), so it has to be there first.
+ */
 static bool
 erase_copy (struct dm_log *log, struct log_writer *writer,
             unsigned int copy, enum log_label_state label)
 {
+  if (log->voters != 0 && !put_label (log, writer, copy, label))
+    return false;
   memset (writer->buffer, 0, LOG_LABEL_AT * LOG_BLOCK);
-  log_encode_label (writer->buffer + LOG_LABEL_AT * LOG_BLOCK, log->uuid,
-                    log->copies[copy].number, label, writer->checksum);
+  encode_label (log, writer, LOG_LABEL_AT, copy, label);
   return log_copies_io (log, writer, 1UL << copy, DM_IO_WRITE, DM_IO_FUA,
                         LOG_SUPER_AT, LOG_DIRTY_AT) == 0;
 }
@@ -62,15 +87,8 @@ erase_copies (struct dm_log *log, struct log_writer *writer,
 void
 log_put_labels (struct dm_log *log, unsigned long copies)
 {
-  unsigned int i;
-
-  for (; copies != 0; copies &= copies - 1) {
-    i = __builtin_ctzl (copies);
-    log_encode_label (log->writer.buffer, log->uuid, log->copies[i].number,
-                      LOG_LABEL_USED, log->writer.checksum);
-    log_copies_io (log, &log->writer, 1UL << i, DM_IO_WRITE, DM_IO_FUA,
-                   LOG_LABEL_AT, 1);
-  }
+  for (; copies != 0; copies &= copies - 1)
+    put_label (log, &log->writer, __builtin_ctzl (copies), LOG_LABEL_USED);
 }
 
 /* Locked, but for the I/O.  Write everything but the superblock.  This thread is not leading, so
@@ -104,15 +122,14 @@ join_copies (struct dm_log *log, struct log_writer *writer,
   pthread_mutex_unlock (&log->lock);
   copies &= ~log_write_blocks (log, writer, copies, blocks, LOG_AS_ON_DISK);
   pthread_mutex_lock (&log->lock);
-  if (log->dead)                /* it may have died since write_all began */
-    copies &= log->last;
   copies &= ~log_released (log);
+  if (log->dead)                /* it may have died since write_all began */
+    copies = log_revivers (log, copies);
   if (copies == 0)
     return 0;
-  if (log->current != 0)
-    log->joining = copies;
-  else                          /* a new log, or one that was dead */
-    log->current = copies;
+  if (log->current == 0)        /* a new log, or one that was dead */
+    log->current = log->dead ? copies & log->last : copies;
+  log->joining = copies & ~log->current;
   log_run_commit (log);
   return log->current & copies;
 }

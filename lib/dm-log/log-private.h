@@ -19,7 +19,7 @@
  * log-release.c    closes copies, and opens them again
  *
  * Above them are the functions that a running mirror calls: log-stamps.c, log-legs.c,
- * log-recovery.c, log-reconcile.c, log-sums.c and log-dirty.c (writes, cleaning, the start).
+ * log-recovery.c, log-reconcile.c, log-sums.c, log-term.c and log-dirty.c (writes, cleaning, the start).
  *
  * log-new.c makes a new log.  log-load.c loads an old one: log-choose.c decides which copies can
  * be believed (log-epochs.c compares two of them), and log-merge.c merges their bitmaps.
@@ -93,6 +93,10 @@ struct dm_log {
   char uuid_string[LOG_UUID_STRING];
   unsigned int block_words;     /* size of a set of blocks, one bit each */
   char *places[LOG_MAX_COPIES]; /* by number of the copy, as recorded when it was loaded */
+  unsigned int votes;           /* log_count_votes then */
+  /* Nor these, after dm_log_set_term. */
+  unsigned int voters;          /* see struct dm_log_rules */
+  bool vouched;                 /* see dm_log_is_vouched */
 
   pthread_mutex_t lock;         /* owns what follows */
   pthread_cond_t progress;      /* a commit has made progress, or leading or restoring ended */
@@ -166,6 +170,7 @@ struct dm_log {
                                  * be used again: see log-commit.c */
   unsigned long before_death;   /* current, when the log died */
   uint64_t durable_sequence;    /* of the superblock that all copies in use have */
+  struct log_position known;    /* of the last commit; or of the superblock that was loaded */
 
   /* The rest, and the fields of copies in use, belong to the thread that has set leading; until
    * dm_log_start returns, to its caller.
@@ -251,6 +256,24 @@ log_free_slot (const struct dm_log *log)
   while (i < log->num_copies && log_is_there (&log->copies[i]))
     i++;
   return i;
+}
+
+/* True if a commit counts that so many copies have (T4). */
+static inline bool
+log_are_enough (const struct dm_log *log, unsigned long copies)
+{
+  return (unsigned int) __builtin_popcountl (copies) > log->voters / 2;
+}
+
+/* Locked.  Those of COPIES with which a dead log can be written again.  One of those that were in use last has to take
+ * part: any other has recorded less, and the last ones could not record that it came into use.
+ */
+static inline unsigned long
+log_revivers (const struct dm_log *log, unsigned long copies)
+{
+  if (log->voters == 0)
+    return copies & log->last;
+  return (copies & log->last) != 0 && log_are_enough (log, copies) ? copies : 0;
 }
 
 /* Locked.  The legs that there are. */
@@ -439,9 +462,7 @@ extern bool log_knows_no_more (const struct log_super *super,
  * log-copies.c
  */
 
-/* Locked.  The copies that may come into use.  If none is in use, these are the last that were:
- * any other copy has recorded less, and the last ones could not record that it came into use.
- */
+/* Locked.  The copies that may come into use; if none is in use, see log_revivers. */
 extern unsigned long log_unused_copies (struct dm_log *log);
 /* Locked.  Wait until no other thread examines copies that are not in use, and set restoring. */
 extern void log_begin_to_look (struct dm_log *log);

@@ -68,6 +68,7 @@ find_label (const void *block, GChecksum *checksum, struct log_find *find,
                                   checksum);
   find->labelled = find->label == LOG_VALID;
   log_block_uuid (block, find->label_uuid);
+  find->known = log_label_position (block);
 }
 
 /* The newer of the two superblocks, if any is valid. */
@@ -137,4 +138,19 @@ log_is_unfinished (const struct log_find *find, const unsigned char *uuid)
 {
   return find->labelled && memcmp (find->label_uuid, uuid, LOG_UUID) == 0 &&
     (find->supers[0] == LOG_BLANK || find->supers[1] == LOG_BLANK);
+}
+
+unsigned int
+log_count_votes (const struct log_find *finds, unsigned int n, const struct log_super *ruling)
+{
+  const struct log_find *find;
+  unsigned int votes = 0;
+
+  for (find = finds; find < finds + n; find++)
+    if (find->what == LOG_FIND_VALID)
+      votes += !find->set_back;
+    else
+      votes += log_is_unfinished (find, ruling->uuid) && find->known.era == ruling->era &&
+        !log_is_before (log_position_of (ruling), find->known);
+  return votes;
 }

@@ -29,6 +29,7 @@ struct log_find {
   bool labelled;                /* the label is valid */
   unsigned int number;          /* of the copy, if it is labelled */
   unsigned char label_uuid[LOG_UUID];
+  struct log_position known;    /* if it is labelled: see log_encode_label */
 
   enum log_verdict supers[2], label;
   bool current, set_back, doubtful; /* for log-choose.c */
@@ -48,5 +49,10 @@ extern void log_find_copy (const struct io_region *region,
  * labelled, but one of its superblocks is still blank.  So it knows nothing that other copies do not.
  */
 extern bool log_is_unfinished (const struct log_find *find, const unsigned char *uuid);
+
+/* How many of N copies count for a majority, if RULING is the newest superblock among them: those that show that they
+ * have taken part in no commit which that lacks (T4).  A copy that was erased shows it by its label.
+ */
+extern unsigned int log_count_votes (const struct log_find *finds, unsigned int n, const struct log_super *ruling);
 
 #endif /* DMIO_LOG_READ_H */

@@ -97,6 +97,8 @@ enum dm_mirror_read {
  *   been used with the leg and are not open, and gives them to dm_log_add_copy.  Returns 0;
  *   -EAGAIN if some cannot be opened now; or another negative errno, and a message in *ERROR, to
  *   be freed with g_free, if the copy beside the leg cannot be opened.  May be NULL.
+ * find_copies: called regularly by a thread of the mirror, if a majority of the copies of the log is
+ *   needed.  Does the same for all copies that are not open.  May be NULL.
  * remove: called by a thread of the mirror, perhaps again and again, when another leg has taken the
  *   place of LEG.  Has to return what dm_mirror_remove does for it.  NULL: just that is called.
  * context: the first argument of these functions.
@@ -113,6 +115,7 @@ struct dm_mirror_options {
   bool (*reopen) (void *context, const char *name, struct io_region *region);
   void (*unopen) (void *context, struct io_region *region);
   int (*open_copies) (void *context, const char *id, char **error);
+  void (*find_copies) (void *context);
   int (*remove) (void *context, unsigned int leg, char **error);
   void *context;
 };
@@ -243,6 +246,7 @@ struct dm_mirror_status {
   uint64_t rate_limit;          /* see dm_mirror_set_rate */
   unsigned int log_copies, log_copies_all; /* in use, and all; 0, 0: no log */
   struct dm_log_copy_status copies[DM_IO_MAX_REGIONS]; /* all */
+  unsigned int log_voters;      /* see struct dm_log_rules; it counts copies that were never reached, too */
   const char *uuid;             /* of the log, or NULL */
   bool integrity;               /* it has checksums: */
   unsigned int sum_copies;      /* in so many copies, */

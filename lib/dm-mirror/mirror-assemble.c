@@ -16,6 +16,8 @@
  * shows that.  There is one exception: if all legs, in whatever state, are files whose stamps
  * show that nobody has written them since.
  *
+ * Neither needs the user's word if a majority of the copies vouches for the log (T4).
+ *
  * There are no other threads yet, so no lock is taken.
  */
 
@@ -211,7 +213,7 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
                    "%s; name one that is in sync", names, *away != '\0' ? away : "none");
     return false;
   }
-  if (absent != 0 && !m->options.degraded) {
+  if (absent != 0 && !m->options.degraded && !dm_log_is_vouched (m->log)) {
     names = names_of (m, absent);
     mirror_refuse (error, "%s: in sync, according to the log, but missing; bring it back, or "
                    "say degraded=yes to start without it (it is recovered when it is back)", names);

@@ -139,7 +139,8 @@ tend (struct dm_mirror *m, unsigned int tick)
 
   look_after_files (m);         /* first, as a server may have returned that the log needs */
   mirror_clean (m);
-  if (tick % RESTORE_TICKS == 0 && dm_log_copies (m->log, &all) < all)
+  /* With a majority, one more copy that fails stops the volume: so those that are back are not kept waiting. */
+  if ((tick % RESTORE_TICKS == 0 || dm_log_voters (m->log) != 0) && dm_log_copies (m->log, &all) < all)
     dm_log_restore (m->log);
 }
 

@@ -8,9 +8,9 @@
  * The keeper fails legs whose device has failed, ends outages (W4) and doubts (S5).  The reviver
  * looks at legs in use whose server was away, retries legs that have failed, closes those that the user
  * has failed, removes those whose place another has taken, and has the log record the stamps of those that have left (S4); no other thread
- * starts a recovery.  The finder opens legs that are missing.  They are separate because a server
- * that does not answer can make the finder wait as long as timeout= says, when it has a leg, and the
- * reviver, when it has a copy of the log.
+ * starts a recovery.  The finder opens legs, and copies of the log, that are missing.  They are separate because a
+ * server that does not answer can make the finder wait as long as timeout= says, when it has a leg, and the reviver,
+ * when it has a copy of the log.
  *
  * Locks: outage_since belongs to the keeper, the states of legs to state_lock.  That is not held
  * while a leg is opened or examined, which may take long, except in mirror_go_on_with.
@@ -280,6 +280,8 @@ find_legs (struct dm_mirror *m)
   for (i = 0; i < dm_mirror_num_legs (m) && !mirror_stopping (m); i++)
     if (get_state (m, i, &due) == DM_MIRROR_MISSING && due && m->legs[i].given)
       try_missing (m, i);
+  if (m->options.find_copies != NULL && dm_log_voters (m->log) != 0 && !mirror_stopping (m))
+    m->options.find_copies (m->options.context);
 }
 
 static void *

@@ -232,13 +232,20 @@ read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
   return true;
 }
 
+/* Asked after a read: a server that is cut off from the majority may have legs that the next one has left behind. */
+static bool
+may_be_stale (struct dm_mirror *m)
+{
+  return m->log != NULL && dm_log_is_cut_off (m->log);
+}
+
 bool
 dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector,
                 sector_t count, struct dm_io_result *results)
 {
   mirror_note_request (m);
-  return dm_sum_is_on (m->sums) ? read_verified (m, data, sector, count, results) :
-    read_settled (m, data, sector, count, false, results);
+  return (dm_sum_is_on (m->sums) ? read_verified (m, data, sector, count, results) :
+          read_settled (m, data, sector, count, false, results)) && !may_be_stale (m);
 }
 
 static int
@@ -279,7 +286,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
     mirror_begin_reading (m, &reading);
     left = reading.legs & ~tried;
   } while (r < 0 && left != 0);
-  if (differences != count_differences (m))
+  if (differences != count_differences (m) || may_be_stale (m))
     return all_data (extents, count);
   return r < 0 ? r : mirror_verify_extents (m, sector, extents, bdev_round_extents (extents, r, m->block_size));
 }

@@ -101,8 +101,11 @@ mirror_why_refusing (struct dm_mirror *m)
   if (m->log == NULL)
     return cannot_write_all (m) ?
       "one region cannot be written, and without a log all have to be" : NULL;
+  if (dm_log_is_cut_off (m->log))
+    return "no majority of the copies of the log can be reached, so reads fail, too";
   if (dm_log_copies (m->log, &all) == 0)
-    return "no copy of the log can be written";
+    return dm_log_voters (m->log) == 0 ? "no copy of the log can be written" :
+      "no majority of the copies of the log can be written";
   if (mirror_is_outage (m))
     return "no region in sync can be reached";
   return COUNT (legs & ~mirror_offline (m)) >= m->quorum ? NULL :
@@ -142,6 +145,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
          dm_log_get_copy (m->log, i, &status->copies[i]); i++)
       status->log_copies += status->copies[i].in_use;
     status->log_copies_all = i;
+    status->log_voters = dm_log_voters (m->log);
     status->uuid = dm_log_uuid (m->log);
   }
   if (m->sums != NULL)

@@ -202,7 +202,10 @@ dm_mirror_start (struct dm_mirror *m)
     if (r < 0)
       return r;
   }
-  return m->log != NULL ? mirror_start_threads (m) : 0;
+  if (m->log == NULL)
+    return 0;
+  r = dm_log_watch (m->log);
+  return r < 0 ? r : mirror_start_threads (m);
 }
 
 sector_t

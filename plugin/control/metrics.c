@@ -42,7 +42,7 @@ volume (GString *text, const struct dm_mirror_status *status)
          status->refusing != NULL);
   gauge (text, "to_reconcile_bytes", "bytes", "What may differ between legs since a crash.",
          status->to_reconcile);
-  gauge (text, "log_copies", NULL, "Copies of the log.", status->log_copies_all);
+  gauge (text, "log_copies", NULL, "Copies of the log.", MAX (status->log_copies_all, status->log_voters));
   gauge (text, "log_copies_in_use", NULL, "Copies of the log that are written.", status->log_copies);
   gauge (text, "integrity", NULL, "1 if the mirror has checksums.", status->integrity);
   gauge (text, "checksum_copies", NULL, "Copies of the checksums that are up to date.", status->sum_copies);

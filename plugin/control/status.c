@@ -15,6 +15,7 @@
 #include "control/message.h"
 #include "control/scrub.h"
 #include "control/status.h"
+#include "volume/terms.h"
 
 static double
 progress (const struct dm_mirror_leg_status *leg)
@@ -118,7 +119,8 @@ log_as_variant (const struct dm_mirror_status *status)
                                  copy_as_variant (&status->copies[i]));
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "copies", g_variant_new_uint32 (status->log_copies));
-  message_put (&object, "all", g_variant_new_uint32 (status->log_copies_all));
+  message_put (&object, "all", g_variant_new_uint32 (MAX (status->log_copies_all, status->log_voters)));
+  message_put (&object, "majority", g_variant_new_boolean (status->log_voters != 0));
   message_put (&object, "places", g_variant_builder_end (&places));
   return g_variant_builder_end (&object);
 }
@@ -146,6 +148,7 @@ status_as_variant (struct dm_mirror *mirror)
   dm_mirror_get_status (mirror, &status);
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "uuid", string_or_null (status.uuid));
+  message_put (&object, "term", g_variant_new_uint64 (terms_own ()->number));
   message_put (&object, "size", g_variant_new_uint64 (status.size));
   message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
   message_put (&object, "quorum", g_variant_new_uint32 (status.quorum));

@@ -88,6 +88,13 @@ print_description (const struct log_description *d)
   printf ("volume: %s, %" PRIu64 " chunks of %s\n", volume, d->chunks, chunk);
   printf ("generation: %" PRIu64 ", sequence %" PRIu64 "\n", d->generation,
           d->sequence);
+  if (d->term.number != 0) {
+    g_autofree char *host = shown (term_host (&d->term), NULL);
+
+    printf ("term: %" PRIu64 ", of host %s\n", d->term.number, host);
+  }
+  if (d->voters != 0)
+    printf ("quorum: a majority of %u copies\n", d->voters);
   printf ("copy: %d, of %d in use\n", d->copy,
           __builtin_popcountll (d->copies));
   print_copies (d);

@@ -311,6 +311,9 @@ print_log (GVariant *status, bool places)
   }
   printf ("log %s, %" PRIu64 " of %" PRIu64 " copies in use", uuid, value_get_number (log, "copies"),
           value_get_number (log, "all"));
+  if (value_get_bool (log, "majority"))
+    printf (" (term %" PRIu64 ", %" PRIu64 " are needed)", value_get_number (status, "term"),
+            value_get_number (log, "all") / 2 + 1);
   if (places) {
     used = copies_in_line (log, true);
     unused = copies_in_line (log, false);

@@ -5,13 +5,14 @@
 
 /* Starts a mirror.  The order of the steps sees to it that a start that is refused
  * changes nothing: open the regions; open and read the copies of the log that
- * exist; and only when all of that fits, create missing copies and write.
+ * exist; and only when all of that fits, create missing copies and write.  Only leg servers learn
+ * the new term before the log is read, as an old server could change it until then.
  *
  * legs_begin and copies_begin connect to all NBD servers at the same time.  Their
  * results are then waited for in the order of the command line.
  *
- * Threads: the start has only one.  Threads of the mirror call reopen, unopen and
- * open_copies later.
+ * Threads: the start has only one.  Threads of the mirror call reopen, unopen,
+ * open_copies and find_copies later.
  */
 
 #include <config.h>
@@ -30,6 +31,7 @@
 #include "volume/copies.h"
 #include "volume/legs-known.h"
 #include "volume/sum-files.h"
+#include "volume/terms.h"
 
 struct assembly {
   const struct params *params;
@@ -48,6 +50,18 @@ failed (char *error)
   report_error ("%s", error);
   g_free (error);
   return false;
+}
+
+static bool
+take_term (const struct assembly *a, unsigned int num_copies, const struct dm_log_copy *copies)
+{
+  struct block_device *legs[DM_IO_MAX_REGIONS];
+  unsigned int n = 0, i;
+
+  for (i = 0; i < legs_count (a->legs); i++)
+    if (legs_get (a->legs, i).region.bdev != NULL)
+      legs[n++] = legs_get (a->legs, i).region.bdev;
+  return terms_take (a->params, num_copies, copies, n, legs);
 }
 
 /*----------------------------------------------------------------------
@@ -110,7 +124,7 @@ new_log (struct assembly *a, sector_t volume, sector_t chunk)
   n = copies_get (a->copies, copies);
   a->log = dm_log_new (n, copies, volume, chunk, legs_count (a->legs), legs,
                        &error);
-  return a->log != NULL || failed (error);
+  return a->log != NULL ? terms_record (a->params, a->log) : failed (error);
 }
 
 /* No copy of a log was found.  Only the user knows if this is the first start, or
@@ -254,11 +268,16 @@ open_log (struct assembly *a)
   if (!copies_open (a->copies, a->params) || !check_integrity (a))
     return false;
   n = copies_get (a->copies, copies);
+  if (!take_term (a, n, copies))
+    return false;
+  legs_close_unclaimed (a->legs);
+  copies_close_unclaimed (a->copies);
+  n = copies_get (a->copies, copies);
   if (n > 0)
     a->log = dm_log_load (n, copies, &error);
   if (a->log != NULL)
-    return check_params (a, copies[0].name) && legs_recognise (a->legs, a->log) &&
-      add_copies (a, n);
+    return check_params (a, copies[0].name) && terms_record (a->params, a->log) &&
+      legs_recognise (a->legs, a->log) && add_copies (a, n);
   return error == NULL ? make_log (a) : failed (error);
 }
 
@@ -312,6 +331,14 @@ open_copies (void *context, const char *id, char **error)
 }
 
 static void
+find_copies (void *context)
+{
+  struct assembly *a = context;
+
+  copies_find_named (a->copies, a->log);
+}
+
+static void
 new_sums (struct assembly *a)
 {
   a->sums = dm_sum_new (a->log, &sum_files, a->params->integrity_cache != 0 ? a->params->integrity_cache :
@@ -341,6 +368,7 @@ new_mirror (struct assembly *a)
     .reopen = reopen,
     .unopen = unopen,
     .open_copies = open_copies,
+    .find_copies = find_copies,
     .remove = remove_replaced,
     .context = a,
   };
@@ -442,7 +470,7 @@ assemble_all (struct assembly *a)
     a->copies = copies_begin (a->params, a->legs);
   if (!legs_open (a->legs, a->params))
     return false;
-  if (a->params->log_none ? !copies_allow_none (a->legs) : !open_log (a))
+  if (a->params->log_none ? !copies_allow_none (a->legs) || !take_term (a, 0, NULL) : !open_log (a))
     return false;
   if (a->log != NULL)
     new_sums (a);

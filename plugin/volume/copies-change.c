@@ -374,6 +374,16 @@ find (struct copies *copies, struct dm_log *log, const char *text, char **error)
  * The commands
  */
 
+/* Other servers count on the same copies for a majority. */
+static bool
+may_change (struct dm_log *log, char **error)
+{
+  if (dm_log_voters (log) != 0)
+    *error = g_strdup ("with log-quorum=majority the copies of the log cannot be changed while the mirror runs: start "
+                       "it with other log=, the same on all hosts");
+  return dm_log_voters (log) == 0;
+}
+
 bool
 copies_add (struct copies *copies, struct dm_log *log, const char *text,
             char **error)
@@ -381,7 +391,7 @@ copies_add (struct copies *copies, struct dm_log *log, const char *text,
   bool ok;
 
   pthread_mutex_lock (&copies->lock);
-  ok = add (copies, log, text, error) != NULL;
+  ok = may_change (log, error) && add (copies, log, text, error) != NULL;
   pthread_mutex_unlock (&copies->lock);
   return ok;
 }
@@ -394,7 +404,7 @@ copies_remove (struct copies *copies, struct dm_log *log, const char *text,
   bool ok;
 
   pthread_mutex_lock (&copies->lock);
-  r.copy = find (copies, log, text, error);
+  r.copy = may_change (log, error) ? find (copies, log, text, error) : NULL;
   ok = r.copy != NULL && take_away (&r);
   pthread_mutex_unlock (&copies->lock);
   return ok;
@@ -428,7 +438,7 @@ copies_move (struct copies *copies, struct dm_log *log, const char *from,
   bool ok = false, existed = false;
 
   pthread_mutex_lock (&copies->lock);
-  r.copy = find (copies, log, from, error);
+  r.copy = may_change (log, error) ? find (copies, log, from, error) : NULL;
   if (r.copy != NULL) {
     new = find_moved (copies, log, to, r.copy);
     existed = new != NULL;

@@ -20,6 +20,7 @@
 #include "volume/beside.h"
 #include "volume/copies-private.h"
 #include "volume/part.h"
+#include "volume/terms.h"
 
 static bool
 check_size (const struct copy *copy, sector_t sectors, char **message)
@@ -108,8 +109,7 @@ copies_open_new (struct copies *copies, struct copy *copy, struct dm_log *log,
     g_clear_pointer (message, g_free);
     return create (copies, copy, whole, message);
   }
-  return err == 0 &&
-    check_size (copy, least, message);
+  return err == 0 && check_size (copy, least, message) && terms_claim (copy->spec, copy->region.bdev, false, message);
 }
 
 /* The permissions of the leg beside which the copy is. */

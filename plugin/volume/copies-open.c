@@ -34,6 +34,7 @@
 #include "volume/beside.h"
 #include "volume/copies-private.h"
 #include "volume/part.h"
+#include "volume/terms.h"
 
 /* Between two attempts to open copies that log= names. */
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
@@ -59,7 +60,7 @@ check_copy (struct copy *copy, bool may_be_read_only, char **message)
                                 "%" PRIu64 " bytes; remove it if it is a file, "
                                 "and it will be made", spec->text,
                                 bdev_size (bdev));
-  else if (dm_bdev_read_only (bdev) && !may_be_read_only)
+  else if (!bdev_can_be_written (bdev) && !may_be_read_only)
     *message = g_strdup_printf ("log copy '%s': cannot be written; make it "
                                 "writable for the user of this process",
                                 spec->text);
@@ -203,13 +204,15 @@ copies_begin (const struct params *params, struct legs *legs)
 
 /* Wait until a copy that log= names is open.  Returns false if the mirror must not be
  * started: a copy that cannot be reached may be newer than the others, so a start without
- * it needs degraded=yes (S2).
+ * it needs degraded=yes (S2), or a majority of the others.
  */
 static bool
 use_given (struct copy *copy, const struct params *params)
 {
   const struct spec *spec = copy->spec;
-  bool creatable = copy->mode != 0;
+  bool majority = params->log_quorum == LOG_QUORUM_MAJORITY, dispensable = params->degraded || majority;
+  /* A file that is not here may be on another host, and would then have two votes. */
+  bool creatable = copy->mode != 0 && (!majority || params->init != INIT_NOT_SAID);
   g_autofree char *message = NULL;
   int err = copies_end_one (copy, false, &message);
 
@@ -219,11 +222,11 @@ use_given (struct copy *copy, const struct params *params)
     report_error ("%s", message);
     return false;
   }
-  report_error ("%s%s", message, params->degraded ? "" :
+  report_error ("%s%s", message, dispensable ? "" :
                 "; it may be newer than other copies of the log: make it "
                 "reachable, or say degraded=yes to start without it");
   copy->mode = 0;
-  return params->degraded;
+  return dispensable;
 }
 
 /* The list must have room for another copy. */
@@ -327,6 +330,16 @@ copies_open (struct copies *copies, const struct params *params)
     open_beside (copies);
 }
 
+void
+copies_close_unclaimed (struct copies *copies)
+{
+  struct copy *copy;
+
+  for (copy = copies->list; copy < copies->list + copies->n; copy++)
+    if (copy->region.bdev != NULL && bdev_is_unclaimed (copy->region.bdev))
+      part_close (g_steal_pointer (&copy->region.bdev));
+}
+
 /*----------------------------------------------------------------------
  * While the mirror runs
  */
@@ -349,6 +362,8 @@ copies_open_one_later (struct copies *copies, struct dm_log *log, struct copy *c
 
   copies_begin_one (copies, copy, copy->spec->absolute);
   err = copies_end_one (copy, false, message);
+  if (err == 0 && !terms_claim (copy->spec, copy->region.bdev, true, message))
+    err = EBUSY;
   if (err != 0) {
     part_close (copy->region.bdev);
     copy->region.bdev = NULL;
@@ -382,6 +397,14 @@ open_named_later (struct copies *copies, struct dm_log *log)
   if (again && r < 0)
     copies->not_before = clock_now () + RETRY_NSEC;
   return r;
+}
+
+void
+copies_find_named (struct copies *copies, struct dm_log *log)
+{
+  pthread_mutex_lock (&copies->lock);
+  open_named_later (copies, log);
+  pthread_mutex_unlock (&copies->lock);
 }
 
 bool
@@ -475,7 +498,7 @@ copies_open_later (struct copies *copies, struct dm_log *log, const char *id,
   if (copies->are_beside)
     err = open_beside_later (copies, log, id, &message);
   else if (is_ours (copies, log, id, &message))
-    r = open_named_later (copies, log);
+    r = dm_log_voters (log) == 0 ? open_named_later (copies, log) : 0; /* with a majority none has seen more */
   else
     err = EEXIST;
   pthread_mutex_unlock (&copies->lock);

@@ -32,6 +32,9 @@ extern struct copies *copies_begin (const struct params *params,
  */
 extern bool copies_open (struct copies *copies, const struct params *params);
 
+/* Close those on leg servers that have not taken the term: they are missing. */
+extern void copies_close_unclaimed (struct copies *copies);
+
 /* While the mirror runs, from any thread: open the copies that are not open and may have
  * been used with the leg with this id, and give them to LOG.  Returns 0; -EAGAIN if a copy
  * that log= names cannot be opened now; or another negative errno, with a message in *ERROR
@@ -40,6 +43,9 @@ extern bool copies_open (struct copies *copies, const struct params *params);
  */
 extern int copies_open_later (struct copies *copies, struct dm_log *log,
                               const char *id, char **error);
+
+/* The same for all that log= names. */
+extern void copies_find_named (struct copies *copies, struct dm_log *log);
 
 /* The leg with this id was added while the mirror runs: without log=, bring the copy beside it into
  * use, and create it if it does not exist.  Says so if that fails, and leaves no new file then.

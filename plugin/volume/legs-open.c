@@ -24,6 +24,7 @@
 #include "volume/legs-private.h"
 #include "volume/part.h"
 #include "volume/recognise.h"
+#include "volume/terms.h"
 
 bool
 may_come_back (const struct spec *spec, int err)
@@ -54,7 +55,7 @@ static bool
 check_writable (const struct legs *legs, const struct spec *spec,
                 const struct block_device *bdev, char **message)
 {
-  if (!legs->must_write || !bdev->read_only)
+  if (!legs->must_write || bdev_can_be_written (bdev))
     return true;
   *message = g_strdup_printf ("region '%s': cannot be written; make it, or its "
                               "file system or server, writable for the user of "
@@ -159,6 +160,7 @@ legs_begin (const struct params *params)
   pthread_mutex_init (&legs->lock, NULL);
   for (i = 0; i < params->num_regions; i++) {
     leg = legs_append (legs, params->regions[i]);
+    leg->named = true;
     leg->opening = begin_region (leg->spec, leg->spec->device, legs->timeout);
   }
   return legs;
@@ -194,6 +196,16 @@ legs_open (struct legs *legs, const struct params *params)
     if (!open_first (legs, &legs->legs[i], params))
       return false;
   return true;
+}
+
+void
+legs_close_unclaimed (struct legs *legs)
+{
+  unsigned int i;
+
+  for (i = 0; i < legs->n; i++)
+    if (legs->legs[i].region.bdev != NULL && bdev_is_unclaimed (legs->legs[i].region.bdev))
+      legs_close (legs, &legs->legs[i]);
 }
 
 void
@@ -280,14 +292,17 @@ legs_open_later (struct legs *legs, struct open_leg *leg,
 {
   struct io_region region = leg->region;
   const struct spec *spec = leg->spec;
-  int err = 0;
+  int err;
 
-  if (region.bdev == NULL)
-    err = end_region (legs, spec,
-                      begin_region (spec, spec->absolute, legs->timeout),
-                      instead, &region, error);
+  if (region.bdev != NULL)
+    return 0;
+  err = end_region (legs, spec, begin_region (spec, spec->absolute, legs->timeout), instead, &region, error);
   if (err != 0)
     return err;
+  if (!terms_claim (spec, region.bdev, leg->named, error)) {
+    part_close (region.bdev);
+    return EBUSY;
+  }
   pthread_mutex_lock (&legs->lock);
   leg->region = region;
   pthread_mutex_unlock (&legs->lock);

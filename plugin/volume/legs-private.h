@@ -27,6 +27,7 @@ struct open_leg {
   struct bdev_opening *opening; /* from legs_begin to legs_open */
   struct io_region region;      /* bdev NULL: it is missing */
   bool busy;                    /* a thread is opening, adding or moving it */
+  bool named;                   /* at the start */
   bool added;                   /* after the start: the mirror uses it */
   bool given_up;                /* the copy of a log beside it is about to be removed */
   bool refused;                 /* another disk was there: report that once */

@@ -28,6 +28,9 @@ extern struct legs *legs_begin (const struct params *params);
  */
 extern bool legs_open (struct legs *legs, const struct params *params);
 
+/* Close those on leg servers that have not taken the term: they are missing. */
+extern void legs_close_unclaimed (struct legs *legs);
+
 /* Close all regions.  The mirror must have been freed. */
 extern void legs_free (struct legs *legs);
 

@@ -197,6 +197,23 @@ set_degraded (struct params *p, const char *value)
 }
 
 static int
+set_takeover (struct params *p, const char *value)
+{
+  return parse_yes ("takeover", value, &p->takeover);
+}
+
+static int
+set_log_quorum (struct params *p, const char *value)
+{
+  if (strcmp (value, "any") != 0 && strcmp (value, "majority") != 0) {
+    report_error ("log-quorum=%s: it can be any or majority", value);
+    return -1;
+  }
+  p->log_quorum = strcmp (value, "any") == 0 ? LOG_QUORUM_ANY : LOG_QUORUM_MAJORITY;
+  return 0;
+}
+
+static int
 set_grow (struct params *p, const char *value)
 {
   return parse_yes ("grow", value, &p->grow);
@@ -271,6 +288,8 @@ static const struct {
   { "init", set_init, .of_log = true },
   { "chunk", set_chunk, .of_log = true },
   { "degraded", set_degraded, .of_log = true },
+  { "log-quorum", set_log_quorum, .of_log = true },
+  { "takeover", set_takeover, .of_log = true },
   { "grow", set_grow, .of_log = true },
   { "quorum", set_quorum, .of_log = true },
   { "resync-rate", set_resync_rate, .of_log = true },
@@ -292,6 +311,7 @@ params_set (struct params *p, const char *key, const char *value)
   if (i == G_N_ELEMENTS (known)) {
     report_error ("unknown parameter '%s'; known are region=SPEC, "
                   "log=SPEC|none, init=clean|sync, chunk=SIZE, degraded=yes, grow=yes, "
+                  "log-quorum=any|majority, takeover=yes, "
                   "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, control=SOCKET, "
                   "read=balance|first and timeout=SECONDS (a file with '=' "
                   "in its name needs region= before it)", key);
@@ -333,7 +353,14 @@ params_check (const struct params *p)
                   "succeed", p->quorum, p->num_regions);
     return -1;
   }
-  return p->log_none ? check_log_none (p) : 0;
+  if (p->log_none)
+    return check_log_none (p);
+  if (p->log_quorum == LOG_QUORUM_MAJORITY && p->num_logs < 3) {
+    report_error ("log-quorum=majority: of fewer than three copies of the log none could fail, and no other "
+                  "server could take over; name three or more with log=, on as many machines");
+    return -1;
+  }
+  return 0;
 }
 
 void

@@ -21,6 +21,7 @@ enum params_init {
 };
 
 enum params_integrity { INTEGRITY_NOT_SAID, INTEGRITY_OFF, INTEGRITY_ON };
+enum params_log_quorum { LOG_QUORUM_NOT_SAID, LOG_QUORUM_ANY, LOG_QUORUM_MAJORITY };
 
 struct params {
   unsigned int given;           /* a bit for each known parameter: it was given */
@@ -34,7 +35,9 @@ struct params {
   unsigned int quorum;          /* 0: not said */
   enum dm_mirror_read read;
   unsigned int timeout;         /* seconds; 0: the default */
+  enum params_log_quorum log_quorum;
   bool degraded;
+  bool takeover;
   bool grow;
   char *control;                /* absolute path; NULL: no socket */
   uint64_t resync_rate;         /* bytes per second; 0: no limit */
@@ -67,6 +70,12 @@ extern void params_clear (struct params *params);
   "log=SPEC       Where a copy of the log is, up to 64 times (default\n" \
   "               PATH.dmlog beside every region that is a file), or\n" \
   "log=none       remember no failed or interrupted write.\n"           \
+  "log-quorum=majority\n"                                               \
+  "               Serve only with more than half of the copies that\n"  \
+  "               log= names, so that another host can take over; or\n" \
+  "log-quorum=any with any one of them (default).\n"                    \
+  "takeover=yes   Start although another server may be running, and\n"  \
+  "               stop that.  Needs log-quorum=majority.\n"             \
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \

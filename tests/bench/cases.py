@@ -4,6 +4,7 @@
 
 """What is measured: the servers, what they are loaded with, and the aims."""
 
+import os
 from collections import namedtuple
 from dataclasses import dataclass, field, replace
 from typing import Callable, Optional
@@ -25,8 +26,8 @@ class Peer:
     command: a function of (options, socket, regions) that gives its command
       line; it has to stay in the foreground.
     behind: None, and the regions are files, in the directory in which servers
-      are started; or a function of (socket, file) that gives the command line
-      of an NBD server for one file, and the regions are their sockets.
+      are started; or a function of (options, socket, file) that gives the command
+      line of an NBD server for one file, and the regions are their sockets.
     """
     name: str
     regions: int
@@ -135,7 +136,7 @@ def dmio(spec=same, threads=None, log=NO_LOG, before=False, more=()):
 
 
 def one_copy(options, socket, regions):
-    return file_server(socket, *regions)
+    return file_server(options, socket, *regions)
 
 
 def proxy(options, socket, regions):
@@ -171,8 +172,12 @@ def quorum(child, *arguments):
     return command
 
 
-def file_server(socket, file):
+def file_server(options, socket, file):
     return nbdkit(socket) + ["file", file]
+
+
+def leg_server(options, socket, file):
+    return nbdkit(socket) + [os.path.join(os.path.dirname(options.plugin), "nbdkit-dmio-leg-plugin.so"), file]
 
 
 def delaying(delay):
@@ -183,7 +188,7 @@ def delaying(delay):
     8000 a second.  That leaves processor time for a second one, on two cores
     too; with more connections, processors would be the limit of both.
     """
-    def command(socket, file):
+    def command(options, socket, file):
         return (nbdkit(socket)
                 + ["--filter=multi-conn", "--filter=delay", "file", file,
                    "multi-conn-mode=disable", delay])
@@ -353,12 +358,20 @@ NBD = Group(
                Comparison("dmio", "proxy", at_least(0.9)),
                Comparison("dmio", "quorum", at_least(1.5)))])
 
+LEG_SERVERS = Group(
+    "leg-servers", 64 * MiB,
+    [Peer("dmio-leg", 2, dmio(uri), leg_server),
+     Peer("file", 2, dmio(uri), file_server)],
+    [random_4k(rw, depth, Comparison("dmio-leg", "file", at_least(0.97)))
+     for rw, depth in (("randwrite", 32), ("randwrite", 1), ("randread", 32))]
+    + [sequential("write", Comparison("dmio-leg", "file", at_least(0.97)))])
+
 WRITE_DELAY = delaying("wdelay=5ms")
 NBD_SLOW_WRITES = Group(
     "nbd-5ms-writes", 64 * MiB,
     [Peer("3 regions", 3, dmio(uri), WRITE_DELAY),
      Peer("one server", 1,
-          lambda options, socket, files: WRITE_DELAY(socket, *files))],
+          lambda options, socket, files: WRITE_DELAY(options, socket, *files))],
     [random_4k("randwrite", 1,
                Comparison("3 regions", aim=at_most(5.7)),
                figure="latency")])
@@ -407,7 +420,7 @@ def memory(name, spec=same, behind=None, on_disk=False):
 
 GROUPS = [
     TMPFS, log("log", 0.95), log("log-disk", on_disk=True), DIRECT, NBD,
-    NBD_SLOW_WRITES, NBD_SLOW_READS, REGIONS,
+    LEG_SERVERS, NBD_SLOW_WRITES, NBD_SLOW_READS, REGIONS,
     memory("files"), memory("direct", direct, on_disk=True),
     memory("nbd", uri, file_server), BEFORE, INTEGRITY, INTEGRITY_DIRECT,
 ]

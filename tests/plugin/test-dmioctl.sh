@@ -86,7 +86,8 @@ jq -e --arg tmp "$tmp" --argjson idle "$idle" '
   (.uuid | test("^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")) and
   .size == 67108864 and .chunk_size == 1048576 and .quorum == 1 and
   .in_sync == 2 and .degraded == false and .mirrored and .writes_refused == null and .to_reconcile == 0 and
-  .rate == 0 and .rate_limit == 0 and .paused == false and .log == {"copies": 2, "all": 2, "places": [
+  .rate == 0 and .rate_limit == 0 and .paused == false and .term == 1 and
+  .log == {"copies": 2, "all": 2, "majority": false, "places": [
     {"number": 0, "place": "\($tmp)/a.img.dmlog", "in_use": true},
     {"number": 1, "place": "\($tmp)/b b.img.dmlog", "in_use": true}]} and
   (.legs | length) == 2 and

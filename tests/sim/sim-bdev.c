@@ -39,6 +39,12 @@ bdev_activate (struct block_device *bdev)
 }
 
 int
+bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **error)
+{
+  return 0;                     /* none of these is a leg server */
+}
+
+int
 bdev_release (struct block_device *bdev)
 {
   struct sim_device *dev = (struct sim_device *) bdev;

@@ -66,6 +66,7 @@ struct sim_fiber {
   void *(*run) (void *);
   void *arg, *result;
   const char *name;
+  const void *process;
   const void *address;          /* BLOCKED: what it waits for */
   const char *why;
   uint64_t until;
@@ -443,9 +444,28 @@ sim_spawn (void *(*run) (void *), void *arg, const char *name)
   f->run = run;
   f->arg = arg;
   f->name = name;
+  f->process = current != NULL ? current->process : NULL;
   f->state = RUNNABLE;
   runnable++;
   return f;
+}
+
+void
+sim_set_process (struct sim_fiber *fiber, const void *process)
+{
+  fiber->process = process;
+}
+
+void
+sim_kill (const void *process)
+{
+  struct sim_fiber *f;
+
+  for (f = fibers; f < fibers + num_fibers; f++)
+    if (f->process == process) {
+      runnable -= f->state == RUNNABLE;
+      f->state = UNUSED;
+    }
 }
 
 void *

@@ -24,7 +24,6 @@
 #include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
-uint64_t sim_first_phase;
 struct dm_mirror *mirror;
 struct phase phase;
 

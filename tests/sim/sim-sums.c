@@ -29,8 +29,6 @@
 #define SECTOR DM_IO_SECTOR_SIZE
 #define LIE (SIM_FOREIGN | SIM_FOREIGN >> 1)
 
-bool sim_with_sums;
-
 static struct sim_rng rng;
 static struct sim_device *devices[SIM_MAX_COPIES];
 static struct sim_device *honest;       /* the leg that is spared; NULL: no leg lies */

@@ -26,7 +26,10 @@
  *   sim-user.c     the user, who changes legs and copies of the log
  *   sim-people.c   others, who edit or replace them
  *   sim-sums.c     histories with checksums: their copies, and legs that lie
- *   test-sim.c     many histories, and the replay of one
+ *   sim-run.c      many histories, and the replay of one
+ *   test-sim.c     which ones
+ *
+ * test-takeover.c has histories of another kind, on the first three and sim-run.c: see takeover.h.
  *
  * All of it is one thread, so nothing here has locks.  Everything that
  * happens follows from the seed of the history alone.
@@ -136,7 +139,7 @@ enum sim_event {
   SIM_SUMS_TURNED,
   SIM_EVENTS
 };
-extern void sim_count (enum sim_event event);
+extern void sim_count (unsigned int event);
 
 /* Something is wrong: ends the history. */
 extern void sim_fail (const char *fmt, ...)
@@ -185,6 +188,11 @@ extern struct sim_fiber *sim_spawn (void *(*run) (void *), void *arg,
                                     const char *name);
 extern void *sim_join (struct sim_fiber *fiber);
 extern struct sim_fiber *sim_self (void);
+/* A fiber belongs to the process of the one that has started it, unless it is given another.  sim_kill ends all fibers
+ * of a process at once; if the caller is one, at its next sim_yield.
+ */
+extern void sim_set_process (struct sim_fiber *fiber, const void *process);
+extern void sim_kill (const void *process);
 extern const char *sim_fiber_name (const struct sim_fiber *fiber);
 
 /* A point where others may run. */

@@ -13,7 +13,7 @@
 
 #include <glib.h>
 
-#include "reply.h"
+#include "request/reply.h"
 
 static int
 reply_to (int a, int b, int c)

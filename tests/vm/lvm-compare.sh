@@ -4,8 +4,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # Bits that disks have changed by themselves, in dmio with integrity=on and in LVM's raid1 with --raidintegrity y, which
-# runs in a virtual machine.  Both have two legs with the same 32 MiB.  While they are stopped the same bits are changed;
-# then each block is read once, and a scrub repairs what it can.
+# runs in a virtual machine.  Both have two legs with the same 32 MiB.  While they are stopped the same bits are
+# changed; then each block is read once, and a scrub repairs what it can.
 #
 # Prints how many blocks were served wrong, how many gave an error, how many are still wrong on the legs in the end, and
 # how many legs are in use then.  No test; to be run in the directory tests of a build.
@@ -37,8 +37,9 @@ def wrong(name):
     assert len(blocks(name)) == len(right)
     return [block for block, should in zip(blocks(name), right) if block != should]
 errors = wrong("served").count(bytes(4096))
-print("|", " | ".join(map(str, [*sys.argv[1:3], len(wrong("a.bad")) + len(wrong("b.bad")), len(wrong("served")) - errors,
-                                errors, len(wrong("a.img")) + len(wrong("b.img")), sys.argv[3]])), "|")
+print("|", " | ".join(map(str, [*sys.argv[1:3], len(wrong("a.bad")) + len(wrong("b.bad")),
+                                len(wrong("served")) - errors, errors, len(wrong("a.img")) + len(wrong("b.img")),
+                                sys.argv[3]])), "|")
 PYTHON
 }
 
@@ -121,7 +122,8 @@ run_lvm dmio.new=yes random
 declare -A begin
 for leg in a b; do
   mv $leg.disk $leg.good
-  begin[$leg]=$($python -c 'import sys; print(open(sys.argv[1], "rb").read().index(open("random", "rb").read()))' $leg.good)
+  begin[$leg]=$($python -c 'import sys; print(open(sys.argv[1], "rb").read().index(open("random", "rb").read()))' \
+                          $leg.good)
 done
 
 echo "| changed | in | blocks changed | served wrong | errors | wrong on the legs after a scrub | legs in use |"

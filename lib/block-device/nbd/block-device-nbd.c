@@ -310,6 +310,57 @@ nbdev_flush_again (struct block_device *bdev)
 }
 
 /*----------------------------------------------------------------------
+ * Terms
+ */
+
+static void
+set_writable (struct nbdev *nbd, bool writable)
+{
+  nbd->common.read_only = !writable;
+  nbd->common.can_punch = writable && nbd->export.can_zero && nbd->export.can_fast_zero ? CAN_PUNCH : CANNOT_PUNCH;
+}
+
+/* Returns 0 if the server has taken the term of CLAIM; else an errno, positive, and a message. */
+static int
+check_claimed (struct nbdev *nbd, const struct term_claim *claim, const struct nbdev_export *export, char **error)
+{
+  const struct term *term = &export->report.term;
+
+  if (export->is_leg_server && term_supersedes (term, &claim->term)) {
+    nbd->export.report = export->report;
+    *error = g_strdup_printf ("a server on host %s has taken it, with term %" PRIu64, term_host (term), term->number);
+    return EBUSY;
+  }
+  if (export->is_leg_server && term->number == claim->term.number && !export->read_only &&
+      export->size == nbd->export.size && export->block_size == nbd->export.block_size)
+    return 0;
+  *error = g_strdup ("its server does not take the term; start that without -r, and without a filter or proxy that "
+                     "hides the export name");
+  return EROFS;
+}
+
+/* No other thread uses the device after nbdev_quiesce, so this needs no lock. */
+static int
+nbdev_claim (struct block_device *bdev, const struct term_claim *claim, char **error)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+  int err;
+
+  nbdev_quiesce (bdev);
+  nbdev_connections_close (&nbd->connections);
+  err = nbdev_connect (nbd, claim, &nbd->connections, error);
+  if (err == 0)
+    err = check_claimed (nbd, claim, &nbd->connections.export, error);
+  if (err != 0)
+    return -err;
+  nbd->claim = claim;
+  nbd->export = nbd->connections.export;
+  nbd->broken = bdev->offline = false;
+  set_writable (nbd, true);
+  return 0;
+}
+
+/*----------------------------------------------------------------------
  * Opening and closing
  */
 
@@ -379,6 +430,7 @@ nbdev_close (struct block_device *bdev)
 static const struct bdev_ops ops = {
   .start = nbdev_start,
   .activate = nbdev_activate,
+  .claim = nbdev_claim,
   .quiesce = nbdev_quiesce,
   .release = nbdev_release,
   .reopen = nbdev_reopen,
@@ -416,13 +468,13 @@ init_common (struct nbdev *nbd, const char *name, unsigned int flags)
 
   if (r < 0)
     return r;
-  nbd->common.late = nbd->timeout * NSEC_PER_SEC;
+  if (export->is_leg_server)
+    nbd->common.leg_server = &export->report;
+  else
+    nbd->common.late = nbd->timeout * NSEC_PER_SEC;
   nbd->common.block_size = export->block_size;
   nbd->common.rotational = export->rotational;
-  nbd->common.read_only = export->read_only || flags & DM_BDEV_READ_ONLY;
-  nbd->common.can_punch =
-    export->can_zero && export->can_fast_zero && !nbd->common.read_only ?
-    CAN_PUNCH : CANNOT_PUNCH;
+  set_writable (nbd, !export->read_only && !(flags & DM_BDEV_READ_ONLY));
   if (!export->can_flush && !nbd->common.read_only)
     g_warning ("%s: the server has no flush command: what it has "
                "acknowledged counts as durable", name);
@@ -441,7 +493,7 @@ begin_to_connect (struct nbdev *nbd, const char *name, char **error)
     return EBUSY;
   }
   if (nbd->wake_fd != -1)
-    nbd->attempt = nbdev_attempt_begin (nbd->uri, nbd->timeout, nbd->wake_fd);
+    nbd->attempt = nbdev_begin_attempt (nbd, NULL);
   if (nbd->attempt != NULL)
     return 0;
   err = errno;

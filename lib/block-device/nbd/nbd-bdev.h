@@ -9,6 +9,7 @@
  * nbd-connections.c     polls and closes connections
  * nbd-connect.c         makes connections
  * nbd-disconnect.c      watches connections that were given up until the server has ended them
+ * nbd-terms.c           names the term to a leg server, and finds out if another has taken over
  * nbd-losses.c          notes from the ends of commands which changes may be lost
  * nbd-commands.c        turns operations into commands
  * nbd-waited.c          block status and prefetch, whose callers wait
@@ -88,7 +89,8 @@ struct nbdev {
   char *export_name;            /* from nbdev_export_of_uri */
   unsigned int timeout;         /* seconds */
   struct nbdev *next_open;      /* owned by open_lock */
-  struct nbdev_export export;   /* what the server said when the device was opened */
+  struct nbdev_export export;   /* what the server said when the device was opened or claimed */
+  const struct term_claim *claim; /* of a leg server, once it obeys that; else NULL */
   int wake_fd;                  /* an eventfd that wakes the owner thread from poll */
   pthread_t thread;             /* the owner thread */
 
@@ -120,6 +122,7 @@ struct nbdev {
   bool broken;                  /* a connection has failed: all are given up soon */
   int error;                    /* the errno with which it failed; or 0 */
   char *why;                    /* the reason for the log; or NULL */
+  bool shut_out;                /* a command was answered with ESHUTDOWN */
   struct nbdev_disconnect disconnect; /* connections given up that the server has not ended */
 
   struct nbdev_attempt *attempt; /* to connect again; or NULL */
@@ -237,6 +240,22 @@ extern void nbdev_leave (struct nbdev *nbd);
 
 /* These new connections are those of a released device from now on. */
 extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *connections);
+
+/*----------------------------------------------------------------------
+ * nbd-terms.c: needs no lock, as it uses only what does not change
+ */
+
+/* Begin to connect, for up to the timeout.  A leg server is told the term of CLAIM, unless that is NULL, with a count
+ * that shuts out all earlier connections (T2).  NULL with errno set if that cannot be begun.
+ */
+extern struct nbdev_attempt *nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim);
+/* Connect so, and wait for it.  Returns as nbdev_attempt_end does. */
+extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_connections *connections,
+                          char **error);
+/* True if the device was claimed, and its server says that it obeys another now; that has then been told (T3). */
+extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
+/* The same, but ask the server for that, and wait a short time for its answer. */
+extern bool nbdev_ask_if_superseded (struct nbdev *nbd);
 
 /*----------------------------------------------------------------------
  * nbd-losses.c: called with nbd->lock held

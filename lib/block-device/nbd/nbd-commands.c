@@ -79,6 +79,7 @@ static void
 note_shutdown (struct nbdev *nbd)
 {
   nbdev_set_broken (nbd, 0);
+  nbd->shut_out = true;
   if (nbd->why == NULL)
     nbd->why = g_strdup ("the server is shutting down");
 }

@@ -25,6 +25,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -119,6 +120,7 @@ begin_one (struct nbdev_attempt *a)
 
   if (nbd == NULL ||
       nbd_set_uri_allow_local_file (nbd, true) == -1 ||
+      nbd_set_full_info (nbd, true) == -1 ||
       nbd_add_meta_context (nbd, LIBNBD_CONTEXT_BASE_ALLOCATION) == -1 ||
       nbd_aio_connect_uri (nbd, a->uri) == -1) {
     failed_in_libnbd (a);
@@ -229,6 +231,15 @@ drop_last (struct nbdev_connections *c)
   close (c->fds[c->n]);
 }
 
+static void
+recognise_leg_server (struct nbd_handle *nbd, struct nbdev_export *export)
+{
+  char *description = nbd_get_export_description (nbd);
+
+  export->is_leg_server = description != NULL && term_parse_description (description, &export->report);
+  free (description);
+}
+
 /* Returns NULL, or why the export cannot be used. */
 static const char *
 describe (struct nbd_handle *nbd, struct nbdev_export *export)
@@ -261,6 +272,7 @@ describe (struct nbd_handle *nbd, struct nbdev_export *export)
       nbd_can_meta_context (nbd, LIBNBD_CONTEXT_BASE_ALLOCATION) > 0,
     .can_multi_conn = nbd_can_multi_conn (nbd) > 0,
   };
+  recognise_leg_server (nbd, export);
   return NULL;
 }
 

@@ -68,7 +68,7 @@ nbdev_same_export (const struct nbdev_export *a, const struct nbdev_export *b)
     a->can_zero == b->can_zero && a->can_fast_zero == b->can_fast_zero &&
     a->can_cache == b->can_cache &&
     a->can_block_status == b->can_block_status &&
-    a->can_multi_conn == b->can_multi_conn;
+    a->can_multi_conn == b->can_multi_conn && a->is_leg_server == b->is_leg_server;
 }
 
 void

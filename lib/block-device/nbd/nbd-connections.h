@@ -14,6 +14,8 @@
 
 #include <libnbd.h>
 
+#include "block-device/term.h"
+
 /* What the server says about the export. */
 struct nbdev_export {
   uint64_t size;                /* bytes */
@@ -23,9 +25,11 @@ struct nbdev_export {
   bool can_flush, can_fua, can_zero, can_fast_zero, can_cache;
   bool can_block_status;        /* with base:allocation */
   bool can_multi_conn;
+  bool is_leg_server;           /* then: */
+  struct term_report report;
 };
 
-/* True if the exports are alike in all but rotational. */
+/* True if the exports are alike in all but rotational and report. */
 extern bool nbdev_same_export (const struct nbdev_export *a,
                                const struct nbdev_export *b);
 

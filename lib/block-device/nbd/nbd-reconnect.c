@@ -25,6 +25,8 @@
  * not report a new one in the answer to an old flush, which nobody reads.  If no
  * change or flush was in flight there is no probation.
  *
+ * A leg server needs none of this: each new connection shuts out the old ones (T2).
+ *
  * A device that has failed connects again only after bdev_revive was called; one that was
  * released only in bdev_reopen.
  *
@@ -36,6 +38,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <sys/socket.h>
 
 #include <glib.h>
 #include <libnbd.h>
@@ -50,6 +53,8 @@
 
 /* How long to go on reading answers after the deadline of a command, see is_overdue. */
 #define LATE_NSEC (NSEC_PER_SEC / 4)
+
+#define SUPERSEDED "its server obeys a higher term"
 
 /*----------------------------------------------------------------------
  * Losing the connections
@@ -124,7 +129,7 @@ end_connections (struct nbdev *nbd, bool late)
   bool unanswered = nbdev_are_unanswered (nbd);
 
   nbdev_abandon_commands (nbd, late ? ETIMEDOUT : ENOTCONN);
-  if (unanswered) {
+  if (unanswered && nbd->claim == NULL) {
     nbdev_disconnect_begin (&nbd->disconnect, &nbd->connections, nbd->error);
     nbd->disconnect.doubtful = nbd->disconnect.doubtful || late;
     nbd->on_probation = true;
@@ -153,10 +158,27 @@ report_lost (struct nbdev *nbd, const char *why)
           "log until restart", why);
 }
 
+/* ESHUTDOWN from a leg server may mean that another has taken over, or that it is ending: then it waits for the end of
+ * the connections.  That is found out before any operation ends, so that none succeeds without this leg (T3).
+ */
+static void
+look_into_shutdown (struct nbdev *nbd)
+{
+  unsigned int i;
+
+  for (i = 0; i < nbd->connections.n; i++)
+    shutdown (nbd->connections.fds[i], SHUT_WR);
+  if (nbdev_ask_if_superseded (nbd))
+    fail_for_good (nbd, SUPERSEDED);
+}
+
 /* Give up all connections: one has failed, or a command is LATE. */
 static void
 give_up (struct nbdev *nbd, bool late, const char *why)
 {
+  if (nbd->shut_out && nbd->claim != NULL)
+    look_into_shutdown (nbd);
+  nbd->shut_out = false;
   set_offline (nbd, true);
   set_returned (nbd, false);
   report_lost (nbd, why);
@@ -188,7 +210,7 @@ static void
 begin_attempt (struct nbdev *nbd)
 {
   nbd->delay = MIN (2 * nbd->delay, LAST_DELAY);
-  nbd->attempt = nbdev_attempt_begin (nbd->uri, nbd->timeout, nbd->wake_fd);
+  nbd->attempt = nbdev_begin_attempt (nbd, nbd->claim);
   nbd->attempt_at = clock_now () + nbd->delay;
 }
 
@@ -227,11 +249,12 @@ static void
 take_connections (struct nbdev *nbd,
                   struct nbdev_connections *connections)
 {
+  bool superseded = nbdev_is_superseded (nbd, &connections->export);
+
   g_clear_pointer (&nbd->last_error, g_free);
-  if (!nbdev_same_export (&connections->export, &nbd->export)) {
+  if (superseded || !nbdev_same_export (&connections->export, &nbd->export)) {
     nbdev_connections_abort (connections);
-    fail_for_good (nbd, "the server is back with another size or other "
-                   "abilities");
+    fail_for_good (nbd, superseded ? SUPERSEDED : "the server is back with another size or other abilities");
     return;
   }
   nbd->connections = *connections;

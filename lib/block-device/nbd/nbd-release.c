@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <string.h>
 #include <sys/eventfd.h>
 
 #include <glib.h>
@@ -61,17 +60,10 @@ have_old_ended (struct nbdev *nbd)
 static int
 connect_again (struct nbdev *nbd, struct nbdev_connections *connections, char **message)
 {
-  struct nbdev_attempt *attempt = nbdev_attempt_begin (nbd->uri, nbd->timeout, nbd->wake_fd);
-  int err;
+  int err = nbdev_connect (nbd, nbd->claim, connections, message);
 
-  if (attempt == NULL) {
-    err = errno;
-    *message = g_strdup (strerror (err));
-    return err;
-  }
-  nbdev_attempt_wait (attempt);
-  err = nbdev_attempt_end (attempt, connections, message);
-  if (err != 0 || nbdev_same_export (&connections->export, &nbd->export))
+  if (err != 0 ||
+      (!nbdev_is_superseded (nbd, &connections->export) && nbdev_same_export (&connections->export, &nbd->export)))
     return err;
   nbdev_connections_abort (connections);
   *message = g_strdup ("the server is back with another size or other abilities; it can be used "

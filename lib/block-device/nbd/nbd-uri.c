@@ -165,6 +165,15 @@ nbdev_check_uri (const char *uri, char **error)
 }
 
 char *
+nbdev_uri_with_suffix (const char *uri, const char *suffix)
+{
+  const char *authority = strstr (uri, "://") + 3, *query = uri + strcspn (uri, "?");
+  bool has_path = memchr (authority, '/', query - authority) != NULL;
+
+  return g_strdup_printf ("%.*s%s%s%s", (int) (query - uri), uri, has_path ? "" : "/", suffix, query);
+}
+
+char *
 nbdev_export_of_uri (const char *uri)
 {
   g_autoptr (GHashTable) params = queries (uri);

@@ -31,4 +31,9 @@ extern char *nbdev_export_of_uri (const char *uri);
  */
 extern bool nbdev_has_ca_certificate (const char *uri, char **error);
 
+/* Returns a URI that nbdev_check_uri has returned, with SUFFIX behind its export name; to be freed with g_free.  SUFFIX
+ * has only characters that need no escaping.
+ */
+extern char *nbdev_uri_with_suffix (const char *uri, const char *suffix);
+
 #endif /* DMIO_NBD_URI_H */

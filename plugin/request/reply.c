@@ -12,7 +12,7 @@
 
 #include <glib.h>
 
-#include "reply.h"
+#include "request/reply.h"
 
 /* True if nbdkit can send this errno to a client.  It turns all others into
  * EINVAL, which would say that the request was wrong.

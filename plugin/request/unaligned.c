@@ -22,7 +22,7 @@
 
 #include "base/failure-log.h"
 #include "text/log.h"
-#include "unaligned.h"
+#include "request/unaligned.h"
 
 struct series {
   const char *op;               /* NULL: not used yet */

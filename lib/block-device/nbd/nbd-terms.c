@@ -1,0 +1,78 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Terms on the side of the client: see term.h. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include <glib.h>
+
+#include "block-device/nbd/nbd-bdev.h"
+#include "block-device/nbd/nbd-uri.h"
+
+/* How long a server may take to say which term it obeys.  One that is shutting down does not answer at all. */
+#define ASK_SECONDS 2
+
+/* Atomic.  One for all devices, since an export may be closed and opened again. */
+static uint64_t last_count;
+
+struct nbdev_attempt *
+nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim)
+{
+  g_autofree char *text = NULL, *suffix = NULL, *uri = NULL;
+  struct term term;
+
+  if (claim == NULL)
+    return nbdev_attempt_begin (nbd->uri, nbd->timeout, nbd->wake_fd);
+  term = claim->term;
+  term.count = __atomic_add_fetch (&last_count, 1, __ATOMIC_RELAXED);
+  text = term_format (&term);
+  suffix = g_strconcat ("@", text, NULL);
+  uri = nbdev_uri_with_suffix (nbd->uri, suffix);
+  return nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd);
+}
+
+static int
+await (struct nbdev_attempt *attempt, struct nbdev_connections *connections, char **error)
+{
+  int err = errno;
+
+  if (attempt == NULL) {
+    *error = g_strdup (strerror (err));
+    return err;
+  }
+  nbdev_attempt_wait (attempt);
+  return nbdev_attempt_end (attempt, connections, error);
+}
+
+int
+nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_connections *connections, char **error)
+{
+  return await (nbdev_begin_attempt (nbd, claim), connections, error);
+}
+
+bool
+nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export)
+{
+  if (nbd->claim == NULL || !export->is_leg_server || !term_supersedes (&export->report.term, &nbd->claim->term))
+    return false;
+  nbd->claim->superseded (nbd->common.name, &export->report.term);
+  return true;
+}
+
+bool
+nbdev_ask_if_superseded (struct nbdev *nbd)
+{
+  struct nbdev_connections connections;
+  g_autofree char *error = NULL;
+
+  if (await (nbdev_attempt_begin (nbd->uri, MIN (nbd->timeout, ASK_SECONDS), nbd->wake_fd), &connections, &error) != 0)
+    return false;
+  nbdev_connections_close (&connections);
+  return nbdev_is_superseded (nbd, &connections.export);
+}

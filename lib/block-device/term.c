@@ -1,0 +1,104 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Terms: see term.h. */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include <glib.h>
+
+#include "block-device/term.h"
+
+#define OWNER_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "-."
+#define DESCRIPTION "dmio-leg term "
+#define IN_USE " in use"
+
+void
+term_init (struct term *term, uint64_t highest, uint64_t id, const char *host)
+{
+  *term = (struct term) { .number = highest + 1 };
+  g_snprintf (term->owner, sizeof term->owner, "%016" PRIx64 "-%s", id, host);
+  g_strcanon (term->owner, OWNER_CHARACTERS, '-');
+}
+
+const char *
+term_host (const struct term *term)
+{
+  const char *dash = strchr (term->owner, '-');
+
+  return dash != NULL ? dash + 1 : term->owner;
+}
+
+char *
+term_format (const struct term *term)
+{
+  return g_strdup_printf ("%" PRIu64 ".%s.%" PRIu64, term->number, term->owner, term->count);
+}
+
+/* There is room above the largest number, so that a term after it does not wrap. */
+static bool
+parse_number (const char *text, uint64_t *number)
+{
+  guint64 value = 0;
+  bool ok = g_ascii_string_to_unsigned (text, 10, 0, G_MAXINT64, &value, NULL);
+
+  *number = value;
+  return ok;
+}
+
+bool
+term_parse (const char *text, struct term *term)
+{
+  g_autofree char *number = g_strdup (text);
+  char *owner = strchr (number, '.'), *count = strrchr (number, '.');
+
+  if (owner == count)
+    return false;
+  *owner++ = *count++ = '\0';
+  *term = (struct term) { 0 };
+  return parse_number (number, &term->number) && parse_number (count, &term->count) &&
+    owner[strspn (owner, OWNER_CHARACTERS)] == '\0' &&
+    g_strlcpy (term->owner, owner, sizeof term->owner) < sizeof term->owner;
+}
+
+bool
+term_supersedes (const struct term *other, const struct term *own)
+{
+  return other->number > own->number || (other->number == own->number && strcmp (other->owner, own->owner) != 0);
+}
+
+enum term_verdict
+term_judge (const struct term *term, const struct term *highest)
+{
+  if (term_supersedes (highest, term))
+    return TERM_REFUSE;
+  if (term->number > highest->number || term->count > highest->count)
+    return TERM_RAISE;
+  return term->count == highest->count ? TERM_SERVE : TERM_REFUSE;
+}
+
+char *
+term_describe (const struct term_report *report)
+{
+  g_autofree char *term = term_format (&report->term);
+
+  return g_strconcat (DESCRIPTION, term, report->in_use ? IN_USE : "", NULL);
+}
+
+bool
+term_parse_description (const char *text, struct term_report *report)
+{
+  g_autofree char *term = NULL;
+
+  if (!g_str_has_prefix (text, DESCRIPTION))
+    return false;
+  text += strlen (DESCRIPTION);
+  term = g_strndup (text, strcspn (text, " "));
+  report->in_use = g_str_has_suffix (text, IN_USE);
+  return term_parse (term, &report->term);
+}

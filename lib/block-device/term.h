@@ -1,0 +1,66 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Terms: how a mirror and the servers of its legs (nbdkit-dmio-leg-plugin(1)) agree on who may write.
+ *
+ * A server of a mirror takes a term that is higher than any it sees, and names it in each connection to a leg server:
+ * the export name ends in "@NUMBER.OWNER.COUNT".  A leg server obeys the highest term that it has been told (T1), and
+ * says which that is in the description of its export.  Nothing here does I/O or takes a lock.
+ */
+
+#ifndef DMIO_TERM_H
+#define DMIO_TERM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define TERM_OWNER 96           /* bytes, with the NUL */
+
+struct term {
+  uint64_t number;              /* 0: nobody has taken one yet */
+  char owner[TERM_OWNER];       /* 16 random hexadecimal digits, '-' and the host name; letters, digits, '-' and '.' */
+  uint64_t count;               /* grows each time that the owner connects anew */
+};
+
+/* The term after HIGHEST, for an owner with this random ID on HOST.  Its count is 0. */
+extern void term_init (struct term *term, uint64_t highest, uint64_t id, const char *host);
+/* The host name of its owner: a part of TERM. */
+extern const char *term_host (const struct term *term);
+
+/* "NUMBER.OWNER.COUNT", to be freed with g_free; and back, false if TEXT is something else. */
+extern char *term_format (const struct term *term);
+extern bool term_parse (const char *text, struct term *term);
+
+/* True if the owner of OWN must stop when it hears of OTHER (T3): that is higher, or the same with another owner. */
+extern bool term_supersedes (const struct term *other, const struct term *own);
+
+/* T1: what a leg server does with a connection of TERM, if HIGHEST is the one that it obeys. */
+enum term_verdict {
+  TERM_REFUSE,                  /* answer everything with ESHUTDOWN */
+  TERM_SERVE,
+  TERM_RAISE,                   /* obey TERM from now on */
+};
+extern enum term_verdict term_judge (const struct term *term, const struct term *highest);
+
+/* What a leg server says of itself. */
+struct term_report {
+  struct term term;             /* the one that it obeys */
+  bool in_use;                  /* a connection of that term is open */
+};
+/* The description of the export, to be freed with g_free; and back, false if it is not that of a leg server. */
+extern char *term_describe (const struct term_report *report);
+extern bool term_parse_description (const char *text, struct term_report *report);
+
+/* The term of a mirror's server, for bdev_claim.
+ *
+ * superseded: a leg server that had obeyed TERM, on the device with this NAME, obeys OTHER now.  Called by any thread,
+ *   with locks held, and before the requests end that the leg server has refused.  It need not return.
+ */
+struct term_claim {
+  struct term term;
+  void (*superseded) (const char *name, const struct term *other);
+};
+
+#endif /* DMIO_TERM_H */

@@ -1,0 +1,236 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Taking a term, and the rule of the majority.
+ *
+ * A commit is on a majority of the copies, and a start has a majority obey its term before it reads them.  So it finds
+ * each commit of all earlier servers, and none of these can make another (T4).  They cannot acknowledge a write either:
+ * the new server has fenced a leg that is in sync, and to go on without that leg needs a commit.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include <glib.h>
+
+#include "dm-log/log-private.h"
+#include "dm-log/log-read.h"
+
+/* What is seen before any leg server is claimed.  The old server may still be writing. */
+struct glance {
+  unsigned int n;
+  struct block_device *bdevs[LOG_MAX_COPIES + LOG_MAX_LEGS];
+  uint64_t highest;             /* term of a copy, and then also of a leg server */
+  unsigned int voters, votes;   /* by the newest copy; no votes: there is no log */
+  struct term ended;            /* the highest in a local copy: its server has ended, or it would have that locked */
+};
+
+static bool
+glance_at_copies (struct glance *g, unsigned int n, const struct dm_log_copy *copies)
+{
+  g_autofree struct log_find *finds = g_new (struct log_find, n);
+  const struct log_super *newest = NULL;
+  struct log_writer writer = { 0 };
+  bool ok = log_writer_init (&writer);
+  unsigned int i;
+
+  for (i = 0; ok && i < n; i++) {
+    g->bdevs[g->n++] = copies[i].region.bdev;
+    log_find_copy (&copies[i].region, writer.buffer, writer.checksum, &finds[i]);
+    if (finds[i].what != LOG_FIND_VALID)
+      continue;
+    if (newest == NULL || log_is_before (log_position_of (newest), log_position_of (&finds[i].super)))
+      newest = &finds[i].super;
+    if (copies[i].region.bdev->file != NULL && finds[i].super.term.number > g->ended.number)
+      g->ended = finds[i].super.term;
+  }
+  log_writer_fini (&writer);
+  if (newest != NULL) {
+    g->highest = newest->term.number;
+    g->voters = newest->voters;
+    g->votes = log_count_votes (finds, n, newest);
+  }
+  return ok;
+}
+
+/* The log has RECORDED voters, and VALID copies have been found. */
+static bool
+check_voters (const struct dm_log_rules *rules, unsigned int recorded, unsigned int valid, char **error)
+{
+  if (recorded == 0 || (rules->voters == recorded && valid > recorded / 2))
+    return true;
+  if (rules->voters == recorded)
+    log_refuse (error, "only %u of the %u copies of the log are there and valid, which is no majority: another server "
+                "may be using the others; make more reachable, or, if they are lost for good, say log-quorum=any "
+                "degraded=yes", valid, recorded);
+  else if (!rules->may_change)
+    log_refuse (error, "a majority of %u copies has to agree in this log: say log-quorum=majority, or "
+                "log-quorum=any to end that", recorded);
+  else if (valid < recorded && !rules->degraded)
+    log_refuse (error, "a majority of %u copies has to agree in this log: name %u with log=, and say "
+                "log-quorum=majority; to change that all of them have to be there, not %u, or degraded=yes has to be "
+                "said", recorded, recorded, valid);
+  return *error == NULL;
+}
+
+/* Until the log has a majority, a copy that is not there may be the only one that knows of some writes (S2). */
+static bool
+check_all_there (const struct glance *g, const struct dm_log_rules *rules, unsigned int num_copies, char **error)
+{
+  if (g->votes > 0 && g->voters != rules->voters && num_copies < rules->voters && !rules->degraded)
+    log_refuse (error, "log-quorum=majority: only %u of the %u copies of the log are there; the first start with these "
+                "needs all of them, or degraded=yes", num_copies, rules->voters);
+  return *error == NULL;
+}
+
+/* A local device is locked, so no other server has it. */
+static bool
+check_takeover (const struct glance *g, const struct dm_log_rules *rules, char **error)
+{
+  unsigned int i;
+
+  if (rules->voters == 0 || g->voters != rules->voters)
+    log_refuse (error, "takeover=yes: the old server could go on with the copies of the log that it has; it is "
+                "stopped for certain only if both servers have log-quorum=majority, with the same three or more "
+                "copies; see to it that it has ended, and start without takeover=");
+  for (i = 0; *error == NULL && i < g->n; i++)
+    if (g->bdevs[i]->late > 0)
+      log_refuse (error, "takeover=yes: %s: its server does not know terms, so the old server could go on writing "
+                  "there; serve it with 'nbdkit dmio-leg', or see to it that the old server has ended and start "
+                  "without takeover=", g->bdevs[i]->name);
+  return *error == NULL;
+}
+
+/* The connections of a server whose host has died seem open for ever. */
+static bool
+check_unused (const struct glance *g, const struct dm_log_rules *rules, char **error)
+{
+  const struct term_report *report;
+  unsigned int i;
+
+  for (i = 0; *error == NULL && i < g->n; i++) {
+    report = g->bdevs[i]->leg_server;
+    if (report != NULL && report->in_use && strcmp (report->term.owner, g->ended.owner) != 0)
+      log_refuse (error, "%s: a server on host %s is using it, with term %" PRIu64 "; stop that, or %s",
+                  g->bdevs[i]->name, term_host (&report->term), report->term.number, rules->voters != 0 ?
+                  "say takeover=yes" : "if its host has died, kill this leg server and start it again");
+  }
+  return *error == NULL;
+}
+
+/* One after another: of two servers that start at the same time with the same names, the one that loses the first leg
+ * server leaves the others to the winner.  A leg server whose disk has failed cannot record a term, and must not keep a
+ * mirror from starting that could do without it.
+ */
+static bool
+claim_all (const struct glance *g, const struct dm_log_rules *rules, const struct term_claim *claim, char **error)
+{
+  bool dispensable = g->votes > 0 && (rules->degraded || (rules->voters != 0 && rules->voters == g->voters));
+  unsigned int i;
+  int r;
+
+  for (i = 0; *error == NULL && i < g->n; i++) {
+    g_autofree char *why = NULL;
+
+    r = bdev_claim (g->bdevs[i], claim, &why);
+    if (r < 0 && r != -EBUSY && dispensable)
+      g_warning ("%s: does not take the term, and is not used for now: %s", g->bdevs[i]->name, why);
+    else if (r < 0)
+      log_refuse (error, "%s: cannot be taken for term %" PRIu64 ": %s", g->bdevs[i]->name, claim->term.number, why);
+  }
+  return *error == NULL;
+}
+
+bool
+dm_log_take_term (struct term_claim *claim, const char *host, const struct dm_log_rules *rules,
+                  unsigned int num_copies, const struct dm_log_copy *copies,
+                  unsigned int num_legs, struct block_device *const *legs, char **error)
+{
+  struct glance g = { 0 };
+  unsigned int i;
+
+  *error = NULL;
+  if (!glance_at_copies (&g, num_copies, copies)) {
+    log_refuse (error, "not enough memory for the log");
+    return false;
+  }
+  for (i = 0; i < num_legs; i++)
+    g.bdevs[g.n++] = legs[i];
+  for (i = 0; i < g.n; i++)
+    if (g.bdevs[i]->leg_server != NULL)
+      g.highest = MAX (g.highest, g.bdevs[i]->leg_server->term.number);
+  term_init (&claim->term, g.highest, log_random (), host);
+  return check_voters (rules, g.voters, g.votes, error) && check_all_there (&g, rules, num_copies, error) &&
+    (rules->takeover ? check_takeover (&g, rules, error) : check_unused (&g, rules, error)) &&
+    claim_all (&g, rules, claim, error);
+}
+
+bool
+dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_log_rules *rules, char **error)
+{
+  struct log_super *super = &log->super;
+
+  *error = NULL;
+  if (term_supersedes (&super->term, term)) {
+    log_refuse (error, "a server on host %s has just started with this log, with term %" PRIu64 "; stop that, and try "
+                "again", term_host (&super->term), super->term.number);
+    return false;
+  }
+  if (!check_voters (rules, super->voters, log->votes, error))
+    return false;
+  log->voters = rules->voters;
+  log->vouched = log->voters != 0 && log->voters == super->voters;
+  if (log->vouched)
+    log->unaccounted = 0;
+  else
+    super->era = log->voters != 0 ? log_random () | 1 : 0;
+  super->voters = log->voters;
+  super->term = *term;
+  log->super_wanted++;
+  return true;
+}
+
+unsigned int
+dm_log_voters (const struct dm_log *log)
+{
+  return log->voters;
+}
+
+bool
+dm_log_is_vouched (const struct dm_log *log)
+{
+  return log->vouched;
+}
+
+int
+dm_log_watch (struct dm_log *log)
+{
+  unsigned int i;
+  int r = 0;
+
+  for (i = 0; r == 0 && log->voters != 0 && i < log->num_copies; i++)
+    if (log_is_there (&log->copies[i]))
+      r = bdev_activate (log->copies[i].region.bdev);
+  return r;
+}
+
+bool
+dm_log_is_cut_off (struct dm_log *log)
+{
+  unsigned long reached = 0;
+  unsigned int i;
+
+  if (log->voters == 0)
+    return false;
+  pthread_mutex_lock (&log->lock);
+  for (i = 0; i < log->num_copies; i++)
+    if (log_is_there (&log->copies[i]) && !bdev_is_away (log->copies[i].region.bdev))
+      reached |= 1UL << i;
+  pthread_mutex_unlock (&log->lock);
+  return !log_are_enough (log, reached);
+}

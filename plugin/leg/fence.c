@@ -1,0 +1,133 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The fence: see fence.h.  Its file has one line, NUMBER.OWNER.COUNT, and is replaced as a whole.
+ *
+ * Locks: fence.lock owns the fields below it.  Requests hold it for reading while they run, so a new term, which takes
+ * it for writing, waits for their end (T2).  Writers come first, or an old server that keeps sending would keep the new
+ * one out.  No other lock is held when it is taken.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <pthread.h>
+
+#include <glib.h>
+
+#include "leg/fence.h"
+#include "text/log.h"
+
+static struct {
+  char *path;
+  pthread_rwlock_t lock;
+  struct term highest;
+  fence_pass pass;              /* of that term */
+  unsigned int connections;     /* that have this pass */
+} fence = { .lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP, .pass = FENCE_NO_PASS + 1 };
+
+static bool
+record (const struct term *term)
+{
+  g_autofree char *text = term_format (term), *line = g_strconcat (text, "\n", NULL);
+  g_autoptr (GError) error = NULL;
+
+  if (g_file_set_contents_full (fence.path, line, -1, G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
+                                0644, &error))
+    return true;
+  report_error ("the term cannot be kept in %s: %s; make its directory writable, or name another file with terms=",
+                fence.path, error->message);
+  return false;
+}
+
+bool
+fence_open (const char *path)
+{
+  g_autoptr (GError) error = NULL;
+  g_autofree char *line = NULL;
+
+  fence.path = g_strdup (path);
+  if (g_file_get_contents (path, &line, NULL, &error)) {
+    if (term_parse (g_strchomp (line), &fence.highest))
+      return record (&fence.highest);
+    report_error ("%s: holds no term; name another file with terms=, or remove this one if no old server of the mirror "
+                  "can be running", path);
+    return false;
+  }
+  if (g_error_matches (error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
+    return record (&fence.highest);
+  report_error ("%s; make it readable, or name another file with terms=", error->message);
+  return false;
+}
+
+void
+fence_close (void)
+{
+  g_clear_pointer (&fence.path, g_free);
+}
+
+/* Called with the lock.  A count need not be durable, as the connections that it shuts out end with this process: so
+ * the owner can connect again when the file system is full.
+ */
+static bool
+obey (const struct term *term)
+{
+  if (term->number != fence.highest.number) {
+    if (!record (term))
+      return false;
+    g_message ("host %s has term %" PRIu64 " now", term_host (term), term->number);
+  }
+  fence.highest = *term;
+  fence.pass++;
+  fence.connections = 0;
+  return true;
+}
+
+bool
+fence_connect (const struct term *term, fence_pass *pass)
+{
+  enum term_verdict verdict;
+  bool ok;
+
+  pthread_rwlock_wrlock (&fence.lock);
+  verdict = term_judge (term, &fence.highest);
+  ok = verdict != TERM_RAISE || obey (term);
+  *pass = ok && verdict != TERM_REFUSE ? fence.pass : FENCE_NO_PASS;
+  fence.connections += *pass == fence.pass;
+  pthread_rwlock_unlock (&fence.lock);
+  return ok;
+}
+
+void
+fence_disconnect (fence_pass pass)
+{
+  pthread_rwlock_wrlock (&fence.lock);
+  fence.connections -= pass == fence.pass;
+  pthread_rwlock_unlock (&fence.lock);
+}
+
+bool
+fence_enter (fence_pass pass)
+{
+  pthread_rwlock_rdlock (&fence.lock);
+  if (pass == fence.pass)
+    return true;
+  pthread_rwlock_unlock (&fence.lock);
+  return false;
+}
+
+void
+fence_leave (void)
+{
+  pthread_rwlock_unlock (&fence.lock);
+}
+
+void
+fence_report (struct term_report *report)
+{
+  pthread_rwlock_rdlock (&fence.lock);
+  *report = (struct term_report) { .term = fence.highest, .in_use = fence.connections > 0 };
+  pthread_rwlock_unlock (&fence.lock);
+}

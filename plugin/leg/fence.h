@@ -1,0 +1,40 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The fence of a leg server: it lets only requests of the highest term through (T1, T2).  Any thread can call these
+ * functions, but for the first two.
+ */
+
+#ifndef DMIO_FENCE_H
+#define DMIO_FENCE_H
+
+#include <stdbool.h>
+
+#include "block-device/term.h"
+
+/* Read the highest term from the file at the absolute PATH, which is made if it does not exist.  Nobody else may write
+ * that file.  False after report_error.
+ */
+extern bool fence_open (const char *path);
+extern void fence_close (void);
+
+/* What a connection has to show for each request.  It is good until a higher term connects. */
+typedef uint64_t fence_pass;
+#define FENCE_NO_PASS 0
+
+/* A connection of TERM begins.  If that is higher than any before: waits until all requests under way have ended, and
+ * records its number and owner durably.  Sets *PASS; to FENCE_NO_PASS if the term is too low.  False after report_error
+ * if it cannot be recorded; then nothing has changed.
+ */
+extern bool fence_connect (const struct term *term, fence_pass *pass);
+extern void fence_disconnect (fence_pass pass);
+
+/* A request begins.  False if it must be refused; else fence_leave has to be called when it has ended. */
+extern bool fence_enter (fence_pass pass);
+extern void fence_leave (void);
+
+extern void fence_report (struct term_report *report);
+
+#endif /* DMIO_FENCE_H */

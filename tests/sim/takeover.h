@@ -1,0 +1,110 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Histories in which several servers compete for one mirror with log-quorum=majority (T1 to T4).
+ *
+ * The code under test is the library's own: dm-mirror, dm-log, and the rules in term.c.  Each machine has a copy of the
+ * log, and the first ones have a leg, all on leg servers.  These, the network and the connections to them are
+ * simulated:
+ *
+ *   takeover-net.c     leg servers; messages that are late or lost; dm_io and bdev_* over them
+ *   takeover-oracle.c  what clients may be told
+ *   test-takeover.c    servers that start, are stopped and die; cables that are cut
+ *
+ * Leg servers lose nothing here: test-sim has power cuts.  So all that was acknowledged has to stay, flushed or not.
+ */
+
+#ifndef DMIO_TAKEOVER_H
+#define DMIO_TAKEOVER_H
+
+#include "base/clock.h"
+#include "sim.h"
+
+#define MAX_MACHINES 5
+#define MAX_LEGS 3
+#define MAX_EXPORTS (MAX_MACHINES + MAX_LEGS)
+#define MAX_SERVERS 24          /* of a history, one after another */
+#define CHUNKS 3
+#define SECTORS (CHUNKS * DM_LOG_MIN_CHUNK)
+#define TIMEOUT (2 * NSEC_PER_SEC)
+
+enum takeover_event {
+  TAKEN_OVER_RUNNING,
+  TOLD_TO_STOP,
+  START_REFUSED,
+  START_WITHOUT_LEG,
+  START_WITHOUT_COPY,
+  OLD_MESSAGE_REFUSED,
+  OWN_MESSAGE_REFUSED,
+  ZOMBIE_WRITE_FAILS,
+  ZOMBIE_READ_FAILS,
+  TAKEOVER_EVENTS
+};
+
+/* A server's device for an export, as in lib/block-device/nbd. */
+struct link {
+  struct block_device bdev;     /* first: what the library sees */
+  struct server *server;
+  struct export *export;
+  struct term_report report;
+  bool claimed;
+  bool connected;
+  uint64_t pass;                /* as in fence.h; 0 without a term */
+  uint64_t heard_at;            /* when the leg server was last reached */
+  uint64_t changes, flushed;    /* as in struct nbdev */
+  bool reviving;
+};
+
+/* A process of nbdkit with the plugin. */
+struct server {
+  unsigned int number, machine;
+  bool takeover, alive;
+  uint64_t stopped_until;
+  uint64_t serving_since;       /* sim_steps; 0: it has not started */
+  uint64_t serving_at;          /* sim_now of that */
+  struct term_claim claim;
+  uint64_t count;
+  unsigned int clients;         /* that have not ended */
+  struct link *links[MAX_EXPORTS]; /* NULL: not open */
+  struct dm_log *log;
+  struct dm_mirror *mirror;
+};
+
+extern struct server servers[MAX_SERVERS];
+extern unsigned int num_servers;
+
+/*----------------------------------------------------------------------
+ * takeover-net.c.  Exports are numbered: first the copies, then the legs.
+ */
+
+extern void net_init (unsigned int machines, unsigned int legs);
+/* From now on so many of a thousand messages take long. */
+extern void net_set_late (unsigned int late);
+extern const char *net_name (unsigned int export);
+/* Nothing passes between two machines until then; the leg servers of a machine are killed, and back then. */
+extern void net_cut (unsigned int a, unsigned int b, uint64_t until);
+extern void net_kill_leg_servers (unsigned int machine, uint64_t until);
+/* Nothing goes wrong any more, but what is late still comes. */
+extern void net_heal (void);
+
+/* Connect without a term, and set server->links[export].  False if it cannot be reached. */
+extern bool net_open (struct server *server, unsigned int export);
+extern void net_close (struct server *server, unsigned int export);
+/* The process ends at once. */
+extern void net_end_server (struct server *server);
+/* Wait while it is stopped. */
+extern void net_await_running (struct server *server);
+/* The first sector in which two legs differ, or -1. */
+extern int net_find_difference (void);
+
+/*----------------------------------------------------------------------
+ * takeover-oracle.c.  Each of these does a request, and judges the answer.
+ */
+
+extern void oracle_init (void);
+extern bool oracle_write (struct server *server, uint32_t sector, uint32_t count);
+extern bool oracle_read (struct server *server, uint32_t sector, uint32_t count);
+
+#endif /* DMIO_TAKEOVER_H */

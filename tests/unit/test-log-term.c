@@ -1,0 +1,119 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Terms, and which copies of a log make a majority (T4).  test-takeover has whole histories. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "log-fixture.h"
+
+#define SAVED (USED_BLOCKS (LEGS) * LOG_BLOCK)
+
+static const struct dm_log_rules majority = { .voters = COPIES, .may_change = true };
+
+static void
+test_parse (void)
+{
+  static const char *const wrong[] = {
+    "", "1", "1.2", "x.a.1", "1.a.x", "1.a b.1", "-1.a.1", "9223372036854775808.a.1", "1.a.1 ",
+  };
+  g_autofree char *text = NULL, *long_name = g_strnfill (300, 'h');
+  struct term term, back;
+  unsigned int i;
+
+  term_init (&term, 6, 0xab, "my_host.example.org");
+  text = term_format (&term);
+  g_assert_cmpstr (text, ==, "7.00000000000000ab-my-host.example.org.0");
+  g_assert_true (term_parse (text, &back));
+  g_assert_cmpstr (term_host (&back), ==, "my-host.example.org");
+  g_assert_cmpint (term_judge (&back, &term), ==, TERM_SERVE);
+  for (i = 0; i < G_N_ELEMENTS (wrong); i++)
+    g_assert_false (term_parse (wrong[i], &back));
+  term_init (&term, 0, 1, long_name);
+  g_assert_cmpuint (strlen (term.owner), ==, TERM_OWNER - 1);
+}
+
+/* Load the log from a set of copies, with a term of this NUMBER.  Returns why that is refused, or NULL. */
+static char *
+load_with_term (struct logs *f, unsigned int set, uint64_t number)
+{
+  struct term term;
+  char *error;
+
+  logs_load (f, set);
+  term_init (&term, number - 1, 1, "host");
+  dm_log_set_term (f->log, &term, &majority, &error);
+  return error;
+}
+
+static void
+assert_refused (char *error, const char *pattern)
+{
+  g_assert_true (error != NULL && g_pattern_match_simple (pattern, error));
+  g_free (error);
+}
+
+static void
+make_with_majority (struct logs *f)
+{
+  logs_make (f, COPIES);
+  g_assert_null (load_with_term (f, 7, 1));
+  g_assert_cmpint (dm_log_start (f->log, 0, 0), ==, 0);
+}
+
+static void
+test_start (void)
+{
+  struct logs f;
+
+  make_with_majority (&f);
+  assert_refused (load_with_term (&f, 1, 2), "only 1 of the 3 copies*");
+  memset (copy_block (&f, 1, 0), 0, SAVED);
+  assert_refused (load_with_term (&f, 3, 2), "only 1 of the 3 copies*");
+  g_assert_null (load_with_term (&f, 5, 3));
+  g_assert_null (dm_log_missing_copies (f.log));
+  g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, 0);
+  assert_refused (load_with_term (&f, 5, 2), "a server on host host has just started*term 3*");
+  logs_close (&f);
+}
+
+/* A server dies while it writes copy 1 anew.  That still counts, but not beside a copy that knows less than it may
+ * have.
+ */
+static void
+test_erased (void)
+{
+  const struct mock_fault after_erasing = {
+    .ops = MOCK_WRITE, .offset = DIRTY_BLOCK * LOG_BLOCK, .length = 1, .error = EIO,
+  };
+  g_autofree void *old = NULL;
+  struct logs f;
+
+  make_with_majority (&f);
+  old = g_memdup2 (copy_block (&f, 2, 0), SAVED);
+  copy_miss_write (&f, 1);
+  g_assert_null (load_with_term (&f, 3, 2));
+  mock_fault (f.where[1].bdev, &after_erasing);
+  g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, -EIO);
+  copy_mend (&f, 1);
+  g_assert_true (memory_is_zero (copy_block (&f, 1, 0), 2 * LOG_BLOCK));
+  g_assert_null (load_with_term (&f, 6, 3));
+  memcpy (copy_block (&f, 2, 0), old, SAVED);
+  assert_refused (load_with_term (&f, 6, 3), "only 1 of the 3 copies*");
+  logs_close (&f);
+}
+
+int
+main (int argc, char *argv[])
+{
+  test_init (&argc, &argv);
+  log_lines_keep ();
+  g_test_add_func ("/log-term/parse", test_parse);
+  g_test_add_func ("/log-term/t4-start", test_start);
+  g_test_add_func ("/log-term/t4-erased", test_erased);
+  return g_test_run ();
+}
