@@ -155,6 +155,7 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bo
       new_epoch (log);
     missing = log->copy_missing = false;
     log->super.copies = numbers;
+    log->super.term = log->term;
     log->super.orderly = log->ended && !log->unseen && !log_is_doubtful (log);
     log->super.sequence++;
     failed = put_super (log, left & *copies);

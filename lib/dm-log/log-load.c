@@ -203,6 +203,7 @@ load (struct log_finds *f)
   }
   log->super = *super;
   log->sums = super->sums;
+  log->term = super->term;
   log->votes = log_count_votes (f->find, f->n, super);
   log->known = log_position_of (super);
   log->may_have_heard = log->may_have_heard_last = ~UINT64_C (0);

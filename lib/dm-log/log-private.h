@@ -96,6 +96,7 @@ struct dm_log {
   unsigned int votes;           /* log_count_votes then */
   /* Nor these, after dm_log_set_term. */
   unsigned int voters;          /* see struct dm_log_rules */
+  struct term term;             /* for new superblocks; an old one that is given to another copy keeps its own */
   bool vouched;                 /* see dm_log_is_vouched */
 
   pthread_mutex_t lock;         /* owns what follows */

@@ -190,7 +190,7 @@ dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_lo
   else
     super->era = log->voters != 0 ? log_random () | 1 : 0;
   super->voters = log->voters;
-  super->term = *term;
+  log->term = *term;
   log->super_wanted++;
   return true;
 }

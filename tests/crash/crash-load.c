@@ -18,7 +18,7 @@
  * -l        the volume may lose what was not flushed, while it is used; with --check: it may have
  *           lost that before
  * -m        when the power went, blocks may have become mixtures of writes that were not flushed
- * -e        requests may fail with EIO
+ * -e        requests may fail with EIO; flushes only with -l or -k
  * -c, -d    connections, and requests in flight on each
  * -t, -s    seconds, and the seed of the random numbers
  * -r        only read; no block may change
@@ -186,7 +186,7 @@ completed (void *user_data, int *error)
     r->busy = false;
     unanswered++;
   }
-  else if (may_fail && *error == EIO && (lossy || r->kind != FLUSH)) {
+  else if (may_fail && *error == EIO && (lossy || may_be_killed || r->kind != FLUSH)) {
     refused = true;
     end (r, false);
   }

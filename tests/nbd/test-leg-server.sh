@@ -113,6 +113,6 @@ mkdir kept
 start_leg a terms=kept/terms
 as 1.x-one.1 "write 0 4096 1"
 mv kept gone
-! nbdinfo --can connect "$(uri_of a @2.x-two.1)" || die "a term was taken that is not durable"
+! as 2.x-two.1 flush || die "a term was taken that is not durable"
 as 1.x-one.1 "write 0 4096 1"
 stop_named a
