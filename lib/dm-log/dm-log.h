@@ -196,10 +196,11 @@ extern bool dm_log_get_copy (struct dm_log *log, unsigned int i,
  * may_change: that may be another number than the log has recorded.
  * degraded: and that even if copies are missing, on the user's word.
  * takeover: start although another server may be running.
+ * is_new: the mirror is to be made, so no log is expected.
  */
 struct dm_log_rules {
   unsigned int voters;
-  bool may_change, degraded, takeover;
+  bool may_change, degraded, takeover, is_new;
 };
 
 /* The first step of a start, before the log is loaded or made, also for a mirror without one.  Sets CLAIM->term to a

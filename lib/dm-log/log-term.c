@@ -88,6 +88,16 @@ check_all_there (const struct glance *g, const struct dm_log_rules *rules, unsig
   return *error == NULL;
 }
 
+/* A server that finds no log may be the one that is cut off, and must not stop the one that has the majority. */
+static bool
+check_any_there (const struct glance *g, const struct dm_log_rules *rules, char **error)
+{
+  if (g->votes == 0 && g->highest != 0 && rules->voters != 0 && !rules->is_new)
+    log_refuse (error, "none of the %u copies of the log is there and valid, and another server may be using them; make "
+                "them reachable, or, to make a new mirror, say init=", rules->voters);
+  return *error == NULL;
+}
+
 /* A local device is locked, so no other server has it. */
 static bool
 check_takeover (const struct glance *g, const struct dm_log_rules *rules, char **error)
@@ -165,7 +175,8 @@ dm_log_take_term (struct term_claim *claim, const char *host, const struct dm_lo
     if (g.bdevs[i]->leg_server != NULL)
       g.highest = MAX (g.highest, g.bdevs[i]->leg_server->term.number);
   term_init (&claim->term, g.highest, log_random (), host);
-  return check_voters (rules, g.voters, g.votes, error) && check_all_there (&g, rules, num_copies, error) &&
+  return check_voters (rules, g.voters, g.votes, error) && check_any_there (&g, rules, error) &&
+    check_all_there (&g, rules, num_copies, error) &&
     (rules->takeover ? check_takeover (&g, rules, error) : check_unused (&g, rules, error)) &&
     claim_all (&g, rules, claim, error);
 }

@@ -42,6 +42,7 @@ rules_of (const struct params *params)
     .may_change = params->log_quorum != LOG_QUORUM_NOT_SAID,
     .degraded = params->degraded,
     .takeover = params->takeover,
+    .is_new = params->init != INIT_NOT_SAID,
   };
 }
 

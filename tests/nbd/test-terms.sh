@@ -94,6 +94,9 @@ old_pid=$server_pid old_log=$server_log
 control=$tmp/new.control
 refused_mirror 'only 1 of the 3 copies.*no majority' "${legs[@]}" "${logs[@]::2}" log=nbd+unix:///?socket=/nowhere \
                log-quorum=majority takeover=yes
+truncate -s 32M blank.log
+refused_mirror 'none of the 3 copies' "${legs[@]}" log=blank.log log=nbd+unix:///?socket=/nowhere{1,2} \
+               log-quorum=majority
 start_remote c nbdkit file "$tmp/c.img"
 refused_mirror 'c\.sock: its server does not know terms' "${majority[@]}" "${remote_uri[c]}" takeover=yes
 works 7

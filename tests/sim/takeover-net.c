@@ -16,6 +16,7 @@
 
 #include <glib.h>
 
+#include "base/memory.h"
 #include "dm-log/log-format.h"
 #include "takeover.h"
 
@@ -63,7 +64,7 @@ struct sim_rng sim_media;
 __thread bool bdev_examining;
 
 static struct export exports[MAX_EXPORTS];
-static unsigned int num_exports, late;
+static unsigned int num_exports, num_copies, late;
 static uint64_t cut_until[MAX_MACHINES][MAX_MACHINES], next_probe;
 static struct message messages[MAX_MESSAGES];
 static unsigned int num_messages;
@@ -75,6 +76,7 @@ net_init (unsigned int machines, unsigned int legs)
 
   memset (cut_until, 0, sizeof cut_until);
   late = 0;
+  num_copies = machines;
   num_messages = next_probe = 0;
   bdev_examining = false;
   for (num_exports = 0; num_exports < machines + legs; num_exports++) {
@@ -485,6 +487,13 @@ dm_io (const struct dm_io_request *request, unsigned int n, const struct io_regi
   return call.errors == 0 ? 0 : -EIO;
 }
 
+static bool
+erases_copy (const struct message *m)
+{
+  return m->export->blocks != NULL && m->op == DM_IO_WRITE && m->sector == 0 &&
+    memory_is_zero (m->data, LOG_BLOCK);
+}
+
 static void
 receive (struct message *m)
 {
@@ -494,6 +503,11 @@ receive (struct message *m)
     stop_if_superseded (l);
     if (l->server->alive)
       give_up (l, ENOTCONN);
+    return;
+  }
+  if (l->server->erasures_left > 0 && erases_copy (m) && --l->server->erasures_left == 0) {
+    sim_count (DIED_ERASING);
+    net_end_server (l->server);
     return;
   }
   if (m->op == DM_IO_FLUSH)
@@ -566,6 +580,7 @@ bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **er
   struct link *l = (struct link *) bdev;
   bool reached = reach (l->server, l->export);
 
+  oracle_claim (l->server, num_copies);
   if (!reached || !connect_link (l)) {
     *error = g_strdup (reached ? "another has taken it" : "it cannot be reached");
     return reached ? -EBUSY : -ETIMEDOUT;

@@ -8,6 +8,7 @@
  * - Once a server has started, no write succeeds that begins on an older one, and none of these is ever read.
  * - A read gives a value that was written, and not before a write that was acknowledged when the read began.  A write
  *   that has failed, or whose server was taken over, has ended then: it must not land on newer data (T2).
+ * - A start that does not reach a majority of the copies cannot serve, so it must not stop a server that can.
  * - An older server may still give old data, but only until it can have noticed that it is cut off.
  */
 
@@ -37,6 +38,17 @@ oracle_init (void)
 {
   writes[0] = (struct write) { .count = SECTORS, .done = true };
   num_writes = 1;
+}
+
+void
+oracle_claim (const struct server *server, unsigned int copies)
+{
+  unsigned int reached = 0, i;
+
+  for (i = 0; i < copies; i++)
+    reached += server->links[i] != NULL;
+  if (server->log == NULL && reached <= copies / 2)
+    sim_fail ("server %u takes a term with %u of %u copies", server->number, reached, copies);
 }
 
 /* The first server with a higher term that has started, or NULL. */

@@ -40,6 +40,7 @@ enum takeover_event {
   OWN_MESSAGE_REFUSED,
   ZOMBIE_WRITE_FAILS,
   ZOMBIE_READ_FAILS,
+  DIED_ERASING,
   TAKEOVER_EVENTS
 };
 
@@ -62,6 +63,7 @@ struct server {
   unsigned int number, machine;
   bool takeover, alive;
   uint64_t stopped_until;
+  unsigned int erasures_left;   /* it dies when it has erased so many copies; 0: not for that */
   uint64_t serving_since;       /* sim_steps; 0: it has not started */
   uint64_t serving_at;          /* sim_now of that */
   struct term_claim claim;
@@ -100,10 +102,13 @@ extern void net_await_running (struct server *server);
 extern int net_find_difference (void);
 
 /*----------------------------------------------------------------------
- * takeover-oracle.c.  Each of these does a request, and judges the answer.
+ * takeover-oracle.c
  */
 
 extern void oracle_init (void);
+/* A server is about to make a leg server obey its term. */
+extern void oracle_claim (const struct server *server, unsigned int copies);
+/* Each of these does a request, and judges the answer. */
 extern bool oracle_write (struct server *server, uint32_t sector, uint32_t count);
 extern bool oracle_read (struct server *server, uint32_t sector, uint32_t count);
 

@@ -47,6 +47,7 @@ static const char *const event_names[TAKEOVER_EVENTS] = {
   [OWN_MESSAGE_REFUSED] = "a write of an old connection of the same server is refused",
   [ZOMBIE_WRITE_FAILS] = "a client of an old server is refused a write",
   [ZOMBIE_READ_FAILS] = "a client of an old server that is cut off is refused a read",
+  [DIED_ERASING] = "a server dies when it has erased a copy of the log to write it anew",
 };
 
 struct server servers[MAX_SERVERS];
@@ -287,7 +288,8 @@ start_server (bool takeover)
   if (num_servers == MAX_SERVERS)
     sim_fail ("no server starts and stays");
   *s = (struct server) { .number = num_servers, .machine = below (machines), .takeover = takeover, .alive = true };
-  num_servers++;
+  if (num_servers++ > 0 && !calm && sim_chance (&rng, 25))
+    s->erasures_left = 1 + below (machines / 2 + 1);
   sim_trace ("server %u starts on machine %u", s->number, s->machine);
   sim_set_process (sim_spawn (run_server, s, "server"), s);
   return s;
@@ -377,8 +379,10 @@ finish (void)
   sim_trace ("---- nothing goes wrong any more");
   calm = true;
   net_heal ();
-  for (s = servers; s < servers + num_servers; s++)
+  for (s = servers; s < servers + num_servers; s++) {
     s->stopped_until = MIN (s->stopped_until, sim_now);
+    s->erasures_left = 0;
+  }
   for (tries = 0, all_read = false; !all_read; tries++) {
     if (tries == 400)
       sim_fail ("the mirror does not become whole");
