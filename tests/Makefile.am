@@ -423,7 +423,11 @@ EXTRA_DIST = \
 	bench/bench \
 	bench/callgrind.py \
 	bench/cases.py \
+	bench/count-syncs.c \
 	bench/first_touch.py \
+	bench/floor.c \
+	bench/helpers.py \
+	bench/load.c \
 	bench/load.py \
 	bench/lost_leg.py \
 	bench/plot.gp \
@@ -434,6 +438,8 @@ EXTRA_DIST = \
 	bench/plots/regions.svg \
 	bench/recovery.py \
 	bench/report.py \
+	bench/rounds.py \
+	bench/scale.py \
 	bench/servers.py \
 	lib/client.py \
 	plugin/contract.c \

@@ -13,8 +13,8 @@ import os
 from collections import Counter, namedtuple
 from contextlib import ExitStack
 
-from cases import Peer, dmio
-from load import measure
+from cases import NEW_LOG, Peer, dmio
+from load import Load, measure
 from servers import (BLOCK, Failure, MiB, prepare, private_directory, serve,
                      stop)
 
@@ -45,7 +45,7 @@ def count(options):
 
 def run(options, writes):
     """(binary, function) -> instructions, in a run with some writes."""
-    peer = Peer("dmio under valgrind", 2, dmio())
+    peer = Peer("dmio under valgrind", 2, dmio(log=NEW_LOG))
     with private_directory(options.dir) as directory, ExitStack() as stack:
         profile = os.path.join(directory, "profile")
 
@@ -56,8 +56,7 @@ def run(options, writes):
 
         prepare(peer.files, VOLUME, directory)
         server = serve(stack, peer.name, command, directory)
-        measure(server, {"rw": "randwrite", "bs": BLOCK, "iodepth": 1,
-                         "io_size": writes * BLOCK}, VOLUME, 0, directory)
+        measure(server, Load("randwrite", BLOCK, 1, requests=writes), 0, directory)
         stop(server)
         with open(profile) as lines:
             return parse(lines)

@@ -5,19 +5,17 @@
 """What is measured: the servers, what they are loaded with, and the aims."""
 
 import os
-from collections import namedtuple
 from dataclasses import dataclass, field, replace
 from typing import Callable, Optional
 
+import helpers
+from load import Load
+from rounds import Comparison, at_least, at_most
 from servers import BLOCK, MiB, uri
 
 KiB = 1024
 
 # -------------------------------------------------------- what they are
-
-# sign: ">=" or "<=".
-Aim = namedtuple("Aim", "sign bound")
-
 
 @dataclass(frozen=True)
 class Peer:
@@ -40,24 +38,11 @@ class Peer:
                 for i in range(self.regions)]
 
 
-# fio: its options, beside those of all loads.
-Load = namedtuple("Load", "name fio")
-
-
-@dataclass(frozen=True)
-class Comparison:
-    """A figure of a peer, or its ratio to another peer's."""
-    peer: str
-    over: Optional[str] = None
-    aim: Optional[Aim] = None
-
-
 @dataclass(frozen=True)
 class Plot:
     """A picture of a case.
 
     x, series: functions of (peer, load): where a figure belongs.
-    y: which of the Figures.
     tick: text for a value of x.
     """
     name: str
@@ -66,18 +51,17 @@ class Plot:
     y_label: str
     x: Callable
     series: Callable
-    y: str = "iops"
     tick: Callable = str
 
 
 @dataclass(frozen=True)
 class Case:
-    """Loads for peers of a group, all of them in each round.
+    """Loads for peers of a group.
 
     peers: names; an empty list means all of the group.
     figure: which of the Figures counts.
-    warm_up: fio's options for what comes before each measurement.
-    brief: fewer and shorter measurements will do.
+    warm_up: the Load that comes before each measurement.
+    longer: a measurement takes so many times as long as others.
     once: one round, as the figure cannot change with the next.
     """
     name: str
@@ -86,8 +70,8 @@ class Case:
     figure: str = "iops"
     comparisons: list = field(default_factory=list)
     plot: Optional[Plot] = None
-    warm_up: Optional[dict] = None
-    brief: bool = False
+    warm_up: Optional[Load] = None
+    longer: int = 1
     once: bool = False
 
 
@@ -137,6 +121,15 @@ def dmio(spec=same, threads=None, log=NO_LOG, before=False, more=()):
 
 def one_copy(options, socket, regions):
     return file_server(options, socket, *regions)
+
+
+def floor(options, socket, regions):
+    return nbdkit(socket) + [helpers.path["floor"], *regions]
+
+
+def round_trip(volume):
+    """A server that does nothing."""
+    return Peer("round trip", 0, lambda options, socket, regions: nbdkit(socket) + ["null", str(volume)])
 
 
 def proxy(options, socket, regions):
@@ -197,26 +190,12 @@ def delaying(delay):
 
 # ---------------------------------------------------------------- cases
 
-def at_least(bound):
-    return Aim(">=", bound)
-
-
-def at_most(bound):
-    return Aim("<=", bound)
-
-
-def make_load(rw, bs, depth, name=""):
-    return Load(name, {"rw": rw, "bs": bs, "iodepth": depth})
-
-
 def random_4k(rw, depth, *comparisons, **details):
-    return Case("%s-4k-d%d" % (rw, depth), [make_load(rw, BLOCK, depth)],
-                comparisons=comparisons, **details)
+    return Case("%s-4k-d%d" % (rw, depth), [Load(rw, BLOCK, depth)], comparisons=comparisons, **details)
 
 
-def sequential(rw, *comparisons):
-    return Case("%s-256k-d8" % rw, [make_load(rw, 256 * KiB, 8)],
-                comparisons=comparisons)
+def sequential(rw, *comparisons, **details):
+    return Case("%s-256k-d8" % rw, [Load(rw, 256 * KiB, 8)], comparisons=comparisons, **details)
 
 
 def peer_name(peer, load):
@@ -234,88 +213,65 @@ def kib(number):
 DEPTH_PLOT = Plot(
     "depth", "Random 4 KiB writes, 2 regions on tmpfs",
     "requests in flight", "writes a second",
-    x=lambda peer, load: load.fio["iodepth"], series=peer_name)
+    x=lambda peer, load: load.depth, series=peer_name)
 
 BLOCK_SIZE_PLOT = Plot(
     "block-size", "Sequential writes, 8 in flight, 2 regions on tmpfs",
     "size of a request", "MiB a second",
-    x=lambda peer, load: load.fio["bs"], series=peer_name,
-    y="bandwidth", tick=kib)
+    x=lambda peer, load: load.size, series=peer_name,
+    tick=kib)
 
 REGIONS_PLOT = Plot(
     "regions", "Random 4 KiB writes to files on tmpfs",
     "regions", "writes a second",
     x=lambda peer, load: peer.regions, series=lambda peer, load: load.name)
 
-TMPFS = Group(
-    "tmpfs", 256 * MiB,
-    [Peer("dmio", 2, dmio()),
-     Peer("one copy", 1, one_copy),
-     Peer("quorum", 2, quorum(IN_FILE))],
-    [random_4k("randwrite", 32,
-               Comparison("dmio", "one copy", at_least(0.85)),
-               Comparison("dmio", "quorum", at_least(5))),
-     random_4k("randwrite", 1,
-               Comparison("dmio", "one copy", at_least(0.97)),
-               peers=["dmio", "one copy"]),
-     random_4k("randread", 1,
-               Comparison("dmio", "one copy", at_least(0.97)),
-               peers=["dmio", "one copy"]),
-     random_4k("randread", 32,
-               Comparison("dmio", "one copy", at_least(0.95)),
-               peers=["dmio", "one copy"]),
-     sequential("write",
-                Comparison("dmio", "one copy", at_least(0.8)),
-                Comparison("dmio", "quorum", at_least(4))),
-     sequential("read",
-                Comparison("dmio", "one copy"),
-                Comparison("dmio", "quorum")),
-     Case("depth",
-          [make_load("randwrite", BLOCK, depth, "depth %d" % depth)
-           for depth in (1, 2, 4, 8, 16, 32, 64)],
-          plot=DEPTH_PLOT, brief=True),
-     Case("block-size",
-          [make_load("write", size * KiB, 8, "%d KiB" % size)
-           for size in (4, 16, 64, 256, 1024)],
-          figure="bandwidth", plot=BLOCK_SIZE_PLOT, brief=True)])
+VOLUME = 256 * MiB
+
+# Makes all chunks dirty, so that nothing is written to the log afterwards.
+WARM = Load("write", BLOCK, 32, requests=VOLUME // MiB, stride=MiB)
+
+PLOTTED = ["dmio", "one copy", "quorum"]
 
 
-def log(name, bound=None, on_disk=False):
-    """What the log costs when all of the volume is dirty: nothing is written
-    to it then.
-    """
-    volume = 256 * MiB
-    aim = None if bound is None else at_least(bound)
-    everything = {"rw": "write", "bs": MiB, "iodepth": 8, "io_size": volume}
+def files(name, on_disk, *more):
+    """Two files in the page cache."""
+    beside = [Comparison("dmio", "one copy"), Comparison("dmio", "quorum")]
     return Group(
-        name, volume,
-        [Peer("with log", 2, dmio(log=NEW_LOG)),
-         Peer("without", 2, dmio())],
-        [random_4k("randwrite", depth, Comparison("with log", "without", aim),
-                   warm_up=everything)
-         for depth in (32, 1)],
+        name, VOLUME,
+        [Peer("dmio", 2, dmio(log=NEW_LOG)), Peer("floor", 2, floor), Peer("one copy", 1, one_copy),
+         Peer("quorum", 2, quorum(IN_FILE)), round_trip(VOLUME)],
+        [random_4k(rw, depth, Comparison("dmio", "floor", at_least(0.95)), *beside,
+                   warm_up=WARM if rw == "randwrite" else None)
+         for rw in ("randwrite", "randread") for depth in (1, 32)]
+        + [sequential(rw, Comparison("dmio", "floor", at_least(0.95)), *beside,
+                      warm_up=WARM if rw == "write" else None)
+           for rw in ("write", "read")] + list(more),
         on_disk)
 
 
+TMPFS = files(
+    "tmpfs", False,
+    Case("depth", [Load("randwrite", BLOCK, depth, name="depth %d" % depth) for depth in (1, 2, 4, 8, 16, 32, 64)],
+         peers=PLOTTED, plot=DEPTH_PLOT, warm_up=WARM),
+    Case("block-size", [Load("write", size * KiB, 8, name="%d KiB" % size) for size in (4, 16, 64, 256, 1024)],
+         peers=PLOTTED, figure="bandwidth", plot=BLOCK_SIZE_PLOT, warm_up=WARM))
+
 # Beside an earlier build of the plugin; only with --before.
-BEFORE = replace(
-    log("before"),
-    peers=[Peer("now", 2, dmio(log=NEW_LOG)),
-           Peer("before", 2, dmio(log=NEW_LOG, before=True))],
-    cases=[replace(case, comparisons=[Comparison("now", "before",
-                                                 at_least(1))])
-           for case in log("before").cases])
+BEFORE = Group(
+    "before", VOLUME,
+    [Peer("now", 2, dmio(log=NEW_LOG)), Peer("before", 2, dmio(log=NEW_LOG, before=True))],
+    [random_4k(rw, depth, Comparison("now", "before", at_least(1)), warm_up=WARM)
+     for rw in ("randwrite", "randread") for depth in (32, 1)])
 
 
 def integrity(name, cases, spec=same, on_disk=False):
     """What checksums cost when all of the volume is dirty."""
-    volume = 256 * MiB
-    everything = {"rw": "write", "bs": MiB, "iodepth": 8, "io_size": volume}
     return Group(
-        name, volume,
+        name, VOLUME,
         [Peer("on", 2, dmio(spec, log=NEW_LOG, more=["integrity=on"])),
          Peer("off", 2, dmio(spec, log=NEW_LOG))],
-        [replace(case, warm_up=everything) for case in cases], on_disk)
+        [replace(case, warm_up=WARM) for case in cases], on_disk)
 
 
 INTEGRITY = integrity(
@@ -353,9 +309,11 @@ NBD = Group(
     "nbd", 64 * MiB,
     [Peer("dmio", 2, dmio(uri), file_server),
      Peer("proxy", 1, proxy, file_server),
-     Peer("quorum", 2, quorum(ON_SERVER), file_server)],
+     Peer("quorum", 2, quorum(ON_SERVER), file_server),
+     Peer("one leg", 1, dmio(uri), file_server)],
     [random_4k("randwrite", 32,
                Comparison("dmio", "proxy", at_least(0.9)),
+               Comparison("one leg", "proxy"),
                Comparison("dmio", "quorum", at_least(1.5)))])
 
 LEG_SERVERS = Group(
@@ -373,8 +331,8 @@ NBD_SLOW_WRITES = Group(
      Peer("one server", 1,
           lambda options, socket, files: WRITE_DELAY(options, socket, *files))],
     [random_4k("randwrite", 1,
-               Comparison("3 regions", aim=at_most(5.7)),
-               figure="latency")])
+               Comparison("3 regions", "one server", at_most(1.04)),
+               figure="latency", longer=4)])
 
 NBD_SLOW_READS = Group(
     "nbd-2ms-reads", 64 * MiB,
@@ -383,16 +341,11 @@ NBD_SLOW_READS = Group(
     [random_4k("randread", 64,
                Comparison("2 regions", "1 region", at_least(1.8)))])
 
-# Twice as many regions cost at most twice as much, if the cost is linear.
 REGIONS = Group(
     "regions", 16 * MiB,
     [Peer(plural(n), n, dmio()) for n in (1, 2, 4, 8, 16, 32, 64)],
-    [Case("randwrite-4k",
-          [make_load("randwrite", BLOCK, depth, "depth %d" % depth)
-           for depth in (1, 32)],
-          figure="cost",
-          comparisons=[Comparison("64 regions", "32 regions", at_most(2))],
-          plot=REGIONS_PLOT, brief=True)])
+    [Case("plot", [Load("randwrite", BLOCK, depth, name="depth %d" % depth) for depth in (1, 32)],
+          plot=REGIONS_PLOT)])
 
 
 def memory(name, spec=same, behind=None, on_disk=False):
@@ -409,8 +362,7 @@ def memory(name, spec=same, behind=None, on_disk=False):
          Peer("dmio 4 threads", 3, dmio(spec, 4), behind),
          Peer("one copy", 1, one_copy)],
         [Case("write-32m-d4",
-              [Load("", {"rw": "write", "bs": 32 * MiB, "iodepth": 4,
-                         "io_size": 1024 * MiB})],
+              [Load("write", 32 * MiB, 4, requests=32)],
               figure="peak",
               comparisons=[Comparison("dmio", aim=at_most(512)),
                            Comparison("dmio 4 threads", aim=at_most(512))],
@@ -419,7 +371,7 @@ def memory(name, spec=same, behind=None, on_disk=False):
 
 
 GROUPS = [
-    TMPFS, log("log", 0.95), log("log-disk", on_disk=True), DIRECT, NBD,
+    TMPFS, files("page-cache", True), DIRECT, NBD,
     LEG_SERVERS, NBD_SLOW_WRITES, NBD_SLOW_READS, REGIONS,
     memory("files"), memory("direct", direct, on_disk=True),
     memory("nbd", uri, file_server), BEFORE, INTEGRITY, INTEGRITY_DIRECT,

@@ -2,210 +2,110 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 
-"""What it costs that chunks become dirty, and what it would cost if they
-became clean at once.
+"""What it costs that chunks become dirty, and what a durable write of one block costs on the disk of the log.
 
-Random writes to a volume on a disk, all of whose chunks are clean when they
-begin and written to soon after.  Beside the plugin and the same without a
-log, a variant is measured that is built for this only: in it a chunk is
-clean as soon as no write to it is in flight, as if a dirty bit was for one
-write.  That variant does not even flush the regions before, so that
-what is measured is the log.
-
-Flushes of the log are counted by a library that is loaded into the servers.
+Each measurement has a new mirror, so all chunks are clean when it begins.
 """
 
+import mmap
 import os
-import shutil
-import struct
-import subprocess
-from contextlib import ExitStack
+import time
+from contextlib import ExitStack, contextmanager
+from functools import partial
 
-from cases import NEW_LOG, NO_LOG, Comparison, nbdkit
-from load import measure
-from report import HERE, progress
-from servers import (BLOCK, Failure, MiB, check_space, prepare,
-                     private_directory, remove_logs, serve, stop)
+from cases import KiB, NEW_LOG, NO_LOG, dmio, floor, round_trip
+from load import Load, measure, start_load
+from report import progress
+from rounds import Comparison, at_least, at_most, in_turn
+from servers import BLOCK, MiB, check_space, prepare, private_directory, remove_logs, serve, stop
 
-NAME = "first-touch-disk"
 VOLUME = 10 * 1024 * MiB
 CHUNK = MiB                     # what the log chooses for such a volume
-WRITES = 8 * VOLUME // CHUNK
 FILES = ["first.img", "second.img"]
-LOAD = {"rw": "randwrite", "bs": BLOCK, "iodepth": 32,
-        "io_size": WRITES * BLOCK}
-BUILD_TIMEOUT = 300
+FLUSHES = 100                   # in a measurement
 
-# (file, what is there, what the variant has instead).
-VARIANT = [
-    # Idle is whatever no write is in flight to.
-    ("lib/dm-log/log-dirty.c",
-     "~log->unreconciled[i] & ~log->touched[i] &", "~log->unreconciled[i] &"),
-    ("lib/dm-mirror/mirror-custodian.c",
-     "#define CUSTODIAN_NSEC (2 * NSEC_PER_SEC)",
-     "#define CUSTODIAN_NSEC (NSEC_PER_SEC / 10000)"),
-    # No flush, and no stamp.
-    ("lib/dm-mirror/mirror-custodian.c",
-     "  if (mirror_flush_legs (m, legs) == 0 && mirror_stamp (m) &&\n"
-     "      mirror_unflushed (m) == 0)\n", "  (void) legs;\n"),
-]
-
-# Counts, in a file that is mapped, the flushes of copies of the log.
-COUNTER = r"""
-#define _GNU_SOURCE
-#include <dlfcn.h>
-#include <fcntl.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
-
-static uint64_t *count;
-static int (*real) (int);
-
-__attribute__ ((__constructor__)) static void
-start (void)
-{
-  int fd = open (getenv ("DMIO_BENCH_COUNT"), O_RDWR);
-
-  real = (int (*) (int)) dlsym (RTLD_NEXT, "fdatasync");
-  count = mmap (NULL, sizeof *count, PROT_READ | PROT_WRITE, MAP_SHARED, fd,
-                0);
-  if (count == MAP_FAILED)
-    abort ();
-  close (fd);
-}
-
-int
-fdatasync (int fd)
-{
-  static const char end[] = ".dmlog";
-  char link[64], name[4096];
-  ssize_t n;
-
-  snprintf (link, sizeof link, "/proc/self/fd/%d", fd);
-  n = readlink (link, name, sizeof name);
-  if (n >= (ssize_t) sizeof end - 1 &&
-      memcmp (name + n - (sizeof end - 1), end, sizeof end - 1) == 0)
-    __atomic_add_fetch (count, 1, __ATOMIC_RELAXED);
-  return real (fd);
-}
-"""
+# So far apart that the log guesses none of them.
+SINGLE = Load("randwrite", BLOCK, 1, requests=FLUSHES, stride=8 * CHUNK)
+RANDOM = Load("randwrite", BLOCK, 32, requests=8 * VOLUME // CHUNK)
+STREAM = Load("write", 256 * KiB, 8, requests=2048)
 
 
-# ------------------------------------------------------------- building
-
-def run_tool(*argv):
-    run = subprocess.run(argv, stdin=subprocess.DEVNULL, text=True,
-                         capture_output=True, timeout=BUILD_TIMEOUT)
-    if run.returncode != 0:
-        raise Failure("%s failed:\n%s" % (argv[0], run.stderr.strip()))
-    return run.stdout
-
-
-def build_counter(directory):
-    source = os.path.join(directory, "counter.c")
-    library = os.path.join(directory, "counter.so")
-    with open(source, "w") as f:
-        f.write(COUNTER)
-    run_tool("cc", "-O2", "-shared", "-fPIC", "-o", library, source, "-ldl")
-    return library
+def durable_block(flags, directory):
+    """The ms that it takes to write a block again and to make it durable: by a flush, unless the flags do that."""
+    block = mmap.mmap(-1, BLOCK)                # is aligned
+    fd = os.open(os.path.join(directory, "block"), os.O_WRONLY | flags)
+    try:
+        begin = time.monotonic()
+        for _ in range(FLUSHES):
+            os.pwrite(fd, block, 0)
+            if not flags & os.O_DSYNC:
+                os.fdatasync(fd)
+        return (time.monotonic() - begin) * 1e3 / FLUSHES
+    finally:
+        os.close(fd)
 
 
-def change(tree, name, old, new):
-    path = os.path.join(tree, name)
-    with open(path) as f:
-        text = f.read()
-    if text.count(old) != 1:
-        raise Failure("%s: %s: not there once, as the variant needs it: %s"
-                      % (NAME, name, old.strip()))
-    with open(path, "w") as f:
-        f.write(text.replace(old, new))
-
-
-def build_variant(options, directory):
-    """The plugin from changed sources, compiled as the real one."""
-    tree = os.path.join(directory, "variant")
-    top = os.path.join(HERE, "..", "..")
-    for part in ("lib", "plugin"):
-        shutil.copytree(os.path.join(top, part), os.path.join(tree, part),
-                        ignore=shutil.ignore_patterns(".*", "*.o", "*.lo"))
-    for each in VARIANT:
-        change(tree, *each)
-    # Beside the plugin that was built, wherever that is.
-    config = os.path.join(os.path.dirname(options.plugin), "..", "..")
-    if not os.path.exists(os.path.join(config, "config.h")):
-        raise Failure("%s: no config.h where the plugin was built" % NAME)
-    sources = sorted(os.path.join(folder, name)
-                     for part in ("lib", "plugin")
-                     for folder, _, names in os.walk(os.path.join(tree, part))
-                     if os.path.basename(folder) != "tool"
-                     for name in names if name.endswith(".c"))
-    flags = run_tool("pkg-config", "--cflags", "--libs", "glib-2.0",
-                     "jsonrpc-glib-1.0", "libnbd", "liburing", "nbdkit")
-    plugin = os.path.join(directory, "nbdkit-dmio-plugin.so")
-    run_tool("cc", "-std=gnu11", "-O2", "-g", "-pthread", "-shared", "-fPIC",
-             "-DHAVE_CONFIG_H", '-DG_LOG_DOMAIN="dmio"', "-I" + config,
-             "-I" + os.path.join(tree, "lib"),
-             "-I" + os.path.join(tree, "plugin"), "-o", plugin, *sources,
-             *flags.split(), "-lm", "-Wl,-z,nodelete",
-             "-Wl,--version-script="
-             + os.path.join(tree, "plugin", "plugin.map"))
-    return plugin
-
-
-# ------------------------------------------------------------ measuring
-
-def read_count(path):
-    with open(path, "rb") as f:
-        return struct.unpack("Q", f.read(8))[0]
-
-
-def measure_once(name, plugin, log, counter, directory):
-    """Writes a second, and flushes of the log."""
-    counts = os.path.join(directory, "count")
-    with open(counts, "wb") as f:
-        f.write(bytes(8))
+def measure_new(command, load, figure, options, directory):
+    """What the last measurement has left in the page cache is written first."""
     remove_logs(FILES, directory)
-
-    def command(socket):
-        return (["env", "LD_PRELOAD=" + counter, "DMIO_BENCH_COUNT=" + counts]
-                + nbdkit(socket) + [plugin, log] + FILES)
-
+    os.sync()
     with ExitStack() as stack:
-        server = serve(stack, name, command, directory)
-        before = read_count(counts)
-        figures = measure(server, LOAD, VOLUME, 0, directory)
-        flushes = (read_count(counts) - before) / len(FILES)
+        server = serve(stack, "server", lambda socket: command(options, socket, FILES), directory, pause=0.005)
+        figures = measure(server, load, 0, directory)
         stop(server)
-    return figures.iops, flushes * figures.iops / figures.requests
+    return getattr(figures, figure)
 
 
-def run(name, options, table):
+@contextmanager
+def write_load(options, directory):
+    """Two files on the same disk are written as legs are, all the time."""
+    with ExitStack() as stack:
+        server = serve(stack, "load", lambda socket: dmio(lambda file: file + ",direct=on")(options, socket, FILES),
+                       directory)
+        stack.enter_context(start_load(server, Load("randwrite", BLOCK, 4), 3600, directory))
+        yield
+
+
+def flush_or_fua(name, options, table):
+    """Would a write with FUA be a cheaper commit than a write and a flush?"""
+    with private_directory(options.disk_dir) as directory:
+        progress(name)
+        prepare(["block"], MiB, directory)
+        prepare(FILES, 256 * MiB, directory)
+        measures = {"flush": partial(durable_block, 0, directory),
+                    "FUA": partial(durable_block, os.O_DIRECT | os.O_DSYNC, directory)}
+        comparisons = [Comparison("flush", "FUA", at_most(1.1))]
+        table.figures(name, "latency", in_turn(measures, comparisons, options), comparisons)
+        with write_load(options, directory):
+            table.figures(name + " under load", "latency", in_turn(measures, comparisons, options), comparisons)
+
+
+def first_touch(name, options, table):
+    def compare(what, load, figure, commands, comparisons, **others):
+        progress(name + what)
+        measures = {peer: partial(measure_new, command, load, figure, options, directory)
+                    for peer, command in commands.items()}
+        table.figures(name + what, figure, in_turn({**measures, **others}, comparisons, options), comparisons)
+
     with private_directory(options.disk_dir) as directory:
         check_space(directory, VOLUME * len(FILES), name)
-        progress(name + ": building")
-        counter = build_counter(directory)
-        variants = {
-            "with log": (options.plugin, NEW_LOG),
-            "cleaned at once": (build_variant(options, directory), NEW_LOG),
-            "without": (options.plugin, NO_LOG),
-        }
         progress(name + ": making files")
+        prepare(["block"], MiB, directory)
         prepare(FILES, VOLUME, directory)
-        iops = {peer: [] for peer in variants}
-        flushes = {peer: [] for peer in variants}
-        for n in range(options.brief[0]):
-            for peer, (plugin, log) in variants.items():
-                progress("%s round %d: %s" % (name, n + 1, peer))
-                figures = measure_once(peer, plugin, log, counter, directory)
-                iops[peer].append(figures[0])
-                flushes[peer].append(figures[1])
-    progress("")
-    table.figures(name + "-4k-d32", "iops", iops,
-                  [Comparison("with log", "cleaned at once"),
-                   Comparison("with log", "without"),
-                   Comparison("cleaned at once", "without")])
-    table.figures(name + " flushes of the log", "flushes", flushes, [])
+        compare("-4k-d1", SINGLE, "latency",
+                {"dmio": dmio(log=NEW_LOG), "one log": one_log, "floor": floor,
+                 "round trip": round_trip(VOLUME).command},
+                [Comparison("dmio", "flush", at_most(1.1)), Comparison("one log", "flush"),
+                 Comparison("floor", "flush")],
+                flush=partial(durable_block, 0, directory))
+        both = {"dmio": dmio(log=NEW_LOG), "log=none": dmio(log=NO_LOG)}
+        compare("-4k-d32", RANDOM, "iops", both, [Comparison("dmio", "log=none", at_least(0.7))])
+        compare("-256k-d8", STREAM, "iops", both, [Comparison("dmio", "log=none", at_least(0.7))])
+
+
+def one_log(options, socket, regions):
+    """A mirror whose log has only one copy, where remove_logs finds it."""
+    return dmio(log=NEW_LOG, more=["log=%s.dmlog" % regions[0]])(options, socket, regions)
+
+
+PARTS = [("commit-disk", flush_or_fua), ("first-touch-disk", first_touch)]

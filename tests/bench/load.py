@@ -2,71 +2,46 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 
-"""Load a server with fio's nbd engine, and say how it did."""
+"""Load a server with load.c, and say how it did."""
 
-import json
 import subprocess
 from collections import namedtuple
 
+import helpers
 from servers import MiB, check_alive, child, peak_memory, server_failure, uri
 
-FIO_TIMEOUT = 60                # seconds beyond the time it measures
+LOAD_TIMEOUT = 120              # seconds beyond the time it measures
 
-COMMON = {
-    "name": "bench",
-    "ioengine": "nbd",
-    "thread": 1,                # one process: its id is all there is to end
-    # Visits each block once a pass, in an order that is the same in each
-    # pass, so no two writes in flight ever overlap.  With log=none those
-    # could rightly leave the regions different.
-    "random_generator": "lfsr",
-    "output-format": "json",
-}
+# rw: read, write, randread or randwrite; size: of a request; depth: how many are in flight; requests: how many in all,
+# or 0 for as many as there is time for; stride: they begin at multiples of that, or 0: of size.
+Load = namedtuple("Load", "rw size depth requests stride name", defaults=(0, 0, ""))
 
-# requests: how many; iops, bandwidth: of those a second, and of MiB;
-# latency: the mean, in ms; cost: time for each, in us; peak: MiB, the most
-# memory that the server had since it started.
+# requests: how many; iops, bandwidth: of those a second, and of MiB; latency: the mean, in ms; cost: time for each, in
+# us; peak: MiB, the most memory that the server had since it started.
 Figures = namedtuple("Figures", "requests iops bandwidth latency cost peak")
 
 
-def direction(fio):
-    """What fio reports a load under: "read" or "write"."""
-    return "write" if "write" in fio["rw"] else "read"
+def start_load(server, load, seconds, directory):
+    """A context manager for the process."""
+    argv = [helpers.path["load"], uri(server.socket), load.rw, load.size, load.depth, load.stride or load.size,
+            seconds, load.requests]
+    return child([str(each) for each in argv], directory, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
-def measure(server, fio, volume, seconds, directory):
-    """Load one server, for some seconds if fio has no io_size."""
-    settings = dict(COMMON, uri=uri(server.socket), size=volume, **fio)
-    if "io_size" not in fio:
-        settings.update(time_based=1, runtime="%dms" % round(seconds * 1000))
-    argv = ["fio"] + ["--%s=%s" % item for item in settings.items()]
-    with child(argv, directory, stdout=subprocess.PIPE,
-               stderr=subprocess.PIPE, text=True, errors="replace") as process:
-        try:
-            out, err = process.communicate(timeout=seconds + FIO_TIMEOUT)
-        except subprocess.TimeoutExpired:
-            raise server_failure(server, "fio did not end")
-    check_alive(server)
-    figures = parse(out, fio, peak_memory(server))
-    if process.returncode != 0 or figures is None:
-        raise server_failure(server, "fio failed, status %d\n%s"
-                             % (process.returncode,
-                                "\n".join((err or out).splitlines()[:5])))
-    return figures
-
-
-def parse(out, fio, peak):
-    """The Figures in what fio printed, None if they are not good."""
+def end_load(process, server, load, seconds):
     try:
-        job = json.loads(out[out.index("{"):])["jobs"][0]
-        part = job[direction(fio)]
-        requests, iops = part["total_ios"], part["iops"]
-        latency = part["clat_ns"]["mean"] / 1e6
-    except (ValueError, LookupError):
-        return None
-    if job["error"] != 0 or not requests or not iops:
-        return None
-    if requests * fio["bs"] < fio.get("io_size", 0):
-        return None
-    return Figures(requests, iops, iops * fio["bs"] / MiB, latency,
-                   1e6 / iops, peak)
+        out, err = process.communicate(timeout=seconds + LOAD_TIMEOUT)
+    except subprocess.TimeoutExpired:
+        raise server_failure(server, "the load did not end")
+    check_alive(server)
+    if process.returncode != 0:
+        raise server_failure(server, err.strip())
+    requests, took = map(float, out.split())
+    iops = requests / took
+    return Figures(requests, iops, iops * load.size / MiB, 1e3 * load.depth / iops, 1e6 / iops, peak_memory(server))
+
+
+def measure(server, load, seconds, directory):
+    """Load one server, for some seconds unless the load has a number of requests."""
+    with start_load(server, load, seconds, directory) as process:
+        return end_load(process, server, load, seconds)

@@ -15,17 +15,19 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 
-from cases import Comparison, delaying, nbdkit, uri
-from load import measure
+from cases import delaying, nbdkit, uri
+from load import Load, measure
 from report import progress
+from rounds import Comparison, in_turn
 from servers import (BLOCK, Failure, MiB, check_space, prepare,
                      private_directory, remove_logs, serve, stop)
 
 NAME = "lost-leg"
 VOLUME = 256 * MiB
 FILES = ["first.img", "second.img"]
-LOAD = {"rw": "randwrite", "bs": BLOCK, "iodepth": 32}
+LOAD = Load("randwrite", BLOCK, 32)
 SLOW = delaying("wdelay=5ms")          # so that writes are in flight when it dies
 PATIENCE = 120                  # seconds
 AWAY = "failed", "out of sync"
@@ -62,7 +64,7 @@ def kill_and_serve(stack, server, directory):
     server.process.wait()
     begin = time.monotonic()
     server = serve(stack, server.name,
-                   lambda socket: SLOW(socket, FILES[1]), directory,
+                   lambda socket: SLOW(None, socket, FILES[1]), directory,
                    pause=0.01)
     return begin, server
 
@@ -74,13 +76,12 @@ def lose(plugin, directory):
     remove_logs(FILES, directory)
     with ExitStack() as stack:
         leg = serve(stack, "server of the leg",
-                    lambda socket: SLOW(socket, FILES[1]), directory)
+                    lambda socket: SLOW(None, socket, FILES[1]), directory)
         mirror = serve(stack, "dmio", lambda socket: nbdkit(socket) + [
             plugin, "init=clean", "control=" + control, FILES[0],
             uri(leg.socket)], directory)
         with ThreadPoolExecutor(1) as threads:
-            load = threads.submit(measure, mirror, LOAD, VOLUME, 2 * LEAD,
-                                  directory)
+            load = threads.submit(measure, mirror, LOAD, 2 * LEAD, directory)
             time.sleep(LEAD)
             begin, leg = kill_and_serve(stack, leg, directory)
             wait_for_state(plugin, control, (*AWAY, RECOVERING, PARTIAL))
@@ -95,17 +96,11 @@ def lose(plugin, directory):
 
 def run(name, options, table):
     plugins = {"now": options.plugin, "before": options.before}
-    peers = [peer for peer, plugin in plugins.items() if plugin]
-    figures = [{peer: [] for peer in peers} for _ in FIGURES]
+    progress(name)
     with private_directory(options.dir) as directory:
         check_space(directory, 2 * VOLUME, name)
-        for n in range(options.brief[0]):
-            for peer in peers:
-                progress("%s round %d: %s" % (name, n + 1, peer))
-                for values, seconds in zip(figures,
-                                           lose(plugins[peer], directory)):
-                    values[peer].append(seconds)
-    progress("")
-    for what, values in zip(FIGURES, figures):
-        table.figures("%s: %s" % (name, what), "seconds", values,
-                      [Comparison(peer) for peer in values])
+        times = in_turn({peer: partial(lose, plugin, directory) for peer, plugin in plugins.items() if plugin}, [],
+                        options)
+    for i, what in enumerate(FIGURES):
+        table.figures("%s: %s" % (name, what), "seconds", {peer: [each[i] for each in times[peer]] for peer in times},
+                      [Comparison(peer) for peer in times])

@@ -5,7 +5,7 @@
 # gnuplot -c plot.gp OUTPUT DATA SERIES TITLE XLABEL YLABEL
 #
 # DATA has a header, and tabs between columns: x, its text, and for each of
-# SERIES lines the median, smallest and largest value.
+# SERIES lines the median and the two ends of its spread.
 
 set terminal svg size 720,420 font "sans-serif,13" background "white"
 set output ARG1

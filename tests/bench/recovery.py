@@ -17,15 +17,17 @@ import time
 from contextlib import ExitStack
 from functools import partial
 
-from cases import Aim, Comparison, KiB, Load, nbdkit
-from load import measure
+from cases import KiB, nbdkit
+from load import Load, measure
 from report import progress
+from rounds import Comparison, at_least, at_most, in_turn
 from servers import (BLOCK, FILL, Failure, MiB, check_space, child,
                      peak_memory, prepare, private_directory, remove_logs,
                      serve, stop)
 
 GiB = 1024 * MiB
 TiB = 1024 * GiB
+LARGE = 16 * TiB - GiB          # 16 TiB is too much for ext4
 FILES = ["first.img", "second.img"]
 RECOVERY_TIMEOUT = 600
 
@@ -139,19 +141,17 @@ def full(parent, name, options, table):
         first, second = [os.path.join(directory, f) for f in FILES]
         write_random(first, FULL)
         prepare(FILES[1:], FULL, directory)
-        speed = {"dmio": [], "nbdcopy": []}
-        for n in range(options.brief[0]):
-            progress("%s round %d: dmio" % (name, n + 1))
+
+        def speed(copy):
+            progress(name)
             spoil(second, FULL)
-            speed["dmio"].append(FULL / MiB / recover(options, directory))
-            progress("%s round %d: comparing" % (name, n + 1))
+            seconds = copy(directory)
             check_equal(directory)
-            progress("%s round %d: nbdcopy" % (name, n + 1))
-            spoil(second, FULL)
-            speed["nbdcopy"].append(FULL / MiB / copy_by_nbdcopy(directory))
-    progress("")
-    table.figures(name, "bandwidth", speed,
-                  [Comparison("dmio", "nbdcopy", Aim(">=", 0.8))])
+            return FULL / MiB / seconds
+
+        comparisons = [Comparison("dmio", "nbdcopy", at_least(0.8))]
+        measures = {"dmio": partial(speed, partial(recover, options)), "nbdcopy": partial(speed, copy_by_nbdcopy)}
+        table.figures(name, "bandwidth", in_turn(measures, comparisons, options), comparisons)
 
 
 # ---------------------------------------------------- scrub against cmp
@@ -185,19 +185,17 @@ def scrub(parameters, name, options, table):
         shutil.copyfile(first, second)
         server = start_mirror(stack, options, directory, "init=clean", *parameters)
         wait_in_sync(options, directory)
-        speed = {"dmio": [], "cmp": []}
-        for n in range(options.full[0]):
-            progress("%s round %d" % (name, n + 1))
-            speed["dmio"].append(FULL / MiB / timed(run_scrub, options, directory))
-            speed["cmp"].append(FULL / MiB / timed(check_equal, directory))
+        progress(name)
+        comparisons = [Comparison("dmio", "cmp", at_least(0.8))]
+        measures = {"dmio": lambda: FULL / MiB / timed(run_scrub, options, directory),
+                    "cmp": lambda: FULL / MiB / timed(check_equal, directory)}
+        table.figures(name, "bandwidth", in_turn(measures, comparisons, options), comparisons)
         stop(server)
-    progress("")
-    table.figures(name, "bandwidth", speed, [Comparison("dmio", "cmp", Aim(">=", 0.8))])
 
 
 # --------------------------------------------------- recovery when sparse
 
-THIN = TiB
+THIN = LARGE
 DATA = GiB
 PIECE = 64 * KiB
 
@@ -235,21 +233,19 @@ def thin(parent, name, options, table):
         first, second = [os.path.join(directory, f) for f in FILES]
         make_sparse(first, THIN)
         write_pieces(first)
-        seconds = []
-        for n in range(options.brief[0]):
-            progress("%s round %d" % (name, n + 1))
+
+        def once():
+            progress(name)
             make_sparse(second, THIN)
-            seconds.append(recover(options, directory))
+            seconds = recover(options, directory)
             check_pieces(directory)
-    progress("")
-    table.figures(name, "seconds", {"dmio": seconds},
-                  [Comparison("dmio", aim=Aim("<=", 10))])
+            return seconds
+
+        comparisons = [Comparison("dmio", aim=at_most(15))]
+        table.figures(name, "seconds", in_turn({"dmio": once}, comparisons, options), comparisons)
 
 
 # ---------------------------------------------------------------- start
-
-LARGE = 16 * TiB - MiB          # more is too much for ext4
-
 
 def start_once(options, directory, *parameters):
     """Seconds until the server has answered, and its memory in MiB."""
@@ -263,74 +259,60 @@ def start_once(options, directory, *parameters):
     return seconds, memory
 
 
-def start(parent, parameters, name, options, table):
+def start(parent, size, parameters, name, options, table):
     """A clean mirror that is as large as can be, until it has answered."""
-    seconds, memory = [], []
+    def once():
+        seconds, memory = start_once(options, directory)
+        peaks.append(memory)
+        return seconds
+
+    peaks, comparisons = [], [Comparison("dmio", aim=at_most(1))]
     with private_directory(getattr(options, parent)) as directory:
+        progress(name)
         for file in FILES:
-            make_sparse(os.path.join(directory, file), LARGE)
+            make_sparse(os.path.join(directory, file), size)
         start_once(options, directory, "init=clean", *parameters)
-        for n in range(options.full[0]):
-            progress("%s round %d" % (name, n + 1))
-            figures = start_once(options, directory)
-            seconds.append(figures[0])
-            memory.append(figures[1])
-    progress("")
-    table.figures(name, "seconds", {"dmio": seconds},
-                  [Comparison("dmio", aim=Aim("<=", 1))])
-    table.figures(name + " memory", "peak", {"dmio": memory},
-                  [Comparison("dmio", aim=Aim("<=", 64))])
+        table.figures(name, "seconds", in_turn({"dmio": once}, comparisons, options), comparisons)
+    table.figures(name + " memory", "peak", {"dmio": peaks}, [Comparison("dmio", aim=at_most(64))], exact=True)
 
 
 # -------------------------------------------------------------- clients
 
-LOADS = [Load("%s-4k-d32" % rw, {"rw": rw, "bs": BLOCK, "iodepth": 32})
-         for rw in ("randwrite", "randread")]
-LOADS += [Load("%s-256k-d8" % rw, {"rw": rw, "bs": 256 * KiB, "iodepth": 8})
-          for rw in ("write", "read")]
+CLIENTS = GiB                   # the volume
+LOADS = [(Load(rw, BLOCK, 32, name="%s-4k-d32" % rw), 0.5) for rw in ("randwrite", "randread")]
+LOADS += [(Load("write", 256 * KiB, 8, name="write-256k-d8"), 0.5),
+          (Load("read", 256 * KiB, 8, name="read-256k-d8"), 0.6)]
 
 
 def is_recovering(options, directory):
     return '"recovering"' in dmioctl(options, directory, "status", "--json")
 
 
-def disturb(options, load, directory):
-    """Requests a second during a recovery, and after it."""
-    seconds = options.full[1]
-    remove_logs(FILES, directory)
-    with ExitStack() as stack:
-        server = start_mirror(stack, options, directory, "init=sync")
-        during = measure(server, load.fio, FULL, seconds, directory)
-        if not is_recovering(options, directory):
-            raise Failure("the recovery had ended before the clients did;"
-                          " try fewer --seconds")
-        wait_in_sync(options, directory)
-        after = measure(server, load.fio, FULL, seconds, directory)
-        stop(server)
-    return during.iops, after.iops
+def disturbed(options, server, load, directory):
+    """Requests a second while all of the second leg is copied."""
+    dmioctl(options, directory, "fail", FILES[1])
+    dmioctl(options, directory, "add", "--full", FILES[1])
+    figures = measure(server, load, options.seconds * 4, directory)
+    if not is_recovering(options, directory):
+        raise Failure("the recovery had ended before the clients did; try fewer --seconds")
+    wait_in_sync(options, directory)
+    return figures.iops
 
 
-def clients(parent, name, options, table):
+def clients(name, options, table):
     """What clients get while a region is recovered."""
-    with private_directory(getattr(options, parent)) as directory:
-        check_space(directory, 2 * FULL, name)
-        progress(name + ": making files")
-        prepare(FILES, FULL, directory)
-        results = {load.name: {"recovering": [], "undisturbed": []}
-                   for load in LOADS}
-        for n in range(options.brief[0]):
-            for load in LOADS:
-                progress("%s %s round %d" % (name, load.name, n + 1))
-                during, after = disturb(options, load, directory)
-                results[load.name]["recovering"].append(during)
-                results[load.name]["undisturbed"].append(after)
-        progress(name + ": comparing")
+    with private_directory(options.dir) as directory, ExitStack() as stack:
+        check_space(directory, 2 * CLIENTS, name)
+        progress(name)
+        prepare(FILES, CLIENTS, directory)
+        server = start_mirror(stack, options, directory, "init=clean")
+        for load, bound in LOADS:
+            comparisons = [Comparison("recovering", "undisturbed", at_least(bound))]
+            measures = {"recovering": partial(disturbed, options, server, load, directory),
+                        "undisturbed": lambda: measure(server, load, options.seconds * 4, directory).iops}
+            table.figures("%s-%s" % (name, load.name), "iops", in_turn(measures, comparisons, options), comparisons)
+        stop(server)
         check_equal(directory)
-    progress("")
-    for load, values in results.items():
-        table.figures("%s-%s" % (name, load), "iops", values,
-                      [Comparison("recovering", "undisturbed",
-                                  Aim(">=", 0.5))])
 
 
 # (name, function of (name, options, table)).
@@ -339,10 +321,10 @@ PARTS = [
     ("recovery-full-disk", partial(full, "disk_dir")),
     ("recovery-thin", partial(thin, "dir")),
     ("recovery-thin-disk", partial(thin, "disk_dir")),
-    ("recovery-clients", partial(clients, "dir")),
+    ("recovery-clients", clients),
     ("scrub", partial(scrub, [])),
     ("scrub-integrity", partial(scrub, ["integrity=on"])),
-    ("start-16t", partial(start, "dir", [])),
-    ("start-16t-disk", partial(start, "disk_dir", [])),
-    ("start-16t-integrity", partial(start, "disk_dir", ["integrity=on"])),
+    ("start-1p", partial(start, "dir", 1024 * TiB, [])),
+    ("start-16t-disk", partial(start, "disk_dir", LARGE, [])),
+    ("start-16t-integrity", partial(start, "disk_dir", LARGE, ["integrity=on"])),
 ]

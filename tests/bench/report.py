@@ -10,10 +10,11 @@ import statistics
 import subprocess
 import sys
 
+from helpers import HERE
+from rounds import compare, judge, spread
 from servers import SERVER_TIMEOUT, Failure, file_system, private_directory
 
-HERE = os.path.dirname(os.path.realpath(__file__))
-WIDTH = 40                      # of the table's first column
+WIDTH = 48                      # of the table's first column
 TOP = 12                        # functions listed
 
 # How a figure is printed.
@@ -21,10 +22,10 @@ UNITS = {
     "iops": "%.0f/s",
     "bandwidth": "%.0f MiB/s",
     "latency": "%.3f ms",
-    "cost": "%.1f us",
-    "peak": "%.0f MiB",
+    "cost": "%.2f us",
+    "peak": "%.1f MiB",
     "seconds": "%.2f s",
-    "flushes": "%.0f/s",
+    "number": "%.3f",
 }
 
 
@@ -68,74 +69,53 @@ def io_uring(options):
 
 def print_machine(options):
     print("machine:  %s, load %.2f" % (machine(), os.getloadavg()[0]))
-    print("versions: %s; %s; %s; %s; %s"
+    print("versions: %s; %s; %s; %s"
           % (output("nbdkit", options.plugin, "--version")[-1],
              output("nbdkit", "--version")[0],
              output("qemu-nbd", "--version")[0],
-             output("fio", "--version")[0],
              output("valgrind", "--version")[0]))
     print("io_uring: %s" % io_uring(options))
     print("files:    on %s, those on a disk on %s"
           % (file_system(options.dir), file_system(options.disk_dir)))
-    print("run:      %d rounds of %g s for each figure; %d of %g s for plots"
-          % (options.rounds, options.seconds, *options.brief))
+    print("run:      rounds of %g s, for at most %g s a case" % (options.seconds, options.limit))
 
 
 # ---------------------------------------------------------------- table
 
 class Table:
-    """Prints results as they come, and remembers which aims were met."""
+    """Prints results as they come, and remembers what became of the aims."""
 
     def __init__(self):
-        self.aims = []          # (text, met)
+        self.aims = []          # (text, verdict)
 
     def head(self):
         print()
-        print(self.columns("", "median", "spread", "aim"))
+        print(self.columns("", "median", "spread", "rounds", "aim"))
 
     @staticmethod
-    def columns(what, median, spread, aim):
-        return ("%-*s  %10s  %-20s  %s"
-                % (WIDTH, what, median, spread, aim)).rstrip()
+    def columns(what, median, interval, rounds, aim):
+        return ("%-*s  %10s  %-20s  %6s  %s" % (WIDTH, what, median, interval, rounds, aim)).rstrip()
 
-    def case(self, group, case, results):
-        """results: (load name, peer name) -> Figures of each round."""
-        for load in case.loads:
-            values = {peer: [getattr(f, case.figure) for f in figures]
-                      for (name, peer), figures in results.items()
-                      if name == load.name}
-            name = " ".join(
-                filter(None, ["%s-%s" % (group.name, case.name), load.name]))
-            self.figures(name, case.figure, values, case.comparisons)
-
-    def figures(self, name, figure, values, comparisons):
-        """values: peer name -> one of each round."""
+    def figures(self, name, figure, values, comparisons, exact=False):
+        """values: peer name -> one of each round.  exact: they are counted, and not timed."""
+        progress("")
         print(name)
         for comparison in comparisons:
-            self.comparison(name, comparison, values, figure)
-        unit = UNITS[figure]
-        print("  " + ", ".join(
-            "%s %s" % (peer, unit % statistics.median(rounds))
-            for peer, rounds in values.items()), flush=True)
+            self.comparison(name, comparison, compare(comparison, values), UNITS[figure], exact)
+        print("  " + ", ".join("%s %s" % (peer, UNITS[figure] % statistics.median(rounds))
+                               for peer, rounds in values.items()), flush=True)
 
-    def comparison(self, name, comparison, values, figure):
-        rounds = values[comparison.peer]
-        what, unit = comparison.peer, UNITS[figure]
+    def comparison(self, name, comparison, rounds, unit, exact):
+        what, median, aim = comparison.peer, statistics.median(rounds), comparison.aim
         if comparison.over is not None:
-            rounds = [a / b for a, b in zip(rounds, values[comparison.over])]
-            what, unit = "%s / %s" % (what, comparison.over), "%.2f"
-        median = statistics.median(rounds)
-        print(self.columns(
-            "  " + what, unit % median,
-            "%s..%s" % (unit % min(rounds), unit % max(rounds)),
-            self.verdict("%s: %s" % (name, what), median, comparison.aim)))
-
-    def verdict(self, what, value, aim):
-        if aim is None:
-            return ""
-        met = value >= aim.bound if aim.sign == ">=" else value <= aim.bound
-        self.aims.append((what, met))
-        return "%s %g  %s" % (aim.sign, aim.bound, "met" if met else "MISSED")
+            what, unit = "%s / %s" % (what, comparison.over), "%.3f"
+        ends = (min(rounds), max(rounds)) if exact else spread(rounds)
+        verdict = ""
+        if aim is not None:
+            verdict = judge(rounds, aim, exact)
+            self.aims.append(("%s: %s" % (name, what), verdict))
+            verdict = "%s %g  %s" % (aim.sign, aim.bound, verdict)
+        print(self.columns("  " + what, unit % median, "..".join(unit % each for each in ends), len(rounds), verdict))
 
     def instructions(self, name, counted):
         print(name)
@@ -146,11 +126,10 @@ class Table:
 
     def summary(self):
         if self.aims:
-            print("\n%d of %d aims met"
-                  % (sum(met for _, met in self.aims), len(self.aims)))
-        for what, met in self.aims:
-            if not met:
-                print("  missed: " + what)
+            print("\n%d of %d aims met" % (sum(verdict.startswith("met") for _, verdict in self.aims), len(self.aims)))
+        for what, verdict in self.aims:
+            if verdict != "met":
+                print("  %s: %s" % (verdict.lower(), what))
 
 
 # ---------------------------------------------------------------- plots
@@ -160,10 +139,8 @@ def points(plot, case, peers, results):
     table = {}
     for load in case.loads:
         for peer in peers:
-            rounds = results[load.name, peer.name]
             row = table.setdefault(plot.x(peer, load), {})
-            row[plot.series(peer, load)] = [getattr(figures, plot.y)
-                                            for figures in rounds]
+            row[plot.series(peer, load)] = results[load.name][peer.name]
     return table
 
 
@@ -180,8 +157,7 @@ def draw(case, peers, results, options):
                   sep="\t", file=f)
             for x, row in sorted(table.items()):
                 print(x, plot.tick(x),
-                      *("%g\t%g\t%g" % (statistics.median(row[name]),
-                                        min(row[name]), max(row[name]))
+                      *("%g\t%g\t%g" % (statistics.median(row[name]), *spread(row[name]))
                         for name in series), sep="\t", file=f)
         title = "%s\n%s" % (plot.title, machine())
         run = subprocess.run(

@@ -1,0 +1,145 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Load an NBD server, and print how many requests it has answered, in how many seconds.
+ *
+ *   load URI read|write|randread|randwrite BYTES DEPTH STRIDE SECONDS REQUESTS
+ *
+ * Requests have BYTES and begin at multiples of STRIDE; DEPTH are in flight.  It ends after REQUESTS; if that is 0,
+ * after SECONDS or at SIGTERM.  Each place is visited once in a pass.  All writes of a run have the same data: with
+ * log=none others could rightly leave the regions different, if they overlap while in flight.
+ *
+ * fio can do the same, but needs 0.3 s to begin and end.  On a noisy machine only many rounds of far less than that
+ * give a steady figure.
+ */
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <glib.h>
+#include <libnbd.h>
+
+#define RAMP_USEC 10000         /* of a load for some SECONDS, not counted: the server is starting its threads */
+
+static struct nbd_handle *nbd;
+static bool is_write, is_random;
+static uint64_t bytes, depth, stride, places, sent, answered;
+static uint32_t *order;
+static void **buffers;          /* the first depth - (sent - answered) are free */
+static volatile sig_atomic_t stopped;
+
+static void
+on_signal (int number)
+{
+  stopped = true;
+}
+
+static void
+check (int64_t r)
+{
+  if (r == -1) {
+    fprintf (stderr, "load: %s\n", nbd_get_error ());
+    exit (EXIT_FAILURE);
+  }
+}
+
+/* In the first pass the places are shuffled on the way. */
+static uint64_t
+next_offset (void)
+{
+  uint32_t i = sent % places, other = is_random && sent < places ? i + random () % (places - i) : i;
+  uint32_t place = order[other];
+
+  order[other] = order[i];
+  order[i] = place;
+  return place * stride;
+}
+
+static int
+on_answer (void *buffer, int *error)
+{
+  if (*error != 0) {
+    fprintf (stderr, "load: a request has failed: %s\n", strerror (*error));
+    exit (EXIT_FAILURE);
+  }
+  buffers[depth - (sent - answered++)] = buffer;
+  return 1;
+}
+
+static void
+send_one (void)
+{
+  uint64_t offset = next_offset ();
+  void *buffer = buffers[depth - (++sent - answered)];
+  const nbd_completion_callback done = { .callback = on_answer, .user_data = buffer };
+
+  check (is_write ? nbd_aio_pwrite (nbd, buffer, bytes, offset, done, 0) :
+         nbd_aio_pread (nbd, buffer, bytes, offset, done, 0));
+}
+
+/* Until that time, or until so many requests have been answered since the start. */
+static void
+run (gint64 until, uint64_t requests)
+{
+  while (answered < requests && (until == G_MAXINT64 || (g_get_monotonic_time () < until && !stopped))) {
+    while (sent - answered < depth && sent < requests)
+      send_one ();
+    if (sent > answered)
+      check (nbd_poll (nbd, -1));
+  }
+}
+
+static void
+prepare (const char *uri)
+{
+  int byte = g_random_int_range (1, 128);
+  uint64_t i;
+
+  nbd = nbd_create ();
+  check (nbd == NULL ? -1 : nbd_connect_uri (nbd, uri));
+  places = nbd_get_size (nbd) / stride;
+  order = g_new (uint32_t, places);
+  for (i = 0; i < places; i++)
+    order[i] = i;
+  srandom (g_random_int ());
+  buffers = g_new (void *, depth);
+  for (i = 0; i < depth; i++)
+    buffers[i] = memset (g_malloc (bytes), byte, bytes);
+}
+
+int
+main (int argc, char **argv)
+{
+  uint64_t requests, before;
+  gint64 usec, begun;
+
+  if (argc != 8) {
+    fprintf (stderr, "usage: load URI read|write|randread|randwrite BYTES DEPTH STRIDE SECONDS REQUESTS\n");
+    return EXIT_FAILURE;
+  }
+  is_write = g_str_has_suffix (argv[2], "write");
+  is_random = g_str_has_prefix (argv[2], "rand");
+  bytes = atoll (argv[3]);
+  depth = atoll (argv[4]);
+  stride = atoll (argv[5]);
+  usec = atof (argv[6]) * G_USEC_PER_SEC;
+  requests = atoll (argv[7]);
+  if (requests == 0)
+    signal (SIGTERM, on_signal);
+  prepare (argv[1]);
+  if (requests == 0)
+    run (g_get_monotonic_time () + RAMP_USEC, UINT64_MAX);
+  before = answered;
+  begun = g_get_monotonic_time ();
+  run (requests == 0 ? begun + usec : G_MAXINT64, requests == 0 ? UINT64_MAX : requests);
+  printf ("%" PRIu64 " %.6f\n", answered - before, (double) (g_get_monotonic_time () - begun) / G_USEC_PER_SEC);
+  run (G_MAXINT64, sent);
+  check (nbd_shutdown (nbd, 0));
+  return EXIT_SUCCESS;
+}
