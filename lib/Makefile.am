@@ -135,6 +135,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/mirror-doubt.c \
 	dm-mirror/mirror-failure.c \
 	dm-mirror/mirror-grow.c \
+	dm-mirror/mirror-idle.c \
 	dm-mirror/mirror-keeper.c \
 	dm-mirror/mirror-legs.c \
 	dm-mirror/mirror-mend.c \

@@ -113,6 +113,7 @@ plugin_tests = \
 	plugin/test-failing-region.sh \
 	clients/test-fio-verify.sh \
 	clients/test-hangup.sh \
+	plugin/test-idle.sh \
 	plugin/test-install.sh \
 	plugin/test-integrity.sh \
 	plugin/test-integrity-files.sh \
@@ -304,7 +305,7 @@ unit_test_reserve_chains_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(no_memory))
 
 system_calls = preadv preadv64 preadv2 preadv64v2 pwritev pwritev64 pwritev2 \
 	pwritev64v2 fdatasync fsync fallocate fallocate64 fcntl fcntl64 \
-	lseek lseek64
+	lseek lseek64 pread pread64 pwrite pwrite64
 unit_test_syscalls_SOURCES = unit/test-syscalls.c lib/test-files.h
 unit_test_syscalls_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(system_calls))
 nbd_test_nbd_leaving_LDFLAGS = $(AM_LDFLAGS) $(call wrap,poll)

@@ -35,6 +35,13 @@ clock_date (void)
   return clock_read (CLOCK_REALTIME);
 }
 
+/* clock_date at the kernel's last clock tick, which may be 10 ms ago.  It is the cheapest to read. */
+static inline uint64_t
+clock_tick (void)
+{
+  return clock_read (CLOCK_REALTIME_COARSE);
+}
+
 static inline struct timespec
 clock_timespec (uint64_t nsec)
 {
@@ -52,7 +59,7 @@ clock_await_tick (void)
   unsigned int i;
 
   /* Give up after 20 ms, as the clock may be set back meanwhile. */
-  for (i = 0; i < 20 && clock_read (CLOCK_REALTIME_COARSE) <= before; i++)
+  for (i = 0; i < 20 && clock_tick () <= before; i++)
     nanosleep (&pause, NULL);
 }
 

@@ -154,6 +154,8 @@ struct block_device {
   char *name;
   const struct open_file *file; /* NULL, or shared by the devices that use parts of the same file */
   uint64_t size;                /* atomic: bytes, see bdev_size; a partial last sector is unused */
+  uint64_t needed_size;         /* atomic: its user will not believe it after a restart if it has fewer bytes; or 0.
+                                 * That makes writes to a file cheaper: see regular-file.c */
   bool read_only;
   bool rotational;
   bool endless;                 /* a character device: size is only an upper limit */
@@ -253,9 +255,10 @@ bdev_has_returned (const struct block_device *bdev)
 }
 
 /* Run the operation and wait until it has ended, on a device that is used by system calls.
- * Returns 0 or a positive errno, and the time it took in *NSEC.
+ * Returns 0 or a positive errno.  *NOW is clock_now before, and is set to that afterwards: so operations that follow
+ * each other read the clock only once each.
  */
-extern int bdev_run (struct bdev_io *io, uint64_t *nsec);
+extern int bdev_run (struct bdev_io *io, uint64_t *now);
 
 /* Run a flush that begins after this call, and wait until it has ended, on a device that is
  * used by system calls.  Callers that come while a flush is under way share the next.  Returns

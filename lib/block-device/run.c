@@ -25,18 +25,6 @@
 static unsigned char zeroes[65536]
   __attribute__ ((__aligned__ (DM_IO_PAGE_SIZE)));
 
-/* Read or write all of it.  A part that fails does not stop the others.  Returns the first
- * error.
- */
-static int
-transfer (struct bdev_io *io)
-{
-  struct transfer t;
-
-  transfer_begin (&t, io);
-  return transfer_run (&t);
-}
-
 /* Write, with FUA by the device itself or by a flush afterwards. */
 static int
 write_data (struct bdev_io *io)
@@ -46,23 +34,24 @@ write_data (struct bdev_io *io)
 
   if (then_flush)
     io->flags &= ~DM_IO_FUA;
-  r = transfer (io);
+  r = transfer_all (io);
   return r == 0 && then_flush ? bdev_flush (io->bdev) : r;
 }
 
 static int
 write_zeroes_by_hand (const struct bdev_io *io)
 {
+  uint64_t at, end = io->offset + io->length;
   struct bdev_io part = *io;
-  uint64_t end = io->offset + io->length;
   int r = 0, error = 0;
 
   part.op = DM_IO_WRITE;
   part.flags = 0;
-  while (part.offset < end && r != -EAGAIN) {
-    part.length = MIN (end - part.offset, sizeof zeroes);
+  for (at = io->offset; at < end && r != -EAGAIN; at += sizeof zeroes) {
+    part.offset = at;
+    part.length = MIN (end - at, sizeof zeroes);
     part.data = (struct memory_cursor) { .type = DM_IO_VM, .at.vm = zeroes };
-    r = transfer (&part);
+    r = transfer_all (&part);
     if (error == 0)
       error = r;
   }
@@ -128,7 +117,7 @@ run (struct bdev_io *io)
   if (r < 0 || io->length == 0)
     return r;
   switch (io->op) {
-  case DM_IO_READ: return transfer (io);
+  case DM_IO_READ: return transfer_all (io);
   case DM_IO_WRITE: return write_data (io);
   default: return zero (io);
   }
@@ -150,16 +139,16 @@ note_duration (struct block_device *bdev, uint64_t length, uint64_t nsec)
 }
 
 int
-bdev_run (struct bdev_io *io, uint64_t *nsec)
+bdev_run (struct bdev_io *io, uint64_t *now)
 {
   bool plain_write = io->op == DM_IO_WRITE && io->flags == 0;
-  uint64_t start = clock_now (), length = io->length;
+  uint64_t start = *now, length = io->length;
   int r;
 
   r = run (io);
-  *nsec = clock_now () - start;
+  *now = clock_now ();
   if (plain_write)
-    note_duration (io->bdev, length, *nsec);
+    note_duration (io->bdev, length, *now - start);
   return -r;
 }
 

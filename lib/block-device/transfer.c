@@ -234,30 +234,52 @@ transfer_result (struct transfer *t, ssize_t r)
 }
 
 static ssize_t
-call_device (const struct transfer *t, const struct iovec *iov, int n)
+call_device (const struct bdev_io *io, const struct iovec *iov, int n, uint64_t offset)
 {
-  struct block_device *bdev = t->io->bdev;
+  if (io->op == DM_IO_READ)
+    return io->bdev->ops->readv (io->bdev, iov, n, offset);
+  return io->bdev->ops->writev (io->bdev, iov, n, offset, io->flags & DM_IO_FUA);
+}
 
-  if (t->io->op == DM_IO_READ)
-    return bdev->ops->readv (bdev, iov, n, t->offset);
-  return bdev->ops->writev (bdev, iov, n, t->offset,
-                            t->io->flags & DM_IO_FUA);
+static void
+take_result (struct transfer *t, ssize_t r)
+{
+  unsigned int usec = transfer_result (t, r);
+
+  if (usec > 0)
+    g_usleep (usec);
 }
 
 int
 transfer_run (struct transfer *t)
 {
   struct iovec iov[MAX_IOVECS];
-  unsigned int usec;
   int n;
 
-  while ((n = transfer_next (t, iov, MAX_IOVECS,
-                             TRANSFER_WAIT_FOR_RESERVE)) > 0) {
-    usec = transfer_result (t, call_device (t, iov, n));
-    if (usec > 0)
-      g_usleep (usec);
-  }
+  while ((n = transfer_next (t, iov, MAX_IOVECS, TRANSFER_WAIT_FOR_RESERVE)) > 0)
+    take_result (t, call_device (t->io, iov, n, t->offset));
   return t->error;
+}
+
+/* Nearly all transfers are one buffer, and done by their first call.  So that is made before anything is set up. */
+int
+transfer_all (struct bdev_io *io)
+{
+  bool at_once = io->data.type == DM_IO_VM && io->length <= PART_SIZE && takes_any (io->bdev);
+  struct transfer t;
+  ssize_t r = 0;
+
+  if (at_once) {
+    r = call_device (io, &(struct iovec) { io->data.at.vm + io->data.offset, io->length }, 1, io->offset);
+    if (r == (ssize_t) io->length)
+      return 0;
+  }
+  transfer_begin (&t, io);
+  if (at_once) {
+    begin_part (&t);
+    take_result (&t, r);
+  }
+  return transfer_run (&t);
 }
 
 /* As transfer_retry, but wait before returning true. */

@@ -62,6 +62,9 @@ extern void transfer_undo (struct transfer *t);
 /* Make all calls that are left, and return t->error. */
 extern int transfer_run (struct transfer *t);
 
+/* A whole transfer, by system calls.  Returns its first error, negative, or 0.  IO is used up. */
+extern int transfer_all (struct bdev_io *io);
+
 /* True if the call that returned R should be repeated, after *USEC microseconds: after EINTR
  * always, after EAGAIN for half a minute.  *ATTEMPTS counts, from 0 on.
  */

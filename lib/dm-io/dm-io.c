@@ -129,13 +129,15 @@ note (struct part *part, int error, uint64_t nsec)
                        __ATOMIC_RELAXED);
 }
 
-static void
-run_part (struct part *part)
+/* It begins at BEGUN (clock_now).  Returns when it has ended. */
+static uint64_t
+run_part (struct part *part, uint64_t begun)
 {
-  uint64_t nsec;
-  int error = bdev_run (&part->io, &nsec);
+  uint64_t now = begun;
+  int error = bdev_run (&part->io, &now);
 
-  note (part, error, nsec);
+  note (part, error, now - begun);
+  return now;
 }
 
 static bool
@@ -196,8 +198,6 @@ init_job (struct job *job, const struct dm_io_request *req,
   bool nothing = req->op == DM_IO_DISCARD && !discard_all (num_regions, where);
   unsigned int i;
 
-  sem_init (&job->finished, 0, 0);
-  job->unfinished = 1;
   job->error_bits = 0;
   job->results = req->results;
   job->ways = 0;
@@ -288,7 +288,7 @@ run_for_waiter (struct work *work)
 {
   struct part *part = (struct part *) work;
 
-  run_part (part);
+  run_part (part, clock_now ());
   finished (part->job);
 }
 
@@ -355,24 +355,34 @@ end_ring (struct job *job, struct ring_batch *batch)
     note (part, part->transfer.error, part->transfer.nsec);
 }
 
-/* Returns the error bits. */
-static unsigned long
-run_job (struct job *job)
+static void
+run_copies (struct job *job)
+{
+  struct part *part;
+  uint64_t now = 0;
+
+  for_each_part (part, job, BDEV_COPY)
+    now = run_part (part, now != 0 ? now : clock_now ());
+}
+
+static void
+run_all_ways (struct job *job)
 {
   struct ring_batch batch = { 0 };
-  struct part *own, *part;
+  struct part *own;
 
+  sem_init (&job->finished, 0, 0);
+  job->unfinished = 1;
   start_parts (job);
   begin_ring (job, &batch);
   own = share_out (job);
-  for_each_part (part, job, BDEV_COPY)
-    run_part (part);
+  run_copies (job);
   if (own != NULL)
-    run_part (own);
+    run_part (own, clock_now ());
   end_ring (job, &batch);
   take_back (job);
   wait_finished (job);
-  return job->error_bits;
+  sem_destroy (&job->finished);
 }
 
 /* Returns the error bits. */
@@ -381,12 +391,13 @@ do_it_here (const struct dm_io_request *req, unsigned int num_regions,
             const struct io_region *where)
 {
   struct job job;
-  unsigned long error_bits;
 
   init_job (&job, req, num_regions, where);
-  error_bits = run_job (&job);
-  sem_destroy (&job.finished);
-  return error_bits;
+  if (job.ways == 1U << BDEV_COPY)
+    run_copies (&job);
+  else
+    run_all_ways (&job);
+  return job.error_bits;
 }
 
 /*----------------------------------------------------------------------

@@ -162,6 +162,7 @@ extern void dm_log_get_leg (struct dm_log *log, unsigned int leg,
                             struct dm_log_leg *info);
 /* True if any chunk is dirty. */
 extern bool dm_log_is_dirty (struct dm_log *log);
+extern uint64_t dm_log_count_dirty (struct dm_log *log);
 /* The next dirty chunk from FIRST on, or the number of chunks if there is none. */
 extern uint64_t dm_log_next_dirty (struct dm_log *log, uint64_t first);
 
@@ -242,7 +243,8 @@ extern bool dm_log_is_cut_off (struct dm_log *log);
 /* Call this before these sectors are written.  Sets *ABSENT to the legs that must not be written.
  * When it returns 0, the log has recorded durably that the chunks are dirty (W1), that they are
  * out of sync on the absent legs, and that none of these legs is in sync (W3).  -EIO: no copy can
- * be written; then no leg may be written.  Calls at the same time share one commit.
+ * be written; then no leg may be written.  Calls at the same time share one commit.  Where many chunks
+ * have just been written, that makes up to 64 chunks after these dirty, too.
  */
 extern int dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
                          unsigned long *absent);

@@ -33,6 +33,9 @@
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
+/* See mark_ahead. */
+#define AHEAD_FROM 16
+
 /*----------------------------------------------------------------------
  * Writes
  */
@@ -68,6 +71,31 @@ mark (struct dm_log *log, uint64_t first, uint64_t end, uint64_t now)
   return log_want_lease (log, now) && durable;
 }
 
+/* Locked.  How many of the 64 chunks before this one have been written since the last dm_log_clean_begin. */
+static unsigned int
+count_touched_before (const struct dm_log *log, uint64_t chunk)
+{
+  uint64_t below = (UINT64_C (1) << chunk % 64) - 1;
+
+  return __builtin_popcountll (log->touched[chunk / 64] & below) +
+    (chunk >= 64 ? __builtin_popcountll (log->touched[chunk / 64 - 1] & ~below) : 0);
+}
+
+/* Locked.  A write to these chunks needs a commit.  If many chunks before them have just been written, those after them
+ * will be next, by a stream or by chance: so that commit makes as many of these dirty, too.  They do not count as
+ * touched, so a wrong guess is soon clean again and leads to no further one.  There are no guesses while a leg is
+ * absent, which would have to get these chunks; nor with checksums, which prove less in a dirty chunk (I2).
+ */
+static void
+mark_ahead (struct dm_log *log, uint64_t first, uint64_t end)
+{
+  unsigned int n = first < end && log->absent == 0 && log->sums == 0 ? count_touched_before (log, first) : 0;
+  uint64_t last = MIN (end + n, log->g.chunks);
+
+  for (; n >= AHEAD_FROM && end < last; end = (end | 63) + 1)
+    log_set_word (log, &log->dirty, end / 64, log_bits (end, last));
+}
+
 /* Locked. */
 static void
 count_in_flight (struct dm_log *log, uint64_t first, uint64_t end, int n)
@@ -89,6 +117,7 @@ dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
   pthread_mutex_lock (&log->lock);
   count_in_flight (log, first, end, 1);
   while (!log->dead && !mark (log, first, end, now)) {
+    mark_ahead (log, first, end);
     log_step (log);
     now = clock_date ();
   }

@@ -323,6 +323,19 @@ dm_log_is_dirty (struct dm_log *log)
   return dm_log_next_dirty (log, 0) < log->g.chunks;
 }
 
+uint64_t
+dm_log_count_dirty (struct dm_log *log)
+{
+  uint64_t n = 0;
+  unsigned int i;
+
+  pthread_mutex_lock (&log->lock);
+  for (i = 0; i < log->g.map_words; i++)
+    n += __builtin_popcountll (log->dirty.wanted[i]);
+  pthread_mutex_unlock (&log->lock);
+  return n;
+}
+
 unsigned int
 dm_log_copies (struct dm_log *log, unsigned int *all)
 {

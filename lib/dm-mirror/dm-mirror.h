@@ -138,6 +138,11 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
  */
 extern int dm_mirror_start (struct dm_mirror *mirror);
 
+/* The threads sleep while the mirror is whole, clean and unused.  Requests and changes of legs wake them.  Call this
+ * after a change of the copies of the log, or they follow it only after some seconds.  Does not wait.
+ */
+extern void dm_mirror_rouse (struct dm_mirror *mirror);
+
 /* End the threads, flush the legs, record in the log that they are quiet, and free the mirror,
  * which may be NULL.  No request may be under way.  Waits for I/O.
  */

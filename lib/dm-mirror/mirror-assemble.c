@@ -426,6 +426,8 @@ mirror_assemble (struct dm_mirror *m, unsigned int num_legs,
   if (!start_log (m, &f, error))
     return false;
   set_states (m, &f);
+  FOR_EACH_LEG (leg, mirror_used (m))
+    mirror_need_size (m, leg);
   mirror_begin_doubt (m, f.in_doubt, m->started + f.late);
   for (i = 0; i < m->num_legs; i++)
     m->legs[i].left = now;      /* check_legs has looked at the leg after that */

@@ -26,8 +26,11 @@
 
 #include "dm-mirror/mirror.h"
 
-/* How much one copier takes at once. */
+/* How much one copier takes at once: so many bytes, or this part of the volume if that is more.  Otherwise the holes of
+ * a large volume would fill thousands of batches, each with its flushes.
+ */
 #define ITEM_BYTES (64 * 1024 * 1024)
+#define ITEM_PART 8192
 
 /* A batch ends when it has this many items or bytes, or is this old. */
 #define BATCH_ITEMS 256
@@ -94,8 +97,7 @@ find_item (struct dm_mirror *m, struct mirror_item *item)
 {
   uint64_t end = mirror_chunks (m), first = m->work.cursor, after;
   uint64_t unreconciled = next_unreconciled (m, first);
-  uint64_t most = MAX (ITEM_BYTES / DM_IO_SECTOR_SIZE /
-                       dm_log_chunk (m->log), 1);
+  uint64_t most = MAX (ITEM_BYTES / DM_IO_SECTOR_SIZE / dm_log_chunk (m->log), end / ITEM_PART + 1);
   unsigned long legs = mirror_may_copy_to (m), out_of_sync;
 
   memset (item, 0, sizeof *item);
@@ -131,6 +133,13 @@ begin_pass (struct dm_mirror *m)
   w->in_pass = mirror_recovering (m) != 0 || may_be_unreconciled (m) ||
     find_item (m, &item);
   return w->in_pass;
+}
+
+/* While clients are active only one copier works. */
+static bool
+is_wanted (struct dm_mirror *m, bool busy)
+{
+  return m->work.busy == (busy ? 1 : 0) || !mirror_clients_active (m);
 }
 
 enum finding { NOTHING, ITEM, END_OF_PASS };
@@ -332,16 +341,33 @@ is_of_before (const struct copier *c, unsigned long legs)
   return before;
 }
 
-/* Copy an item in steps, so that little is copied again after an interruption. */
+/* For a copier that is busy. */
+static bool
+is_still_wanted (struct dm_mirror *m)
+{
+  bool wanted;
+
+  pthread_mutex_lock (&m->work.lock);
+  wanted = is_wanted (m, true);
+  pthread_mutex_unlock (&m->work.lock);
+  return wanted;
+}
+
+/* Copy an item in steps, so that little is copied again after an interruption.  Of one that is larger than ITEM_BYTES
+ * the rest is left to the next pass if clients come.
+ */
 static void
 copy_in_steps (struct copier *c, const struct mirror_item *item)
 {
   struct dm_mirror *m = c->mirror;
   uint64_t most = MAX (MIRROR_PIECE / dm_log_chunk (m->log), 1);
+  uint64_t least = MAX (ITEM_BYTES / DM_IO_SECTOR_SIZE / dm_log_chunk (m->log), 1);
   struct mirror_item step = *item;
 
   for (; step.first < item->end && !mirror_must_rest (m, item);
        step.first = step.end) {
+    if (step.first - item->first >= least && !is_still_wanted (m))
+      break;
     if (is_of_before (c, step.out_of_sync))
       end_batch (c);
     /* Begin the batch before looking for zeroes: what is found there must be of the recovery that
@@ -417,11 +443,17 @@ be_idle (struct copier *c)
   pthread_cond_broadcast (&w->changed);
 }
 
-/* While clients are active only one copier works. */
-static bool
-is_wanted (struct dm_mirror *m, bool busy)
+/* Called and returns with work.lock. */
+static void
+await_work (struct dm_mirror *m)
 {
-  return m->work.busy == (busy ? 1 : 0) || !mirror_clients_active (m);
+  if (mirror_is_idle (m)) {
+    pthread_mutex_unlock (&m->work.lock);
+    mirror_sleep_while_idle (m, UINT64_MAX);
+    pthread_mutex_lock (&m->work.lock);
+  }
+  else
+    mirror_wait_until (&m->work.changed, &m->work.lock, clock_now () + PAUSE_NSEC);
 }
 
 static void
@@ -437,7 +469,7 @@ run_copier (struct copier *c)
     found = is_wanted (c->mirror, busy) ? find_work (c->mirror, &item) :
       NOTHING;
     if (found == NOTHING && !busy) {
-      mirror_wait_until (&w->changed, &w->lock, clock_now () + PAUSE_NSEC);
+      await_work (c->mirror);
       continue;
     }
     w->busy += !busy;

@@ -70,8 +70,8 @@ sources (const struct dm_mirror *m)
   return mirror_in_sync (m);
 }
 
-static unsigned int
-choose_source (const struct dm_mirror *m, unsigned long legs)
+unsigned int
+mirror_choose_source (const struct dm_mirror *m, unsigned long legs)
 {
   legs = preferably_not (legs, mirror_offline (m));
   return FIRST (preferably_not (legs, mirror_unflushed (m)));
@@ -140,7 +140,7 @@ read_source (struct dm_mirror *m, unsigned long legs, bool in_part,
 
   *bad = 0;
   while (left != 0) {
-    leg = choose_source (m, left);
+    leg = mirror_choose_source (m, left);
     if (mirror_read_leg (m, leg, buffer, sector, count, &result) != 0) {
       mirror_log_unread (m, leg, sector, count, result.error, "reading from the next region in sync, to copy it");
       if (result.error == EIO && !(mirror_offline (m) & 1UL << leg)) {
@@ -328,7 +328,7 @@ find_extents (const struct piece *p, sector_t at, unsigned long *source,
               struct bdev_extent *extents)
 {
   struct dm_mirror *m = p->mirror;
-  unsigned int leg = choose_source (m, sources (m));
+  unsigned int leg = mirror_choose_source (m, sources (m));
   const struct io_region *r = &m->legs[leg].region;
   uint64_t length = (p->sector + p->count - at) * DM_IO_SECTOR_SIZE;
   int n = bdev_extents (r->bdev, (r->sector + at) * DM_IO_SECTOR_SIZE, length,
@@ -469,7 +469,7 @@ mirror_zero_end (struct dm_mirror *m, struct mirror_item *item)
 {
   sector_t chunk = dm_log_chunk (m->log), sector = item->first * chunk;
   sector_t all = MIN (item->end * chunk, mirror_sectors (m)) - sector, zero = all;
-  unsigned int source = choose_source (m, sources (m));
+  unsigned int source = mirror_choose_source (m, sources (m));
   unsigned long legs = targets_of (m, item) | 1UL << source;
   struct range_lock range;
 

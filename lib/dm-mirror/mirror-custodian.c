@@ -6,6 +6,7 @@
 /* The custodian, a thread.  It flushes the legs and the checksums, marks dirty chunks clean that are idle
  * (W2, I1), records the stamps of the legs, and notices files of legs and of log copies that are deleted or
  * replaced while they are in use.  Copies of the log that have failed are brought into use again.
+ * It finds out when the mirror is idle, and is the only thread that wakes then.
  * state_lock is not held during I/O to legs.
  */
 
@@ -20,6 +21,13 @@
  */
 #define CUSTODIAN_NSEC (2 * NSEC_PER_SEC)
 #define RESTORE_TICKS 5
+/* Under random writes a few chunks are idle by chance in each round.  Less than this part of the dirty ones is not
+ * worth a flush of all legs, except in every so many rounds.
+ */
+#define WORTHWHILE_PART 8
+#define THOROUGH_TICKS 15
+/* The delay while the mirror is idle. */
+#define IDLE_NSEC (10 * NSEC_PER_SEC)
 
 /* The legs that are used.  Sets RECOVERIES for them, which shows later if their states have
  * changed.
@@ -78,8 +86,8 @@ mirror_stamp (struct dm_mirror *m)
 /* Stamps are recorded also if chunks stay dirty.  So if a file is older than its stamp after a
  * crash, it is an old copy, which may miss writes to chunks that are clean.
  */
-void
-mirror_clean (struct dm_mirror *m)
+static void
+clean (struct dm_mirror *m, bool thorough)
 {
   unsigned long legs;
   uint64_t chosen;
@@ -89,7 +97,7 @@ mirror_clean (struct dm_mirror *m)
   chosen = dm_log_clean_begin (m->log);
   if (dm_sum_is_on (m->sums))
     mirror_retake_sums (m);
-  if (chosen == 0)
+  if (chosen == 0 || (!thorough && chosen < dm_log_count_dirty (m->log) / WORTHWHILE_PART))
     return;
   /* state_lock: if a leg is just entering the sets, wait until the log has recorded it. */
   pthread_mutex_lock (&m->state_lock);
@@ -105,6 +113,12 @@ mirror_clean (struct dm_mirror *m)
     dm_log_clean_end (m->log);
   else if (dm_sum_sync (m->sums, true) && dm_log_clean_end (m->log) == 0)
     dm_sum_confirm (m->sums);
+}
+
+void
+mirror_clean (struct dm_mirror *m)
+{
+  clean (m, true);
 }
 
 static void
@@ -138,32 +152,76 @@ tend (struct dm_mirror *m, unsigned int tick)
   unsigned int all;
 
   look_after_files (m);         /* first, as a server may have returned that the log needs */
-  mirror_clean (m);
+  clean (m, tick % THOROUGH_TICKS == 0);
   /* With a majority, one more copy that fails stops the volume: so those that are back are not kept waiting. */
   if ((tick % RESTORE_TICKS == 0 || dm_log_voters (m->log) != 0) && dm_log_copies (m->log, &all) < all)
     dm_log_restore (m->log);
+}
+
+/* Called with state_lock.  The server of a leg can go away at any time, and the keeper has to notice that. */
+static bool
+is_settled (struct dm_mirror *m, unsigned int leg)
+{
+  const struct leg *l = &m->legs[leg];
+
+  if (l->state == DM_MIRROR_REMOVED)
+    return dm_mirror_is_closed (m, leg);
+  return l->state == DM_MIRROR_IN_SYNC && l->replaces < 0 && !bdev_is_away (l->region.bdev) &&
+    l->region.bdev->late == 0 && l->region.bdev->leg_server == NULL;
+}
+
+/* Called with state_lock.  True if no thread has anything to do until somebody uses or changes the mirror. */
+static bool
+is_calm (struct dm_mirror *m)
+{
+  unsigned int all, i;
+
+  for (i = 0; i < m->num_legs; i++)
+    if (!is_settled (m, i))
+      return false;
+  return (m->unflushed | m->in_doubt) == 0 && !__atomic_load_n (&m->unreconciled, __ATOMIC_ACQUIRE) &&
+    !dm_log_is_dirty (m->log) && dm_log_voters (m->log) == 0 && dm_log_copies (m->log, &all) == all &&
+    (!dm_sum_is_on (m->sums) || mirror_sums_are_complete (m));
+}
+
+/* Called and returns with state_lock.  Wait until the next round is due. */
+static void
+await_round (struct dm_mirror *m)
+{
+  uint64_t next;
+  bool idle;
+
+  pthread_mutex_unlock (&m->state_lock);
+  idle = mirror_sleep_while_idle (m, clock_now () + IDLE_NSEC);
+  if (idle && m->sums != NULL && dm_sum_tend (m->sums))
+    dm_mirror_rouse (m);        /* the summer has to go on with that */
+  pthread_mutex_lock (&m->state_lock);
+  next = clock_now () + CUSTODIAN_NSEC;
+  while (!idle && !m->stop && clock_now () < next)
+    mirror_wait_until (&m->state_changed, &m->state_lock, next);
 }
 
 void *
 mirror_custodian (void *arg)
 {
   struct dm_mirror *m = arg;
-  uint64_t copied = 0, next = clock_now ();
+  uint64_t copied = 0;
   unsigned int tick;
 
   pthread_mutex_lock (&m->state_lock);
+  await_round (m);
   for (tick = 1; !m->stop; tick++) {
-    next = MAX (next, clock_now ()) + CUSTODIAN_NSEC;
-    while (!m->stop && clock_now () < next)
-      mirror_wait_until (&m->state_changed, &m->state_lock, next);
-    if (m->stop)
-      break;
     pthread_mutex_unlock (&m->state_lock);
     measure_rate (m, &copied);
     mirror_report_progress (m);
     mirror_report_left_out (m);
     tend (m, tick);
     pthread_mutex_lock (&m->state_lock);
+    if (!m->stop && is_calm (m))
+      mirror_calm_down (m);
+    else
+      dm_mirror_rouse (m);
+    await_round (m);
   }
   pthread_mutex_unlock (&m->state_lock);
   return NULL;

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Three threads, which look at the legs every second.
+/* Three threads, which look at the legs every second, unless the mirror is idle.
  *
  * The keeper fails legs whose device has failed, ends outages (W4) and doubts (S5).  The reviver
  * looks at legs in use whose server was away, retries legs that have failed, closes those that the user
@@ -290,6 +290,7 @@ do_every_second (struct dm_mirror *m, void (*work) (struct dm_mirror *m))
   pthread_mutex_lock (&m->state_lock);
   while (!m->stop) {
     pthread_mutex_unlock (&m->state_lock);
+    mirror_sleep_while_idle (m, UINT64_MAX);
     work (m);
     pthread_mutex_lock (&m->state_lock);
     if (!m->stop)

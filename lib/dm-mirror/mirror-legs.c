@@ -116,6 +116,14 @@ mirror_on_leg (const struct dm_mirror *m, unsigned int i, sector_t sector,
   };
 }
 
+void
+mirror_need_size (const struct dm_mirror *m, unsigned int leg)
+{
+  const struct io_region *r = &m->legs[leg].region;
+
+  __atomic_store_n (&r->bdev->needed_size, (r->sector + mirror_sectors (m)) * DM_IO_SECTOR_SIZE, __ATOMIC_RELEASE);
+}
+
 unsigned long
 mirror_offline (const struct dm_mirror *m)
 {

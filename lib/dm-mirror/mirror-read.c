@@ -31,6 +31,8 @@ choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                                 __ATOMIC_RELAXED));
   if (m->options.policy == DM_MIRROR_READ_FIRST || (legs & (legs - 1)) == 0)
     return mirror_given_first (m, legs);
+  if (mirror_recovering (m) != 0 && __atomic_load_n (&m->rate, __ATOMIC_RELAXED) != 0)
+    legs = read_balance_spare (&m->balance, legs, mirror_choose_source (m, mirror_in_sync (m)));
   return read_balance_choose (&m->balance, legs, sector, count);
 }
 

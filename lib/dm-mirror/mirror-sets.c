@@ -124,6 +124,9 @@ mirror_set_state (struct dm_mirror *m, unsigned int leg,
   l->stuck = false;
   g_free (l->reason);
   l->reason = g_strdup (reason);
+  if (state == DM_MIRROR_IN_SYNC || state == DM_MIRROR_RECOVERING)
+    mirror_need_size (m, leg);
+  dm_mirror_rouse (m);
 }
 
 void

@@ -42,12 +42,6 @@ on_difference (void *context, const struct dm_mirror_difference *d)
   ((struct summer *) context)->without += d->wrong == 0 ? d->count : 0;
 }
 
-static bool
-is_complete (struct dm_mirror *m)
-{
-  return dm_sum_filled (m->sums) * DM_SUM_SECTORS >= mirror_sectors (m);
-}
-
 static void
 tell_complete (struct summer *s)
 {
@@ -77,7 +71,7 @@ fill (struct summer *s)
   if (r == -EAGAIN)
     return false;
   s->without += r == -EIO ? count : 0;
-  complete = is_complete (m);
+  complete = mirror_sums_are_complete (m);
   if (complete || clock_now () >= s->keep_at) {
     dm_sum_sync (m->sums, false);
     s->keep_at = clock_now () + KEEP_NSEC;
@@ -94,11 +88,14 @@ mirror_summer (void *mirror)
   struct dm_mirror *m = mirror;
   bool more;
 
-  s.resumed = dm_sum_filled (m->sums) > 0 && !is_complete (m);
+  s.resumed = dm_sum_filled (m->sums) > 0 && !mirror_sums_are_complete (m);
   pthread_mutex_lock (&m->state_lock);
   while (!m->stop) {
     pthread_mutex_unlock (&m->state_lock);
+    mirror_sleep_while_idle (m, UINT64_MAX);
     more = dm_sum_tend (m->sums) || fill (&s);
+    if (more)
+      dm_mirror_rouse (m);
     pthread_mutex_lock (&m->state_lock);
     if (!more && !m->stop)
       mirror_wait_until (&m->state_changed, &m->state_lock, clock_now () + SLEEP_NSEC);

@@ -109,3 +109,9 @@ mirror_set_sums (struct dm_mirror *m, uint64_t ticket, const void *data, sector_
     dm_sum_set (m->sums, ticket, (sector + done) / DM_SUM_SECTORS, n, sums);
   }
 }
+
+bool
+mirror_sums_are_complete (struct dm_mirror *m)
+{
+  return dm_sum_filled (m->sums) * DM_SUM_SECTORS >= mirror_sectors (m);
+}

@@ -11,7 +11,7 @@
  * - the summer, once there are checksums, which takes those that are missing (mirror-summer.c);
  * - the lease thread, here, which extends the lease while chunks are dirty or a leg recovers.
  * They are separate because each may have to wait long: for a server, a flush or the log.  The
- * copiers sleep on work.changed, all others on state_changed.
+ * copiers sleep on work.changed, all others on state_changed; and all on idle.ended while the mirror is idle.
  */
 
 #include <config.h>
@@ -43,6 +43,7 @@ lease_thread (void *arg)
     pthread_mutex_unlock (&m->state_lock);
     if (dm_log_is_dirty (m->log) || mirror_recovering (m) != 0)
       dm_log_keep_lease (m->log);
+    mirror_sleep_while_idle (m, UINT64_MAX);
     pthread_mutex_lock (&m->state_lock);
   }
   pthread_mutex_unlock (&m->state_lock);
@@ -101,6 +102,7 @@ dm_mirror_set_integrity (struct dm_mirror *m, bool on)
 
   if (dm_sum_is_on (m->sums))
     mirror_make_sum_copies (m);
+  dm_mirror_rouse (m);
   pthread_mutex_lock (&m->state_lock);
   pthread_cond_broadcast (&m->state_changed); /* for the summer */
   pthread_mutex_unlock (&m->state_lock);
@@ -114,6 +116,7 @@ mirror_stop_threads (struct dm_mirror *m)
 
   pthread_mutex_lock (&m->state_lock);
   m->stop = true;
+  dm_mirror_rouse (m);
   pthread_cond_broadcast (&m->state_changed);
   pthread_mutex_unlock (&m->state_lock);
   pthread_mutex_lock (&m->work.lock);

@@ -94,6 +94,13 @@ struct mirror_work {
   bool paused;                  /* atomic: by dm_mirror_set_paused */
 };
 
+/* See mirror-idle.c. */
+struct mirror_idle {
+  pthread_mutex_t lock;
+  pthread_cond_t ended;
+  enum mirror_activity { MIRROR_BUSY, MIRROR_QUIET, MIRROR_IDLE } state; /* atomic */
+};
+
 struct dm_mirror {
   unsigned int num_legs;        /* atomic: slots for legs in use; grows, under state_lock */
   unsigned long existing;       /* atomic: slots with a leg that was not removed; changed under
@@ -154,6 +161,7 @@ struct dm_mirror {
   unsigned int rewrite_losses;  /* losses when these two were last reset: a new loss resets them */
 
   struct mirror_work work;
+  struct mirror_idle idle;
   pthread_mutex_t report_lock;  /* a leaf */
   bool told_refusal;            /* atomic: the last that was told is that writes are refused */
   bool stop;                    /* owned by state_lock: all threads but the copiers have to end */

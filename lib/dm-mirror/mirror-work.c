@@ -23,6 +23,7 @@ mirror_note_request (struct dm_mirror *m)
 {
   if (!__atomic_load_n (&m->active, __ATOMIC_RELAXED))
     __atomic_store_n (&m->active, true, __ATOMIC_RELAXED);
+  dm_mirror_rouse (m);
 }
 
 void
@@ -138,6 +139,7 @@ mirror_stopping (struct dm_mirror *m)
 void
 mirror_wake (struct dm_mirror *m)
 {
+  dm_mirror_rouse (m);
   pthread_mutex_lock (&m->work.lock);
   m->work.not_before = 0;
   pthread_cond_broadcast (&m->work.changed);

@@ -38,7 +38,7 @@
  * work.lock, those of the checksums, and the log's own.  state_lock owns changes of the states and sets of legs; the
  * sets are read without it.  It is held while the log is written, so that changes of states have the same order on
  * disk; but never during I/O to a leg, so that a leg can be dropped without waiting for it.  The lock of the failure
- * log, and report_lock, are leaves.
+ * log, report_lock and idle.lock are leaves.
  */
 
 #include <config.h>
@@ -85,6 +85,8 @@ take_legs (struct dm_mirror *m, unsigned int num_legs,
     mirror_give (m, i);
   }
   m->sectors -= m->sectors % (m->block_size / DM_IO_SECTOR_SIZE);
+  for (i = 0; i < num_legs; i++)
+    mirror_need_size (m, i);
 }
 
 static void
@@ -93,6 +95,8 @@ free_mirror (struct dm_mirror *m)
   unsigned int i;
 
   failure_log_free (m->failures);
+  pthread_cond_destroy (&m->idle.ended);
+  pthread_mutex_destroy (&m->idle.lock);
   pthread_cond_destroy (&m->work.changed);
   pthread_mutex_destroy (&m->work.lock);
   pthread_cond_destroy (&m->state_changed);
@@ -148,6 +152,8 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   pthread_mutex_init (&m->work.lock, NULL);
   init_condition (&m->state_changed);
   init_condition (&m->work.changed);
+  pthread_mutex_init (&m->idle.lock, NULL);
+  init_condition (&m->idle.ended);
   m->work.rate_limit = options->resync_rate;
   m->failures = failure_log_new (DM_IO_MAX_REGIONS);
   if (m->log == NULL)

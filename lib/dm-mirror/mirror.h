@@ -7,6 +7,7 @@
  *
  *   mirror-legs.c       names and I/O of legs
  *   mirror-report.c     tells what happens to legs
+ *   mirror-idle.c       lets the threads sleep while there is nothing to do
  *   mirror-work.c       wakes, slows down, pauses and stops the copiers
  *   mirror-sets.c       sets and states of legs
  *   mirror-doubt.c      chunks in doubt (S5)
@@ -69,6 +70,8 @@ extern unsigned int mirror_given_first (const struct dm_mirror *m,
 extern struct io_region mirror_on_leg (const struct dm_mirror *m,
                                        unsigned int leg, sector_t sector,
                                        sector_t count);
+/* Tell the device of a leg how large it has to be for the next start. */
+extern void mirror_need_size (const struct dm_mirror *m, unsigned int leg);
 /* The legs that are used (in sync or recovering) but cannot be reached now or have failed. */
 extern unsigned long mirror_offline (const struct dm_mirror *m);
 extern bool mirror_device_has_failed (const struct dm_mirror *m, unsigned int leg);
@@ -136,6 +139,20 @@ extern void mirror_report_progress (struct dm_mirror *m);
 extern void mirror_report_refusal (struct dm_mirror *m);
 /* Log what was left out lately, as there were too many lines.  To be called from time to time. */
 extern void mirror_report_left_out (struct dm_mirror *m);
+
+/*----------------------------------------------------------------------
+ * mirror-idle.c
+ */
+
+extern bool mirror_is_idle (const struct dm_mirror *m);
+/* The custodian has found nothing to do.  If it did so last time, too, and nobody has called dm_mirror_rouse since, the
+ * mirror is idle.  Called with state_lock, and not once stop is set.
+ */
+extern void mirror_calm_down (struct dm_mirror *m);
+/* Called with no lock.  Sleep until the mirror is not idle, or UNTIL (clock_now; UINT64_MAX: never).  True if it still
+ * is.
+ */
+extern bool mirror_sleep_while_idle (struct dm_mirror *m, uint64_t until);
 
 /*----------------------------------------------------------------------
  * mirror-work.c
@@ -376,6 +393,8 @@ extern void mirror_set_sums (struct dm_mirror *m, uint64_t ticket, const void *d
 /* How many sectors of DATA come before the first block that does not have its checksum, though that is sure. */
 extern sector_t mirror_count_right (struct dm_mirror *m, const void *data, sector_t sector, sector_t count);
 extern bool mirror_sums_are_sure (struct dm_mirror *m, sector_t sector, sector_t count);
+/* True if they have been filled in for the whole volume. */
+extern bool mirror_sums_are_complete (struct dm_mirror *m);
 
 /* How many of any COUNT sectors come before the first block that is sure not to be zero. */
 extern sector_t mirror_count_zero (struct dm_mirror *m, sector_t sector, sector_t count);
@@ -497,6 +516,9 @@ struct mirror_item {
   unsigned long out_of_sync;    /* neither: the legs to copy to */
   unsigned long sources;        /* set by copying: the legs that were read */
 };
+
+/* The leg of LEGS, which are in sync, that is copied from. */
+extern unsigned int mirror_choose_source (const struct dm_mirror *m, unsigned long legs);
 
 /* The first chunk of the item that does not read as zero on both the source and the targets, or
  * the item's end.  The chunks before it need no copying, so a thin volume is recovered quickly.

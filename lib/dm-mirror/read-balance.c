@@ -40,6 +40,8 @@
 
 /* A stream stays on its leg until the cost of that is this many times the cost of the best leg. */
 #define STREAM_PATIENCE 16
+/* A leg is spared until the cost of the others is this many times its own. */
+#define SPARE_PATIENCE 16
 
 /* A stream is stored as a sector, which is less than 2^55, and below it LEG_BITS with the leg. */
 #define LEG_BITS 6
@@ -131,6 +133,14 @@ read_balance_choose (struct read_balance *b, unsigned long legs,
   decay (b, legs & ~(1UL << best));
   STORE (b->streams[stream], (sector + count) << LEG_BITS | best);
   return best;
+}
+
+unsigned long
+read_balance_spare (const struct read_balance *b, unsigned long legs, unsigned int leg)
+{
+  unsigned long others = legs & ~(1UL << leg);
+
+  return others != 0 && cost (b, soonest (b, others)) <= SPARE_PATIENCE * cost (b, leg) ? others : legs;
 }
 
 void

@@ -39,6 +39,9 @@ extern unsigned int read_balance_choose (struct read_balance *balance,
                                          unsigned long legs,
                                          sector_t sector, sector_t count);
 
+/* LEGS without LEG, unless none of the others can be expected to answer nearly as soon; then LEGS. */
+extern unsigned long read_balance_spare (const struct read_balance *balance, unsigned long legs, unsigned int leg);
+
 /* To be called before and after each read of the leg: OK says if it has succeeded, NSEC how long it
  * took.
  */

@@ -53,6 +53,7 @@ struct control {
   struct job *ended;            /* jobs whose run has returned */
 
   GMainContext *context;
+  GSource *tick;                /* NULL while there are no requests to measure */
   struct rpc *rpc;
   bool stopping;
   struct waits *waits;          /* calls of wait without an answer */
@@ -158,6 +159,7 @@ static void
 end_job (struct control *control, struct job *job)
 {
   pthread_join (job->thread, NULL);
+  dm_mirror_rouse (control->mirror);
   if (job->ok)
     rpc_reply (job->call, status_as_variant (control->mirror));
   else
@@ -400,6 +402,42 @@ begin_to_stop (struct control *control)
   watches_look (control->watches);
 }
 
+/* Attach the source to the context of the control thread. */
+static void
+attach (struct control *control, GSource *source, GSourceFunc callback)
+{
+  g_source_set_callback (source, callback, control, NULL);
+  g_source_attach (source, control->context);
+}
+
+static void
+detach (GSource *source)
+{
+  g_source_destroy (source);
+  g_source_unref (source);
+}
+
+static gboolean
+on_tick (gpointer arg)
+{
+  struct control *control = arg;
+
+  watches_look (control->watches);
+  if (!measure_tick (control->wake_fd))
+    g_clear_pointer (&control->tick, detach);
+  return G_SOURCE_CONTINUE;
+}
+
+static void
+resume_ticks (struct control *control)
+{
+  if (control->tick != NULL)
+    return;
+  measure_resume ();
+  control->tick = g_timeout_source_new_seconds (MEASURE_INTERVAL);
+  attach (control, control->tick, on_tick);
+}
+
 static gboolean
 on_wake (gint fd, GIOCondition condition, gpointer arg)
 {
@@ -419,35 +457,11 @@ on_wake (gint fd, GIOCondition condition, gpointer arg)
     next = ended->next;
     end_job (control, ended);
   }
-  watches_look (control->watches); /* there may be an event */
+  watches_look (control->watches); /* there may be an event, */
+  resume_ticks (control);       /* or a request */
   if (stop && !control->stopping)
     begin_to_stop (control);
   return G_SOURCE_CONTINUE;
-}
-
-static gboolean
-on_tick (gpointer arg)
-{
-  struct control *control = arg;
-
-  measure_tick ();
-  watches_look (control->watches);
-  return G_SOURCE_CONTINUE;
-}
-
-/* Attach the source to the context of the control thread. */
-static void
-attach (struct control *control, GSource *source, GSourceFunc callback)
-{
-  g_source_set_callback (source, callback, control, NULL);
-  g_source_attach (source, control->context);
-}
-
-static void
-detach (GSource *source)
-{
-  g_source_destroy (source);
-  g_source_unref (source);
 }
 
 static void *
@@ -455,13 +469,11 @@ control_thread (void *arg)
 {
   struct control *control = arg;
   GSource *wake = g_unix_fd_source_new (control->wake_fd, G_IO_IN);
-  GSource *tick = g_timeout_source_new_seconds (MEASURE_INTERVAL);
 
   control->context = g_main_context_new ();
   g_main_context_push_thread_default (control->context);
   attach (control, wake, G_SOURCE_FUNC (on_wake));
-  attach (control, tick, on_tick);
-  measure_tick ();
+  resume_ticks (control);
   control->waits = waits_new (control->mirror);
   control->watches = watches_new ();
   events_wake (control->wake_fd);
@@ -474,7 +486,8 @@ control_thread (void *arg)
   watches_free (control->watches);
   waits_free (control->waits);
   detach (wake);
-  detach (tick);
+  g_clear_pointer (&control->tick, detach);
+  measure_resume ();            /* wake_fd is closed soon */
   g_main_context_pop_thread_default (control->context);
   g_main_context_unref (control->context);
   return NULL;

@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include <string.h>
+#include <sys/eventfd.h>
 
 #include <glib.h>
 
@@ -21,10 +22,11 @@
 typedef struct measure measures[DM_IO_MAX_REGIONS][MEASURED_KINDS];
 
 static measures now;            /* atomic */
+static int paused_fd = -1;      /* atomic: see measure_tick */
 
 /* The thread that calls measure_tick owns these: what now was at the last ticks, the latest first. */
 static struct {
-  uint64_t at;                  /* clock_now; 0: there was no such tick */
+  uint64_t at;                  /* clock_now */
   measures counted;
 } ticks[2];
 
@@ -50,12 +52,23 @@ add (uint64_t *counter, uint64_t n)
   __atomic_fetch_add (counter, n, __ATOMIC_RELAXED);
 }
 
+static void
+end_pause (void)
+{
+  int fd = __atomic_exchange_n (&paused_fd, -1, __ATOMIC_ACQUIRE);
+
+  if (fd != -1)
+    eventfd_write (fd, 1);
+}
+
 void
 measure_add (enum dm_io_op op, uint64_t length, const struct dm_io_result *results, unsigned int n)
 {
   struct measure *m;
   unsigned int i;
 
+  if (__atomic_load_n (&paused_fd, __ATOMIC_RELAXED) != -1)
+    end_pause ();
   for (i = 0; i < n; i++) {
     m = &now[i][kind_of (op)];
     if (results[i].error != 0)
@@ -84,7 +97,14 @@ measure_get (unsigned int slot, enum measured kind, struct measure *measure)
 }
 
 void
-measure_tick (void)
+measure_resume (void)
+{
+  __atomic_store_n (&paused_fd, -1, __ATOMIC_RELAXED);
+  ticks[0].at = ticks[1].at = clock_now ();
+}
+
+bool
+measure_tick (int fd)
 {
   unsigned int i, kind;
 
@@ -93,21 +113,23 @@ measure_tick (void)
   for (i = 0; i < DM_IO_MAX_REGIONS; i++)
     for (kind = 0; kind < MEASURED_KINDS; kind++)
       measure_get (i, kind, &ticks[0].counted[i][kind]);
+  if (memcmp (ticks[0].counted, ticks[1].counted, sizeof (measures)) != 0)
+    return true;
+  __atomic_store_n (&paused_fd, fd, __ATOMIC_RELEASE);
+  return false;
 }
 
 double
 measure_get_lately (unsigned int slot, enum measured kind, struct measure *measure)
 {
-  unsigned int tick = ticks[1].at != 0, i;
-  const uint64_t *before = (const uint64_t *) &ticks[tick].counted[slot][kind];
+  const uint64_t *before = (const uint64_t *) &ticks[1].counted[slot][kind];
   uint64_t *after = (uint64_t *) measure;
+  unsigned int i;
 
-  if (ticks[0].at == 0)
-    return 0;
   measure_get (slot, kind, measure);
   for (i = 0; i < COUNTERS; i++)
     after[i] -= before[i];
-  return (double) (clock_now () - ticks[tick].at) / NSEC_PER_SEC;
+  return (double) (clock_now () - ticks[1].at) / NSEC_PER_SEC;
 }
 
 uint64_t

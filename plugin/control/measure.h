@@ -36,12 +36,17 @@ extern void measure_add (enum dm_io_op op, uint64_t length, const struct dm_io_r
 /* What the leg in SLOT has done since the start. */
 extern void measure_get (unsigned int slot, enum measured kind, struct measure *measure);
 
-/* What it has done lately; returns in how many seconds, or 0 if that is not known yet.  To be called by
+/* What it has done lately; returns in how many seconds.  To be called by
  * the thread that calls measure_tick, about every MEASURE_INTERVAL seconds.
  */
 #define MEASURE_INTERVAL 5
 extern double measure_get_lately (unsigned int slot, enum measured kind, struct measure *measure);
-extern void measure_tick (void);
+/* Ticks begin, at the start or after a pause. */
+extern void measure_resume (void);
+/* False if there has been no request lately.  Then the ticks can pause until the next one, which writes to the eventfd
+ * FD, unless measure_resume has been called.
+ */
+extern bool measure_tick (int fd);
 
 extern uint64_t measure_count (const struct measure *measure);
 /* In seconds: the mean, and the time that 99 % did not exceed; 0 if there was no request. */

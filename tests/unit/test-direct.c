@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 
+#include "base/clock.h"
 #include "block-device/file/ring.h"
 #include "direct-regions.h"
 
@@ -221,7 +222,7 @@ ring_read (const struct io_region *where, unsigned char **buf, int *errors)
   struct ring_batch batch = { 0 };
   struct ring_transfer rt[3];
   struct bdev_io io[3];
-  uint64_t nsec;
+  uint64_t now = clock_now ();
   unsigned int i;
   bool ring;
 
@@ -236,7 +237,7 @@ ring_read (const struct io_region *where, unsigned char **buf, int *errors)
   if (ring)
     ring_end (&batch);
   for (i = 0; i < 3; i++)
-    errors[i] = ring ? rt[i].error : bdev_run (&io[i], &nsec);
+    errors[i] = ring ? rt[i].error : bdev_run (&io[i], &now);
 }
 
 /* Sizes inside a block, at the end of one, and nothing at all. */

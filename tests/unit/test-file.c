@@ -336,6 +336,70 @@ test_e3_truncated_read (struct files *f, gconstpointer unused)
   dm_bdev_close (where.bdev);
 }
 
+#define HOLE (SIZE / 4)
+#define NEEDED (SIZE - DM_IO_PAGE_SIZE)
+
+enum noticed_by { BY_READ, BY_EXTENTS, BY_FLUSH, BY_LAST_WRITE, BY_LATER_WRITE, BY_PLACE, NOTICED_WAYS };
+
+static bool
+write_page (struct files *f, struct block_device *bdev, size_t offset)
+{
+  const struct dm_io_request req = vm_request (DM_IO_WRITE, f->data);
+  const struct io_region where = { bdev, offset / SECTOR, DM_IO_PAGE_SIZE / SECTOR };
+
+  return dm_io (&req, 1, &where, NULL) == 0;
+}
+
+static bool
+is_noticed (struct files *f, struct block_device *bdev, enum noticed_by way)
+{
+  const struct io_region where = { bdev, HOLE / SECTOR, 1 };
+  unsigned char buf[SECTOR];
+  const struct dm_io_request req = vm_request (way == BY_READ ? DM_IO_READ : DM_IO_FLUSH, buf);
+  struct bdev_extent extent;
+
+  switch (way) {
+  case BY_EXTENTS:
+    return bdev_extents (bdev, HOLE, SECTOR, &extent, 1) == -EIO;
+  case BY_LAST_WRITE:
+    return !write_page (f, bdev, NEEDED - DM_IO_PAGE_SIZE);
+  case BY_LATER_WRITE:
+    clock_await_tick ();
+    return !write_page (f, bdev, 0);
+  case BY_PLACE:
+    bdev_place (bdev);
+    return bdev_is_away (bdev);
+  default:
+    return dm_io (&req, 1, &where, NULL) == -EIO;
+  }
+}
+
+/* A write within the same tick of the clock as another does not look at the size, and leaves a hole before it.  That is
+ * never taken for data.  If the clock has ticked meanwhile, the test is repeated.
+ */
+static void
+test_truncated_unnoticed (struct files *f, gconstpointer unused)
+{
+  unsigned int way = 0, tries;
+  struct block_device *bdev;
+
+  for (tries = 0; way < NOTICED_WAYS; tries++) {
+    g_assert_cmpuint (tries, <, 1000);
+    g_assert_cmpint (truncate (f->path[0], 0), ==, 0);
+    g_assert_cmpint (truncate (f->path[0], SIZE), ==, 0);
+    bdev = open_ok (f->path[0], 0);
+    bdev->needed_size = NEEDED;
+    g_test_expect_message ("dmio", G_LOG_LEVEL_WARNING, "*/region0*truncated*");
+    g_assert_true (write_page (f, bdev, 0));
+    g_assert_cmpint (truncate (f->path[0], HOLE), ==, 0);
+    if (write_page (f, bdev, SIZE / 2))
+      g_assert_true (is_noticed (f, bdev, way++));
+    g_test_assert_expected_messages ();
+    g_assert_cmpint (stat_of (f->path[0]).st_size, <, NEEDED);
+    dm_bdev_close (bdev);
+  }
+}
+
 /* A write must not make the file grow again: what was lost would look
  * like zeroes.  Nor is the rest of it used, even when it has grown.
  */
@@ -768,6 +832,7 @@ main (int argc, char *argv[])
   add_files_test ("/file/e4-file-size-limit", test_e4_file_size_limit);
   add_files_test ("/file/e3-truncated-read", test_e3_truncated_read);
   add_files_test ("/file/e4-truncated-write", test_e4_truncated_write);
+  add_files_test ("/file/truncated-unnoticed", test_truncated_unnoticed);
   add_files_test ("/file/truncated-revive", test_truncated_revive);
   add_files_test ("/file/stamp", test_stamp);
   g_test_add ("/file/replaced", struct files, NULL, set_up, test_replaced,

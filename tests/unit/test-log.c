@@ -60,6 +60,49 @@ test_w1_many_chunks (void)
   logs_close (&f);
 }
 
+/* The commit for the 17th chunk of a stream is also that for the next 16.  The volume ends the last guess. */
+static void
+test_ahead (void)
+{
+  struct logs f;
+  unsigned int i;
+
+  logs_make (&f, 1);
+  for (i = 0; i < 16; i++)
+    chunk_write (f.log, i);
+  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 16);
+  chunk_write (f.log, 16);
+  g_assert_cmphex (copy_word (&f, 0, DIRTY_BLOCK), ==, (UINT64_C (1) << 33) - 1);
+  logs_clear_traces (&f);
+  for (i = 17; i < 33; i++)
+    chunk_write (f.log, i);
+  logs_assert_trace (&f, "");
+  for (; i < 68; i++)
+    chunk_write (f.log, i);
+  logs_assert_trace (&f, "W3 W3 ");
+  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, CHUNKS);
+  dm_log_clean_begin (f.log);   /* what was only guessed is clean first */
+  g_assert_cmpint (dm_log_clean_end (f.log), ==, 0);
+  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 68);
+  logs_close (&f);
+}
+
+/* A leg that is absent has to get only what was written. */
+static void
+test_ahead_absent (void)
+{
+  struct logs f;
+  unsigned int i;
+
+  logs_make (&f, 1);
+  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  for (i = 0; i < 40; i++)
+    chunk_write (f.log, i);
+  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 40);
+  g_assert_cmpuint (dm_log_out_of_sync (f.log, 1), ==, 40);
+  logs_close (&f);
+}
+
 /* W3, R4: when dm_log_drop returns, the chunk is durably out of sync on the leg, and then the
  * leg's state is.
  */
@@ -708,6 +751,8 @@ main (int argc, char *argv[])
   log_lines_keep ();
   g_test_add_func ("/log/w1-dirty-is-durable", test_w1_dirty_is_durable);
   g_test_add_func ("/log/w1-many-chunks", test_w1_many_chunks);
+  g_test_add_func ("/log/ahead", test_ahead);
+  g_test_add_func ("/log/ahead-absent", test_ahead_absent);
   g_test_add_func ("/log/w3-drop-is-durable", test_w3_drop_is_durable);
   g_test_add_func ("/log/w3-absent-lacks-what-is-dirty-already",
                    test_w3_absent_lacks_what_is_dirty_already);

@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "dm-mirror/mirror.h"
 #include "volume.h"
 
 /* Write to a chunk so often that it is never idle. */
@@ -89,10 +90,31 @@ test_idle (struct volume *v, unsigned int unused)
   g_assert_cmpuint (volume_in_sync (v), ==, LEGS);
 }
 
+/* A write, or a change of a leg, wakes the threads at once; and they work again. */
+static void
+test_rouse (struct volume *v, unsigned int by_write)
+{
+  volume_start (v);
+  AWAIT (mirror_is_idle (v->mirror));
+  if (by_write)
+    g_assert_true (volume_write (v, 1, 0, 1));
+  else
+    g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, 0);
+  g_assert_false (mirror_is_idle (v->mirror));
+  if (!by_write) {
+    g_assert_true (volume_write (v, 1, 0, 1));
+    volume_add_leg (v, 1);
+    volume_await_in_sync (v);
+    volume_assert_alike (v, ALL_LEGS);
+  }
+}
+
 static const struct volume_test tests[] = {
   { "r2-hot-chunk", test_r2_hot, 0, &volume_plain },
   { "idle", test_idle, 0, &volume_plain },
   { "idle/stamped", test_idle, 0, &volume_stamped },
+  { "rouse/write", test_rouse, true, &volume_plain },
+  { "rouse/fail", test_rouse, false, &volume_plain },
 };
 
 int

@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include "base/clock.h"
+#include "dm-mirror/mirror.h"
 #include "doubt.h"
 
 #define PIECES 16
@@ -105,6 +106,23 @@ test_often (struct volume *v, unsigned int unused)
   }
   assert_at_rest (v);
   g_assert_cmpuint (copied (v), ==, 1);
+}
+
+/* Clients read the leg that is not copied from, where they would take the first of two equal ones. */
+static void
+test_spare_source (struct volume *v, unsigned int unused)
+{
+  volume_again (v, 3, PIECES * PIECE, PIECE, BIT (0) | BIT (1), &volume_plain);
+  v->options.policy = DM_MIRROR_READ_BALANCE;
+  volume_start_quiet (v);
+  g_assert_true (mirror_begin_recovery (v->mirror, 2));
+  g_assert_cmpint (leg_state (v, 2), ==, DM_MIRROR_RECOVERING);
+  read_balance_init (&v->mirror->balance);
+  v->mirror->rate = SLOW;       /* as if there were copiers */
+  volume_clear_traces (v);
+  g_assert_cmpint (volume_read (v, 0), >=, 0);
+  g_assert_cmpuint (mock_count (v->legs[0], MOCK_READ), ==, 0);
+  g_assert_cmpuint (mock_count (v->legs[1], MOCK_READ), ==, 1);
 }
 
 /*----------------------------------------------------------------------
@@ -245,6 +263,7 @@ static const struct volume_test tests[] = {
   { "rate/faster", test_faster, 1 << 30, &volume_plain },
   { "rate/slower", test_slower, 0, &volume_plain },
   { "rate/often", test_often, 0, &volume_plain },
+  { "spare-source", test_spare_source, 0, &volume_plain },
   { "pause/copying", test_pause, false, &volume_plain },
   { "pause/asleep", test_pause, true, &volume_plain },
   { "pause/stop", test_recorded, false, &volume_plain },

@@ -570,6 +570,18 @@ test_fuzz_threads (struct fixture *f, gconstpointer unused)
     g_assert_cmpuint (f->balance.legs[i].in_flight, ==, 0);
 }
 
+/* A leg is spared if another is not far slower. */
+static void
+test_spare (struct fixture *f, gconstpointer unused)
+{
+  measure (f, 0, 100 * USEC);
+  measure (f, 1, 500 * USEC);
+  measure (f, 2, 10 * MSEC);
+  g_assert_cmphex (read_balance_spare (&f->balance, 7, 0), ==, 6);
+  g_assert_cmphex (read_balance_spare (&f->balance, 5, 0), ==, 5);
+  g_assert_cmphex (read_balance_spare (&f->balance, 1, 0), ==, 1);
+}
+
 static void
 add (const char *path, void (*test) (struct fixture *, gconstpointer),
      unsigned int data)
@@ -603,6 +615,7 @@ main (int argc, char *argv[])
   add ("/read-balance/stream/leaves-busy-leg", test_stream_leaves, true);
   add ("/read-balance/stream/leaves-failed-leg", test_stream_failed, 0);
   add ("/read-balance/stream/leg-gone", test_stream_leg_gone, 0);
+  add ("/read-balance/spare", test_spare, 0);
   add ("/read-balance/fuzz", test_fuzz, 0);
   add ("/read-balance/fuzz-threads", test_fuzz_threads, 0);
   return g_test_run ();

@@ -14,6 +14,7 @@
 #include <liburing.h>
 #include <sys/wait.h>
 
+#include "base/clock.h"
 #include "ring-faults.h"
 
 /*----------------------------------------------------------------------
@@ -118,13 +119,13 @@ check_pairs (struct rng *rng)
   struct pair pairs[MAX_PAIRS];
   struct ring_transfer rt[MAX_PAIRS];
   struct bdev_io io[MAX_PAIRS];
-  uint64_t length[MAX_PAIRS], nsec;
+  uint64_t length[MAX_PAIRS], now = clock_now ();
 
   for (i = 0; i < n; i++) {
     open_pair (&pairs[i], rng);
     io[i] = pairs[i].io[1];
     length[i] = io[i].length;
-    pairs[i].error = bdev_run (&pairs[i].io[0], &nsec);
+    pairs[i].error = bdev_run (&pairs[i].io[0], &now);
   }
   run_ring (rt, io, n, rng_below (rng, 2));
   for (i = 0; i < n; i++) {
@@ -365,7 +366,7 @@ read_busy (bool ring, unsigned int first, unsigned int second,
     .bdev = bdev, .op = DM_IO_READ, .length = MOCK_SIZE,
     .data = { .type = DM_IO_VM, .at.vm = buf },
   };
-  uint64_t nsec;
+  uint64_t now = clock_now ();
   int error;
 
   fill (mock_data (bdev), MOCK_SIZE, 3);
@@ -376,7 +377,7 @@ read_busy (bool ring, unsigned int first, unsigned int second,
     mock_fault (bdev, &faults[1]);
   if (ring)
     run_ring (&rt, &io, 1, false);
-  error = ring ? rt.error : bdev_run (&io, &nsec);
+  error = ring ? rt.error : bdev_run (&io, &now);
   if (error == 0)
     assert_same (buf, mock_data (bdev), MOCK_SIZE);
   mock_close (bdev);

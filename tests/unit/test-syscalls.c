@@ -131,10 +131,26 @@ transfer (enum call call, transfer_fn real, int fd, const struct iovec *iov,
     return transfer (CALL, __real_##NAME, fd, iov, n, offset, flags);   \
   }
 
+/* pread and pwrite count as preadv and pwritev. */
+#define WRAP_SINGLE(CALL, NAME, AS)                                     \
+  extern ssize_t __wrap_##NAME (int fd, void *data, size_t length,      \
+                                int64_t offset);                        \
+  ssize_t                                                               \
+  __wrap_##NAME (int fd, void *data, size_t length, int64_t offset)     \
+  {                                                                     \
+    const struct iovec iov = { data, length };                          \
+                                                                        \
+    return transfer (CALL, real_##AS, fd, &iov, 1, offset, 0);          \
+  }
+
 WRAP_TRANSFER (PREADV, preadv)
 WRAP_TRANSFER (PREADV, preadv64)
 WRAP_TRANSFER (PWRITEV, pwritev)
 WRAP_TRANSFER (PWRITEV, pwritev64)
+WRAP_SINGLE (PREADV, pread, preadv64)
+WRAP_SINGLE (PREADV, pread64, preadv64)
+WRAP_SINGLE (PWRITEV, pwrite, pwritev64)
+WRAP_SINGLE (PWRITEV, pwrite64, pwritev64)
 WRAP_TRANSFER2 (PREADV, preadv2)
 WRAP_TRANSFER2 (PREADV, preadv64v2)
 WRAP_TRANSFER2 (PWRITEV, pwritev2)

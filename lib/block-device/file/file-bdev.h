@@ -48,6 +48,7 @@ struct file_bdev {
    * lost, so the file is not used any more, even if it grows again.
    */
   bool shrunk;
+  uint64_t checked;             /* atomic: clock_tick when a write last checked the size */
   struct known_data known;
 };
 
@@ -96,9 +97,8 @@ extern int fd_supported (int r);
  */
 extern int file_shrunk (struct file_bdev *f);
 
-/* Returns 0, or -EIO if the file is shorter than when it was opened, or once was.  To be
- * checked before a write: a write beyond the end of a truncated file would succeed, and leave
- * zeroes where data was.
+/* Returns 0, or -EIO if the file is shorter than when it was opened, or once was.  A write beyond the end
+ * of a truncated file succeeds, and leaves zeroes where data was: see regular-file.c.
  */
 static inline int
 file_check_size (struct file_bdev *f)

@@ -21,13 +21,15 @@
 #include "block-device/file/file-bdev.h"
 #include "block-device/file/ring.h"
 
+/* The calls without vectors are cheaper, for small requests noticeably. */
 ssize_t
 fd_readv (struct block_device *bdev, const struct iovec *iov, int iovcnt,
           uint64_t offset)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
 
-  return fd_result (preadv (f->fd, iov, iovcnt, offset));
+  return fd_result (iovcnt == 1 ? pread (f->fd, iov->iov_base, iov->iov_len, offset) :
+                    preadv (f->fd, iov, iovcnt, offset));
 }
 
 /* FUA is done by a flush afterwards (fua_by_flush).  A write with RWF_DSYNC could be given the
@@ -39,7 +41,8 @@ fd_writev (struct block_device *bdev, const struct iovec *iov, int iovcnt,
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
 
-  return fd_result (pwritev (f->fd, iov, iovcnt, offset));
+  return fd_result (iovcnt == 1 ? pwrite (f->fd, iov->iov_base, iov->iov_len, offset) :
+                    pwritev (f->fd, iov, iovcnt, offset));
 }
 
 int

@@ -162,6 +162,7 @@ file_place (struct block_device *bdev)
   struct file_bdev *f = (struct file_bdev *) bdev;
   struct stat open, there;
 
+  file_check_size (f);          /* the last writes may not have; the device fails if it is wrong */
   if (!file_has_path (f) || !file_status (f, &open))
     return BDEV_IN_PLACE;
   if (stat (f->path, &there) == -1) {

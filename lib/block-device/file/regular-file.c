@@ -3,7 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The operations of regular files. */
+/* The operations of regular files.
+ *
+ * A file that somebody has truncated is never read as zeroes.  Those appear when it is written beyond its new end.  So
+ * a write checks the size before.  That system call slows down writes to the page cache.  So those that end before
+ * needed_size (see struct block_device) make it only once in each tick of the clock: the file stays too short after
+ * them, which the next start notices, and so does whatever could see the zeroes, by a check afterwards.
+ */
 
 #include <config.h>
 
@@ -17,13 +23,42 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "block-device/file/file-bdev.h"
 
-/* Check the file before a transfer.  Returns 0 or -EIO. */
-static int
-file_prepare (struct file_bdev *f, enum dm_io_op op)
+static uint64_t
+count_bytes (const struct iovec *iov, int iovcnt)
 {
-  if (op == DM_IO_WRITE)
+  uint64_t n = 0;
+
+  while (iovcnt-- > 0)
+    n += iov[iovcnt].iov_len;
+  return n;
+}
+
+static uint64_t
+needed_size (const struct file_bdev *f)
+{
+  return f->direct ? 0 : __atomic_load_n (&f->common.needed_size, __ATOMIC_ACQUIRE);
+}
+
+/* True if a write up to END has to check the size.  Another user of the file may need less of it. */
+static bool
+must_check (struct file_bdev *f, uint64_t end)
+{
+  uint64_t tick = clock_tick ();
+
+  if (tick == __atomic_load_n (&f->checked, __ATOMIC_RELAXED))
+    return end >= needed_size (f) || f->file == NULL || __atomic_load_n (&f->file->users, __ATOMIC_RELAXED) > 1;
+  __atomic_store_n (&f->checked, tick, __ATOMIC_RELAXED);
+  return true;
+}
+
+/* Check the file before a transfer.  Returns 0 or a negative errno. */
+static int
+file_prepare (struct file_bdev *f, enum dm_io_op op, const struct iovec *iov, int iovcnt, uint64_t offset)
+{
+  if (op == DM_IO_WRITE && must_check (f, offset + count_bytes (iov, iovcnt)))
     return file_check_size (f);
   return __atomic_load_n (&f->shrunk, __ATOMIC_RELAXED) ? -EIO : 0;
 }
@@ -46,12 +81,14 @@ file_readv (struct block_device *bdev, const struct iovec *iov, int iovcnt,
             uint64_t offset)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
-  ssize_t r = file_prepare (f, DM_IO_READ);
+  ssize_t r = file_prepare (f, DM_IO_READ, iov, iovcnt, offset);
+  int error = 0;
 
   if (r == 0)
-    r = file_result (f, DM_IO_READ,
-                     fd_result (preadv (f->fd, iov, iovcnt, offset)));
-  return r;
+    r = file_result (f, DM_IO_READ, fd_readv (bdev, iov, iovcnt, offset));
+  if (needed_size (f) != 0 && r == (ssize_t) count_bytes (iov, iovcnt)) /* else the read is not done yet */
+    error = file_check_size (f);
+  return error < 0 ? error : r;
 }
 
 static ssize_t
@@ -59,9 +96,9 @@ file_writev (struct block_device *bdev, const struct iovec *iov, int iovcnt,
              uint64_t offset, bool fua)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
-  int r = file_prepare (f, DM_IO_WRITE);
+  int r = file_prepare (f, DM_IO_WRITE, iov, iovcnt, offset);
 
-  return r < 0 ? r : fd_result (pwritev (f->fd, iov, iovcnt, offset));
+  return r < 0 ? r : fd_writev (bdev, iov, iovcnt, offset, fua);
 }
 
 static int
@@ -69,7 +106,7 @@ file_ring_prepare (struct block_device *bdev, enum dm_io_op op,
                    const struct iovec *iov, int iovcnt, uint64_t offset,
                    struct io_uring_sqe *sqe)
 {
-  int r = file_prepare ((struct file_bdev *) bdev, op);
+  int r = file_prepare ((struct file_bdev *) bdev, op, iov, iovcnt, offset);
 
   return r < 0 ? r :
     fd_ring_prepare (bdev, op, iov, iovcnt, offset, sqe);
@@ -181,10 +218,8 @@ file_extent (struct file_bdev *f, uint64_t offset, uint64_t length,
     return 0;
   }
   pos = lseek (f->fd, offset, SEEK_DATA);
-  if (pos == -1 && errno == ENXIO) {    /* no data from here to the end */
+  if (pos == -1 && errno == ENXIO)      /* no data from here to the end */
     set_extent (extent, true, length, length);
-    return file_check_size (f);
-  }
   else if (pos == -1 && errno == EINVAL) /* the file system cannot tell: it is data */
     set_extent (extent, false, length, length);
   else if (pos == -1)
@@ -207,16 +242,17 @@ file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
               struct bdev_extent *extents, int max)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
-  int n = 0, r = file_check_size (f);
+  int n = 0, r;
 
-  while (r == 0 && n < max && length > 0) {
+  while (n < max && length > 0) {
     r = file_extent (f, offset, length, &extents[n]);
     if (r < 0)
-      break;
+      return r;
     offset += extents[n].length;
     length -= extents[n].length;
     n++;
   }
+  r = file_check_size (f);
   return r < 0 ? r : n;
 }
 

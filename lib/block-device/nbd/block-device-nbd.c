@@ -77,6 +77,22 @@ has_to_wake (const struct nbdev *nbd)
   return false;
 }
 
+/* Tell libnbd what poll has found on a connection.  It takes only one answer each time.  So those that have come as
+ * well are taken, too, before the lock is released and their threads are woken.  False if the connection has failed.
+ */
+static bool
+notify (struct nbdev *nbd, unsigned int i, struct pollfd *fd)
+{
+  unsigned int left = nbd->in_flight[i];
+
+  while (nbdev_notify (nbd->connections.nbd[i], fd)) {
+    fd->events = nbdev_poll_events (nbd->connections.nbd[i]);
+    if (left-- <= 1 || nbd->broken || poll (fd, 1, 0) <= 0)
+      return true;
+  }
+  return false;
+}
+
 /* Poll, and let libnbd receive and send.  The lock is held before and after, but not
  * during poll.  Polls for at most the timeout of a command: the deadline of a new
  * command is later than that, so sending one need not wake the owner thread.
@@ -118,7 +134,7 @@ wait_for_events (struct nbdev *nbd)
     nbd->readable = nbd->readable || fds[i].revents & POLLIN;
   for (i = 0; r > 0 && i < n && !nbd->broken; i++)
     if (fds[i].revents != 0 &&
-        !nbdev_notify (nbd->connections.nbd[i], &fds[i])) {
+        !notify (nbd, i, &fds[i])) {
       nbdev_set_broken (nbd, nbd_get_errno ());
       if (nbd->why == NULL)     /* else note_shutdown has set it */
         nbd->why = g_strdup (nbd_get_error ());
