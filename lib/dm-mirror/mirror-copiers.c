@@ -10,7 +10,7 @@
  * be copied, and records what it has copied in batches, after a flush of the targets and sources.
  * At the end of a pass, recovering legs on which no chunk is out of sync become legs in sync.  If
  * chunks are left, because they were written or a copy failed meanwhile, another pass follows.
- * While clients are active only one copier works, half of the time.  While recovery is paused,
+ * While clients are active only one copier works, a third of the time.  While recovery is paused,
  * passes find nothing to copy, but legs that lack nothing still join.
  *
  * Locks: work.lock owns the position of the copiers.  Below it only the log's lock is taken.  The

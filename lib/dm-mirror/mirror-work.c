@@ -75,7 +75,7 @@ mirror_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
   limit = w->rate_limit;
   until = keep_rate (w, now, bytes);
   if (mirror_clients_active (m))
-    polite += MIN (now - begun, NSEC_PER_SEC);
+    polite += MIN (2 * (now - begun), NSEC_PER_SEC);
   while (!w->stop && mirror_may_copy_to (m) != 0 && clock_now () < MAX (until, polite)) {
     mirror_wait_until (&w->changed, &w->lock, MAX (until, polite));
     if (w->rate_limit != limit)

@@ -160,7 +160,7 @@ extern bool mirror_sleep_while_idle (struct dm_mirror *m, uint64_t until);
 
 struct mirror_item;
 
-/* Note that a client has sent a request: copiers leave it half of the time for a while. */
+/* Note that a client has sent a request: copiers leave it most of the time for a while. */
 extern void mirror_note_request (struct dm_mirror *m);
 extern bool mirror_clients_active (struct dm_mirror *m);
 /* True if the copiers have to end. */
@@ -179,7 +179,7 @@ extern unsigned long mirror_may_copy_to (const struct dm_mirror *m);
 extern bool mirror_must_rest (struct dm_mirror *m, const struct mirror_item *item);
 
 /* A copier has copied BYTES since BEGUN (clock_now).  Wait until rate_limit allows the next copy
- * and, if clients are active, for as long as this one took, so that they have half of the time.
+ * and, if clients are active, for twice as long as this one took: they have two thirds of the time.
  * Returns earlier if the copiers are stopped or paused.
  */
 extern void mirror_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes);
