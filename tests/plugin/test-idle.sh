@@ -41,7 +41,7 @@ wait_for is '.legs[2].state == "in sync"' false
 dmioctl remove c.img
 client "write 0 4096 1"
 is '.legs[0].writes.rate > 0' true
-wait_for is '.legs[0].writes.rate' 0
+wait_for is '.legs[0].writes.rate == 0' true
 wait_for is_asleep
 stop_server
 same a.img b.img
