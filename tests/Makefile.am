@@ -428,15 +428,13 @@ EXTRA_DIST = \
 	bench/first_touch.py \
 	bench/floor.c \
 	bench/helpers.py \
+	bench/large_volume.py \
 	bench/load.c \
 	bench/load.py \
 	bench/lost_leg.py \
 	bench/plot.gp \
 	data/log-version-1-clean \
 	data/log-version-1-dirty \
-	bench/plots/block-size.svg \
-	bench/plots/depth.svg \
-	bench/plots/regions.svg \
 	bench/recovery.py \
 	bench/report.py \
 	bench/rounds.py \
