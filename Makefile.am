@@ -5,7 +5,22 @@
 ACLOCAL_AMFLAGS = -I m4
 SUBDIRS = lib plugin examples tests
 
-EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .editorconfig .ci/run
+EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .editorconfig .ci/run \
+	docs/clients.md \
+	docs/dmio-control.pod \
+	docs/dmio.pod \
+	docs/failover.md \
+	docs/operating.md \
+	docs/troubleshooting.md
+
+man_MANS = docs/dmio-control.7 docs/dmio.7
+CLEANFILES = $(man_MANS)
+
+SUFFIXES = .pod .7
+.pod.7:
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(POD2MAN) --utf8 --section=7 --center="dmio" \
+	  --release="dmio $(PACKAGE_VERSION)" --name=$(*F) \
+	  --errors=die $< > $@.tmp && mv $@.tmp $@
 
 # nbdkit's own plugin directory is outside of the prefix.
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-plugindir='$${libdir}/nbdkit/plugins'

@@ -11,9 +11,6 @@ mirror_three_files_SOURCES = mirror-three-files.c
 mirror_three_files_LDADD = ../lib/libdmio.la
 
 EXTRA_DIST = \
-	building.md \
-	clients.md \
-	failover/README.md \
 	failover/dmio \
 	failover/kubernetes.yml \
 	functions.sh \
@@ -35,8 +32,10 @@ EXTRA_DIST = \
 	packaging/debian/dmioctl.lintian-overrides \
 	packaging/debian/dmioctl.postrm \
 	packaging/debian/libdmio-dev.install \
+	packaging/debian/libdmio-dev.examples \
 	packaging/debian/libdmio0.install \
 	packaging/debian/libdmio0.symbols \
+	packaging/debian/nbdkit-plugin-dmio.dirs \
 	packaging/debian/nbdkit-plugin-dmio.docs \
 	packaging/debian/nbdkit-plugin-dmio.examples \
 	packaging/debian/nbdkit-plugin-dmio.install \
@@ -44,6 +43,7 @@ EXTRA_DIST = \
 	packaging/debian/nbdkit-plugin-dmio.prerm \
 	packaging/debian/rules \
 	packaging/debian/source/format \
+	packaging/debian/unlink-absent \
 	quickstart.sh \
 	speed.md \
 	systemd/dmio@.service \

@@ -72,4 +72,4 @@ run nbdkit -U - ./dmio.so b.img a.img control=control.sock --run "
 run cmp a.img b.img
 echo "The regions are equal again."
 
-step "It works.  Now read README.md and 'man plugin/nbdkit-dmio-plugin.1'"
+step "It works.  Now read README.md and 'man -l docs/dmio.7'"

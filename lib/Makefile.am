@@ -188,7 +188,7 @@ pkgconfig_DATA = libdmio.pc
 
 man_MANS = dm-log/dmio-log.5 dm-sum/dmio-sum.5 dm_io.3 libdmio.3
 CLEANFILES = $(man_MANS)
-EXTRA_DIST = libdmio.map failures.md dm-log/dmio-log.pod dm-sum/dmio-sum.pod dm_io.pod libdmio.pod
+EXTRA_DIST = libdmio.map dm-log/dmio-log.pod dm-sum/dmio-sum.pod dm_io.pod libdmio.pod
 
 SUFFIXES = .pod .3 .5
 .pod.3:

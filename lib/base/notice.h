@@ -14,7 +14,7 @@
 
 #include <glib.h>
 
-/* dmioctl(1) describes each.  The table in notice.c has their names, and how grave they are. */
+/* dmio-control(7) describes each.  The table in notice.c has their names, and how grave they are. */
 enum notice_kind {
   NOTICE_LEG_IN_SYNC,
   NOTICE_LEG_RECOVERING,

@@ -29,7 +29,7 @@ extern uint64_t events_count (enum notice_kind kind);
 /* True if there are events after number SINCE. */
 extern bool events_are_new (uint64_t since);
 
-/* Returns the result of the method events, see dmioctl(1), floating.  It has the events after SINCE, or
+/* Returns the result of the method events, see dmio-control(7), floating.  It has the events after SINCE, or
  * the first of them if there are many; or none if SINCE is UINT64_MAX.
  */
 extern GVariant *events_as_variant (uint64_t since);

@@ -30,7 +30,7 @@ extern bool scrub_pause (char **error);
 extern bool scrub_resume (char **error);
 extern bool scrub_stop (char **error);
 
-/* Return what dmioctl(1) describes, floating: a part of the method status, null if there was no scrub yet;
+/* Return what dmio-control(7) describes, floating: a part of the method status, null if there was no scrub yet;
  * and the result of the method scrub.
  */
 extern GVariant *scrub_as_variant (void);

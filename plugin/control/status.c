@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The status of a mirror for the control protocol; dmioctl(1) describes it. */
+/* The status of a mirror for the control protocol; dmio-control(7) describes it. */
 
 #include <config.h>
 

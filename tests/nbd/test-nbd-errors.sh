@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # Errors that an NBD server answers: the client sees what the table in
-# README.md says, the log names region, operation and errno, the other regions
+# nbdkit-dmio-plugin(1) says, the log names region, operation and errno, the other regions
 # have the data, and a read that fails is answered by another region.
 
 # shellcheck source=lib/functions.sh

@@ -5,7 +5,7 @@
 #
 # One of three regions fails, in turn the first, the second and the third, in
 # ways that real ones do: ENOSPC, EFBIG, EROFS, EIO.  The client sees the error
-# of the table in README.md; a log line names the region, its spec, the
+# of the table in nbdkit-dmio-plugin(1); a log line names the region, its spec, the
 # operation, offset, length and errno text; the other two regions hold the data;
 # and reads never come from the one that missed a write, even if it is named
 # first and works again.
