@@ -37,15 +37,16 @@ for machine in north south west; do
   ip -n $machine link set cable up
   truncate -s 64M $machine.img
   # With more threads Debian 12's nbdkit may abort when a connection is cut.
-  serve ip netns exec $machine nbdkit -f --exit-with-parent -t 1 \
+  serve ip netns exec $machine nbdkit -f --exit-with-parent -t 1 -i 10.0.$n.2 \
     file $machine.img
   await nbdinfo --size nbd://10.0.$n.2
 done
 
 step "Mirror a volume over all three with one command"
 uri="nbd+unix:///?socket=mirror.sock"
+# On real machines, put the two copies of the log on different disks, and use TLS: see tls-psk.sh.
 serve nbdkit -f --exit-with-parent -U mirror.sock "$dmio" \
-  nbd://10.0.1.2 nbd://10.0.2.2 nbd://10.0.3.2 log=mirror.dmlog init=clean \
+  nbd://10.0.1.2 nbd://10.0.2.2 nbd://10.0.3.2 log=one.dmlog log=two.dmlog init=clean \
   control=control.sock timeout=3 2>mirror.log
 await nbdinfo --size "$uri"
 
