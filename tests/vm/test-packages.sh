@@ -18,6 +18,7 @@ requires debootstrap debootstrap
 requires dpkg-buildpackage build-essential
 requires dh debhelper
 requires lintian lintian
+requires python3 python3
 if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
   # shellcheck source=vm/functions.sh
   . "$srcdir/vm/functions.sh"
@@ -56,15 +57,29 @@ inside sh -e -x -c '
   nbdkit -U - dmio a.img b.img init=clean --run "nbdcopy data \$uri"
   cmp data a.img
   cmp data b.img'
-for page in nbdkit-dmio-plugin dmioctl dmio-log dmio-sum libdmio dm_io; do
+for page in dmio dmio-control nbdkit-dmio-plugin nbdkit-dmio-leg-plugin dmioctl dmio-log dmio-sum \
+            libdmio dm_io; do
   inside man "$page" > page.text
   grep -q DESCRIPTION page.text
 done
 
+# The other pages, with links that work there, and the places that the manual names.
+doc=system/usr/share/doc/nbdkit-plugin-dmio
+for page in "$srcdir"/../docs/*.md; do
+  [ -s "$doc/docs/${page##*/}" ]
+  grep -F "](docs/${page##*/})" "$doc/README.md"
+done
+bounded python3 "$srcdir/docs/check-pages.py" "$doc"
+# A link to an example is never turned into text for want of the example.
+diff <(cd "$srcdir/.." && grep -o '](\.\./examples/[^)]*)' docs/{clients,failover,operating}.md) \
+     <(cd "$doc" && grep -o '](\.\./examples/[^)]*)' docs/{clients,failover,operating}.md)
+[ -d system/etc/dmio ]
+[ -d system/var/lib/dmio ]
+inside /usr/lib/ocf/resource.d/dmio/dmio meta-data > agent.xml
+
 if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
   rm system/srv/*
   truncate -s 10M system/srv/{a,b}.img
-  mkdir system/etc/dmio
   sed 's,^/srv/one/,/srv/,; s,^/srv/two/,/srv/,; $a init=clean' "$srcdir/../examples/systemd/example.conf" > \
     system/etc/dmio/disk1.conf
   cat > system/etc/dmio/event <<'SCRIPT'
@@ -90,7 +105,7 @@ UNIT
   build_vm
   start_vm user,id=net "dmio.scenario=system" -drive file=disk.img,format=raw,if=virtio,cache=unsafe
   end_vm
-  rm -r system/etc/dmio system/etc/systemd/system{,/multi-user.target.wants}/dmio-test.service
+  rm -r system/etc/dmio/* system/etc/systemd/system{,/multi-user.target.wants}/dmio-test.service
 fi
 
 inside dpkg -L nbdkit-plugin-dmio dmioctl libdmio0 libdmio-dev | sort -u > files
