@@ -7,10 +7,12 @@ SUBDIRS = lib plugin examples tests
 
 EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .editorconfig .ci/run \
 	docs/clients.md \
+	docs/design.md \
 	docs/dmio-control.pod \
 	docs/dmio.pod \
 	docs/failover.md \
 	docs/operating.md \
+	docs/performance.md \
 	docs/troubleshooting.md
 
 man_MANS = docs/dmio-control.7 docs/dmio.7

@@ -45,7 +45,6 @@ EXTRA_DIST = \
 	packaging/debian/source/format \
 	packaging/debian/unlink-absent \
 	quickstart.sh \
-	speed.md \
 	systemd/dmio@.service \
 	systemd/dmio@.socket \
 	systemd/dmio-monitor@.service \
