@@ -67,7 +67,7 @@ struct dm_log_leg {
   uint64_t until;               /* nsec since 1970; 0: not written since */
 };
 
-/* A copy of the log.  The region needs dm_log_copy_sectors; its device stays the caller's, and
+/* A copy of the log.  The region needs dm_log_least_sectors; its device stays the caller's, and
  * open until dm_log_free.  All copies that have dm_log_new_copy_sectors record the places of all
  * copies, so that a message can say where a missing one is.  Nothing else depends on the places.
  */
@@ -80,9 +80,11 @@ struct dm_log_copy {
 
 /* The default chunk size, in sectors: a power of two. */
 extern sector_t dm_log_default_chunk (sector_t volume);
-/* The size that a copy of a new log needs, in sectors, for any number of legs.  0: no log can have
- * such chunks.
+/* The size that a copy needs, in sectors, for any number of legs.  0: no log can have such chunks.
+ * What a region has beyond that is taken as room for the volume to grow.
  */
+extern sector_t dm_log_least_sectors (sector_t volume, sector_t chunk);
+/* The same with all the room to grow that a new log takes. */
 extern sector_t dm_log_copy_sectors (sector_t volume, sector_t chunk);
 /* The size that a new copy should get: with room for the places of all copies. */
 extern sector_t dm_log_new_copy_sectors (sector_t volume, sector_t chunk);
@@ -150,9 +152,9 @@ extern sector_t dm_log_volume (struct dm_log *log);
 /* These never change.  The UUID is the log's own string. */
 extern sector_t dm_log_chunk (const struct dm_log *log);
 extern const char *dm_log_uuid (const struct dm_log *log);
-/* The sizes of a copy of this log, as dm_log_copy_sectors and dm_log_new_copy_sectors for a new one.
+/* The sizes of a copy of this log, as dm_log_least_sectors and dm_log_new_copy_sectors for a new one.
  */
-extern void dm_log_copy_sizes (const struct dm_log *log, sector_t *least,
+extern void dm_log_copy_sizes (struct dm_log *log, sector_t *least,
                                sector_t *whole);
 
 /* The number of slots.  Some may be VACANT. */
@@ -475,6 +477,10 @@ extern int dm_log_grow (struct dm_log *log, sector_t volume, const sector_t *sec
                         const struct bdev_stamp *stamps);
 /* The largest volume for which the log has room. */
 extern sector_t dm_log_largest (const struct dm_log *log);
+/* The largest volume for which all its copies have room.  If that is less, *SMALLEST is the name of
+ * the copy that sets the limit, the log's own string; else NULL.  SMALLEST may be NULL.
+ */
+extern sector_t dm_log_growth_limit (struct dm_log *log, const char **smallest);
 
 /* Old writes may land until then (clock_now) on a leg that was removed, and on what is in its place (S5). */
 extern void dm_log_note_late (struct dm_log *log, uint64_t until);

@@ -35,6 +35,15 @@ log_name_of_find (const struct log_finds *f, const struct log_find *find)
   return f->copies[find - f->find].name;
 }
 
+struct log_geometry
+log_layout_of_find (const struct log_find *find)
+{
+  struct log_geometry layout;
+
+  log_geometry_init (&layout, find->super.volume, find->super.chunk, find->super.map_blocks);
+  return layout;
+}
+
 /* There is a valid copy, so others that are not valid only get a warning. */
 static bool
 judge_invalid (struct log_finds *f)
@@ -66,7 +75,8 @@ judge_none (struct log_finds *f)
     else if (find->what == LOG_FIND_CORRUPT)
       log_refuse (f->error, "log copy %s: it has no valid superblock and is not "
                   "empty; name a valid copy of the log or, if there is none, "
-                  "remove this one and make a new mirror with init=",
+                  "remove this one (if it is not a whole file, fill it with zeroes) "
+                  "and make a new mirror with init=",
                   log_name_of_find (f, find));
     if (*f->error != NULL)
       break;
@@ -131,8 +141,9 @@ check_same_log (struct log_finds *f, const struct log_find *find)
                 log_name_of_find (f, find), log_name_of_find (f, f->ruling), uuid, ruling);
     return false;
   }
-  /* The volume may have grown since an outdated copy was used. */
-  if (a->map_blocks != b->map_blocks || a->chunk != b->chunk) {
+  /* The volume may have grown since an outdated copy was used, beyond the room that it has. */
+  if (a->chunk != b->chunk ||
+      (a->epoch == b->epoch && a->map_blocks < log_least_blocks (b->volume, b->chunk))) {
     log_refuse (f->error, "log copies %s and %s are of one mirror, but say "
                 "different things of the volume: %u and %u blocks of %d chunks, each of "
                 "%" PRIu64 " and %" PRIu64 " sectors; remove the "

@@ -99,12 +99,15 @@ new_epoch (struct dm_log *log)
 static unsigned long
 put_super (struct dm_log *log, unsigned long copies)
 {
-  unsigned long failed;
+  unsigned long failed = 0, left, same;
 
-  log_encode_super (log->writer.buffer, &log->super, log->writer.checksum);
   log->may_have_heard |= copy_numbers (log, copies);
-  failed = log_copies_io (log, &log->writer, copies, DM_IO_WRITE, DM_IO_FUA,
-                          LOG_SUPER_AT, 1);
+  for (left = copies; left != 0; left &= ~same) {
+    same = log_same_layout (log, left);
+    log->super.map_blocks = log->copies[__builtin_ctzl (same)].layout.map_blocks;
+    log_encode_super (log->writer.buffer, &log->super, log->writer.checksum);
+    failed |= log_copies_io (log, &log->writer, same, DM_IO_WRITE, DM_IO_FUA, LOG_SUPER_AT, 1);
+  }
   for (copies &= ~failed; copies != 0; copies &= copies - 1)
     log->copies[__builtin_ctzl (copies)].newest ^= 1;
   return failed;

@@ -291,7 +291,7 @@ dm_log_add_copy (struct dm_log *log, const struct dm_log_copy *copy)
   else if (c->too_small)
     g_warning ("log copy %s: it is not used: it has %" PRIu64 " sectors, but "
                "%u are needed", copy->name, copy->region.count,
-               log->g.blocks * LOG_BLOCK_SECTORS);
+               c->layout.blocks * LOG_BLOCK_SECTORS);
 }
 
 /* Returns those of COPIES that are in use now.  The caller has set restoring. */

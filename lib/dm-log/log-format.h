@@ -64,6 +64,16 @@ extern bool log_geometry_init (struct log_geometry *g, sector_t volume,
 extern unsigned int log_least_blocks (sector_t volume, sector_t chunk);
 /* The volume gets another size.  False, and no change, if the bitmaps have no room for that. */
 extern bool log_geometry_resize (struct log_geometry *g, sector_t volume);
+/* Give up as much room to grow as a copy of so many sectors has to.  False if it is too small
+ * even without any: then *G is the smallest geometry of its volume.
+ */
+extern bool log_geometry_fit (struct log_geometry *g, sector_t sectors);
+/* The size of a copy, without LOG_WHERE. */
+static inline sector_t
+log_copy_sectors (const struct log_geometry *g)
+{
+  return (sector_t) g->blocks * LOG_BLOCK_SECTORS;
+}
 /* The number of blocks that a copy with this many legs uses, without LOG_WHERE. */
 extern unsigned int log_used_blocks (const struct log_geometry *g,
                                      unsigned int num_legs);
@@ -77,6 +87,8 @@ struct log_place {
 };
 extern struct log_place log_place (const struct log_geometry *g,
                                    unsigned int block);
+/* The reverse, for blocks of bitmaps and descriptions.  G must have that block. */
+extern unsigned int log_block_at (const struct log_geometry *g, struct log_place place);
 /* The first block of a slot: the description of a leg, not always of the one in this slot. */
 extern unsigned int log_leg_at (const struct log_geometry *g,
                                 unsigned int slot);

@@ -63,6 +63,19 @@ log_geometry_init (struct log_geometry *g, sector_t volume, sector_t chunk,
   return true;
 }
 
+/* The places of the copies count for more than a part of the room to grow. */
+bool
+log_geometry_fit (struct log_geometry *g, sector_t sectors)
+{
+  const unsigned int least = blocks_for (g->chunks);
+
+  if (log_copy_sectors (g) <= sectors)
+    return true;
+  while (g->map_blocks > least && log_where_at (g, LOG_MAX_COPIES) > sectors / LOG_BLOCK_SECTORS)
+    log_geometry_init (g, g->volume, g->chunk, g->map_blocks - 1);
+  return log_copy_sectors (g) <= sectors;
+}
+
 unsigned int
 log_used_blocks (const struct log_geometry *g, unsigned int num_legs)
 {
@@ -73,6 +86,14 @@ unsigned int
 log_leg_at (const struct log_geometry *g, unsigned int slot)
 {
   return log_used_blocks (g, slot);
+}
+
+unsigned int
+log_block_at (const struct log_geometry *g, struct log_place place)
+{
+  if (place.type == LOG_DIRTY)
+    return LOG_DIRTY_AT + place.index;
+  return log_leg_at (g, place.slot) + (place.type == LOG_LEG ? 0 : 1 + place.index);
 }
 
 struct log_place

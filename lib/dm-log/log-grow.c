@@ -24,6 +24,35 @@ dm_log_largest (const struct dm_log *log)
   return MIN ((uint64_t) log->g.map_blocks * LOG_BLOCK_BITS, DM_LOG_MAX_CHUNKS) * log->g.chunk;
 }
 
+/* Locked.  Copies that are out of use count, too: they could not come back otherwise. */
+static sector_t
+find_largest (const struct dm_log *log, const char **smallest)
+{
+  unsigned int map_blocks = log->g.map_blocks;
+  const struct log_copy *copy;
+
+  for (copy = log->copies; copy < log->copies + log->num_copies; copy++)
+    if (log_is_there (copy) && !copy->too_small && copy->layout.map_blocks < map_blocks) {
+      map_blocks = copy->layout.map_blocks;
+      if (smallest != NULL)
+        *smallest = copy->name;
+    }
+  return MIN ((uint64_t) map_blocks * LOG_BLOCK_BITS, DM_LOG_MAX_CHUNKS) * log->g.chunk;
+}
+
+sector_t
+dm_log_growth_limit (struct dm_log *log, const char **smallest)
+{
+  sector_t largest;
+
+  if (smallest != NULL)
+    *smallest = NULL;
+  pthread_mutex_lock (&log->lock);
+  largest = find_largest (log, smallest);
+  pthread_mutex_unlock (&log->lock);
+  return largest;
+}
+
 /* Locked.  Set these bits of a word, as of chunks that may differ between legs. */
 static void
 set_new (struct dm_log *log, uint64_t word, uint64_t bits)
@@ -122,7 +151,7 @@ grow (struct dm_log *log, sector_t volume, const sector_t *sectors,
   uint64_t chunk;
   unsigned int i;
 
-  if (!log_geometry_resize (&g, volume))
+  if (volume > find_largest (log, NULL) || !log_geometry_resize (&g, volume))
     return -EFBIG;
   log->g.volume = log->super.volume = g.volume;
   log->g.chunks = g.chunks;

@@ -84,12 +84,24 @@ add_legs (struct dm_log *log)
 }
 
 static void
-warn_too_small (struct log_finds *f, struct dm_log *log, struct log_find *find)
+warn_too_small (struct log_finds *f, const struct log_copy *c, struct log_find *find)
 {
   g_warning ("log copy %s: it is not used: it has %" PRIu64 " sectors, but %u "
              "are needed", log_name_of_find (f, find),
              f->copies[find - f->find].region.count,
-             log->g.blocks * LOG_BLOCK_SECTORS);
+             c->layout.blocks * LOG_BLOCK_SECTORS);
+}
+
+/* A current copy keeps its layout, unless its place has shrunk: then it is written anew. */
+static bool
+keep_layout (struct log_copy *c, const struct log_find *find)
+{
+  const struct log_geometry layout = log_layout_of_find (find);
+
+  if (c->region.count < log_copy_sectors (&layout))
+    return false;
+  c->layout = layout;
+  return true;
 }
 
 /* True if a copy that was found surely has recorded nothing that the ruling one has not.  That is
@@ -147,8 +159,8 @@ add_copies (struct log_finds *f, struct dm_log *log)
       if (c->late)
         c->doubt_until = clock_now () + f->copies[i].region.bdev->late;
       if (c->too_small)
-        warn_too_small (f, log, &f->find[i]);
-      else if (f->find[i].current) {
+        warn_too_small (f, c, &f->find[i]);
+      else if (f->find[i].current && keep_layout (c, &f->find[i])) {
         c->newest = f->find[i].newest;
         c->superseded = false;
         log->current |= 1UL << (log->num_copies - 1);
@@ -177,15 +189,30 @@ add_copies (struct log_finds *f, struct dm_log *log)
 static void
 load_where (struct log_finds *f, struct dm_log *log)
 {
+  struct log_geometry layout = log_layout_of_find (f->ruling);
   unsigned int i;
 
-  log_read_where (&log->g, log->uuid,
+  log_read_where (&layout, log->uuid,
                   &f->copies[f->ruling - f->find].region, &f->writer,
                   log->places);
   for (i = 0; i < f->n; i++)
-    if (f->find[i].current)
-      log_read_where (&log->g, log->uuid, &f->copies[i].region, &f->writer,
+    if (f->find[i].current) {
+      layout = log_layout_of_find (&f->find[i]);
+      log_read_where (&layout, log->uuid, &f->copies[i].region, &f->writer,
                       log->places);
+    }
+}
+
+/* In memory the bitmaps are as long as the longest on any copy. */
+static unsigned int
+most_map_blocks (const struct log_finds *f)
+{
+  unsigned int most = 0, i;
+
+  for (i = 0; i < f->n; i++)
+    if (f->find[i].what == LOG_FIND_VALID)
+      most = MAX (most, f->find[i].super.map_blocks);
+  return most;
 }
 
 static struct dm_log *
@@ -195,7 +222,7 @@ load (struct log_finds *f)
   struct log_geometry g;
   struct dm_log *log;
 
-  log_geometry_init (&g, super->volume, super->chunk, super->map_blocks);
+  log_geometry_init (&g, super->volume, super->chunk, most_map_blocks (f));
   log = log_alloc (&g, super->uuid);
   if (log == NULL) {
     log_refuse (f->error, "not enough memory for the log");
@@ -216,7 +243,8 @@ load (struct log_finds *f)
   if (log->current == 0)
     log_refuse (f->error, "log copy %s: it is smaller than it was: %u sectors are "
                 "needed; give it back its size or name another copy",
-                log_name_of_find (f, f->ruling), g.blocks * LOG_BLOCK_SECTORS);
+                log_name_of_find (f, f->ruling),
+                log_layout_of_find (f->ruling).blocks * LOG_BLOCK_SECTORS);
   else if (!add_legs (log))
     log_refuse (f->error, "not enough memory for the log");
   else if (log_merge_copies (f, log)) {

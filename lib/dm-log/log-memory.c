@@ -194,8 +194,8 @@ log_new_copy (struct dm_log *log, const struct dm_log_copy *copy)
   if (copy->place != NULL && strlen (copy->place) <= DM_LOG_MAX_ID)
     c->place = g_strdup (copy->place);
   c->leg = g_strdup (copy->leg);
-  c->too_small = copy->region.count <
-    (sector_t) log->g.blocks * LOG_BLOCK_SECTORS;
+  c->layout = log->g;
+  c->too_small = !log_geometry_fit (&c->layout, copy->region.count);
   c->newest = 1;
   c->superseded = true;
   log->num_copies = MAX (log->num_copies, slot + 1);
@@ -212,6 +212,18 @@ log_released (const struct dm_log *log)
     if (log->copies[i].released)
       copies |= 1UL << i;
   return copies;
+}
+
+unsigned long
+log_same_layout (const struct dm_log *log, unsigned long copies)
+{
+  const unsigned int map_blocks = log->copies[__builtin_ctzl (copies)].layout.map_blocks;
+  unsigned long same = 0;
+
+  for (; copies != 0; copies &= copies - 1)
+    if (log->copies[__builtin_ctzl (copies)].layout.map_blocks == map_blocks)
+      same |= 1UL << __builtin_ctzl (copies);
+  return same;
 }
 
 struct log_names
@@ -275,9 +287,9 @@ dm_log_uuid (const struct dm_log *log)
 }
 
 void
-dm_log_copy_sizes (const struct dm_log *log, sector_t *least, sector_t *whole)
+dm_log_copy_sizes (struct dm_log *log, sector_t *least, sector_t *whole)
 {
-  *least = (sector_t) log->g.blocks * LOG_BLOCK_SECTORS;
+  *least = dm_log_least_sectors (dm_log_volume (log), log->g.chunk);
   *whole = (sector_t) log_where_at (&log->g, LOG_MAX_COPIES) * LOG_BLOCK_SECTORS;
 }
 

@@ -29,9 +29,9 @@ struct merge {
 
 /* DATA is NULL if it could not be read. */
 static void
-merge_block (struct merge *m, unsigned int block, const void *data)
+merge_block (struct merge *m, struct log_place place, const void *data)
 {
-  struct log_place place = log_place (&m->log->g, block);
+  const unsigned int block = log_block_at (&m->log->g, place);
   uint64_t words[LOG_BLOCK_WORDS], sequence;
   struct log_map *map;
   unsigned int word;
@@ -54,21 +54,22 @@ merge_block (struct merge *m, unsigned int block, const void *data)
 }
 
 static void
-merge_copy (struct merge *m, const struct io_region *region,
+merge_copy (struct merge *m, const struct log_find *find, const struct io_region *region,
             unsigned char *buffer)
 {
-  unsigned int n = log_used_blocks (&m->log->g, m->log->num_legs);
+  const struct log_geometry layout = log_layout_of_find (find);
+  unsigned int n = log_used_blocks (&layout, m->log->num_legs);
   unsigned int block, i, run;
 
   for (block = LOG_DIRTY_AT; block < n; block += run) {
     run = MIN (n - block, LOG_BUFFER_BLOCKS);
     if (log_read_blocks (region, block, run, buffer) == 0) {
       for (i = 0; i < run; i++)
-        merge_block (m, block + i, buffer + i * LOG_BLOCK);
+        merge_block (m, log_place (&layout, block + i), buffer + i * LOG_BLOCK);
       continue;
     }
     for (i = 0; i < run; i++)
-      merge_block (m, block + i,
+      merge_block (m, log_place (&layout, block + i),
                    log_read_blocks (region, block + i, 1, buffer) == 0 ?
                    buffer : NULL);
   }
@@ -99,14 +100,15 @@ set_unseen (struct merge *m)
  * written there.
  */
 static void
-read_names (struct merge *m, unsigned int leg, const struct io_region *region,
-            void *buffer)
+read_names (struct merge *m, unsigned int leg, const struct log_find *find,
+            const struct io_region *region, void *buffer)
 {
+  const struct log_geometry layout = log_layout_of_find (find);
   struct log_leg *l = &m->log->legs[leg];
   unsigned int block = log_leg_at (&m->log->g, l->info.described);
   struct log_names names;
 
-  if (log_read_blocks (region, block, 1, buffer) != 0 ||
+  if (log_read_blocks (region, log_leg_at (&layout, l->info.described), 1, buffer) != 0 ||
       !log_decode_leg (buffer, m->log->uuid, leg, l->info.revision, &names,
                        m->checksum))
     log_flag_block (m->differs, block);
@@ -128,7 +130,7 @@ read_all_names (struct log_finds *f, struct merge *m)
     for (i = 0; i < f->n; i++)
       if (f->find[i].current ||
           (f->find[i].what == LOG_FIND_VALID && m->log->legs[leg].names.id == NULL))
-        read_names (m, leg, &f->copies[i].region, f->writer.buffer);
+        read_names (m, leg, &f->find[i], &f->copies[i].region, f->writer.buffer);
     if (m->log->legs[leg].names.id != NULL)
       continue;
     log_refuse (f->error, "log copy %s: the block with the name of region %u is "
@@ -151,7 +153,7 @@ log_merge_copies (struct log_finds *f, struct dm_log *log)
   m.seen = seen;
   for (i = 0; i < f->n; i++)
     if (f->find[i].current)
-      merge_copy (&m, &f->copies[i].region, f->writer.buffer);
+      merge_copy (&m, &f->find[i], &f->copies[i].region, f->writer.buffer);
   set_unseen (&m);
   if (m.newest > f->ruling->super.sequence) {
     log_refuse (f->error, "log copy %s: its newest superblock is damaged: number "

@@ -29,6 +29,16 @@ dm_log_default_chunk (sector_t volume)
 }
 
 sector_t
+dm_log_least_sectors (sector_t volume, sector_t chunk)
+{
+  struct log_geometry g;
+
+  if (!log_geometry_init (&g, volume, chunk, log_least_blocks (volume, chunk)))
+    return 0;
+  return log_copy_sectors (&g);
+}
+
+sector_t
 dm_log_copy_sectors (sector_t volume, sector_t chunk)
 {
   struct log_geometry g;
@@ -162,6 +172,8 @@ dm_log_new (unsigned int num_copies, const struct dm_log_copy *copies,
                 DM_LOG_MIN_CHUNK, DM_LOG_MAX_CHUNK, DM_LOG_MAX_CHUNKS);
     return NULL;
   }
+  for (i = 0; i < num_copies; i++)      /* all copies of a new log have one layout */
+    log_geometry_fit (&g, copies[i].region.count);
   if (!check_new (num_copies, copies, &g, num_legs, legs, error))
     return NULL;
 

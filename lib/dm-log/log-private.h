@@ -58,6 +58,10 @@ struct log_copy {
   char *name;
   char *place;                  /* absolute path or URI, for the user; or NULL */
   char *leg;                    /* id of the leg beside which it is; or NULL */
+  /* Where it has its blocks.  In a small place the bitmaps are shorter than those of log->g, by
+   * which blocks are numbered in memory.  Constant; its volume is not kept up to date.
+   */
+  struct log_geometry layout;
   unsigned int number;          /* its bit in log_super.copies */
   unsigned int newest;          /* slot of its newer superblock: 0 or 1 */
   bool too_small;               /* it has no room for this log */
@@ -214,6 +218,8 @@ extern struct log_copy *log_new_copy (struct dm_log *log,
                                       const struct dm_log_copy *copy);
 /* Locked.  The copies that are closed, or will be: see dm_log_release. */
 extern unsigned long log_released (const struct dm_log *log);
+/* Those of COPIES, which must not be empty, that have the layout of the first of them. */
+extern unsigned long log_same_layout (const struct dm_log *log, unsigned long copies);
 /* Copy the strings of LEG. */
 extern struct log_names log_copy_names (const struct dm_log_leg *leg);
 /* The leg whose description is in the first block of SLOT, or -1.  Locked or leading. */

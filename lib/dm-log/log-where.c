@@ -73,13 +73,14 @@ place_of (const struct dm_log *log, unsigned int number)
 
 /* Write the place of copy NUMBER if it has changed.  BLOCK is the old block; it is overwritten. */
 static void
-write_one (struct dm_log *log, const struct io_region *region,
+write_one (struct dm_log *log, const struct log_copy *copy,
            const struct log_writer *writer, unsigned int number, void *block)
 {
+  const struct io_region *region = &copy->region;
   const struct io_region where = {
     .bdev = region->bdev,
     .sector = region->sector +
-      (sector_t) log_where_at (&log->g, number) * LOG_BLOCK_SECTORS,
+      (sector_t) log_where_at (&copy->layout, number) * LOG_BLOCK_SECTORS,
     .count = LOG_BLOCK_SECTORS,
   };
   const struct dm_io_request request = {
@@ -98,7 +99,7 @@ write_one (struct dm_log *log, const struct io_region *region,
 }
 
 static void
-write_all (struct dm_log *log, const struct io_region *region,
+write_all (struct dm_log *log, const struct log_copy *copy,
            const struct log_writer *writer)
 {
   unsigned int i, at;
@@ -106,8 +107,8 @@ write_all (struct dm_log *log, const struct io_region *region,
   for (i = 0; i < LOG_MAX_COPIES; i++) {
     at = i % LOG_BUFFER_BLOCKS;
     if (at == 0)
-      read_run (&log->g, region, writer, i);
-    write_one (log, region, writer, i, writer->buffer + at * LOG_BLOCK);
+      read_run (&copy->layout, &copy->region, writer, i);
+    write_one (log, copy, writer, i, writer->buffer + at * LOG_BLOCK);
   }
 }
 
@@ -115,12 +116,12 @@ void
 log_write_where (struct dm_log *log, const struct log_writer *writer,
                  unsigned long copies)
 {
-  const struct io_region *region;
+  const struct log_copy *copy;
 
   for (; copies != 0; copies &= copies - 1) {
-    region = &log->copies[__builtin_ctzl (copies)].region;
-    if (has_room (&log->g, region))
-      write_all (log, region, writer);
+    copy = &log->copies[__builtin_ctzl (copies)];
+    if (has_room (&copy->layout, &copy->region))
+      write_all (log, copy, writer);
   }
 }
 

@@ -69,19 +69,56 @@ encode_blocks (struct dm_log *log, const struct log_writer *writer,
   }
 }
 
-/* Find the next run of blocks, after the run *FIRST, *N, that fits into the buffer. */
+/* False for the end of a bitmap that LAYOUT has no room for.  The volume does not reach there. */
 static bool
-next_run (struct dm_log *log, const uint64_t *blocks, unsigned int *first,
-          unsigned int *n)
+has_block (const struct dm_log *log, const struct log_geometry *layout, unsigned int block)
+{
+  return log_place (&log->g, block).index < layout->map_blocks;
+}
+
+/* Find the next run of blocks, after the run *FIRST, *N, that fits into the buffer.  It is a run
+ * in LAYOUT, too.
+ */
+static bool
+next_run (struct dm_log *log, const struct log_geometry *layout, const uint64_t *blocks,
+          unsigned int *first, unsigned int *n)
 {
   *first = log_next_bit (blocks, *first + *n, log->g.blocks);
+  while (*first < log->g.blocks && !has_block (log, layout, *first))
+    *first = log_next_bit (blocks, *first + 1, log->g.blocks);
   *n = 1;
   if (*first == log->g.blocks)
     return false;
   while (*n < LOG_BUFFER_BLOCKS && *first + *n < log->g.blocks &&
-         log_test_bit (blocks, *first + *n))
+         log_test_bit (blocks, *first + *n) && has_block (log, layout, *first + *n))
     ++*n;
   return true;
+}
+
+/* As log_write_blocks, for COPIES of one layout. */
+static unsigned long
+write_runs (struct dm_log *log, struct log_writer *writer, unsigned long copies,
+            const uint64_t *blocks, enum log_content content)
+{
+  const struct log_geometry *layout = &log->copies[__builtin_ctzl (copies)].layout;
+  unsigned int first = 0, n = 0, next, m, flags;
+  unsigned long failed = 0;
+  bool more = next_run (log, layout, blocks, &first, &n), single = true;
+
+  while (more) {
+    next = first, m = n;
+    more = next_run (log, layout, blocks, &next, &m);
+    single = single && !more;
+    encode_blocks (log, writer, first, n, content);
+    flags = single ? DM_IO_FUA : 0;
+    failed |= log_copies_io (log, writer, copies & ~failed, DM_IO_WRITE, flags,
+                             log_block_at (layout, log_place (&log->g, first)), n);
+    if (!more && !single)
+      failed |= log_copies_io (log, writer, copies & ~failed, DM_IO_FLUSH, 0, 0,
+                               0);
+    first = next, n = m;
+  }
+  return failed;
 }
 
 unsigned long
@@ -89,22 +126,11 @@ log_write_blocks (struct dm_log *log, struct log_writer *writer,
                   unsigned long copies, const uint64_t *blocks,
                   enum log_content content)
 {
-  unsigned int first = 0, n = 0, next, m, flags;
-  unsigned long failed = 0;
-  bool more = next_run (log, blocks, &first, &n), single = true;
+  unsigned long failed = 0, same;
 
-  while (more) {
-    next = first, m = n;
-    more = next_run (log, blocks, &next, &m);
-    single = single && !more;
-    encode_blocks (log, writer, first, n, content);
-    flags = single ? DM_IO_FUA : 0;
-    failed |= log_copies_io (log, writer, copies & ~failed, DM_IO_WRITE, flags,
-                             first, n);
-    if (!more && !single)
-      failed |= log_copies_io (log, writer, copies & ~failed, DM_IO_FLUSH, 0, 0,
-                               0);
-    first = next, n = m;
+  for (; copies != 0; copies &= ~same) {
+    same = log_same_layout (log, copies);
+    failed |= write_runs (log, writer, same, blocks, content);
   }
   return failed;
 }

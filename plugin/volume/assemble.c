@@ -118,7 +118,7 @@ new_log (struct assembly *a, sector_t volume, sector_t chunk)
   for (i = 0; i < legs_count (a->legs); i++)
     if (!describe_leg (a, i, &legs[i]))
       return false;
-  if (!copies_create (a->copies, dm_log_copy_sectors (volume, chunk),
+  if (!copies_create (a->copies, dm_log_least_sectors (volume, chunk),
                       dm_log_new_copy_sectors (volume, chunk)))
     return false;
   n = copies_get (a->copies, copies);

@@ -22,16 +22,32 @@
 #include "volume/part.h"
 #include "volume/terms.h"
 
+/* True if the copy has a regular file to itself, so that nothing else is lost with that. */
+static bool
+is_whole_file (const struct copy *copy)
+{
+  const struct open_file *file = copy->region.bdev->file;
+
+  return !copy->spec->has_sector && !copy->spec->has_count && file != NULL &&
+    S_ISREG (file->st.st_mode) && __atomic_load_n (&file->users, __ATOMIC_RELAXED) == 1;
+}
+
+char *
+copies_too_small (const struct copy *copy, sector_t has, sector_t needed)
+{
+  return g_strdup_printf ("log copy '%s': is too small: it has %" PRIu64 " sectors of %d bytes, "
+                          "and the log needs at least %" PRIu64 "; %s", copy->spec->text, has,
+                          DM_IO_SECTOR_SIZE, needed, is_whole_file (copy) ?
+                          "remove the file, and it will be made" :
+                          "give it more room, or name another place");
+}
+
 static bool
 check_size (const struct copy *copy, sector_t sectors, char **message)
 {
   if (copy->region.bdev == NULL || copy->region.count >= sectors)
     return true;
-  *message = g_strdup_printf ("log copy '%s': is too small: it has %" PRIu64
-                              " sectors of %d bytes, and the log of this volume "
-                              "needs %" PRIu64 "; remove it if it is a file, "
-                              "and it will be made", copy->spec->text,
-                              copy->region.count, DM_IO_SECTOR_SIZE, sectors);
+  *message = copies_too_small (copy, copy->region.count, sectors);
   return false;
 }
 
@@ -51,15 +67,15 @@ create_file (struct copy *copy, sector_t sectors, char **message)
 }
 
 static bool
-create (struct copies *copies, struct copy *copy, sector_t sectors,
+create (struct copies *copies, struct copy *copy, sector_t least, sector_t sectors,
         char **message)
 {
   if (copy->region.bdev != NULL || copy->mode == 0)
     return true;
-  if (!create_file (copy, sectors, message))
+  if (!create_file (copy, MAX (sectors, copy->spec->count), message))
     return false;
   copies_begin_one (copies, copy, copy->spec->device);
-  return copies_end_one (copy, false, message) == 0;
+  return copies_end_one (copy, false, message) == 0 && check_size (copy, least, message);
 }
 
 bool
@@ -71,7 +87,7 @@ copies_create (struct copies *copies, sector_t least, sector_t sectors)
   for (i = 0; i < copies->n && message == NULL; i++)
     check_size (&copies->list[i], least, &message);
   for (i = 0; i < copies->n && message == NULL; i++)
-    create (copies, &copies->list[i], sectors, &message);
+    create (copies, &copies->list[i], least, sectors, &message);
   if (message == NULL)
     return true;
   report_error ("%s", message);
@@ -107,7 +123,7 @@ copies_open_new (struct copies *copies, struct copy *copy, struct dm_log *log,
   err = copies_end_one (copy, false, message);
   if (err == ENOENT) {
     g_clear_pointer (message, g_free);
-    return create (copies, copy, whole, message);
+    return create (copies, copy, least, whole, message);
   }
   return err == 0 && check_size (copy, least, message) && terms_claim (copy->spec, copy->region.bdev, false, message);
 }

@@ -52,14 +52,10 @@ check_copy (struct copy *copy, bool may_be_read_only, char **message)
 {
   const struct spec *spec = copy->spec;
   const struct block_device *bdev = copy->region.bdev;
-  const sector_t least = dm_log_copy_sectors (DM_LOG_MIN_CHUNK,
-                                              DM_LOG_MIN_CHUNK);
+  const sector_t least = dm_log_least_sectors (DM_LOG_MIN_CHUNK, DM_LOG_MIN_CHUNK);
 
   if (dm_bdev_sectors (bdev) < least)
-    *message = g_strdup_printf ("log copy '%s': is too small for a log: it has "
-                                "%" PRIu64 " bytes; remove it if it is a file, "
-                                "and it will be made", spec->text,
-                                bdev_size (bdev));
+    *message = copies_too_small (copy, dm_bdev_sectors (bdev), least);
   else if (!bdev_can_be_written (bdev) && !may_be_read_only)
     *message = g_strdup_printf ("log copy '%s': cannot be written; make it "
                                 "writable for the user of this process",

@@ -50,6 +50,9 @@ extern struct copy *copies_find (struct copies *copies,
 extern bool copies_open_new (struct copies *copies, struct copy *copy,
                              struct dm_log *log, char **message);
 
+/* The message for an open copy with HAS sectors where NEEDED are, to be freed with g_free. */
+extern char *copies_too_small (const struct copy *copy, sector_t has, sector_t needed);
+
 /* While the mirror runs: open a copy and give it to LOG.  Returns 0, or a positive errno and a message. */
 extern int copies_open_one_later (struct copies *copies, struct dm_log *log, struct copy *copy,
                                   char **message);

@@ -544,6 +544,27 @@ find_sizes (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, str
   return true;
 }
 
+/* Why the volume cannot have WANTED sectors, and the remedy; to be freed with g_free. */
+static char *
+explain_limit (struct dm_log *log, sector_t wanted)
+{
+  const char *smallest;
+  const sector_t most = dm_log_growth_limit (log, &smallest);
+  sector_t least, whole;
+
+  dm_log_copy_sizes (log, &least, &whole);
+  if (smallest != NULL)
+    return g_strdup_printf ("log copy '%s' has room for a volume of %" PRIu64 " bytes; move it "
+                            "to a place of %" PRIu64 " sectors, with 'dmioctl log move' or "
+                            "another log=", smallest, most * DM_IO_SECTOR_SIZE, whole);
+  return g_strdup_printf ("its log has room for %" PRIu64 " bytes; to make a new one, wait until "
+                          "all regions are in sync, stop the server, remove all copies of the log "
+                          "(fill those that are not whole files with zeroes) and start with "
+                          "init=clean; with the default chunk size each needs %" PRIu64 " sectors",
+                          most * DM_IO_SECTOR_SIZE,
+                          dm_log_least_sectors (wanted, dm_log_default_chunk (wanted)));
+}
+
 /* Called with change_lock.  The sizes of the regions are recorded also if the volume keeps its own, as
  * the next start compares them.
  */
@@ -551,7 +572,8 @@ static int
 grow (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, char **error)
 {
   sector_t unit = dm_mirror_block_size (mirror) / DM_IO_SECTOR_SIZE;
-  sector_t before = dm_mirror_sectors (mirror), volume, most = dm_log_largest (log);
+  sector_t before = dm_mirror_sectors (mirror), volume, most = dm_log_growth_limit (log, NULL);
+  g_autofree char *limit = NULL;
   struct sizes sizes;
   int r;
 
@@ -560,13 +582,15 @@ grow (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, char **er
   volume = MIN (sizes.smallest, most);
   volume = MAX (volume - volume % unit, before);
   r = dm_mirror_grow (mirror, volume, sizes.sectors);
+  if (sizes.smallest > most)
+    limit = explain_limit (log, sizes.smallest);
   if (r < 0)
     *error = g_strdup_printf ("the volume cannot grow: the log cannot be written: %s",
                               g_strerror (-r));
-  else if (volume == before && sizes.smallest > most)
-    *error = g_strdup_printf ("the volume cannot grow: its log has room for %" PRIu64 " bytes; to make "
-                              "a new one, stop the server, remove all copies of the log and start with "
-                              "init=clean", most * DM_IO_SECTOR_SIZE);
+  else if (volume == before && limit != NULL)
+    *error = g_strdup_printf ("the volume cannot grow: %s", limit);
+  else if (limit != NULL)
+    report_error ("the volume stays smaller than its regions: %s", limit);
   else if (volume == before)
     *error = g_strdup_printf ("the volume cannot grow: region '%s' has %" PRIu64 " bytes; make it and "
                               "all others larger first%s", sizes.name,

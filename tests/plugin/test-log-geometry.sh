@@ -80,3 +80,87 @@ start_mirror c.img d.img init=clean
 client "write $(( (4 << 40) - 4096 )) 4096 0x64" flush
 stop_server
 holds d.img $(( (4 << 40) - 4096 )) 4096 0x64
+
+# A place of 5 MB is enough for the log of any volume, whatever kind of place it is.
+# recorded_in ARGUMENT...: a mirror with these has leg 1 out of sync in its last chunk, and only there.
+recorded_in ()
+{
+  start_mirror "$@"
+  [ "$(status '.legs[1].out_of_sync')" -eq "$(status .chunk_size)" ]
+  [ "$(status '.log.copies == .log.all')" = true ]
+  client "read $(( $(status .size) - 4096 )) 4096 0x65"
+  stop_server
+}
+
+miss_last_chunk ()
+{
+  dmioctl fail 1
+  client "write $(( $(status .size) - 4096 )) 4096 0x65" flush
+}
+
+rm -f ./*.dmlog
+make_regions 5000192 small.log export.log
+start_nbdkit -t 1 file export.log
+export_pid=$server_pid export_uri=$uri
+for places in log=small.log "log=$export_uri" "log=new.log,count=9766 log=roomy.log"; do
+  read -r -a logs <<< "$places"
+  make_regions 1T c.img d.img
+  start_mirror c.img d.img "${logs[@]}" init=clean
+  miss_last_chunk
+  stop_server
+  recorded_in c.img d.img "${logs[@]}"
+done
+stop_servers "$export_pid"
+
+make_regions 1T c.img d.img
+parts=("c.img,sector=16384" "log=c.img,count=16384" "d.img,sector=16384" "log=d.img,count=16384")
+start_mirror "${parts[@]}" init=clean
+miss_last_chunk
+stop_server
+recorded_in "${parts[@]}"
+
+# Nobody is told to remove a file that holds a region.
+make_regions 1T c.img
+refused_mirror 'too small.* 8000 sectors.*at least 9376; give it more room' \
+               c.img,sector=8000 log=c.img,count=8000 init=clean
+! grep remove refused.log || die "the region would be removed with it"
+
+# The volume grows as far as there is room, and the user is told how to go on.
+make_regions 1T c.img d.img
+make_regions 5000192 small.log
+start_mirror c.img d.img log=small.log init=clean
+truncate -s 2T c.img d.img
+dmioctl grow
+[ "$(status .size)" -eq $(( 17 * 32000 << 21 )) ]
+logged 'stays smaller than its regions: its log has room for .*init=clean.* 9376 sectors'
+! dmioctl grow 2> error.text || die "it grows beyond its log"
+grep -E 'cannot grow: its log has room for .*init=clean' error.text
+stop_server
+
+# Small places for a log that was made with room: at a start, and while the mirror runs.
+make_regions 1T c.img d.img
+make_regions 5000192 small.log added.log
+rm roomy.log
+start_mirror c.img d.img log=roomy.log init=clean
+stop_server
+start_mirror c.img d.img log=roomy.log log=small.log
+dmioctl log add added.log
+miss_last_chunk
+dmioctl log remove roomy.log
+stop_server
+recorded_in c.img d.img log=small.log log=added.log
+[ "$(stat -c %s small.log added.log | sort -u)" -eq 5000192 ]
+
+# Such a copy limits growth only until it is moved.
+make_regions 1T c.img d.img
+make_regions 4800512 small.log
+start_mirror c.img d.img log=roomy.log init=clean
+dmioctl log add small.log
+truncate -s 2T c.img d.img
+dmioctl grow
+! dmioctl grow 2> error.text || die "it grows beyond a copy of its log"
+grep -E "cannot grow: log copy '.*small\.log' has room .*log move" error.text
+dmioctl log move small.log moved.log
+dmioctl grow
+[ "$(status .size)" -eq $(( 2 << 40 )) ]
+stop_server

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 
+#include "base/memory.h"
 #include "log-fixture.h"
 
 #define LARGER ((CHUNKS + 70) * CHUNK)
@@ -207,6 +208,140 @@ test_refused (void)
   logs_close (&f);
 }
 
+/*----------------------------------------------------------------------
+ * Small places
+ */
+
+/* Its bitmaps need 2 blocks, and get 8 where there is room. */
+#define WIDE_CHUNKS (2 * LOG_BLOCK_BITS - 10)
+#define WIDE ((sector_t) WIDE_CHUNKS * CHUNK)
+
+static sector_t
+sectors_for (unsigned int map_blocks, bool places)
+{
+  return (sector_t) (3 + map_blocks + 64 * (1 + map_blocks) + (places ? 64 : 0)) * 8;
+}
+
+/* A log on copy 0, which has ROOM sectors of its device.  Leg 1 is absent.  Copy 1 is not added. */
+static void
+make_wide (struct logs *f, sector_t room)
+{
+  const struct dm_log_leg legs[] = {
+    { .id = (char *) "/a", .state = DM_LOG_IN_SYNC, .until = FAR_OFF },
+    { .id = (char *) "/b", .state = DM_LOG_IN_SYNC, .until = FAR_OFF },
+  };
+  char *error;
+
+  logs_open (f, 2, sectors_for (9, true));
+  f->copies[0].region.count = room;
+  f->log = dm_log_new (1, f->copies, WIDE, CHUNK, 2, legs, &error);
+  g_assert_cmpstr (error, ==, NULL);
+  g_assert_cmpint (dm_log_start (f->log, 1 << 1, 0), ==, 0);
+}
+
+/* Room to grow is taken where there is room. */
+static void
+test_room (void)
+{
+  const struct {
+    sector_t room;
+    unsigned int map_blocks;
+  } cases[] = {
+    { sectors_for (2, false), 2 }, { sectors_for (3, true) - 1, 2 }, { sectors_for (3, true), 3 },
+    { sectors_for (8, false) - 1, 7 }, { sectors_for (8, false), 8 }, { sectors_for (9, true), 8 },
+  };
+  struct logs f;
+
+  g_assert_cmpuint (dm_log_least_sectors (WIDE, CHUNK), ==, sectors_for (2, false));
+  for (size_t i = 0; i < G_N_ELEMENTS (cases); i++) {
+    make_wide (&f, cases[i].room);
+    logs_restart (&f, 1);
+    g_assert_cmpuint (copy_super (&f, 0).map_blocks, ==, cases[i].map_blocks);
+    g_assert_cmpuint (dm_log_growth_limit (f.log, NULL), ==,
+                      (sector_t) cases[i].map_blocks * LOG_BLOCK_BITS * CHUNK);
+    logs_close (&f);
+  }
+}
+
+static void
+assert_missed (struct dm_log *log, uint64_t chunk)
+{
+  g_assert_true (chunk_is_dirty (log, chunk));
+  g_assert_true (chunk_is_out_of_sync (log, 1, chunk));
+}
+
+/* A copy that is added in a small place knows all that the other does, and sets the limit. */
+static void
+test_small_copy (void)
+{
+  const sector_t room = sectors_for (3, true), limit = (sector_t) 3 * LOG_BLOCK_BITS * CHUNK;
+  const sector_t sectors[LOG_MAX_LEGS] = { limit, limit };
+  const struct bdev_stamp stamps[LOG_MAX_LEGS] = { { .valid = false } };
+  const char *smallest;
+  struct logs f;
+
+  make_wide (&f, sectors_for (8, true));
+  chunk_write (f.log, 5);
+  f.copies[1].region.count = room;
+  dm_log_add_copy (f.log, &f.copies[1]);
+  g_assert_true (dm_log_restore (f.log));
+  chunk_write (f.log, WIDE_CHUNKS - 1);
+  for (unsigned int leg = 2; leg < LOG_MAX_LEGS; leg++)
+    g_assert_cmpint (leg_add (f.log, "/another", WIDE), ==, leg);
+  for (unsigned int set = 1; set <= 3; set++) {
+    logs_load (&f, set);
+    assert_missed (f.log, 5);
+    assert_missed (f.log, WIDE_CHUNKS - 1);
+    g_assert_cmpuint (dm_log_out_of_sync (f.log, 1), ==, 2);
+    g_assert_cmpuint (dm_log_out_of_sync (f.log, LOG_MAX_LEGS - 1), ==, WIDE_CHUNKS);
+  }
+  g_assert_cmpint (dm_log_start (f.log, ~1UL, 0), ==, 0);
+  g_assert_cmpuint (copies_in_use (f.log), ==, 2);
+  g_assert_cmpuint (dm_log_growth_limit (f.log, &smallest), ==, limit);
+  g_assert_cmpstr (smallest, ==, "copy-b");
+  g_assert_cmpint (dm_log_grow (f.log, limit + 1, sectors, stamps), ==, -EFBIG);
+  g_assert_cmpint (dm_log_grow (f.log, limit, sectors, stamps), ==, 0);
+  logs_load (&f, 2);
+  assert_missed (f.log, 3 * LOG_BLOCK_BITS - 1);
+  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 2 + 3 * LOG_BLOCK_BITS - WIDE_CHUNKS);
+  g_assert_cmpuint (copy_super (&f, 0).map_blocks, ==, 8);
+  g_assert_cmpuint (copy_super (&f, 1).map_blocks, ==, 3);
+  g_assert_true (memory_is_zero (copy_block (&f, 1, room / 8), (f.where[1].count - room) * 512));
+  log_lines_clear ();
+  logs_close (&f);
+}
+
+/* The power goes at each moment of a start that brings a small copy into use, and of a write. */
+static void
+test_small_copy_cut (void)
+{
+  unsigned long absent;
+  bool gone = true, begun;
+  unsigned int n;
+  struct logs f;
+
+  for (n = 0; gone; n++) {
+    make_wide (&f, sectors_for (8, true));
+    chunk_write (f.log, WIDE_CHUNKS - 1);
+    f.copies[1].region.count = sectors_for (2, false);
+    logs_load (&f, 3);
+    mock_power_off_after (n);
+    begun = dm_log_start (f.log, 1 << 1, 0) == 0 && dm_log_begin (f.log, 0, 1, &absent) == 0;
+    gone = mock_power_is_off ();
+    mock_power_on ();
+    mock_power_cut (f.where[0].bdev, n);
+    mock_power_cut (f.where[1].bdev, n);
+    logs_load (&f, gone ? 3 : 2);
+    assert_missed (f.log, WIDE_CHUNKS - 1);
+    if (begun)
+      assert_missed (f.log, 0);
+    g_assert_true (begun || gone);
+    log_lines_clear ();
+    logs_close (&f);
+  }
+  g_assert_cmpuint (n, >, 5);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -217,5 +352,8 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-grow/cut", test_cut);
   g_test_add_func ("/log-grow/failing", test_failing);
   g_test_add_func ("/log-grow/refused", test_refused);
+  g_test_add_func ("/log-grow/room", test_room);
+  g_test_add_func ("/log-grow/small-copy", test_small_copy);
+  g_test_add_func ("/log-grow/small-copy-cut", test_small_copy_cut);
   return g_test_run ();
 }
