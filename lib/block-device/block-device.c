@@ -14,11 +14,13 @@
 #include <config.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <glib.h>
 
@@ -184,6 +186,18 @@ bdev_release (struct block_device *bdev)
   if (bdev_is_released (bdev))
     return 0;
   return bdev->ops->release != NULL ? bdev->ops->release (bdev) : -EOPNOTSUPP;
+}
+
+bool
+bdev_is_denied (const char *path, int mode)
+{
+  return faccessat (AT_FDCWD, path, mode, AT_EACCESS) == -1 && errno == EACCES;
+}
+
+bool
+bdev_is_locked_out (struct block_device *bdev)
+{
+  return !bdev_is_released (bdev) && bdev->ops->locked_out != NULL && bdev->ops->locked_out (bdev);
 }
 
 int

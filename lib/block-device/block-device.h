@@ -107,6 +107,8 @@ struct bdev_ops {
   /* Optional.  See bdev_release and bdev_reopen.  They set the field released. */
   int (*release) (struct block_device *bdev);
   int (*reopen) (struct block_device *bdev, char **error);
+  /* Optional.  See bdev_is_locked_out. */
+  bool (*locked_out) (struct block_device *bdev);
 
   /* Optional.  See bdev_quiesce, bdev_revive, bdev_flush_again and bdev_stamp. */
   void (*quiesce) (struct block_device *bdev);
@@ -332,6 +334,12 @@ extern void bdev_grown (struct block_device *bdev);
  */
 extern int bdev_release (struct block_device *bdev);
 
+/* True if this process has no right to open the device again, as after nbdkit --user.  Then
+ * what is to be used again must not be closed.  False if the file is known to be gone or replaced:
+ * nothing is saved by keeping that.  Waits no longer than stat.
+ */
+extern bool bdev_is_locked_out (struct block_device *bdev);
+
 /* Open a released device again, under the same name and with its lock; bdev_revive then makes it
  * usable.  If that is not certain to be the file that was released, unchanged, bdev_touched
  * returns true until the next bdev_stamp.  With BDEV_REMAKE, a file that is gone is created again.
@@ -427,6 +435,9 @@ extern struct mempool bdev_bounce_pages;
 #define BDEV_NO_LOCK (1U << 31)
 #define BDEV_IN_PARTS (1U << 30)
 #define BDEV_REMAKE (1U << 29)
+
+/* For the operation locked_out: true if access to PATH, with a MODE of access(2), is denied. */
+extern bool bdev_is_denied (const char *path, int mode);
 
 /* Report why a device could not be opened: set errno to ERR and, if ERROR is not NULL, *ERROR
  * to this message, which the caller frees with free.

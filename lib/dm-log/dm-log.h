@@ -182,7 +182,9 @@ struct dm_log_copy_status {
   unsigned int number;          /* the copy's number in the log's format */
   const char *place;            /* the log's own string; NULL: not known */
   const struct block_device *bdev; /* on which it is */
+  const char *leg;              /* id of the leg beside which it is, the log's own; or NULL */
   bool in_use;                  /* and not on a file that was deleted or replaced */
+  bool held_open;               /* dm_log_release has left it open: see bdev_is_locked_out */
 };
 /* The status of copy I of all copies, from 0.  False if there are no more. */
 extern bool dm_log_get_copy (struct dm_log *log, unsigned int i,
@@ -502,7 +504,8 @@ extern void dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out);
 /* Take the copies beside the leg out of use, durably, and close their files or connections
  * (bdev_release).  They are not used again before dm_log_reopen.  If no other copy is in use, those that
  * are stay so, *KEPT is true, and a warning says that once.  Returns false if that is not possible now, as
- * another thread looks at copies: try again.
+ * another thread looks at copies: try again.  A copy that could not be opened again goes out of
+ * use, but stays open; a later call closes it if that has changed.
  */
 extern bool dm_log_release (struct dm_log *log, unsigned int leg, bool *kept);
 

@@ -71,6 +71,7 @@ struct log_copy {
   bool displaced;               /* another file may be in its place */
   /* Owned by log->lock: see dm_log_release. */
   bool released;                /* it must not come into use */
+  bool held_open;               /* released, but not closed: see bdev_is_locked_out */
   bool kept;                    /* it could not be taken out of use: warn only once */
   uint64_t doubt_until;         /* clock_now until which old writes may land there (S5) */
   bool late;                    /* the last server's writes may have landed since the start */

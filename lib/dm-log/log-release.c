@@ -119,11 +119,25 @@ report_kept (struct dm_log *log, unsigned long copies)
   }
 }
 
-static void
-close_copy (const struct log_copy *copy)
+/* Locked. */
+static bool
+any_held_open (const struct dm_log *log, unsigned long copies)
 {
-  int r = bdev_release (copy->region.bdev);
+  for (; copies != 0; copies &= copies - 1)
+    if (log->copies[__builtin_ctzl (copies)].held_open)
+      return true;
+  return false;
+}
 
+static void
+close_copy (struct dm_log *log, struct log_copy *copy)
+{
+  const bool hold = bdev_is_locked_out (copy->region.bdev);
+  const int r = hold ? 0 : bdev_release (copy->region.bdev);
+
+  pthread_mutex_lock (&log->lock);
+  copy->held_open = hold;
+  pthread_mutex_unlock (&log->lock);
   if (r != 0)
     g_warning ("log copy %s: it is no longer used, but its file stays open: %s", copy->name,
                r > 0 ? "other parts of it are in use" : g_strerror (-r));
@@ -139,8 +153,8 @@ dm_log_release (struct dm_log *log, unsigned int leg, bool *kept)
   *kept = false;
   pthread_mutex_lock (&log->lock);
   copies = copies_beside (log, leg);
-  done = (copies & ~log_released (log)) == 0;
   busy = log->restoring;
+  done = (copies & ~log_released (log)) == 0 && (busy || !any_held_open (log, copies));
   if (!done && !busy) {
     log_begin_to_look (log);
     needed = take_out (log, copies);
@@ -157,7 +171,7 @@ dm_log_release (struct dm_log *log, unsigned int leg, bool *kept)
   if (done || busy)
     return done;
   for (left = copies & ~needed; left != 0; left &= left - 1)
-    close_copy (&log->copies[__builtin_ctzl (left)]);
+    close_copy (log, &log->copies[__builtin_ctzl (left)]);
   pthread_mutex_lock (&log->lock);
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
@@ -197,13 +211,14 @@ dm_log_reopen (struct dm_log *log, unsigned int leg, char **error)
   pthread_mutex_unlock (&log->lock);
   r = open_all (log, copies, &opened, error);
   for (; r < 0 && opened != 0; opened &= opened - 1)
-    close_copy (&log->copies[__builtin_ctzl (opened)]);
+    close_copy (log, &log->copies[__builtin_ctzl (opened)]);
   pthread_mutex_lock (&log->lock);
   if (r == 0)
     set_released (log, copies, false);
   for (; r == 0 && copies != 0; copies &= copies - 1) {
     log->copies[__builtin_ctzl (copies)].displaced = true;
     log->copies[__builtin_ctzl (copies)].kept = false;
+    log->copies[__builtin_ctzl (copies)].held_open = false;
   }
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);

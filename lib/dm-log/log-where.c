@@ -160,7 +160,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
     copy = &log->copies[slot];
     *status = (struct dm_log_copy_status) {
       .number = copy->number, .place = copy->place,
-      .bdev = copy->region.bdev,
+      .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open,
       .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced,
     };
   }

@@ -5,7 +5,8 @@
 
 /* A leg that was removed is closed, and so is one that the user has failed, with its copies of the
  * log: so its disk can be taken out, or another program can have its file.  One that has failed is
- * opened again when the user adds it.
+ * opened again when the user adds it; so what this process has no right to open stays open, until
+ * it has, or the leg is removed.
  *
  * The struct block_device stays, since requests that chose the leg before it left the sets may still
  * come; they fail.  Requests that are under way are waited for first: else the file system stays in
@@ -29,6 +30,11 @@
 
 static const char soon[] = "it stays open until requests that are under way have ended";
 static const char only_copy[] = "the copy of the log beside it is the only one, and stays in use";
+static const char leg_held[] = "it stays open, since this server has no right to open it again";
+static const char sidecars_held[] =
+  "the log or checksums beside it stay open, since this server has no right to open them again";
+static const char all_held[] = "it stays open with the log or checksums beside it, since this "
+  "server has no right to open them again";
 
 /* True if the leg has to be closed, and may not be yet. */
 static bool
@@ -61,22 +67,46 @@ close_device (struct dm_mirror *m, unsigned int leg)
     "it stays open, since its name may not lead to it again";
 }
 
+/* True if the copy of the log beside the leg, or that of the checksums, could not be closed. */
+static bool
+are_sidecars_held (struct dm_mirror *m, unsigned int leg)
+{
+  struct dm_log_copy_status copy;
+
+  for (unsigned int i = 0; dm_log_get_copy (m->log, i, &copy); i++)
+    if (g_strcmp0 (copy.leg, m->legs[leg].id) == 0 &&
+        (copy.held_open || (m->sums != NULL && dm_sum_is_held_open (m->sums, copy.place))))
+      return true;
+  return false;
+}
+
+static bool
+is_held (const char *why)
+{
+  return why == leg_held || why == sidecars_held || why == all_held;
+}
+
 /* Called with closing.  Returns why something of the leg is still open, or NULL. */
 static const char *
 try_to_close (struct dm_mirror *m, unsigned int leg)
 {
   struct leg *l = &m->legs[leg];
-  const char *why = l->why_open != only_copy && l->why_open != soon ? l->why_open : NULL;
+  const char *why = l->why_open != only_copy && l->why_open != soon && !is_held (l->why_open) ?
+    l->why_open : NULL;
+  const bool may_return = mirror_all_legs (m) & 1UL << leg;
   bool kept = false;
   /* The copies beside a leg that was removed are removed by the user, too. */
-  bool released = !(mirror_all_legs (m) & 1UL << leg) ||
-    dm_log_release (m->log, leg, &kept);
+  bool released = !may_return || dm_log_release (m->log, leg, &kept);
   bool sums_closed = m->sums == NULL || dm_sum_close_unused (m->sums);
 
   if (!released || mirror_is_leg_busy (m, leg))
     return soon;
+  if (may_return && bdev_is_locked_out (l->region.bdev))
+    return are_sidecars_held (m, leg) ? all_held : leg_held;
   if (!bdev_is_released (l->region.bdev))
     why = close_device (m, leg);
+  if (why == NULL && may_return && are_sidecars_held (m, leg))
+    return sidecars_held;
   return why != NULL ? why : kept ? only_copy : sums_closed ? NULL : soon;
 }
 
@@ -88,6 +118,9 @@ close_leg (struct dm_mirror *m, unsigned int leg)
 {
   const char *why = try_to_close (m, leg);
 
+  if (is_held (why) && why != m->legs[leg].why_open)
+    g_warning ("region %u (%s): %s; to take its disk out, give the user of the server access, or "
+               "use 'dmioctl remove'", mirror_number (m, leg), m->legs[leg].name, why);
   pthread_mutex_lock (&m->state_lock);
   m->legs[leg].why_open = why;
   pthread_mutex_unlock (&m->state_lock);
@@ -143,5 +176,9 @@ mirror_open_again (struct dm_mirror *m, unsigned int leg, bool *changed, char **
   if (dm_log_reopen (m->log, leg, error) < 0)
     return false;
   *changed = closed && mirror_was_changed (m, leg);
+  pthread_mutex_lock (&m->state_lock);
+  if (is_held (l->why_open))    /* it is told again when the leg fails again */
+    l->why_open = NULL;
+  pthread_mutex_unlock (&m->state_lock);
   return true;
 }

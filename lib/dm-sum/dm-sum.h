@@ -163,9 +163,12 @@ extern bool dm_sum_tend (struct dm_sum *sums);
 extern bool dm_sum_hand_over (struct dm_sum *sums, const char *place);
 
 /* Close the copies that are no longer used, since their copies of the log are not.  Returns false if a request is
- * still under way on one.  Does not wait for it.
+ * still under way on one.  Does not wait for it.  A copy that could not be opened again stays open
+ * as long as the log has its place.
  */
 extern bool dm_sum_close_unused (struct dm_sum *sums);
+/* True if the copy beside this PLACE of the log has stayed open for that reason. */
+extern bool dm_sum_is_held_open (struct dm_sum *sums, const char *place);
 
 struct dm_sum_status {
   bool on;

@@ -42,11 +42,15 @@ open_copy (struct dm_sum *s, unsigned int i, uint64_t blocks)
 {
   struct sum_copy *c = &s->copies[i];
   struct io_region region = c->region;
+  const bool was_held = c->held_open;
   g_autofree char *error = NULL;
   int r;
 
+  c->held_open = false;
   c->users++;
   pthread_mutex_unlock (&s->lock);
+  if (was_held)                 /* as if it were opened anew: an old error does not count */
+    bdev_flush_again (region.bdev);
   r = s->store.open (c->place, size_for (blocks), &region, &error);
   pthread_mutex_lock (&s->lock);
   c->users--;
@@ -56,18 +60,35 @@ open_copy (struct dm_sum *s, unsigned int i, uint64_t blocks)
   return r == 0;
 }
 
+/* True if the log has a copy at PLACE, one of its own strings, whether in use or not. */
+static bool
+has_place (struct dm_log *log, const char *place)
+{
+  struct dm_log_copy_status status;
+
+  for (unsigned int i = 0; dm_log_get_copy (log, i, &status); i++)
+    if (status.place == place)
+      return true;
+  return false;
+}
+
+/* Unless it may be needed again, and could not be opened then. */
 static void
 close_copy (struct dm_sum *s, struct sum_copy *c)
 {
   struct io_region region = c->region;
-  bool remove = !s->on;
+  bool remove = !s->on, hold = s->on && has_place (s->log, c->place);
 
   c->users++;
   pthread_mutex_unlock (&s->lock);
-  s->store.close (&region, remove);
+  hold = hold && bdev_is_locked_out (region.bdev);
+  if (!hold)
+    s->store.close (&region, remove);
   pthread_mutex_lock (&s->lock);
   c->users--;
-  c->region.bdev = NULL;
+  c->held_open = hold;
+  if (!hold)
+    c->region.bdev = NULL;
 }
 
 bool
@@ -82,12 +103,12 @@ sum_close_unused (struct dm_sum *s)
       continue;
     else if (s->copies[i].users == 0)
       close_copy (s, &s->copies[i]);
-    else
+    else if (!s->copies[i].held_open || !has_place (s->log, s->copies[i].place))
       all = false;
   return all;
 }
 
-/* The copies that are not open, and should be. */
+/* The copies that are not open, or only held open, and should be used. */
 static unsigned long
 find_wanted (struct dm_sum *s)
 {
@@ -99,7 +120,8 @@ find_wanted (struct dm_sum *s)
   dm_log_current_places (s->log, places);
   for (i = 0; i < SUM_MAX_COPIES; i++) {
     c = &s->copies[i];
-    if (places[i] == NULL || c->region.bdev != NULL)
+    if (places[i] == NULL ||
+        (c->region.bdev != NULL && (!c->held_open || c->users > 0 || c->place != places[i])))
       continue;
     if (c->place != places[i])
       *c = (struct sum_copy) { .place = places[i] };

@@ -208,3 +208,15 @@ dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
   };
   pthread_mutex_unlock (&s->lock);
 }
+
+bool
+dm_sum_is_held_open (struct dm_sum *s, const char *place)
+{
+  bool held = false;
+
+  pthread_mutex_lock (&s->lock);
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
+    held = held || (s->copies[i].held_open && s->copies[i].place == place);
+  pthread_mutex_unlock (&s->lock);
+  return held;
+}

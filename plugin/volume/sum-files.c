@@ -62,7 +62,9 @@ open_device (const char *path, struct io_region *region, char **error)
 static int
 open_file (const char *place, sector_t sectors, struct io_region *region, char **error)
 {
-  g_autofree char *path = beside_copy_path (place, SUFFIX);
+  /* One that is open may be in a directory that this process cannot search any more. */
+  g_autofree char *path = region->bdev != NULL ? g_strdup (dm_bdev_name (region->bdev)) :
+    beside_copy_path (place, SUFFIX);
   int r = 0;
 
   if (path == NULL)

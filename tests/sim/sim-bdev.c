@@ -44,6 +44,12 @@ bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **er
   return 0;                     /* none of these is a leg server */
 }
 
+bool
+bdev_is_locked_out (struct block_device *bdev)
+{
+  return false;
+}
+
 int
 bdev_release (struct block_device *bdev)
 {

@@ -651,6 +651,7 @@ bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 
 int bdev_activate (struct block_device *bdev) { return 0; }
 int bdev_release (struct block_device *bdev) { return -EOPNOTSUPP; }
+bool bdev_is_locked_out (struct block_device *bdev) { return false; }
 int bdev_reopen (struct block_device *bdev, char **error) { return 0; }
 int bdev_touch (struct block_device *bdev) { return 0; }
 bool bdev_touched (struct block_device *bdev, uint64_t date) { return false; }

@@ -147,5 +147,6 @@ extern void file_grown (struct block_device *bdev);
 extern int file_revive (struct block_device *bdev);
 extern int file_release (struct block_device *bdev);
 extern int file_reopen (struct block_device *bdev, char **error);
+extern bool file_locked_out (struct block_device *bdev);
 
 #endif /* DMIO_FILE_BDEV_H */

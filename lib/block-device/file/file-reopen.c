@@ -186,6 +186,22 @@ release (struct file_bdev *f)
   return r;
 }
 
+/* If a directory on the way cannot be searched, the file is taken to be there still. */
+bool
+file_locked_out (struct block_device *bdev)
+{
+  const struct file_bdev *f = (const struct file_bdev *) bdev;
+  struct stat open, there;
+
+  if (!file_has_path (f) || !bdev_is_denied (f->path, bdev->read_only ? R_OK : R_OK | W_OK) ||
+      !file_status (f, &open) || open.st_nlink == 0)
+    return false;
+  if (stat (f->path, &there) == -1)
+    return true;
+  return S_ISBLK (open.st_mode) ? open.st_rdev == there.st_rdev :
+    open.st_dev == there.st_dev && open.st_ino == there.st_ino;
+}
+
 /* The rings of other threads may keep the file open until they are next used; see ring.c. */
 int
 file_release (struct block_device *bdev)

@@ -73,6 +73,7 @@ cannot (struct block_device *bdev, uint64_t offset, uint64_t length)
   .try_punch = device_try_punch, .punch = device_punch,                 \
   .zero = device_zero,                                                  \
   .grown = file_grown,                                                  \
+  .locked_out = file_locked_out,                                        \
   .release = file_release, .reopen = file_reopen, .close = fd_close
 
 /* Without the page cache there is nothing to prefetch into, or to drop. */

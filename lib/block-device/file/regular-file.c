@@ -259,6 +259,7 @@ file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
 #define FILE_OPS                                                        \
   .readv = file_readv, .writev = file_writev, .flush = file_flush,      \
   .try_punch = file_try_punch, .punch = file_punch, .zero = file_zero,  \
+  .locked_out = file_locked_out,                                        \
   .grown = file_grown, .release = file_release, .reopen = file_reopen,  \
   .revive = file_revive, .stamp = file_stamp, .glance = file_glance,    \
   .touch = file_touch, .touched = file_touched, .place = file_place,    \

@@ -449,6 +449,7 @@ static const struct bdev_ops ops = {
   .claim = nbdev_claim,
   .quiesce = nbdev_quiesce,
   .release = nbdev_release,
+  .locked_out = nbdev_locked_out,
   .reopen = nbdev_reopen,
   .revive = nbdev_revive,
   .flush_again = nbdev_flush_again,

@@ -303,6 +303,7 @@ extern int nbdev_prefetch (struct block_device *bdev, uint64_t offset,
  */
 
 extern int nbdev_release (struct block_device *bdev);
+extern bool nbdev_locked_out (struct block_device *bdev);
 extern int nbdev_reopen (struct block_device *bdev, char **error);
 
 #endif /* DMIO_NBD_BDEV_H */

@@ -16,6 +16,7 @@
 #include <glib.h>
 
 #include "block-device/nbd/nbd-bdev.h"
+#include "block-device/nbd/nbd-uri.h"
 
 /* If there is an owner thread it may be polling the connections, so it has to end them. */
 int
@@ -33,6 +34,12 @@ nbdev_release (struct block_device *bdev)
     pthread_cond_wait (&nbd->has_left, &nbd->lock);
   pthread_mutex_unlock (&nbd->lock);
   return 0;
+}
+
+bool
+nbdev_locked_out (struct block_device *bdev)
+{
+  return nbdev_uri_is_denied (((const struct nbdev *) bdev)->uri);
 }
 
 /* Nothing newer may be sent before the server has ended the old connections (S5): wait for that,

@@ -13,6 +13,7 @@
 
 #include <glib.h>
 
+#include "block-device/block-device.h"
 #include "block-device/nbd/nbd-uri.h"
 
 #define DEFAULT_PORT 10809
@@ -125,6 +126,31 @@ nbdev_has_ca_certificate (const char *uri, char **error)
   *error = g_strdup_printf ("%s: %s; the certificate of the authority "
                             "that signed the server's has to be there",
                             file, strerror (errno));
+  return false;
+}
+
+bool
+nbdev_uri_is_denied (const char *uri)
+{
+  static const struct {
+    const char *query, *file;
+    int mode;
+  } needed[] = {
+    { "socket", NULL, W_OK },
+    { "tls-psk-file", NULL, R_OK },
+    { "tls-certificates", "ca-cert.pem", R_OK },
+    { "tls-certificates", "client-cert.pem", R_OK },
+    { "tls-certificates", "client-key.pem", R_OK },
+  };
+  g_autoptr (GHashTable) params = queries (uri);
+
+  for (size_t i = 0; i < G_N_ELEMENTS (needed); i++) {
+    const char *value = g_hash_table_lookup (params, needed[i].query);
+    g_autofree char *path = value != NULL ? g_build_filename (value, needed[i].file, NULL) : NULL;
+
+    if (path != NULL && bdev_is_denied (path, needed[i].mode))
+      return true;
+  }
   return false;
 }
 

@@ -31,6 +31,11 @@ extern char *nbdev_export_of_uri (const char *uri);
  */
 extern bool nbdev_has_ca_certificate (const char *uri, char **error);
 
+/* True if this process has no access to the socket, key or certificates that URI needs.  URI comes
+ * from nbdev_check_uri.
+ */
+extern bool nbdev_uri_is_denied (const char *uri);
+
 /* Returns a URI that nbdev_check_uri has returned, with SUFFIX behind its export name; to be freed with g_free.  SUFFIX
  * has only characters that need no escaping.
  */
