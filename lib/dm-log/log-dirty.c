@@ -237,15 +237,12 @@ set_absent (struct dm_log *log, unsigned long absent, unsigned long lost)
 int
 dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
 {
-  bool is_old = log->super.version != 0 && log->super.version < LOG_VERSION;
+  const uint32_t version = log->super.version; /* 0: the log is new */
   unsigned long copies;
   int r = log_catch_up (log);
 
   if (r < 0)
     return r;
-  if (is_old)
-    g_warning ("the log was written by an older version of dmio: from now on only this version, or "
-               "a newer one, can use it");
   log_write_where (log, &log->writer, log->current);
   pthread_mutex_lock (&log->lock);
   set_absent (log, absent, lost);
@@ -263,5 +260,8 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   log->starting = false;
   pthread_mutex_unlock (&log->lock);
   log_put_labels (log, log->unlabelled);
+  if (r == 0 && version != 0 && version < LOG_VERSION)
+    g_message ("the log is upgraded from format version %u to %d: the older version of dmio that "
+               "wrote it cannot use it any more", version, LOG_VERSION);
   return r;
 }

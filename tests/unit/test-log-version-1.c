@@ -71,7 +71,7 @@ test_clean (void)
   assert_legs (f.log);
   g_assert_false (dm_log_is_dirty (f.log));
   g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, 0);
-  log_lines_await_count ("*older version of dmio*", 1);
+  log_lines_await_count ("*upgraded from format version 1 to 2: the older version of dmio*", 1);
   log_lines_clear ();
   logs_restart (&f, 1);
   g_assert_cmpuint (log_lines_count ("*older version of dmio*"), ==, 0);
