@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <glib.h>
@@ -40,15 +41,14 @@ term_format (const struct term *term)
   return g_strdup_printf ("%" PRIu64 ".%s.%" PRIu64, term->number, term->owner, term->count);
 }
 
-/* There is room above the largest number, so that a term after it does not wrap. */
+/* There is room above the largest number, so that a term after it does not wrap.  Not by
+ * GLib: its parser takes a good number for a bad one if two threads are the first to use it.
+ */
 static bool
 parse_number (const char *text, uint64_t *number)
 {
-  guint64 value = 0;
-  bool ok = g_ascii_string_to_unsigned (text, 10, 0, G_MAXINT64, &value, NULL);
-
-  *number = value;
-  return ok;
+  *number = strtoull (text, NULL, 10);
+  return text[0] != '\0' && text[strspn (text, G_CSET_DIGITS)] == '\0' && *number <= G_MAXINT64;
 }
 
 bool

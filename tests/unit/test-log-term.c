@@ -7,6 +7,10 @@
 
 #include <config.h>
 
+#include <dlfcn.h>
+#include <errno.h>
+#include <locale.h>
+
 #include <string.h>
 
 #include "log-fixture.h"
@@ -107,13 +111,39 @@ test_erased (void)
   logs_close (&f);
 }
 
+/* GLib makes its C locale when it first parses a number.  A thread that has to wait for another
+ * meanwhile is left with an errno; here every thread is.
+ */
+locale_t
+newlocale (int mask, const char *name, locale_t base)
+{
+  locale_t (*real) (int, const char *, locale_t) = dlsym (RTLD_NEXT, "newlocale");
+  const locale_t locale = real (mask, name, base);
+
+  errno = EAGAIN;
+  return locale;
+}
+
+static bool first_parsed;
+
+static void
+test_first_number (void)
+{
+  g_assert_true (first_parsed);
+}
+
 int
 main (int argc, char *argv[])
 {
+  struct term term;
+
+  /* Before GTest parses any. */
+  first_parsed = term_parse ("7.owner.4", &term) && term.number == 7 && term.count == 4;
   test_init (&argc, &argv);
   log_lines_keep ();
   g_test_add_func ("/log-term/parse", test_parse);
   g_test_add_func ("/log-term/t4-start", test_start);
   g_test_add_func ("/log-term/t4-erased", test_erased);
+  g_test_add_func ("/log-term/first-number", test_first_number);
   return g_test_run ();
 }
