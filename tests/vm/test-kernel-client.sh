@@ -53,35 +53,53 @@ start_tcp ()
   die "the server did not start"
 }
 
-# The server has answered all that it was asked.
-all_is_answered ()
+# The requests that the plugin has got and not yet answered.
+owed_requests ()
 {
-  [ "$(grep -c '\.\.\.$' requests.log)" -eq \
-    "$(grep -cE ' \.\.\.[A-Z]' requests.log)" ]
+  awk '$3 !~ /^connection=/ { next }
+       / \.\.\.$/ { owed[$3, $5] = $0 }
+       $4 ~ /^\.\.\./ { delete owed[$3, $5] }
+       END { for (request in owed) print owed[request] }' requests.log | sort
 }
 
-# run_vm SCENARIO: a kernel that panics reboots at once, which ends qemu.  The
-# emulated machine has hung twice on busy hosts, in its first flush, and why is not
-# known.  If that happens again and the server owes no answer, it is started once more;
-# if the server does, the test fails.
+# threads PID: how many have which state and wait where; root also sees their stacks.
+threads ()
+{
+  local task
+  for task in /proc/"$1"/task/*; do
+    echo "$(awk '/^State:/ { print $2 }' "$task/status") $(cat "$task/wchan"):" \
+         "$(awk '{ printf "%s ", $2 }' "$task/stack")"
+  done 2> /dev/null | sort | uniq -c
+}
+
+# Who waits for whom.  The sockets come first, as they go with the machine.
+describe_hang ()
+{
+  local -
+  set +e +x
+  echo "=== the host's sockets"
+  grep -E "local_address|:$(printf %04X "$port") " /proc/net/tcp
+  echo "=== requests that the server owes, at $(date '+%F %T')"
+  owed_requests
+  echo "=== the server's threads"
+  threads "$server_pid"
+  echo "=== qemu's threads"
+  threads "$vm_pid"
+  patience=30 wait_for has_ended "$vm_pid"
+  echo "=== the machine"
+  cat guest.log
+}
+
+# run_vm SCENARIO
 run_vm ()
 {
-  local n
-  for n in 1 2 3; do
-    start_vm user,id=net "dmio.scenario=$1 dmio.host=10.0.2.2 dmio.port=$port"
-    if end_vm; then
-      sed 's/\r//' guest.log > guest
-      return
-    fi
-    grep '^GUEST: hang' guest.log || break
-    if ! all_is_answered; then
-      head -n 100 /proc/"$server_pid"/task/*/wchan
-      break
-    fi
-    echo "the server has answered everything: once more"
-    sed 's/\r//' guest.log
-  done
-  die "scenario $1 fails"
+  start_vm user,id=net "dmio.scenario=$1 dmio.host=10.0.2.2 dmio.port=$port"
+  if ! wait_for vm_has_said hang || grep '^GUEST: hang' guest.log; then
+    describe_hang >&2
+    die "scenario $1 hangs"
+  fi
+  end_vm
+  sed 's/\r//' guest.log > guest
 }
 
 #-----------------------------------------------------------------------
