@@ -41,8 +41,8 @@ kill_vm ()
 at_exit kill_vm
 
 # start_vm NETDEV PARAMETERS ARGUMENT...: PARAMETERS are for init, arguments for
-# qemu.  What the machine says is in guest.log.  A kernel that panics reboots at
-# once, which ends qemu.
+# qemu.  What the machine says is in guest.log, what qemu says in qemu.log.  A
+# kernel that panics reboots at once, which ends qemu.
 start_vm ()
 {
   local append="console=ttyS0 loglevel=1 panic=-1 mitigations=off nokaslr no_timer_check"
@@ -53,7 +53,7 @@ start_vm ()
       -nodefaults -no-user-config -display none -serial file:guest.log \
       -netdev "$1" -device virtio-net-pci,netdev=net,romfile= \
       -kernel "$kernel" -initrd initramfs.cpio.gz -append "$append $2" \
-      "${@:3}" < /dev/null &
+      "${@:3}" < /dev/null 2> qemu.log &
   vm_pid=$!
 }
 
@@ -75,8 +75,10 @@ wait_vm ()
 # end_vm: until it switches itself off, all being well.
 end_vm ()
 {
-  wait_for has_ended "$vm_pid" || die "the machine does not end"
-  wait "$vm_pid"
+  local pid=$vm_pid
+
+  wait_for has_ended "$pid" || die "the machine does not end"
   vm_pid=
+  wait "$pid"
   grep '^GUEST: success' guest.log
 }

@@ -55,6 +55,7 @@ start_machine ()
       return 0
     fi
     kill_vm
+    grep 'Could not set up host forwarding rule' qemu.log || break
   done
   die "the machine does not start"
 }
