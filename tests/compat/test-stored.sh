@@ -1,0 +1,245 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# What a release has stored opens whole: the mirrors that make-stored.sh has had earlier releases
+# leave behind.  A leg that the log has as stale is named first, and the first leg is read, so a
+# server that took it for good would show.
+
+# shellcheck source=compat/stored.sh
+. "$(dirname "$0")/stored.sh"
+set -x
+
+for archive in "$srcdir"/compat/stored-*.tar.xz; do
+  tar -x --no-same-owner -f "$archive" -C $store
+done
+# A leg with a time that is still to come counts as changed.
+[ -z "$(find $store -type f -newermt now)" ] || skip "the clock is behind the stored files; set it"
+
+update_end=$(( update_at + update_size ))
+{
+  filled $update_at $old_byte
+  filled $update_size $new_byte
+  filled $(( size - update_end )) $old_byte
+} > volume
+
+is ()
+{
+  [ "$(status "$1")" = true ]
+}
+
+# as_stored FILTER: the status has the same there as that of the old server had.
+as_stored ()
+{
+  [ "$(status "$1 | tojson")" = "$(jq -c "$1" "$dir/status.json")" ]
+}
+
+# upgrades: how many lines of the server say that.
+upgrades ()
+{
+  grep -c 'upgraded from format version 1 to 2' "$server_log" || true
+}
+
+# open_stored PARAMETER...: it is the same volume, with all its data.  Recovery stands nearly still.
+open_stored ()
+{
+  start_mirror "$@" read=first resync-rate=1
+  as_stored '[.uuid, .size, .chunk_size]'
+  if [ "$release" = 157d0a5 ]; then
+    [ "$(upgrades)" -eq 1 ]
+  else
+    not_logged upgraded
+  fi
+  client "read 0 $update_at $old_byte" "read $update_at $update_size $new_byte" \
+         "read $update_end $(( size - update_end )) $old_byte"
+}
+
+recover ()
+{
+  dmioctl rate none
+  wait_in_sync 120
+  wait_for is '.log.copies == .log.all'
+}
+
+# close_stored PARAMETER...: what today's server leaves is whole, and needs no upgrade.
+close_stored ()
+{
+  stop_server
+  cmp -n $size volume "$a"
+  cmp -n $size volume "$b"
+  start_mirror "$@"
+  is '.mirrored'
+  not_logged upgraded
+  stop_server
+}
+
+# A block of leg b that the log has as in sync gets other data, and keeps that unless it is copied.
+mark ()
+{
+  alter "$b" 0 0xee
+}
+
+mark_is_left ()
+{
+  holds "$b" 0 4096 0xee
+  alter "$b" 0 $old_byte
+}
+
+check_clean ()
+{
+  dmioctl log "$a.dmlog" | grep -F "$(jq -r .uuid "$dir/status.json")"
+  open_stored "$b" "$a"
+  is '.mirrored and .log.copies == 2'
+  not_logged 'recovered|did not end in order'
+  close_stored "$a" "$b"
+}
+
+# As if the last write had reached only leg a.
+check_killed ()
+{
+  alter "$b" $update_at $old_byte
+  open_stored "$a" "$b"
+  logged "did not end in order: $update_size of $size bytes"
+  recover
+  close_stored "$a" "$b"
+}
+
+check_degraded ()
+{
+  holds "$b" $update_at $update_size $old_byte
+  mark
+  open_stored "$b" "$a"
+  is .degraded
+  logged "region 1 .* is being recovered: $update_size bytes"
+  recover
+  mark_is_left
+  close_stored "$a" "$b"
+}
+
+check_failed_and_killed ()
+{
+  local logs=("log=$dir/2.dmlog" "log=$dir/1.dmlog")
+  mark
+  open_stored "$b" "$a" "${logs[@]}"
+  is ".legs[1] | .state == \"failed\" and .by_user and .out_of_sync == $update_size"
+  dmioctl add 1
+  recover
+  mark_is_left
+  close_stored "$a" "$b" "${logs[@]}"
+}
+
+check_half_recovered ()
+{
+  holds "$b" $(( size - chunk )) $chunk 0
+  mark
+  open_stored "$b" "$a"
+  is ".legs[1].out_of_sync | . > 0 and . <= $size / 2"
+  recover
+  mark_is_left
+  close_stored "$a" "$b"
+}
+
+check_small_place ()
+{
+  alter "$b" $(( size - 4096 )) 0xee
+  open_stored "$b" "$a" "log=$dir/place"
+  logged "region 1 .* is being recovered: $(status .chunk_size) bytes"
+  recover
+  holds "$b" $(( size - 4096 )) 4096 0xee
+  alter "$b" $(( size - 4096 )) $old_byte
+  close_stored "$a" "$b" "log=$dir/place"
+  [ "$(stat -c %s "$dir/place")" -eq 5000192 ]
+}
+
+# Of two legs, only a checksum from before can tell which is wrong.
+check_checksums ()
+{
+  alter "$a" $(( size / 2 + 4096 )) 0xee
+  open_stored "$a" "$b"
+  is '.integrity.copies == 2 and .integrity.to_fill == 0'
+  wait_for is '[.legs[].wrong] == [4096, 0]'
+  recover
+  close_stored "$a" "$b"
+}
+
+check_checksums_killed ()
+{
+  check_checksums
+}
+
+check_scrub ()
+{
+  open_stored "$b" "$a"
+  as_stored '.scrub | [.state, .rate_limit, .repair, .now.began]'
+  as_stored '.scrub.last | [.began, .ended, .progress, .differences, .different, .repaired]'
+  is ".scrub.now.progress >= $(jq .scrub.now.progress "$dir/status.json")"
+  is '.scrub.state == "paused" and .scrub.now.progress < 100 and .scrub.last.differences == 1'
+  dmioctl scrub resume
+  is '.scrub.state != "paused"'
+  dmioctl scrub stop
+  close_stored "$a" "$b"
+}
+
+check_replacing ()
+{
+  open_stored "$dir/c.img" "$b" "$a"
+  as_stored '[.legs[] | [.number, .name, .replaces]]'
+  recover
+  wait_for is '[.legs[] | [.number, .name]] == [[0, "left"], [1, null]]'
+  b=$dir/c.img
+  close_stored "$a" "$b"
+}
+
+# open_majority: the leg servers still shut out what they did, and the next term is higher.
+open_majority ()
+{
+  local name term
+  term=$(jq .term "$dir/status.json")
+  start_leg_servers
+  for name in "${leg_servers[@]}"; do
+    bounded nbdinfo --no-content "$(stored_uri "$name")" | grep -E "dmio-leg term $term\..*-alpha\."
+  done
+  open_stored "${majority[@]}"
+  is ".term > $term and .log.majority and .log.all == 3"
+}
+
+close_majority ()
+{
+  recover
+  close_stored "${majority[@]}"
+  stop_named "${leg_servers[@]}"
+}
+
+check_majority ()
+{
+  open_majority
+  is .mirrored
+  close_majority
+}
+
+check_majority_killed ()
+{
+  holds "$b" $update_at $update_size $old_byte
+  open_majority
+  is .degraded
+  logged "region 0 .* is being recovered: $update_size bytes"
+  close_majority
+}
+
+# check RELEASE NAME...
+check ()
+{
+  local release=$1 name
+  for name in "${@:2}"; do
+    enter "$release" "$name"
+    "check_${name//-/_}"
+    rm -r "$dir"
+  done
+  rmdir "$store/$release"       # no mirror is left unchecked
+}
+
+both=(clean killed degraded failed-and-killed half-recovered)
+check 157d0a5 "${both[@]}" small-place
+check 15858a9 "${both[@]}" checksums checksums-killed scrub replacing majority majority-killed
+[ -z "$(ls $store)" ] || die "no checks for $(ls $store)"
