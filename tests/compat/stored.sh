@@ -54,7 +54,8 @@ filled ()
 alter ()
 {
   touch -r "$1" "$tmp/time"
-  filled 4096 "$3" | dd of="$1" bs=4096 seek=$(( $2 / 4096 )) conv=notrunc iflag=fullblock status=none
+  filled 4096 "$3" |
+    dd of="$1" bs=4096 seek=$(( $2 / 4096 )) conv=notrunc iflag=fullblock status=none
   touch -r "$tmp/time" "$1"
 }
 
