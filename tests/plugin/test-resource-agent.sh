@@ -35,8 +35,8 @@ agent one promote 3
 new_majority 4M
 export OCF_RESKEY_parameters="${majority[*]}"
 agent one validate-all 0
-bounded sh "$srcdir/../examples/failover/dmio" validate-all 2> listen.log && die "listen is not required"
-grep "listen is not set" listen.log
+bounded sh "$srcdir/../examples/failover/dmio" validate-all 2> listen.log
+grep "warning: listen is not set" listen.log
 agent one monitor 7
 agent one stop 0
 agent one start 0
