@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The log of a mirror that runs: what is durable when (W1, W2, W3, R1, R2, R4), how threads share
+/* The log of a mirror that runs: what is durable when (W1, W2, W3, R4), how threads share
  * commits, and how legs leave and join.  Leases and stamps are in test-log-lease.c, copies that
  * fail in test-log-failures.c, and loading the log in test-log-load.c.
  */
@@ -16,7 +16,7 @@
  * Order
  */
 
-/* W1, R1: when dm_log_begin returns, the dirty bit is durable on all copies.  The second write to
+/* W1: when dm_log_begin returns, the dirty bit is durable on all copies.  The second write to
  * the chunk costs no I/O.
  */
 static void
@@ -159,7 +159,7 @@ test_w3_absent_lacks_what_is_dirty_already (void)
   logs_close (&f);
 }
 
-/* W2, R2: a chunk stays dirty while a write is in flight there, and if it was written since it was
+/* W2: a chunk stays dirty while a write is in flight there, and if it was written since it was
  * chosen.
  */
 static void

@@ -16,7 +16,7 @@
  * The log comes first
  */
 
-/* R1, W1: both copies have the dirty bit before any leg is written. */
+/* W1: both copies have the dirty bit before any leg is written. */
 static void
 test_r1_log_first (struct volume *v, unsigned int unused)
 {
@@ -167,7 +167,7 @@ test_w7_failed (struct volume *v, unsigned int op)
  * Clean chunks
  */
 
-/* R2, W2: a chunk is clean only after each leg was flushed since the write. */
+/* W2: a chunk is clean only after each leg was flushed since the write. */
 static void
 test_r2_flushed_first (struct volume *v, unsigned int unused)
 {
