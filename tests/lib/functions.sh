@@ -15,6 +15,7 @@
 # DMIO_PLUGIN: the plugin to test, else the one of the build tree.
 # DMIO_PRELOAD: the runtime of the sanitizer it was built with, as nbdkit is not
 #   built with it.  What the sanitizer finds makes the test fail.
+# DMIO_SHORT: not empty in the short run, where a test may do fewer rounds.
 
 set -e -u -o pipefail
 
@@ -23,6 +24,7 @@ srcdir=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 builddir=$PWD
 DMIO_PLUGIN=$(realpath -m "${DMIO_PLUGIN:-../plugin/.libs/nbdkit-dmio-plugin.so}")
 DMIO_PRELOAD=${DMIO_PRELOAD:-}
+DMIO_SHORT=${DMIO_SHORT:-}
 export LC_ALL=C TZ=UTC
 PATH=$PATH:/usr/sbin:/sbin
 unset LISTEN_FDS LISTEN_PID
@@ -148,6 +150,8 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 cd "$tmp"
+# shellcheck source=lib/processes.sh
+. "$srcdir/lib/processes.sh"
 
 #-----------------------------------------------------------------------
 # Servers

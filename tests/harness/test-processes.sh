@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# A test can signal its children and its daemons, and no process of another test.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+set -x
+
+# other_test COMMANDS: a test of its own, to which the processes of this one are foreign.
+other_test ()
+{
+  (cd "$builddir" && bounded bash -c ". '$srcdir/lib/functions.sh'; $1")
+}
+
+sleep 600 &
+child=$!
+servers+=("$child")
+bounded nbdkit -U "$tmp/daemon.sock" -P "$tmp/daemon.pid" null
+wait_for test -s daemon.pid
+daemon=$(cat daemon.pid)
+at_exit "kill -KILL $daemon 2> /dev/null"
+
+for pid in "$child" "$daemon"; do
+  # As if the id had been that of its server, and had then been given to us.
+  other_test "! kill -KILL $pid"
+  other_test "has_ended $pid"
+  other_test "server_pid=$pid kill_server"
+  other_test "servers=($pid); exit 77" || [ $? -eq 77 ]
+  ! has_ended "$pid" || die "another test has ended $pid"
+done
+bounded nbdinfo --can connect "nbd+unix:///?socket=$tmp/daemon.sock"
+
+kill "$child"
+status=0
+wait "$child" || status=$?
+forget_server "$child"
+[ $status -eq 143 ] || die "the child has ended with status $status, and not by our SIGTERM"
+kill "$daemon"
+wait_for has_ended "$daemon"
+! kill "$child" || die "a child that has been reaped was signalled"
