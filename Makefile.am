@@ -5,7 +5,7 @@
 ACLOCAL_AMFLAGS = -I m4
 SUBDIRS = lib plugin examples tests
 
-EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .editorconfig .ci/run \
+EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .clang-tidy .flake8 .editorconfig .ci/run \
 	docs/clients.md \
 	docs/design.md \
 	docs/dmio-control.pod \

@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# 'lint.sh BUILD', at the top of the source: runs the linters on each file that git would commit and
+# tests/lint/exempt does not name.  BUILD is a configured build directory, for its config.h.
+
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=lib/source.sh
+. "$here/../lib/source.sh"
+export LC_ALL=C
+
+if [ $# -ne 1 ] || [ ! -e "$1/config.h" ]; then
+  echo "lint.sh: name a configured build directory, or use 'tests/run.sh lint'" >&2
+  exit 2
+fi
+build=$1
+exempt=tests/lint/exempt
+status=0
+
+# The newest release that both Debian 12 and 13 have: others lay out some code differently.
+clang=19
+
+finding ()
+{
+  echo "lint: $*"
+  status=1
+}
+
+# What has been put on the list since it was made, as far as there is a history to tell.
+added_to_list ()
+{
+  [ -e .git ] || return 0
+  { git log --diff-filter=M --format= -p -- "$exempt"
+    git diff --diff-filter=M HEAD -- "$exempt"
+  } | sed -n 's/^+\([^+#]\)/\1/p'
+}
+
+check_list ()
+{
+  local file
+  while read -r file; do
+    [ -e "$file" ] || finding "$file is gone: take it off $exempt"
+  done < <(grep -v '^#' "$exempt")
+  while read -r file; do
+    finding "$exempt only shrinks: take $file off it"
+  done < <(added_to_list | grep -xFf "$exempt")
+}
+
+language_of ()
+{
+  case $1 in
+    *.[ch]) echo c ;;
+    *.sh) echo shell ;;
+    *.py) echo python ;;
+    *) head -c 80 "$1" | sed -nE '1s/^#!.*\b(ba|da)?sh\b.*/shell/p; 1s/^#!.*python.*/python/p' ;;
+  esac
+}
+
+# lint FILES COMMAND...: runs it on each file of the array FILES, which takes the place of {}.
+lint ()
+{
+  local -n files=$1
+  [ ${#files[@]} -gt 0 ] || return 0
+  printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -I {} "${@:2}" ||
+    finding "$2 objects to the above"
+}
+
+product=() other_c=() shell=() python=()
+while read -r -d '' file; do
+  case $(language_of "$file"):$file in
+    c:lib/* | c:plugin/*) product+=("$file") ;;
+    c:*) other_c+=("$file") ;;
+    shell:*) shell+=("$file") ;;
+    python:*) python+=("$file") ;;
+  esac
+done < <(list_source | grep -zvxFf "$exempt")
+c=("${product[@]}" "${other_c[@]}")
+
+# With -isystem, what is in the macros of these libraries is no finding.
+read -r -a flags < <(pkg-config --cflags glib-2.0 json-glib-1.0 jsonrpc-glib-1.0 libmicrohttpd \
+                                libnbd libudev liburing libxxhash nbdkit)
+flags=(-xc -std=gnu11 "${flags[@]/#-I/-isystem}" "-I$build" -Ilib -Iplugin -Itests/lib)
+# The check that is left out wants memcpy_s and its kin.
+analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
+
+check_list
+lint c "clang-format-$clang" --dry-run -Werror {}
+lint other_c "clang-tidy-$clang" --quiet {} -- "${flags[@]}"
+lint product "clang-tidy-$clang" --quiet "$analyser" {} -- "${flags[@]}"
+lint shell shellcheck --external-sources --source-path=SCRIPTDIR:tests {}
+lint python flake8 {}
+echo "lint: ${#c[@]} C files (${#product[@]} analysed), ${#shell[@]} shell, ${#python[@]} Python"
+exit $status
