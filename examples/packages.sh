@@ -17,26 +17,42 @@ packages_build=(autoconf automake gcc libc6-dev libglib2.0-dev
 # shellcheck disable=SC2034
 packages_clients=(libnbd-bin qemu-utils)
 
-# Also needed to run the tests.
+# Also needed by the short run of the tests.  None of them is a kernel or starts a service.
 # shellcheck disable=SC2034
-packages_tests=(build-essential curl debhelper debootstrap e2fsprogs fio fuse3 git gnutls-bin iproute2 jq
-                libvirt-clients libxml2-utils lintian mount nbd-client prometheus python3 python3-libnbd strace
-                systemd valgrind)
+packages_tests=(bsdutils e2fsprogs fuse3 git gnutls-bin iproute2 jq libxml2-utils mount python3
+                python3-libnbd strace util-linux xz-utils)
 
-# Also needed for tests in virtual machines and on another release of Debian.
+# For tests/lint.
+# shellcheck disable=SC2034
+packages_lint=(clang-format-19 clang-tidy-19 flake8 git shellcheck)
+
+# Also needed by the long run.
+# shellcheck disable=SC2034
+packages_long=(build-essential curl debhelper debootstrap fio libvirt-clients lintian nbd-client
+               prometheus systemd valgrind)
+
+# Also needed by the tests of the long run that have a virtual machine.
 # shellcheck disable=SC2034
 packages_machines=(busybox-static cpio guestfish kmod
                    linux-image-cloud-amd64 qemu-system-x86)
 
-# install_packages PACKAGE...: install those that are missing, as root or with sudo.
-install_packages ()
+# missing_packages PACKAGE...: print those that are not installed.
+missing_packages ()
 {
-  local package missing=() sudo=()
+  local package
 
   for package; do
     dpkg-query -W -f '${db:Status-Status}\n' "$package" 2>/dev/null |
-      grep -qx installed || missing+=("$package")
-  done
+      grep -qx installed || echo "$package"
+  done | sort -u
+}
+
+# install_packages PACKAGE...: install those that are missing, as root or with sudo.
+install_packages ()
+{
+  local missing sudo=()
+
+  mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0
 
   if [ "$(id -u)" -ne 0 ]; then

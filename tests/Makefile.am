@@ -87,6 +87,7 @@ unit_tests = \
 
 # Tests of the plugin, with real servers and clients.
 plugin_tests = \
+	compat/test-stored.sh \
 	plugin/test-background.sh \
 	plugin/test-bad-input.sh \
 	plugin/test-block-device.sh \
@@ -189,8 +190,14 @@ plugin_tests = \
 	nbd/test-tls-refused.sh \
 	nbd/test-tls-stuck.sh
 
-# Too slow with a sanitizer, and no different.
-slow_tests = \
+# Tests that a sanitizer adds nothing to, or that cannot run with one.
+plain_tests = \
+	compat/test-releases.sh \
+	docs/test-manual.sh \
+	docs/test-rules.sh \
+	harness/test-listed.sh \
+	harness/test-processes.sh \
+	lint/test-lint.sh \
 	plugin/test-resource-agent.sh \
 	plugin/test-examples.sh \
 	plugin/test-valgrind.sh
@@ -205,25 +212,81 @@ vm_tests = \
 
 TESTS = $(unit_tests) $(plugin_tests)
 if !SANITIZER
-TESTS += $(slow_tests) $(vm_tests)
+TESTS += $(plain_tests) $(vm_tests)
 endif
 
-# Some tests wait, others work.  In this order, which is always the same, they are mixed, so that more of them can
-# run at a time.
-mix = $$(printf '%s\n' $(1) | sort -R --random-source=/dev/zero)
+# Not in the short run: these need packages that it does not install,
+long_tests = \
+	$(vm_tests) \
+	clients/test-fio-verify.sh \
+	plugin/test-examples.sh \
+	plugin/test-metrics.sh \
+	plugin/test-systemd.sh \
+	plugin/test-valgrind.sh
+# and these take long over variants of what it has.
+long_tests += \
+	compat/test-releases.sh \
+	crash/test-life.sh \
+	nbd/test-nbd-servers.sh \
+	plugin/test-legs-refused.sh \
+	plugin/test-names.sh \
+	plugin/test-parts.sh \
+	plugin/test-recovery-changed.sh \
+	plugin/test-recovery-last-chunk.sh \
+	plugin/test-start-table.sh
 
-.PHONY: check-mixed check-without-vm
-check-mixed:
-	$(MAKE) check TESTS="$(call mix,$(TESTS))"
-check-without-vm:
-	$(MAKE) check DMIO_WITHOUT_VM=yes \
-		TESTS="$(call mix,$(unit_tests) $(plugin_tests) $(slow_tests) vm/test-packages.sh)"
+# In both runs: with DMIO_SHORT they do fewer rounds or histories.
+sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim
 
-check_PROGRAMS = $(unit_tests) clients/client-model crash/crash-load
+# The C tests in which threads meet.
+thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-mirror%,$(unit_tests)) \
+	unit/test-async \
+	unit/test-log \
+	unit/test-log-failures \
+	unit/test-log-remove \
+	unit/test-quiesce \
+	unit/test-range-lock \
+	unit/test-read-balance \
+	unit/test-ring \
+	unit/test-ring-errors
+
+# What run.sh runs in each build.  What is not in a short set is in the long one.
+all_tests = $(unit_tests) $(plugin_tests) $(plain_tests) $(vm_tests)
+set_short_plain = $(filter-out $(long_tests),$(all_tests))
+set_short_asan = $(unit_tests)
+set_short_tsan = $(thread_tests)
+set_long_plain = $(long_tests) $(sliced_tests) $(fast_clock_tests)
+set_long_asan = $(plugin_tests)
+set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
+set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
+
+# 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
+chosen = $(or $(set_$(SET)),$(SET))
+chosen_scripts = $(filter %.sh,$(chosen))
+chosen_programs = $(filter-out %.sh,$(chosen)) $(if $(chosen_scripts),$(load_programs))
+
+# These begin first, so that no run ends with one of them alone.  The others are mixed, always in
+# the same way, so that some wait while others work.
+lengthy = $(vm_tests) $(sliced_tests) compat/test-releases.sh crash/test-life.sh \
+	nbd/test-late-write.sh nbd/test-reconnect nbd/test-revive plugin/test-displaced.sh \
+	plugin/test-split-brain.sh unit/test-kinds unit/test-log-epochs unit/test-log-power-cuts
+in_order = $(filter $(lengthy),$(chosen)) \
+	$$(printf '%s\n' $(filter-out $(lengthy),$(chosen)) | sort -R --random-source=/dev/zero)
+
+.PHONY: build-set check-set
+build-set:
+	for dir in lib $(if $(chosen_scripts),plugin examples); do $(MAKE) -C ../$$dir || exit; done
+	$(MAKE) $(chosen_programs)
+check-set:
+	$(MAKE) check check_PROGRAMS="$(chosen_programs)" TESTS="$$(echo $(in_order))"
+
+load_programs = clients/client-model crash/crash-load
+check_PROGRAMS = $(unit_tests) $(load_programs)
 check_LTLIBRARIES = lib/libtest.la
 lib_libtest_la_SOURCES = \
 	lib/async-cases.c \
 	lib/async-cases.h \
+	lib/fast-clock.c \
 	lib/log-fixture.c \
 	lib/log-fixture.h \
 	lib/log-lines.c \
@@ -288,6 +351,32 @@ comma = ,
 empty =
 space = $(empty) $(empty)
 wrap = -Wl,--wrap=$(subst $(space),$(comma)--wrap=,$(strip $(1)))
+
+# Tests on mock devices that wait for the library's timers: see lib/fast-clock.c.
+fast_clock_tests = \
+	unit/test-log \
+	unit/test-log-epochs \
+	unit/test-log-lease \
+	unit/test-log-load \
+	unit/test-mirror-clean \
+	unit/test-mirror-doubt \
+	unit/test-mirror-flush \
+	unit/test-mirror-kept \
+	unit/test-mirror-loss \
+	unit/test-mirror-outage \
+	unit/test-mirror-partial \
+	unit/test-mirror-quorum \
+	unit/test-mirror-retry \
+	unit/test-mirror-start \
+	unit/test-mirror-unnoticed \
+	unit/test-mirror-user \
+	unit/test-recovery \
+	unit/test-recovery-return \
+	unit/test-log-remove \
+	unit/test-mirror-remove
+clock_calls = clock_gettime g_get_monotonic_time g_get_real_time g_usleep nanosleep \
+	pthread_cond_signal pthread_cond_broadcast pthread_cond_timedwait sem_timedwait sem_clockwait
+AM_LDFLAGS += $(if $(filter $@,$(fast_clock_tests)),$(call wrap,$(clock_calls)))
 
 no_memory = malloc calloc realloc reallocarray aligned_alloc posix_memalign \
 	strdup g_malloc g_malloc0 g_malloc_n g_malloc0_n g_realloc \
@@ -406,7 +495,8 @@ crash_crash_load_SOURCES = \
 crash_crash_load_LDADD = $(LIBNBD_LIBS) -lpthread
 
 TEST_EXTENSIONS = .sh
-SH_LOG_COMPILER = bash
+LOG_COMPILER = bash $(srcdir)/lib/timed.sh
+SH_LOG_COMPILER = $(LOG_COMPILER) bash
 LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(SHELL) \
 	$(top_srcdir)/build-aux/tap-driver.sh
 # GLib before 2.76 hands memory from thread to thread under locks that ThreadSanitizer does not see.
@@ -418,8 +508,9 @@ AM_TESTS_ENVIRONMENT = \
 
 EXTRA_DIST = \
 	$(plugin_tests) \
-	$(slow_tests) \
+	$(plain_tests) \
 	$(vm_tests) \
+	.shellcheckrc \
 	README.md \
 	bench/bench \
 	bench/callgrind.py \
@@ -443,7 +534,21 @@ EXTRA_DIST = \
 	lib/client.py \
 	plugin/contract.c \
 	plugin/control.py \
+	compat/api-user.c \
+	compat/call.py \
+	compat/make-stored.sh \
+	compat/releases.sh \
+	compat/stored-157d0a5.tar.xz \
+	compat/stored-15858a9.tar.xz \
+	compat/stored.sh \
 	coverage.sh \
+	docs/check-pages.py \
+	docs/run-page.py \
+	docs/three-hosts.sh \
+	lib/processes.sh \
+	lib/timed.sh \
+	lint/exempt \
+	lint/lint.sh \
 	lib/loops.sh \
 	lib/leg-servers.sh \
 	lib/mirror.sh \

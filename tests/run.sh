@@ -3,17 +3,7 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 
-# Everything on a fresh machine: install what is missing, build, and run
-# every test, then those that do not need a virtual machine again with
-# AddressSanitizer and UndefinedBehaviorSanitizer, and with
-# ThreadSanitizer; 'make distcheck' as a normal user; and the tests on the other
-# release of Debian that is supported (other-release.sh).
-#
-# 'run.sh without-vm' is what that does there: the quickstart, a plain build with
-# the tests that need no virtual machine, and 'make distcheck'.
-#
-# 'run.sh NAME...' runs only these tests, such as test-log or test-crash.sh, in a
-# plain build.
+# Installs what is missing, builds and tests.  tests/README.md says what each run has.
 #
 # It builds in a temporary directory from what git would commit and leaves
 # the checkout alone.  The last line counts the tests.
@@ -24,31 +14,61 @@ checkout=$PWD
 . examples/packages.sh
 . tests/lib/source.sh
 
-# test_named NAME: as make calls it, in its room.
+usage ()
+{
+  cat <<EOF
+usage: tests/run.sh             the short run: at most 15 minutes on two cores
+       tests/run.sh long        all the rest, with virtual machines: about an hour
+       tests/run.sh lint        only the linters
+       tests/run.sh NAME...     only these tests, such as test-log or test-crash.sh
+       tests/run.sh without-vm  what the long run does on the other release of Debian
+EOF
+}
+
+# test_named NAME: as make calls it, in its directory.
 test_named ()
 {
-  local found
-  found=$(cd tests && find . -path "./*/${1%.sh}.sh" -o -path "./*/$1.c")
-  case $found in
-    '' | *$'\n'*) echo "run.sh: there is no test $1" >&2; return 1 ;;
-  esac
+  local found name=${1##*/}
+  found=$(cd tests && find . -path "./*/${name%.sh}.sh" -o -path "./*/${name%.c}.c")
+  if [[ $found != ./*/test-* || $found == *$'\n'* ]]; then
+    echo "run.sh: there is no test '$1'; 'ls tests/*/test-*' shows all" >&2
+    usage >&2
+    return 2
+  fi
   found=${found#./}
   echo "${found%.c}"
 }
 
-machines=("${packages_machines[@]}")
+packages=("${packages_build[@]}")
+short=("${packages_clients[@]}" "${packages_tests[@]}")
 chosen=()
-case ${1-everything} in
-  everything) ;;
-  without-vm) machines=() ;;
-  *) for name; do
-       name=$(test_named "$name")
-       chosen+=("$name")
-     done ;;
+case $#:${1-} in
+  0:) mode=short packages+=("${short[@]}" "${packages_lint[@]}") ;;
+  1:long) mode=long packages+=("${short[@]}" "${packages_long[@]}" "${packages_machines[@]}")
+    cat <<EOF
+The long run needs these packages beyond those of the short run, and installs the missing ones:
+$(echo "${packages_long[*]} ${packages_machines[*]}" | fmt -w 90 | sed 's/^/  /')
+Among them are a kernel, which goes into /boot, and Prometheus, whose package starts a service.
+As root it also keeps a second release of Debian, about 2 GB, in ${DMIO_RELEASES:-/var/tmp}.
+EOF
+    if [ -t 0 ] && [ -n "$(missing_packages "${packages[@]}")" ]; then
+      read -r -p "Press Enter to go on, or Ctrl-C to stop. "
+    fi ;;
+  1:without-vm) mode=without_vm packages+=("${short[@]}" "${packages_long[@]}") ;;
+  1:lint) mode=only_lint packages+=("${packages_lint[@]}") ;;
+  *:-h | *:--help | *:help) usage; exit ;;
+  *) mode=named packages+=("${short[@]}" "${packages_lint[@]}")
+    for name; do
+      name=$(test_named "$name")
+      chosen+=("$name")
+    done ;;
 esac
-install_packages "${packages_build[@]}" "${packages_clients[@]}" \
-                 "${packages_tests[@]}" "${machines[@]}"
+install_packages "${packages[@]}"
 
+# Tests that need the project's history find it here.
+[ ! -e .git ] || export DMIO_GIT=$checkout
+
+SECONDS=0
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
 trap 'exit 130' INT
@@ -65,7 +85,7 @@ autoreconf -fi >"$work/autoreconf.log" 2>&1 || {
 
 passed=0 failed=0 skipped=0
 
-step () { printf '== %s (%s)\n' "$*" "$(date +%T)"; }
+step () { printf '== %2d:%02d  %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*"; }
 
 # Add up the summaries that automake has printed in a log.
 add_up ()
@@ -112,33 +132,65 @@ show_failures ()
   done | tee -a "$work/failures"
 }
 
-# build_and_check NAME TARGET CONFIGURE-OPTION...: with that target of make.
+# What each test of the build in this directory has taken, by lib/timed.sh.
+note_times ()
+{
+  grep -ra --include='test-*.log' '^# seconds: ' tests |
+    awk -v build="$1" '{ sub (/^tests\//, "", $1); sub (/\.log:#$/, "", $1)
+                         printf "%7.1f %9.1f  %s (%s)\n", $3, $5 + $7, $1, build }' \
+      >>"$work/times" || true
+}
+
+# configure_build NAME: plain, asan or tsan.  Goes to its directory.
+configure_build ()
+{
+  local options=()
+  case $1 in
+    asan) options=(--enable-sanitizer=address,undefined CFLAGS='-g1 -Og') ;;
+    tsan) options=(--enable-sanitizer=thread CFLAGS='-g1 -Og') ;;
+  esac
+  mkdir "$work/$1"
+  cd "$work/$1"
+  "$work/source/configure" --enable-gcc-warnings --disable-dependency-tracking "${options[@]}"
+}
+
+# build NAME SET: what these tests need.
+build ()
+{
+  configure_build "$1" && make -j"$(nproc)" -C tests build-set SET="$2"
+}
+
+# build_and_check NAME SET JOBS: SET is one of tests/Makefile.am, or names of tests.  JOBS of them
+# run at a time on each core: they wait more than they work.
 build_and_check ()
 {
-  local name=$1 dir=$work/$1 target=$2 jobs=2
-  shift 2
+  local name=$1 set=$2 jobs=$(($3 * $(nproc)))
+
   step "$name: build"
-  mkdir "$dir"
-  cd "$dir"
-  if ! { "$work/source/configure" --enable-gcc-warnings "$@" &&
-         make -j"$(nproc)" all && make -j"$(nproc)" -C tests check TESTS=
-       } >build.log 2>&1; then
-    tail -n 60 build.log
+  if ! build "$name" "$set" >"$work/$name.log" 2>&1; then
+    echo "FAIL: $name: build" | tee -a "$work/failures"
+    tail -n 60 "$work/$name.log"
     failed=$((failed + 1))
     return
   fi
 
-  # Tests wait more than they work, if there is no sanitizer.
-  [ $# -gt 0 ] || jobs=3
-  step "$name: check"
-  timeout -k 60 1500 make -k -j"$(( $(nproc) * jobs ))" -C tests "$target" \
-          "${chosen[@]+TESTS=${chosen[*]}}" >check.log 2>&1 ||
+  step "$name: tests"
+  make -k -j"$jobs" -C tests check-set SET="$set" >check.log 2>&1 ||
     show_failures "$name" || tail -n 60 check.log
   grep -E '^# (TOTAL|PASS|SKIP|FAIL|ERROR):' check.log | paste -sd' ' || {
-    echo "no test was run"
+    echo "FAIL: $name: no test was run" | tee -a "$work/failures"
     failed=$((failed + 1))
   }
+  grep '^SKIP: ' check.log || true
   add_up check.log
+  note_times "$name"
+}
+
+# In the checkout, whose history tells whether the list of exempt files has grown.
+lint ()
+{
+  (configure_build lint >"$work/configure.log" 2>&1) || { cat "$work/configure.log"; return 1; }
+  (cd "$checkout" && bash tests/lint/lint.sh "$work/lint")
 }
 
 # In a directory of its own, with a few tests, as the user nobody if this
@@ -193,12 +245,26 @@ other_release ()
   fi
 }
 
-everything ()
+only_lint ()
 {
-  build_and_check plain check-mixed
-  build_and_check address-and-undefined check-mixed \
-                  --enable-sanitizer=address,undefined
-  build_and_check thread check-mixed --enable-sanitizer=thread
+  step "lint"
+  one_test "$work/lint.log" lint
+}
+
+short ()
+{
+  export DMIO_SHORT=yes
+  only_lint
+  build_and_check plain short_plain 5
+  build_and_check asan short_asan 3
+  build_and_check tsan short_tsan 3
+}
+
+long ()
+{
+  DMIO_REAL_CLOCK=yes build_and_check plain long_plain 4
+  build_and_check asan long_asan 3
+  build_and_check tsan long_tsan 3
   step "distcheck"
   one_test "$work/distcheck.log" distcheck
   . /etc/os-release
@@ -212,18 +278,24 @@ without_vm ()
 {
   step "quickstart"
   one_test "$work/quickstart.log" quickstart
-  build_and_check plain check-without-vm
+  DMIO_WITHOUT_VM=yes build_and_check plain without_vm 5
   step "distcheck"
   one_test "$work/distcheck.log" distcheck
 }
 
-case ${1-everything} in
-  everything) everything ;;
-  without-vm) without_vm ;;
-  *) build_and_check plain check ;;
-esac
+named ()
+{
+  build_and_check plain "${chosen[*]}" 3
+}
+
+"$mode"
 
 step "end"
+if [ -s "$work/times" ]; then
+  echo "The slowest tests, in seconds:"
+  echo "elapsed processor"
+  LC_ALL=C sort -rn "$work/times" | sed -n 1,10p
+fi
 [ ! -e "$work/failures" ] || sed -n '/^FAIL: /p' "$work/failures"
 if [ "$skipped" -eq 0 ]; then
   echo "$passed passed, $failed failed"

@@ -23,7 +23,7 @@
 . "$srcdir/lib/remotes.sh"
 set -x
 
-rounds=${DMIO_ROUNDS:-$(( ${#DMIO_PRELOAD} > 0 ? 4 : 14 ))}
+rounds=${DMIO_ROUNDS:-$(( ${#DMIO_PRELOAD} + ${#DMIO_SHORT} > 0 ? 4 : 14 ))}
 RANDOM=${DMIO_SEED:=$$}
 echo "DMIO_SEED=$DMIO_SEED"
 

@@ -19,7 +19,7 @@
 . "$srcdir/lib/mirror.sh"
 set -x
 
-rounds=${DMIO_ROUNDS:-$(( ${#DMIO_PRELOAD} > 0 ? 6 : 24 ))}
+rounds=${DMIO_ROUNDS:-$(( ${#DMIO_PRELOAD} + ${#DMIO_SHORT} > 0 ? 6 : 24 ))}
 RANDOM=${DMIO_SEED:=$$}
 echo "DMIO_SEED=$DMIO_SEED"
 

@@ -36,6 +36,10 @@
 #define EXHAUSTIVE 20
 #endif
 
+/* The most that the short run has. */
+#define SLICE 10000
+#define SLICE_EXHAUSTIVE 2
+
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 60000
 
@@ -116,11 +120,15 @@ run_tests (int first, int n, int cut)
 static int
 run_test (void)
 {
-  printf ("1..%d\n", FIXED < ENOUGH_FOR_ALL ? 4 : 5);
-  run_tests (1, FIXED, EXHAUSTIVE);
+  const bool slice = g_getenv ("DMIO_SHORT") != NULL;
+  const int n = slice ? MIN (FIXED, SLICE) : FIXED;
+  const int cut = slice ? MIN (EXHAUSTIVE, SLICE_EXHAUSTIVE) : EXHAUSTIVE;
+
+  printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 4 : 5);
+  run_tests (1, n, cut);
   sim_with_sums = true;
-  run_tests (3, FIXED / 4, EXHAUSTIVE / 2);
-  if (FIXED >= ENOUGH_FOR_ALL)
+  run_tests (3, n / 4, cut / 2);
+  if (n >= ENOUGH_FOR_ALL)
     printf ("%s 5 - each kind of event has happened\n",
             sim_have_all_happened () ? "ok" : "not ok");
   return 0;

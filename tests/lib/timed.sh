@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# 'timed.sh COMMAND...': make runs each test through this.  It ends a test that hangs, and adds a
+# line to the test's log from which run.sh tells the slowest.
+
+LC_NUMERIC=C
+TIMEFORMAT='# seconds: %1R elapsed, %1U user, %1S system'
+time timeout --foreground --verbose -k 30 1500 "$@"
