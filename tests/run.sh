@@ -146,6 +146,7 @@ configure_build ()
 {
   local options=()
   case $1 in
+    plain) options=(CFLAGS='-g1 -O2') ;;
     asan) options=(--enable-sanitizer=address,undefined CFLAGS='-g1 -Og') ;;
     tsan) options=(--enable-sanitizer=thread CFLAGS='-g1 -Og') ;;
   esac
@@ -207,7 +208,7 @@ distcheck ()
   fi
   "${as[@]}" env HOME="$work/distcheck" sh -e -c '
     ./configure
-    timeout -k 60 900 make distcheck \
+    timeout -k 60 900 make -j"$(nproc)" distcheck \
       TESTS="unit/test-request unit/test-mirror plugin/test-dump-plugin.sh \
              clients/test-qemu-img.sh plugin/test-install.sh"'
 }
