@@ -247,7 +247,6 @@ thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-m
 	unit/test-quiesce \
 	unit/test-range-lock \
 	unit/test-read-balance \
-	unit/test-ring \
 	unit/test-ring-errors
 
 # What run.sh runs in each build.  What is not in a short set is in the long one.

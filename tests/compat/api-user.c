@@ -32,7 +32,7 @@ static sem_t ended;
 static void
 show_layouts (void)
 {
-  SHOW (_Alignof(struct page));
+  SHOW (_Alignof (struct page));
   FIELD (page, data);
   FIELD (page_list, next);
   FIELD (page_list, page);
