@@ -164,10 +164,13 @@ bool
 mirror_open_again (struct dm_mirror *m, unsigned int leg, bool *changed, char **error)
 {
   struct leg *l = &m->legs[leg];
-  bool closed = l->region.bdev != NULL && bdev_is_released (l->region.bdev);
   char *message = NULL;
+  bool closed;
 
   *changed = false;
+  if (is_held (l->why_open) && is_to_close (m, leg))
+    close_leg (m, leg);         /* another file may have taken its place since the last look */
+  closed = l->region.bdev != NULL && bdev_is_released (l->region.bdev);
   if (closed && bdev_reopen (l->region.bdev, &message) < 0) {
     mirror_refuse (error, "region '%s': %s", l->name, message);
     free (message);

@@ -139,6 +139,22 @@ dmioctl remove 1
 wait_for has_open ""
 stop_server
 
+# A file that has taken the place of the one that is kept open has to be opened.
+new_owned
+chmod go= own/b.img
+start_mirror "${as_nobody[@]}" a.img own/b.img
+dmioctl fail 1
+logged 'region 1 .*stays open.*no right to open'
+cp own/b.img own/new
+mv own/new own/b.img
+! dmioctl add 1 2> add.text || die "a file that cannot be opened was added"
+grep 'Permission denied' add.text
+chmod go=rw own/b.img
+dmioctl add 1
+wait_in_sync
+stop_server
+same a.img own/b.img
+
 # The socket of another server.
 rm -f a.img.*
 make_regions 4M a.img b.img
