@@ -27,4 +27,4 @@ done
 # shellcheck disable=SC2016
 nbdkit -U - "$dmio" region="$2" region="$3" init=clean --run '
   qemu-img convert -p -n "$image" -O raw "$uri" &&
-  qemu-img compare "$image" "$uri"'
+  qemu-img compare -F raw "$image" "$uri"'

@@ -61,7 +61,8 @@ mirror_check_geometry (struct dm_mirror *m, const char *name,
 
   if (region->count < mirror_sectors (m))
     mirror_refuse (error, "region '%s' has %" PRIu64 " bytes, less than the volume, "
-          "which has %" PRIu64 "; give it its size back", name,
+          "which has %" PRIu64 "; give it its size back, unless it was truncated: then "
+          "start without it, and use 'dmioctl add --full'", name,
           region->count * DM_IO_SECTOR_SIZE,
           mirror_sectors (m) * DM_IO_SECTOR_SIZE);
   else if (region->count < before)

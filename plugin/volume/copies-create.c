@@ -38,7 +38,7 @@ copies_too_small (const struct copy *copy, sector_t has, sector_t needed)
   return g_strdup_printf ("log copy '%s': is too small: it has %" PRIu64 " sectors of %d bytes, "
                           "and the log needs at least %" PRIu64 "; %s", copy->spec->text, has,
                           DM_IO_SECTOR_SIZE, needed, is_whole_file (copy) ?
-                          "remove the file, and it will be made" :
+                          "give it more room or, if it is blank, remove the file to have it made" :
                           "give it more room, or name another place");
 }
 

@@ -560,7 +560,8 @@ explain_limit (struct dm_log *log, sector_t wanted)
   return g_strdup_printf ("its log has room for %" PRIu64 " bytes; to make a new one, wait until "
                           "all regions are in sync, stop the server, remove all copies of the log "
                           "(fill those that are not whole files with zeroes) and start with "
-                          "init=clean; with the default chunk size each needs %" PRIu64 " sectors",
+                          "init=sync, and with integrity= and name= as before; with the default "
+                          "chunk size each needs %" PRIu64 " sectors",
                           most * DM_IO_SECTOR_SIZE,
                           dm_log_least_sectors (wanted, dm_log_default_chunk (wanted)));
 }

@@ -132,9 +132,9 @@ start_mirror c.img d.img log=small.log init=clean
 truncate -s 2T c.img d.img
 dmioctl grow
 [ "$(status .size)" -eq $(( 17 * 32000 << 21 )) ]
-logged 'stays smaller than its regions: its log has room for .*init=clean.* 9376 sectors'
+logged 'stays smaller than its regions: its log has room for .*init=sync.* 9376 sectors'
 ! dmioctl grow 2> error.text || die "it grows beyond its log"
-grep -E 'cannot grow: its log has room for .*init=clean' error.text
+grep -E 'cannot grow: its log has room for .*init=sync' error.text
 stop_server
 
 # Small places for a log that was made with room: at a start, and while the mirror runs.
