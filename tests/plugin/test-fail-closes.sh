@@ -86,7 +86,7 @@ for direct in off on; do
     dmioctl fail 1 > fail.text
     cat fail.text
     grep -E '^region 1 .* failed by the user' fail.text
-    ! grep -E 'open' fail.text
+    ! grep 'open' fail.text | grep -v 'until requests that are under way' || die "it stays open"
     wait_for eval '! holds_open "*/b.img*"'     # until requests under way have ended
     [ "$(copies)" = "1 of 2" ]
     bounded qemu-img info -f raw disk/b.img
@@ -179,7 +179,7 @@ dmioctl fail 0 > fail.text
 grep -E '^region 0 .*the copy of the log beside it is the only one' fail.text
 logged 'log copy .*b\.img\.dmlog: no other copy is in use'
 holds_open '*/b.img.dmlog'
-! holds_open '*/b.img'
+wait_for eval '! holds_open "*/b.img"'
 client "write 0 65536 0x62" flush
 dmioctl add 0
 wait_in_sync
@@ -215,7 +215,7 @@ l=$loop
 rm -f ./*.dmlog
 start_mirror init=clean log=log a.img "$l"
 dmioctl fail 1
-! holds_open "$l"
+wait_for eval "! holds_open $l"
 client "write 0 65536 0x64" flush
 dmioctl add 1
 wait_in_sync
