@@ -241,9 +241,11 @@ sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim
 # The C tests in which threads meet.
 thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-mirror%,$(unit_tests)) \
 	unit/test-async \
+	unit/test-locks \
 	unit/test-log \
 	unit/test-log-failures \
 	unit/test-log-remove \
+	unit/test-ordering \
 	unit/test-quiesce \
 	unit/test-range-lock \
 	unit/test-read-balance \
@@ -255,7 +257,7 @@ set_short_plain = $(filter-out $(long_tests),$(all_tests))
 set_short_asan = $(unit_tests)
 set_short_tsan = $(thread_tests)
 set_long_plain = $(long_tests) $(sliced_tests) $(fast_clock_tests)
-set_long_asan = $(plugin_tests)
+set_long_asan = $(plugin_tests) sim/test-sim
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
 
@@ -372,9 +374,11 @@ fast_clock_tests = \
 	unit/test-recovery \
 	unit/test-recovery-return \
 	unit/test-log-remove \
+	unit/test-mirror-read \
 	unit/test-mirror-remove
 clock_calls = clock_gettime g_get_monotonic_time g_get_real_time g_usleep nanosleep \
-	pthread_cond_signal pthread_cond_broadcast pthread_cond_timedwait sem_timedwait sem_clockwait
+	clock_nanosleep pthread_cond_signal pthread_cond_broadcast pthread_cond_timedwait \
+	sem_timedwait sem_clockwait
 AM_LDFLAGS += $(if $(filter $@,$(fast_clock_tests)),$(call wrap,$(clock_calls)))
 
 no_memory = malloc calloc realloc reallocarray aligned_alloc posix_memalign \

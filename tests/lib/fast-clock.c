@@ -52,6 +52,8 @@ gint64 __wrap_g_get_monotonic_time (void);
 gint64 __wrap_g_get_real_time (void);
 void __wrap_g_usleep (gulong usec);
 int __wrap_nanosleep (const struct timespec *time, struct timespec *left);
+int __wrap_clock_nanosleep (clockid_t clock, int flags, const struct timespec *time,
+                            struct timespec *left);
 int __wrap_pthread_cond_signal (pthread_cond_t *cond);
 int __wrap_pthread_cond_broadcast (pthread_cond_t *cond);
 int __wrap_pthread_cond_timedwait (pthread_cond_t *cond, pthread_mutex_t *lock,
@@ -214,6 +216,14 @@ __wrap_nanosleep (const struct timespec *time, struct timespec *left)
 {
   fast_sleep (nsec_of (time));
   return 0;
+}
+
+int
+__wrap_clock_nanosleep (clockid_t clock, int flags, const struct timespec *time,
+                        struct timespec *left)
+{
+  g_assert_cmpint (flags, ==, 0);
+  return __wrap_nanosleep (time, left);
 }
 
 static uint32_t *

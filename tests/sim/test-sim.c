@@ -36,9 +36,9 @@
 #define EXHAUSTIVE 20
 #endif
 
-/* The most that the short run has. */
-#define SLICE 10000
-#define SLICE_EXHAUSTIVE 2
+/* What the short run has of these. */
+#define SLICE (FIXED / 7)
+#define SLICE_EXHAUSTIVE (EXHAUSTIVE / 10)
 
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 60000
@@ -121,8 +121,8 @@ static int
 run_test (void)
 {
   const bool slice = g_getenv ("DMIO_SHORT") != NULL;
-  const int n = slice ? MIN (FIXED, SLICE) : FIXED;
-  const int cut = slice ? MIN (EXHAUSTIVE, SLICE_EXHAUSTIVE) : EXHAUSTIVE;
+  const int n = slice ? SLICE : FIXED;
+  const int cut = slice ? SLICE_EXHAUSTIVE : EXHAUSTIVE;
 
   printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 4 : 5);
   run_tests (1, n, cut);

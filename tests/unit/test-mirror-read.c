@@ -18,7 +18,8 @@
 /* So far apart that reads are not taken for one stream. */
 #define FAR (6 * 1024)
 
-#define SLOW_MSEC 10
+/* More than a busy machine lets a read of a quick leg wait for a processor. */
+#define SLOW_MSEC 1000
 
 static const struct mock_options plain = { 0 };
 
@@ -333,7 +334,8 @@ test_failover (struct fixture *f, gconstpointer good_pointer)
   for (i = 0; i < LEGS; i++)
     if (i != good)
       fail_leg (f, i, MOCK_READ, EIO);
-  slow_leg (f, good);
+  /* Slower than a leg that has not been tried, and far quicker than one that has failed. */
+  mock_fault (f->where[good].bdev, &(struct mock_fault) { .ops = MOCK_READ, .msec = 10 });
   for (i = 0; i < LEGS; i++)
     if (i != good)
       expect ("region * read of 512 *; reading from the next region in *");
