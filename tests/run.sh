@@ -165,7 +165,7 @@ build ()
 # run at a time on each core: they wait more than they work.
 build_and_check ()
 {
-  local name=$1 set=$2 jobs=$(($3 * $(nproc)))
+  local name=$1 set=$2 jobs=$(($3 * $(nproc))) before=$failed status=0
 
   step "$name: build"
   if ! build "$name" "$set" >"$work/$name.log" 2>&1; then
@@ -176,14 +176,16 @@ build_and_check ()
   fi
 
   step "$name: tests"
-  make -k -j"$jobs" -C tests check-set SET="$set" >check.log 2>&1 ||
-    show_failures "$name" || tail -n 60 check.log
-  grep -E '^# (TOTAL|PASS|SKIP|FAIL|ERROR):' check.log | paste -sd' ' || {
-    echo "FAIL: $name: no test was run" | tee -a "$work/failures"
-    failed=$((failed + 1))
-  }
+  make -k -j"$jobs" -C tests check-set SET="$set" >check.log 2>&1 || status=$?
+  [ $status -eq 0 ] || show_failures "$name" || true
+  grep -E '^# (TOTAL|PASS|SKIP|FAIL|ERROR):' check.log | paste -sd' ' || status=1
   grep '^SKIP: ' check.log || true
   add_up check.log
+  if [ $status -ne 0 ] && [ "$failed" -eq "$before" ]; then
+    tail -n 60 check.log
+    echo "FAIL: $name: make has not run all tests" | tee -a "$work/failures"
+    failed=$((failed + 1))
+  fi
   note_times "$name"
 }
 
@@ -236,7 +238,7 @@ other_release ()
   sed '$d' "$work/$1.log" | sed 's/^/| /'
   sed -n "s/^FAIL: /&$1: /p" "$work/$1.log" | sort -u >>"$work/failures"
   read -r -a count <<<"$(sed -n '$s/[a-z,]//gp' "$work/$1.log")"
-  if [[ ${count[0]-} =~ ^[0-9]+$ ]]; then
+  if [[ ${count[0]-} =~ ^[1-9][0-9]*$ ]]; then
     passed=$((passed + count[0]))
     failed=$((failed + count[1]))
     skipped=$((skipped + ${count[2]-0}))

@@ -53,7 +53,7 @@ language_of ()
 {
   case $1 in
     *.[ch]) echo c ;;
-    *.sh) echo shell ;;
+    *.sh | *.bash) echo shell ;;
     *.py) echo python ;;
     *) head -c 80 "$1" | sed -nE '1s/^#!.*\b(ba|da)?sh\b.*/shell/p; 1s/^#!.*python.*/python/p' ;;
   esac
@@ -76,7 +76,8 @@ while read -r -d '' file; do
     shell:*) shell+=("$file") ;;
     python:*) python+=("$file") ;;
   esac
-done < <(list_source | grep -zvxFf "$exempt")
+done < <(list_source | { grep -zvxFf "$exempt" || [ $? -eq 1 ]; })
+wait $! || finding "the files of the source cannot be listed"
 c=("${product[@]}" "${other_c[@]}")
 
 # With -isystem, what is in the macros of these libraries is no finding.
