@@ -265,7 +265,7 @@ short ()
 
 long ()
 {
-  DMIO_REAL_CLOCK=yes build_and_check plain long_plain 4
+  DMIO_REAL_CLOCK=yes build_and_check plain long_plain 2   # virtual machines do not wait
   build_and_check asan long_asan 3
   build_and_check tsan long_tsan 3
   step "distcheck"
