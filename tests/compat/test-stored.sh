@@ -62,12 +62,24 @@ recover ()
   wait_for is '.log.copies == .log.all'
 }
 
+# A leg server notices a moment later that its mirror has gone, and until then admits no other.
+leg_servers_are_free ()
+{
+  local socket text
+  for socket in "$dir"/*.sock; do
+    [ -S "$socket" ] || continue
+    text=$(bounded nbdinfo --no-content "nbd+unix:///?socket=$socket") || return 1
+    [[ $text != *"in use"* ]] || return 1
+  done
+}
+
 # close_stored PARAMETER...: what today's server leaves is whole, and needs no upgrade.
 close_stored ()
 {
   stop_server
   cmp -n $size volume "$a"
   cmp -n $size volume "$b"
+  wait_for leg_servers_are_free
   start_mirror "$@"
   is '.mirrored'
   not_logged upgraded
