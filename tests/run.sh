@@ -54,7 +54,8 @@ EOF
     if [ -t 0 ] && [ -n "$(missing_packages "${packages[@]}")" ]; then
       read -r -p "Press Enter to go on, or Ctrl-C to stop. "
     fi ;;
-  1:without-vm) mode=without_vm packages+=("${short[@]}" "${packages_long[@]}") ;;
+  1:without-vm) mode=without_vm
+    packages+=("${short[@]}" "${packages_lint[@]}" "${packages_long[@]}") ;;
   1:lint) mode=only_lint packages+=("${packages_lint[@]}") ;;
   *:-h | *:--help | *:help) usage; exit ;;
   *) mode=named packages+=("${short[@]}" "${packages_lint[@]}")
@@ -128,6 +129,7 @@ show_failures ()
     printf 'FAIL: %s: %s\n' "$1" "${test#tests/}"
     grep '^not ok' "$test.log" || true
     sed '/^+ finish$/q' "$test.log" | tail -n 25 | cut -c 1-300
+    grep -a '^nbdkit: .*error: ' "$test.log" | tail -n 15 | cut -c 1-300 || true
     awk '/^=== sanitizer/ { n = 40 } n-- > 0 { print substr ($0, 1, 300) }' "$test.log"
   done | tee -a "$work/failures"
 }
