@@ -8,7 +8,7 @@
 
 # Needed to build.
 # shellcheck disable=SC2034
-packages_build=(autoconf automake gcc libc6-dev libglib2.0-dev
+packages_build=(autoconf automake gcc libblkid-dev libc6-dev libglib2.0-dev
                 libjson-glib-dev libjsonrpc-glib-1.0-dev libmicrohttpd-dev libnbd-dev
                 libudev-dev liburing-dev libxxhash-dev libtool make nbdkit
                 nbdkit-plugin-dev perl pkg-config)
@@ -20,7 +20,8 @@ packages_clients=(libnbd-bin qemu-utils)
 # Also needed by the short run of the tests.  None of them is a kernel or starts a service.
 # shellcheck disable=SC2034
 packages_tests=(bsdutils e2fsprogs fuse3 git gnutls-bin iproute2 jq libxml2-utils mount python3
-                python3-libnbd strace util-linux xz-utils)
+                nbd-server python3-libnbd python3-prometheus-client qemu-system-common socat strace
+                util-linux xz-utils)
 
 # For tests/lint.
 # shellcheck disable=SC2034

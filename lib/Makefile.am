@@ -22,6 +22,8 @@ libdmio_core_la_SOURCES = \
 	base/mempool.h \
 	base/notice.c \
 	base/notice.h \
+	base/path.c \
+	base/path.h \
 	base/worker.c \
 	base/worker.h \
 	block-device/block-device-extents.c \

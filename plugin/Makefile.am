@@ -4,7 +4,7 @@
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) -I$(top_srcdir)/lib \
 	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) $(JSONRPC_GLIB_CFLAGS) \
-	$(LIBNBD_CFLAGS) $(LIBUDEV_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
+	$(LIBBLKID_CFLAGS) $(LIBNBD_CFLAGS) $(LIBUDEV_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 
 plugin_LTLIBRARIES = nbdkit-dmio-plugin.la nbdkit-dmio-leg-plugin.la
@@ -58,6 +58,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/assemble.h \
 	volume/beside.c \
 	volume/beside.h \
+	volume/contents.c \
+	volume/contents.h \
 	volume/copies-change.c \
 	volume/copies-create.c \
 	volume/copies-elsewhere.c \
@@ -73,6 +75,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/legs-known.h \
 	volume/legs-open.c \
 	volume/legs-private.h \
+	volume/overwrite.c \
+	volume/overwrite.h \
 	volume/params.c \
 	volume/params.h \
 	volume/part.c \
@@ -86,7 +90,7 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/spec.c \
 	volume/spec.h
 nbdkit_dmio_plugin_la_LIBADD = ../lib/libdmio-core.la \
-	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(LIBUDEV_LIBS) -lm
+	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
@@ -114,6 +118,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-check.h \
 	tool/dmioctl-commands.c \
 	tool/dmioctl-commands.h \
+	tool/dmioctl-confirm.c \
+	tool/dmioctl-confirm.h \
 	tool/dmioctl-events.c \
 	tool/dmioctl-events.h \
 	tool/dmioctl-log.c \

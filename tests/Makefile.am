@@ -4,7 +4,7 @@
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(top_srcdir)/lib -I$(srcdir)/lib \
 	-I$(top_srcdir)/plugin $(GLIB_CFLAGS) $(LIBNBD_CFLAGS) \
-	$(LIBUDEV_CFLAGS) $(LIBURING_CFLAGS)
+	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS) $(LIBURING_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 

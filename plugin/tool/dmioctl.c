@@ -114,6 +114,12 @@ static const GOptionEntry replace_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry log_options[] = {
+  { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
+    "Take the place although it may be part of another mirror", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry scrub_options[] = {
   { "rate", 0, 0, G_OPTION_ARG_STRING, &options.rate,
     "Read at most so many bytes per second of each leg", "SIZE" },
@@ -194,14 +200,14 @@ static const struct command {
   { "log list", "", command_log_list, NULL,
     "where the copies of the log are",
     "List the copies of the log, with their numbers and places." },
-  { "log add", "SPEC", command_log_add, NULL,
+  { "log add", "SPEC", command_log_add, log_options,
     "keep another copy of the log there",
     "Keep another copy of the log in a file, on a device or on an NBD server." },
   { "log remove", "COPY", command_log_remove, NULL,
     "keep a copy of the log no more",
     "Stop keeping a copy of the log, and erase it.  COPY is its number or place, as 'log list' shows\n"
     "them.  The last one cannot be removed." },
-  { "log move", "COPY SPEC", command_log_move, NULL,
+  { "log move", "COPY SPEC", command_log_move, log_options,
     "keep a copy of the log there instead",
     "Make a copy of the log at another place, and then remove the one that is named." },
   { "integrity on", "", command_integrity_on, NULL,
