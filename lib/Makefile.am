@@ -12,6 +12,9 @@ noinst_LTLIBRARIES = libdmio-core.la
 libdmio_core_la_SOURCES = \
 	dm-io.h \
 	base/clock.h \
+	base/damage.c \
+	base/damage.h \
+	base/day-count.h \
 	base/failure-log.c \
 	base/failure-log.h \
 	base/line-limit.c \
@@ -30,6 +33,7 @@ libdmio_core_la_SOURCES = \
 	block-device/block-device.c \
 	block-device/block-device.h \
 	block-device/flush.c \
+	block-device/request-age.h \
 	block-device/run.c \
 	block-device/term.c \
 	block-device/term.h \
@@ -86,6 +90,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-choose.h \
 	dm-log/log-commit.c \
 	dm-log/log-copies.c \
+	dm-log/log-damage.c \
 	dm-log/log-describe.c \
 	dm-log/log-describe.h \
 	dm-log/log-epochs.c \
@@ -127,6 +132,8 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-start.c \
 	dm-mirror/mirror.c \
 	dm-mirror/dm-mirror.h \
+	dm-mirror/health.c \
+	dm-mirror/health.h \
 	dm-mirror/mirror-add.c \
 	dm-mirror/mirror-assemble.c \
 	dm-mirror/mirror-check.c \
@@ -134,6 +141,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/mirror-copiers.c \
 	dm-mirror/mirror-copy.c \
 	dm-mirror/mirror-custodian.c \
+	dm-mirror/mirror-damage.c \
+	dm-mirror/mirror-damage.h \
 	dm-mirror/mirror-doubt.c \
 	dm-mirror/mirror-failure.c \
 	dm-mirror/mirror-grow.c \

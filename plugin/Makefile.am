@@ -36,6 +36,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/frame.h \
 	control/events.c \
 	control/events.h \
+	control/health-events.c \
+	control/health-events.h \
 	control/measure.c \
 	control/measure.h \
 	control/metrics.c \
@@ -46,6 +48,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/rpc.h \
 	control/scrub-file.c \
 	control/scrub-file.h \
+	control/scrub-record.c \
+	control/scrub-record.h \
 	control/scrub.c \
 	control/scrub.h \
 	control/status.c \
@@ -116,12 +120,16 @@ dmioctl_SOURCES = \
 	text/escape.h \
 	tool/dmioctl-check.c \
 	tool/dmioctl-check.h \
+	tool/dmioctl-classic.c \
+	tool/dmioctl-classic.h \
 	tool/dmioctl-commands.c \
 	tool/dmioctl-commands.h \
 	tool/dmioctl-confirm.c \
 	tool/dmioctl-confirm.h \
 	tool/dmioctl-events.c \
 	tool/dmioctl-events.h \
+	tool/dmioctl-health.c \
+	tool/dmioctl-health.h \
 	tool/dmioctl-log.c \
 	tool/dmioctl-log.h \
 	tool/dmioctl-metrics.c \

@@ -33,7 +33,9 @@
 #include "control/control-socket.h"
 #include "control/control.h"
 #include "control/events.h"
+#include "control/health-events.h"
 #include "control/measure.h"
+#include "control/scrub.h"
 #include "dm-mirror/dm-mirror.h"
 #include "request/reply.h"
 #include "request/request.h"
@@ -83,7 +85,9 @@ dmio_cleanup (void)
 {
   control_stop (dmio.control);
   control_socket_free (dmio.socket);
+  scrub_close ();
   assembly_free (dmio.assembly);
+  health_events_end ();
   unaligned_end ();
   dmio.control = NULL;
   dmio.socket = NULL;
@@ -157,8 +161,13 @@ dmio_get_ready (void)
 static int
 dmio_after_fork (void)
 {
-  int r = dm_mirror_start (dmio.mirror);
+  int r;
 
+  scrub_open (dmio.mirror);
+  health_events_start (dmio.mirror, dmio.params.timeout != 0 ? dmio.params.timeout : DM_BDEV_TIMEOUT);
+  r = dm_mirror_start (dmio.mirror);
+  if (r == 0 && dmio.socket != NULL)
+    scrub_go_on ();
   if (r == 0 && dmio.socket != NULL)
     r = control_start (dmio.socket, dmio.assembly, &dmio.control);
   if (r == 0)

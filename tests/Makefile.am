@@ -12,6 +12,7 @@ AM_LDFLAGS = $(SANITIZER_CFLAGS)
 unit_tests = \
 	unit/test-async \
 	unit/test-buffers \
+	unit/test-damage \
 	unit/test-direct \
 	unit/test-direct-open \
 	unit/test-errors \
@@ -37,6 +38,7 @@ unit_tests = \
 	unit/test-log-where \
 	unit/test-mirror \
 	unit/test-mirror-crash \
+	unit/test-mirror-damage \
 	unit/test-mirror-doubt \
 	unit/test-mirror-flush \
 	unit/test-mirror-kept \
@@ -114,6 +116,7 @@ plugin_tests = \
 	plugin/test-failing-region.sh \
 	clients/test-fio-verify.sh \
 	clients/test-hangup.sh \
+	plugin/test-health.sh \
 	plugin/test-idle.sh \
 	plugin/test-install.sh \
 	plugin/test-integrity.sh \
@@ -236,7 +239,7 @@ long_tests += \
 	plugin/test-start-table.sh
 
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
-sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim
+sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh plugin/test-health.sh sim/test-sim
 
 # The C tests in which threads meet.
 thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-mirror%,$(unit_tests)) \
@@ -535,6 +538,7 @@ EXTRA_DIST = \
 	bench/scale.py \
 	bench/servers.py \
 	lib/client.py \
+	plugin/check-metrics.py \
 	plugin/contract.c \
 	plugin/control.py \
 	compat/api-user.c \

@@ -10,63 +10,126 @@ groups:
         annotations:
           summary: The mirror {{ $labels.instance }} does not answer.
 
+      # One for each cause of ill health, see dmio(7).  The server says how severe it is.
       - alert: DmioWritesRefused
-        expr: dmio_writes_refused == 1
+        expr: dmio_problem{cause="writes-refused"}
         for: 1m
-        labels: {severity: critical}
         annotations:
           summary: Writes to the mirror {{ $labels.instance }} fail.
           description: "'dmioctl status' says why."
 
-      - alert: DmioDegraded
-        expr: dmio_leg_state{dmio_leg_state="in sync"} == 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: Region {{ $labels.leg }} ({{ $labels.region }}) is not in sync.
-
-      - alert: DmioLogCopyLost
-        expr: dmio_log_copies_in_use < dmio_log_copies
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: A copy of the log of the mirror {{ $labels.instance }} is not in use.
-
       - alert: DmioLegStuck
-        expr: dmio_leg_stuck == 1
+        expr: dmio_problem{cause="leg-stuck"}
         for: 1m
-        labels: {severity: critical}
         annotations:
           summary: Region {{ $labels.leg }} ({{ $labels.region }}) does not come back by itself.
           description: It may have been used without the mirror (split brain).  'dmioctl status' says why.
 
+      - alert: DmioDegraded
+        expr: dmio_problem{cause="leg-not-in-sync"}
+        for: 5m
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) is not in sync.
+
+      - alert: DmioLegUnreachable
+        expr: dmio_problem{cause="leg-unreachable"}
+        for: 1m
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) cannot be reached.
+
+      - alert: DmioLegUnflushed
+        expr: dmio_problem{cause="leg-unflushed"}
+        for: 1m
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) has failed a flush.
+
+      - alert: DmioLegHanging
+        expr: dmio_problem{cause="leg-hanging"}
+        for: 1m
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) does not answer a request.
+
+      - alert: DmioLegUnreliable
+        expr: dmio_problem{cause="leg-unreliable"}
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) keeps failing, or returning bad blocks.
+
+      - alert: DmioNoFlush
+        expr: dmio_problem{cause="no-flush"}
+        annotations:
+          summary: A server of the mirror {{ $labels.instance }} offers neither flush nor FUA.
+
+      - alert: DmioReconciling
+        expr: dmio_problem{cause="reconciling"}
+        for: 10m
+        annotations:
+          summary: The regions of the mirror {{ $labels.instance }} are still being reconciled.
+
+      - alert: DmioReplaceStuck
+        expr: dmio_problem{cause="replace-stuck"}
+        for: 5m
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) cannot take the place of the old one.
+          description: "'dmioctl status' says why."
+
+      - alert: DmioLogCopyLost
+        expr: dmio_problem{cause="log-copy-unused"}
+        for: 5m
+        annotations:
+          summary: A copy of the log of the mirror {{ $labels.instance }} is not in use.
+
+      - alert: DmioLogCopyUnreachable
+        expr: dmio_problem{cause="log-copy-unreachable"}
+        for: 1m
+        annotations:
+          summary: A copy of the log of the mirror {{ $labels.instance }} cannot be reached.
+
+      - alert: DmioChecksumCopyLost
+        expr: dmio_problem{cause="checksum-copy-unused"}
+        for: 5m
+        annotations:
+          summary: A copy of the checksums of the mirror {{ $labels.instance }} is not in use.
+
+      - alert: DmioDamageRepairable
+        expr: dmio_problem{cause="damage-repairable"}
+        annotations:
+          summary: A region of the mirror {{ $labels.instance }} has wrong blocks.
+          description: "'dmioctl status' lists the places, and says what to do."
+
+      - alert: DmioLegsDiffer
+        expr: dmio_problem{cause="damage-undecided"}
+        annotations:
+          summary: The regions of the mirror {{ $labels.instance }} differ.
+          description: "'dmioctl status' lists the places, and says what to do."
+
+      - alert: DmioDataUnreadable
+        expr: dmio_problem{cause="damage-unreadable"}
+        annotations:
+          summary: A block of the mirror {{ $labels.instance }} cannot be read from any region.
+          description: "'dmioctl status' lists the places, and says what to do."
+
+      - alert: DmioDataLost
+        expr: dmio_problem{cause="damage-lost"}
+        annotations:
+          summary: A block of the mirror {{ $labels.instance }} is wrong on all regions.
+          description: "'dmioctl status' lists the places, and says what to do."
+
+  # Early signs, in a mirror that may be healthy.
+  - name: dmio-trends
+    rules:
       - alert: DmioBadSectors
         expr: increase(dmio_leg_repaired_bytes_total[1d]) > 0
-        labels: {severity: warning}
+        labels: {severity: info}
         annotations:
           summary: Region {{ $labels.leg }} ({{ $labels.region }}) had data that could not be read.
           description: It has been written again.  Look at the disk before there is more.
 
-      - alert: DmioLegsDiffer
-        expr: increase(dmio_events_total{event="scrub-difference"}[1d]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: The regions of the mirror {{ $labels.instance }} differ.
-          description: A disk has changed data by itself.  'dmioctl scrub status' says where.
-
       - alert: DmioWrongData
         expr: increase(dmio_leg_wrong_bytes_total[1d]) > 0
-        labels: {severity: warning}
+        labels: {severity: info}
         annotations:
           summary: Region {{ $labels.leg }} ({{ $labels.region }}) has returned wrong data.
           description: It has been written again.  Look at the disk before there is more.
-
-      - alert: DmioDataLost
-        expr: increase(dmio_events_total{event="data-lost"}[1d]) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: A block of the mirror {{ $labels.instance }} is wrong on all regions.
-          description: "'dmioctl scrub start' finds all such blocks."
 
       - alert: DmioSlowLeg
         expr: |
@@ -79,6 +142,6 @@ groups:
               min by (instance) (rate(dmio_leg_request_seconds_sum{operation="write"}[10m])
                 / rate(dmio_leg_request_seconds_count{operation="write"}[10m]))
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: info}
         annotations:
           summary: Region {{ $labels.leg }} ({{ $labels.region }}) makes all writes slow.

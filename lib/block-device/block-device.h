@@ -22,6 +22,7 @@
 
 #include "base/memory.h"
 #include "base/mempool.h"
+#include "block-device/request-age.h"
 #include "block-device/term.h"
 #include "dm-io.h"
 
@@ -200,6 +201,7 @@ struct block_device {
   int slow_writes;
 
   struct bdev_flush flush;
+  struct request_age age;       /* of operations through dm-io */
 };
 
 /* Initialize the common part; the backend then sets the fields that differ.  Until bdev_fini
@@ -218,6 +220,7 @@ struct bdev_io {
   uint64_t offset;              /* bytes */
   uint64_t length;
   struct memory_cursor data;    /* of read and write; advanced by the transfer */
+  unsigned int generation;      /* see request_age_begin */
 
   /* For bdev_start: called exactly once, when the operation has ended, with 0 or a positive
    * errno.  That may be in a thread of the device, and before bdev_start returns.  It must not
@@ -242,6 +245,12 @@ extern enum bdev_way bdev_way (const struct bdev_io *io);
 
 /* See struct block_device. */
 extern __thread bool bdev_examining;
+
+static inline bool
+bdev_is_on_server (const struct block_device *bdev)
+{
+  return bdev->late != 0 || bdev->leg_server != NULL;
+}
 
 /* Can the device not be reached or used now? */
 static inline bool

@@ -143,9 +143,11 @@ bdev_run (struct bdev_io *io, uint64_t *now)
 {
   bool plain_write = io->op == DM_IO_WRITE && io->flags == 0;
   uint64_t start = *now, length = io->length;
+  unsigned int generation = request_age_begin (&io->bdev->age);
   int r;
 
   r = run (io);
+  request_age_end (&io->bdev->age, generation);
   *now = clock_now ();
   if (plain_write)
     note_duration (io->bdev, length, *now - start);

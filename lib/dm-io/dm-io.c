@@ -265,6 +265,7 @@ started_part_done (struct bdev_io *io, int error)
   struct part *part =
     (struct part *) ((char *) io - offsetof (struct part, io));
 
+  request_age_end (&io->bdev->age, io->generation);
   note (part, error, clock_now () - part->started);
   finished (part->job);
 }
@@ -277,6 +278,7 @@ start_parts (struct job *job)
   for_each_part (part, job, BDEV_START) {
     given_away (job);
     part->started = clock_now ();
+    part->io.generation = request_age_begin (&part->io.bdev->age);
     part->io.done = started_part_done;
     bdev_start (&part->io);
   }

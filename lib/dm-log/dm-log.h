@@ -26,6 +26,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/damage.h"
 #include "block-device/block-device.h"
 #include "dm-io.h"
 
@@ -184,6 +185,9 @@ struct dm_log_copy_status {
   const struct block_device *bdev; /* on which it is */
   const char *leg;              /* id of the leg beside which it is, the log's own; or NULL */
   bool in_use;                  /* and not on a file that was deleted or replaced */
+  bool on_server;               /* which can go away at any time */
+  bool reachable;               /* its device is not away; one that is stays in use until a commit fails */
+  bool cannot_flush;            /* see bdev_cannot_flush */
   bool held_open;               /* dm_log_release has left it open: see bdev_is_locked_out */
 };
 /* The status of copy I of all copies, from 0.  False if there are no more. */
@@ -232,7 +236,7 @@ extern unsigned int dm_log_voters (const struct dm_log *log);
  */
 extern bool dm_log_is_vouched (const struct dm_log *log);
 /* Before other threads use the log, and after a fork: have the devices of the copies look after their connections
- * (bdev_activate), as the next function needs it.
+ * (bdev_activate), so that a server that goes away is noticed without a commit.
  */
 extern int dm_log_watch (struct dm_log *log);
 /* True if a majority of the copies is needed, and cannot be reached: another server may have taken over, so that the
@@ -303,6 +307,16 @@ extern int dm_log_keep_lease (struct dm_log *log);
  * a copy of the log (S5).  If nothing is dirty, it also ends the leases of legs without stamps.
  */
 extern void dm_log_quiesce (struct dm_log *log);
+
+/*----------------------------------------------------------------------
+ * Damage (H3).  The log keeps a summary of the mirror's list, and does not look at it.
+ */
+
+extern void dm_log_get_damage (struct dm_log *log, struct damage_summary *damage);
+/* Record DAMAGE, unless one with the same or a higher VERSION has been; the first is 1.  Durable when it returns 0.
+ * -EIO: no copy can be written; then it is recorded when one can.
+ */
+extern int dm_log_set_damage (struct dm_log *log, const struct damage_summary *damage, uint64_t version);
 
 /*----------------------------------------------------------------------
  * Checksums.  The log only says which copies of them are up to date: see dm-sum.h.

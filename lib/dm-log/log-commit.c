@@ -245,6 +245,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   }
   *super_version = log->super_staged = log->super_wanted;
   log->super.sums = log->sums;
+  log->super.damage = log->damage;
   log->super.num_legs = log->num_legs;
   for (i = 0; i < log->num_legs; i++) {
     log->super.legs[i] = log->legs[i].info;

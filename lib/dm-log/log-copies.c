@@ -429,7 +429,7 @@ has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
 {
   struct log_find find;
   const struct block_device *bdev = copy->region.bdev;
-  int unseen = (bdev->late > 0 || bdev->leg_server != NULL) && log->voters == 0 ? -EAGAIN : 0;
+  int unseen = bdev_is_on_server (bdev) && log->voters == 0 ? -EAGAIN : 0;
 
   if (bdev_revive (copy->region.bdev) < 0)
     return unseen;

@@ -45,6 +45,9 @@
 #define AT_ERA 3728
 #define AT_VOTERS 3736
 #define AT_OWNER 3744
+#define AT_DAMAGE_DIGEST 3840
+#define AT_DAMAGE 3848
+#define DAMAGE_SIZE 16
 
 /* Each leg in it. */
 #define LEG_SIZE 48
@@ -79,7 +82,8 @@
 G_STATIC_ASSERT (MAGIC_SIZE == AT_VERSION - AT_MAGIC);
 G_STATIC_ASSERT (AT_HISTORY + LOG_HISTORY * 8 == AT_LEGS);
 G_STATIC_ASSERT (AT_LEGS + LOG_MAX_LEGS * LEG_SIZE == AT_SUMS);
-G_STATIC_ASSERT (AT_OWNER + TERM_OWNER <= AT_CHECKSUM);
+G_STATIC_ASSERT (AT_OWNER + TERM_OWNER == AT_DAMAGE_DIGEST);
+G_STATIC_ASSERT (AT_DAMAGE + DAMAGE_SUMMARY_RANGES * DAMAGE_SIZE <= AT_CHECKSUM);
 G_STATIC_ASSERT (AT_DATA + LOG_BLOCK_WORDS * 8 == AT_CHECKSUM);
 G_STATIC_ASSERT (AT_STRING + DM_LOG_MAX_ID <= AT_CHECKSUM);
 G_STATIC_ASSERT (AT_NAMES + DM_LOG_MAX_ID + DM_LOG_MAX_NAME <= AT_CHECKSUM);
@@ -255,6 +259,42 @@ get_leg (const void *block, unsigned int slot, struct log_super_leg *leg)
   leg->until = get64 (block, at + LEG_UNTIL);
 }
 
+/* The second word of an entry has the count in its low 56 bits, then the kind, and in its highest bit "not exact". */
+#define DAMAGE_KIND_SHIFT 56
+#define DAMAGE_INEXACT (UINT64_C (1) << 63)
+
+static void
+put_damage (void *block, const struct damage_summary *damage)
+{
+  put64 (block, AT_DAMAGE_DIGEST, damage->digest);
+  for (unsigned int i = 0; i < damage->n; i++) {
+    const struct damage_range *range = &damage->ranges[i];
+
+    put64 (block, AT_DAMAGE + i * DAMAGE_SIZE, range->sector);
+    put64 (block, AT_DAMAGE + i * DAMAGE_SIZE + 8,
+           range->count | (uint64_t) range->kind << DAMAGE_KIND_SHIFT | (range->exact ? 0 : DAMAGE_INEXACT));
+  }
+}
+
+/* Entries that are not in use, or make no sense in a volume of so many SECTORS, are left out. */
+static void
+get_damage (const void *block, sector_t sectors, struct damage_summary *damage)
+{
+  damage->digest = get64 (block, AT_DAMAGE_DIGEST);
+  for (unsigned int i = 0; i < DAMAGE_SUMMARY_RANGES; i++) {
+    const uint64_t word = get64 (block, AT_DAMAGE + i * DAMAGE_SIZE + 8);
+    const struct damage_range range = {
+      .sector = get64 (block, AT_DAMAGE + i * DAMAGE_SIZE),
+      .count = word & ((UINT64_C (1) << DAMAGE_KIND_SHIFT) - 1),
+      .kind = (word & ~DAMAGE_INEXACT) >> DAMAGE_KIND_SHIFT,
+      .exact = !(word & DAMAGE_INEXACT),
+    };
+
+    if (damage_is_valid (&range, sectors))
+      damage->ranges[damage->n++] = range;
+  }
+}
+
 void
 log_encode_super (void *block, const struct log_super *super,
                   GChecksum *checksum)
@@ -278,6 +318,7 @@ log_encode_super (void *block, const struct log_super *super,
   put64 (block, AT_ERA, super->era);
   put32 (block, AT_VOTERS, super->voters);
   memcpy ((char *) block + AT_OWNER, super->term.owner, TERM_OWNER);
+  put_damage (block, &super->damage);
   for (i = 0; i < super->num_history; i++)
     put64 (block, AT_HISTORY + i * 8, super->history[i]);
   for (i = 0; i < super->num_legs; i++)
@@ -351,6 +392,7 @@ log_decode_super (const void *block, struct log_super *super,
   super->era = get64 (block, AT_ERA);
   super->voters = get32 (block, AT_VOTERS);
   memcpy (super->term.owner, (const char *) block + AT_OWNER, TERM_OWNER - 1);
+  get_damage (block, super->volume, &super->damage);
   super->quiet = get32 (block, AT_QUIET);
   super->orderly = get32 (block, AT_ORDERLY) != 0;
   super->map_blocks = super->version > 1 ? get32 (block, AT_MAP_BLOCKS) :

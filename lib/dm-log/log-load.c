@@ -230,6 +230,7 @@ load (struct log_finds *f)
   }
   log->super = *super;
   log->sums = super->sums;
+  log->damage = super->damage;
   log->term = super->term;
   log->votes = log_count_votes (f->find, f->n, super);
   log->known = log_position_of (super);

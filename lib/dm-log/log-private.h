@@ -147,6 +147,8 @@ struct dm_log {
   uint64_t lease, latest_stamp;
   unsigned int quiet;           /* log_super.quiet, as the copies have it */
   uint64_t sums;                /* see dm_log_sums; for the next superblock */
+  struct damage_summary damage; /* for the next superblock */
+  uint64_t damage_version;      /* see dm_log_set_damage */
   uint64_t next_sums;           /* see dm_log_clean_sums; 0: there is none */
 
   /* Commits, which are numbered. */

@@ -224,7 +224,7 @@ dm_log_watch (struct dm_log *log)
   unsigned int i;
   int r = 0;
 
-  for (i = 0; r == 0 && log->voters != 0 && i < log->num_copies; i++)
+  for (i = 0; r == 0 && i < log->num_copies; i++)
     if (log_is_there (&log->copies[i]))
       r = bdev_activate (log->copies[i].region.bdev);
   return r;

@@ -97,8 +97,9 @@ enum dm_mirror_read {
  *   been used with the leg and are not open, and gives them to dm_log_add_copy.  Returns 0;
  *   -EAGAIN if some cannot be opened now; or another negative errno, and a message in *ERROR, to
  *   be freed with g_free, if the copy beside the leg cannot be opened.  May be NULL.
- * find_copies: called regularly by a thread of the mirror, if a majority of the copies of the log is
- *   needed.  Does the same for all copies that are not open.  May be NULL.
+ * unopened_copies: how many copies of the log the user has named that are not open.
+ * find_copies: called regularly by a thread of the mirror, while there are such or if a majority of the
+ *   copies is needed.  Does the same for all copies that are not open, and returns how many are left.  May be NULL.
  * remove: called by a thread of the mirror, perhaps again and again, when another leg has taken the
  *   place of LEG.  Has to return what dm_mirror_remove does for it.  NULL: just that is called.
  * context: the first argument of these functions.
@@ -115,7 +116,8 @@ struct dm_mirror_options {
   bool (*reopen) (void *context, const char *name, struct io_region *region);
   void (*unopen) (void *context, struct io_region *region);
   int (*open_copies) (void *context, const char *id, char **error);
-  void (*find_copies) (void *context);
+  unsigned int unopened_copies;
+  unsigned int (*find_copies) (void *context);
   int (*remove) (void *context, unsigned int leg, char **error);
   void *context;
 };
@@ -132,6 +134,17 @@ struct dm_mirror_options {
 extern struct dm_mirror *
 dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
                const struct dm_mirror_options *options, char **error);
+
+/* Who follows the health of a mirror (health.h).  LOOK is called by threads of the mirror, with no lock held: about
+ * every second, more seldom while the mirror is idle, and never for local legs without a log.
+ */
+struct dm_mirror_watcher {
+  void (*look) (void *context);
+  void *context;
+  uint64_t timeout;             /* nsec that a request to a leg may take; only passed on in the status */
+};
+/* Before dm_mirror_start. */
+extern void dm_mirror_set_watcher (struct dm_mirror *mirror, const struct dm_mirror_watcher *watcher);
 
 /* Start the threads of the mirror and of its devices.  A process that forks has to do so before.
  * Returns 0 or a negative errno.
@@ -235,6 +248,13 @@ struct dm_mirror_leg_status {
   uint64_t since;               /* when that began, or at least the mirror: nsec since 1970 */
   uint64_t repaired;            /* bytes that could not be read and were written again */
   uint64_t wrong;               /* bytes that were read, were wrong, and were written again */
+  uint64_t faults;              /* in the last 24 hours: failures, repairs of what could not be read, and wrong
+                                 * blocks */
+  uint64_t oldest_request;      /* nsec for which one has been under way, at least */
+  bool unreachable;             /* it is used, but its device is away */
+  bool unflushed;               /* it is in sync, but a flush of it has failed (F1) */
+  bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
+  char *why_not_replaced;       /* NULL, or why it stays although its successor is in sync */
   bool by_user;                 /* FAILED by dm_mirror_fail */
   bool stuck;                   /* it does not come back before the user does something */
   uint64_t out_of_sync;         /* bytes, in whole chunks */
@@ -251,12 +271,19 @@ struct dm_mirror_status {
   uint64_t rate_limit;          /* see dm_mirror_set_rate */
   unsigned int log_copies, log_copies_all; /* in use, and all; 0, 0: no log */
   struct dm_log_copy_status copies[DM_IO_MAX_REGIONS]; /* all */
-  unsigned int log_voters;      /* see struct dm_log_rules; it counts copies that were never reached, too */
+  unsigned int log_copies_unopened; /* further ones, which have not been reached since the start */
+  unsigned int log_voters;      /* see struct dm_log_rules */
   const char *uuid;             /* of the log, or NULL */
   bool integrity;               /* it has checksums: */
   unsigned int sum_copies;      /* in so many copies, */
+  unsigned int sum_copies_all;  /* of so many that there should be, */
   uint64_t to_sum;              /* but not yet of so many bytes */
   uint64_t lost;                /* how often a block was needed that has its checksum on no leg */
+  bool reconciling;             /* to_reconcile is not 0, or the last of it is not recorded yet */
+  uint64_t damaged[DAMAGE_KINDS]; /* bytes in the list of damage (H3) */
+  bool damaged_exactly;         /* else these are upper limits */
+  uint64_t damage_version;      /* grows when that list changes */
+  uint64_t timeout;             /* of the watcher */
   const char *refusing;         /* why writes fail now, or NULL */
   struct dm_mirror_leg_status legs[DM_IO_MAX_REGIONS];
 };
@@ -359,6 +386,16 @@ extern bool dm_mirror_is_paused (const struct dm_mirror *mirror);
  * them from the legs.  Returns what dm_sum_turn does, or -EAGAIN if the thread cannot be started.
  */
 extern int dm_mirror_set_integrity (struct dm_mirror *mirror, bool on);
+
+/*----------------------------------------------------------------------
+ * Damage (H3).  The log has a summary of the list, which a start takes for the list.
+ */
+
+/* Set *LIST, which is empty without a log.  Does not wait. */
+extern void dm_mirror_get_damage (struct dm_mirror *mirror, struct damage_list *list);
+
+/* LIST was kept elsewhere: use it, if the log has its summary and no damage has come or gone since the start. */
+extern void dm_mirror_restore_damage (struct dm_mirror *mirror, const struct damage_list *list);
 
 /*----------------------------------------------------------------------
  * Scrub

@@ -16,6 +16,7 @@
 #include <glib.h>
 
 #include "dm-io/samples.h"
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 void
@@ -30,7 +31,7 @@ mirror_refuse (char **error, const char *fmt, ...)
 
 /* The context of is_quiet. */
 struct leg_in_log {
-  struct dm_log *log;
+  struct dm_mirror *mirror;
   unsigned int leg;
 };
 
@@ -38,15 +39,17 @@ static bool
 is_quiet (void *context, sector_t sector, sector_t count)
 {
   const struct leg_in_log *l = context;
+  struct damage_range damage;   /* there the legs are known to differ, which says nothing about the rest */
 
-  return dm_log_is_quiet (l->log, l->leg, sector, count);
+  return dm_log_is_quiet (l->mirror->log, l->leg, sector, count) &&
+    !mirror_damage_find (l->mirror, sector, count, DAMAGE_ANY, &damage);
 }
 
 int
 mirror_compare (struct dm_mirror *m, unsigned int source, unsigned int leg,
                 const struct io_region *region, sector_t *at)
 {
-  struct leg_in_log l = { m->log, leg };
+  struct leg_in_log l = { m, leg };
   const struct samples_filter filter = { is_quiet, &l };
 
   return samples_compare (&m->legs[source].region, region, mirror_sectors (m), &filter, at);

@@ -32,6 +32,7 @@
 #include <glib.h>
 
 #include "base/memory.h"
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 #define MAX_EXTENTS 16
@@ -237,8 +238,13 @@ copy_data (const struct piece *p, sector_t sector, sector_t count)
     r = copy_data (p, sector, half);
     return worse (r, copy_data (p, sector + half, count - half));
   }
+  if (source == -EIO && half == 0) {
+    if (bad == mirror_in_sync (p->mirror))
+      mirror_damage_unreadable (p->mirror, sector, count);
+    return NOT_READ;
+  }
   if (source < 0)
-    return source == -EIO && half == 0 ? NOT_READ : NOT_COPIED;
+    return NOT_COPIED;
   *p->sources |= 1UL << source;
   if (bad != 0 && !is_sound (p->mirror, source, sector, count))
     return copy_data (p, sector, count);
@@ -259,8 +265,10 @@ copy_finding (void *context, const struct mirror_survey *s, const struct mirror_
 
   if (f->verdict == MIRROR_UNREAD)
     return copy_data (&p, f->sector, f->count);
-  if (f->verdict == MIRROR_UNPROVED)
+  if (f->verdict == MIRROR_UNPROVED) {
+    mirror_damage_note (s, f, false);
     return s->away == 0 && s->bad_sector ? NOT_READ : NOT_COPIED;
+  }
   if (f->verdict == MIRROR_LOST) {
     p.targets &= ~s->legs;
     p.rewritten = 0;

@@ -14,6 +14,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /* The delay between two rounds; and in every how many rounds failed copies of the log are
@@ -152,6 +153,7 @@ tend (struct dm_mirror *m, unsigned int tick)
   unsigned int all;
 
   look_after_files (m);         /* first, as a server may have returned that the log needs */
+  mirror_damage_record (m);
   clean (m, tick % THOROUGH_TICKS == 0);
   /* With a majority, one more copy that fails stops the volume: so those that are back are not kept waiting. */
   if ((tick % RESTORE_TICKS == 0 || dm_log_voters (m->log) != 0) && dm_log_copies (m->log, &all) < all)
@@ -167,19 +169,24 @@ is_settled (struct dm_mirror *m, unsigned int leg)
   if (l->state == DM_MIRROR_REMOVED)
     return dm_mirror_is_closed (m, leg);
   return l->state == DM_MIRROR_IN_SYNC && l->replaces < 0 && !bdev_is_away (l->region.bdev) &&
-    l->region.bdev->late == 0 && l->region.bdev->leg_server == NULL;
+    request_age_sample (&l->region.bdev->age, clock_now ()) == 0 && !bdev_is_on_server (l->region.bdev);
 }
 
 /* Called with state_lock.  True if no thread has anything to do until somebody uses or changes the mirror. */
 static bool
 is_calm (struct dm_mirror *m)
 {
+  struct dm_log_copy_status copy;
   unsigned int all, i;
 
+  for (i = 0; dm_log_get_copy (m->log, i, &copy); i++)
+    if (copy.on_server)
+      return false;
   for (i = 0; i < m->num_legs; i++)
     if (!is_settled (m, i))
       return false;
   return (m->unflushed | m->in_doubt) == 0 && !__atomic_load_n (&m->unreconciled, __ATOMIC_ACQUIRE) &&
+    __atomic_load_n (&m->unopened_copies, __ATOMIC_RELAXED) == 0 &&
     !dm_log_is_dirty (m->log) && dm_log_voters (m->log) == 0 && dm_log_copies (m->log, &all) == all &&
     (!dm_sum_is_on (m->sums) || mirror_sums_are_complete (m));
 }
@@ -216,6 +223,8 @@ mirror_custodian (void *arg)
     mirror_report_progress (m);
     mirror_report_left_out (m);
     tend (m, tick);
+    if (mirror_is_idle (m))      /* the keeper sleeps */
+      mirror_report_health (m);
     pthread_mutex_lock (&m->state_lock);
     if (!m->stop && is_calm (m))
       mirror_calm_down (m);

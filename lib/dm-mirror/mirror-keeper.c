@@ -249,7 +249,7 @@ keep_legs (struct dm_mirror *m)
     m->outage_since = clock_now ();
   for (i = 0; i < dm_mirror_num_legs (m); i++)
     keep_leg (m, i);
-  mirror_report_refusal (m);
+  mirror_report_health (m);
 }
 
 static void
@@ -280,8 +280,9 @@ find_legs (struct dm_mirror *m)
   for (i = 0; i < dm_mirror_num_legs (m) && !mirror_stopping (m); i++)
     if (get_state (m, i, &due) == DM_MIRROR_MISSING && due && m->legs[i].given)
       try_missing (m, i);
-  if (m->options.find_copies != NULL && dm_log_voters (m->log) != 0 && !mirror_stopping (m))
-    m->options.find_copies (m->options.context);
+  if (m->options.find_copies != NULL && !mirror_stopping (m) &&
+      (dm_log_voters (m->log) != 0 || __atomic_load_n (&m->unopened_copies, __ATOMIC_RELAXED) != 0))
+    __atomic_store_n (&m->unopened_copies, m->options.find_copies (m->options.context), __ATOMIC_RELEASE);
 }
 
 static void *
@@ -305,6 +306,12 @@ void *
 mirror_keeper (void *mirror)
 {
   return do_every_second (mirror, keep_legs);
+}
+
+void *
+mirror_watcher (void *mirror)
+{
+  return do_every_second (mirror, mirror_report_health);
 }
 
 void *

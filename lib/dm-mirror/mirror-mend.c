@@ -15,6 +15,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 void
@@ -33,6 +34,7 @@ tell_mended (struct dm_mirror *m, const struct mirror_finding *f, unsigned int l
     return;
   }
   __atomic_add_fetch (&m->legs[leg].wrong, f->count * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
+  mirror_count_faults (m, leg, dm_sum_blocks (f->count));
   mirror_tell (m, leg, NOTICE_LEG_WRONG, ": %" PRIu64 " bytes at offset %" PRIu64 " %s, and have been written again",
                f->count * DM_IO_SECTOR_SIZE, f->sector * DM_IO_SECTOR_SIZE,
                f->verdict == MIRROR_PROVED ? "did not have their checksums" : "were not those of the other regions");
@@ -105,13 +107,16 @@ bool
 mirror_settle (const struct mirror_survey *s, const struct mirror_finding *f)
 {
   unsigned long legs = s->bad | (f->verdict == MIRROR_PROVED ? f->wrong : 0);
+  bool repaired;
 
   if (f->verdict == MIRROR_LOST || f->verdict == MIRROR_UNPROVED || f->verdict == MIRROR_UNREAD) {
     if (f->wrong != 0)
       tell_lost (s, f);
+    mirror_damage_note (s, f, false);
     return false;
   }
-  if (legs != 0)
-    mirror_mend (s, f, legs);
+  repaired = legs != 0 && mirror_mend (s, f, legs);
+  if (f->verdict == MIRROR_PROVED) /* without a checksum, legs may differ here since a crash */
+    mirror_damage_note (s, f, repaired);
   return true;
 }

@@ -16,6 +16,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /* How often a read is tried at most while the set of legs used in part keeps changing. */
@@ -116,6 +117,17 @@ to_repair (struct dm_mirror *m, const struct dm_io_result *results,
   return legs;
 }
 
+/* A read of one sector, or whatever is the least, has failed.  It is damage if all legs in sync have a bad sector. */
+static void
+note_unreadable (struct dm_mirror *m, sector_t sector, sector_t count, const struct dm_io_result *results,
+                 unsigned long failed)
+{
+  FOR_EACH_LEG (i, mirror_in_sync (m))
+    if (!(failed & ~mirror_offline (m) & 1UL << i) || results[i].error != EIO)
+      return;
+  mirror_damage_unreadable (m, sector, count);
+}
+
 static bool read_parts (struct dm_mirror *m, unsigned char *data,
                         sector_t sector, sector_t count,
                         struct dm_io_result *results);
@@ -130,6 +142,8 @@ read_halves (struct dm_mirror *m, unsigned char *data, sector_t sector,
 {
   sector_t half = mirror_half (m, count);
 
+  if (half == 0)
+    note_unreadable (m, sector, count, results, failed);
   return half > 0 && is_bad_sector (results, failed) &&
     read_parts (m, data, sector, half, results) &&
     read_parts (m, data + half * DM_IO_SECTOR_SIZE, sector + half,
@@ -241,13 +255,46 @@ may_be_stale (struct dm_mirror *m)
   return m->log != NULL && dm_log_is_cut_off (m->log);
 }
 
+static int
+note_finding (void *context, const struct mirror_survey *s, const struct mirror_finding *f)
+{
+  mirror_damage_note (s, f, false);
+  return 0;
+}
+
+/* These sectors have been read.  Where the list of damage says that they cannot be, survey the legs again (H3). */
+static void
+recheck_damage (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  const sector_t end = sector + count;
+  struct damage_range damage;
+  struct range_lock range;
+
+  for (; sector < end && mirror_damage_find (m, sector, end - sector, DAMAGE_FAILS_READS, &damage); sector += count) {
+    sector = damage.sector;
+    count = damage.count;
+    mirror_whole_blocks (m, &sector, &count);
+    range_lock (&m->ranges, &range, sector, count);
+    if (mirror_is_reconciled (m, sector, count))
+      mirror_survey_all (m, MIRROR_TO_READ, sector, count, note_finding, NULL);
+    range_unlock (&m->ranges, &range);
+  }
+}
+
 bool
 dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector,
                 sector_t count, struct dm_io_result *results)
 {
+  bool ok;
+
   mirror_note_request (m);
-  return (dm_sum_is_on (m->sums) ? read_verified (m, data, sector, count, results) :
-          read_settled (m, data, sector, count, false, results)) && !may_be_stale (m);
+  ok = dm_sum_is_on (m->sums) ? read_verified (m, data, sector, count, results) :
+    read_settled (m, data, sector, count, false, results);
+  if (ok)
+    recheck_damage (m, sector, count);
+  else
+    mirror_damage_record (m);
+  return ok && !may_be_stale (m);
 }
 
 static int

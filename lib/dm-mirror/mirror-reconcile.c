@@ -120,6 +120,12 @@ may_differ (const struct dm_mirror *m)
   return __atomic_load_n (&m->unreconciled, __ATOMIC_ACQUIRE);
 }
 
+bool
+mirror_is_reconciled (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  return next_unreconciled (m, sector, count) * dm_log_chunk (m->log) >= sector + count;
+}
+
 int
 mirror_reconcile (struct dm_mirror *m, sector_t sector, sector_t count)
 {

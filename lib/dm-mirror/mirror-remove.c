@@ -136,6 +136,10 @@ mirror_finish_replacing (struct dm_mirror *m)
 
     if (r < 0)
       g_debug ("%s", error);    /* it is tried again */
+    pthread_mutex_lock (&m->state_lock);
+    g_free (m->legs[i].why_not_replaced);
+    m->legs[i].why_not_replaced = r < 0 ? g_steal_pointer (&error) : NULL;
+    pthread_mutex_unlock (&m->state_lock);
   }
 }
 

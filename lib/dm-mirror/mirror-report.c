@@ -57,6 +57,14 @@ is_repetitive (enum notice_kind kind)
     kind == NOTICE_LEG_IN_SYNC || is_of_data (kind);
 }
 
+void
+mirror_count_faults (struct dm_mirror *m, unsigned int leg, uint64_t count)
+{
+  pthread_mutex_lock (&m->report_lock);
+  day_count_add (&m->legs[leg].faults, clock_now (), count);
+  pthread_mutex_unlock (&m->report_lock);
+}
+
 static void
 tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *what)
 {
@@ -66,6 +74,8 @@ tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *
   struct line_limit *lines = &l->lines[is_of_data (kind) ? LINES_OF_DATA : LINES_OF_STATE];
   bool logged;
 
+  if (kind == NOTICE_LEG_FAILED || kind == NOTICE_LEG_REPAIRED)
+    mirror_count_faults (m, leg, 1);
   catch_up (m, lines);
   pthread_mutex_lock (&m->report_lock);
   logged = !is_repetitive (kind) || line_limit_allows (lines, notice_level (kind), message);
@@ -163,6 +173,14 @@ mirror_report_refusal (struct dm_mirror *m)
       .kind = why != NULL ? NOTICE_WRITES_REFUSED : NOTICE_WRITES_RESUMED, .leg = -1,
       .message = why != NULL ? why : "writes are done again", .unlogged = true,
     });
+}
+
+void
+mirror_report_health (struct dm_mirror *m)
+{
+  mirror_report_refusal (m);
+  if (m->watcher.look != NULL)
+    m->watcher.look (m->watcher.context);
 }
 
 void

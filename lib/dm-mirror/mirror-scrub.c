@@ -20,6 +20,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /* How many sectors are compared in one call; and how many zeroes, if their checksums have to be looked at. */
@@ -62,10 +63,7 @@ comparable (const struct scrubber *c)
 static bool
 should_be_alike (const struct scrubber *c, sector_t sector, sector_t count)
 {
-  sector_t chunk = dm_log_chunk (c->mirror->log);
-  uint64_t end = MIN ((sector + count + chunk - 1) / chunk, mirror_chunks (c->mirror));
-
-  return comparable (c) == c->legs && dm_log_next_unreconciled (c->mirror->log, sector / chunk, end) == end;
+  return comparable (c) == c->legs && mirror_is_reconciled (c->mirror, sector, count);
 }
 
 /* Called with the range locked.  True if the legs that were wrong have been written again. */
@@ -93,12 +91,15 @@ take_finding (struct scrubber *c, struct mirror_finding *f)
   if (f->verdict == MIRROR_AGREED || (f->verdict == MIRROR_MAJORITY && c->filling))
     mirror_learn (s, f);
   c->unread = s->bad == s->legs && f->verdict != MIRROR_PROVED;
-  if (f->wrong == 0)
+  if (f->wrong == 0) {
+    mirror_damage_note (s, f, false);
     return;
+  }
   c->differences[c->n] = (struct dm_mirror_difference) {
     .sector = f->sector, .count = f->count, .legs = s->legs & ~s->bad, .wrong = f->wrong, .by_sum = by_sum,
   };
   repaired = repair (c, f);
+  mirror_damage_note (s, f, repaired);
   if (!by_sum)
     c->differences[c->n].wrong = f->verdict == MIRROR_UNDECIDED ? 0 : f->wrong;
   c->differences[c->n++].repaired = repaired;
@@ -188,18 +189,21 @@ zero_on_all (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t 
   return count;
 }
 
-/* How many of COUNT sectors need not be read, in whole blocks: they are zero on all legs, and no checksum says
- * otherwise.
+/* How many of COUNT sectors need not be read, in whole blocks: they are zero on all legs, and neither a checksum nor
+ * the list of damage says otherwise.
  */
 static sector_t
 skip_zeroes (struct scrubber *c, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = c->mirror;
   sector_t zero = zero_on_all (m, c->legs, sector, count);
+  struct damage_range damage;
   struct range_lock range;
   uint64_t ticket;
 
   zero -= zero < count ? zero % DM_SUM_SECTORS : 0;
+  if (zero > 0 && mirror_damage_find (m, sector, zero, DAMAGE_ANY, &damage))
+    zero = damage.sector - damage.sector % DM_SUM_SECTORS - sector;
   if (zero == 0 || !dm_sum_is_on (m->sums))
     return zero;
   count = MIN (zero, ZERO_WINDOW);
@@ -303,6 +307,7 @@ dm_mirror_scrub (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, secto
   sector_t before = sector % DM_SUM_SECTORS;
   int r = scrub_from (&c, sector - before, count);
 
+  mirror_damage_record (m);
   if (r != -EAGAIN)
     *count -= before;
   return r;

@@ -12,6 +12,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 static uint64_t
@@ -41,6 +42,7 @@ leg_status (struct dm_mirror *m, unsigned int leg,
 {
   const struct leg *l = &m->legs[leg];
   const char *reason = l->reason, *open = l->by_user ? l->why_open : NULL;
+  const int next = mirror_find_successor (m, leg);
 
   if (reason == NULL && mirror_offline (m) & 1UL << leg)
     reason = "it cannot be reached";
@@ -59,6 +61,15 @@ leg_status (struct dm_mirror *m, unsigned int leg,
   status->since = l->since != 0 ? l->since : m->began;
   status->repaired = __atomic_load_n (&l->repaired, __ATOMIC_RELAXED);
   status->wrong = __atomic_load_n (&l->wrong, __ATOMIC_RELAXED);
+  status->unreachable = mirror_offline (m) & 1UL << leg;
+  status->unflushed = mirror_unflushed (m) & 1UL << leg;
+  if (l->region.bdev != NULL)
+    status->oldest_request = request_age_sample (&l->region.bdev->age, clock_now ());
+  pthread_mutex_lock (&m->report_lock);
+  status->faults = day_count_sum (&l->faults, clock_now ());
+  pthread_mutex_unlock (&m->report_lock);
+  if (next >= 0 && m->legs[next].state == DM_MIRROR_IN_SYNC)
+    status->why_not_replaced = g_strdup (l->why_not_replaced);
   status->by_user = l->by_user;
   status->stuck = l->stuck || (l->state == DM_MIRROR_MISSING && !l->given);
   status->reason = open == NULL ? g_strdup (reason) : g_strdup_printf ("%s; %s", reason, open);
@@ -120,6 +131,7 @@ sums_status (struct dm_mirror *m, struct dm_mirror_status *status)
   dm_sum_get_status (m->sums, &sums);
   status->integrity = sums.on;
   status->sum_copies = sums.copies;
+  status->sum_copies_all = sums.wanted;
   status->to_sum = sums.on ? status->size - MIN (sums.filled * DM_SUM_BYTES, status->size) : 0;
   status->lost = __atomic_load_n (&m->lost, __ATOMIC_RELAXED);
 }
@@ -138,7 +150,11 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
   status->rate_limit = m->work.rate_limit;
   pthread_mutex_unlock (&m->work.lock);
   status->refusing = mirror_why_refusing (m);
+  status->timeout = m->watcher.timeout;
+  status->reconciling = __atomic_load_n (&m->unreconciled, __ATOMIC_ACQUIRE);
+  mirror_damage_get_status (m, status);
   if (m->log != NULL) {
+    status->log_copies_unopened = __atomic_load_n (&m->unopened_copies, __ATOMIC_ACQUIRE); /* before the open ones */
     status->chunk = dm_log_chunk (m->log) * DM_IO_SECTOR_SIZE;
     status->to_reconcile = bytes_of (m, count_unreconciled (m));
     for (i = 0; i < DM_IO_MAX_REGIONS &&
@@ -146,6 +162,8 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
       status->log_copies += status->copies[i].in_use;
     status->log_copies_all = i;
     status->log_voters = dm_log_voters (m->log);
+    if (status->log_voters != 0)
+      status->log_copies_unopened = status->log_voters - MIN (status->log_voters, i);
     status->uuid = dm_log_uuid (m->log);
   }
   if (m->sums != NULL)
@@ -167,6 +185,7 @@ dm_mirror_status_clear (struct dm_mirror_status *status)
     g_free (status->legs[i].name);
     g_free (status->legs[i].label);
     g_free (status->legs[i].reason);
+    g_free (status->legs[i].why_not_replaced);
   }
 }
 

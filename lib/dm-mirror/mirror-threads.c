@@ -95,6 +95,16 @@ mirror_start_threads (struct dm_mirror *m)
   return r == 0 && dm_sum_is_on (m->sums) ? start_summer (m) : r;
 }
 
+/* Local legs without a log change their state only in a request, which tells of it. */
+int
+mirror_start_watching (struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, m->watcher.look != NULL ? mirror_all_legs (m) : 0)
+    if (bdev_is_on_server (m->legs[i].region.bdev))
+      return start (m, mirror_watcher);
+  return 0;
+}
+
 int
 dm_mirror_set_integrity (struct dm_mirror *m, bool on)
 {

@@ -13,6 +13,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "base/day-count.h"
 #include "base/failure-log.h"
 #include "base/line-limit.h"
 #include "base/notice.h"
@@ -52,6 +53,7 @@ struct leg {
   bool is_new;                  /* as far as is known, it has never been in sync */
   char *reason;                 /* why it is not in sync, or NULL */
   const char *why_open;         /* why it is not closed although the user has failed it; or NULL */
+  char *why_not_replaced;       /* its successor is in sync, but it could not be removed; or NULL */
   uint64_t retry_at, delay;     /* FAILED, MISSING: the next try (clock_now), and the delay
                                  * after that, in nsec */
   uint64_t unseen_since;        /* clock_now since when the leg's return waits for a copy of
@@ -65,6 +67,7 @@ struct leg {
                                  * that chunks are in doubt (S5) */
 
   struct line_limit lines[LINES_KINDS]; /* about it, in the log; owned by report_lock */
+  struct day_count faults;      /* see struct dm_mirror_leg_status; owned by report_lock */
   bool untouchable;             /* atomic: a warning has said that its time of modification cannot be set */
   bool displaced;               /* the custodian's: it has warned that the file was replaced */
 
@@ -151,6 +154,7 @@ struct dm_mirror {
   uint64_t started;             /* clock_now when the mirror was assembled */
   uint64_t began;               /* clock_date of that */
   uint64_t outage_since;        /* the keeper's: clock_now when it saw an outage begin; or 0 */
+  unsigned int unopened_copies; /* atomic: see struct dm_mirror_options */
   bool unreconciled;            /* atomic: chunks may differ between legs in sync */
   uint64_t copied;              /* atomic: bytes copied since the start */
   uint64_t rate;                /* atomic: bytes copied per second, lately */
@@ -162,6 +166,8 @@ struct dm_mirror {
 
   struct mirror_work work;
   struct mirror_idle idle;
+  struct mirror_damage *damage; /* see mirror-damage.h; NULL without a log */
+  struct dm_mirror_watcher watcher;
   pthread_mutex_t report_lock;  /* a leaf */
   bool told_refusal;            /* atomic: the last that was told is that writes are refused */
   bool stop;                    /* owned by state_lock: all threads but the copiers have to end */

@@ -14,6 +14,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /*----------------------------------------------------------------------
@@ -143,6 +144,8 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct mirror_
   ok = conclude (m, legs, &failure);
   if (sums != NULL)
     mirror_end_sums (m, sums, (mirror_in_sync (m) & ~failure.others) == 0);
+  if (ok && req->op != DM_IO_DISCARD) /* that may have done nothing */
+    mirror_damage_written (m, sector, count);
   if (m->log != NULL)
     dm_log_end (m->log, sector, count);
   return ok && losses == count_losses (m);

@@ -38,7 +38,7 @@
  * work.lock, those of the checksums, and the log's own.  state_lock owns changes of the states and sets of legs; the
  * sets are read without it.  It is held while the log is written, so that changes of states have the same order on
  * disk; but never during I/O to a leg, so that a leg can be dropped without waiting for it.  The lock of the failure
- * log, report_lock and idle.lock are leaves.
+ * log, that of the list of damage, report_lock and idle.lock are leaves.
  */
 
 #include <config.h>
@@ -49,6 +49,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 static unsigned int
@@ -95,6 +96,7 @@ free_mirror (struct dm_mirror *m)
   unsigned int i;
 
   failure_log_free (m->failures);
+  mirror_damage_fini (m);
   pthread_cond_destroy (&m->idle.ended);
   pthread_mutex_destroy (&m->idle.lock);
   pthread_cond_destroy (&m->work.changed);
@@ -111,6 +113,7 @@ free_mirror (struct dm_mirror *m)
     g_free (m->legs[i].id);
     g_free (m->legs[i].label);
     g_free (m->legs[i].reason);
+    g_free (m->legs[i].why_not_replaced);
     line_limit_clear (&m->legs[i].lines[LINES_OF_STATE]);
     line_limit_clear (&m->legs[i].lines[LINES_OF_DATA]);
   }
@@ -139,6 +142,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->log = options->log;
   m->sums = options->sums;
   m->quorum = MAX (options->quorum, 1);
+  m->unopened_copies = options->unopened_copies;
   m->began = clock_date ();
   m->block_size = largest_block (num_legs, legs);
   read_balance_init (&m->balance);
@@ -156,6 +160,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   init_condition (&m->idle.ended);
   m->work.rate_limit = options->resync_rate;
   m->failures = failure_log_new (DM_IO_MAX_REGIONS);
+  mirror_damage_init (m);
   if (m->log == NULL)
     take_legs (m, num_legs, legs);
   else if (!mirror_assemble (m, num_legs, legs, error)) {
@@ -178,6 +183,7 @@ dm_mirror_free (struct dm_mirror *m)
   mirror_report_left_out (m);
   if (m->log != NULL) {
     mirror_flush_legs (m, mirror_used (m));
+    mirror_damage_record (m);
     mirror_clean (m);           /* this leaves what was written since the last call */
     mirror_clean (m);
     if (dm_sum_is_on (m->sums))
@@ -198,6 +204,12 @@ dm_mirror_free (struct dm_mirror *m)
   free_mirror (m);
 }
 
+void
+dm_mirror_set_watcher (struct dm_mirror *m, const struct dm_mirror_watcher *watcher)
+{
+  m->watcher = *watcher;
+}
+
 int
 dm_mirror_start (struct dm_mirror *m)
 {
@@ -209,7 +221,7 @@ dm_mirror_start (struct dm_mirror *m)
       return r;
   }
   if (m->log == NULL)
-    return 0;
+    return mirror_start_watching (m);
   r = dm_log_watch (m->log);
   return r < 0 ? r : mirror_start_threads (m);
 }

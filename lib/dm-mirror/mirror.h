@@ -15,6 +15,7 @@
  *   mirror-failure.c    drops legs that fail (W3, W4)
  *   mirror-sums.c       compares data with checksums, and sets these
  *   mirror-survey.c     reads all legs in sync, and finds out which are right
+ *   mirror-damage.c     the list of damage (H3); it has a header of its own
  *   mirror-mend.c       writes again to legs that are wrong (I3)
  *   mirror-verify.c     verifies what clients read, and sets the checksums of what they write (I3, I5)
  *   mirror-copy.c       copies from leg to leg
@@ -128,6 +129,8 @@ extern void mirror_tell (struct dm_mirror *m, unsigned int leg, enum notice_kind
 extern void mirror_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind,
                            const char *fmt, ...)
   __attribute__ ((__format__ (__printf__, 4, 5)));
+/* Add to the faults that a leg has had lately. */
+extern void mirror_count_faults (struct dm_mirror *m, unsigned int leg, uint64_t count);
 /* Count and tell that sectors of a leg which could not be read have been written again. */
 extern void mirror_tell_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count);
 /* Log that a read of a leg has failed with ERROR, and what follows from that. */
@@ -137,6 +140,8 @@ extern void mirror_log_unread (struct dm_mirror *m, unsigned int leg, sector_t s
 extern void mirror_report_progress (struct dm_mirror *m);
 /* Tell if writes are refused from now on, or no longer.  To be called from time to time. */
 extern void mirror_report_refusal (struct dm_mirror *m);
+/* The same, and let the watcher look, if there is one.  To be called from time to time, with no lock. */
+extern void mirror_report_health (struct dm_mirror *m);
 /* Log what was left out lately, as there were too many lines.  To be called from time to time. */
 extern void mirror_report_left_out (struct dm_mirror *m);
 
@@ -590,6 +595,9 @@ extern int mirror_reconcile_part (struct dm_mirror *m, sector_t sector,
 extern sector_t mirror_alike (struct dm_mirror *m, sector_t sector,
                               sector_t count);
 
+/* True if none of the chunks of these sectors has to be reconciled. */
+extern bool mirror_is_reconciled (struct dm_mirror *m, sector_t sector, sector_t count);
+
 /*----------------------------------------------------------------------
  * mirror-recovery.c
  */
@@ -748,6 +756,7 @@ extern void mirror_finish_replacing (struct dm_mirror *m);
  */
 
 extern void *mirror_keeper (void *mirror);
+extern void *mirror_watcher (void *mirror);
 extern void *mirror_reviver (void *mirror);
 extern void *mirror_finder (void *mirror);
 
@@ -775,6 +784,8 @@ extern void mirror_make_sum_copies (struct dm_mirror *m);
  */
 
 extern int mirror_start_threads (struct dm_mirror *m);
+/* The same without a log: only a thread that calls the watcher, if that is needed. */
+extern int mirror_start_watching (struct dm_mirror *m);
 extern void mirror_stop_threads (struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_H */

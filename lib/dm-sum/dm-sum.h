@@ -173,6 +173,7 @@ extern bool dm_sum_is_held_open (struct dm_sum *sums, const char *place);
 struct dm_sum_status {
   bool on;
   unsigned int copies;          /* that are up to date; with 0, no checksum is known */
+  unsigned int wanted;          /* one beside each copy of the log in use that can have one */
   uint64_t filled;              /* see dm_sum_filled */
 };
 /* Does not wait. */

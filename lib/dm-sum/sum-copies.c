@@ -55,6 +55,7 @@ open_copy (struct dm_sum *s, unsigned int i, uint64_t blocks)
   pthread_mutex_lock (&s->lock);
   c->users--;
   c->region = region;
+  c->impossible = r == -ENOTSUP;
   if (r < 0)
     sum_fail_copy (s, i, error);
   return r == 0;

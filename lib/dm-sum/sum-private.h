@@ -60,6 +60,7 @@ struct sum_copy {
   unsigned int users;           /* threads that do I/O on it, open it or close it */
   uint64_t retry_at;            /* clock_now: it is not opened again before that */
   bool held_open;               /* it is not used, but open: see bdev_is_locked_out */
+  bool impossible;              /* the store can have none for this place */
   bool told;                    /* that it has failed; it has not been up to date since */
 };
 

@@ -199,12 +199,27 @@ dm_sum_close_unused (struct dm_sum *s)
   return all;
 }
 
+/* Locked. */
+static unsigned int
+count_wanted (const struct dm_sum *s)
+{
+  const char *places[SUM_MAX_COPIES];
+  unsigned int n = 0;
+
+  dm_log_current_places (s->log, places);
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
+    n += s->current & 1UL << i ||
+      (places[i] != NULL && !(s->copies[i].impossible && s->copies[i].place == places[i]));
+  return n;
+}
+
 void
 dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
 {
   pthread_mutex_lock (&s->lock);
   *status = (struct dm_sum_status) {
     .on = s->on, .copies = __builtin_popcountl (s->current), .filled = s->filled,
+    .wanted = s->on ? count_wanted (s) : 0,
   };
   pthread_mutex_unlock (&s->lock);
 }

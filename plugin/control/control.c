@@ -516,13 +516,11 @@ control_start (struct control_socket *socket, struct assembly *assembly,
   control->fd = control_socket_fd (socket);
   control->wake_fd = wake_fd;
   pthread_mutex_init (&control->lock, NULL);
-  scrub_open (control->mirror);
   err = create_thread (&control->thread, control_thread, control);
   if (err == 0) {
     *result = control;
     return 0;
   }
-  scrub_close ();
   free_control (control);
   return -err;
 }
@@ -537,6 +535,5 @@ control_stop (struct control *control)
   pthread_mutex_unlock (&control->lock);
   wake (control);
   pthread_join (control->thread, NULL);
-  scrub_close ();
   free_control (control);
 }

@@ -13,6 +13,8 @@
 #include "control/events.h"
 #include "control/measure.h"
 #include "control/metrics.h"
+#include "control/status.h"
+#include "dm-mirror/health.h"
 #include "text/escape.h"
 
 /* Begin a metric family.  UNIT is what its name ends with, or NULL. */
@@ -33,6 +35,16 @@ gauge (GString *text, const char *name, const char *unit, const char *help, uint
   g_string_append_printf (text, "dmio_%s %" PRIu64 "\n", name, value);
 }
 
+static unsigned int
+count_reachable (const struct dm_mirror_status *status)
+{
+  unsigned int n = 0;
+
+  for (unsigned int i = 0; i < status->log_copies_all; i++)
+    n += status->copies[i].in_use && status->copies[i].reachable;
+  return n;
+}
+
 static void
 volume (GString *text, const struct dm_mirror_status *status)
 {
@@ -42,10 +54,14 @@ volume (GString *text, const struct dm_mirror_status *status)
          status->refusing != NULL);
   gauge (text, "to_reconcile_bytes", "bytes", "What may differ between legs since a crash.",
          status->to_reconcile);
-  gauge (text, "log_copies", NULL, "Copies of the log.", MAX (status->log_copies_all, status->log_voters));
+  gauge (text, "log_copies", NULL, "Copies of the log.", status->log_copies_all + status->log_copies_unopened);
   gauge (text, "log_copies_in_use", NULL, "Copies of the log that are written.", status->log_copies);
+  gauge (text, "log_copies_reachable", NULL, "Copies of the log that are in use, and answer.",
+         count_reachable (status));
   gauge (text, "integrity", NULL, "1 if the mirror has checksums.", status->integrity);
   gauge (text, "checksum_copies", NULL, "Copies of the checksums that are up to date.", status->sum_copies);
+  gauge (text, "checksum_copies_wanted", NULL, "Copies of the checksums that there should be.",
+         status->sum_copies_all);
   gauge (text, "checksums_to_fill_bytes", "bytes", "What has got no checksums yet.", status->to_sum);
   family (text, "copied_bytes", "counter", "bytes", "Copied from leg to leg.");
   g_string_append_printf (text, "dmio_copied_bytes_total %" PRIu64 "\n", status->copied);
@@ -55,16 +71,22 @@ volume (GString *text, const struct dm_mirror_status *status)
  * The legs
  */
 
-/* Returns the labels of a leg, to be freed with g_free. */
+/* Returns the labels of a leg or copy, to be freed with g_free. */
 static char *
-labels_of (const struct dm_mirror_leg_status *leg)
+label (const char *number_key, unsigned int number, const char *name_key, const char *raw_name)
 {
-  g_autofree char *line = escape_line (leg->label != NULL ? leg->label : leg->name);
+  g_autofree char *line = escape_line (raw_name);
   g_autoptr (GString) name = g_string_new (line);
 
   g_string_replace (name, "\\", "\\\\", 0);
   g_string_replace (name, "\"", "\\\"", 0);
-  return g_strdup_printf ("leg=\"%u\",region=\"%s\"", leg->number, name->str);
+  return g_strdup_printf ("%s=\"%u\",%s=\"%s\"", number_key, number, name_key, name->str);
+}
+
+static char *
+labels_of (const struct dm_mirror_leg_status *leg)
+{
+  return label ("leg", leg->number, "region", leg->label != NULL ? leg->label : leg->name);
 }
 
 static void
@@ -73,7 +95,7 @@ states (GString *text, const struct dm_mirror_status *status, char **labels)
   enum dm_mirror_state state;
   unsigned int i;
 
-  family (text, "leg_state", "stateset", NULL, "The state of a leg.");
+  family (text, "leg_state", "gauge", NULL, "1 for the state that a leg is in.");
   for (i = 0; i < status->num_legs; i++)
     for (state = 0; state < DM_MIRROR_REMOVED; state++)
       g_string_append_printf (text, "dmio_leg_state{%s,dmio_leg_state=\"%s\"} %d\n", labels[i],
@@ -85,6 +107,16 @@ states (GString *text, const struct dm_mirror_status *status, char **labels)
   family (text, "leg_stuck", "gauge", NULL, "1 if a leg does not come back before the user does something.");
   for (i = 0; i < status->num_legs; i++)
     g_string_append_printf (text, "dmio_leg_stuck{%s} %d\n", labels[i], status->legs[i].stuck);
+  family (text, "leg_reachable", "gauge", NULL, "1 if a leg is used, and answers.");
+  for (i = 0; i < status->num_legs; i++)
+    g_string_append_printf (text, "dmio_leg_reachable{%s} %d\n", labels[i], status_is_reachable (&status->legs[i]));
+  family (text, "leg_oldest_request_seconds", "gauge", "seconds", "How long a request has been under way on a leg.");
+  for (i = 0; i < status->num_legs; i++)
+    g_string_append_printf (text, "dmio_leg_oldest_request_seconds{%s} %" PRIu64 "\n", labels[i],
+                            status->legs[i].oldest_request / NSEC_PER_SEC);
+  family (text, "leg_faults", "gauge", NULL, "Failures, and wrong or unreadable blocks, of a leg in 24 hours.");
+  for (i = 0; i < status->num_legs; i++)
+    g_string_append_printf (text, "dmio_leg_faults{%s} %" PRIu64 "\n", labels[i], status->legs[i].faults);
   family (text, "leg_out_of_sync_bytes", "gauge", "bytes", "What a leg lacks.");
   for (i = 0; i < status->num_legs; i++)
     g_string_append_printf (text, "dmio_leg_out_of_sync_bytes{%s} %" PRIu64 "\n", labels[i],
@@ -167,6 +199,39 @@ requests (GString *text, const struct dm_mirror_status *status, char **labels)
 }
 
 static void
+problem_sample (GString *text, const struct health_problem *problem, const struct dm_mirror_status *status,
+                char **labels)
+{
+  g_autofree char *copy = problem->copy >= 0 ? label ("copy", problem->copy, "place", problem->name) : NULL;
+  const char *about = copy;
+
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if ((int) status->legs[i].number == problem->leg)
+      about = labels[i];
+  g_string_append_printf (text, "dmio_problem{cause=\"%s\",severity=\"%s\"%s%s} 1\n",
+                          health_cause_name (problem->cause), health_level_name (health_cause_level (problem->cause)),
+                          about != NULL ? "," : "", about != NULL ? about : "");
+}
+
+static void
+health (GString *text, const struct dm_mirror_status *status, char **labels)
+{
+  struct health now;
+
+  health_assess (status, &now);
+  gauge (text, "health", NULL, "0 ok, 1 warning, 2 critical.", now.level);
+  gauge (text, "complete", NULL, "1 if every leg and copy is complete and in use.", now.complete);
+  family (text, "problem", "gauge", NULL, "1 for each problem that the mirror has now.");
+  for (unsigned int i = 0; i < now.problems->len; i++)
+    problem_sample (text, health_problem (&now, i), status, labels);
+  family (text, "damaged_bytes", "gauge", "bytes", "What is in the list of damage.");
+  for (enum damage_kind kind = DAMAGE_NONE + 1; kind < DAMAGE_KINDS; kind++)
+    g_string_append_printf (text, "dmio_damaged_bytes{kind=\"%s\"} %" PRIu64 "\n", damage_kind_name (kind),
+                            status->damaged[kind]);
+  health_clear (&now);
+}
+
+static void
 event_counts (GString *text)
 {
   enum notice_kind kind;
@@ -189,6 +254,7 @@ metrics_as_text (struct dm_mirror *mirror)
   for (i = 0; i < status.num_legs; i++)
     labels[i] = labels_of (&status.legs[i]);
   volume (text, &status);
+  health (text, &status, labels);
   states (text, &status, labels);
   requests (text, &status, labels);
   event_counts (text);

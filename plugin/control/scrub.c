@@ -7,7 +7,7 @@
  * a command changes the record, and waits until the thread has written that.
  *
  * Lock: scrub.lock owns all but what only the thread uses.  It is not held while the mirror is asked
- * or a file is written.  Only the locks of events are taken below it.
+ * or a file is written.  Only the locks of events and of the list of damage are taken below it.
  */
 
 #include <config.h>
@@ -43,6 +43,7 @@ static struct {
   pthread_cond_t changed;       /* anything that somebody may wait for */
   pthread_t thread;
   bool has_thread, stop;
+  bool may_run;                 /* scrub_go_on has been called */
   bool known;                   /* there is, or was, a scrub */
   struct scrub_record record;
   unsigned int run;             /* grows when a scrub begins or ends */
@@ -239,6 +240,7 @@ keep (void)
   scrub.record.date = MAX (scrub.record.date + 1, clock_date ());
   *copy = scrub.record;
   pthread_mutex_unlock (&scrub.lock);
+  dm_mirror_get_damage (scrub.mirror, &copy->damage);
   scrub_files_write (&scrub.files, scrub.mirror, copy);
   g_free (copy);
   pthread_mutex_lock (&scrub.lock);
@@ -265,7 +267,7 @@ scrub_thread (void *unused)
 
   pthread_mutex_lock (&scrub.lock);
   while (!scrub.stop) {
-    next = scrub.record.state == SCRUB_RUNNING ? scrub.next : UINT64_MAX;
+    next = scrub.may_run && scrub.record.state == SCRUB_RUNNING ? scrub.next : UINT64_MAX;
     if (clock_now () >= scrub.keep_at)
       keep ();
     else if (clock_now () >= next)
@@ -511,19 +513,52 @@ scrub_findings_as_variant (void)
  * Start and end
  */
 
+/* Called with the lock.  The record's own list is used only while a file is read or written, so there is room here. */
+static bool
+is_damage_too_long_for_log (void)
+{
+  dm_mirror_get_damage (scrub.mirror, &scrub.record.damage);
+  return scrub.record.damage.n > DAMAGE_SUMMARY_RANGES;
+}
+
+void
+scrub_damage_changed (void)
+{
+  g_autofree char *error = NULL;
+
+  pthread_mutex_lock (&scrub.lock);
+  if (!scrub.stop && is_damage_too_long_for_log () && need_thread (&error)) {
+    keep_within (0);
+    pthread_cond_broadcast (&scrub.changed);
+  }
+  pthread_mutex_unlock (&scrub.lock);
+  if (error != NULL)
+    g_warning ("after a crash only a summary of the list of damage would be left: %s", error);
+}
+
 void
 scrub_open (struct dm_mirror *mirror)
 {
-  g_autofree char *error = NULL;
   pthread_condattr_t attr;
 
   pthread_condattr_init (&attr);
   pthread_condattr_setclock (&attr, CLOCK_MONOTONIC);
   pthread_cond_init (&scrub.changed, &attr);
   pthread_condattr_destroy (&attr);
-  pthread_mutex_lock (&scrub.lock);
   scrub.mirror = mirror;
-  scrub.known = scrub_files_read (&scrub.files, mirror, &scrub.record);
+  scrub_files_read (&scrub.files, mirror, &scrub.record);
+  scrub.known = scrub.record.now.began != 0 || scrub.record.last.began != 0;
+  dm_mirror_restore_damage (mirror, &scrub.record.damage);
+}
+
+void
+scrub_go_on (void)
+{
+  g_autofree char *error = NULL;
+
+  pthread_mutex_lock (&scrub.lock);
+  scrub.may_run = true;
+  pthread_cond_broadcast (&scrub.changed);
   if (scrub.record.state != SCRUB_NONE && !need_thread (&error))
     g_warning ("the scrub does not go on: %s", error);
   pthread_mutex_unlock (&scrub.lock);
@@ -532,17 +567,18 @@ scrub_open (struct dm_mirror *mirror)
 void
 scrub_close (void)
 {
+  if (scrub.mirror == NULL)
+    return;
   pthread_mutex_lock (&scrub.lock);
   scrub.stop = true;
   pthread_cond_broadcast (&scrub.changed);
   pthread_mutex_unlock (&scrub.lock);
   if (scrub.has_thread)
     pthread_join (scrub.thread, NULL);
-  if (scrub.known) {
-    pthread_mutex_lock (&scrub.lock);
+  pthread_mutex_lock (&scrub.lock);
+  if ((scrub.known && scrub.may_run) || is_damage_too_long_for_log ())
     keep ();
-    pthread_mutex_unlock (&scrub.lock);
-  }
+  pthread_mutex_unlock (&scrub.lock);
   scrub_files_clear (&scrub.files);
   pthread_cond_destroy (&scrub.changed);
 }

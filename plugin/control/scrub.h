@@ -16,10 +16,15 @@
 
 #include "dm-mirror/dm-mirror.h"
 
-/* Find out what an earlier server has kept, and go on with that. */
+/* Find out what an earlier server has kept, and give the mirror its whole list of damage. */
 extern void scrub_open (struct dm_mirror *mirror);
-/* Keep how far it is, and end the thread.  None of the other functions may run. */
+/* After dm_mirror_start: go on with a scrub that was running. */
+extern void scrub_go_on (void);
+/* Keep how far it is, and end the thread.  None of the other functions may run, but scrub_damage_changed. */
 extern void scrub_close (void);
+
+/* The mirror's list of damage has changed: keep it soon, if it is too long for the log.  Does not wait. */
+extern void scrub_damage_changed (void);
 
 /* For a mirror with a log; by any thread.  These return when the change is kept; false with a message in
  * *ERROR, to be freed with g_free, if nothing has changed.  RATE: bytes per second at most; 0: no limit.

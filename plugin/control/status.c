@@ -11,10 +11,12 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "control/measure.h"
 #include "control/message.h"
 #include "control/scrub.h"
 #include "control/status.h"
+#include "dm-mirror/health.h"
 #include "volume/terms.h"
 
 static double
@@ -55,6 +57,12 @@ work_as_variant (unsigned int slot, enum measured kind)
   return g_variant_builder_end (&object);
 }
 
+bool
+status_is_reachable (const struct dm_mirror_leg_status *leg)
+{
+  return (leg->state == DM_MIRROR_IN_SYNC || leg->state == DM_MIRROR_RECOVERING) && !leg->unreachable;
+}
+
 static GVariant *
 leg_as_variant (const struct dm_mirror_leg_status *leg)
 {
@@ -76,6 +84,9 @@ leg_as_variant (const struct dm_mirror_leg_status *leg)
        g_variant_new_uint32 (leg->replaces));
   message_put (&object, "repaired", g_variant_new_uint64 (leg->repaired));
   message_put (&object, "wrong", g_variant_new_uint64 (leg->wrong));
+  message_put (&object, "reachable", g_variant_new_boolean (status_is_reachable (leg)));
+  message_put (&object, "oldest_request", g_variant_new_uint64 (leg->oldest_request / NSEC_PER_SEC));
+  message_put (&object, "faults", g_variant_new_uint64 (leg->faults));
   message_put (&object, "reads", work_as_variant (leg->slot, MEASURED_READS));
   message_put (&object, "writes", work_as_variant (leg->slot, MEASURED_WRITES));
   message_put (&object, "flushes", work_as_variant (leg->slot, MEASURED_FLUSHES));
@@ -104,6 +115,7 @@ copy_as_variant (const struct dm_log_copy_status *copy)
   message_put (&object, "place", copy->place != NULL ? message_name (copy->place) :
        message_null ());
   message_put (&object, "in_use", g_variant_new_boolean (copy->in_use));
+  message_put (&object, "reachable", g_variant_new_boolean (copy->in_use && copy->reachable));
   return g_variant_builder_end (&object);
 }
 
@@ -119,7 +131,7 @@ log_as_variant (const struct dm_mirror_status *status)
                                  copy_as_variant (&status->copies[i]));
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "copies", g_variant_new_uint32 (status->log_copies));
-  message_put (&object, "all", g_variant_new_uint32 (MAX (status->log_copies_all, status->log_voters)));
+  message_put (&object, "all", g_variant_new_uint32 (status->log_copies_all + status->log_copies_unopened));
   message_put (&object, "majority", g_variant_new_boolean (status->log_voters != 0));
   message_put (&object, "places", g_variant_builder_end (&places));
   return g_variant_builder_end (&object);
@@ -134,9 +146,64 @@ integrity_as_variant (const struct dm_mirror_status *status)
     return message_null ();
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "copies", g_variant_new_uint32 (status->sum_copies));
+  message_put (&object, "all", g_variant_new_uint32 (status->sum_copies_all));
   message_put (&object, "to_fill", g_variant_new_uint64 (status->to_sum));
   message_put (&object, "lost", g_variant_new_uint64 (status->lost));
   return g_variant_builder_end (&object);
+}
+
+static GVariant *
+number_or_null (int number)
+{
+  return number >= 0 ? g_variant_new_uint32 (number) : message_null ();
+}
+
+static GVariant *
+health_as_variant (const struct dm_mirror_status *status)
+{
+  GVariantBuilder object, problems;
+  struct health health;
+
+  health_assess (status, &health);
+  g_variant_builder_init (&problems, G_VARIANT_TYPE ("aa{sv}"));
+  for (unsigned int i = 0; i < health.problems->len; i++) {
+    const struct health_problem *problem = health_problem (&health, i);
+
+    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    message_put (&object, "cause", g_variant_new_string (health_cause_name (problem->cause)));
+    message_put (&object, "level", g_variant_new_string (health_level_name (health_cause_level (problem->cause))));
+    message_put (&object, "leg", number_or_null (problem->leg));
+    message_put (&object, "copy", number_or_null (problem->copy));
+    message_put (&object, "text", message_string (problem->text));
+    g_variant_builder_add_value (&problems, g_variant_builder_end (&object));
+  }
+  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  message_put (&object, "level", g_variant_new_string (health_level_name (health.level)));
+  message_put (&object, "complete", g_variant_new_boolean (health.complete));
+  message_put (&object, "problems", g_variant_builder_end (&problems));
+  health_clear (&health);
+  return g_variant_builder_end (&object);
+}
+
+static GVariant *
+damage_as_variant (struct dm_mirror *mirror)
+{
+  g_autofree struct damage_list *list = g_new (struct damage_list, 1);
+  GVariantBuilder object, places;
+
+  dm_mirror_get_damage (mirror, list);
+  g_variant_builder_init (&places, G_VARIANT_TYPE ("aa{sv}"));
+  for (unsigned int i = 0; i < list->n; i++) {
+    const struct damage_range *range = &list->ranges[i];
+
+    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    message_put (&object, "offset", g_variant_new_uint64 (range->sector * DM_IO_SECTOR_SIZE));
+    message_put (&object, "length", g_variant_new_uint64 (range->count * DM_IO_SECTOR_SIZE));
+    message_put (&object, "kind", g_variant_new_string (damage_kind_name (range->kind)));
+    message_put (&object, "exact", g_variant_new_boolean (range->exact));
+    g_variant_builder_add_value (&places, g_variant_builder_end (&object));
+  }
+  return g_variant_builder_end (&places);
 }
 
 GVariant *
@@ -166,6 +233,8 @@ status_as_variant (struct dm_mirror *mirror)
   message_put (&object, "log", log_as_variant (&status));
   message_put (&object, "integrity", integrity_as_variant (&status));
   message_put (&object, "scrub", scrub_as_variant ());
+  message_put (&object, "health", health_as_variant (&status));
+  message_put (&object, "damage", damage_as_variant (mirror));
   dm_mirror_status_clear (&status);
   return g_variant_builder_end (&object);
 }

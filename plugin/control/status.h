@@ -15,4 +15,7 @@
 /* Returns an object (a{sv}), floating. */
 extern GVariant *status_as_variant (struct dm_mirror *mirror);
 
+/* True if the leg is used, and its device answers. */
+extern bool status_is_reachable (const struct dm_mirror_leg_status *leg);
+
 #endif /* DMIO_STATUS_H */

@@ -9,11 +9,10 @@
 
 #include <config.h>
 
-#include <inttypes.h>
-
 #include "control/message.h"
 #include "control/status.h"
 #include "control/wait.h"
+#include "dm-mirror/health.h"
 
 /* How often the timer looks whether the mirror is in sync. */
 #define LOOK_INTERVAL 150       /* milliseconds */
@@ -29,55 +28,39 @@ struct wait {
   gint64 until;                 /* g_get_monotonic_time; G_MAXINT64: for ever */
 };
 
-/* True if all legs are in sync, and no checksums have to be filled in. */
-static bool
-is_complete (struct dm_mirror *mirror)
+/* Returns NULL if the mirror is complete (H2), or why not, to be freed with g_free. */
+static char *
+why_incomplete (struct dm_mirror *mirror)
 {
   struct dm_mirror_status status;
-  bool filling;
-
-  if (!dm_mirror_is_in_sync (mirror))
-    return false;
-  dm_mirror_get_status (mirror, &status);
-  filling = status.to_sum > 0;
-  dm_mirror_status_clear (&status);
-  return !filling;
-}
-
-static void
-answer_late (struct dm_mirror *mirror, struct rpc_call *call)
-{
-  struct dm_mirror_status status;
-  g_autoptr (GString) reasons = g_string_new (NULL);
-  unsigned int i;
+  g_autofree char *problems = NULL;
+  struct health health;
+  char *why = NULL;
 
   dm_mirror_get_status (mirror, &status);
-  for (i = 0; i < status.num_legs; i++)
-    if (status.legs[i].reason != NULL)
-      g_string_append_printf (reasons, "; region %u: %s", status.legs[i].number,
-                              status.legs[i].reason);
-  if (status.to_sum > 0)
-    g_string_append_printf (reasons, "; %" PRIu64 " bytes have no checksums yet", status.to_sum);
-  rpc_error (call, RPC_FAILED, "not in sync yet%s: %u of %u legs are, and %"
-             PRIu64 " bytes are to be reconciled%s",
-             dm_mirror_is_paused (mirror) ?
-             ", and recovery is paused until 'dmioctl resume'" : "",
-             status.in_sync, status.num_legs, status.to_reconcile, reasons->str);
+  health_assess (&status, &health);
+  problems = health_describe (&health, true);
+  if (!health.complete)
+    why = g_strdup_printf ("not in sync yet%s: %u of %u legs are; %s", dm_mirror_is_paused (mirror) ?
+                           ", and recovery is paused until 'dmioctl resume'" : "",
+                           status.in_sync, status.num_legs, problems);
+  health_clear (&health);
   dm_mirror_status_clear (&status);
+  return why;
 }
 
 /* Answer if the mirror is in sync or does not become so, since recovery is paused; if the client
  * has gone; or if time is up.  True if so.
  */
 static bool
-try_to_answer (struct dm_mirror *mirror, struct wait *wait, bool in_sync)
+try_to_answer (struct dm_mirror *mirror, struct wait *wait, const char *why)
 {
-  if (in_sync)
+  if (why == NULL)
     rpc_reply (wait->call, status_as_variant (mirror));
   else if (rpc_is_gone (wait->call))
     rpc_error (wait->call, RPC_FAILED, "gone");
   else if (g_get_monotonic_time () >= wait->until || (dm_mirror_is_paused (mirror) && !dm_mirror_is_in_sync (mirror)))
-    answer_late (mirror, wait->call);
+    rpc_error (wait->call, RPC_FAILED, "%s", why);
   else
     return false;
   return true;
@@ -89,11 +72,11 @@ try_to_answer (struct dm_mirror *mirror, struct wait *wait, bool in_sync)
 void
 waits_look (struct waits *waits)
 {
-  bool in_sync = is_complete (waits->mirror);
+  g_autofree char *why = why_incomplete (waits->mirror);
   GList *calls = g_steal_pointer (&waits->calls), *l;
 
   for (l = calls; l != NULL; l = l->next) {
-    if (try_to_answer (waits->mirror, l->data, in_sync))
+    if (try_to_answer (waits->mirror, l->data, why))
       g_free (l->data);
     else
       waits->calls = g_list_prepend (waits->calls, l->data);
@@ -116,6 +99,7 @@ on_look (gpointer arg)
 void
 waits_add (struct waits *waits, struct rpc_call *call, GVariant *params)
 {
+  g_autofree char *why = why_incomplete (waits->mirror);
   struct wait *wait;
   gint64 until;
 
@@ -124,7 +108,7 @@ waits_add (struct waits *waits, struct rpc_call *call, GVariant *params)
                "seconds");
     return;
   }
-  if (is_complete (waits->mirror)) {
+  if (why == NULL) {
     rpc_reply (call, status_as_variant (waits->mirror));
     return;
   }

@@ -18,12 +18,17 @@
 #include "tool/dmioctl-check.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-events.h"
+#include "tool/dmioctl-health.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-metrics.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
 #include "volume/spec.h"
+
+/* Of scrub start --wait: the list of damage is not empty. */
+#define EXIT_DAMAGE 2
 
 #define BAR_INTERVAL (G_USEC_PER_SEC / 4)
 
@@ -74,6 +79,8 @@ watch_status (void)
     g_autoptr (GVariant) status = call (stream, "status", no_params ());
 
     text_draw_status (status);
+    status_print_health (status);
+    fflush (stdout);
     g_usleep (G_USEC_PER_SEC);
   }
 }
@@ -93,6 +100,7 @@ print_status (GVariant *status)
   text_print_status (status);
   scrub_print_integrity (status, false);
   print_scrub (status);
+  status_print_health (status);
 }
 
 void
@@ -117,7 +125,7 @@ command_metrics (char **unused)
 {
   if (options.listen != NULL)
     serve_metrics (options.listen);
-  print_metrics ();
+  print_metrics (options.classic);
 }
 
 /* Wait for SECONDS at most.  If the mirror is not in sync then, the server says why. */
@@ -147,9 +155,9 @@ wait_with_bar (GIOStream *stream)
     if (options.timeout != FOREVER)
       left = MAX (options.timeout -
                   (g_get_monotonic_time () - begun) / G_USEC_PER_SEC, 0);
-    if (text_is_in_sync (status) || text_is_paused (status) || left == 0) {
+    if (status_is_complete (status) || text_is_paused (status) || left == 0) {
       printf ("\n");
-      if (!text_is_in_sync (status))
+      if (!status_is_complete (status))
         wait_for (stream, left);
       return;
     }
@@ -465,6 +473,22 @@ command_integrity_off (char **unused)
   call_alone ("integrity_off", print_integrity);
 }
 
+/* PARAMS, those of scrub_start, may be floating. */
+static void
+scrub_and_wait (GIOStream *stream, GVariant *params)
+{
+  g_autoptr (GVariant) status = scrub_await_end (stream, call (stream, "scrub_start", params), options.timeout);
+  g_autoptr (GPtrArray) damage = value_get_list (status, "damage");
+
+  if (options.as_json)
+    print_json (status);
+  else {
+    print_scrub (status);
+    status_print_health (status);
+  }
+  options.exit_status = damage->len > 0 ? EXIT_DAMAGE : 0;
+}
+
 void
 command_scrub_start (char **unused)
 {
@@ -473,12 +497,17 @@ command_scrub_start (char **unused)
   g_autofree char *from = options.repair_from != NULL ? name_leg (stream, options.repair_from) : NULL;
   GVariantDict params;
 
+  if (options.timeout != FOREVER && !options.wait)
+    die ("scrub start: --timeout is for --wait");
   g_variant_dict_init (&params, NULL);
   g_variant_dict_insert (&params, "rate", "x", (gint64) rate);
   g_variant_dict_insert (&params, "repair", "b", options.repair);
   if (from != NULL)
     g_variant_dict_insert (&params, "repair_from", "s", from);
-  call_and_print (stream, "scrub_start", g_variant_dict_end (&params), print_scrub);
+  if (options.wait)
+    scrub_and_wait (stream, g_variant_dict_end (&params));
+  else
+    call_and_print (stream, "scrub_start", g_variant_dict_end (&params), print_scrub);
 }
 
 void

@@ -19,6 +19,7 @@
 
 #include <microhttpd.h>
 
+#include "tool/dmioctl-classic.h"
 #include "tool/dmioctl-metrics.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
@@ -28,7 +29,7 @@
 
 /* Returns the text, or NULL with a message in *ERROR; both to be freed with g_free. */
 static char *
-get_metrics (char **error)
+get_metrics (bool classic, char **error)
 {
   g_autoptr (GIOStream) stream = try_to_connect (PATIENCE, error);
   g_autoptr (GVariant) answer = stream != NULL ?
@@ -38,13 +39,13 @@ get_metrics (char **error)
 
   if (text == NULL && *error == NULL)
     *error = g_strdup ("the server has no metrics");
-  return g_strdup (text);
+  return text != NULL && classic ? classic_from_openmetrics (text) : g_strdup (text);
 }
 
 void
-print_metrics (void)
+print_metrics (bool classic)
 {
-  g_autofree char *error = NULL, *text = get_metrics (&error);
+  g_autofree char *error = NULL, *text = get_metrics (classic, &error);
 
   if (text == NULL)
     die ("%s", error);
@@ -74,16 +75,18 @@ static enum MHD_Result
 on_request (void *context, struct MHD_Connection *connection, const char *url, const char *method,
             const char *version, const char *data, size_t *size, void **request)
 {
+  const bool classic =
+    classic_is_preferred (MHD_lookup_connection_value (connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_ACCEPT));
   g_autofree char *error = NULL, *text = NULL;
 
   if (strcmp (method, MHD_HTTP_METHOD_GET) != 0 && strcmp (method, MHD_HTTP_METHOD_HEAD) != 0)
     return respond (connection, MHD_HTTP_METHOD_NOT_ALLOWED, "text/plain", "only GET is possible\n");
   if (strcmp (url, "/metrics") != 0)
     return respond (connection, MHD_HTTP_NOT_FOUND, "text/plain", "the metrics are at /metrics\n");
-  text = get_metrics (&error);
+  text = get_metrics (classic, &error);
   if (text == NULL)
     return respond (connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain; charset=utf-8", error);
-  return respond (connection, MHD_HTTP_OK,
+  return respond (connection, MHD_HTTP_OK, classic ? "text/plain; version=0.0.4; charset=utf-8" :
                   "application/openmetrics-text; version=1.0.0; charset=utf-8", text);
 }
 

@@ -8,7 +8,9 @@
 #ifndef DMIOCTL_METRICS_H
 #define DMIOCTL_METRICS_H
 
-extern void print_metrics (void);
+#include <stdbool.h>
+
+extern void print_metrics (bool classic);
 
 /* Serve them over HTTP, at /metrics.  LISTEN is a port on the loopback address, or ADDRESS:PORT.  Never
  * returns.

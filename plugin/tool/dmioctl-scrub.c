@@ -9,8 +9,12 @@
 #include <stdio.h>
 
 #include "tool/dmioctl-scrub.h"
+#include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+
+/* How often scrub_await_end asks. */
+#define ASK_INTERVAL (G_USEC_PER_SEC / 5)
 
 /* RESULT is "now" or "last". */
 static void
@@ -135,4 +139,47 @@ scrub_print_integrity (GVariant *status, bool also_off)
   if (lost > 0)
     printf ("; blocks that no leg has right were needed %" PRIu64 " time%s", lost, lost == 1 ? "" : "s");
   printf ("\n");
+}
+
+/* The member KEY of the scrub in a status, an object; or NULL. */
+static GVariant *
+get_result (GVariant *status, const char *key)
+{
+  g_autoptr (GVariant) scrub = g_variant_lookup_value (status, "scrub", G_VARIANT_TYPE_VARDICT);
+
+  return scrub != NULL ? g_variant_lookup_value (scrub, key, G_VARIANT_TYPE_VARDICT) : NULL;
+}
+
+static bool
+is_in_state (GVariant *status, const char *state)
+{
+  g_autoptr (GVariant) scrub = g_variant_lookup_value (status, "scrub", G_VARIANT_TYPE_VARDICT);
+
+  return scrub != NULL && g_strcmp0 (value_get_string (scrub, "state"), state) == 0;
+}
+
+GVariant *
+scrub_await_end (GIOStream *stream, GVariant *status, double seconds)
+{
+  const gint64 begun = g_get_monotonic_time ();
+  g_autoptr (GVariant) last = NULL;
+  bool told = false;
+
+  while (is_in_state (status, "running") || is_in_state (status, "waiting")) {
+    if ((double) (g_get_monotonic_time () - begun) / G_USEC_PER_SEC >= seconds)
+      die ("the scrub has not ended in that time, and goes on; see 'dmioctl scrub status'");
+    if (!told && is_in_state (status, "waiting")) {
+      fprintf (stderr, "dmioctl: the scrub waits until two legs are in sync and all can be compared\n");
+      told = true;
+    }
+    g_variant_unref (status);
+    g_usleep (ASK_INTERVAL);
+    status = call (stream, "status", no_params ());
+  }
+  if (is_in_state (status, "paused"))
+    die ("the scrub is paused until 'dmioctl scrub resume'");
+  last = get_result (status, "last");
+  if (last == NULL || value_get_double (last, "progress") < 100)
+    die ("the scrub was stopped before its end; see 'dmioctl scrub status'");
+  return status;
 }

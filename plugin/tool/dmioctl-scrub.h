@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include <glib.h>
+#include <gio/gio.h>
 
 /* One line: how far it is, or what the last one has found. */
 extern void scrub_print (GVariant *scrub);
@@ -20,5 +20,10 @@ extern void scrub_print_all (GVariant *scrub);
 
 /* A line about the checksums in STATUS, if they are on or ALSO_OFF is true. */
 extern void scrub_print_integrity (GVariant *status, bool also_off);
+
+/* STATUS, which is freed, is the answer to scrub_start.  Returns the status when that scrub has compared all.  Ends the
+ * process if it is paused or stopped, or after so many SECONDS.
+ */
+extern GVariant *scrub_await_end (GIOStream *stream, GVariant *status, double seconds);
 
 #endif /* DMIOCTL_SCRUB_H */

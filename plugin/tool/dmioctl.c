@@ -89,6 +89,8 @@ static const GOptionEntry events_options[] = {
 static const GOptionEntry metrics_options[] = {
   { "listen", 0, 0, G_OPTION_ARG_STRING, &options.listen,
     "Serve them at http://ADDRESS:PORT/metrics", "[ADDRESS:]PORT" },
+  { "classic", 0, 0, G_OPTION_ARG_NONE, &options.classic,
+    "Print them in the classic text format of Prometheus", NULL },
   G_OPTION_ENTRY_NULL
 };
 
@@ -127,6 +129,10 @@ static const GOptionEntry scrub_options[] = {
     "Write again to legs that the checksums, or most legs, show to be wrong", NULL },
   { "repair-from", 0, 0, G_OPTION_ARG_FILENAME, &options.repair_from,
     "The same; where no leg has the checksum, this one is right", "LEG" },
+  { "wait", 0, 0, G_OPTION_ARG_NONE, &options.wait,
+    "Wait for its end; the exit status is 2 if damage is left", NULL },
+  { "timeout", 0, 0, G_OPTION_ARG_DOUBLE, &options.timeout,
+    "Wait no longer than that", "SECONDS" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -141,8 +147,8 @@ static const struct command {
   { "status", "", command_status, status_options,
     "what state the mirror and its legs are in",
     "Show the state of the mirror and of each of its legs, how fast they are, and where the\n"
-    "copies of the log are.  --check exits with 0 if all is well, 1 if the mirror is degraded\n"
-    "or recovering, 2 if writes are refused or a leg needs you, 3 without an answer." },
+    "copies of the log are.  --check exits with 0 if all is well, 1 for a warning, 2 if writes\n"
+    "are refused, data is damaged or a leg needs you, 3 without an answer." },
   { "events", "", command_events, events_options,
     "what happens, as it happens",
     "Print a line of JSON for everything that happens to the mirror, or run a program." },
@@ -151,8 +157,8 @@ static const struct command {
     "Print the metrics of the mirror in the text format of OpenMetrics, or serve them." },
   { "wait", "", command_wait, wait_options,
     "until all legs are in sync",
-    "Wait until all legs are in sync, and all that may differ since a crash has been\n"
-    "made equal.  With checksums, also until all blocks have one." },
+    "Wait until every leg, and every copy of the log and of the checksums, is complete and in\n"
+    "use, and a replace has ended.  Damage and other warnings do not hold it." },
   { "fail", "LEG", command_fail, NULL,
     "use a leg no more",
     "Stop using a leg, until 'add'.  The log records what is written meanwhile.\n"

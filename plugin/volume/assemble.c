@@ -330,12 +330,13 @@ open_copies (void *context, const char *id, char **error)
   return r;
 }
 
-static void
+static unsigned int
 find_copies (void *context)
 {
   struct assembly *a = context;
 
   copies_find_named (a->copies, a->log);
+  return copies_count_unopened (a->copies);
 }
 
 static void
@@ -368,6 +369,7 @@ new_mirror (struct assembly *a)
     .reopen = reopen,
     .unopen = unopen,
     .open_copies = open_copies,
+    .unopened_copies = a->copies != NULL ? copies_count_unopened (a->copies) : 0,
     .find_copies = find_copies,
     .remove = remove_replaced,
     .context = a,

@@ -395,6 +395,18 @@ open_named_later (struct copies *copies, struct dm_log *log)
   return r;
 }
 
+unsigned int
+copies_count_unopened (struct copies *copies)
+{
+  unsigned int n = 0;
+
+  pthread_mutex_lock (&copies->lock);
+  for (unsigned int i = 0; !copies->are_beside && i < copies->n; i++)
+    n += copies->list[i].region.bdev == NULL;
+  pthread_mutex_unlock (&copies->lock);
+  return n;
+}
+
 void
 copies_find_named (struct copies *copies, struct dm_log *log)
 {

@@ -46,6 +46,8 @@ extern int copies_open_later (struct copies *copies, struct dm_log *log,
 
 /* The same for all that log= names. */
 extern void copies_find_named (struct copies *copies, struct dm_log *log);
+/* How many of those that log= names are not open. */
+extern unsigned int copies_count_unopened (struct copies *copies);
 
 /* The leg with this id was added while the mirror runs: without log=, bring the copy beside it into
  * use, and create it if it does not exist.  Says so if that fails, and leaves no new file then.

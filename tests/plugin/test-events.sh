@@ -56,7 +56,7 @@ check 0 'DMIO OK - volume 32 MiB, 2 of 2 legs in sync$'
 # A leg, the quorum, and recovery that takes a while.
 dmioctl fail b.img
 told leg-failed-by-user writes-refused
-check 2 'CRITICAL.*writes are refused: fewer.*quorum.*b\.img  failed'
+check 2 'CRITICAL.*writes are refused: fewer.*quorum.*b\.img\) is failed'
 [ "$(status .writes_refused)" != null ]
 dmioctl status | grep -E '^writes are refused: fewer'
 client "write 0 4096 0x62 EIO"

@@ -48,12 +48,8 @@ make_regions 16M 'a "x\.img' b.img
 start_mirror 'a "x\.img' b.img init=clean
 client "write 0 1048576 0x61" "write 0 1048576 0x62" flush "read 0 4096 0x62"
 
-# The text alone: right as the older format, too, which is what promtool knows.
 dmioctl metrics > metrics.text
 tail -n 1 metrics.text | grep -x '# EOF'
-counters=$(sed -n 's/^# TYPE \(.*\) counter$/\1/p' metrics.text | paste -sd'|')
-grep -v '^# UNIT' metrics.text | sed -E "s/^(# [A-Z]+ ($counters)) /\1_total /; s/ stateset$/ gauge/" |
-  bounded promtool check metrics
 grep -F 'dmio_leg_request_bytes_total{leg="0",region="a \"x\\.img",operation="write"} 2097152' metrics.text
 grep -x 'dmio_volume_size_bytes 16777216' metrics.text
 

@@ -201,6 +201,7 @@ have_ring (void)
 static void
 end_transfer (struct ring_transfer *rt)
 {
+  request_age_end (&rt->io->bdev->age, rt->io->generation);
   rt->state = RING_ENDED;
   rt->error = -rt->transfer.error;
   rt->nsec = clock_now () - rt->begun;
@@ -389,6 +390,7 @@ ring_begin (struct ring_batch *batch, bool submit)
   for (rt = batch->first; rt != NULL; rt = rt->next) {
     rt->state = RING_IDLE;
     rt->begun = now;
+    rt->io->generation = request_age_begin (&rt->io->bdev->age);
     transfer_begin (&rt->transfer, rt->io);
   }
   prepare_all (batch, TRANSFER_NO_RESERVE);

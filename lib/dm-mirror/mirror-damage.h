@@ -1,0 +1,44 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The list of damage of a mirror (H3): what enters it, what leaves it, and when the log records it.
+ *
+ * Whoever changes the list has the range locked, so a finding and a write of the same block have
+ * an order.  Without a log nothing is listed.  All functions but the first two can be called by
+ * many threads; only mirror_damage_record waits for I/O.
+ */
+
+#ifndef DMIO_MIRROR_DAMAGE_H
+#define DMIO_MIRROR_DAMAGE_H
+
+#include "dm-mirror/mirror.h"
+
+/* Begin with what the log has recorded, if there is one. */
+extern void mirror_damage_init (struct dm_mirror *m);
+extern void mirror_damage_fini (struct dm_mirror *m);
+
+/* A survey has made a finding where the legs should be alike.  REPAIRED: the legs that were wrong
+ * have been written again.
+ */
+extern void mirror_damage_note (const struct mirror_survey *s, const struct mirror_finding *f,
+                                bool repaired);
+
+/* No leg in sync can read these sectors. */
+extern void mirror_damage_unreadable (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* A client has written these sectors. */
+extern void mirror_damage_written (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* Like damage_find.  Takes no lock if the list is empty. */
+extern bool mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count,
+                                unsigned int kinds, struct damage_range *found);
+
+/* Have the log record the list, if that has changed.  Called with no lock. */
+extern void mirror_damage_record (struct dm_mirror *m);
+
+/* Set the members about damage. */
+extern void mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status);
+
+#endif /* DMIO_MIRROR_DAMAGE_H */

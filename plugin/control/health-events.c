@@ -1,0 +1,207 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Compares the mirror's health with what it was at the last look, and reports the difference.
+ *
+ * Lock: watch.lock owns the rest, and is held for a whole look, so that events have the order of
+ * the changes.  Only the mirror's watching threads take it.
+ */
+
+#include <config.h>
+
+#include <pthread.h>
+
+#include "base/clock.h"
+#include "base/notice.h"
+#include "control/events.h"
+#include "control/health-events.h"
+#include "control/scrub.h"
+#include "dm-mirror/health.h"
+
+#define NO_EVENT NOTICE_KINDS
+
+enum reporter {
+  HERE,          /* nobody else reports it */
+  HERE_UNLOGGED, /* the same, but the log has a line about the cause */
+  LIBRARY, /* reports when it happens; so only what was there at the start is left to report */
+};
+
+static const struct {
+  enum notice_kind begins, ends;
+  enum reporter reporter;
+} events_of[HEALTH_CAUSES] = {
+  [HEALTH_WRITES_REFUSED] = { NOTICE_WRITES_REFUSED, NO_EVENT, LIBRARY },
+  [HEALTH_LEG_STUCK] = { NOTICE_LEG_STUCK, NO_EVENT, LIBRARY },
+  [HEALTH_LEG_NOT_IN_SYNC] = { NO_EVENT, NO_EVENT, LIBRARY }, /* one for each state */
+  [HEALTH_LEG_UNREACHABLE] = { NOTICE_LEG_UNREACHABLE, NOTICE_LEG_REACHABLE, HERE_UNLOGGED },
+  [HEALTH_LEG_UNFLUSHED] = { NO_EVENT, NO_EVENT, LIBRARY }, /* writes-lost */
+  [HEALTH_LEG_HANGING] = { NOTICE_LEG_HANGING, NO_EVENT, HERE },
+  [HEALTH_LEG_UNRELIABLE] = { NOTICE_LEG_UNRELIABLE, NO_EVENT, HERE },
+  [HEALTH_NO_FLUSH] = { NOTICE_NO_FLUSH, NO_EVENT, HERE },
+  [HEALTH_RECONCILING] = { NO_EVENT, NO_EVENT, LIBRARY },
+  [HEALTH_REPLACING] = { NO_EVENT, NO_EVENT, LIBRARY },
+  [HEALTH_REPLACE_STUCK] = { NOTICE_REPLACE_STUCK, NO_EVENT, HERE },
+  [HEALTH_LOG_COPY_UNUSED] = { NOTICE_LOG_COPY_FAILED, NO_EVENT, LIBRARY },
+  [HEALTH_LOG_COPY_UNREACHABLE] = { NOTICE_LOG_COPY_UNREACHABLE, NOTICE_LOG_COPY_REACHABLE,
+                                    HERE_UNLOGGED },
+  [HEALTH_CHECKSUM_COPY_UNUSED] = { NO_EVENT, NO_EVENT, LIBRARY }, /* it tries each at the start */
+  [HEALTH_CHECKSUMS_FILLING] = { NO_EVENT, NO_EVENT, LIBRARY },
+  [HEALTH_DAMAGE_REPAIRABLE] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
+  [HEALTH_DAMAGE_UNDECIDED] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
+  [HEALTH_DAMAGE_UNREADABLE] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
+  [HEALTH_DAMAGE_LOST] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
+};
+
+static struct {
+  pthread_mutex_t lock;
+  struct health last; /* problems is NULL before the first look */
+  uint64_t damage_version;
+} watch = { .lock = PTHREAD_MUTEX_INITIALIZER };
+
+static bool
+is_about_same (const struct health_problem *a, const struct health_problem *b)
+{
+  return a->leg == b->leg && a->copy == b->copy;
+}
+
+static bool
+has_problem (const struct health *health, const struct health_problem *problem)
+{
+  for (unsigned int i = 0; health->problems != NULL && i < health->problems->len; i++)
+    if (health_problem (health, i)->cause == problem->cause &&
+        is_about_same (health_problem (health, i), problem))
+      return true;
+  return false;
+}
+
+static void
+report (enum notice_kind kind, const struct health_problem *problem, const char *message)
+{
+  const struct notice notice = {
+    .kind = kind,
+    .leg = problem->leg,
+    .name = problem->name,
+    .message = message,
+    .unlogged = events_of[problem->cause].reporter != HERE,
+  };
+
+  notice_tell (&notice);
+}
+
+/* Returns true if there was any. */
+static bool
+report_new (const struct health *now)
+{
+  const bool is_first = watch.last.problems == NULL;
+  bool any = false;
+
+  for (unsigned int i = 0; i < now->problems->len; i++) {
+    const struct health_problem *const problem = health_problem (now, i);
+    const enum notice_kind kind = events_of[problem->cause].begins;
+
+    if (has_problem (&watch.last, problem))
+      continue;
+    any = true;
+    if (kind != NO_EVENT &&
+        (events_of[problem->cause].reporter != LIBRARY || (is_first && events_count (kind) == 0)))
+      report (kind, problem, problem->text);
+  }
+  return any;
+}
+
+/* A leg or copy that was unreachable may have been dropped or removed instead of coming back. */
+static bool
+is_back (const struct dm_mirror_status *status, const struct health_problem *problem)
+{
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if ((int)status->legs[i].number == problem->leg)
+      return status->legs[i].state == DM_MIRROR_IN_SYNC ||
+             status->legs[i].state == DM_MIRROR_RECOVERING;
+  for (unsigned int i = 0; i < status->log_copies_all; i++)
+    if ((int)status->copies[i].number == problem->copy)
+      return status->copies[i].in_use;
+  return false;
+}
+
+/* Returns true if there was any. */
+static bool
+report_ended (const struct dm_mirror_status *status, const struct health *now)
+{
+  bool any = false;
+
+  for (unsigned int i = 0; watch.last.problems != NULL && i < watch.last.problems->len; i++) {
+    const struct health_problem *const problem = health_problem (&watch.last, i);
+    const enum notice_kind kind = events_of[problem->cause].ends;
+    g_autofree char *message = NULL;
+
+    if (has_problem (now, problem))
+      continue;
+    any = true;
+    if (kind == NO_EVENT || !is_back (status, problem))
+      continue;
+    message =
+      g_strdup_printf ("%s %d (%s) can be reached again", problem->leg >= 0 ? "region" : "log copy",
+                       MAX (problem->leg, problem->copy), problem->name);
+    report (kind, problem, message);
+  }
+  return any;
+}
+
+static void
+report_change (const struct health *now)
+{
+  g_autofree char *problems = health_describe (now, false);
+  g_autofree char *message = g_strdup_printf ("health is %s%s%s", health_level_name (now->level),
+                                              *problems != '\0' ? ": " : "", problems);
+  const struct notice notice = {
+    .kind = NOTICE_HEALTH_CHANGED,
+    .leg = -1,
+    .message = message,
+    .unlogged = true,
+  };
+
+  notice_tell (&notice);
+}
+
+static void
+look (void *mirror)
+{
+  struct dm_mirror_status status;
+  struct health now;
+  bool ended;
+
+  pthread_mutex_lock (&watch.lock);
+  dm_mirror_get_status (mirror, &status);
+  health_assess (&status, &now);
+  ended = report_ended (&status, &now);
+  if (report_new (&now) || ended)
+    report_change (&now);
+  if (status.damage_version != watch.damage_version)
+    scrub_damage_changed ();
+  watch.damage_version = status.damage_version;
+  health_clear (&watch.last);
+  watch.last = now;
+  dm_mirror_status_clear (&status);
+  pthread_mutex_unlock (&watch.lock);
+}
+
+void
+health_events_start (struct dm_mirror *mirror, unsigned int timeout)
+{
+  const struct dm_mirror_watcher watcher = {
+    .look = look,
+    .context = mirror,
+    .timeout = timeout * NSEC_PER_SEC,
+  };
+
+  dm_mirror_set_watcher (mirror, &watcher);
+  look (mirror);
+}
+
+void
+health_events_end (void)
+{
+  health_clear (&watch.last);
+}

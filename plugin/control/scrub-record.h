@@ -1,0 +1,66 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What is kept of the scrub over a restart, and its text: a key file.  No function here does I/O.
+ */
+
+#ifndef DMIO_SCRUB_RECORD_H
+#define DMIO_SCRUB_RECORD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/damage.h"
+
+/* No text is longer, in bytes.  Full lists take a sixth of it. */
+#define SCRUB_RECORD_MAX (1 << 20)
+
+/* How many differences are kept. */
+#define SCRUB_KEPT 1000
+
+/* Legs are sets of their numbers. */
+struct scrub_difference {
+  uint64_t offset, length; /* bytes */
+  uint64_t legs, wrong;    /* see struct dm_mirror_difference */
+  bool by_sum, repaired;
+};
+
+/* What one scrub has found. */
+struct scrub_result {
+  uint64_t began, ended;      /* clock_date; 0: not yet */
+  uint64_t done;              /* bytes of the volume that were dealt with, */
+  uint64_t size;              /* and all, when it ended */
+  uint64_t differences;       /* how many places */
+  uint64_t different, unread; /* bytes */
+  uint64_t repaired;          /* of those that are different */
+};
+
+enum scrub_state { SCRUB_NONE, SCRUB_RUNNING, SCRUB_PAUSED };
+
+struct scrub_record {
+  uint64_t date; /* clock_date: the latest of several files counts */
+  enum scrub_state state;
+  uint64_t rate; /* bytes per second at most; 0: no limit */
+  bool repair;
+  int from;                 /* number of the leg that is right, or -1 */
+  struct scrub_result now;  /* if it is running or paused */
+  struct scrub_result last; /* of the last one that has ended */
+  unsigned int n;           /* differences in the list, which are the last ones */
+  struct scrub_difference list[SCRUB_KEPT];
+  struct damage_list damage; /* of the mirror */
+};
+
+/* Returns the text for the mirror with this UUID, to be freed with g_free. */
+extern char *scrub_record_compose (const struct scrub_record *record, const char *uuid,
+                                   size_t *length);
+
+/* Set *RECORD from a text, which somebody may have edited: what makes no sense in a volume of so
+ * many SECTORS is left out.  False if it is no text of the mirror with this UUID.
+ */
+extern bool scrub_record_parse (const char *text, size_t length, const char *uuid, uint64_t sectors,
+                                struct scrub_record *record);
+
+#endif /* DMIO_SCRUB_RECORD_H */

@@ -1,0 +1,207 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What enters a mirror's list of damage, what leaves it, and that a power cut does neither (H3). */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "volume.h"
+
+#define BLOCK 8
+#define AT (UINT64_C (3) * BLOCK)
+
+static struct damage_list list;
+
+static void
+ignore (void *context, const struct dm_mirror_difference *difference)
+{
+}
+
+static void
+scrub (struct volume *v, bool repair, int from)
+{
+  const struct dm_mirror_scrub how = { .repair = repair, .from = from, .found = ignore };
+  sector_t count;
+
+  for (sector_t at = 0; at < v->sectors; at += count)
+    g_assert_cmpint (dm_mirror_scrub (v->mirror, &how, at, &count), !=, -EAGAIN);
+}
+
+/* The block at AT is listed as KIND, and nothing else is. */
+static void
+assert_listed (struct volume *v, enum damage_kind kind)
+{
+  dm_mirror_get_damage (v->mirror, &list);
+  g_assert_cmpuint (list.n, ==, kind != DAMAGE_NONE);
+  if (kind == DAMAGE_NONE)
+    return;
+  g_assert_cmpint (list.ranges[0].kind, ==, kind);
+  g_assert_true (list.ranges[0].exact);
+  g_assert_cmpuint (list.ranges[0].sector, ==, AT);
+  g_assert_cmpuint (list.ranges[0].count, <=, BLOCK);
+}
+
+static void
+cut_power (struct volume *v)
+{
+  volume_crash (v, 1);
+  volume_start_quiet (v);
+}
+
+/* Start a mirror that has this kind of damage at AT, and does not know it yet. */
+static void
+start_damaged (struct volume *v, enum damage_kind kind)
+{
+  if (kind == DAMAGE_LOST)
+    volume_with_sums (v, DM_SUM_CACHE);
+  volume_fill (v, 4);
+  volume_start_quiet (v);
+  for (unsigned int leg = 0; leg < (kind == DAMAGE_REPAIRABLE ? 1 : LEGS); leg++)
+    if (kind == DAMAGE_UNREADABLE)
+      volume_spoil_sector (v, leg, AT);
+    else
+      leg_set (v, leg, 5 + (int)leg, AT, 1);
+  g_assert_true (volume_flush (v));
+  assert_listed (v, DAMAGE_NONE);
+}
+
+static void
+test_written (struct volume *v, unsigned int kind)
+{
+  start_damaged (v, kind);
+  scrub (v, false, -1);
+  assert_listed (v, kind);
+  cut_power (v);
+  assert_listed (v, kind);
+
+  g_assert_true (volume_write (v, 9, AT + BLOCK, BLOCK));
+  assert_listed (v, kind);
+  g_assert_true (volume_write (v, 9, AT, BLOCK));
+  assert_listed (v, DAMAGE_NONE);
+  volume_stop (v);
+  volume_start_quiet (v);
+  assert_listed (v, DAMAGE_NONE);
+}
+
+static void
+test_repaired (struct volume *v, unsigned int kind)
+{
+  start_damaged (v, kind);
+  scrub (v, false, -1);
+  scrub (v, true, -1);
+  assert_listed (v, kind == DAMAGE_REPAIRABLE ? DAMAGE_NONE : kind);
+  scrub (v, true, 1);
+  assert_listed (v, DAMAGE_NONE);
+  cut_power (v);
+  assert_listed (v, DAMAGE_NONE);
+}
+
+/* A read that fails lists it, durably; one that succeeds finds it right. */
+static void
+test_read (struct volume *v, unsigned int kind)
+{
+  start_damaged (v, kind);
+  g_assert_cmpint (volume_read (v, AT), ==, -1);
+  assert_listed (v, kind);
+  cut_power (v);
+  assert_listed (v, kind);
+
+  volume_heal (v);
+  for (unsigned int leg = 0; leg < LEGS; leg++)
+    leg_set (v, leg, 4, AT, 1);
+  g_assert_cmpint (volume_read (v, AT), ==, 4);
+  assert_listed (v, DAMAGE_NONE);
+}
+
+/* The legs that are left agree, but the wrong one comes back. */
+static void
+test_wrong_leg_away (struct volume *v, unsigned int unused)
+{
+  start_damaged (v, DAMAGE_REPAIRABLE);
+  scrub (v, false, -1);
+  g_assert_cmpint (dm_mirror_fail (v->mirror, 0), ==, 0);
+  scrub (v, true, -1);
+  assert_listed (v, DAMAGE_REPAIRABLE);
+}
+
+/* A leg that is away may have the block. */
+static void
+test_leg_offline (struct volume *v, unsigned int unused)
+{
+  start_damaged (v, DAMAGE_UNREADABLE);
+  leg_set_offline (v, 2, true);
+  volume_read (v, AT);
+  assert_listed (v, DAMAGE_NONE);
+  leg_set_offline (v, 2, false);
+}
+
+/* The log never forgets damage before the write that cures it is durable. */
+static void
+test_unflushed_cure (struct volume *v, unsigned int unused)
+{
+  start_damaged (v, DAMAGE_UNDECIDED);
+  scrub (v, false, -1);
+  g_assert_true (volume_write (v, 9, AT, BLOCK));
+  scrub (v, false, -1); /* which records the list */
+  cut_power (v);
+  assert_listed (v, DAMAGE_NONE);
+  for (unsigned int leg = 0; leg < LEGS; leg++)
+    g_assert_cmpint (leg_byte (v, leg, AT), ==, 9);
+}
+
+/* The log has a summary; only the list that it was made of takes its place. */
+static void
+test_long_list (struct volume *v, unsigned int unused)
+{
+  static struct damage_list whole;
+  const unsigned int places = 3 * DAMAGE_SUMMARY_RANGES;
+  struct damage_range found;
+
+  volume_fill (v, 4);
+  volume_start_quiet (v);
+  for (sector_t i = 0; i < places; i++)
+    leg_set (v, 1, 5, i * 2 * BLOCK, 1);
+  scrub (v, false, -1);
+  dm_mirror_get_damage (v->mirror, &whole);
+  g_assert_cmpuint (whole.n, ==, places);
+  cut_power (v);
+
+  whole.n--;
+  dm_mirror_restore_damage (v->mirror, &whole);
+  dm_mirror_get_damage (v->mirror, &list);
+  g_assert_cmpuint (list.n, <=, DAMAGE_SUMMARY_RANGES);
+  for (sector_t i = 0; i < places; i++)
+    g_assert_true (damage_find (&list, i * 2 * BLOCK, 1, DAMAGE_ANY, &found));
+  whole.n++;
+  dm_mirror_restore_damage (v->mirror, &whole);
+  dm_mirror_get_damage (v->mirror, &list);
+  g_assert_cmpuint (damage_digest (&list), ==, damage_digest (&whole));
+}
+
+static const struct volume_test tests[] = {
+  { "written/repairable", test_written, DAMAGE_REPAIRABLE, &volume_plain },
+  { "written/undecided", test_written, DAMAGE_UNDECIDED, &volume_plain },
+  { "written/unreadable", test_written, DAMAGE_UNREADABLE, &volume_plain },
+  { "written/lost", test_written, DAMAGE_LOST, &volume_plain },
+  { "repaired/repairable", test_repaired, DAMAGE_REPAIRABLE, &volume_plain },
+  { "repaired/undecided", test_repaired, DAMAGE_UNDECIDED, &volume_plain },
+  { "repaired/lost", test_repaired, DAMAGE_LOST, &volume_plain },
+  { "read/unreadable", test_read, DAMAGE_UNREADABLE, &volume_plain },
+  { "read/lost", test_read, DAMAGE_LOST, &volume_plain },
+  { "wrong-leg-away", test_wrong_leg_away, 0, &volume_plain },
+  { "leg-offline", test_leg_offline, 0, &volume_plain },
+  { "unflushed-cure", test_unflushed_cure, 0, &volume_plain },
+  { "long-list", test_long_list, 0, &volume_plain },
+};
+
+int
+main (int argc, char *argv[])
+{
+  test_init (&argc, &argv);
+  VOLUME_ADD_TESTS ("/mirror-damage/", tests);
+  return g_test_run ();
+}
