@@ -38,6 +38,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/events.h \
 	control/health-events.c \
 	control/health-events.h \
+	control/exchange.c \
+	control/exchange.h \
 	control/measure.c \
 	control/measure.h \
 	control/metrics.c \
@@ -52,6 +54,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/scrub-record.h \
 	control/scrub.c \
 	control/scrub.h \
+	control/span.c \
+	control/span.h \
 	control/status.c \
 	control/status.h \
 	control/wait.c \

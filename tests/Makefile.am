@@ -13,6 +13,7 @@ unit_tests = \
 	unit/test-async \
 	unit/test-buffers \
 	unit/test-damage \
+	unit/test-control \
 	unit/test-direct \
 	unit/test-direct-open \
 	unit/test-errors \
@@ -95,6 +96,7 @@ plugin_tests = \
 	plugin/test-block-device.sh \
 	plugin/test-block-size.sh \
 	plugin/test-control.sh \
+	plugin/test-control-limits.sh \
 	crash/test-crash.sh \
 	crash/test-life.sh \
 	crash/test-failover.sh \
@@ -310,6 +312,16 @@ lib_libtest_la_SOURCES = \
 lib_libtest_la_LIBADD = ../lib/libdmio-core.la
 LDADD = lib/libtest.la $(GLIB_LIBS)
 
+unit_test_control_SOURCES = \
+	unit/test-control.c \
+	fuzz/fuzz-control.c \
+	../plugin/control/exchange.c \
+	../plugin/control/frame.c \
+	../plugin/control/message.c \
+	../plugin/control/span.c \
+	../plugin/text/escape.c
+unit_test_control_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
+unit_test_control_LDADD = $(GLIB_LIBS) $(JSON_GLIB_LIBS)
 unit_test_escape_SOURCES = unit/test-escape.c ../plugin/text/escape.c
 unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 
@@ -541,6 +553,8 @@ EXTRA_DIST = \
 	plugin/check-metrics.py \
 	plugin/contract.c \
 	plugin/control.py \
+	plugin/control-limits.py \
+	fuzz/fuzz-control.dict \
 	compat/api-user.c \
 	compat/call.py \
 	compat/make-stored.sh \

@@ -20,8 +20,6 @@
 #include "text/log.h"
 #include "control/control-socket.h"
 
-#define BACKLOG 128
-
 struct control_socket {
   int fd;
   char *path;
@@ -117,7 +115,7 @@ control_socket_new (const char *path)
   int fd = new_socket (), err;
 
   if (fd == -1 || bind_or_replace (fd, path) == -1 ||
-      listen (fd, BACKLOG) == -1 || lstat (path, &st) == -1) {
+      listen (fd, SOMAXCONN) == -1 || lstat (path, &st) == -1) {
     err = errno;
     if (fd != -1)
       close (fd);

@@ -375,21 +375,20 @@ on_call (void *arg, struct rpc_call *call, const char *method,
   g_autoptr (GVariant) object = params != NULL ? g_variant_ref (params) :
     g_variant_ref_sink (g_variant_new_parsed ("@a{sv} {}"));
   const struct change_method *change = change_find (method);
+  method_fn run = NULL;
   size_t i;
 
-  if (!g_variant_is_of_type (object, G_VARIANT_TYPE_VARDICT)) {
-    rpc_error (call, RPC_INVALID_PARAMS, "params must be an object");
-    return;
-  }
   for (i = 0; i < G_N_ELEMENTS (methods); i++)
-    if (strcmp (method, methods[i].name) == 0) {
-      methods[i].run (arg, call, object);
-      return;
-    }
-  if (change != NULL)
-    start_job (arg, call, object, change);
-  else
+    if (strcmp (method, methods[i].name) == 0)
+      run = methods[i].run;
+  if (run == NULL && change == NULL)
     refuse_method (call, method);
+  else if (!g_variant_is_of_type (object, G_VARIANT_TYPE_VARDICT))
+    rpc_error (call, RPC_INVALID_PARAMS, "params must be an object");
+  else if (run != NULL)
+    run (arg, call, object);
+  else
+    start_job (arg, call, object, change);
 }
 
 /* Calls of wait and events end without an answer, since rpc_close closes their connections. */

@@ -17,19 +17,18 @@
 #define LENGTH "Content-Length:"
 #define LINE_END "\r\n"
 
-/* Set *LENGTH if the header line LINE is the Content-Length.  False if that is not valid. */
+/* Set *LENGTH if the header line LINE is a valid Content-Length.  A huge one saturates. */
 static bool
 take_line (const char *line, size_t *length)
 {
   g_autofree char *value = NULL;
-  guint64 n;
 
   if (g_ascii_strncasecmp (line, LENGTH, strlen (LENGTH)) != 0)
-    return true;
-  value = g_strstrip (g_strdup (line + strlen (LENGTH)));
-  if (!g_ascii_string_to_unsigned (value, 10, 1, FRAME_MAX, &n, NULL))
     return false;
-  *length = n;
+  value = g_strstrip (g_strdup (line + strlen (LENGTH)));
+  if (*value == '\0' || value[strspn (value, G_CSET_DIGITS)] != '\0')
+    return false;
+  *length = g_ascii_strtoull (value, NULL, 10);
   return true;
 }
 
@@ -38,26 +37,40 @@ take_header (const char *header, size_t n, size_t *length)
 {
   g_autofree char *text = g_strndup (header, n);
   g_auto (GStrv) lines = g_strsplit (text, LINE_END, -1);
+  bool found = false;
   size_t i;
 
-  *length = 0;
   for (i = 0; lines[i] != NULL; i++)
-    if (!take_line (lines[i], length))
-      return false;
-  return *length > 0;
+    found |= take_line (lines[i], length);
+  return found;
+}
+
+/* True if JSON begins where a header line should.  Its sender has left out the header or the
+ * carriage returns, and would wait for ever.
+ */
+static bool
+has_json (const char *header, size_t n)
+{
+  return (n > 0 && (*header == '{' || *header == '[')) ||
+    memmem (header, n, "\n{", 2) != NULL || memmem (header, n, "\n[", 2) != NULL;
 }
 
 enum frame
 frame_find (const char *data, size_t n, size_t *begin, size_t *length)
 {
-  const char *end = memmem (data, n, LINE_END LINE_END, 4);
+  const char *end;
 
-  if (end == NULL)
-    return n < FRAME_MAX ? FRAME_CUT : FRAME_WRONG;
-  *begin = end - data + 4;
-  if (!take_header (data, end - data, length) ||
-      *length > FRAME_MAX - *begin)
+  n = MIN (n, FRAME_MAX);
+  end = memmem (data, n, LINE_END LINE_END, 4);
+  if (has_json (data, end != NULL ? (size_t) (end - data) : n))
     return FRAME_WRONG;
+  if (end == NULL)
+    return n < FRAME_MAX ? FRAME_CUT : FRAME_TOO_LONG;
+  *begin = end - data + 4;
+  if (!take_header (data, end - data, length))
+    return FRAME_WRONG;
+  if (*length > FRAME_MAX - *begin)
+    return FRAME_TOO_LONG;
   return *length <= n - *begin ? FRAME_COMPLETE : FRAME_CUT;
 }
 

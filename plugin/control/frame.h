@@ -15,13 +15,14 @@
 #include <glib.h>
 
 /* The most bytes of a message with its header. */
-#define FRAME_MAX 16384
+#define FRAME_MAX 65536
 
 enum frame {
   FRAME_COMPLETE,
   FRAME_CUT,                    /* more has to be received */
-  FRAME_WRONG,                  /* too long, or no valid length: the next message
-                                 * cannot be found */
+  /* After these two the next message is not looked for. */
+  FRAME_TOO_LONG,
+  FRAME_WRONG,                  /* no header with a valid length */
 };
 
 /* Look for a message at the start of DATA, N bytes.  If it is complete its text is

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The text of a message: JSON, as GVariant. */
+/* The values in a message: JSON, as GVariant. */
 
 #ifndef DMIO_MESSAGE_H
 #define DMIO_MESSAGE_H
@@ -13,12 +13,6 @@
 #include <stdint.h>
 
 #include <glib.h>
-
-/* Returns NULL if TEXT is no valid JSON, with the reason in *ERROR, to be freed with
- * g_free.  The caller has to limit LENGTH, since the parser recurses.
- */
-extern GVariant *message_parse (const char *text, size_t length,
-                                char **error);
 
 /* Set *END to when the time is over (g_get_monotonic_time) that PARAMS, an object, has as timeout, in
  * seconds; to G_MAXINT64 if it has none.  False if that is no such number.

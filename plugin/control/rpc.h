@@ -16,19 +16,14 @@
 
 #include <glib.h>
 
+#include "control/exchange.h"
+
 struct rpc;
 
-/* A request that has to be answered exactly once, with rpc_reply or rpc_error. */
+/* A request that has to be answered exactly once, with rpc_reply or rpc_error.  The answer
+ * to a notification is dropped.
+ */
 struct rpc_call;
-
-/* Codes for rpc_error. */
-enum {
-  RPC_PARSE_ERROR = -32700,
-  RPC_INVALID_REQUEST = -32600,
-  RPC_NO_SUCH_METHOD = -32601,
-  RPC_INVALID_PARAMS = -32602,
-  RPC_FAILED = -32000,          /* the request is valid but cannot be done */
-};
 
 /* Called for each request, which may be answered at once or later.  PARAMS is NULL if
  * there are none.
@@ -47,12 +42,12 @@ extern bool rpc_is_busy (const struct rpc *rpc);
 /* Only after rpc_close, when rpc_is_busy returns false. */
 extern void rpc_free (struct rpc *rpc);
 
-/* Answer, and free the call.  RESULT may be floating. */
+/* Answer, and free the call.  RESULT may be floating.  CODE is one of exchange.h. */
 extern void rpc_reply (struct rpc_call *call, GVariant *result);
 extern void rpc_error (struct rpc_call *call, int code, const char *fmt, ...)
   __attribute__ ((__format__ (__printf__, 3, 4)));
 
-/* True if the connection is closed, so that an answer would not be sent. */
+/* True if the client has gone, so that an answer would not be sent. */
 extern bool rpc_is_gone (const struct rpc_call *call);
 
 #endif /* DMIO_RPC_H */

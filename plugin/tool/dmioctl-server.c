@@ -110,6 +110,8 @@ try_to_call (GIOStream *stream, const char *method, GVariant *params, char **err
 
   if (send_request (stream, method, params, &failure))
     answer = receive_answer (stream, &failure);
+  else if (g_error_matches (failure, G_IO_ERROR, G_IO_ERROR_BROKEN_PIPE))
+    answer = receive_answer (stream, NULL); /* a server that refuses a client says why */
   if (answer != NULL && g_variant_is_of_type (answer, G_VARIANT_TYPE_VARDICT)) {
     problem = g_variant_lookup_value (answer, "error", G_VARIANT_TYPE_VARDICT);
     result = g_variant_lookup_value (answer, "result", G_VARIANT_TYPE_VARDICT);

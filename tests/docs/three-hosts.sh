@@ -45,7 +45,7 @@ pcs ()
     [[ $argument != *=* ]] || environment+=("OCF_RESKEY_${argument//\/etc\/dmio/$PWD}")
   done
   for action in start monitor stop; do
-    env "${environment[@]}" sh "$agent" $action || return
+    env "${environment[@]}" sh "$agent" $action > /dev/null || return
   done
 }
 

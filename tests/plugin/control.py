@@ -10,6 +10,7 @@ import os
 import random
 import socket
 import sys
+import time
 
 path = sys.argv[1]
 
@@ -73,11 +74,11 @@ def still_answers():
         assert answer["result"]["degraded"] is False, answer
 
 
-def check_error(body, code, answered_id, or_code=None):
+def check_error(body, code, answered_id):
     print("error", code, str(body)[:60])
     with Connection() as c:
         answer = c.ask(body)
-        assert answer["error"]["code"] in (code, or_code), answer
+        assert answer["error"]["code"] == code, answer
         assert answer["error"]["message"] != "", answer
         assert answer["id"] == answered_id, answer
         assert "result" not in answer, answer
@@ -86,25 +87,41 @@ def check_error(body, code, answered_id, or_code=None):
     still_answers()
 
 
-def check_ended(data):
+def check_ended(data, code=None):
     print("ended", data[:60])
     with Connection() as c:
-        try:
-            c.send(data)
+        c.send(data)
+        if code is None:
             c.socket.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass
+        else:
+            answer = c.receive()
+            assert (answer["id"], answer["error"]["code"]) == (None, code), answer
         answer = c.receive()
         assert answer is None, answer
     still_answers()
 
 
-def check_ignored(body):
-    print("ignored", str(body)[:60])
-    with Connection() as c:
-        c.send_body(json.dumps(body))
-        assert "result" in c.ask(request(id=8))
-    still_answers()
+def await_status(c, key, value):
+    end = time.monotonic() + 20
+    while True:
+        answer = c.ask(request(id=8))
+        assert answer["id"] == 8, answer
+        if answer["result"][key] == value:
+            return
+        assert time.monotonic() < end, answer
+        time.sleep(0.01)
+
+
+def notification(method, **params):
+    return {"jsonrpc": "2.0", "method": method, "params": params}
+
+
+def is_json(body):
+    try:
+        json.loads(body.decode("utf-8-sig"), parse_constant=int)
+    except ValueError:
+        return False
+    return True
 
 
 PARSE_ERROR, INVALID_REQUEST = -32700, -32600
@@ -115,7 +132,9 @@ still_answers()
 with Connection() as c:
     assert c.ask(request())["id"] == 7
     assert c.ask(without("params"))["id"] == 7
-    assert c.ask(request(id=1.5))["id"] == 1.5
+    for each in 1.5, None, 2**64 - 1, -10**30, "", "\0\x1f\ud800":
+        answer = c.ask(request(id=each))
+        assert answer["id"] == each and "result" in answer, answer
     assert c.ask(request(extra=[1, {"a": None}]))["id"] == 7
     assert c.ask(request(method="wait"))["result"]["to_reconcile"] == 0
     assert c.ask(request(method="wait", params={"timeout": 5}))["id"] == 7
@@ -139,19 +158,17 @@ with Connection() as c:
 # No JSON, or nothing that is a request.
 for body in "{", "x", "{}}", '{"a":}', b"\xff\xfe", b"{\0}", '"\\u12"':
     check_error(body, PARSE_ERROR, None)
-for body in "{}", "[]", "1", "null", '"status"', "true", \
-        json.dumps([request(), request()]):
+for body in "{}", "[]", "1", "null", '"status"', "true":
     check_error(body, INVALID_REQUEST, None)
-# Newer parsers stop at some depth.
-check_error("[" * 5000 + "]" * 5000, INVALID_REQUEST, None, PARSE_ERROR)
+check_error("[" * 5000 + "]" * 5000, PARSE_ERROR, None)
 for body in without("jsonrpc"), without("method"), request(jsonrpc="1.0"), \
         request(jsonrpc=2.0), request(method=3), request(method=None):
     check_error(body, INVALID_REQUEST, 7)
-for body in request(id=None), request(id=[]), request(id={}), \
-        request(id=True), json.dumps(request(id=0.5)).replace("0.5", "1e999"):
+for body in request(id=[]), request(id={}), request(id=True):
     check_error(body, INVALID_REQUEST, None)
 for method in "", "Status", "status ", "__init__", "x" * 10000:
     check_error(request(method=method), NO_SUCH_METHOD, 7)
+check_error(request(method="sum", params=[1, 2]), NO_SUCH_METHOD, 7)
 for params in [], [1], None, 1, "x":
     check_error(request(params=params), INVALID_PARAMS, 7)
 for timeout in -1, "1", None, [], True, -1.5:
@@ -161,16 +178,13 @@ for name in "full", "overwrite":
     check_error(request(method="add", params={"leg": 1, name: 1}),
                 INVALID_PARAMS, 7)
 
-# A character that cannot be sent back, and half a one.
-for half in r'"\u001f"', r'"\ud800"', r'"\udc00\ud800"', r'"\ud800\u0041"':
-    for body in '{"jsonrpc": "2.0", "id": %s, "method": "status"}', \
-            '{"jsonrpc": "2.0", "id": 7, "method": %s}', \
-            '{"jsonrpc": "2.0", "id": 7, "method": "status", %s: 1}', \
-            '{"jsonrpc": "2.0", "id": 7, "method": "fail", ' \
-            '"params": {"leg": [%s]}}':
-        check_error(body % half, PARSE_ERROR, None)
+# Characters that no name has.
+for odd in "\0", "\ud800", "\udc00\ud800", "\ud800A":
+    check_error(request(method="status" + odd), INVALID_REQUEST, 7)
+    check_error(request(method="fail", params={"leg": "b.img" + odd}), INVALID_PARAMS, 7)
+check_error(request(method="\x1f"), NO_SUCH_METHOD, 7)
 
-# Messages with a few mistakes: there is an answer, or the connection ends.
+# Messages with a few mistakes: a parse error for just those that are no JSON.
 random.seed(1)
 right = json.dumps(request(params={"leg": "ä", "timeout": 1.5}),
                    ensure_ascii=False).encode()
@@ -184,23 +198,44 @@ for i in range(2000):
     with Connection() as c:
         c.send_body(bytes(body))
         c.socket.shutdown(socket.SHUT_WR)
-        c.receive()
+        code = (c.receive() or {}).get("error", {}).get("code")
+        assert (code != PARSE_ERROR) == is_json(body), body
 still_answers()
 
-# Without an id nothing is answered.
-for body in without("id"), {"jsonrpc": "2.0", "method": "status"}, \
-        {"jsonrpc": "2.0", "method": "fail", "params": {"leg": 0}}:
-    check_ignored(body)
+# A notification is carried out and never answered, also if its client hangs up at once.
+with Connection() as c:
+    for body in notification("status"), notification("wait"), notification("what"), \
+            notification("fail"), notification("fail", leg=9), [notification("status")] * 2, \
+            notification("pause"):
+        c.send_body(json.dumps(body))
+    await_status(c, "paused", True)
+    with Connection() as brief:
+        brief.send_body(json.dumps(request()))
+        brief.send_body(json.dumps([notification("fail", leg=9)] * 40))
+        brief.send_body(json.dumps(notification("resume")))
+    await_status(c, "paused", False)
+    c.socket.shutdown(socket.SHUT_WR)
+    assert c.receive() is None
 
-# Wrong headers, and what ends too early.
-for data in b"", b"\r\n\r\n", b"GET / HTTP/1.0\r\n\r\n", \
-        b"Content-Length: 0\r\n\r\n", b"Content-Length: -5\r\n\r\n{}", \
-        b"Content-Length: 99999999999999999999\r\n\r\n{}", \
-        b"Content-Length: 100000000\r\n\r\n{}", b"Content-Length: x\r\n\r\n", \
-        b"Content-Length: 10\r\n\r\n{}", b"Content-Le", os.urandom(4096), \
-        b"\xff" * 4096 + b"\n", b"Content-Length: 2", b"x" * 100000, \
-        b"Content-Length: 100000\r\n\r\n" + b"[" * 100000:
+# A batch has one answer, when the last of its requests has ended.
+with Connection() as c:
+    events = c.ask(request(method="events"))["result"]
+    later = {"run": events["run"], "since": events["last"], "timeout": 0.1}
+    answers = c.ask([request(id=0, method="events", params=later), notification("status"), 1,
+                     *(request(id=i, method="fail", params={"leg": 9}) for i in range(1, 41))])
+    codes = {each["id"]: each.get("error", {}).get("code") for each in answers}
+    assert len(answers) == 42, answers
+    assert codes == {0: None, None: INVALID_REQUEST, **dict.fromkeys(range(1, 41), -32000)}, codes
+
+# What ends too early; wrong headers and too much, which are refused at once.
+for data in b"", b"Content-Length: 10\r\n\r\n{}", b"Content-Le", b"\xff" * 4096 + b"\n":
     check_ended(data)
+for data in b"\r\n\r\n", b"GET / HTTP/1.0\r\n\r\n", b"Content-Length: -5\r\n\r\n{}", \
+        b"Content-Length: x\r\n\r\n", json.dumps(request()).encode():
+    check_ended(data, PARSE_ERROR)
+for data in b"Content-Length: 99999999999999999999\r\n\r\n{}", b"x" * 100000, \
+        b"Content-Length: 1000000\r\n\r\n" + b"[" * 1000000:
+    check_ended(data, INVALID_REQUEST)
 
 # The other encoding that the library knows.
 for kind in "a{sv}", "s", "v", "ai", "(":
@@ -223,13 +258,4 @@ with Connection() as c:
             c.send_body(json.dumps(request()))
     except (TimeoutError, socket.timeout):
         pass
-still_answers()
-
-# Too many clients have to wait until others have gone.
-many = [Connection() for i in range(40)]
-many[-1].send_body(json.dumps(request()))
-for c in many[:-1]:
-    c.__exit__()
-assert "result" in many[-1].receive()
-many[-1].__exit__()
 still_answers()

@@ -21,9 +21,8 @@ export HA_RSCTMP=$tmp/state OCF_RESKEY_plugin=$DMIO_PLUGIN
 agent ()
 {
   local status=0
-  [ "$2" != start ] || [ -S "state/dmio-$1.ctl" ] || rm -f "$1.sock"
-  OCF_RESOURCE_INSTANCE=$1 OCF_RESKEY_listen="-U $tmp/$1.sock" bounded sh "$srcdir/../examples/failover/dmio" "$2" ||
-    status=$?
+  OCF_RESOURCE_INSTANCE=$1 OCF_RESKEY_listen=${listen:--U $tmp/$1.sock} \
+    bounded sh "$srcdir/../examples/failover/dmio" "$2" || status=$?
   [ $status -eq "$3" ]
 }
 
@@ -32,16 +31,45 @@ at_exit 'for node in one two; do agent $node stop 0; done'
 agent one meta-data 0 | xmllint --noout -
 agent one validate-all 6
 agent one promote 3
+agent one start 6
+agent one monitor 7
+agent one stop 0
 new_majority 4M
 export OCF_RESKEY_parameters="${majority[*]}"
 agent one validate-all 0
 bounded sh "$srcdir/../examples/failover/dmio" validate-all 2> listen.log
 grep "warning: listen is not set" listen.log
+for wrong in "${majority[*]:2}" "${majority[*]:0:4}" "${majority[*]} "{quorum=x,what=1,control=c}; do
+  OCF_RESKEY_parameters=$wrong agent one validate-all 6
+done
+listen="-U one.sock --what" agent one start 6
+listen="-U one.sock --filter=missing" agent one start 5
+OCF_RESKEY_plugin=missing agent one start 5
+OCF_RESKEY_plugin=missing agent one monitor 7
 agent one monitor 7
 agent one stop 0
+
+# It starts after a stop and after a crash, although nbdkit leaves its socket behind.
 agent one start 0
+agent one stop 0
 agent one start 0
-agent one monitor 0
+for listen in "-U "{"$tmp/",}one.sock -Uone.sock --unix{=," "}one.sock; do
+  kill -KILL "$(cat state/dmio-one.pid)"
+  wait_for agent one monitor 7
+  agent one start 0
+done
+unset listen
+
+# The socket of another server stays, and so does a file.
+ln -s . link
+: > file
+for path in link/a.sock file; do
+  listen="-U $path" agent two stop 0
+  [ -e $path ]
+done
+
+agent one start 0
+agent one monitor 0 | grep "^DMIO OK"
 uri=$(uri_of one) client "write 0 4096 1"
 
 agent two start 0
@@ -49,8 +77,20 @@ wait_for agent one monitor 7
 agent one stop 0
 uri=$(uri_of two) client "read 0 4096 1"
 
+# A server that serves stays where it is, whatever its health.
 kill_named a x
-agent two monitor 0
+uri=$(uri_of two) client "write 0 4096 2"
+agent two monitor 0 | grep "^DMIO WARNING"
+mkdir bin
+cat > bin/dmioctl <<EOF
+#!/bin/sh
+[ "\$4" = --check ] || exec "$DMIOCTL" "\$@"
+echo "level \$LEVEL"
+exit "\$LEVEL"
+EOF
+chmod +x bin/dmioctl
+PATH=$tmp/bin:$PATH LEVEL=2 agent two monitor 0 | grep "level 2"
+PATH=$tmp/bin:$PATH LEVEL=3 agent two monitor 1
 kill_named y
 wait_for agent two monitor 1
 agent two stop 0
