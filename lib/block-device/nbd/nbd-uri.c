@@ -13,6 +13,7 @@
 
 #include <glib.h>
 
+#include "base/path.h"
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-uri.h"
 
@@ -78,7 +79,7 @@ with_absolute_paths (const char *uri)
   absolute = g_string_new_len (uri, query - uri);
   g_uri_params_iter_init (&iter, query + 1, -1, "&;", G_URI_PARAMS_NONE);
   while (g_uri_params_iter_next (&iter, &name, &value, NULL)) {
-    g_autofree char *file = g_canonicalize_filename (value, NULL);
+    g_autofree char *file = path_absolute (value, NULL);
 
     g_string_append_c (absolute, strchr (absolute->str, '?') ? '&' : '?');
     g_string_append_uri_escaped (absolute, name, NULL, FALSE);
@@ -154,22 +155,34 @@ nbdev_uri_is_denied (const char *uri)
   return false;
 }
 
+/* With capitals it takes more: "NBD:1.img" is a file, and "NBD://a" one in the directory "NBD:" if
+ * there is that.
+ */
 bool
 nbdev_is_uri (const char *name)
 {
-  return g_regex_match_simple ("^nbds?(\\+[a-z]+)?:", name, 0, 0);
+  size_t length = strcspn (name, ":");
+  g_autofree char *scheme = g_strndup (name, length + 1), *lower = g_ascii_strdown (scheme, -1);
+
+  if (!g_str_is_ascii (lower) || !g_regex_match_simple ("^nbds?(\\+[a-z]+)?:", lower, 0, 0))
+    return false;
+  return strcmp (scheme, lower) == 0 ||
+    (g_str_has_prefix (name + length, "://") && !g_file_test (scheme, G_FILE_TEST_IS_DIR));
 }
 
 char *
-nbdev_check_uri (const char *uri, char **error)
+nbdev_check_uri (const char *given, char **error)
 {
   static const char *const schemes[] = {
     "nbd://", "nbds://", "nbd+unix://", "nbds+unix://",
   };
   g_autoptr (GHashTable) params = NULL;
+  g_autofree char *uri = g_strdup (given);
   bool known = false;
   size_t i;
 
+  for (i = 0; uri[i] != '\0' && uri[i] != ':'; i++)
+    uri[i] = g_ascii_tolower (uri[i]);
   for (i = 0; i < G_N_ELEMENTS (schemes); i++)
     known = known || g_str_has_prefix (uri, schemes[i]);
   if (!known) {

@@ -13,7 +13,7 @@
 /* True if NAME means an export of an NBD server, right or wrong; all other names are paths. */
 extern bool nbdev_is_uri (const char *name);
 
-/* Returns URI with absolute paths, to be freed with g_free; or NULL, with a
+/* Returns URI with absolute paths and its scheme in lower case, to be freed with g_free; or NULL, with a
  * message in *ERROR to be freed with g_free, if URI is wrong or asks for a
  * connection that libnbd would not authenticate.
  */
