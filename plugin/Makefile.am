@@ -18,7 +18,9 @@ in_both_plugins = \
 	text/escape.c \
 	text/escape.h \
 	text/log.c \
-	text/log.h
+	text/log.h \
+	text/value.c \
+	text/value.h
 plugin_ldflags = $(SANITIZER_CFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
 	-Wl,--version-script=$(srcdir)/plugin.map
@@ -96,7 +98,9 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/recognise.c \
 	volume/recognise.h \
 	volume/spec.c \
-	volume/spec.h
+	volume/spec.h \
+	volume/tag.c \
+	volume/tag.h
 nbdkit_dmio_plugin_la_LIBADD = ../lib/libdmio-core.la \
 	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
@@ -122,6 +126,8 @@ bin_PROGRAMS = dmioctl
 dmioctl_SOURCES = \
 	text/escape.c \
 	text/escape.h \
+	text/value.c \
+	text/value.h \
 	tool/dmioctl-check.c \
 	tool/dmioctl-check.h \
 	tool/dmioctl-classic.c \
@@ -148,11 +154,14 @@ dmioctl_SOURCES = \
 	tool/dmioctl-value.h \
 	tool/dmioctl.c \
 	volume/spec.c \
-	volume/spec.h
+	volume/spec.h \
+	volume/tag.c \
+	volume/tag.h
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS)
 dmioctl_LDADD = ../lib/libdmio-core.la \
-	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(MICROHTTPD_LIBS)
+	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) \
+	$(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 man_MANS = dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1

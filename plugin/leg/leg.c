@@ -19,11 +19,13 @@
 #include <glib.h>
 
 #include "base/failure-log.h"
+#include "base/path.h"
 #include "base/worker.h"
 #include "leg/fence.h"
 #include "request/reply.h"
 #include "request/request.h"
 #include "text/log.h"
+#include "text/value.h"
 
 /* nbdkit 1.32.4 to 1.33.9 aborts if a client hangs up while several threads answer it.  An old server does just that
  * when another takes over.  So there each connection has one thread; a mirror makes several connections.
@@ -91,27 +93,45 @@ set_path (const char *key, const char *value, char **path)
     report_error ("%s= is given twice; each file needs a server of its own", key);
     return -1;
   }
-  *path = g_canonicalize_filename (value, NULL);
+  *path = path_absolute (value, NULL);
+  return 0;
+}
+
+static int
+set_terms (const char *value)
+{
+  if (!value_is_setting (value))
+    return set_path ("terms", value, &leg.terms);
+  report_error ("terms=%s: this looks like a setting, but the term is always kept; name a file (./%s is one of that "
+                "name), or leave out terms= to keep it beside the file that is served", value, value);
+  return -1;
+}
+
+static int
+set_direct (const char *value)
+{
+  bool on;
+  const char *why = value_parse_bool (value, &on);
+
+  if (why != NULL) {
+    report_error ("direct=%s: %s", value, why);
+    return -1;
+  }
+  leg.direct = on ? DM_BDEV_DIRECT : DM_BDEV_BUFFERED;
   return 0;
 }
 
 static int
 leg_config (const char *key, const char *value)
 {
-  if (strcmp (key, "file") == 0)
-    return set_path (key, value, &leg.file);
-  if (strcmp (key, "terms") == 0)
-    return set_path (key, value, &leg.terms);
-  if (strcmp (key, "direct") != 0) {
-    report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE", key);
-    return -1;
-  }
-  if (strcmp (value, "on") != 0 && strcmp (value, "off") != 0) {
-    report_error ("direct=%s: it can be on or off", value);
-    return -1;
-  }
-  leg.direct = strcmp (value, "on") == 0 ? DM_BDEV_DIRECT : DM_BDEV_BUFFERED;
-  return 0;
+  if (value_is (key, "file"))
+    return set_path ("file", value, &leg.file);
+  if (value_is (key, "terms"))
+    return set_terms (value);
+  if (value_is (key, "direct"))
+    return set_direct (value);
+  report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE", key);
+  return -1;
 }
 
 static int

@@ -12,16 +12,16 @@
 #include <string.h>
 #include <sys/un.h>
 
-#define NBDKIT_API_VERSION 2
-#include <nbdkit-plugin.h>
-
 #include <glib.h>
 
+#include "base/path.h"
 #include "text/log.h"
+#include "text/value.h"
 #include "volume/params.h"
+#include "volume/tag.h"
 
 #define MAX_TIMEOUT 86400       /* seconds */
-#define MIN_CACHE (16 * 1024)
+#define MIN_CACHE_KIB 16
 #define MIN_CHUNK (DM_LOG_MIN_CHUNK * DM_IO_SECTOR_SIZE)
 #define MAX_CHUNK (DM_LOG_MAX_CHUNK * DM_IO_SECTOR_SIZE)
 
@@ -49,7 +49,7 @@ set_region (struct params *p, const char *value)
                   value, DM_IO_MAX_REGIONS);
     return -1;
   }
-  spec = spec_parse_region (value, &error);
+  spec = spec_parse_at_start (value, false, &error);
   if (spec == NULL) {
     report_error ("%s", error);
     return -1;
@@ -76,9 +76,10 @@ add_log (struct params *p, const char *value)
                   value, DM_IO_MAX_REGIONS);
     return -1;
   }
-  spec = spec_parse_log (value, &error);
+  spec = spec_parse_at_start (value, true, &error);
   if (spec == NULL) {
-    report_error ("%s; or say log=none", error);
+    report_error ("%s; or say log=none to keep no log, or leave out log= to keep it beside each file",
+                  error);
     return -1;
   }
   p->logs[p->num_logs++] = spec;
@@ -88,7 +89,8 @@ add_log (struct params *p, const char *value)
 static int
 set_log (struct params *p, const char *value)
 {
-  bool none = strcmp (value, "none") == 0;
+  /* Earlier releases made a file of "None", and it may be the only copy of a log. */
+  bool none = strcmp (value, "none") == 0 || (value_is (value, "none") && value_is_setting (value));
 
   if (none && p->log_none) {
     report_error ("log=none is given twice");
@@ -109,9 +111,9 @@ set_log (struct params *p, const char *value)
 static int
 set_init (struct params *p, const char *value)
 {
-  if (strcmp (value, "clean") == 0)
+  if (value_is (value, "clean"))
     p->init = INIT_CLEAN;
-  else if (strcmp (value, "sync") == 0)
+  else if (value_is (value, "sync"))
     p->init = INIT_SYNC;
   else {
     report_error ("init=%s: it can be clean (the regions are alike) or sync "
@@ -121,49 +123,47 @@ set_init (struct params *p, const char *value)
   return 0;
 }
 
+/* Returns 0 if WHY is NULL; else reports it, with the remedy, and returns -1. */
+static int
+refuse_if (const char *why, const char *key, const char *value, const char *remedy)
+{
+  if (why == NULL)
+    return 0;
+  report_error ("%s=%s: %s; give %s", key, value, why, remedy);
+  return -1;
+}
+
 static int
 set_chunk (struct params *p, const char *value)
 {
-  int64_t size = nbdkit_parse_size (value);
+  const char *why = value_parse_size (value, &p->chunk);
+  g_autofree char *size = g_strdup_printf ("that is %" PRIu64 " bytes", p->chunk);
 
-  if (size < MIN_CHUNK || (uint64_t) size > MAX_CHUNK ||
-      (size & (size - 1)) != 0) {
-    report_error ("chunk=%s: give a power of two from 64K to 1T", value);
-    return -1;
-  }
-  p->chunk = size;
-  return 0;
-}
-
-/* VALUE has to be a plain decimal number from 1 to MAX. */
-static int
-parse_number (const char *key, const char *value, unsigned int max,
-              const char *what, unsigned int *number)
-{
-  guint64 n;
-
-  if (!g_ascii_string_to_unsigned (value, 10, 1, max, &n, NULL)) {
-    report_error ("%s=%s: give a number of %s from 1 to %u",
-                  key, value, what, max);
-    return -1;
-  }
-  *number = n;
-  return 0;
+  if (why == NULL && (p->chunk < MIN_CHUNK || p->chunk > MAX_CHUNK ||
+                      (p->chunk & (p->chunk - 1)) != 0))
+    why = size;
+  return refuse_if (why, "chunk", value, "a power of two from 64K to 1T, such as 1M or 1MiB");
 }
 
 static int
 set_quorum (struct params *p, const char *value)
 {
-  return parse_number ("quorum", value, DM_IO_MAX_REGIONS, "regions",
-                       &p->quorum);
+  guint64 n;
+
+  if (!g_ascii_string_to_unsigned (value, 10, 1, DM_IO_MAX_REGIONS, &n, NULL)) {
+    report_error ("quorum=%s: give a number of regions from 1 to %zu", value, DM_IO_MAX_REGIONS);
+    return -1;
+  }
+  p->quorum = n;
+  return 0;
 }
 
 static int
 set_read (struct params *p, const char *value)
 {
-  if (strcmp (value, "balance") == 0)
+  if (value_is (value, "balance"))
     p->read = DM_MIRROR_READ_BALANCE;
-  else if (strcmp (value, "first") == 0)
+  else if (value_is (value, "first"))
     p->read = DM_MIRROR_READ_FIRST;
   else {
     report_error ("read=%s: it can be balance or first", value);
@@ -175,19 +175,26 @@ set_read (struct params *p, const char *value)
 static int
 set_timeout (struct params *p, const char *value)
 {
-  return parse_number ("timeout", value, MAX_TIMEOUT, "seconds",
-                       &p->timeout);
+  uint64_t usec;
+  const char *why = value_parse_duration (value, &usec);
+
+  if (why == NULL && usec % G_USEC_PER_SEC != 0)
+    why = "it is not a whole number of seconds";
+  else if (why == NULL && (usec == 0 || usec / G_USEC_PER_SEC > MAX_TIMEOUT))
+    why = "it is out of range";
+  p->timeout = usec / G_USEC_PER_SEC;
+  return refuse_if (why, "timeout", value, "a number of seconds from 1 to "
+                    G_STRINGIFY (MAX_TIMEOUT) ", or a time such as 30s or 5m");
 }
 
 static int
 parse_yes (const char *key, const char *value, bool *yes)
 {
-  if (strcmp (value, "yes") != 0 && strcmp (value, "no") != 0) {
-    report_error ("%s=%s: it can be yes or no", key, value);
-    return -1;
-  }
-  *yes = strcmp (value, "yes") == 0;
-  return 0;
+  const char *why = value_parse_bool (value, yes);
+
+  if (why != NULL)
+    report_error ("%s=%s: %s", key, value, why);
+  return why == NULL ? 0 : -1;
 }
 
 static int
@@ -205,11 +212,11 @@ set_takeover (struct params *p, const char *value)
 static int
 set_log_quorum (struct params *p, const char *value)
 {
-  if (strcmp (value, "any") != 0 && strcmp (value, "majority") != 0) {
+  if (!value_is (value, "any") && !value_is (value, "majority")) {
     report_error ("log-quorum=%s: it can be any or majority", value);
     return -1;
   }
-  p->log_quorum = strcmp (value, "any") == 0 ? LOG_QUORUM_ANY : LOG_QUORUM_MAJORITY;
+  p->log_quorum = value_is (value, "any") ? LOG_QUORUM_ANY : LOG_QUORUM_MAJORITY;
   return 0;
 }
 
@@ -228,7 +235,7 @@ set_control (struct params *p, const char *value)
     report_error ("control=: the path is empty; name a socket to be made");
     return -1;
   }
-  p->control = g_canonicalize_filename (value, NULL);
+  p->control = path_absolute (value, NULL);
   if (strlen (p->control) >= sizeof address.sun_path) {
     report_error ("control=%s: %s is too long for a Unix socket, which can "
                   "have %zu bytes; use a shorter one", value, p->control,
@@ -241,40 +248,29 @@ set_control (struct params *p, const char *value)
 static int
 set_resync_rate (struct params *p, const char *value)
 {
-  int64_t rate = nbdkit_parse_size (value);
-
-  if (rate == -1) {
-    report_error ("resync-rate=%s: give a number of bytes per second, such "
-                  "as 50M; 0 is no limit", value);
-    return -1;
-  }
-  p->resync_rate = rate;
-  return 0;
+  return refuse_if (value_parse_rate (value, &p->resync_rate), "resync-rate", value,
+                    "a number of bytes per second, such as 50M or 50MB/s, or none for no limit");
 }
 
 static int
 set_integrity (struct params *p, const char *value)
 {
-  if (strcmp (value, "on") != 0 && strcmp (value, "off") != 0) {
-    report_error ("integrity=%s: it can be on or off", value);
-    return -1;
-  }
-  p->integrity = strcmp (value, "on") == 0 ? INTEGRITY_ON : INTEGRITY_OFF;
-  return 0;
+  bool on;
+  int r = parse_yes ("integrity", value, &on);
+
+  p->integrity = on ? INTEGRITY_ON : INTEGRITY_OFF;
+  return r;
 }
 
 static int
 set_integrity_cache (struct params *p, const char *value)
 {
-  int64_t size = nbdkit_parse_size (value);
+  const char *why = value_parse_size (value, &p->integrity_cache);
 
-  if (size < MIN_CACHE) {
-    report_error ("integrity-cache=%s: give a number of bytes, at least %dK, such as 64M", value,
-                  MIN_CACHE / 1024);
-    return -1;
-  }
-  p->integrity_cache = size;
-  return 0;
+  if (why == NULL && p->integrity_cache < MIN_CACHE_KIB * 1024)
+    why = "it is too small";
+  return refuse_if (why, "integrity-cache", value,
+                    "a number of bytes, at least " G_STRINGIFY (MIN_CACHE_KIB) "K, such as 64M");
 }
 
 static const struct {
@@ -303,10 +299,14 @@ static const struct {
 int
 params_set (struct params *p, const char *key, const char *value)
 {
+  g_autofree char *word = g_strconcat (key, "=", value, NULL);
   unsigned int i;
 
+  /* nbdkit takes a SPEC such as UUID=... for a parameter. */
+  if (tag_is_tag (word))
+    return set_region (p, word);
   for (i = 0; i < G_N_ELEMENTS (known); i++)
-    if (strcmp (key, known[i].key) == 0)
+    if (value_is (key, known[i].key))
       break;
   if (i == G_N_ELEMENTS (known)) {
     report_error ("unknown parameter '%s'; known are region=SPEC, "
@@ -339,6 +339,20 @@ check_log_none (const struct params *p)
   return 0;
 }
 
+/* Only a log can do without a disk, and only one that knows it. */
+static bool
+are_present (struct spec *const *specs, unsigned int n)
+{
+  unsigned int i;
+
+  for (i = 0; i < n; i++)
+    if (specs[i]->is_absent) {
+      report_error ("%s '%s': " TAG_NOT_FOUND, specs[i]->what, specs[i]->text);
+      return false;
+    }
+  return true;
+}
+
 int
 params_check (const struct params *p)
 {
@@ -353,6 +367,9 @@ params_check (const struct params *p)
                   "succeed", p->quorum, p->num_regions);
     return -1;
   }
+  if ((p->log_none || p->init != INIT_NOT_SAID) &&
+      !(are_present (p->regions, p->num_regions) && are_present (p->logs, p->num_logs)))
+    return -1;
   if (p->log_none)
     return check_log_none (p);
   if (p->log_quorum == LOG_QUORUM_MAJORITY && p->num_logs < 3) {

@@ -55,7 +55,8 @@ extern void params_clear (struct params *params);
 /* Shown by nbdkit dmio --help. */
 #define PARAMS_HELP                                                     \
   "[region=]SPEC  (required) A region of the mirror, up to 64 times:\n" \
-  "               PATH or NBD URI, then any of\n"                       \
+  "               PATH, NBD URI, UUID=, LABEL=, PARTUUID= or\n"         \
+  "               PARTLABEL=, then any of\n"                            \
   "               ,sector=N ,count=N   from sector N on, N sectors of\n" \
   "                                    512 bytes\n"                     \
   "               ,direct=on|off       past the page cache or through\n" \
@@ -95,6 +96,6 @@ extern void params_clear (struct params *params);
   "               first (default), or\n"                                \
   "read=first     from the first that can be read.\n"                   \
   "timeout=SECS   How long an NBD server may take to connect and to\n"  \
-  "               answer a request (default 30)."
+  "               answer a request (default 30s)."
 
 #endif /* DMIO_PARAMS_H */

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Parses SPECs: a path or an NBD URI, and options. */
+/* Parses SPECs: a path, a tag or an NBD URI, and options. */
 
 #include <config.h>
 
@@ -13,11 +13,14 @@
 
 #include <glib.h>
 
+#include "base/path.h"
 #include "text/escape.h"
+#include "text/value.h"
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-log/dm-log.h"
 #include "volume/spec.h"
+#include "volume/tag.h"
 
 #define MAX_SECTORS (INT64_MAX / DM_IO_SECTOR_SIZE)
 
@@ -62,29 +65,36 @@ parse_sectors (const char *text, const char *option, bool *given,
   return false;
 }
 
+/* OPTION is "direct=" or "write-mostly", which alone means yes. */
 static bool
-parse_direct (struct spec *spec, const char *text, char **error)
+parse_switch (const char *text, const char *option, bool given, bool *yes, char **error)
 {
-  const char *value = text + strlen ("direct=");
+  const char *equals = strchr (text, '=');
+  const char *why = value_parse_bool (equals != NULL ? equals + 1 : "yes", yes);
 
-  if (spec->direct != 0)
-    *error = g_strdup ("direct= is given twice");
-  else if (strcmp (value, "on") == 0)
-    spec->direct = DM_BDEV_DIRECT;
-  else if (strcmp (value, "off") == 0)
-    spec->direct = DM_BDEV_BUFFERED;
-  else
-    *error = g_strdup_printf ("%s: it can be on or off", text);
+  if (given)
+    *error = g_strdup_printf ("%s is given twice", option);
+  else if (why != NULL)
+    *error = g_strdup_printf ("%s: %s", text, why);
   return *error == NULL;
 }
 
 static bool
-parse_write_mostly (struct spec *spec, char **error)
+parse_direct (struct spec *spec, const char *text, char **error)
 {
-  if (spec->write_mostly)
-    *error = g_strdup ("write-mostly is given twice");
-  spec->write_mostly = true;
-  return *error == NULL;
+  bool yes, ok = parse_switch (text, "direct=", spec->direct != 0, &yes, error);
+
+  spec->direct = yes ? DM_BDEV_DIRECT : DM_BDEV_BUFFERED;
+  return ok;
+}
+
+static bool
+parse_write_mostly (struct spec *spec, const char *text, char **error)
+{
+  bool given = spec->has_write_mostly;
+
+  spec->has_write_mostly = true;
+  return parse_switch (text, "write-mostly", given, &spec->write_mostly, error);
 }
 
 /* A plain number means the leg with that number. */
@@ -117,20 +127,26 @@ parse_name (struct spec *spec, const char *text, char **error)
 }
 
 static bool
+has_key (const char *option, const char *key)
+{
+  return g_ascii_strncasecmp (option, key, strlen (key)) == 0;
+}
+
+static bool
 parse_option (struct spec *spec, bool is_log, const char *option,
               char **error)
 {
-  if (g_str_has_prefix (option, "sector="))
+  if (has_key (option, "sector="))
     return parse_sectors (option, "sector=", &spec->has_sector,
                           &spec->sector, error);
-  if (g_str_has_prefix (option, "count="))
+  if (has_key (option, "count="))
     return parse_sectors (option, "count=", &spec->has_count,
                           &spec->count, error);
-  if (!is_log && g_str_has_prefix (option, "direct="))
+  if (!is_log && has_key (option, "direct="))
     return parse_direct (spec, option, error);
-  if (!is_log && strcmp (option, "write-mostly") == 0)
-    return parse_write_mostly (spec, error);
-  if (!is_log && g_str_has_prefix (option, "name="))
+  if (!is_log && (value_is (option, "write-mostly") || has_key (option, "write-mostly=")))
+    return parse_write_mostly (spec, option, error);
+  if (!is_log && has_key (option, "name="))
     return parse_name (spec, option, error);
   *error = g_strdup_printf ("unknown option '%s'; known are sector=N%s "
                             "(',,' stands for a comma in the path)", option,
@@ -162,11 +178,35 @@ parse_options (struct spec *spec, bool is_log, const char *text, char **error)
     const char *comma = text - 1;
     g_autofree char *option = next_field (&text);
 
-    if (parse_option (spec, is_log, option, error) && !g_str_has_prefix (option, "name="))
+    if (parse_option (spec, is_log, option, error) && !has_key (option, "name="))
       g_string_append_len (shown, comma, text != NULL ? text - 1 - comma : -1);
   }
   g_free (spec->text);
   spec->text = g_string_free (shown, FALSE);
+  return *error == NULL;
+}
+
+/* Sets spec->absolute.  A file that exists is what its name means, whatever else that looks like. */
+static bool
+find_device (struct spec *spec, bool at_start, char **error)
+{
+  const char *given = spec->device;
+  bool is_tag = tag_is_tag (given) && !g_file_test (given, G_FILE_TEST_EXISTS);
+
+  spec->is_uri = nbdev_is_uri (given);
+  if (spec->is_log && value_is_setting (given))
+    *error = g_strdup_printf ("this looks like a setting, not like a place; name a file (./%s is "
+                              "one of that name), a block device or an NBD server", given);
+  else if (spec->is_uri)
+    spec->absolute = absolute_uri (given);
+  else if (is_tag)
+    spec->absolute = tag_find (given, at_start ? &spec->is_absent : NULL, error);
+  else
+    spec->absolute = path_absolute (given, NULL);
+  if (*error == NULL && (is_tag || g_str_has_prefix (given, "~/"))) {
+    g_free (spec->device);
+    spec->device = g_strdup (spec->absolute);
+  }
   return *error == NULL;
 }
 
@@ -178,9 +218,6 @@ parse_fields (struct spec *spec, bool is_log, const char *text, char **error)
   spec->device = next_field (&rest);
   spec->options = g_strdup (rest != NULL ? rest - 1 : "");
   spec->text = g_strndup (text, strlen (text) - strlen (spec->options));
-  spec->is_uri = nbdev_is_uri (spec->device);
-  spec->absolute = spec->is_uri ? absolute_uri (spec->device) :
-    g_canonicalize_filename (spec->device, NULL);
   if (spec->device[0] == '\0') {
     *error = g_strdup ("the path is empty; name a file, a block device or "
                        "an NBD server");
@@ -196,14 +233,15 @@ parse_fields (struct spec *spec, bool is_log, const char *text, char **error)
 }
 
 static struct spec *
-parse (const char *what, bool is_log, const char *text, char **error)
+parse (bool is_log, bool at_start, const char *text, char **error)
 {
+  const char *what = is_log ? "log copy" : "region";
   struct spec *spec = g_atomic_rc_box_new0 (struct spec);
   g_autofree char *message = NULL;
 
   spec->what = what;
   spec->is_log = is_log;
-  if (parse_fields (spec, is_log, text, &message))
+  if (parse_fields (spec, is_log, text, &message) && find_device (spec, at_start, &message))
     return spec;
   *error = g_strdup_printf ("%s '%s': %s", what, text, message);
   spec_unref (spec);
@@ -213,13 +251,19 @@ parse (const char *what, bool is_log, const char *text, char **error)
 struct spec *
 spec_parse_region (const char *text, char **error)
 {
-  return parse ("region", false, text, error);
+  return parse (false, false, text, error);
 }
 
 struct spec *
 spec_parse_log (const char *text, char **error)
 {
-  return parse ("log copy", true, text, error);
+  return parse (true, false, text, error);
+}
+
+struct spec *
+spec_parse_at_start (const char *text, bool is_log, char **error)
+{
+  return parse (is_log, true, text, error);
 }
 
 struct spec *
@@ -285,15 +329,31 @@ spec_absolute_text (const struct spec *spec)
 }
 
 /* Commas are doubled as in a SPEC, so a path cannot look like another one with sector=. */
-char *
-spec_id (const struct spec *spec)
+static char *
+make_id (const struct spec *spec, const char *place)
 {
-  GString *id = g_string_new (spec->absolute);
+  GString *id = g_string_new (place);
 
   g_string_replace (id, ",", ",,", 0);
   if (spec->sector != 0)
     g_string_append_printf (id, ",sector=%" PRIu64, spec->sector);
   return g_string_free (id, FALSE);
+}
+
+char *
+spec_id (const struct spec *spec)
+{
+  return make_id (spec, spec->absolute);
+}
+
+char *
+spec_former_id (const struct spec *spec)
+{
+  g_autofree char *path = g_canonicalize_filename (spec->device, NULL);
+
+  if (spec->is_uri || strcmp (path, spec->absolute) == 0 || g_file_test (path, G_FILE_TEST_EXISTS))
+    return NULL;
+  return make_id (spec, path);
 }
 
 bool

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A region, or a copy of the log, as named by the user: a path or an NBD
- * URI, and options.
+/* A region, or a copy of the log, as named by the user: a path, a tag (tag.h)
+ * or an NBD URI, and options.
  */
 
 #ifndef DMIO_SPEC_H
@@ -18,12 +18,13 @@
 struct spec {
   const char *what;             /* "region" or "log copy" */
   char *text;                   /* as given but without name=, for messages */
-  char *device;                 /* path or URI */
+  char *device;                 /* path or URI; for a tag or "~/", the path that it means */
   char *options;                /* as given, from the first option's comma on */
   char *absolute;               /* device, with absolute paths: for any directory */
   bool is_log;                  /* a log copy */
   bool is_uri;
-  bool has_sector, has_count;
+  bool is_absent;               /* a tag that no device has: see spec_parse_at_start */
+  bool has_sector, has_count, has_write_mostly;
   sector_t sector, count;       /* 0 if not given */
   unsigned int direct;          /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
   bool write_mostly;
@@ -36,6 +37,8 @@ struct spec {
  */
 extern struct spec *spec_parse_region (const char *text, char **error);
 extern struct spec *spec_parse_log (const char *text, char **error);
+/* The same, but a tag that no device has is a disk that is missing, and no mistake. */
+extern struct spec *spec_parse_at_start (const char *text, bool is_log, char **error);
 extern struct spec *spec_ref (struct spec *spec);
 extern void spec_unref (struct spec *spec);
 
@@ -61,6 +64,11 @@ extern char *spec_absolute_text (const struct spec *spec);
  * when it is opened.  To be freed with g_free.
  */
 extern char *spec_id (const struct spec *spec);
+
+/* The id that releases up to 0.2.0 gave the region, if that is another one and nothing is there: they
+ * removed ".." from the text of a path.  Else NULL.  To be freed with g_free.
+ */
+extern char *spec_former_id (const struct spec *spec);
 
 /* True if two ids lead to the same place now, perhaps through symbolic links. */
 extern bool spec_ids_meet (const char *a, const char *b);

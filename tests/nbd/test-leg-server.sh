@@ -101,7 +101,7 @@ refused_leg 'a\.img.*(lock|in use)' a.img
 stop_named a
 refused_leg 'no file was given'
 refused_leg "unknown parameter 'region'" a.img region=b.img
-refused_leg 'direct=yes: it can be on or off' a.img direct=yes
+refused_leg 'direct=maybe: it can be .*on or off' a.img direct=maybe
 refused_leg 'nothing\.img' nothing.img
 refused_leg '/dev/zero: is no regular file.*terms=FILE' /dev/zero
 refused_leg 'the term cannot be kept in .*/nowhere/terms' a.img terms=nowhere/terms

@@ -110,10 +110,10 @@ refused 2 'nbd://\[::1' '.' 'nbd://[::1' timeout=2
 refused 2 'good\.sock,direct=on' 'direct' "$good,direct=on"
 refused 2 'good\.sock,direct=off' 'direct' "$good,direct=off"
 refused 2 'good\.sock,size=1' 'unknown.*sector=N' "$good,size=1"
-for value in 0 -1 abc '' 1.5 1s 0x10 ' 1' 4294967296 99999999999999999999; do
+for value in 0 -1 abc '' 1.5 1x 0x10 4294967296 99999999999999999999; do
   refused 2 'timeout' 'second|number' "$good" "timeout=$value"
 done
-for value in '' fast balanced FIRST; do
+for value in '' fast balanced; do
   refused 2 'read=' 'balance.*first|first.*balance' "$good" "read=$value"
 done
 

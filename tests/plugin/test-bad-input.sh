@@ -133,15 +133,15 @@ for parameter in init=clean chunk=1M degraded=yes degraded=no quorum=1 \
   refuses "${parameter%=*}=" 'log=none.*leave out' \
           good.img log=none "$parameter"
 done
-for value in '' Clean none yes clean,sync; do
+for value in '' none yes clean,sync; do
   refuses "init=$value"     'clean.*alike.*sync.*copy' \
           good.img "init=$value"
 done
-for value in '' 0 -1 1 32K 96K 3M 2T 1Z x 1M1 99999999999999999999; do
+for value in '' 0 -1 1 32K 96K 3M 1MB 2T 1Z x 1M1 99999999999999999999; do
   refuses "chunk=$value:"   'power of two.*64K.*1T' \
           good.img init=clean "chunk=$value"
 done
-for value in '' 1 0 on maybe YES; do
+for value in '' 2 maybe; do
   refuses "degraded=$value:" 'yes or no' \
           good.img "degraded=$value"
 done
@@ -151,7 +151,7 @@ for value in '' 0 -1 1.5 x 65 2x; do
 done
 refuses 'quorum=3'          'only 2 regions' \
         good.img other.img init=clean quorum=3
-for value in '' -1 x 1Z 1..5; do
+for value in '' -1 x 1Z 1..5 off 50Mb/s; do
   refuses "resync-rate=$value:" 'bytes per second' \
           good.img init=clean "resync-rate=$value"
 done
@@ -276,22 +276,23 @@ refuses 'served\.img'       'locked.*another server.*stop' \
         good.img served.img log=none
 refuses 'qemu\.img'         'locked.*qemu.*stop' \
         good.img qemu.img log=none
-for value in '' maybe ON On 1 yes on1 'on '; do
+for value in '' maybe on1 'on '; do
   refuses "good\.img,direct=$value':" 'on or off' \
           "good.img,direct=$value" log=none
 done
 refuses 'good\.img,direct'  'unknown.*known are.*direct=on\|off' \
         good.img,direct log=none
-refuses 'good\.img,Direct=on' 'unknown.*known are.*direct=on\|off' \
-        good.img,Direct=on log=none
+for option in write-mostly= write-mostly=maybe write-mostly=no,write-mostly; do
+  refuses "good\.img,$option" 'yes or no|twice' \
+          "good.img,$option" other.img log=none
+done
 for options in direct=on,direct=off direct=off,direct=off; do
   refuses "good\.img,$options" 'direct=.*twice' \
           "good.img,$options" log=none
 done
 refuses '/dev/zero,direct=on' 'O_DIRECT.*direct=off' \
         good.img /dev/zero,direct=on log=none
-for option in write-mostly= write-mostly=on write_mostly Write-Mostly \
-              writemostly ' write-mostly'; do
+for option in write_mostly writemostly ' write-mostly'; do
   refuses "good\.img,$option" 'unknown.*known are.*write-mostly' \
           "good.img,$option" other.img log=none
 done
@@ -311,7 +312,7 @@ for option in on off; do
 done
 refuses 'nbd://localhost:1' 'cannot connect.*refused' \
         good.img nbd://localhost:1 log=none
-for value in '' fist Balance FIRST 0 first,balance; do
+for value in '' fist 0 first,balance; do
   refuses "read=$value" 'balance or first' \
           good.img log=none "read=$value"
 done
@@ -319,7 +320,7 @@ refuses 'read='             'twice' \
         good.img log=none read=first read=first
 refuses 'read='             'twice' \
         good.img log=none read=first read=balance
-for value in '' 0 -1 1.5 10s 0x10 ' 1' 86401 18446744073709551617; do
+for value in '' 0 -1 1.5 500ms 1m30 0x10 25h 86401 18446744073709551617; do
   refuses "timeout=$value" 'seconds from 1 to 86400' \
           good.img log=none "timeout=$value"
 done

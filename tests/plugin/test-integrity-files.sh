@@ -38,8 +38,8 @@ is_proved ()
 random_file random $(( 16 << 20 ))
 cp random a.img
 cp random b.img
-refused_mirror 'integrity=yes: it can be on or off' a.img b.img init=clean integrity=yes
-refused_mirror 'integrity-cache=1: give a number of bytes, at least 16K' a.img b.img init=clean integrity-cache=1
+refused_mirror 'integrity=maybe: it can be .*on or off' a.img b.img init=clean integrity=maybe
+refused_mirror 'integrity-cache=1: .*give a number of bytes, at least 16K' a.img b.img init=clean integrity-cache=1
 refused_mirror 'integrity= has no meaning with log=none' a.img b.img log=none integrity=on
 
 # Later, for data that is there; it stays on.
