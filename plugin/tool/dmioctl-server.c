@@ -17,12 +17,16 @@
 #include "text/escape.h"
 #include "tool/dmioctl-server.h"
 
+#define EXIT_UNKNOWN 3
+
 char *socket_path;
+bool is_check;
 
 void
 die (const char *fmt, ...)
 {
   char *message, *line;
+  GString *text;
   va_list args;
 
   va_start (args, fmt);
@@ -30,10 +34,18 @@ die (const char *fmt, ...)
   va_end (args);
   line = escape_line (message);
   g_free (message);
-  fflush (stdout);
-  fprintf (stderr, "dmioctl: %s\n", line);
+  text = g_string_new (line);
   g_free (line);
-  exit (EXIT_FAILURE);
+  if (is_check) {
+    g_string_replace (text, "|", "\\x7c", 0); /* it would begin performance data */
+    printf ("DMIO UNKNOWN - %s\n", text->str);
+  }
+  else {
+    fflush (stdout);
+    fprintf (stderr, "dmioctl: %s\n", text->str);
+  }
+  g_string_free (text, TRUE);
+  exit (is_check ? EXIT_UNKNOWN : EXIT_FAILURE);
 }
 
 GIOStream *

@@ -8,12 +8,17 @@
 #ifndef DMIOCTL_SERVER_H
 #define DMIOCTL_SERVER_H
 
+#include <stdbool.h>
+
 #include <gio/gio.h>
 
 /* From the command line, or NULL. */
 extern char *socket_path;
 
-/* Print one line on stderr, and exit. */
+/* A monitoring system is asking (--check): to it, a status of 1 would mean a degraded mirror. */
+extern bool is_check;
+
+/* Print one line on stderr, and exit with 1; if is_check, one on stdout, and exit with 3 (UNKNOWN). */
 extern void die (const char *fmt, ...)
   __attribute__ ((__format__ (__printf__, 1, 2), __noreturn__));
 

@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <locale.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -16,6 +17,8 @@
 
 #include <glib.h>
 
+#include "base/path.h"
+#include "text/value.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-server.h"
 
@@ -45,6 +48,28 @@ __tsan_default_options (void)
 #endif
 
 static gboolean show_version;
+
+/* Seconds as strtod reads them, such as 1e-3, or a time with units. */
+static gboolean
+set_timeout (const char *name, const char *text, void *unused, GError **error)
+{
+  uint64_t usec;
+  const char *why = value_parse_duration (text, &usec);
+  char *end;
+  double seconds = g_strtod (text, &end);
+
+  if (end != text && *end == '\0' && errno != ERANGE && seconds >= 0)
+    options.timeout = MIN (seconds, FOREVER);
+  else if (why == NULL)
+    options.timeout = (double) usec / G_USEC_PER_SEC;
+  else {
+    g_set_error (error, G_OPTION_ERROR, G_OPTION_ERROR_BAD_VALUE,
+                 "--timeout=%s: %s; give a number of seconds, or a time such as 500ms, 30s or 5m",
+                 text, why);
+    return FALSE;
+  }
+  return TRUE;
+}
 
 /* Before and after the command. */
 static const GOptionEntry common_options[] = {
@@ -81,7 +106,7 @@ static const GOptionEntry events_options[] = {
     "Run this for each event, with DMIO_EVENT, DMIO_LEG, ... set", "PROGRAM" },
   { "since", 0, 0, G_OPTION_ARG_INT64, &options.since,
     "Begin after this number; 0: with all that the server has kept", "N" },
-  { "timeout", 0, 0, G_OPTION_ARG_DOUBLE, &options.timeout,
+  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
     "End after that time; 0: when all that has happened is told", "SECONDS" },
   G_OPTION_ENTRY_NULL
 };
@@ -95,7 +120,7 @@ static const GOptionEntry metrics_options[] = {
 };
 
 static const GOptionEntry wait_options[] = {
-  { "timeout", 0, 0, G_OPTION_ARG_DOUBLE, &options.timeout,
+  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
     "Wait no longer than that", "SECONDS" },
   G_OPTION_ENTRY_NULL
 };
@@ -191,7 +216,7 @@ static const struct command {
   { "rate", "SIZE|none", command_rate, NULL,
     "how many bytes per second recovery copies at most",
     "Change how many bytes per second are copied at most between legs, from now on until\n"
-    "the server ends.  SIZE can end with K, M, G or T.  'none' is no limit." },
+    "the server ends.  SIZE is such as 50M, 50MiB/s or 50MB/s.  'none' or 0 is no limit." },
   { "pause", "", command_pause, NULL,
     "copy nothing for recovery",
     "Copy nothing between legs until 'resume', or until the server ends, except what\n"
@@ -257,21 +282,36 @@ list_names (void)
   return g_string_free (names, FALSE);
 }
 
-/* The command that WORDS begin with, which end with NULL.  Some have two words. */
+/* The command called NAME in any letter case, or NULL. */
+static const struct command *
+look_up (const char *name)
+{
+  size_t i;
+
+  for (i = 0; i < G_N_ELEMENTS (commands); i++)
+    if (value_is (name, commands[i].name))
+      return &commands[i];
+  return NULL;
+}
+
+/* The command that WORDS begin with, which end with NULL.  Some have two words, of which "on" and
+ * "off" can be any boolean.
+ */
 static const struct command *
 find_command (char **words)
 {
   g_autofree char *names = list_names ();
-  g_autofree char *two = g_strjoin (" ", words[0], words[1], NULL);
-  size_t i;
+  bool on, is_bool = words[1] != NULL && value_parse_bool (words[1], &on) == NULL;
+  g_autofree char *two = g_strjoin (" ", words[0], !is_bool ? words[1] : on ? "on" : "off", NULL);
+  const struct command *of_one = look_up (words[0]), *of_two = look_up (two);
 
-  for (i = 0; i < G_N_ELEMENTS (commands); i++)
-    if (words[1] != NULL && strcmp (two, commands[i].name) == 0)
-      return &commands[i];
-  for (i = 0; i < G_N_ELEMENTS (commands); i++)
-    if (strcmp (words[0], commands[i].name) == 0)
-      return &commands[i];
-  die ("unknown command '%s'; there are %s", words[0], names);
+  /* 'log LIST' shows the file LIST, if there is one. */
+  if (of_one != NULL && of_two != NULL && words[1] != NULL && strcmp (two, of_two->name) != 0 &&
+      g_file_test (words[1], G_FILE_TEST_EXISTS))
+    return of_one;
+  if (of_one == NULL && of_two == NULL)
+    die ("unknown command '%s'; there are %s", words[0], names);
+  return of_two != NULL ? of_two : of_one;
 }
 
 /*----------------------------------------------------------------------
@@ -338,8 +378,6 @@ parse_options (const struct command *command, int *argc, char ***argv)
 
   if (!g_option_context_parse (context, argc, argv, &error))
     die ("%s; see '%s --help'", error->message, g_get_prgname ());
-  if (!(options.timeout >= 0))
-    die ("--timeout=%g: give a number of seconds", options.timeout);
 }
 
 static bool
@@ -372,6 +410,20 @@ parse_arguments (const struct command *command, int argc, char **argv)
   return argv + 1;
 }
 
+/* The shell leaves "~/" alone after "--option=".  Other paths stay as short as they are: that of a
+ * socket has to be.
+ */
+static void
+expand_home (char **path)
+{
+  char *given = *path;
+
+  if (given != NULL && g_str_has_prefix (given, "~/")) {
+    *path = path_absolute (given, NULL);
+    g_free (given);
+  }
+}
+
 static void
 run_command (int argc, char **argv)
 {
@@ -385,13 +437,28 @@ run_command (int argc, char **argv)
     argc--;
     argv++;
   }
-  command->run (parse_arguments (command, argc, argv));
+  argv = parse_arguments (command, argc, argv);
+  is_check = options.check;
+  expand_home (&socket_path);
+  expand_home (&options.exec);
+  command->run (argv);
+}
+
+/* Looked for before the arguments are parsed, since the first of them may be wrong. */
+static bool
+mentions_check (char **words)
+{
+  for (; *words != NULL; words++)
+    if (strcmp (*words, "--check") == 0 || g_str_has_prefix (*words, "--check="))
+      return true;
+  return false;
 }
 
 int
 main (int argc, char *argv[])
 {
   setlocale (LC_ALL, "");
+  is_check = mentions_check (argv);
   parse_options (NULL, &argc, &argv);
   if (show_version)
     printf ("dmioctl %s\n", PACKAGE_VERSION);

@@ -146,7 +146,7 @@ stop_server
 # then, one that is under way, and one with a bar.
 start_mirror a.img 'b b.img' resync-rate=1K
 dmioctl status | grep -x 'recovery is limited to 1 KiB/s'
-for rate in 0 -1 '' 1x 1MM 8E 99999999999999999999 0x10 none1; do
+for rate in off -1 '' 1x 1MM 8E 99999999999999999999 0x10 none1; do
   fails 'give a number of bytes per second.*none' -s "$control" rate -- "$rate"
 done
 fails 'SIZE.none' -s "$control" rate
