@@ -19,9 +19,9 @@ packages_clients=(libnbd-bin qemu-utils)
 
 # Also needed by the short run of the tests.  None of them is a kernel or starts a service.
 # shellcheck disable=SC2034
-packages_tests=(bsdutils e2fsprogs fuse3 git gnutls-bin iproute2 jq libxml2-utils mount python3
-                nbd-server python3-libnbd python3-prometheus-client qemu-system-common socat strace
-                util-linux xz-utils)
+packages_tests=(bsdutils e2fsprogs fdisk fuse3 git gnutls-bin iproute2 jq libxml2-utils mount
+                python3 nbd-server python3-libnbd python3-prometheus-client qemu-system-common socat
+                strace util-linux xz-utils)
 
 # For tests/lint.
 # shellcheck disable=SC2034

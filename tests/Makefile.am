@@ -67,6 +67,7 @@ unit_tests = \
 	nbd/test-nbd-leaving \
 	nbd/test-nbd-losses \
 	unit/test-ordering \
+	unit/test-path \
 	unit/test-range-lock \
 	unit/test-read-balance \
 	unit/test-release \
@@ -86,6 +87,7 @@ unit_tests = \
 	sim/test-takeover \
 	unit/test-spec \
 	unit/test-syscalls \
+	unit/test-value \
 	unit/test-zeroes
 
 # Tests of the plugin, with real servers and clients.
@@ -132,6 +134,9 @@ plugin_tests = \
 	clients/test-multi-conn.sh \
 	plugin/test-metrics.sh \
 	plugin/test-names.sh \
+	plugin/test-paths.sh \
+	plugin/test-spellings.sh \
+	plugin/test-tags.sh \
 	nbd/test-nbd-background.sh \
 	nbd/test-nbd-block-size.sh \
 	nbd/test-nbd-deaths.sh \
@@ -328,8 +333,15 @@ unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 unit_test_log_version_1_SOURCES = unit/test-log-version-1.c
 unit_test_log_version_1_CPPFLAGS = $(AM_CPPFLAGS) -DTEST_DATA='"$(abs_srcdir)/data"'
 
-spec = ../plugin/volume/spec.c ../plugin/text/escape.c
+spec = ../plugin/volume/spec.c ../plugin/volume/tag.c ../plugin/text/escape.c ../plugin/text/value.c
+spec_libs = $(LDADD) $(LIBBLKID_LIBS) $(LIBUDEV_LIBS)
 unit_test_spec_SOURCES = unit/test-spec.c $(spec)
+unit_test_spec_LDADD = $(spec_libs)
+unit_test_path_SOURCES = unit/test-path.c $(spec)
+unit_test_path_LDADD = $(spec_libs)
+unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c $(spec) \
+	../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
+unit_test_value_LDADD = $(spec_libs)
 unit_test_recognise_SOURCES = unit/test-recognise.c ../plugin/volume/recognise.c
 
 unit_test_file_SOURCES = unit/test-file.c lib/test-files.h
@@ -439,7 +451,7 @@ unit_test_identity_SOURCES = \
 	lib/test-files.h \
 	../plugin/volume/identity.c \
 	$(spec)
-unit_test_identity_LDADD = $(LDADD) $(LIBUDEV_LIBS)
+unit_test_identity_LDADD = $(spec_libs)
 unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) fstat statx)
 
 unit_test_mirror_move_LDFLAGS = $(AM_LDFLAGS) $(call wrap,dm_log_begin)
@@ -566,6 +578,7 @@ EXTRA_DIST = \
 	docs/check-pages.py \
 	docs/run-page.py \
 	docs/three-hosts.sh \
+	fuzz/fuzz-spec.dict \
 	lib/processes.sh \
 	lib/timed.sh \
 	lint/exempt \

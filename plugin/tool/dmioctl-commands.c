@@ -15,6 +15,7 @@
 #include <json-glib/json-glib.h>
 
 #include "text/escape.h"
+#include "text/value.h"
 #include "tool/dmioctl-check.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-events.h"
@@ -345,21 +346,23 @@ command_grow (char **unused)
   call_alone ("grow", print_grown);
 }
 
-/* Returns what TEXT says, a size or "none", in bytes per second. */
+/* Returns what TEXT says, in bytes per second; 0: no limit.  PARAMETER is what stands before it. */
 static uint64_t
-parse_rate (const char *text)
+parse_rate (const char *parameter, const char *text)
 {
-  uint64_t rate = 0;
+  uint64_t rate;
+  const char *why = value_parse_rate (text, &rate);
 
-  if (strcmp (text, "none") != 0 && !text_parse_size (text, &rate))
-    die ("rate %s: give a number of bytes per second, such as 50M, or 'none'; 'pause' stops it", text);
+  if (why != NULL)
+    die ("%s %s: %s; give a number of bytes per second, such as 50M or 50MB/s, or 'none' for no limit",
+         parameter, text, why);
   return rate;
 }
 
 void
 command_rate (char **arguments)
 {
-  uint64_t limit = parse_rate (arguments[0]);
+  uint64_t limit = parse_rate ("rate", arguments[0]);
   g_autoptr (GIOStream) stream = NULL;
   GVariantDict params;
 
@@ -492,7 +495,7 @@ scrub_and_wait (GIOStream *stream, GVariant *params)
 void
 command_scrub_start (char **unused)
 {
-  uint64_t rate = options.rate != NULL ? parse_rate (options.rate) : 0;
+  uint64_t rate = options.rate != NULL ? parse_rate ("--rate", options.rate) : 0;
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autofree char *from = options.repair_from != NULL ? name_leg (stream, options.repair_from) : NULL;
   GVariantDict params;

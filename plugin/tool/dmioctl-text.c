@@ -58,27 +58,6 @@ get_state (GVariant *leg)
   return value_get_line (leg, "state");
 }
 
-bool
-text_parse_size (const char *text, uint64_t *size)
-{
-  static const char units[] = "KMGTPE";
-  const char *unit;
-  unsigned int shift = 0;
-  char *end;
-
-  *size = g_ascii_strtoull (text, &end, 10);
-  unit = *end != '\0' ? strchr (units, g_ascii_toupper (*end)) : NULL;
-  if (unit != NULL) {
-    shift = 10 * (unit - units + 1);
-    end++;
-  }
-  if (!g_ascii_isdigit (text[0]) || *end != '\0' || *size == 0 ||
-      *size > (uint64_t) INT64_MAX >> shift)
-    return false;
-  *size <<= shift;
-  return true;
-}
-
 static int
 widest (GPtrArray *legs, char *(*get) (GVariant *leg))
 {

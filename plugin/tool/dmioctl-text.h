@@ -21,11 +21,6 @@ extern char *text_size (uint64_t bytes);
  */
 extern char *text_time (GVariant *dict, const char *key);
 
-/* Set *SIZE to what TEXT says, such as "50M", in bytes: K, M, G, T, P and E stand for powers of
- * 1024.  False if it is no such size, or 0.
- */
-extern bool text_parse_size (const char *text, uint64_t *size);
-
 /* Printed for a copy of the log whose place is not known. */
 #define TEXT_NO_PLACE "(place not known)"
 

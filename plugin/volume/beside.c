@@ -17,6 +17,7 @@
 
 #include <glib.h>
 
+#include "base/path.h"
 #include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
 #include "text/log.h"
@@ -57,7 +58,7 @@ beside_link (const struct spec *region)
   if (target == NULL)
     return NULL;
   real = realpath (beside, NULL);
-  return real != NULL ? real : g_canonicalize_filename (target, directory);
+  return real != NULL ? real : path_absolute (target, directory);
 }
 
 int

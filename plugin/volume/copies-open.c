@@ -169,13 +169,13 @@ copies_find (struct copies *copies, const struct spec *spec)
   return NULL;
 }
 
-/* Not if the copy is on the file of a region: that region is missing, not new. */
+/* Not if the copy is on the file of a region: that region is missing, not new.  Nor in the place of a disk. */
 static bool
 is_creatable (const struct copies *copies, const struct spec *spec)
 {
   unsigned int direct;
 
-  return !spec->is_uri && !is_on_region (copies, spec, &direct);
+  return !spec->is_uri && !spec->is_absent && !is_on_region (copies, spec, &direct);
 }
 
 struct copies *

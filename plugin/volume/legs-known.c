@@ -44,8 +44,10 @@ get_known (struct dm_log *log, unsigned long slots, struct known_legs *legs)
 
 /* The place of a region as the log writes it, which may be another path to the same file. */
 static const char *
-known_place (const struct known_legs *legs, const char *id)
+known_place (const struct known_legs *legs, const struct open_leg *leg)
 {
+  g_autofree char *former = spec_former_id (leg->spec);
+  const char *id = leg->id;
   unsigned int i;
 
   for (i = 0; i < legs->n; i++)
@@ -54,6 +56,11 @@ known_place (const struct known_legs *legs, const char *id)
   for (i = 0; i < legs->n; i++)
     if (spec_ids_meet (legs->known[i].place, id))
       return legs->known[i].place;
+  /* A leg with an identity really was at its recorded place; another file is not that leg. */
+  for (i = 0; i < legs->n; i++)
+    if (g_strcmp0 (legs->known[i].place, former) == 0 &&
+        (legs->known[i].identity == NULL || leg->region.bdev == NULL))
+      return legs->known[i].place;
   return id;
 }
 
@@ -61,7 +68,7 @@ static struct given_region
 get_given (const struct known_legs *known, const struct open_leg *leg)
 {
   return (struct given_region) {
-    .text = leg->spec->text, .name = leg->spec->name, .place = known_place (known, leg->id),
+    .text = leg->spec->text, .name = leg->spec->name, .place = known_place (known, leg),
     .identity = leg->identity, .missing = leg->region.bdev == NULL,
   };
 }

@@ -28,6 +28,7 @@
 
 #include <glib.h>
 
+#include "base/path.h"
 #include "block-device/file/block-device-file.h"
 #include "block-device/file/direct.h"
 #include "block-device/file/file-bdev.h"
@@ -119,22 +120,6 @@ find_size (struct file_bdev *f, const char *path, enum kind kind, off_t *size,
   return -1;
 }
 
-/* The absolute form of PATH, for use after a change of directory.  NULL if that is another
- * file: g_canonicalize_filename removes ".." without looking at symbolic links.
- */
-static char *
-absolute_path (const struct file_bdev *f, const char *path)
-{
-  char *absolute = g_canonicalize_filename (path, NULL);
-  struct stat open, there;
-
-  if (fstat (f->fd, &open) == 0 && stat (absolute, &there) == 0 &&
-      open.st_dev == there.st_dev && open.st_ino == there.st_ino)
-    return absolute;
-  g_free (absolute);
-  return NULL;
-}
-
 static const struct bdev_ops *
 ops_of (enum kind kind, bool direct)
 {
@@ -175,7 +160,7 @@ set_up (struct file_bdev *f, const char *path, enum kind kind,
   if (!read_only && kind != MEMORY_DEVICE)
     f->common.can_punch = NOT_TRIED;
   if (f->file != NULL)
-    f->path = absolute_path (f, path);
+    f->path = path_absolute (path, NULL);
   if (kind == BLOCK_DEVICE)
     f->common.rotational =
       direct_queue_attribute (f->rdev, "rotational") != 0;
