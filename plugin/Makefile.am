@@ -77,6 +77,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/copies-private.h \
 	volume/copies-open.c \
 	volume/copies.h \
+	volume/foreign.c \
+	volume/foreign.h \
 	volume/identity.c \
 	volume/identity.h \
 	volume/legs.h \
@@ -85,12 +87,16 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/legs-known.h \
 	volume/legs-open.c \
 	volume/legs-private.h \
+	volume/mounted.c \
+	volume/mounted.h \
 	volume/overwrite.c \
 	volume/overwrite.h \
 	volume/params.c \
 	volume/params.h \
 	volume/part.c \
 	volume/part.h \
+	volume/remarks.c \
+	volume/remarks.h \
 	volume/sum-files.c \
 	volume/sum-files.h \
 	volume/terms.c \

@@ -164,6 +164,9 @@ plugin_tests = \
 	plugin/test-readonly.sh \
 	plugin/test-recovery-all-dead.sh \
 	plugin/test-recovery-changed.sh \
+	plugin/test-messages.sh \
+	plugin/test-overwrite.sh \
+	plugin/test-overwrite-mounted.sh \
 	plugin/test-owner.sh \
 	clients/test-flush-clients.sh \
 	plugin/test-displaced.sh \

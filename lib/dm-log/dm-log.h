@@ -79,6 +79,10 @@ struct dm_log_copy {
   const char *leg;              /* id of the leg beside which it is; copied; or NULL */
 };
 
+/* For messages: how to get rid of a log.  A copy may share its file with a region. */
+#define DM_LOG_SET_ASIDE \
+  "set all copies of the log aside (rename the files beside the regions; give log= blank places)"
+
 /* The default chunk size, in sectors: a power of two. */
 extern sector_t dm_log_default_chunk (sector_t volume);
 /* The size that a copy needs, in sectors, for any number of legs.  0: no log can have such chunks.
@@ -163,6 +167,8 @@ extern unsigned int dm_log_num_legs (struct dm_log *log);
 /* What the log records of a leg.  Strings are the log's own, until dm_log_free. */
 extern void dm_log_get_leg (struct dm_log *log, unsigned int leg,
                             struct dm_log_leg *info);
+/* False if the log was loaded, and had not recorded that its last server ended in order. */
+extern bool dm_log_ended_in_order (const struct dm_log *log);
 /* True if any chunk is dirty. */
 extern bool dm_log_is_dirty (struct dm_log *log);
 extern uint64_t dm_log_count_dirty (struct dm_log *log);

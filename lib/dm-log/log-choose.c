@@ -75,8 +75,8 @@ judge_none (struct log_finds *f)
     else if (find->what == LOG_FIND_CORRUPT)
       log_refuse (f->error, "log copy %s: it has no valid superblock and is not "
                   "empty; name a valid copy of the log or, if there is none, "
-                  "remove this one (if it is not a whole file, fill it with zeroes) "
-                  "and make a new mirror with init=",
+                  "make a new mirror with init= and a blank place: give log= another, "
+                  "or move this one away if it is a file of its own",
                   log_name_of_find (f, find));
     if (*f->error != NULL)
       break;
@@ -137,7 +137,7 @@ check_same_log (struct log_finds *f, const struct log_find *find)
     log_uuid_string (a->uuid, uuid);
     log_uuid_string (b->uuid, ruling);
     log_refuse (f->error, "log copies %s and %s are of different mirrors, %s and "
-                "%s; leave out or remove the one that does not belong here",
+                "%s; leave out or move away the one that does not belong here",
                 log_name_of_find (f, find), log_name_of_find (f, f->ruling), uuid, ruling);
     return false;
   }
@@ -146,7 +146,7 @@ check_same_log (struct log_finds *f, const struct log_find *find)
       (a->epoch == b->epoch && a->map_blocks < log_least_blocks (b->volume, b->chunk))) {
     log_refuse (f->error, "log copies %s and %s are of one mirror, but say "
                 "different things of the volume: %u and %u blocks of %d chunks, each of "
-                "%" PRIu64 " and %" PRIu64 " sectors; remove the "
+                "%" PRIu64 " and %" PRIu64 " sectors; leave out or move away the "
                 "wrong one", log_name_of_find (f, find), log_name_of_find (f, f->ruling),
                 a->map_blocks, b->map_blocks, LOG_BLOCK_BITS, a->chunk, b->chunk);
     return false;
@@ -201,7 +201,7 @@ check_relation (struct log_finds *f, struct log_find *find)
   default:
     log_refuse (f->error, "log copy %s is so much older than %s that it cannot be "
                 "told if it knows something that the other does not; if it does "
-                "not, remove it", log_name_of_find (f, find), log_name_of_find (f, f->ruling));
+                "not, leave it out or move it away", log_name_of_find (f, find), log_name_of_find (f, f->ruling));
     return false;
   }
 }

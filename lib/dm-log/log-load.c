@@ -257,6 +257,12 @@ load (struct log_finds *f)
   return NULL;
 }
 
+bool
+dm_log_ended_in_order (const struct dm_log *log)
+{
+  return log->loaded == 0;
+}
+
 struct dm_log *
 dm_log_load (unsigned int num_copies, const struct dm_log_copy *copies,
              char **error)

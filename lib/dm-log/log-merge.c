@@ -134,8 +134,8 @@ read_all_names (struct log_finds *f, struct merge *m)
     if (m->log->legs[leg].names.id != NULL)
       continue;
     log_refuse (f->error, "log copy %s: the block with the name of region %u is "
-                "damaged; name another copy, too, or make a new mirror: remove "
-                "the log, name a region that is right first and use init=sync",
+                "damaged; name another copy, too, or make a new mirror: "
+                DM_LOG_SET_ASIDE ", name a region that is right first and use init=sync",
                 log_name_of_find (f, f->ruling), m->log->legs[leg].info.number);
     return false;
   }
@@ -159,7 +159,7 @@ log_merge_copies (struct log_finds *f, struct dm_log *log)
     log_refuse (f->error, "log copy %s: its newest superblock is damaged: number "
                 "%" PRIu64 " has been there, but %" PRIu64 " is the newest that "
                 "is valid; name a copy that has it or, if there is none, "
-                "make a new mirror: remove the log, find out which region is "
+                "make a new mirror: " DM_LOG_SET_ASIDE ", find out which region is "
                 "right, name it first and use init=sync",
                 log_name_of_find (f, f->ruling), m.newest, f->ruling->super.sequence);
     return false;

@@ -140,7 +140,7 @@ check_new (unsigned int num_copies, const struct dm_log_copy *copies,
   for (i = 0; i < num_copies; i++)
     if (copies[i].region.count < needed) {
       log_refuse (error, "log copy %s: it has %" PRIu64 " sectors, but %" PRIu64
-                  " are needed; give it more room or choose larger chunks",
+                  " are needed; give it more room, or choose larger chunks with chunk=",
                   copies[i].name, copies[i].region.count, needed);
       return false;
     }
@@ -194,7 +194,7 @@ dm_log_new (unsigned int num_copies, const struct dm_log_copy *copies,
   return NULL;
 
  no_memory:
-  log_refuse (error, "not enough memory for the log; choose larger chunks");
+  log_refuse (error, "not enough memory for the log; choose larger chunks with chunk=");
   dm_log_free (log);
   return NULL;
 }

@@ -64,6 +64,7 @@ struct dm_mirror_leg {
   const char *label;            /* a name that the user gives it, or NULL */
   const char *identity;         /* what the region is, wherever it is, or NULL: see dm_log_leg */
   bool write_mostly;            /* read only if no other leg can be */
+  bool is_new;                  /* for dm_mirror_new: it has never been in sync */
   enum dm_mirror_add add;       /* for dm_mirror_add */
   const char *replaces;         /* for dm_mirror_add: number or name of the leg whose place a new one
                                  * takes when it is in sync; or NULL */

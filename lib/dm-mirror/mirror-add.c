@@ -11,6 +11,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include <glib.h>
 
@@ -279,6 +280,12 @@ add_new (struct dm_mirror *m, const struct dm_mirror_leg *leg, int replaced,
   if (leg->label != NULL && mirror_find_leg (m, leg->label) >= 0) {
     mirror_refuse (error, "region '%s': there is a leg '%s' already; give another name=",
                    leg->name, leg->label);
+    return -1;
+  }
+  if (leg->region.count < mirror_sectors (m)) {
+    mirror_refuse (error, "region '%s' has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
+                   "; make it larger, or name another", leg->name,
+                   leg->region.count * DM_IO_SECTOR_SIZE, mirror_sectors (m) * DM_IO_SECTOR_SIZE);
     return -1;
   }
   replaced = find_replaced (m, replaced, error);

@@ -33,6 +33,7 @@
 /* What is found out about the legs.  All but late, other_history and stamps are sets of legs. */
 struct findings {
   unsigned long given;          /* named by the caller */
+  unsigned long new;            /* never in sync, says the caller */
   unsigned long there;          /* open */
   unsigned long in_sync;        /* according to the log */
   unsigned long lost;           /* changed while they were not served (S4), or perhaps */
@@ -123,6 +124,8 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg,
   mirror_give (m, i);
   if (leg->region.bdev != NULL)
     f->there |= 1UL << i;
+  if (leg->is_new)
+    f->new |= 1UL << i;
   if (leg->write_mostly)
     m->write_mostly |= 1UL << i;
   return true;
@@ -184,13 +187,13 @@ refuse_changed (struct dm_mirror *m, unsigned long changed, const char *copies,
 
   if (copies == NULL)
     mirror_refuse (error, "%s: changed while the mirror was not served, and no other region is in "
-                   "sync; if the contents are what you want, remove the copies of the log and "
+                   "sync; if the contents are what you want, " DM_LOG_SET_ASIDE " and "
                    "start with init=sync and the right region first", names);
   else
     mirror_refuse (error, "%s: changed while the mirror was not served, and no other region is in "
                    "sync, says the log; but a copy of the log that was in use is missing: bring "
-                   "back %s, or, if the contents are what you want, remove the copies of the log "
-                   "and start with init=sync and the right region first", names, copies);
+                   "back %s, or, if the contents are what you want, " DM_LOG_SET_ASIDE
+                   " and start with init=sync and the right region first", names, copies);
 }
 
 /* Decide which legs are in sync. */
@@ -341,7 +344,8 @@ why_out_of_sync (const struct findings *f, unsigned int leg)
     return "it was written last before others were, so it may be an old copy";
   if (f->in_sync & 1UL << leg)
     return "writes from before the crash may still reach it";
-  return "it has missed writes";
+  /* Else it has missed writes, or its first resync was interrupted. */
+  return f->new & 1UL << leg ? "it is new" : "it lacks data, says the log";
 }
 
 static const char *

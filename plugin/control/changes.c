@@ -37,7 +37,9 @@ fail (struct assembly *a, const struct change *change, char **error)
 static bool
 add (struct assembly *a, const struct change *change, char **error)
 {
-  const struct legs_addition addition = { .text = change->what, .add = change->add };
+  const struct legs_addition addition = {
+    .text = change->what, .add = change->add, .consent = change->consent,
+  };
 
   return assembly_add (a, &addition, error) >= 0;
 }
@@ -78,7 +80,7 @@ replace (struct assembly *a, const struct change *change, char **error)
   g_autofree char *number = leg >= 0 ?
     g_strdup_printf ("%u", dm_mirror_leg_number (assembly_mirror (a), leg)) : NULL;
   const struct legs_addition addition = {
-    .text = change->to, .add = change->add, .replaces = number,
+    .text = change->to, .add = change->add, .replaces = number, .consent = change->consent,
   };
 
   if (leg < 0)
@@ -105,7 +107,7 @@ grow (struct assembly *a, const struct change *change, char **error)
 static bool
 log_add (struct assembly *a, const struct change *change, char **error)
 {
-  return copies_add (assembly_copies (a), assembly_log (a), change->what, error);
+  return copies_add (assembly_copies (a), assembly_log (a), change->what, change->consent, error);
 }
 
 static bool
@@ -117,7 +119,8 @@ log_remove (struct assembly *a, const struct change *change, char **error)
 static bool
 log_move (struct assembly *a, const struct change *change, char **error)
 {
-  return copies_move (assembly_copies (a), assembly_log (a), change->what, change->to, error);
+  return copies_move (assembly_copies (a), assembly_log (a), change->what, change->to,
+                      change->consent, error);
 }
 
 static bool

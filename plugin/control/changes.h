@@ -15,6 +15,7 @@ struct change {
   char *what;                   /* the leg, or the copy of the log */
   char *to;                     /* its new place or name, or what replaces it */
   enum dm_mirror_add add;
+  struct consent *consent;
   uint64_t rate;                /* bytes per second; 0: no limit */
   bool repair;
   char *from;                   /* the leg that is right */

@@ -40,6 +40,7 @@
 #include "control/wait.h"
 #include "control/watch.h"
 #include "dm-mirror/dm-mirror.h"
+#include "volume/remarks.h"
 
 struct control {
   pthread_t thread;
@@ -117,6 +118,8 @@ struct job {
   pthread_t thread;
   const struct change_method *method;
   struct change change;
+  struct consent consent;
+  GPtrArray *remarks;
   bool ok;                      /* what the method returned */
   char *error;                  /* its message, if it was false */
 };
@@ -136,7 +139,9 @@ job_thread (void *arg)
   struct job *job = arg;
   struct control *control = job->control;
 
+  remarks_collect (job->remarks);
   job->ok = job->method->run (control->assembly, &job->change, &job->error);
+  remarks_collect (NULL);
   pthread_mutex_lock (&control->lock);
   job->next = control->ended;
   control->ended = job;
@@ -148,6 +153,7 @@ job_thread (void *arg)
 static void
 free_job (struct job *job)
 {
+  g_ptr_array_unref (job->remarks);
   g_free (job->error);
   g_free (job->change.what);
   g_free (job->change.to);
@@ -155,13 +161,38 @@ free_job (struct job *job)
   g_free (job);
 }
 
+/* The status, and what else the client has to know. */
+static GVariant *
+result_of (const struct job *job)
+{
+  g_autoptr (GVariant) status = g_variant_ref_sink (status_as_variant (job->control->mirror));
+  GVariantBuilder object, remarks;
+  GVariant *member;
+  GVariantIter iter;
+  guint i;
+
+  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  for (g_variant_iter_init (&iter, status); (member = g_variant_iter_next_value (&iter)) != NULL;
+       g_variant_unref (member))
+    g_variant_builder_add_value (&object, member);
+  if (job->consent.asked)
+    message_put (&object, "would_overwrite", message_string (job->error));
+  if (job->remarks->len > 0) {
+    g_variant_builder_init (&remarks, G_VARIANT_TYPE ("av"));
+    for (i = 0; i < job->remarks->len; i++)
+      g_variant_builder_add (&remarks, "v", message_string (job->remarks->pdata[i]));
+    message_put (&object, "remarks", g_variant_builder_end (&remarks));
+  }
+  return g_variant_builder_end (&object);
+}
+
 static void
 end_job (struct control *control, struct job *job)
 {
   pthread_join (job->thread, NULL);
   dm_mirror_rouse (control->mirror);
-  if (job->ok)
-    rpc_reply (job->call, status_as_variant (control->mirror));
+  if (job->ok || job->consent.asked)
+    rpc_reply (job->call, result_of (job));
   else
     rpc_error (job->call, RPC_FAILED, "%s", job->error);
   free_job (job);
@@ -232,9 +263,9 @@ why_not_now (struct dm_mirror *mirror, const struct change_method *method)
 /* False, with an answer, if the parameters are not those of the method. */
 static bool
 parse_change (const struct change_method *method, struct rpc_call *call, GVariant *params,
-              struct change *change)
+              struct change *change, struct consent *consent)
 {
-  gboolean full = FALSE, overwrite = FALSE, repair = FALSE;
+  gboolean ask = FALSE, full = FALSE, overwrite = FALSE, repair = FALSE;
   g_autoptr (GVariant) value = g_variant_lookup_value (params, "rate", NULL);
   gint64 rate = value == NULL ? 0 :
     g_variant_is_of_type (value, G_VARIANT_TYPE_INT64) ? g_variant_get_int64 (value) : -1;
@@ -243,6 +274,7 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
     .what = method->what != NULL ? parse_string (params, method->what) : NULL,
     .to = parse_string (params, "to"),
     .from = parse_string (params, "repair_from"),
+    .consent = consent,
   };
   if (change->what == NULL && method->what != NULL)
     rpc_error (call, RPC_INVALID_PARAMS, "%s must be %s", method->what,
@@ -253,6 +285,8 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
                method->to == CHANGE_NEEDS_TO ? "needs" : "does not have");
   else if (!parse_flag (params, "full", &full) || !parse_flag (params, "overwrite", &overwrite))
     rpc_error (call, RPC_INVALID_PARAMS, "full and overwrite must be true or false");
+  else if (!parse_flag (params, "ask", &ask))
+    rpc_error (call, RPC_INVALID_PARAMS, "ask must be true or false");
   else if (!parse_flag (params, "repair", &repair))
     rpc_error (call, RPC_INVALID_PARAMS, "repair must be true or false");
   else if (rate < 0)
@@ -260,6 +294,7 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
   else {
     change->add = overwrite ? DM_MIRROR_ADD_OVERWRITE :
       full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
+    *consent = (struct consent) { .overwrite = overwrite, .ask = ask };
     change->rate = rate;
     change->repair = repair;
     return true;
@@ -275,7 +310,8 @@ start_job (struct control *control, struct rpc_call *call, GVariant *params,
   const char *why = why_not_now (control->mirror, method);
 
   *job = (struct job) { .control = control, .call = call, .method = method };
-  if (!parse_change (method, call, params, &job->change))
+  job->remarks = g_ptr_array_new_with_free_func (g_free);
+  if (!parse_change (method, call, params, &job->change, &job->consent))
     free_job (job);
   else if (why != NULL) {
     rpc_error (call, RPC_FAILED, "%s", why);

@@ -52,7 +52,7 @@ volume (GString *text, const struct dm_mirror_status *status)
   gauge (text, "quorum", NULL, "How many legs have to be in sync for a write.", status->quorum);
   gauge (text, "writes_refused", NULL, "1 if writes to the volume fail now.",
          status->refusing != NULL);
-  gauge (text, "to_reconcile_bytes", "bytes", "What may differ between legs since a crash.",
+  gauge (text, "to_reconcile_bytes", "bytes", "What may differ between legs, after a crash or growth.",
          status->to_reconcile);
   gauge (text, "log_copies", NULL, "Copies of the log.", status->log_copies_all + status->log_copies_unopened);
   gauge (text, "log_copies_in_use", NULL, "Copies of the log that are written.", status->log_copies);

@@ -18,6 +18,7 @@
 #include "text/value.h"
 #include "tool/dmioctl-check.h"
 #include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-confirm.h"
 #include "tool/dmioctl-events.h"
 #include "tool/dmioctl-health.h"
 #include "tool/dmioctl-log.h"
@@ -240,7 +241,7 @@ change_leg (GIOStream *stream, const char *method, const char *leg, const char *
     g_variant_dict_insert (&params, "full", "b", TRUE);
   if (options.overwrite)
     g_variant_dict_insert (&params, "overwrite", "b", TRUE);
-  return call (stream, method, g_variant_dict_end (&params));
+  return call_confirmed (stream, method, &params, NULL);
 }
 
 /* A leg that has been added comes back in a moment, if it can.  Frees STATUS, and returns the one after
@@ -343,7 +344,14 @@ print_grown (GVariant *status)
 void
 command_grow (char **unused)
 {
-  call_alone ("grow", print_grown);
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_auto (GVariantDict) params = G_VARIANT_DICT_INIT (NULL);
+  g_autoptr (GVariant) status = call_confirmed (stream, "grow", &params, NULL);
+
+  if (options.as_json)
+    print_json (status);
+  else
+    print_grown (status);
 }
 
 /* Returns what TEXT says, in bytes per second; 0: no limit.  PARAMETER is what stands before it. */
@@ -426,7 +434,9 @@ change_log (const char *method, const char *copy, const char *to,
     g_variant_dict_insert (&params, "copy", "s", name);
   if (new != NULL)
     g_variant_dict_insert (&params, "to", "s", new);
-  status = call (stream, method, g_variant_dict_end (&params));
+  if (options.overwrite)
+    g_variant_dict_insert (&params, "overwrite", "b", TRUE);
+  status = call_confirmed (stream, method, &params, "overwrite");
   log = g_variant_lookup_value (status, "log", NULL);
   if (options.as_json && log != NULL)
     print_json (log);

@@ -339,7 +339,7 @@ print_recovery (GVariant *status)
   g_autofree char *most = text_size (limit);
 
   if (to_reconcile > 0)
-    printf ("%s may differ since the last server ended, and are made "
+    printf ("%s may differ between the legs, and are made "
             "equal%s\n", bytes, paused ? " only when they are read" : "");
   if (rate > 0)
     printf ("copying %s/s\n", speed);

@@ -143,7 +143,7 @@ static const GOptionEntry replace_options[] = {
 
 static const GOptionEntry log_options[] = {
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
-    "Take the place although it may be part of another mirror", NULL },
+    "Take the place although it holds data, even of another mirror", NULL },
   G_OPTION_ENTRY_NULL
 };
 

@@ -40,6 +40,7 @@ struct assembly {
   struct dm_log *log;
   struct dm_sum *sums;          /* with a log */
   unsigned int num_new_copies;  /* created although others existed */
+  char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
   struct dm_mirror *mirror;
 };
 
@@ -68,6 +69,13 @@ take_term (const struct assembly *a, unsigned int num_copies, const struct dm_lo
  * A new mirror
  */
 
+/* Does init=sync overwrite region I? */
+static bool
+is_copied_to (const struct assembly *a, unsigned int i)
+{
+  return a->params->init == INIT_SYNC && i > 0;
+}
+
 /* The size of the volume: all legs are open, and have that many whole blocks. */
 static sector_t
 smallest_leg (const struct legs *legs)
@@ -94,8 +102,7 @@ describe_leg (const struct assembly *a, unsigned int i,
   *leg = (struct dm_log_leg) {
     .id = (char *) given.id, .name = (char *) given.label,
     .identity = (char *) given.identity,
-    .state = a->params->init == INIT_SYNC && i > 0 ?
-      DM_LOG_OUT_OF_SYNC : DM_LOG_IN_SYNC,
+    .state = is_copied_to (a, i) ? DM_LOG_OUT_OF_SYNC : DM_LOG_IN_SYNC,
     .sectors = given.region.count,
   };
   if (leg->state == DM_LOG_IN_SYNC)
@@ -181,18 +188,70 @@ look_alike (const struct assembly *a, sector_t volume)
   return true;
 }
 
+static struct target
+target_of (const struct assembly *a, unsigned int i)
+{
+  return (struct target) { legs_spec (a->legs, i), legs_get (a->legs, i).region };
+}
+
+/* A region whose contents become the volume.  An image that is not raw is served as it is: a client
+ * may know its format.
+ */
+static bool
+may_serve (const struct target *target, char **error)
+{
+  g_autofree char *not_raw = overwrite_not_raw (target->spec, target->region.bdev);
+
+  if (not_raw != NULL)
+    report_error ("%s", not_raw);
+  return overwrite_is_unused (target, error);
+}
+
+static bool
+look_at_legs (struct assembly *a)
+{
+  const struct target source = target_of (a, 0);
+  char *error = NULL;
+  unsigned int i;
+
+  for (i = 0; i < legs_count (a->legs); i++) {
+    const struct target target = target_of (a, i);
+
+    if (is_copied_to (a, i) ? !overwrite_may_sync (&source, &target, &a->lost[i], &error) :
+        !may_serve (&target, &error))
+      return failed (error);
+  }
+  return true;
+}
+
+/* Without chunk=, chunks are as large as the smallest place for the log needs them. */
+static sector_t
+choose_chunk (const struct assembly *a, sector_t volume)
+{
+  const sector_t room = copies_least_room (a->copies);
+  sector_t chunk = dm_log_default_chunk (volume);
+
+  if (a->params->chunk != 0)
+    return a->params->chunk / DM_IO_SECTOR_SIZE;
+  while (chunk < DM_LOG_MAX_CHUNK && dm_log_least_sectors (volume, chunk) > room)
+    chunk *= 2;
+  if (chunk != dm_log_default_chunk (volume))
+    g_message ("the log has chunks of %" PRIu64 " bytes, so that it fits into a place of %" PRIu64
+               " sectors", chunk * DM_IO_SECTOR_SIZE, room);
+  return chunk;
+}
+
 static bool
 make_log (struct assembly *a)
 {
   sector_t volume, chunk;
 
-  if (!check_first_start (a))
+  if (!check_first_start (a) || !look_at_legs (a))
     return false;
   volume = smallest_leg (a->legs);
   if (a->params->init == INIT_CLEAN && !look_alike (a, volume))
     return false;
-  chunk = a->params->chunk != 0 ? a->params->chunk / DM_IO_SECTOR_SIZE :
-    dm_log_default_chunk (volume);
+  chunk = choose_chunk (a, volume);
   if ((volume - 1) / chunk >= DM_LOG_MAX_CHUNKS) {
     report_error ("the volume of %" PRIu64 " bytes would have more than %"
                   PRIu64 " chunks of %" PRIu64 " bytes; say chunk= with more",
@@ -200,6 +259,9 @@ make_log (struct assembly *a)
                   chunk * DM_IO_SECTOR_SIZE);
     return false;
   }
+  if (a->params->chunk != 0 && dm_log_least_sectors (volume, chunk) > copies_least_room (a->copies))
+    report_error ("chunk=%" PRIu64 ": a place for the log is too small for so many chunks; leave out "
+                  "chunk=, or say more", a->params->chunk);
   return new_log (a, volume, chunk);
 }
 
@@ -214,8 +276,8 @@ check_params (const struct assembly *a, const char *first_copy)
 
   if (a->params->init != INIT_NOT_SAID) {
     report_error ("init=: the mirror has a log already (%s, mirror %s); leave "
-                  "out init=.  To make a new mirror of its regions, remove "
-                  "all copies of the log first", first_copy,
+                  "out init= to start it.  To make a new mirror of its regions, first "
+                  DM_LOG_SET_ASIDE, first_copy,
                   dm_log_uuid (a->log));
     return false;
   }
@@ -272,6 +334,8 @@ open_log (struct assembly *a)
     return false;
   legs_close_unclaimed (a->legs);
   copies_close_unclaimed (a->copies);
+  if (!copies_look (a->copies))
+    return false;
   n = copies_get (a->copies, copies);
   if (n > 0)
     a->log = dm_log_load (n, copies, &error);
@@ -378,8 +442,10 @@ new_mirror (struct assembly *a)
   unsigned int i;
   char *error;
 
-  for (i = 0; i < legs_count (a->legs); i++)
+  for (i = 0; i < legs_count (a->legs); i++) {
     legs[i] = legs_get (a->legs, i);
+    legs[i].is_new = is_copied_to (a, i);
+  }
   a->mirror = dm_mirror_new (legs_count (a->legs), legs, &options, &error);
   return a->mirror != NULL || failed (error);
 }
@@ -433,9 +499,9 @@ report_reconciling (const struct assembly *a)
 
   dm_mirror_get_status (a->mirror, &status);
   if (status.to_reconcile > 0)
-    g_message ("the last server did not end in order: %" PRIu64
-               " of %" PRIu64 " bytes may differ between the legs and "
-               "are made equal now", status.to_reconcile, status.size);
+    g_message ("%s%" PRIu64 " of %" PRIu64 " bytes may differ between the legs and are made equal now",
+               dm_log_ended_in_order (a->log) ? "" : "the last server did not end in order: ",
+               status.to_reconcile, status.size);
   dm_mirror_status_clear (&status);
 }
 
@@ -455,6 +521,7 @@ report (const struct assembly *a)
   for (i = 0; i < legs_count (a->legs); i++) {
     struct dm_mirror_leg leg = legs_get (a->legs, i);
 
+    overwrite_report (legs_spec (a->legs, i), a->lost[i]);
     if (leg.region.bdev != NULL)
       report_region (a, number_of (a, i), &leg);
   }
@@ -610,8 +677,12 @@ assembly_quiesce (struct assembly *a)
 void
 assembly_free (struct assembly *a)
 {
+  unsigned int i;
+
   if (a == NULL)
     return;
+  for (i = 0; i < G_N_ELEMENTS (a->lost); i++)
+    g_free (a->lost[i]);
   dm_mirror_free (a->mirror);
   dm_sum_free (a->sums);
   if (a->log != NULL)

@@ -2,3 +2,37 @@
  * Copyright the dmio authors
  * SPDX-License-Identifier: BSD-3-Clause
  */
+
+/* What a region holds, as far as signatures tell.  These functions only read, through the device,
+ * so they work for every kind of region.  Any thread can call them.
+ */
+
+#ifndef DMIO_CONTENTS_H
+#define DMIO_CONTENTS_H
+
+#include <stdbool.h>
+
+#include "dm-io.h"
+
+#define CONTENTS_LOG "a log of a mirror"
+
+/* Such as "a file system (ext4, label 'home', UUID ...)", to be freed with g_free.  NULL if nothing
+ * is recognised, or the region cannot be read.
+ */
+extern char *contents_describe (const struct io_region *region);
+
+/* If a disk image that is not raw begins at SECTOR: its format, as qemu calls it.  Else NULL. */
+extern const char *contents_image_format (struct block_device *bdev, sector_t sector);
+
+/* True if the region reads as zero.  Of more than 64 MiB that are not holes, samples are read. */
+extern bool contents_are_blank (const struct io_region *region);
+
+/* Read COUNT sectors from sector AT of the region on. */
+enum contents_read { CONTENTS_ZERO, CONTENTS_DATA, CONTENTS_UNREADABLE };
+extern enum contents_read contents_read (const struct io_region *region, sector_t at,
+                                         sector_t count, void *buffer);
+
+/* All whole blocks of a device. */
+extern struct io_region contents_whole (struct block_device *bdev);
+
+#endif /* DMIO_CONTENTS_H */

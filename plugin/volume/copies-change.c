@@ -28,7 +28,9 @@
 #include "volume/beside.h"
 #include "volume/copies-private.h"
 #include "volume/part.h"
+#include "volume/remarks.h"
 #include "volume/sum-files.h"
+#include "volume/terms.h"
 
 /* How long the removal of a copy waits for requests to its checksums. */
 #define CLOSE_NSEC (10 * NSEC_PER_SEC)
@@ -89,27 +91,31 @@ may_add (struct copies *copies, const struct spec *spec, char **error)
   return *error == NULL;
 }
 
-/* May what is in the copy, which is open, be overwritten? */
 static bool
-may_overwrite (const struct copy *copy, struct dm_log *log, char **error)
+zero_start (const struct copy *copy, char **error)
 {
-  g_autofree char *whose = NULL;
+  struct io_region start = copy->region;
+  g_autofree void *zeroes = g_malloc0 (LOG_START_SECTORS * DM_IO_SECTOR_SIZE);
 
-  switch (dm_log_look_at (log, &copy->region, &whose)) {
-  case DM_LOG_OF_OTHER:
-    refuse (error, copy->spec, "is the log of %s; name another place", whose);
-    return false;
-  case DM_LOG_SPLIT:
-    refuse (error, copy->spec, "has seen changes that this mirror has not "
-            "(split brain); name another place, or move it away");
-    return false;
-  case DM_LOG_NO_LOG:
-    refuse (error, copy->spec, "holds something else; name another place, or "
-            "fill its first MiB with zeroes if that may be lost");
-    return false;
-  default:
+  start.count = MIN (start.count, LOG_START_SECTORS);
+  if (dm_io_sync_vm (1, &start, WRITE, zeroes, NULL) == 0)
     return true;
-  }
+  refuse (error, copy->spec, "cannot be written; name another place");
+  return false;
+}
+
+/* Make the place of a copy, which is open, one that the log takes. */
+static bool
+take_place (const struct copy *copy, struct dm_log *log, struct consent *consent, char **error)
+{
+  const struct target target = { copy->spec, copy->region };
+  g_autofree char *lost = NULL;
+
+  if (!overwrite_may_add_copy (&target, log, consent, &lost, error) ||
+      !terms_claim (copy->spec, copy->region.bdev, false, error))
+    return false;
+  overwrite_report (copy->spec, lost);
+  return lost == NULL || zero_start (copy, error);
 }
 
 /* Bring a copy in the list into use.  False with a message in *ERROR; then it is not known to the log,
@@ -117,13 +123,13 @@ may_overwrite (const struct copy *copy, struct dm_log *log, char **error)
  */
 static bool
 begin_to_use (struct copies *copies, struct copy *copy, struct dm_log *log,
-              char **error)
+              struct consent *consent, char **error)
 {
   struct dm_log_copy description;
   bool used;
 
   if (!copies_open_new (copies, copy, log, error) ||
-      !may_overwrite (copy, log, error))
+      !take_place (copy, log, consent, error))
     return false;
   description = copies_describe (copy);
   dm_log_add_copy (log, &description);
@@ -145,7 +151,8 @@ begin_to_use (struct copies *copies, struct copy *copy, struct dm_log *log,
 
 /* Returns the new copy, or NULL with a message in *ERROR. */
 static struct copy *
-add (struct copies *copies, struct dm_log *log, const char *text, char **error)
+add (struct copies *copies, struct dm_log *log, const char *text, struct consent *consent,
+     char **error)
 {
   struct spec *spec = spec_parse_log (text, error);
   struct copy *copy = NULL;
@@ -154,7 +161,7 @@ add (struct copies *copies, struct dm_log *log, const char *text, char **error)
   if (spec != NULL && may_add (copies, spec, error)) {
     copy = copies_append (copies, spec, S_IRUSR | S_IWUSR);
     copy->leg = leg_beside (copies, spec->device);
-    used = begin_to_use (copies, copy, log, error);
+    used = begin_to_use (copies, copy, log, consent, error);
     if (!used && copy->created)
       unlink (spec->device);
     copy->created = false;
@@ -228,7 +235,7 @@ make_link (const struct removal *r, const char *path)
   if (instead == NULL) {
     refuse (r->error, r->copy->spec, "the next start would not find the log: "
             "there is no other copy to which a link beside the region can lead; "
-            "add one on a file, or start the server with log=");
+            "add one on a file with 'dmioctl log add', or start the server with log=");
     return false;
   }
   target = spec_canonical_path (instead->spec);
@@ -271,6 +278,14 @@ detach (void *arg)
   return ok && (r->copy->leg == NULL || r->leg_goes || make_link (r, path));
 }
 
+static void
+remove_path (const char *path)
+{
+  if (unlink (path) == -1 && errno != ENOENT)
+    remark_shortfall ("%s is not used any more, but the server cannot remove it: %s", path,
+                      g_strerror (errno));
+}
+
 /* Remove the file of a copy that was removed, unless it may hold something else, or is a link now. */
 static void
 remove_file (const struct copy *copy)
@@ -279,8 +294,8 @@ remove_file (const struct copy *copy)
   struct stat st;
 
   if (!spec->is_uri && !spec->has_sector && !spec->has_count &&
-      lstat (spec->absolute, &st) == 0 && S_ISREG (st.st_mode))
-    unlink (spec->absolute);
+      (lstat (spec->absolute, &st) == 0 ? S_ISREG (st.st_mode) : errno == EACCES))
+    remove_path (spec->absolute);
 }
 
 /* A copy beside a leg that has failed is closed: open it, so that it can be erased, if it is there. */
@@ -293,9 +308,9 @@ open_to_erase (const struct copy *copy)
       (!copy->spec->is_uri && access (copy->spec->absolute, F_OK) == -1))
     return;
   if (bdev_reopen (copy->region.bdev, &error) < 0)
-    report_error ("log copy '%s': is removed, but cannot be erased (%s): do not start a server with it "
-                  "alone, since what it knows is old", copy->spec->text,
-                  error != NULL ? error : "it cannot be opened");
+    remark_shortfall ("log copy '%s': is removed, but cannot be erased (%s): do not start a server "
+                      "with it alone, since what it knows is old", copy->spec->text,
+                      error != NULL ? error : "it cannot be opened");
   free (error);
 }
 
@@ -304,10 +319,13 @@ static void
 remove_sums (const struct removal *r)
 {
   uint64_t until = clock_now () + CLOSE_NSEC;
+  g_autofree char *path = beside_copy_path (r->copy->place, ".dmsum");
 
   while (!dm_sum_close_unused (r->copies->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
   sum_files_remove (r->copy->place);
+  if (path != NULL && access (path, F_OK) == 0)
+    remark_shortfall ("%s is not used any more, but the server has not removed it", path);
 }
 
 /* The last copy of the log is refused for its own sake. */
@@ -329,7 +347,7 @@ take_away (const struct removal *r)
 
   if (err == EBUSY)
     refuse (r->error, r->copy->spec, "is the last that is in use; add another "
-            "first");
+            "first, with 'dmioctl log add'");
   else if (err == EAGAIN)
     refuse (r->error, r->copy->spec, "does not answer; try again when it does");
   else if (err != 0 && *r->error == NULL)
@@ -386,12 +404,12 @@ may_change (struct dm_log *log, char **error)
 
 bool
 copies_add (struct copies *copies, struct dm_log *log, const char *text,
-            char **error)
+            struct consent *consent, char **error)
 {
   bool ok;
 
   pthread_mutex_lock (&copies->lock);
-  ok = may_change (log, error) && add (copies, log, text, error) != NULL;
+  ok = may_change (log, error) && add (copies, log, text, consent, error) != NULL;
   pthread_mutex_unlock (&copies->lock);
   return ok;
 }
@@ -430,7 +448,7 @@ find_moved (struct copies *copies, struct dm_log *log, const char *text, const s
 /* If the old copy cannot be removed, a new one is. */
 bool
 copies_move (struct copies *copies, struct dm_log *log, const char *from,
-             const char *to, char **error)
+             const char *to, struct consent *consent, char **error)
 {
   struct removal r = { .copies = copies, .log = log, .error = error };
   g_autofree char *ignored = NULL;
@@ -443,7 +461,7 @@ copies_move (struct copies *copies, struct dm_log *log, const char *from,
     new = find_moved (copies, log, to, r.copy);
     existed = new != NULL;
     if (!existed)
-      new = add (copies, log, to, error);
+      new = add (copies, log, to, consent, error);
   }
   if (new != NULL) {
     r.instead = new;
@@ -474,7 +492,7 @@ remove_link (const char *id)
   if (target != NULL) {
     file = spec_canonical_path (region);
     link = g_strconcat (file, BESIDE_SUFFIX, NULL);
-    unlink (link);
+    remove_path (link);
   }
   spec_unref (region);
 }

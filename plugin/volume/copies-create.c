@@ -20,7 +20,7 @@
 #include "volume/beside.h"
 #include "volume/copies-private.h"
 #include "volume/part.h"
-#include "volume/terms.h"
+#include "volume/remarks.h"
 
 /* True if the copy has a regular file to itself, so that nothing else is lost with that. */
 static bool
@@ -32,14 +32,51 @@ is_whole_file (const struct copy *copy)
     S_ISREG (file->st.st_mode) && __atomic_load_n (&file->users, __ATOMIC_RELAXED) == 1;
 }
 
+/* The file is smaller than a log, and may end within a sector. */
+static bool
+is_blank_file (const struct copy *copy)
+{
+  char buffer[4096];
+  off_t at = 0;
+  ssize_t n;
+
+  while ((n = pread (copy->region.bdev->file->fd, buffer, sizeof buffer, at)) > 0 &&
+         memory_is_zero (buffer, n))
+    at += n;
+  return n == 0;
+}
+
+static const char *
+remedy_for_size (const struct copy *copy)
+{
+  if (copy->spec->has_count)
+    return "give it more room with count=, or name another place";
+  if (!is_whole_file (copy))
+    return "give it more room, or name another place";
+  return is_blank_file (copy) ? "the file is blank: remove it to have it made, or give it more room" :
+    "the file is not blank: move it away to have another made, or name another place";
+}
+
 char *
 copies_too_small (const struct copy *copy, sector_t has, sector_t needed)
 {
   return g_strdup_printf ("log copy '%s': is too small: it has %" PRIu64 " sectors of %d bytes, "
                           "and the log needs at least %" PRIu64 "; %s", copy->spec->text, has,
-                          DM_IO_SECTOR_SIZE, needed, is_whole_file (copy) ?
-                          "give it more room or, if it is blank, remove the file to have it made" :
-                          "give it more room, or name another place");
+                          DM_IO_SECTOR_SIZE, needed, remedy_for_size (copy));
+}
+
+sector_t
+copies_least_room (const struct copies *copies)
+{
+  sector_t least = UINT64_MAX;
+  const struct copy *copy;
+
+  for (copy = copies->list; copy < copies->list + copies->n; copy++)
+    if (copy->region.bdev != NULL)
+      least = MIN (least, copy->region.count);
+    else if (copy->spec->has_count)
+      least = MIN (least, copy->spec->count);
+  return least;
 }
 
 static bool
@@ -49,6 +86,24 @@ check_size (const struct copy *copy, sector_t sectors, char **message)
     return true;
   *message = copies_too_small (copy, copy->region.count, sectors);
   return false;
+}
+
+bool
+copies_look (struct copies *copies)
+{
+  const sector_t least = dm_log_least_sectors (DM_LOG_MIN_CHUNK, DM_LOG_MIN_CHUNK);
+  g_autofree char *error = NULL;
+  struct copy *copy;
+
+  for (copy = copies->list; copy < copies->list + copies->n && error == NULL; copy++) {
+    const struct target target = { copy->spec, copy->region };
+
+    if (copy->region.bdev != NULL && check_size (copy, least, &error))
+      overwrite_may_start_copy (&target, &copy->lost, &error);
+  }
+  if (error != NULL)
+    report_error ("%s", error);
+  return error == NULL;
 }
 
 static bool
@@ -88,6 +143,8 @@ copies_create (struct copies *copies, sector_t least, sector_t sectors)
     check_size (&copies->list[i], least, &message);
   for (i = 0; i < copies->n && message == NULL; i++)
     create (copies, &copies->list[i], least, sectors, &message);
+  for (i = 0; i < copies->n && message == NULL; i++)
+    overwrite_report (copies->list[i].spec, copies->list[i].lost);
   if (message == NULL)
     return true;
   report_error ("%s", message);
@@ -125,7 +182,7 @@ copies_open_new (struct copies *copies, struct copy *copy, struct dm_log *log,
     g_clear_pointer (message, g_free);
     return create (copies, copy, least, whole, message);
   }
-  return err == 0 && check_size (copy, least, message) && terms_claim (copy->spec, copy->region.bdev, false, message);
+  return err == 0 && check_size (copy, least, message);
 }
 
 /* The permissions of the leg beside which the copy is. */
@@ -139,6 +196,19 @@ mode_of_leg (const struct copy *copy)
   return beside_file_mode (leg);
 }
 
+/* Nobody has named this file, so it is taken as at a start. */
+static bool
+may_take_beside (const struct copy *copy, char **message)
+{
+  const struct target target = { copy->spec, copy->region };
+  g_autofree char *lost = NULL;
+
+  if (!overwrite_may_start_copy (&target, &lost, message))
+    return false;
+  overwrite_report (copy->spec, lost);
+  return true;
+}
+
 /* Open the copy beside a leg, or create it, and give it to LOG. */
 static void
 make_beside (struct copies *copies, struct copy *copy, struct dm_log *log)
@@ -147,12 +217,12 @@ make_beside (struct copies *copies, struct copy *copy, struct dm_log *log)
   struct dm_log_copy description;
 
   copy->mode = mode_of_leg (copy);
-  if (copies_open_new (copies, copy, log, &message)) {
+  if (copies_open_new (copies, copy, log, &message) && may_take_beside (copy, &message)) {
     description = copies_describe (copy);
     dm_log_add_copy (log, &description);
   }
   else {
-    report_error ("%s", message);
+    remark_shortfall ("%s", message);
     part_close (copy->region.bdev);
     copy->region.bdev = NULL;
     if (copy->created)

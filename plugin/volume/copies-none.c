@@ -85,10 +85,9 @@ objection (struct dm_log *log, const struct spec *spec, bool alone)
   for (i = 0; i < dm_log_num_legs (log); i++) {
     dm_log_get_leg (log, i, &leg);
     if (legs & 1UL << i && leg.state != DM_LOG_IN_SYNC)
-      return legs == 1UL << i ? "is out of sync: it has missed writes" : "may be a leg that has missed writes";
+      return legs == 1UL << i ? "is out of sync" : "may be a leg that has missed writes";
   }
-  return legs != 0 && dm_log_is_dirty (log) && !alone ?
-    "may differ from the others, as the last server did not end in order" : NULL;
+  return legs != 0 && dm_log_is_dirty (log) && !alone ? "may differ from the others" : NULL;
 }
 
 static bool
@@ -102,8 +101,8 @@ all_are_alike (const struct legs *legs, struct dm_log *log, const char *name)
     if (why == NULL)
       continue;
     report_error ("log=none: region '%s' %s, says the log in %s; leave out "
-                  "log=none, so that it is recovered, or remove the copies of "
-                  "the log if they are wrong", legs_spec (legs, i)->text, why,
+                  "log=none, so that it is recovered, or move the copies of "
+                  "the log away if they are wrong", legs_spec (legs, i)->text, why,
                   name);
     return false;
   }

@@ -39,11 +39,14 @@
 /* Between two attempts to open copies that log= names. */
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
 
+/* A larger file beside a region is something else: no log needs more than 70 MB. */
+#define MAX_BESIDE_BYTES (UINT64_C (1) << 30)
+
 /*----------------------------------------------------------------------
  * At the start
  */
 
-/* Check a copy that has just been opened, and take its sectors.  Returns 0, or EINVAL
+/* Check a copy that has just been opened, and take its sectors.  Returns 0, or an errno
  * and a message.  A copy beside a missing region may be read-only: it is worth reading,
  * and is not written before the next start.
  */
@@ -54,6 +57,12 @@ check_copy (struct copy *copy, bool may_be_read_only, char **message)
   const struct block_device *bdev = copy->region.bdev;
   const sector_t least = dm_log_least_sectors (DM_LOG_MIN_CHUNK, DM_LOG_MIN_CHUNK);
 
+  if (copy->leg != NULL && bdev_size (bdev) > MAX_BESIDE_BYTES) {
+    *message = g_strdup_printf ("log copy '%s': is too large: it has %" PRIu64 " bytes, and a log beside "
+                                "a region at most 1 GiB; move it away, or name another place with "
+                                "log=", spec->text, bdev_size (bdev));
+    return EFBIG;
+  }
   if (dm_bdev_sectors (bdev) < least)
     *message = copies_too_small (copy, dm_bdev_sectors (bdev), least);
   else if (!bdev_can_be_written (bdev) && !may_be_read_only)
@@ -146,6 +155,7 @@ clear_copy (struct copy *copy)
   spec_unref (copy->spec);
   g_free (copy->place);
   g_free (copy->leg);
+  g_free (copy->lost);
 }
 
 void

@@ -21,6 +21,7 @@ struct copy {
   struct bdev_opening *opening; /* from copies_begin_one to copies_end_one */
   struct io_region region;      /* bdev NULL: it is not open */
   bool created;                 /* by this start */
+  char *lost;                   /* what this start overwrites there, or NULL */
 };
 
 struct copies {
@@ -45,7 +46,7 @@ extern struct copy *copies_find (struct copies *copies,
 
 /* copies-create.c.  While the mirror runs: open a copy, or create it if it does not exist and its mode
  * is not 0.  False with a message in *MESSAGE, to be freed with g_free; copy->created says if there is
- * a new file.
+ * a new file.  A leg server has not been told the term yet.
  */
 extern bool copies_open_new (struct copies *copies, struct copy *copy,
                              struct dm_log *log, char **message);

@@ -32,6 +32,14 @@ extern struct copies *copies_begin (const struct params *params,
  */
 extern bool copies_open (struct copies *copies, const struct params *params);
 
+/* After copies_open: false after report_error if one of them is too small for any log, or must not be
+ * overwritten with one.
+ */
+extern bool copies_look (struct copies *copies);
+
+/* The sectors of the smallest place that has a size of its own; UINT64_MAX if none has. */
+extern sector_t copies_least_room (const struct copies *copies);
+
 /* Close those on leg servers that have not taken the term: they are missing. */
 extern void copies_close_unclaimed (struct copies *copies);
 
@@ -72,11 +80,12 @@ extern bool copies_give_up_left (struct copies *copies, struct dm_log *log, cons
  * return true.  False with a message in *ERROR, to be freed with g_free; then nothing has changed.
  */
 extern bool copies_add (struct copies *copies, struct dm_log *log,
-                        const char *text, char **error);
+                        const char *text, struct consent *consent, char **error);
 extern bool copies_remove (struct copies *copies, struct dm_log *log,
                            const char *text, char **error);
 extern bool copies_move (struct copies *copies, struct dm_log *log,
-                         const char *from, const char *to, char **error);
+                         const char *from, const char *to, struct consent *consent,
+                         char **error);
 
 /* True if a copy is in a regular file, or will be: so there can be checksums beside it. */
 extern bool copies_any_file (struct copies *copies);

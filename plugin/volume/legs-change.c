@@ -24,6 +24,7 @@
 #include "volume/identity.h"
 #include "volume/legs-known.h"
 #include "volume/part.h"
+#include "volume/remarks.h"
 
 /* Called with change_lock: free the rows of removed legs that are closed now. */
 static void
@@ -212,6 +213,7 @@ keep (struct legs *legs, struct open_leg *leg)
 
 struct use {
   bool used;                    /* in sync, or recovering */
+  bool in_sync;
   bool last;                    /* no other is in sync */
   bool by_user;                 /* the user has failed it */
   bool missing;
@@ -230,6 +232,7 @@ get_use (struct dm_mirror *mirror, unsigned int slot)
     if (status->legs[i].number == number) {
       use.used = status->legs[i].state == DM_MIRROR_IN_SYNC ||
         status->legs[i].state == DM_MIRROR_RECOVERING;
+      use.in_sync = status->legs[i].state == DM_MIRROR_IN_SYNC;
       use.by_user = status->legs[i].by_user;
       use.missing = status->legs[i].state == DM_MIRROR_MISSING;
       use.replaced |= status->legs[i].replaces >= 0;
@@ -249,7 +252,7 @@ explain (struct dm_mirror *mirror, unsigned int slot, int r, char **error)
 
   if (r == -EBUSY)
     *error = g_strdup_printf ("region '%s' is the last in sync: it holds what no other does; add "
-                              "another first, and wait until that is in sync", name);
+                              "another first with 'dmioctl add', and wait until that is in sync", name);
   else if (r == -ENODEV)
     *error = g_strdup_printf ("region '%s' is missing, so it is not used; 'dmioctl remove' forgets it",
                               name);
@@ -271,12 +274,19 @@ legs_fail (struct dm_mirror *mirror, unsigned int slot, char **error)
  * Moving
  */
 
-/* The region is open and locked, so no other mirror can begin to use it now. */
-static bool
-may_overwrite (const struct open_leg *leg, struct dm_log *log, bool known, enum dm_mirror_add add,
-               char **error)
+static struct target
+target_of (const struct open_leg *leg)
 {
-  return add == DM_MIRROR_ADD_OVERWRITE || beside_allows (leg->spec, log, known, error);
+  return (struct target) { leg->spec, leg->region };
+}
+
+/* The mirror checks that the region holds the leg's own data. */
+static bool
+may_move_there (const struct open_leg *leg, struct dm_log *log, char **error)
+{
+  const struct target target = target_of (leg);
+
+  return overwrite_is_unused (&target, error) && beside_allows (leg->spec, log, true, error);
 }
 
 /* Refuse what would leave the leg in SLOT out of sync for long, whether it moves or not: it is closed
@@ -314,7 +324,7 @@ move_to (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struct
        explain (mirror, slot, dm_mirror_set_aside (mirror, slot), error) < 0))
     return -1;
   if (legs_open_later (legs, leg, old != NULL ? old->region.bdev : NULL, error) == 0 &&
-      may_overwrite (leg, log, true, DM_MIRROR_ADD, error)) {
+      may_move_there (leg, log, error)) {
     leg->identity = identity_of (leg->spec);
     description = legs_describe (leg);
     new = dm_mirror_move (mirror, slot, &description, error);
@@ -399,16 +409,79 @@ gives_up_log (const struct open_leg *leg, struct dm_log *log, bool known, enum d
   return add == DM_MIRROR_ADD_OVERWRITE && (!known || !beside_allows (leg->spec, log, true, &message));
 }
 
+/* A leg in sync that can be read now, or NULL. */
+static const struct open_leg *
+find_in_sync (struct legs *legs, struct dm_mirror *mirror)
+{
+  const struct open_leg *leg;
+  unsigned int i;
+
+  for (i = 0; i < dm_mirror_num_legs (mirror); i++) {
+    leg = get_use (mirror, i).in_sync ? row_of (legs, mirror, i) : NULL;
+    if (leg != NULL && leg->region.bdev != NULL && !bdev_is_away (leg->region.bdev))
+      return leg;
+  }
+  return NULL;
+}
+
+/* A leg that returns.  If the mirror has had it open, it has closed it or cannot use it: then a file
+ * or disk is opened once more for the look, and an NBD server is not asked.
+ */
+static bool
+may_overwrite_known (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
+                     const struct open_leg *leg, bool was_open, struct consent *consent, char **lost,
+                     char **error)
+{
+  const struct open_leg *in_sync = find_in_sync (legs, mirror);
+  const struct target volume = target_of (in_sync != NULL ? in_sync : leg);
+  struct block_device *again = NULL;
+  struct target target = target_of (leg);
+  bool may;
+
+  if (was_open && !leg->spec->is_uri)
+    target.region.bdev = again = beside_open (leg->spec->absolute, NULL);
+  if (in_sync == NULL || (was_open && again == NULL))
+    may = overwrite_is_unused (&target, error);
+  else
+    may = overwrite_may_add_leg (&target, &volume, log, consent, lost, error);
+  dm_bdev_close (again);
+  return may;
+}
+
+/* The region is open and locked, so no other mirror can begin to use it now.  Nobody is asked about one
+ * that the mirror will refuse.
+ */
+static bool
+may_overwrite (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
+               const struct open_leg *leg, bool was_open, const struct legs_addition *a, char **lost,
+               char **error)
+{
+  const int slot = dm_mirror_find_leg (mirror, leg->id);
+  const struct target target = target_of (leg);
+
+  if (a->add != DM_MIRROR_ADD_OVERWRITE && !beside_allows (leg->spec, log, slot >= 0, error))
+    return false;
+  if (leg->region.count < dm_mirror_sectors (mirror))
+    return true;
+  if (slot < 0)
+    return overwrite_may_add_leg (&target, NULL, log, a->consent, lost, error);
+  return get_use (mirror, slot).used ||
+    may_overwrite_known (legs, mirror, log, leg, was_open, a->consent, lost, error);
+}
+
 static int
 add_here (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struct open_leg *leg,
           bool known, const struct legs_addition *a, char **error)
 {
+  const bool was_open = leg->region.bdev != NULL;
   struct dm_mirror_leg description;
+  g_autofree char *lost = NULL;
   int slot = -1;
 
   if ((known && !may_return (leg, log, a->add, error)) ||
-      legs_open_later (legs, leg, NULL, error) != 0 ||
-      !may_overwrite (leg, log, known, a->add, error))
+      legs_open_to_look (legs, leg, NULL, error) != 0 ||
+      !may_overwrite (legs, mirror, log, leg, was_open, a, &lost, error) ||
+      (!was_open && !legs_claim (legs, leg, error)))
     return -1;
   g_free (leg->identity);
   leg->identity = identity_of (leg->spec);
@@ -417,8 +490,10 @@ add_here (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struc
   description.replaces = a->replaces;
   set_given_up (legs, leg, gives_up_log (leg, log, known, a->add));
   slot = dm_mirror_add (mirror, &description, error);
-  if (slot >= 0)
+  if (slot >= 0) {
+    overwrite_report (leg->spec, lost);
     legs_record_identity (leg, log, slot);
+  }
   if (slot >= 0 && a->add == DM_MIRROR_ADD_OVERWRITE)
     beside_give_up (leg->spec, log);
   set_given_up (legs, leg, false);
@@ -558,8 +633,7 @@ explain_limit (struct dm_log *log, sector_t wanted)
                             "to a place of %" PRIu64 " sectors, with 'dmioctl log move' or "
                             "another log=", smallest, most * DM_IO_SECTOR_SIZE, whole);
   return g_strdup_printf ("its log has room for %" PRIu64 " bytes; to make a new one, wait until "
-                          "all regions are in sync, stop the server, remove all copies of the log "
-                          "(fill those that are not whole files with zeroes) and start with "
+                          "all regions are in sync, stop the server, " DM_LOG_SET_ASIDE " and start with "
                           "init=sync, and with integrity= and name= as before; with the default "
                           "chunk size each needs %" PRIu64 " sectors",
                           most * DM_IO_SECTOR_SIZE,
@@ -591,7 +665,7 @@ grow (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, char **er
   else if (volume == before && limit != NULL)
     *error = g_strdup_printf ("the volume cannot grow: %s", limit);
   else if (limit != NULL)
-    report_error ("the volume stays smaller than its regions: %s", limit);
+    remark_shortfall ("the volume stays smaller than its regions: %s", limit);
   else if (volume == before)
     *error = g_strdup_printf ("the volume cannot grow: region '%s' has %" PRIu64 " bytes; make it and "
                               "all others larger first%s", sizes.name,

@@ -97,7 +97,7 @@ may_take_place (const struct open_leg *leg, struct dm_log *log)
 
   if (leg->region.bdev == NULL || beside_allows_return (leg->spec, log, &error))
     return true;
-  report_error ("%s", error);
+  report_error ("%s (start without this region first)", error);
   return false;
 }
 

@@ -63,6 +63,19 @@ check_writable (const struct legs *legs, const struct spec *spec,
   return false;
 }
 
+/* The size of a disk image is often no multiple of a sector, and truncate(1) is no remedy then. */
+static void
+blame_format (const struct spec *spec, struct block_device *bdev, char **message)
+{
+  char *not_raw = bdev_size (bdev) % DM_IO_SECTOR_SIZE != 0 && !spec->has_count ?
+    overwrite_not_raw (spec, bdev) : NULL;
+
+  if (not_raw == NULL)
+    return;
+  g_free (*message);
+  *message = not_raw;
+}
+
 /* Wait until the region is open, and take its sectors, also if INSTEAD has them.  Returns 0, or a
  * positive errno and a message.
  */
@@ -85,8 +98,10 @@ end_region (const struct legs *legs, const struct spec *spec,
   }
   if (!check_writable (legs, spec, bdev, message))
     err = EROFS;
-  else if (!part_take (spec, bdev, instead, region, message))
+  else if (!part_take (spec, bdev, instead, region, message)) {
+    blame_format (spec, bdev, message);
     err = EINVAL;
+  }
   else
     return 0;
   part_close (bdev);
@@ -287,8 +302,8 @@ legs_missing (const struct legs *legs)
  */
 
 int
-legs_open_later (struct legs *legs, struct open_leg *leg,
-                 const struct block_device *instead, char **error)
+legs_open_to_look (struct legs *legs, struct open_leg *leg,
+                   const struct block_device *instead, char **error)
 {
   struct io_region region = leg->region;
   const struct spec *spec = leg->spec;
@@ -299,14 +314,31 @@ legs_open_later (struct legs *legs, struct open_leg *leg,
   err = end_region (legs, spec, begin_region (spec, spec->absolute, legs->timeout), instead, &region, error);
   if (err != 0)
     return err;
-  if (!terms_claim (spec, region.bdev, leg->named, error)) {
-    part_close (region.bdev);
-    return EBUSY;
-  }
   pthread_mutex_lock (&legs->lock);
   leg->region = region;
   pthread_mutex_unlock (&legs->lock);
   return 0;
+}
+
+bool
+legs_claim (struct legs *legs, struct open_leg *leg, char **error)
+{
+  if (terms_claim (leg->spec, leg->region.bdev, leg->named, error))
+    return true;
+  legs_close (legs, leg);
+  return false;
+}
+
+int
+legs_open_later (struct legs *legs, struct open_leg *leg,
+                 const struct block_device *instead, char **error)
+{
+  int err;
+
+  if (leg->region.bdev != NULL)
+    return 0;
+  err = legs_open_to_look (legs, leg, instead, error);
+  return err == 0 && !legs_claim (legs, leg, error) ? EBUSY : err;
 }
 
 void

@@ -61,6 +61,10 @@ extern void legs_release (struct legs *legs, struct open_leg *leg);
  */
 extern int legs_open_later (struct legs *legs, struct open_leg *leg,
                             const struct block_device *instead, char **error);
+/* The same in two steps.  In between the region can be read, and a leg server has not heard our term. */
+extern int legs_open_to_look (struct legs *legs, struct open_leg *leg,
+                              const struct block_device *instead, char **error);
+extern bool legs_claim (struct legs *legs, struct open_leg *leg, char **error);
 extern void legs_close (struct legs *legs, struct open_leg *leg);
 
 /* True with a message in *ERROR if the log knows a leg at this place that is another disk. */

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 
 #include "dm-mirror/dm-mirror.h"
+#include "volume/overwrite.h"
 #include "volume/params.h"
 
 struct legs;
@@ -73,6 +74,7 @@ struct legs_addition {
   const char *text;             /* its number, name or SPEC */
   enum dm_mirror_add add;
   const char *replaces;         /* see struct dm_mirror_leg */
+  struct consent *consent;
 };
 extern int legs_add (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
                      const struct legs_addition *addition, char **error);

@@ -402,7 +402,7 @@ wrong_sectors (const struct spec *spec, struct block_device *bdev)
     return g_strdup_printf ("reaches beyond the end of %s, which has %" PRIu64
                             " sectors of %d bytes", spec->device, size,
                             DM_IO_SECTOR_SIZE);
-  if (!spec->has_count && bdev_size (bdev) % DM_IO_SECTOR_SIZE != 0)
+  if (!spec->is_log && !spec->has_count && bdev_size (bdev) % DM_IO_SECTOR_SIZE != 0)
     return g_strdup_printf ("the size of %s, %" PRIu64 " bytes, is not a "
                             "multiple of %d; change it with truncate(1), or "
                             "leave its end out with count=%" PRIu64,

@@ -188,7 +188,7 @@ refuses "log copy 'new'"         'same file|exists' \
         good.img log=new log=new init=clean
 refuses "log copy 'many1\.img'"  'too small.*remove' \
         good.img log=many1.img init=clean
-refuses 'log copy other\.img' 'no valid superblock.*not empty.*remove' \
+refuses 'log copy other\.img' 'no valid superblock.*not empty.*move this one away' \
         good.img log=other.img init=clean
 refuses "log copy 'read-only\.img'" 'writable' \
         good.img log=read-only.img init=clean

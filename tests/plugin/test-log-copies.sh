@@ -79,8 +79,8 @@ for file in a.img.dmlog b.img.dmlog; do
   cp $file away
   dd if=/dev/urandom of=$file bs=4096 count=3 conv=notrunc status=none
 done
-refused_mirror 'log copy .*(superblock|valid).*remove' a.img b.img
-refused_mirror 'log copy .*(superblock|valid).*remove' a.img b.img init=sync
+refused_mirror 'log copy .*(superblock|valid).*move.* away' a.img b.img
+refused_mirror 'log copy .*(superblock|valid).*move.* away' a.img b.img init=sync
 mv away/*.dmlog .
 start_mirror a.img b.img
 stop_server

@@ -122,7 +122,7 @@ recorded_in "${parts[@]}"
 # Nobody is told to remove a file that holds a region.
 make_regions 1T c.img
 refused_mirror 'too small.* 8000 sectors.*at least 9376; give it more room' \
-               c.img,sector=8000 log=c.img,count=8000 init=clean
+               c.img,sector=8000 log=c.img,count=8000 init=clean chunk=2M
 ! grep remove refused.log || die "the region would be removed with it"
 
 # The volume grows as far as there is room, and the user is told how to go on.
@@ -130,7 +130,8 @@ make_regions 1T c.img d.img
 make_regions 5000192 small.log
 start_mirror c.img d.img log=small.log init=clean
 truncate -s 2T c.img d.img
-dmioctl grow
+dmioctl grow 2> error.text
+grep 'stays smaller than its regions' error.text
 [ "$(status .size)" -eq $(( 17 * 32000 << 21 )) ]
 logged 'stays smaller than its regions: its log has room for .*init=sync.* 9376 sectors'
 ! dmioctl grow 2> error.text || die "it grows beyond its log"

@@ -27,7 +27,7 @@ test_r12_something_else (void)
   logs_make (&f, 2);
   fill (mock_data (f.where[0].bdev), 4 * LOG_BLOCK, 1);
   logs_refused (&f, 1, "log copy copy-a: it has no valid superblock and is not "
-                "empty; *remove*");
+                "empty; *move this one away*");
   logs_load (&f, 3);
   log_lines_await_one ("log copy copy-a: it has no valid superblock; it will be "
                     "written anew", 1);
@@ -86,7 +86,7 @@ test_r12_other_mirror (void)
   other = logs_new (1, &f.copies[1], LEGS, all_in_sync, &error);
   logs_refused (&f, 3, "log copies copy-? and copy-? are of different mirrors, "
                 "*-*-4*-*-* and *-*-4*-*-*; leave out or "
-                "remove the one that does not belong here");
+                "move away the one that does not belong here");
   dm_log_free (other);
   logs_close (&f);
 }
@@ -104,7 +104,7 @@ test_r12_other_geometry (void)
   super.chunk *= 2;
   log_encode_super (copy_block (&f, 1, 0), &super, checksum);
   logs_refused (&f, 3, "log copies copy-* are of one mirror, but say different "
-                "things of the volume: *; remove the wrong one");
+                "things of the volume: *; leave out or move away the wrong one");
 
   /* Values that no log can have. */
   super.chunk = 100;

@@ -203,7 +203,7 @@ test_s2_too_old (void)
   g_assert_cmpuint (copy_super (&f, 0).generation, ==, LOG_HISTORY + 2);
   g_assert_cmpuint (copy_super (&f, 0).num_history, ==, LOG_HISTORY);
   logs_refused (&f, 3, "log copy copy-b is so much older than copy-a that *; "
-                "if it does not, remove it");
+                "if it does not, leave it out or move it away");
   logs_close (&f);
 }
 
