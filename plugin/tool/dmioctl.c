@@ -59,7 +59,7 @@ set_timeout (const char *name, const char *text, void *unused, GError **error)
   double seconds = g_strtod (text, &end);
 
   if (end != text && *end == '\0' && errno != ERANGE && seconds >= 0)
-    options.timeout = MIN (seconds, FOREVER);
+    options.timeout = seconds < INT32_MAX ? seconds : FOREVER; /* json-glib writes 1e20 wrongly */
   else if (why == NULL)
     options.timeout = (double) usec / G_USEC_PER_SEC;
   else {
@@ -156,7 +156,7 @@ static const GOptionEntry scrub_options[] = {
     "The same; where no leg has the checksum, this one is right", "LEG" },
   { "wait", 0, 0, G_OPTION_ARG_NONE, &options.wait,
     "Wait for its end; the exit status is 2 if damage is left", NULL },
-  { "timeout", 0, 0, G_OPTION_ARG_DOUBLE, &options.timeout,
+  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
     "Wait no longer than that", "SECONDS" },
   G_OPTION_ENTRY_NULL
 };

@@ -125,7 +125,7 @@ unopen (void *server, struct io_region *region)
   net_close (server, machines + region->bdev->name[strlen (region->bdev->name) - 1] - '0');
 }
 
-static void
+static unsigned int
 find_copies (void *server)
 {
   struct server *s = server;
@@ -137,6 +137,7 @@ find_copies (void *server)
       copy = copy_of (s, i);
       dm_log_add_copy (s->log, &copy);
     }
+  return 0;                     /* with a majority the log knows how many are missing */
 }
 
 static struct dm_log *
