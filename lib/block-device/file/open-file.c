@@ -15,15 +15,24 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "block-device/block-device.h"
 #include "block-device/file/file-lock.h"
 #include "block-device/file/open-file.h"
+
+/* How long to wait for another program to give up its lease on a file (fcntl(2)).  By default the
+ * kernel takes it away after 45 seconds.
+ */
+#define LEASE_NSEC (50 * NSEC_PER_SEC)
+#define LEASE_POLL_USEC 5000
 
 static pthread_mutex_t open_files_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct open_file *open_files;
@@ -35,6 +44,7 @@ hint_for (int err)
   case ENOENT: return "; check the name";
   case EBUSY: return "; it, or a part of it, is mounted or open elsewhere";
   case EACCES: return "; the user of this process needs access to it";
+  case EWOULDBLOCK: return "; another program, such as a file server, does not give up its lease on it";
   default: return "";
   }
 }
@@ -65,26 +75,53 @@ is_same (const struct stat *a, const struct stat *b)
     a->st_rdev == b->st_rdev;
 }
 
+/* O_NONBLOCK, since PATH may have become a FIFO.  With it, open asks the holder of a lease to give
+ * that up, but does not wait.
+ */
 static int
-open_for (const char *path, int oflags, unsigned int flags, bool *read_only)
+open_bounded (const char *path, int oflags)
+{
+  uint64_t end = clock_now () + LEASE_NSEC;
+  int fd;
+
+  while ((fd = open (path, oflags | O_CLOEXEC | O_NOCTTY | O_NONBLOCK)) == -1 &&
+         errno == EWOULDBLOCK && clock_now () < end)
+    g_usleep (LEASE_POLL_USEC);
+  return fd;
+}
+
+/* Linux lets a read-only block device be opened for writing, and refuses only the writes. */
+static int
+open_to_write (const char *path, const struct stat *st, int oflags)
+{
+  int fd = open_bounded (path, oflags | O_RDWR), read_only = 0;
+
+  if (fd == -1 || !S_ISBLK (st->st_mode) || ioctl (fd, BLKROGET, &read_only) == -1 || !read_only)
+    return fd;
+  close (fd);
+  errno = EROFS;
+  return -1;
+}
+
+static int
+open_for (const char *path, const struct stat *st, int oflags, unsigned int flags, bool *read_only)
 {
   int fd = -1;
 
-  oflags |= O_CLOEXEC | O_NOCTTY | O_NONBLOCK;
   if (!(flags & DM_BDEV_READ_ONLY)) {
-    fd = open (path, oflags | O_RDWR);
+    fd = open_to_write (path, st, oflags);
     if (fd == -1 && errno != EACCES && errno != EPERM && errno != EROFS)
       return -1;
   }
   *read_only = fd == -1;
-  return fd != -1 ? fd : open (path, oflags | O_RDONLY);
+  return fd != -1 ? fd : open_bounded (path, oflags | O_RDONLY);
 }
 
 int
 open_file_open (const char *path, const struct stat *st, int oflags,
                 unsigned int flags, bool *read_only, char **error)
 {
-  int fd = open_for (path, oflags, flags, read_only);
+  int fd = open_for (path, st, oflags, flags, read_only);
   struct stat now;
 
   if (fd == -1 && oflags & O_DIRECT && errno == EINVAL)
@@ -195,8 +232,12 @@ open_file_get (const char *path, const struct stat *st, unsigned int flags,
                char **error)
 {
   struct open_file *f;
-  int err;
+  bool read_only;
+  int err, fd = -1;
 
+  /* Wait for the end of a lease without the lock.  While FD is open nobody gets a new one. */
+  if (S_ISREG (st->st_mode) && (fd = open_file_open (path, st, 0, flags, &read_only, error)) == -1)
+    return NULL;
   pthread_mutex_lock (&open_files_lock);
   f = find_same (st);
   if (f == NULL)
@@ -210,6 +251,8 @@ open_file_get (const char *path, const struct stat *st, unsigned int flags,
   }
   err = errno;
   pthread_mutex_unlock (&open_files_lock);
+  if (fd != -1)
+    close (fd);
   errno = err;
   return f;
 }

@@ -74,8 +74,9 @@ extern int open_file_renew (struct open_file *file, const char *path,
 extern void open_file_failed (const char *path, char **error);
 extern void open_file_no_direct (const char *path, char **error);
 
-/* Open PATH, for writing unless FLAGS or its permissions forbid that.  Returns a descriptor, or
- * -1 with errno and *ERROR set; also if PATH is not what ST describes any more.
+/* Open PATH, for writing unless FLAGS or its permissions forbid that, or it is a read-only block
+ * device.  Waits, for less than a minute, until another program has given up its lease.  Returns a
+ * descriptor, or -1 with errno and *ERROR set; also if PATH is not what ST describes any more.
  */
 extern int open_file_open (const char *path, const struct stat *st,
                            int oflags, unsigned int flags, bool *read_only,
