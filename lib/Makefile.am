@@ -61,6 +61,7 @@ libdmio_core_la_SOURCES = \
 	block-device/file/storage.h \
 	block-device/nbd/block-device-nbd.c \
 	block-device/nbd/block-device-nbd.h \
+	block-device/nbd/nbd-abilities.c \
 	block-device/nbd/nbd-bdev.h \
 	block-device/nbd/nbd-commands.c \
 	block-device/nbd/nbd-connect.c \

@@ -190,6 +190,7 @@ struct block_device {
    */
   bool failed;
   bool released;                /* atomic: see bdev_release */
+  bool cannot_flush;            /* atomic: see bdev_cannot_flush */
 
   /* atomic: does punch work?  NOT_TRIED until somebody needs to know, so that a device that is
    * opened and then refused is not touched.
@@ -257,6 +258,15 @@ static inline bool
 bdev_is_away (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev->offline, __ATOMIC_RELAXED) || __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED);
+}
+
+/* True while the device is writable and its server offers neither flush nor FUA, so that nothing
+ * makes a write durable.  Of a server that is away, what it last offered counts.  Does not wait.
+ */
+static inline bool
+bdev_cannot_flush (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev->cannot_flush, __ATOMIC_RELAXED);
 }
 
 static inline bool

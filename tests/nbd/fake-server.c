@@ -64,7 +64,8 @@ struct fake_server {
   pthread_cond_t changed;
   struct fake_server_options options;
   unsigned char *data;
-  bool stop, accept, gate_closed;
+  bool stop, accept, gate_closed, enforces_maximum;
+  struct timeval idle;          /* after which a connection is ended; 0: never */
   struct connection *connections[MAX_CONNECTIONS];
   unsigned int attempts, ready; /* the first is the number of the above */
   struct fake_server_fault faults[SERVER_MAX_FAULTS];
@@ -285,6 +286,8 @@ op_of (const struct connection *c, const struct request *r)
   if (1U << r->type == SERVER_STATUS && r->offset == 0 &&
       r->length == block && r->flags == SERVER_REQ_ONE)
     return SERVER_PROBE;
+  if (1U << r->type == SERVER_READ && r->offset == 0 && r->length == block && !c->meta_context)
+    return SERVER_PROBE;
   return 1U << r->type;
 }
 
@@ -361,8 +364,8 @@ add_read (struct connection *c, GByteArray *to, const struct request *request,
 static void
 add_status (struct connection *c, GByteArray *to, const struct request *r)
 {
-  static const struct fake_server_extent data[] = { { SECTOR, 0 }, { 0, 0 } };
-  const struct fake_server_extent *e = op_of (c, r) == SERVER_PROBE ?
+  const struct fake_server_extent data[] = { { r->offset + r->length, 0 }, { 0, 0 } };
+  const struct fake_server_extent *e = op_of (c, r) == SERVER_PROBE || c->server->extents == NULL ?
     data : c->server->extents;
   g_autoptr (GByteArray) list = g_byte_array_new ();
   uint64_t end = 0, at = r->offset;
@@ -467,6 +470,14 @@ serve (struct connection *c, const struct request *r,
   bytes = g_byte_array_new ();
   if (fault->what == SERVER_SAYS_ERROR)
     add_error (c, bytes, r, fault->error);
+  else if (c->server->enforces_maximum && r->length > c->options.max_block)
+    add_error (c, bytes, r, EOVERFLOW);
+  else if (r->flags & SERVER_FAST_ZERO &&
+           (fault->what == SERVER_REFUSES_FAST || fault->what == SERVER_REFUSES_FAST_HALFWAY)) {
+    if (fault->what == SERVER_REFUSES_FAST_HALFWAY)
+      memset (c->server->data + r->offset, 0, r->length / 2);
+    add_error (c, bytes, r, ENOTSUP);
+  }
   else
     add_answer (c, bytes, r, payload, fault->what == SERVER_SAYS_HALF);
   if (fault->what == SERVER_SAYS_NOTHING) {
@@ -513,7 +524,8 @@ next_request (struct connection *c)
   if (go_on) {
     check_request (c, &r);
     record (c, &r);
-    while (s->gate_closed && !s->stop)
+    while (s->gate_closed && !s->stop &&
+           !(op_of (c, &r) == SERVER_PROBE && c->options.flags & SERVER_CAN_MULTI_CONN))
       pthread_cond_wait (&s->changed, &s->lock);
     go_on = serve (c, &r, payload);
   }
@@ -545,6 +557,7 @@ begin_connection (struct fake_server *s, int fd)
     .server = s, .index = s->attempts, .fd = fd, .options = s->options,
   };
   s->connections[s->attempts++] = c;
+  g_assert_cmpint (setsockopt (fd, SOL_SOCKET, SO_RCVTIMEO, &s->idle, sizeof s->idle), ==, 0);
   if (s->stop || !s->accept)
     shutdown (fd, SHUT_RDWR);
   g_assert_cmpint (pthread_create (&c->thread, NULL, serve_connection, c),
@@ -615,6 +628,22 @@ fake_server_stop (struct fake_server *s)
 /*----------------------------------------------------------------------
  * The test's side
  */
+
+void
+fake_server_enforce_maximum (struct fake_server *s)
+{
+  pthread_mutex_lock (&s->lock);
+  s->enforces_maximum = true;
+  pthread_mutex_unlock (&s->lock);
+}
+
+void
+fake_server_end_idle (struct fake_server *s, unsigned int seconds)
+{
+  pthread_mutex_lock (&s->lock);
+  s->idle.tv_sec = seconds;
+  pthread_mutex_unlock (&s->lock);
+}
 
 void
 fake_server_set_options (struct fake_server *s,

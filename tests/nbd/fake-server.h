@@ -29,7 +29,8 @@ enum {
   SERVER_CACHE = 1 << 5,
   SERVER_ZERO = 1 << 6,
   SERVER_STATUS = 1 << 7,
-  SERVER_PROBE = 1 << 8,        /* block status that asks if it is there */
+  SERVER_PROBE = 1 << 8,        /* asks if it is there: block status of the first block, or
+                                 * without block status a read of that */
   SERVER_CHANGES = SERVER_WRITE | SERVER_TRIM | SERVER_ZERO,
   SERVER_ANY = 0xff & ~SERVER_DISCONNECT,
 };
@@ -76,6 +77,8 @@ enum fake_server_misdeed {
   SERVER_HANGS_UP_FIRST,        /* and does it SERVER_LATE_US later */
   SERVER_SAYS_GARBAGE,
   SERVER_SAYS_HALF,             /* of a structured read; calls that all */
+  SERVER_REFUSES_FAST,          /* a fast zero, without doing it; other commands are done */
+  SERVER_REFUSES_FAST_HALFWAY,  /* the same, having done the first half */
 };
 struct fake_server_fault {
   unsigned int ops;
@@ -108,6 +111,10 @@ extern struct fake_server *fake_server_start (const char *socket,
                                               options);
 extern void fake_server_stop (struct fake_server *server);
 
+/* Answer EOVERFLOW to all commands above max_block, also to those without data. */
+extern void fake_server_enforce_maximum (struct fake_server *server);
+/* End the connections made from now on when nothing has come over them for so long. */
+extern void fake_server_end_idle (struct fake_server *server, unsigned int seconds);
 /* For connections from now on. */
 extern void fake_server_set_options (struct fake_server *server,
                                      const struct fake_server_options *options);
@@ -125,9 +132,11 @@ extern void fake_server_fault (struct fake_server *server,
 extern void fake_server_clear_faults (struct fake_server *server);
 /* Keep the next N replies, and then give them in reverse order. */
 extern void fake_server_reverse (struct fake_server *server, unsigned int n);
-/* Until it is opened again, nothing that arrives is done or answered. */
+/* Until it is opened again, nothing that arrives is done or answered.  With several connections
+ * probes are, or they would hold up what comes later over a spare one.
+ */
 extern void fake_server_close_gate (struct fake_server *server, bool closed);
-/* EXTENTS must live on; the last has length 0. */
+/* EXTENTS must live on; the last has length 0.  Without any, all is data. */
 extern void fake_server_set_extents (struct fake_server *server,
                                      const struct fake_server_extent *extents);
 

@@ -23,16 +23,11 @@ test_zeroes (struct nbd *f, gconstpointer unused)
     { DM_IO_WRITE_ZEROES, DM_IO_FUA, SERVER_FUA },
     { DM_IO_WRITE_ZEROES, DM_IO_NO_UNMAP | DM_IO_FUA,
       SERVER_NO_HOLE | SERVER_FUA },
-    { DM_IO_DISCARD, 0, 0 },
-    { DM_IO_DISCARD, DM_IO_FUA, SERVER_FUA },
   };
-  struct fake_server_options options = ordinary;
   struct fake_server_event event;
   unsigned int i;
 
-  options.min_block = 512;
-  options.max_block = 1024;     /* of reads and writes only */
-  start (f, &options);
+  start (f, &ordinary);
   g_assert_true (bdev_can_punch (f->bdev));
   for (i = 0; i < G_N_ELEMENTS (cases); i++) {
     memcpy (fake_server_data (f->server), data, SIZE);

@@ -157,27 +157,15 @@ keep_reading (struct nbd *f, gint64 usec)
   return longest;
 }
 
-/* Not while there is something to do, nor if it would be a read: a server
- * without block status is left alone.
- */
+/* Not while there is something to do. */
 static void
 test_no_probe (struct nbd *f, gconstpointer unused)
 {
-  struct fake_server_options options = ordinary;
-
   start (f, &ordinary);
   if (keep_reading (f, 2 * PROBE_US) < PROBE_US / 2)
     g_assert_cmpuint (fake_server_count (f->server, SERVER_PROBE), ==, 0);
   else
     g_test_message ("the machine is too busy to tell");
-  stop (f);
-
-  options.structured = false;
-  start (f, &options);
-  g_assert_cmpint (bdev_activate (f->bdev), ==, 0);
-  g_usleep (2 * PROBE_US);
-  g_assert_cmpuint (fake_server_count (f->server, SERVER_ANY | SERVER_PROBE),
-                    ==, 0);
 }
 
 /* It is closed, or has to rest, while it asks. */

@@ -475,12 +475,7 @@ test_changed_server (struct nbd *f, gconstpointer unused)
     { SIZE + SECTOR, SERVER_CAN_ALL, 0, 0, true },
     { SIZE - SECTOR, SERVER_CAN_ALL, 0, 0, true },
     { SIZE, SERVER_CAN_ALL | SERVER_READ_ONLY, 0, 0, true },
-    { SIZE, SERVER_CAN_ALL & ~SERVER_CAN_FUA, 0, 0, true },
-    { SIZE, SERVER_CAN_ALL & ~SERVER_CAN_FLUSH, 0, 0, true },
-    { SIZE, SERVER_CAN_ALL & ~SERVER_CAN_ZERO, 0, 0, true },
-    { SIZE, SERVER_CAN_ALL & ~SERVER_CAN_FAST_ZERO, 0, 0, true },
     { SIZE, SERVER_CAN_ALL, 4096, 8192, true },
-    { SIZE, SERVER_CAN_ALL, 512, 4096, true },
   };
   unsigned int i;
 

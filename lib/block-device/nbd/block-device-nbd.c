@@ -145,7 +145,7 @@ wait_for_events (struct nbdev *nbd)
 static bool
 has_to_run (const struct nbdev *nbd)
 {
-  return !nbd->stop || nbd->probing;
+  return !nbd->stop || nbd->probing != 0;
 }
 
 /* What is done before wait_for_events can end the last probe, when the wake-up for stop has been read
@@ -329,13 +329,6 @@ nbdev_flush_again (struct block_device *bdev)
  * Terms
  */
 
-static void
-set_writable (struct nbdev *nbd, bool writable)
-{
-  nbd->common.read_only = !writable;
-  nbd->common.can_punch = writable && nbd->export.can_zero && nbd->export.can_fast_zero ? CAN_PUNCH : CANNOT_PUNCH;
-}
-
 /* Returns 0 if the server has taken the term of CLAIM; else an errno, positive, and a message. */
 static int
 check_claimed (struct nbdev *nbd, const struct term_claim *claim, const struct nbdev_export *export, char **error)
@@ -371,8 +364,8 @@ nbdev_claim (struct block_device *bdev, const struct term_claim *claim, char **e
     return -err;
   nbd->claim = claim;
   nbd->export = nbd->connections.export;
-  nbd->broken = bdev->offline = false;
-  set_writable (nbd, true);
+  nbd->broken = bdev->offline = bdev->read_only = false;
+  nbdev_take_abilities (nbd);
   return 0;
 }
 
@@ -491,10 +484,8 @@ init_common (struct nbdev *nbd, const char *name, unsigned int flags)
     nbd->common.late = nbd->timeout * NSEC_PER_SEC;
   nbd->common.block_size = export->block_size;
   nbd->common.rotational = export->rotational;
-  set_writable (nbd, !export->read_only && !(flags & DM_BDEV_READ_ONLY));
-  if (!export->can_flush && !nbd->common.read_only)
-    g_warning ("%s: the server has no flush command: what it has "
-               "acknowledged counts as durable", name);
+  nbd->common.read_only = export->read_only || flags & DM_BDEV_READ_ONLY;
+  nbdev_take_abilities (nbd);
   return 0;
 }
 

@@ -10,6 +10,7 @@
  * nbd-connect.c         makes connections
  * nbd-disconnect.c      watches connections that were given up until the server has ended them
  * nbd-terms.c           names the term to a leg server, and finds out if another has taken over
+ * nbd-abilities.c       takes note of what the server offers, with each new connection
  * nbd-losses.c          notes from the ends of commands which changes may be lost
  * nbd-commands.c        turns operations into commands
  * nbd-waited.c          block status and prefetch, whose callers wait
@@ -35,8 +36,13 @@
 /* Delay before the first attempt to connect again, once a command has succeeded. */
 #define NBD_FIRST_DELAY (NSEC_PER_SEC / 10)
 
-/* A server that was sent no command for this long is probed, see nbdev_probe. */
+/* A connection over which no command was sent for this long is probed, see nbdev_probe. */
 #define NBD_PROBE_NSEC NSEC_PER_SEC
+
+#define NBD_SUPERSEDED "its server obeys a higher term"
+
+/* In io->flags of NBD_OP_EXTENTS: ask about no more than the server's maximum of a command. */
+#define NBD_WITHIN_MAXIMUM (1U << 16)
 
 /* Values of io->op in addition to those of dm-io, used with struct nbdev_waited. */
 #define NBD_OP_EXTENTS ((enum dm_io_op) (DM_IO_WRITE_ZEROES + 1))
@@ -89,7 +95,8 @@ struct nbdev {
   char *export_name;            /* from nbdev_export_of_uri */
   unsigned int timeout;         /* seconds */
   struct nbdev *next_open;      /* owned by open_lock */
-  struct nbdev_export export;   /* what the server said when the device was opened or claimed */
+  struct nbdev_export export;   /* what the server said when the device was opened or claimed; but
+                                 * export.can is of the last connections, and lock owns it */
   const struct term_claim *claim; /* of a leg server, once it obeys that; else NULL */
   int wake_fd;                  /* an eventfd that wakes the owner thread from poll */
   pthread_t thread;             /* the owner thread */
@@ -115,10 +122,11 @@ struct nbdev {
   struct nbdev_command_list held; /* flushes that have succeeded, see nbdev_release_held */
   struct bdev_io *waiting, **waiting_end; /* operations that wait for a command or memory */
   uint64_t retry_at;            /* clock_now when to look for memory again; or 0 */
-  uint64_t sent_at;             /* clock_now when the last command was sent */
-  bool probing;                 /* the next field is under way */
-  struct nbdev_waited probe;    /* see nbdev_probe */
-  struct bdev_extent probe_extent; /* the answer to the probe; never read */
+  uint64_t sent_at[NBD_CONNECTIONS]; /* clock_now when the last command was sent over each */
+  unsigned int probing;         /* bit set: these of the next field are under way */
+  struct nbdev_waited probes[NBD_CONNECTIONS]; /* see nbdev_probe */
+  struct bdev_extent probe_extent; /* the answers to probes; never read */
+  unsigned char probe_block[DM_IO_PAGE_SIZE];
   bool broken;                  /* a connection has failed: all are given up soon */
   int error;                    /* the errno with which it failed; or 0 */
   char *why;                    /* the reason for the log; or NULL */
@@ -204,11 +212,12 @@ extern void nbdev_set_broken (struct nbdev *nbd, int error);
 extern void nbdev_abandon_commands (struct nbdev *nbd, int error);
 
 /* Find out on an idle connection that the server has gone, hangs or is shutting down: on a busy one
- * the commands show that.  nbdev_probe asks for the block status of the first block, and does not
- * wait for the answer.  nbdev_probe_at: when to do that (clock_now); UINT64_MAX: not now.
+ * the commands show that.  This also keeps a proxy or firewall from ending the connection.
+ * nbdev_probe asks for the block status of the first block, or else reads it, and does not wait for
+ * the answers.  nbdev_probe_at: when to do that (clock_now); UINT64_MAX: not now.
  */
 extern uint64_t nbdev_probe_at (const struct nbdev *nbd);
-extern void nbdev_probe (struct nbdev *nbd);
+extern void nbdev_probe (struct nbdev *nbd, uint64_t now);
 
 /* Do not do what is left of the operation: it ends with ERROR, unless it has failed before. */
 extern void nbdev_drop_rest (struct bdev_io *io, int error);
@@ -256,6 +265,19 @@ extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, str
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
 /* The same, but ask the server for that, and wait a short time for its answer. */
 extern bool nbdev_ask_if_superseded (struct nbdev *nbd);
+
+/*----------------------------------------------------------------------
+ * nbd-abilities.c
+ */
+
+/* NULL if new connections to this export can take the place of the old ones; else why not.  Needs
+ * no lock.
+ */
+extern const char *nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export);
+/* Use what the server of nbd->connections offers from now on.  Called with nbd->lock held, or when
+ * no other thread uses the device.
+ */
+extern void nbdev_take_abilities (struct nbdev *nbd);
 
 /*----------------------------------------------------------------------
  * nbd-losses.c: called with nbd->lock held

@@ -11,6 +11,9 @@
  * for each other; the next stage begins when all have ended.  nbd-losses.c notes
  * what their answers mean for other writes.
  *
+ * A server that has FUA but no flush gets FUA with every change, so that a flush
+ * has nothing left to do.
+ *
  * nbd->lock is held in all functions.
  */
 
@@ -28,11 +31,6 @@
  * as servers usually work on at a time.
  */
 #define CONNECTION_COMMANDS 16
-
-/* The most bytes of a zero or cache command: few enough that a server can be
- * expected to do it within the timeout.
- */
-#define MAX_SPAN (64 * 1024 * 1024)
 
 /* No further read or write is sent while reads and writes of so many bytes are in
  * flight.  The timeout of a command runs from when it is sent, and within it a slow
@@ -109,6 +107,15 @@ command_ended (void *user_data, int *error)
   return c->remembered ? 0 : 1;
 }
 
+/* If the operation is a probe, the connection for which it is; else -1. */
+static int
+probed_by (const struct nbdev *nbd, const struct bdev_io *io)
+{
+  uintptr_t offset = (uintptr_t) io - (uintptr_t) nbd->probes;
+
+  return offset < sizeof nbd->probes ? (int) (offset / sizeof nbd->probes[0]) : -1;
+}
+
 /* Choose the first connection with fewer than CONNECTION_COMMANDS in flight, since
  * one busy connection costs both sides less for each command than several idle
  * ones; if there is none, the least busy.
@@ -132,13 +139,14 @@ static struct nbdev_command *
 new_command (struct nbdev *nbd, struct bdev_io *io)
 {
   struct nbdev_command *c = nbdev_list_take_first (&nbd->free);
+  int probed = probed_by (nbd, io);
 
   if (c == NULL)
     return NULL;
   c->io = io;
-  c->connection = choose_connection (nbd);
-  nbd->sent_at = clock_now ();
-  c->deadline = nbd->sent_at + nbd->timeout * NSEC_PER_SEC;
+  c->connection = probed >= 0 ? (unsigned int) probed : choose_connection (nbd);
+  nbd->sent_at[c->connection] = clock_now ();
+  c->deadline = nbd->sent_at[c->connection] + nbd->timeout * NSEC_PER_SEC;
   c->flush = c->fua = c->durable = c->remembered = false;
   c->length = 0;
   c->bounced = NULL;
@@ -265,7 +273,7 @@ send_flush (struct nbdev *nbd, struct bdev_io *io)
     io->error = nbd->flush_error;
     return true;
   }
-  if (!nbd->export.can_flush)
+  if (!nbd->export.can.flush)
     return true;
   c = new_command (nbd, io);
   if (c == NULL)
@@ -277,16 +285,18 @@ send_flush (struct nbdev *nbd, struct bdev_io *io)
   return sent (nbd, c, nbd_aio_flush (handle_of (c), completion_of (c), 0));
 }
 
-/* How many bytes of the operation, which is no read or write, one command can do. */
+/* How many bytes of the operation, which is no read or write, one command can do.  A
+ * server may hold commands without data to its maximum, too.
+ */
 static size_t
 span_of (const struct nbdev *nbd, const struct bdev_io *io)
 {
-  bool by_hand = nbdev_changes_data (io) && !nbd->export.can_zero;
+  bool by_hand = nbdev_changes_data (io) && !nbd->export.can.zero;
 
   if (io->op == NBD_OP_EXTENTS)
     return io->length;
-  return MIN (io->length, by_hand ?
-              MIN (sizeof zeroes, nbd->export.max_transfer) : MAX_SPAN);
+  return MIN (MIN (io->length, nbd->export.can.max_transfer),
+              by_hand ? sizeof zeroes : SIZE_MAX);
 }
 
 /* Choose the buffer of a read or write: as many whole blocks of the caller's memory
@@ -298,7 +308,7 @@ find_buffer (struct nbdev *nbd, struct nbdev_command *c)
   const struct bdev_io *io = c->io;
   struct iovec iov = { NULL, 0 };
 
-  memory_iovecs (&io->data, MIN (io->length, nbd->export.max_transfer),
+  memory_iovecs (&io->data, MIN (io->length, nbd->export.can.max_transfer),
                  &iov, 1);
   c->data = io->data;
   c->buffer = iov.iov_base;
@@ -339,7 +349,7 @@ call_libnbd (const struct nbdev *nbd, struct nbdev_command *c)
   case NBD_OP_PREFETCH:
     return nbd_aio_cache (h, c->length, io->offset, cb, 0);
   default:                      /* discard reads as zero too */
-    return nbd->export.can_zero ?
+    return nbd->export.can.zero ?
       nbd_aio_zero (h, c->length, io->offset, cb, fua | no_hole) :
       nbd_aio_pwrite (h, zeroes, c->length, io->offset, cb, fua);
   }
@@ -361,16 +371,17 @@ static bool
 send_data (struct nbdev *nbd, struct bdev_io *io)
 {
   bool transfer = io->op == DM_IO_READ || io->op == DM_IO_WRITE;
-  struct nbdev_command *c = transfer && nbd->bytes >= MAX_BYTES ? NULL :
-    new_command (nbd, io);
+  bool too_much = transfer && nbd->bytes >= MAX_BYTES && probed_by (nbd, io) < 0;
+  struct nbdev_command *c = too_much ? NULL : new_command (nbd, io);
   size_t length;
 
   if (c == NULL)
     return false;
-  c->fua = io->flags & DM_IO_FUA && nbd->export.can_fua;
+  c->fua = nbd->export.can.fua && nbdev_changes_data (io) &&
+    (io->flags & DM_IO_FUA || !nbd->export.can.flush);
   if (c->fua)
     c->number = ++nbd->flushes;
-  c->durable = c->fua || !nbd->export.can_flush;
+  c->durable = c->fua || !nbd->export.can.flush;
   c->length = span_of (nbd, io);
   if (transfer && !find_buffer (nbd, c)) {
     nbd->retry_at = clock_now () + NO_MEMORY_DELAY;
@@ -412,12 +423,30 @@ enter (struct nbdev *nbd, struct bdev_io *io, enum stage stage,
   return true;
 }
 
+/* Leave out of the operation what the server does not offer. */
+static void
+fit_to_server (const struct nbdev *nbd, struct bdev_io *io)
+{
+  const struct nbdev_abilities *can = &nbd->export.can;
+  struct nbdev_waited *w = (struct nbdev_waited *) io;
+
+  if (io->op == NBD_OP_PREFETCH && !can->cache)
+    io->length = 0;
+  else if (io->op == NBD_OP_EXTENTS && !can->block_status) {
+    w->extents[w->n++] = (struct bdev_extent) { .length = io->length };
+    io->length = 0;
+  }
+  else if (io->flags & NBD_WITHIN_MAXIMUM)
+    io->length = MIN (io->length, can->max_transfer);
+}
+
 /* Called when all commands of a stage have ended.  Returns what enter does. */
 static bool
 next_stage (struct nbdev *nbd, struct bdev_io *io)
 {
   switch ((enum stage) io->stage) {
   case BEGIN:
+    fit_to_server (nbd, io);
     return enter (nbd, io, PREFLUSH, io->op == DM_IO_FLUSH ||
                   io->flags & DM_IO_PREFLUSH);
   case PREFLUSH:
@@ -426,9 +455,18 @@ next_stage (struct nbdev *nbd, struct bdev_io *io)
     return enter (nbd, io, DATA, false);
   default:
     return enter (nbd, io, POSTFLUSH, nbdev_changes_data (io) &&
-                  io->flags & DM_IO_FUA && !nbd->export.can_fua &&
+                  io->flags & DM_IO_FUA && !nbd->export.can.fua &&
                   io->error == 0);
   }
+}
+
+/* Connections that wait for the device to be revived or examined have to be kept alive, too. */
+static bool
+may_send (const struct nbdev *nbd, const struct bdev_io *io)
+{
+  if (nbd->connections.n == 0)
+    return false;
+  return (!nbd->failed && (!nbd->common.returned || io->examines)) || probed_by (nbd, io) >= 0;
 }
 
 void
@@ -437,8 +475,7 @@ nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
   bool go_on = true;
 
   while (go_on) {
-    if ((nbd->connections.n == 0 || nbd->failed || (nbd->common.returned && !io->examines)) &&
-        io->stage != POSTFLUSH)
+    if (!may_send (nbd, io) && io->stage != POSTFLUSH)
       nbdev_drop_rest (io, nbd->failed ? EIO : ENOTCONN);
     if (io->stage == DATA && io->length > 0)
       go_on = send_data (nbd, io);
@@ -532,33 +569,59 @@ nbdev_abandon_commands (struct nbdev *nbd, int error)
  * Probes
  */
 
+/* When the connection is to be probed (clock_now); UINT64_MAX: not now. */
+static uint64_t
+probe_at (const struct nbdev *nbd, unsigned int i)
+{
+  if (nbd->stop || nbd->probing & 1U << i || nbd->in_flight[i] > 0 ||
+      nbd->export.size < nbd->export.block_size)
+    return UINT64_MAX;
+  return nbd->sent_at[i] + NBD_PROBE_NSEC;
+}
+
 uint64_t
 nbdev_probe_at (const struct nbdev *nbd)
 {
-  if (nbd->connections.n == 0 || nbd->failed || nbd->stop || nbd->probing ||
-      nbd->flying.first != NULL || !nbd->export.can_block_status)
-    return UINT64_MAX;
-  return nbd->sent_at + NBD_PROBE_NSEC;
+  uint64_t at = UINT64_MAX;
+  unsigned int i;
+
+  for (i = 0; i < nbd->connections.n; i++)
+    at = MIN (at, probe_at (nbd, i));
+  return at;
 }
 
 static void
 probe_done (struct bdev_io *io, int error)
 {
-  ((struct nbdev *) io->bdev)->probing = false;
+  struct nbdev *nbd = (struct nbdev *) io->bdev;
+
+  nbd->probing &= ~(1U << probed_by (nbd, io));
 }
 
-void
-nbdev_probe (struct nbdev *nbd)
+static void
+probe (struct nbdev *nbd, unsigned int i)
 {
-  nbd->probing = true;
-  nbd->probe = (struct nbdev_waited) {
+  nbd->probing |= 1U << i;
+  nbd->probes[i] = (struct nbdev_waited) {
     .io = {
-      .bdev = &nbd->common, .op = NBD_OP_EXTENTS,
+      .bdev = &nbd->common, .op = nbd->export.can.block_status ? NBD_OP_EXTENTS : DM_IO_READ,
       .length = nbd->export.block_size, .done = probe_done,
+      .data = { .type = DM_IO_VM, .at.vm = nbd->probe_block },
     },
     .extents = &nbd->probe_extent, .max = 1,
   };
-  nbdev_run_io (nbd, &nbd->probe.io);
+  nbdev_run_io (nbd, &nbd->probes[i].io);
+}
+
+/* Those that are nearly due come along, so that an idle device wakes once for all. */
+void
+nbdev_probe (struct nbdev *nbd, uint64_t now)
+{
+  unsigned int i;
+
+  for (i = 0; i < nbd->connections.n; i++)
+    if (probe_at (nbd, i) <= now + NBD_PROBE_NSEC / 2)
+      probe (nbd, i);
 }
 
 void

@@ -39,7 +39,7 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-io.h"
 
-/* Bytes of a read or write that a server has to support if it names no maximum. */
+/* Bytes of a command that a server has to support if it names no maximum. */
 #define MAX_TRANSFER (32 * 1024 * 1024)
 /* The largest minimum block size that is accepted: a bounce page holds one block. */
 #define MAX_BLOCK_SIZE DM_IO_PAGE_SIZE
@@ -260,17 +260,17 @@ describe (struct nbd_handle *nbd, struct nbdev_export *export)
   *export = (struct nbdev_export) {
     .size = size,
     .block_size = min,
-    .max_transfer = max - max % min,
+    .can.max_transfer = max - max % min,
     .read_only = nbd_is_read_only (nbd) > 0,
     .rotational = nbd_is_rotational (nbd) > 0,
-    .can_flush = nbd_can_flush (nbd) > 0,
-    .can_fua = nbd_can_fua (nbd) > 0,
-    .can_zero = nbd_can_zero (nbd) > 0,
-    .can_fast_zero = nbd_can_fast_zero (nbd) > 0,
-    .can_cache = nbd_can_cache (nbd) > 0,
-    .can_block_status =
+    .can.flush = nbd_can_flush (nbd) > 0,
+    .can.fua = nbd_can_fua (nbd) > 0,
+    .can.zero = nbd_can_zero (nbd) > 0,
+    .can.fast_zero = nbd_can_fast_zero (nbd) > 0,
+    .can.cache = nbd_can_cache (nbd) > 0,
+    .can.block_status =
       nbd_can_meta_context (nbd, LIBNBD_CONTEXT_BASE_ALLOCATION) > 0,
-    .can_multi_conn = nbd_can_multi_conn (nbd) > 0,
+    .can.multi_conn = nbd_can_multi_conn (nbd) > 0,
   };
   recognise_leg_server (nbd, export);
   return NULL;
@@ -283,7 +283,7 @@ connect_others (struct nbdev_attempt *a)
   struct nbdev_connections *c = &a->connections;
   struct nbdev_export export;
 
-  while (c->export.can_multi_conn && c->n < NBD_CONNECTIONS) {
+  while (c->export.can.multi_conn && c->n < NBD_CONNECTIONS) {
     if (!connect_one (a))
       break;
     if (describe (c->nbd[c->n - 1], &export) != NULL ||

@@ -63,12 +63,12 @@ bool
 nbdev_same_export (const struct nbdev_export *a, const struct nbdev_export *b)
 {
   return a->size == b->size && a->block_size == b->block_size &&
-    a->max_transfer == b->max_transfer && a->read_only == b->read_only &&
-    a->can_flush == b->can_flush && a->can_fua == b->can_fua &&
-    a->can_zero == b->can_zero && a->can_fast_zero == b->can_fast_zero &&
-    a->can_cache == b->can_cache &&
-    a->can_block_status == b->can_block_status &&
-    a->can_multi_conn == b->can_multi_conn && a->is_leg_server == b->is_leg_server;
+    a->can.max_transfer == b->can.max_transfer && a->read_only == b->read_only &&
+    a->can.flush == b->can.flush && a->can.fua == b->can.fua &&
+    a->can.zero == b->can.zero && a->can.fast_zero == b->can.fast_zero &&
+    a->can.cache == b->can.cache &&
+    a->can.block_status == b->can.block_status &&
+    a->can.multi_conn == b->can.multi_conn && a->is_leg_server == b->is_leg_server;
 }
 
 void

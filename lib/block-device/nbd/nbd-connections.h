@@ -16,15 +16,20 @@
 
 #include "block-device/term.h"
 
+/* What a server offers. */
+struct nbdev_abilities {
+  uint32_t max_transfer;        /* bytes of a command */
+  bool flush, fua, zero, fast_zero, cache;
+  bool block_status;            /* with base:allocation */
+  bool multi_conn;
+};
+
 /* What the server says about the export. */
 struct nbdev_export {
   uint64_t size;                /* bytes */
   unsigned int block_size;      /* of requests, at least a sector */
-  uint32_t max_transfer;        /* bytes of a read or a write */
   bool read_only, rotational;
-  bool can_flush, can_fua, can_zero, can_fast_zero, can_cache;
-  bool can_block_status;        /* with base:allocation */
-  bool can_multi_conn;
+  struct nbdev_abilities can;
   bool is_leg_server;           /* then: */
   struct term_report report;
 };
@@ -35,7 +40,7 @@ extern bool nbdev_same_export (const struct nbdev_export *a,
 
 /* All connections to one export.  Each shows the same export, and any can be
  * used for any command.  There is more than one only if the server allows that
- * (can_multi_conn).
+ * (can.multi_conn).
  */
 #define NBD_CONNECTIONS 4
 struct nbdev_connections {

@@ -54,8 +54,6 @@
 /* How long to go on reading answers after the deadline of a command, see is_overdue. */
 #define LATE_NSEC (NSEC_PER_SEC / 4)
 
-#define SUPERSEDED "its server obeys a higher term"
-
 /*----------------------------------------------------------------------
  * Losing the connections
  */
@@ -169,7 +167,7 @@ look_into_shutdown (struct nbdev *nbd)
   for (i = 0; i < nbd->connections.n; i++)
     shutdown (nbd->connections.fds[i], SHUT_WR);
   if (nbdev_ask_if_superseded (nbd))
-    fail_for_good (nbd, SUPERSEDED);
+    fail_for_good (nbd, NBD_SUPERSEDED);
 }
 
 /* Give up all connections: one has failed, or a command is LATE. */
@@ -249,15 +247,16 @@ static void
 take_connections (struct nbdev *nbd,
                   struct nbdev_connections *connections)
 {
-  bool superseded = nbdev_is_superseded (nbd, &connections->export);
+  const char *unfit = nbdev_why_unfit (nbd, &connections->export);
 
   g_clear_pointer (&nbd->last_error, g_free);
-  if (superseded || !nbdev_same_export (&connections->export, &nbd->export)) {
+  if (unfit != NULL) {
     nbdev_connections_abort (connections);
-    fail_for_good (nbd, superseded ? SUPERSEDED : "the server is back with another size or other abilities");
+    fail_for_good (nbd, unfit);
     return;
   }
   nbd->connections = *connections;
+  nbdev_take_abilities (nbd);
   nbd->probation_until = probation_until (nbd);
   if (!nbd->failed && __atomic_load_n (&nbd->common.check_return, __ATOMIC_ACQUIRE))
     set_returned (nbd, true);
@@ -325,7 +324,7 @@ nbdev_keep_time (struct nbdev *nbd)
   }
   nbdev_disconnect_look (&nbd->disconnect);
   if (nbdev_probe_at (nbd) <= now)
-    nbdev_probe (nbd);
+    nbdev_probe (nbd, now);
   if (!is_connecting (nbd))
     return;
   if (nbd->attempt == NULL && nbd->attempt_at <= now)
@@ -419,6 +418,7 @@ void
 nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *connections)
 {
   nbd->connections = *connections;
+  nbdev_take_abilities (nbd);
   nbd->probation_until = probation_until (nbd);
   nbd->for_good = false;
   __atomic_store_n (&nbd->common.released, false, __ATOMIC_RELEASE);

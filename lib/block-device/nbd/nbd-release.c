@@ -68,13 +68,12 @@ static int
 connect_again (struct nbdev *nbd, struct nbdev_connections *connections, char **message)
 {
   int err = nbdev_connect (nbd, nbd->claim, connections, message);
+  const char *unfit = err == 0 ? nbdev_why_unfit (nbd, &connections->export) : NULL;
 
-  if (err != 0 ||
-      (!nbdev_is_superseded (nbd, &connections->export) && nbdev_same_export (&connections->export, &nbd->export)))
+  if (unfit == NULL)
     return err;
   nbdev_connections_abort (connections);
-  *message = g_strdup ("the server is back with another size or other abilities; it can be used "
-                       "after a restart");
+  *message = g_strdup_printf ("%s; it can be used after a restart", unfit);
   return EINVAL;
 }
 

@@ -63,25 +63,19 @@ cut (struct bdev_extent *extents, int n, uint64_t length)
   return i;
 }
 
-int
-nbdev_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
-               struct bdev_extent *extents, int max)
+static int
+ask_for_extents (struct block_device *bdev, unsigned int flags, uint64_t offset, uint64_t length,
+                 struct bdev_extent *extents, int max)
 {
-  const struct nbdev *nbd = (struct nbdev *) bdev;
   struct nbdev_waited w = {
     .io = {
-      .bdev = bdev, .op = NBD_OP_EXTENTS,
+      .bdev = bdev, .op = NBD_OP_EXTENTS, .flags = flags,
       .offset = offset, .length = MIN (length, MAX_STATUS_SPAN),
     },
     .extents = extents, .max = max,
   };
-  int r;
+  int r = run_waited (&w);
 
-  if (!nbd->export.can_block_status) {
-    *extents = (struct bdev_extent) { .length = length };
-    return 1;
-  }
-  r = run_waited (&w);
   if (r < 0)
     return r;
   if (w.n == 0)
@@ -90,15 +84,26 @@ nbdev_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
               length);
 }
 
+/* Most servers answer for much more than their maximum of a command, which saves round trips. */
+int
+nbdev_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
+               struct bdev_extent *extents, int max)
+{
+  int r = ask_for_extents (bdev, 0, offset, length, extents, max);
+
+  if (r == -EOVERFLOW || r == -EINVAL)
+    r = ask_for_extents (bdev, NBD_WITHIN_MAXIMUM, offset, length, extents, max);
+  return r;
+}
+
 int
 nbdev_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
-  const struct nbdev *nbd = (struct nbdev *) bdev;
   struct nbdev_waited w = {
     .io = {
       .bdev = bdev, .op = NBD_OP_PREFETCH, .offset = offset, .length = length,
     },
   };
 
-  return nbd->export.can_cache ? run_waited (&w) : 0;
+  return run_waited (&w);
 }

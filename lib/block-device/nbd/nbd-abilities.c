@@ -1,0 +1,53 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What the server of a device offers.  That may change with each new connection, as the server may
+ * have been configured anew, or be another program on the same file.
+ */
+
+#include <config.h>
+
+#include <glib.h>
+
+#include "block-device/nbd/nbd-bdev.h"
+
+const char *
+nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export)
+{
+  const struct nbdev_export *old = &nbd->export;
+
+  if (nbdev_is_superseded (nbd, export))
+    return NBD_SUPERSEDED;
+  if (export->size != old->size)
+    return "the server is back with another size";
+  if (export->block_size > old->block_size || export->can.max_transfer < old->block_size)
+    return "the server is back with another block size";
+  if (export->read_only && !nbd->common.read_only)
+    return "the server is back read-only";
+  if (export->is_leg_server != old->is_leg_server)
+    return old->is_leg_server ? "the server is back, but is no leg server any more" :
+                                "the server is back as a leg server";
+  return NULL;
+}
+
+void
+nbdev_take_abilities (struct nbdev *nbd)
+{
+  struct block_device *bdev = &nbd->common;
+  struct nbdev_abilities *can = &nbd->export.can;
+  bool writable = !bdev->read_only, cannot_flush;
+
+  *can = nbd->connections.export.can;
+  can->max_transfer -= can->max_transfer % nbd->export.block_size;
+  __atomic_store_n (&bdev->can_punch,
+                    writable && can->zero && can->fast_zero ? CAN_PUNCH : CANNOT_PUNCH,
+                    __ATOMIC_RELAXED);
+
+  cannot_flush = writable && !can->flush && !can->fua;
+  if (!__atomic_exchange_n (&bdev->cannot_flush, cannot_flush, __ATOMIC_RELAXED) && cannot_flush)
+    g_warning ("%s: the server has no flush command and no FUA, so a power cut there can lose "
+               "writes unnoticed; turn one of them on (nbd-server: flush = true)",
+               bdev->name);
+}
