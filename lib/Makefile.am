@@ -35,6 +35,8 @@ libdmio_core_la_SOURCES = \
 	block-device/flush.c \
 	block-device/request-age.h \
 	block-device/run.c \
+	block-device/sparse-zero.c \
+	block-device/sparse-zero.h \
 	block-device/term.c \
 	block-device/term.h \
 	block-device/transfer.c \

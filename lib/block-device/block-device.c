@@ -7,7 +7,7 @@
  *
  * Threads: many threads use a device at the same time.  Its fields do not change after it was
  * opened, except those that are marked atomic in struct block_device, and the state of its
- * flushes, which has a lock.  can_punch and slow_writes are only hints: nothing else depends on
+ * flushes, which has a lock.  can_punch, has_punched and slow_writes are only hints: nothing else depends on
  * their values, so relaxed order will do.
  */
 

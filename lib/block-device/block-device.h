@@ -168,6 +168,8 @@ struct block_device {
   uint64_t late;                /* nsec for which a server may still do changes after their
                                  * connection has ended; 0: no server, or a leg server (T2) */
   const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
+  bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
+                                 * see sparse-zero.c */
   bool fua_by_flush;            /* FUA is a flush after the write */
   unsigned int block_size;      /* dm_bdev_block_size */
   size_t mem_align;             /* alignment of buffer addresses, at most a page; 1: lengths and
@@ -196,6 +198,12 @@ struct block_device {
    * opened and then refused is not touched.
    */
   enum { CANNOT_PUNCH, CAN_PUNCH, NOT_TRIED } can_punch;
+  /* atomic, if zeroes_may_fill: the server has done a fast zero since it was last connected to. */
+  bool has_punched;
+  /* atomic, if zeroes_may_fill: a flush has failed, so the server's cache may hold what its disk
+   * does not.
+   */
+  bool cache_in_doubt;
   /* atomic: grows with each write that took longer than a copy in memory, shrinks with each
    * other; see run.c.
    */
@@ -212,6 +220,21 @@ struct block_device {
 extern int bdev_init (struct block_device *bdev, const struct bdev_ops *ops,
                       const char *name, uint64_t size);
 extern void bdev_fini (struct block_device *bdev);
+
+/* Flags of requests for the library and the plugins only; neither goes with DM_IO_NO_UNMAP.
+ *
+ * - BDEV_FAST_ZERO, of write zeroes: only if every region can do it without writing data.  Else
+ *   the result of each is BDEV_REFUSED, and none is changed.  A region that turns out slow when
+ *   others have been changed is zeroed all the same, and its result is BDEV_DONE_SLOWLY.
+ *   Of a discard: if it does nothing, the result of each region is BDEV_REFUSED.
+ * - BDEV_SPARSE, of write zeroes: allocate no space, even if the device has to be read for that.
+ *
+ * These two results are no failures of the device, and lie above all errnos.
+ */
+#define BDEV_FAST_ZERO (1U << 30)
+#define BDEV_SPARSE (1U << 29)
+#define BDEV_REFUSED 4096
+#define BDEV_DONE_SLOWLY 4097
 
 /* One operation on one device. */
 struct bdev_io {
@@ -275,7 +298,7 @@ bdev_has_returned (const struct block_device *bdev)
   return __atomic_load_n (&bdev->returned, __ATOMIC_ACQUIRE);
 }
 
-/* Run the operation and wait until it has ended, on a device that is used by system calls.
+/* Run an operation whose way is not BDEV_START, and wait until it has ended.
  * Returns 0 or a positive errno.  *NOW is clock_now before, and is set to that afterwards: so operations that follow
  * each other read the clock only once each.
  */

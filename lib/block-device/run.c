@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Runs one operation, from beginning to end, on a device that is used by system calls. */
+/* Runs one operation from beginning to end, or starts it on a device with a thread of its own. */
 
 #include <config.h>
 
@@ -12,6 +12,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "block-device/sparse-zero.h"
 #include "block-device/transfer.h"
 
 /* A plain write that takes longer than SLOW_NSEC has waited for the device.  One such write may
@@ -90,7 +91,10 @@ zero (const struct bdev_io *io)
 {
   struct block_device *bdev = io->bdev;
   int r = -EOPNOTSUPP, attempts = 0;
+  bool slow;
 
+  if (sparse_zero_is_for (io))
+    return sparse_zero (io);
   if (!(io->flags & DM_IO_NO_UNMAP))
     r = punch (io);
   if (unsupported (r)) {
@@ -98,10 +102,13 @@ zero (const struct bdev_io *io)
       r = bdev->ops->zero (bdev, io->offset, io->length);
     while (transfer_retry_now (r, &attempts));
   }
-  if (unsupported (r))
+  slow = unsupported (r);
+  if (slow)
     r = write_zeroes_by_hand (io);
   if (r == 0 && io->flags & DM_IO_FUA)
     r = bdev_flush (bdev);
+  if (r == 0 && slow && io->op == DM_IO_WRITE_ZEROES && io->flags & BDEV_FAST_ZERO)
+    return -BDEV_DONE_SLOWLY;
   return r;
 }
 
@@ -173,7 +180,7 @@ bdev_way (const struct bdev_io *io)
   const struct block_device *bdev = io->bdev;
 
   if (bdev->ops->start != NULL)
-    return BDEV_START;
+    return sparse_zero_is_for (io) ? BDEV_WAIT : BDEV_START;
   if ((io->op != DM_IO_READ && io->op != DM_IO_WRITE) || io->flags != 0)
     return BDEV_WAIT;
   if (bdev->ops->ring_prepare != NULL)

@@ -19,8 +19,8 @@ dm_io_valid_flags (enum dm_io_op op)
 {
   switch (op) {
   case DM_IO_WRITE: return DM_IO_FUA | DM_IO_PREFLUSH;
-  case DM_IO_DISCARD: return DM_IO_FUA;
-  case DM_IO_WRITE_ZEROES: return DM_IO_FUA | DM_IO_NO_UNMAP;
+  case DM_IO_DISCARD: return DM_IO_FUA | BDEV_FAST_ZERO;
+  case DM_IO_WRITE_ZEROES: return DM_IO_FUA | DM_IO_NO_UNMAP | BDEV_FAST_ZERO | BDEV_SPARSE;
   default: return 0;
   }
 }

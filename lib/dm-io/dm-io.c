@@ -12,7 +12,7 @@
  * workers.  Parts that only copy in memory are run one after another, since handing a copy to
  * another thread costs more than making it.
  *
- * A job lives on the stack of the thread that runs it, and nothing is allocated for it.  That
+ * A job lives on the stack of the thread that runs it, and needs no other memory.  That
  * thread makes the copies, runs one of the waiting parts, then those that no worker has taken
  * yet, and only then sleeps.  So it does not depend on a free worker, and can itself be a
  * worker or run a callback.
@@ -41,6 +41,7 @@
 #include "base/worker.h"
 #include "block-device/block-device.h"
 #include "block-device/file/ring.h"
+#include "block-device/sparse-zero.h"
 #include "dm-io/check-request.h"
 
 G_STATIC_ASSERT (DM_IO_MAX_REGIONS <= 64);
@@ -179,23 +180,70 @@ init_part (struct part *part, const struct dm_io_request *req,
   note (part, error, 0);
 }
 
-/* True if all devices can discard: either all regions are discarded or none (W7). */
 static bool
-discard_all (unsigned int num_regions, const struct io_region *where)
+can_all_punch (const struct job *job)
 {
   unsigned int i;
 
-  for (i = 0; i < num_regions; i++)
-    if (!bdev_can_punch (where[i].bdev))
+  for (i = 0; i < job->num_parts; i++)
+    if (!bdev_can_punch (job->parts[i].io.bdev))
       return false;
   return true;
+}
+
+/* The part is not run, or no further.  ERROR, an errno or 0, is its result unless it has failed. */
+static void
+end_early (struct part *part, int error)
+{
+  if (!(part->job->error_bits & 1UL << part->index))
+    note (part, error, 0);
+  part->idle = true;
+}
+
+/* Try a discard or fast zero on the servers that may refuse it.  False if one does: then they all
+ * have their old data again, or have failed.
+ */
+static bool
+try_servers (struct job *job)
+{
+  struct sparse_zero_trial trials[DM_IO_MAX_REGIONS];
+  bool refused = false;
+  unsigned int n, i;
+  int r;
+
+  for (n = 0; n < job->num_parts && !refused; n++) {
+    trials[n] = (struct sparse_zero_trial) { 0 };
+    if (job->parts[n].idle || !sparse_zero_is_for (&job->parts[n].io))
+      continue;
+    r = sparse_zero_try (&job->parts[n].io, &trials[n]);
+    refused = r == -BDEV_REFUSED;
+    if (r < 0 && !refused)
+      end_early (&job->parts[n], -r);
+  }
+  for (i = 0; i < n; i++) {
+    r = sparse_zero_end_trial (&trials[i], refused);
+    if (r < 0)
+      end_early (&job->parts[i], -r);
+  }
+  return !refused;
+}
+
+/* A discard or fast zero is done on all regions or on none (W7). */
+static void
+punch_all_or_none (struct job *job, unsigned int flags)
+{
+  unsigned int i;
+
+  if (can_all_punch (job) && try_servers (job))
+    return;
+  for (i = 0; i < job->num_parts; i++)
+    end_early (&job->parts[i], flags & BDEV_FAST_ZERO ? BDEV_REFUSED : 0);
 }
 
 static void
 init_job (struct job *job, const struct dm_io_request *req,
           unsigned int num_regions, const struct io_region *where)
 {
-  bool nothing = req->op == DM_IO_DISCARD && !discard_all (num_regions, where);
   unsigned int i;
 
   job->error_bits = 0;
@@ -207,9 +255,9 @@ init_job (struct job *job, const struct dm_io_request *req,
     job->parts[i].job = job;
     job->parts[i].index = i;
     init_part (&job->parts[i], req, &where[i]);
-    if (nothing)
-      job->parts[i].idle = true;
   }
+  if (req->op == DM_IO_DISCARD || req->flags & BDEV_FAST_ZERO)
+    punch_all_or_none (job, req->flags);
 }
 
 /*----------------------------------------------------------------------

@@ -110,16 +110,41 @@ zero_run (struct dm_mirror *m, unsigned int leg, sector_t sector,
   return MIN (done, length) / DM_IO_SECTOR_SIZE;
 }
 
+/* Like mirror_write_copy of zeroes, but a server that would allocate them gets them only where it
+ * has something else.
+ */
+static int
+zero_sparsely (const struct piece *p, unsigned long targets, sector_t sector, sector_t count)
+{
+  const struct dm_io_request req = { .op = DM_IO_WRITE_ZEROES, .flags = BDEV_SPARSE };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  struct mirror_failure failure = {
+    .op = req.op, .sector = sector, .count = count, .results = results, .shown = p->shown,
+  };
+  struct dm_mirror *m = p->mirror;
+
+  if (dm_log_keep_lease (m->log) < 0)
+    return NOT_COPIED;
+  failure.legs = mirror_run (m, &req, targets, sector, count, results);
+  if (failure.legs != 0)
+    mirror_failed (m, &failure);
+  __atomic_add_fetch (&m->copied, count * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
+  return (failure.legs & mirror_in_sync (m)) == 0 ? 0 : NOT_COPIED;
+}
+
+/* If a leg has to be rewritten, whatever it seems to have, all get the same request. */
 static int
 zero_targets (const struct piece *p, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = p->mirror;
   unsigned long targets = p->targets & p->rewritten;
+  bool sparsely = targets == 0;
 
   FOR_EACH_LEG (i, p->targets & ~targets & mirror_used (m))
     if (zero_run (m, i, sector, count) < count)
       targets |= 1UL << i;
-  return mirror_write_copy (m, targets, p->shown, NULL, sector, count);
+  return sparsely && targets != 0 ? zero_sparsely (p, targets, sector, count) :
+    mirror_write_copy (m, targets, p->shown, NULL, sector, count);
 }
 
 /* Read from one of LEGS that is in sync, and if that fails from another.  If the leg has left the

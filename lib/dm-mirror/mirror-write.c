@@ -119,6 +119,22 @@ conclude (struct dm_mirror *m, unsigned long legs,
                      failure->sector, failure->count);
 }
 
+/* Take the legs whose result is ERROR, which is no fault of theirs, out of FAILURE.  True if there
+ * are any.
+ */
+static bool
+excuse (struct mirror_failure *failure, struct dm_io_result *results, int error)
+{
+  unsigned long failed = failure->legs;
+
+  FOR_EACH_LEG (i, failed)
+    if (results[i].error == error) {
+      results[i].error = 0;
+      failure->legs &= ~(1UL << i);
+    }
+  return failure->legs != failed;
+}
+
 /* Called with the range locked.  SUMS is NULL if there are no checksums. */
 static bool
 write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct mirror_change_sums *sums,
@@ -130,7 +146,7 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct mirror_
   };
   unsigned int losses = count_losses (m);
   unsigned long absent = 0, legs = mirror_all_legs (m);
-  bool ok;
+  bool ok, refused = false, slow = false;
 
   if (m->log != NULL) {
     memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
@@ -141,13 +157,21 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct mirror_
   /* A leg may have joined before dm_log_begin: then it is not absent, and would miss this write. */
   legs = (legs | mirror_used (m)) & ~absent;
   failure.legs = mirror_run (m, req, legs, sector, count, results);
+  if (req->flags & BDEV_FAST_ZERO) {
+    refused = excuse (&failure, results, BDEV_REFUSED);
+    slow = excuse (&failure, results, BDEV_DONE_SLOWLY);
+  }
   ok = conclude (m, legs, &failure);
-  if (sums != NULL)
-    mirror_end_sums (m, sums, (mirror_in_sync (m) & ~failure.others) == 0);
-  if (ok && req->op != DM_IO_DISCARD) /* that may have done nothing */
+  if (sums != NULL && (!refused || failure.legs != 0))
+    mirror_end_sums (m, sums, !refused && (mirror_in_sync (m) & ~failure.others) == 0);
+  if (ok && !refused && req->op != DM_IO_DISCARD) /* that may have done nothing */
     mirror_damage_written (m, sector, count);
   if (m->log != NULL)
     dm_log_end (m->log, sector, count);
+  if (ok && req->op == DM_IO_WRITE_ZEROES && (refused || slow)) {
+    results[FIRST (legs)].error = BDEV_REFUSED;
+    return false;
+  }
   return ok && losses == count_losses (m);
 }
 
@@ -178,7 +202,7 @@ lock_range (struct dm_mirror *m, struct range_lock *range, sector_t sector,
   return sums;
 }
 
-/* Called with the range locked.  A discard may do nothing, and would not say so: then the checksums would be wrong. */
+/* Called with the range locked.  A discard has to say if it does nothing, or the checksums would be wrong. */
 static bool
 write_with_sums (struct dm_mirror *m, struct dm_io_request *req, sector_t sector, sector_t count,
                  struct dm_io_result *results)
@@ -187,12 +211,8 @@ write_with_sums (struct dm_mirror *m, struct dm_io_request *req, sector_t sector
     .data = req->op == DM_IO_WRITE ? req->mem.ptr.vm : NULL, .sector = sector, .count = count,
   };
 
-  if (req->op == DM_IO_DISCARD && !dm_mirror_fast_zero (m)) {
-    memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
-    return true;
-  }
   if (req->op == DM_IO_DISCARD)
-    req->op = DM_IO_WRITE_ZEROES;
+    req->flags |= BDEV_FAST_ZERO;
   return write_legs (m, req, &sums, sector, count, results);
 }
 
@@ -214,6 +234,11 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags,
   bool ok;
 
   mirror_note_request (m);
+  /* It would do nothing but make chunks dirty, whose holes are written as zeroes after a crash. */
+  if (op == DM_IO_DISCARD && m->log != NULL && !dm_mirror_fast_zero (m)) {
+    memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
+    return true;
+  }
   ok = lock_range (m, &range, sector, count) ? write_with_sums (m, &req, sector, count, results) :
     write_legs (m, &req, NULL, sector, count, results);
   range_unlock (&m->ranges, &range);

@@ -12,6 +12,7 @@
 
 #include <glib.h>
 
+#include "block-device/block-device.h"
 #include "request/reply.h"
 
 /* True if nbdkit can send this errno to a client.  It turns all others into
@@ -31,7 +32,8 @@ has_nbd_error (int error)
 
 /* If all regions that failed did so with one errno, it is that.  If some failed
  * with ENOSPC and the others with EIO, it is ENOSPC, which a client can do
- * something about.  Else it is EIO.
+ * something about.  Else it is EIO.  But a fast zero that was not fast gets
+ * EOPNOTSUPP.
  */
 int
 reply_errno (const struct dm_io_result *results, unsigned int n)
@@ -44,6 +46,8 @@ reply_errno (const struct dm_io_result *results, unsigned int n)
     error = results[i].error;
     if (error == 0)
       continue;
+    if (error == BDEV_REFUSED || error == BDEV_DONE_SLOWLY)
+      return EOPNOTSUPP;
     if (first == 0)
       first = error;
     same = same && error == first;

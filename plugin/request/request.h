@@ -44,7 +44,7 @@ request_is_aligned (const char *op, uint32_t count, uint64_t offset, unsigned in
 }
 
 /* The flags of dm-io for those of a request to write zeroes.  False after EOPNOTSUPP if it has to be fast and cannot
- * be.  Only that may fail so, before anything is touched: for others nbdkit would write zeroes with .pwrite.
+ * be.  Only that may fail so, here or by reply_errno: for others nbdkit would write zeroes with .pwrite.
  */
 static inline bool
 request_zero_flags (uint32_t flags, bool can_be_fast, unsigned int *io_flags)
@@ -52,7 +52,10 @@ request_zero_flags (uint32_t flags, bool can_be_fast, unsigned int *io_flags)
   bool may_trim = flags & NBDKIT_FLAG_MAY_TRIM;
 
   *io_flags = may_trim ? 0 : DM_IO_NO_UNMAP;
-  if (!(flags & NBDKIT_FLAG_FAST_ZERO) || (may_trim && can_be_fast))
+  if (!(flags & NBDKIT_FLAG_FAST_ZERO))
+    return true;
+  *io_flags |= BDEV_FAST_ZERO;
+  if (may_trim && can_be_fast)
     return true;
   nbdkit_set_error (EOPNOTSUPP);
   return false;

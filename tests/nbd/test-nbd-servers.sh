@@ -20,7 +20,8 @@ set -x
 
 can_fast_zero=0
 
-# works: the remote c, of 8 MiB and all zero, is a good region.
+# works [ENOTSUP]: the remote c, of 8 MiB and all zero, is a good region.  With
+# the argument it offers fast zero, but refuses each.
 works ()
 {
   make_regions 8M a.img
@@ -37,8 +38,8 @@ works ()
          "read 3211264 4096 0x13" "read 8384512 4096 0x14"
   # Trim is done if it is quick everywhere.
   if nbdinfo --can fast-zero "$uri"; then
-    client "read 3145728 65536" "read 8192 4096" "zero,fast 1048576 65536" \
-           "read 1048576 65536"
+    client "read 3145728 65536" "read 8192 4096" "zero,fast 1179648 65536 ${1-}" \
+           "read 1179648 65536 ${1:+0x13}"
     can_fast_zero=$(( can_fast_zero + 1 ))
   fi
   # It skips what is said to be zero.
@@ -89,7 +90,7 @@ make_regions 8M c.img
 start_remote c nbdkit eval get_size='echo 8M' \
   pread="dd if=$tmp/c.img iflag=count_bytes,skip_bytes skip=\$4 count=\$3" \
   pwrite="dd of=$tmp/c.img conv=notrunc oflag=seek_bytes seek=\$4"
-works
+works ENOTSUP
 
 make_regions 8M c.img
 start_remote c qemu-nbd --format=raw c.img

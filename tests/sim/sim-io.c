@@ -659,6 +659,10 @@ dm_io (const struct dm_io_request *req, unsigned int n,
     memset (req->results, 0, n * sizeof req->results[0]);
   for (i = 0; i < n; i++) {
     check_region (req, &where[i]);
+    if (nothing && req->flags & BDEV_FAST_ZERO) {
+      req->results[i].error = BDEV_REFUSED;
+      request->bits |= 1UL << i;
+    }
     if (!nothing && (req->op == DM_IO_FLUSH || where[i].count > 0 ||
                      req->flags & DM_IO_PREFLUSH))
       add_op (request, req, i, &where[i]);

@@ -179,8 +179,10 @@ start_thread (struct nbdev *nbd)
 {
   int err = 0;
 
-  if (!nbd->has_thread)
+  if (!nbd->has_thread) {
+    nbdev_renew_idle (nbd);
     err = create_thread (&nbd->thread, owner_thread, nbd);
+  }
   nbd->has_thread = err == 0;
   return err;
 }
@@ -482,6 +484,7 @@ init_common (struct nbdev *nbd, const char *name, unsigned int flags)
     nbd->common.leg_server = &export->report;
   else
     nbd->common.late = nbd->timeout * NSEC_PER_SEC;
+  nbd->common.zeroes_may_fill = !export->is_leg_server;
   nbd->common.block_size = export->block_size;
   nbd->common.rotational = export->rotational;
   nbd->common.read_only = export->read_only || flags & DM_BDEV_READ_ONLY;

@@ -39,11 +39,14 @@ nbdev_take_abilities (struct nbdev *nbd)
   struct nbdev_abilities *can = &nbd->export.can;
   bool writable = !bdev->read_only, cannot_flush;
 
+  for (unsigned int i = 0; i < NBD_CONNECTIONS; i++)
+    nbd->sent_at[i] = clock_now (); /* the handshake is as good as a probe */
   *can = nbd->connections.export.can;
   can->max_transfer -= can->max_transfer % nbd->export.block_size;
   __atomic_store_n (&bdev->can_punch,
                     writable && can->zero && can->fast_zero ? CAN_PUNCH : CANNOT_PUNCH,
                     __ATOMIC_RELAXED);
+  __atomic_store_n (&bdev->has_punched, false, __ATOMIC_RELAXED);
 
   cannot_flush = writable && !can->flush && !can->fua;
   if (!__atomic_exchange_n (&bdev->cannot_flush, cannot_flush, __ATOMIC_RELAXED) && cannot_flush)

@@ -71,6 +71,7 @@ struct nbdev_command {
   bool flying;                  /* it is in the list flying: it has no answer yet */
   bool remembered;              /* it has ended, but libnbd still keeps it: see retire */
   bool flush, fua;
+  bool fast;                    /* a zero that the server may refuse */
   bool durable;                 /* of a change: if it succeeds, it needs no flush */
   uint64_t changes;             /* of a flush: the value of nbd->changes that it covers */
   uint64_t number;              /* of a flush or a command with FUA, in the order of sending */
@@ -235,6 +236,12 @@ extern uint64_t nbdev_next_event (const struct nbdev *nbd);
  * nbdev_attempt_end.
  */
 extern void nbdev_end_attempt (struct nbdev *nbd);
+
+/* Before the owner thread starts: without it nothing has kept the connections alive, for example
+ * while the caller waited for another server.  If they were idle and have been ended, and nothing
+ * is lost with them, connect again, and wait for that.
+ */
+extern void nbdev_renew_idle (struct nbdev *nbd);
 
 /* Use a device again that may have failed.  Returns 0 if it can be used, also if it had not failed;
  * -EAGAIN if it has no connections, or they are on probation; -EIO if it has failed for good.

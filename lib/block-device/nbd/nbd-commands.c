@@ -100,6 +100,8 @@ command_ended (void *user_data, int *error)
   if (!c->flying)
     return 1;
   set_ended (c, *error > 0 ? *error : *error < 0 ? EIO : 0);
+  if (c->fast && c->error == ENOTSUP)
+    c->error = BDEV_REFUSED;
   nbdev_note_end (c->nbd, c);
   if (c->error == ESHUTDOWN)
     note_shutdown (c->nbd);
@@ -147,7 +149,7 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
   c->connection = probed >= 0 ? (unsigned int) probed : choose_connection (nbd);
   nbd->sent_at[c->connection] = clock_now ();
   c->deadline = nbd->sent_at[c->connection] + nbd->timeout * NSEC_PER_SEC;
-  c->flush = c->fua = c->durable = c->remembered = false;
+  c->flush = c->fua = c->fast = c->durable = c->remembered = false;
   c->length = 0;
   c->bounced = NULL;
   c->error = 0;
@@ -183,7 +185,7 @@ bytes_of (const struct nbdev_command *c)
 static void
 command_failed (const struct nbdev_command *c, int error)
 {
-  if (c->io->error == 0)
+  if (c->io->error == 0 || c->io->error == BDEV_REFUSED)
     c->io->error = error;
   if (c->io->op == DM_IO_READ && !c->flush)
     memory_clear (c->data, c->length);
@@ -336,6 +338,7 @@ call_libnbd (const struct nbdev *nbd, struct nbdev_command *c)
   uint32_t fua = c->fua ? LIBNBD_CMD_FLAG_FUA : 0;
   uint32_t no_hole =
     io->flags & DM_IO_NO_UNMAP ? LIBNBD_CMD_FLAG_NO_HOLE : 0;
+  uint32_t fast = c->fast ? LIBNBD_CMD_FLAG_FAST_ZERO : 0;
 
   switch ((int) io->op) {
   case DM_IO_READ:
@@ -350,7 +353,7 @@ call_libnbd (const struct nbdev *nbd, struct nbdev_command *c)
     return nbd_aio_cache (h, c->length, io->offset, cb, 0);
   default:                      /* discard reads as zero too */
     return nbd->export.can.zero ?
-      nbd_aio_zero (h, c->length, io->offset, cb, fua | no_hole) :
+      nbd_aio_zero (h, c->length, io->offset, cb, fua | no_hole | fast) :
       nbd_aio_pwrite (h, zeroes, c->length, io->offset, cb, fua);
   }
 }
@@ -362,6 +365,13 @@ advance (struct bdev_io *io, uint64_t bytes)
     memory_advance (&io->data, bytes);
   io->offset += bytes;
   io->length -= bytes;
+}
+
+/* A leg server is taken at its word that it can punch. */
+static bool
+is_fast (const struct nbdev *nbd, const struct bdev_io *io)
+{
+  return io->flags & BDEV_FAST_ZERO && nbd->common.zeroes_may_fill;
 }
 
 /* Send one command for the next part of the operation's data.  False if it has to
@@ -381,6 +391,7 @@ send_data (struct nbdev *nbd, struct bdev_io *io)
     (io->flags & DM_IO_FUA || !nbd->export.can.flush);
   if (c->fua)
     c->number = ++nbd->flushes;
+  c->fast = is_fast (nbd, io);
   c->durable = c->fua || !nbd->export.can.flush;
   c->length = span_of (nbd, io);
   if (transfer && !find_buffer (nbd, c)) {
@@ -402,7 +413,7 @@ send_data (struct nbdev *nbd, struct bdev_io *io)
 void
 nbdev_drop_rest (struct bdev_io *io, int error)
 {
-  if (io->error == 0)
+  if (io->error == 0 || io->error == BDEV_REFUSED)
     io->error = error;
   if (io->op == DM_IO_READ)
     memory_clear (io->data, io->length);
@@ -436,6 +447,8 @@ fit_to_server (const struct nbdev *nbd, struct bdev_io *io)
     w->extents[w->n++] = (struct bdev_extent) { .length = io->length };
     io->length = 0;
   }
+  else if (is_fast (nbd, io) && !(can->zero && can->fast_zero))
+    io->error = BDEV_REFUSED;
   else if (io->flags & NBD_WITHIN_MAXIMUM)
     io->length = MIN (io->length, can->max_transfer);
 }

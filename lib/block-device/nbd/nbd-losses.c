@@ -97,8 +97,11 @@ note_failed_flush (struct nbdev *nbd, int error)
 {
   nbd->flush_failures++;
   nbd->flush_failure = error;
-  if (error != ENOTCONN && error != ESHUTDOWN && nbd->flush_error == 0)
+  if (error == ENOTCONN || error == ESHUTDOWN)
+    return;
+  if (nbd->flush_error == 0)
     nbd->flush_error = error;
+  __atomic_store_n (&nbd->common.cache_in_doubt, true, __ATOMIC_RELAXED);
 }
 
 void
@@ -109,7 +112,7 @@ nbdev_note_end (struct nbdev *nbd, struct nbdev_command *c)
   if (has_not_flushed (c))
     note_failed_flush (nbd, c->error);
   if (nbdev_is_change (c)) {
-    if (c->error != 0)
+    if (c->error != 0 && c->error != BDEV_REFUSED) /* what was refused may have been done in part */
       nbd->missed = true;
     else if (!c->durable)
       nbd->changes++;

@@ -278,6 +278,40 @@ nbdev_end_attempt (struct nbdev *nbd)
     report_failed_attempt (nbd, error);
 }
 
+/* With nothing in flight, all that can be read is the end of a connection. */
+static bool
+has_idle_ended (const struct nbdev *nbd)
+{
+  struct pollfd fds[NBD_CONNECTIONS];
+  unsigned int i;
+
+  if (nbd->flying.first != NULL || nbdev_probe_at (nbd) > clock_now ())
+    return false;
+  for (i = 0; i < nbd->connections.n; i++)
+    fds[i] = (struct pollfd) { .fd = nbd->connections.fds[i], .events = POLLIN };
+  return poll (fds, nbd->connections.n, 0) > 0;
+}
+
+/* If this fails, the owner thread finds the old connections lost. */
+void
+nbdev_renew_idle (struct nbdev *nbd)
+{
+  struct nbdev_connections connections;
+  g_autofree char *error = NULL;
+
+  if (nbd->failed || nbd->broken || __atomic_load_n (&nbd->common.check_return, __ATOMIC_ACQUIRE) ||
+      nbdev_may_differ (nbd) || !has_idle_ended (nbd) ||
+      nbdev_connect (nbd, nbd->claim, &connections, &error) != 0)
+    return;
+  if (nbdev_why_unfit (nbd, &connections.export) != NULL) {
+    nbdev_connections_abort (&connections);
+    return;
+  }
+  nbdev_connections_abort (&nbd->connections);
+  nbd->connections = connections;
+  nbdev_take_abilities (nbd);
+}
+
 /* True if the device has no connections and is to connect again. */
 static bool
 is_connecting (const struct nbdev *nbd)
