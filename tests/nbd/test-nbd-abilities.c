@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "dm-io/open-bdev.h"
 #include "nbd-fixture.h"
 
 static struct fake_server_options
@@ -190,13 +191,32 @@ test_idle_until_revived (struct nbd *f, gconstpointer unused)
   g_assert_cmpint (bdev_revive (f->bdev), ==, 0);
 }
 
-/* No thread looks after the connections between opening and the first request. */
+static void
+await_connection (struct nbd *f)
+{
+  gint64 end = g_get_monotonic_time () + WAIT_SECONDS * G_USEC_PER_SEC;
+
+  while (fake_server_connections (f->server) == 0) {
+    g_assert_cmpint (g_get_monotonic_time (), <, end);
+    g_usleep (1000);
+  }
+}
+
+/* No thread looks after the connections until the first request, as while a start waits for
+ * another server.
+ */
 static void
 test_idle_until_used (struct nbd *f, gconstpointer unused)
 {
-  start (f, &ordinary);
-  g_usleep (G_USEC_PER_SEC * 11 / 10);
+  struct bdev_opening *opening;
+
+  start_server (f, &ordinary);
+  opening = bdev_open_begin (f->uri, NULL);
+  await_connection (f);
+  g_usleep (3 * G_USEC_PER_SEC);
   fake_server_hang_up (f->server, true);
+  f->bdev = bdev_open_end (opening, NULL);
+  f->where = part_of (f, 0, SECTORS);
   check_changes (f, false);
   g_assert_cmpuint (log_lines_count ("*"), ==, 0);
 }

@@ -40,7 +40,7 @@ nbdev_take_abilities (struct nbdev *nbd)
   bool writable = !bdev->read_only, cannot_flush;
 
   for (unsigned int i = 0; i < NBD_CONNECTIONS; i++)
-    nbd->sent_at[i] = clock_now (); /* the handshake is as good as a probe */
+    nbd->sent_at[i] = nbd->connections.made_at; /* the handshake is as good as a probe */
   *can = nbd->connections.export.can;
   can->max_transfer -= can->max_transfer % nbd->export.block_size;
   __atomic_store_n (&bdev->can_punch,

@@ -310,7 +310,7 @@ connect_all (struct nbdev_attempt *a)
     return;
   wrong = describe (c->nbd[0], &c->export);
   if (wrong == NULL) {
-    now = clock_now ();
+    now = c->made_at = clock_now ();
     a->until = MIN (a->deadline, now +
                     MAX (OTHERS_NSEC, OTHERS_TIMES * (now - begun)));
     connect_others (a);

@@ -49,6 +49,7 @@ struct nbdev_connections {
   int fds[NBD_CONNECTIONS];     /* duplicates of their sockets, or -1; see
                                  * nbd-disconnect.c */
   struct nbdev_export export;
+  uint64_t made_at;             /* clock_now when the first was ready */
 };
 
 /* Tell the server that the client disconnects, and close the connections.  No
