@@ -20,7 +20,7 @@ requires socat socat
 set -x
 
 MiB=1048576
-declare -A pid
+declare -A pid_of
 
 # The functions by_* serve NAME.img as the export "e" on NAME.sock: by_KIND NAME ARGUMENT...
 
@@ -62,10 +62,10 @@ serve ()
 {
   rm -f "$1.sock" "$1.pid"
   "by_$2" "$1" "${@:3}" < /dev/null >> "$1.log" 2>&1 &
-  pid[$1]=$!
+  pid_of[$1]=$!
   if [ "$2" = nbd_server ]; then
     wait_for test -s "$1.pid"
-    pid[$1]=$(cat "$1.pid")
+    pid_of[$1]=$(cat "$1.pid")
   fi
   wait_for nbdinfo --can connect "$(uri_of "$1")" 2> /dev/null
 }
@@ -75,15 +75,15 @@ crash ()
 {
   local name family
   for name; do
-    kill -STOP "${pid[$name]}"
-    mapfile -t family < <(grep -slx "PPid:.${pid[$name]}" /proc/*/status | cut -d/ -f3)
-    kill -KILL "${family[@]}" "${pid[$name]}"
-    wait "${pid[$name]}" 2> /dev/null || true
-    unset "pid[$name]"
+    kill -STOP "${pid_of[$name]}"
+    mapfile -t family < <(grep -slx "PPid:.${pid_of[$name]}" /proc/*/status | cut -d/ -f3)
+    kill -KILL "${family[@]}" "${pid_of[$name]}"
+    wait "${pid_of[$name]}" 2> /dev/null || true
+    unset "pid_of[$name]"
   done
 }
 # shellcheck disable=SC2016
-at_exit 'crash "${!pid[@]}"'
+at_exit 'crash "${!pid_of[@]}"'
 
 is_thin ()
 {
