@@ -110,8 +110,10 @@ struct dm_bdev_options {
  * points to a message that names the device and the remedy, which the
  * caller frees with free(3).
  *
- * A file that cannot be opened for writing (EACCES, EPERM, EROFS) is opened
- * read-only: every write to it then fails with EROFS.
+ * A file that cannot be opened for writing (EACCES, EPERM, EROFS), or a
+ * read-only block device, is opened read-only: every write to it then fails
+ * with EROFS.  If another program has a lease on the file (fcntl(2)), this
+ * waits up to 50 seconds for its end.
  *
  * Files and block devices are locked by open file description locks
  * (fcntl(2)), which conflict with those of qemu and of other processes that
@@ -132,7 +134,7 @@ struct dm_bdev_options {
  * Relative paths in the URI are resolved now, in the current directory.
  * Nothing locks an export against other clients of its server.
  *
- * An NBD server that is idle and has the block status command is sent one
+ * Each idle connection to an NBD server is sent a small request
  * every second, to see whether it still answers.  When a server does not
  * answer in time, answers that it is shutting down (ESHUTDOWN), or ends the
  * connection, the requests in flight fail with ETIMEDOUT or ENOTCONN.  New
@@ -280,7 +282,7 @@ enum dm_io_op {
   DM_IO_FLUSH,
   /* The sectors are no longer needed.  Either all regions read as zero
    * afterwards, or none is changed: if one of the devices cannot punch
-   * holes, the request does nothing and succeeds.
+   * holes, or its server refuses to, the request does nothing and succeeds.
    */
   DM_IO_DISCARD,
   /* The sectors read as zero afterwards.  Devices that cannot do this by

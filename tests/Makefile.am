@@ -19,6 +19,7 @@ unit_tests = \
 	unit/test-errors \
 	unit/test-escape \
 	unit/test-file \
+	unit/test-file-lease \
 	unit/test-identity \
 	unit/test-kinds \
 	unit/test-line-limit \
@@ -62,7 +63,9 @@ unit_tests = \
 	unit/test-mirror-clean \
 	unit/test-mirror-user \
 	nbd/test-nbd \
+	nbd/test-nbd-abilities \
 	nbd/test-nbd-extents \
+	nbd/test-nbd-fast-zero \
 	nbd/test-nbd-faults \
 	nbd/test-nbd-leaving \
 	nbd/test-nbd-losses \
@@ -154,6 +157,7 @@ plugin_tests = \
 	nbd/test-nbd-slow.sh \
 	nbd/test-nbd-stopped.sh \
 	nbd/test-nbd-timeout.sh \
+	nbd/test-other-servers.sh \
 	clients/test-nbdcopy.sh \
 	nbd/test-netns-cable.sh \
 	nbd/test-netns-resolver.sh \
@@ -161,6 +165,7 @@ plugin_tests = \
 	clients/test-qemu-img.sh \
 	clients/test-qemu-io.sh \
 	plugin/test-read.sh \
+	plugin/test-read-only-device.sh \
 	plugin/test-readonly.sh \
 	plugin/test-recovery-all-dead.sh \
 	plugin/test-recovery-changed.sh \
@@ -369,6 +374,8 @@ unit_test_mirror_unnoticed_SOURCES = unit/test-mirror-unnoticed.c $(doubt)
 fake_server = nbd/nbd-fixture.h nbd/fake-server.c nbd/fake-server.h
 nbdkit_server = lib/nbdkit-server.c lib/nbdkit-server.h
 nbd_test_nbd_SOURCES = nbd/test-nbd.c $(fake_server)
+nbd_test_nbd_abilities_SOURCES = nbd/test-nbd-abilities.c $(fake_server)
+nbd_test_nbd_fast_zero_SOURCES = nbd/test-nbd-fast-zero.c $(fake_server)
 nbd_test_nbd_extents_SOURCES = nbd/test-nbd-extents.c $(fake_server)
 nbd_test_nbd_faults_SOURCES = nbd/test-nbd-faults.c $(fake_server)
 nbd_test_nbd_leaving_SOURCES = nbd/test-nbd-leaving.c $(fake_server)

@@ -15,6 +15,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "block-device/block-device.h"
 #include "control/measure.h"
 
 #define USEC (NSEC_PER_SEC / 1000000)
@@ -71,7 +72,7 @@ measure_add (enum dm_io_op op, uint64_t length, const struct dm_io_result *resul
     end_pause ();
   for (i = 0; i < n; i++) {
     m = &now[i][kind_of (op)];
-    if (results[i].error != 0)
+    if (results[i].error != 0 && results[i].error != BDEV_REFUSED)
       add (&m->errors, 1);
     if (results[i].nsec == 0)   /* it was not asked */
       continue;
