@@ -106,6 +106,7 @@ plugin_tests = \
 	crash/test-life.sh \
 	crash/test-failover.sh \
 	nbd/test-terms.sh \
+	nbd/test-term-file.sh \
 	crash/test-crash-remotes.sh \
 	plugin/test-debug.sh \
 	plugin/test-completion.sh \

@@ -48,7 +48,7 @@ static bool
 parse_number (const char *text, uint64_t *number)
 {
   *number = strtoull (text, NULL, 10);
-  return text[0] != '\0' && text[strspn (text, G_CSET_DIGITS)] == '\0' && *number <= G_MAXINT64;
+  return text[0] != '\0' && text[strspn (text, G_CSET_DIGITS)] == '\0' && *number <= TERM_MAX;
 }
 
 bool

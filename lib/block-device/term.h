@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #define TERM_OWNER 96           /* bytes, with the NUL */
+#define TERM_MAX INT64_MAX      /* the highest number, and count */
 
 struct term {
   uint64_t number;              /* 0: nobody has taken one yet */
@@ -24,7 +25,7 @@ struct term {
   uint64_t count;               /* grows each time that the owner connects anew */
 };
 
-/* The term after HIGHEST, for an owner with this random ID on HOST.  Its count is 0. */
+/* The term after HIGHEST, which is below TERM_MAX, for an owner with this random ID on HOST.  Its count is 0. */
 extern void term_init (struct term *term, uint64_t highest, uint64_t id, const char *host);
 /* The host name of its owner: a part of TERM. */
 extern const char *term_host (const struct term *term);

@@ -27,6 +27,7 @@ struct glance {
   struct block_device *bdevs[LOG_MAX_COPIES + LOG_MAX_LEGS];
   uint64_t highest;             /* term of a copy, and then also of a leg server */
   unsigned int voters, votes;   /* by the newest copy; no votes: there is no log */
+  const char *last;             /* the name of one that has TERM_MAX, or NULL */
   struct term ended;            /* the highest in a local copy: its server has ended, or it would have that locked */
 };
 
@@ -44,6 +45,8 @@ glance_at_copies (struct glance *g, unsigned int n, const struct dm_log_copy *co
     log_find_copy (&copies[i].region, writer.buffer, writer.checksum, &finds[i]);
     if (finds[i].what != LOG_FIND_VALID)
       continue;
+    if (finds[i].super.term.number == TERM_MAX)
+      g->last = copies[i].name;
     if (newest == NULL || log_is_before (log_position_of (newest), log_position_of (&finds[i].super)))
       newest = &finds[i].super;
     if (copies[i].region.bdev->file != NULL && finds[i].super.term.number > g->ended.number)
@@ -95,6 +98,24 @@ check_any_there (const struct glance *g, const struct dm_log_rules *rules, char 
   if (g->votes == 0 && g->highest != 0 && rules->voters != 0 && !rules->is_new)
     log_refuse (error, "none of the %u copies of the log is there and valid, and another server may be using them; make "
                 "them reachable, or, to make a new mirror, say init=", rules->voters);
+  return *error == NULL;
+}
+
+/* Counting never gets there, but any client of a leg server can name that term.  A superblock with the next would be
+ * invalid.
+ */
+static bool
+check_term_left (const struct glance *g, char **error)
+{
+  unsigned int i;
+
+  if (g->last != NULL)
+    log_refuse (error, "log copy %s: it has the highest term that there is; leave it out or, if all copies have it, "
+                "move them away, name a region that is right first and use init=sync", g->last);
+  for (i = 0; *error == NULL && i < g->n; i++)
+    if (g->bdevs[i]->leg_server != NULL && g->bdevs[i]->leg_server->term.number == TERM_MAX)
+      log_refuse (error, "%s: its server has been given the highest term that there is; if no other server of the mirror "
+                  "can be running, start it again without its file of terms", g->bdevs[i]->name);
   return *error == NULL;
 }
 
@@ -174,6 +195,8 @@ dm_log_take_term (struct term_claim *claim, const char *host, const struct dm_lo
   for (i = 0; i < g.n; i++)
     if (g.bdevs[i]->leg_server != NULL)
       g.highest = MAX (g.highest, g.bdevs[i]->leg_server->term.number);
+  if (!check_term_left (&g, error))
+    return false;
   term_init (&claim->term, g.highest, log_random (), host);
   return check_voters (rules, g.voters, g.votes, error) && check_any_there (&g, rules, error) &&
     check_all_there (&g, rules, num_copies, error) &&

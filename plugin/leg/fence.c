@@ -12,8 +12,12 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
 
 #include <glib.h>
 
@@ -42,24 +46,46 @@ record (const struct term *term)
   return false;
 }
 
+/* Read the file, which is regular.  False after report_error. */
+static bool
+load (void)
+{
+  char text[FENCE_MAX_FILE + 2];
+  FILE *file = fopen (fence.path, "re");
+  size_t size = file != NULL ? fread (text, 1, FENCE_MAX_FILE + 1, file) : 0;
+  bool ok = file != NULL && !ferror (file);
+
+  if (!ok)
+    report_error ("%s: %s; make it readable, or name another file with terms=", fence.path, g_strerror (errno));
+  if (file != NULL)
+    fclose (file);
+  text[size] = '\0';
+  if (ok && (size > FENCE_MAX_FILE || strlen (text) != size || !term_parse (g_strchomp (text), &fence.highest))) {
+    report_error ("%s: holds no term, which is one line in a file of at most %d bytes; name another file with terms=, "
+                  "or move this one away if no old server of the mirror can be running", fence.path, FENCE_MAX_FILE);
+    return false;
+  }
+  return ok;
+}
+
+/* Only a regular file is opened: a FIFO would wait for a writer, and a device may never end. */
 bool
 fence_open (const char *path)
 {
-  g_autoptr (GError) error = NULL;
-  g_autofree char *line = NULL;
+  struct stat st;
+  bool exists;
 
   fence.path = g_strdup (path);
-  if (g_file_get_contents (path, &line, NULL, &error)) {
-    if (term_parse (g_strchomp (line), &fence.highest))
-      return record (&fence.highest);
-    report_error ("%s: holds no term; name another file with terms=, or remove this one if no old server of the mirror "
-                  "can be running", path);
+  fence.highest = (struct term) { 0 };
+  exists = stat (path, &st) == 0;
+  if (!exists && errno == ENOENT)
+    return record (&fence.highest);
+  if (exists && !S_ISREG (st.st_mode)) {
+    report_error ("%s: holds no term, since it is no regular file; name a regular file with terms=, the one that this "
+                  "server had before if there is one", path);
     return false;
   }
-  if (g_error_matches (error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
-    return record (&fence.highest);
-  report_error ("%s; make it readable, or name another file with terms=", error->message);
-  return false;
+  return load () && record (&fence.highest);
 }
 
 void

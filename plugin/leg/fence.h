@@ -14,8 +14,11 @@
 
 #include "block-device/term.h"
 
+/* The largest file that is read, in bytes.  A term has at most 136. */
+#define FENCE_MAX_FILE 4096
+
 /* Read the highest term from the file at the absolute PATH, which is made if it does not exist.  Nobody else may write
- * that file.  False after report_error.
+ * that file.  False after report_error; what is no regular file with a term is left as it is.
  */
 extern bool fence_open (const char *path);
 extern void fence_close (void);
