@@ -129,6 +129,7 @@ plugin_tests = \
 	plugin/test-install.sh \
 	plugin/test-integrity.sh \
 	plugin/test-integrity-files.sh \
+	plugin/test-integrity-foreign.sh \
 	plugin/test-log-copies.sh \
 	plugin/test-log-first-start.sh \
 	plugin/test-log-geometry.sh \

@@ -119,9 +119,18 @@ sum_encode_record (void *record, uint64_t id, uint64_t number, uint64_t sequence
 int64_t
 sum_check_record (const void *record, uint64_t id, uint64_t number)
 {
+  int64_t sequence = get (record, AT_SEQUENCE);
+
   if (memory_is_zero (record, SUM_RECORD))
     return 0;
-  return get (record, AT_CHECKSUM) == checksum (record, id + number) ? (int64_t) get (record, AT_SEQUENCE) : -1;
+  return sequence > 0 && get (record, AT_CHECKSUM) == checksum (record, id + number) ? sequence : -1;
+}
+
+/* No record is written 2^40 times, and only one checksum in 2^48 is below 2^16. */
+bool
+sum_may_be_record (const void *sector)
+{
+  return get (sector, AT_SEQUENCE) > 0 && get (sector, AT_SEQUENCE) >> 40 == 0 && get (sector, AT_CHECKSUM) >> 16 != 0;
 }
 
 void

@@ -14,6 +14,7 @@
 
 #include <glib.h>
 
+#include "base/memory.h"
 #include "block-device/file/open-file.h"
 #include "dm-sum/sum-format.h"
 #include "volume/beside.h"
@@ -21,9 +22,88 @@
 
 #define SUFFIX ".dmsum"
 
+/* Of a file without a header, so many bytes of data are looked at. */
+#define LOOK_BYTES (4 * 1024 * 1024)
+#define LOOK_STEP (16 * SUM_PAGE)
+
+#define SOMETHING_ELSE "it holds something else than checksums"
+
+/* Returns NULL if what is at the beginning of a file without a header may be ours; else why not.  A copy that is being
+ * filled has records, but nothing in its first page.
+ */
+static const char *
+why_not_records (int fd)
+{
+  g_autofree unsigned char *data = g_malloc (LOOK_STEP);
+  off_t at = 0, next;
+  ssize_t n = LOOK_STEP, i;
+
+  for (unsigned int step = 0; step < LOOK_BYTES / LOOK_STEP && n == LOOK_STEP; step++, at += n) {
+    next = lseek (fd, at, SEEK_DATA);
+    if (next == -1 && errno == ENXIO)
+      break;
+    at = MAX (at, next - next % SUM_RECORD);
+    n = pread (fd, memset (data, 0, LOOK_STEP), LOOK_STEP, at);
+    if (n == -1)
+      return g_strerror (errno);
+    for (i = 0; i < n; i += SUM_RECORD)
+      if (!memory_is_zero (data + i, SUM_RECORD) && (at + i < SUM_PAGE || !sum_may_be_record (data + i)))
+        return SOMETHING_ELSE;
+  }
+  return NULL;
+}
+
+/* Returns NULL if the regular file FD may be overwritten by a copy of so many SECTORS; else why not.  With only the
+ * sectors of a header the size of the volume is not known yet, and nothing is going to be overwritten.
+ */
+static const char *
+why_not_ours (int fd, sector_t sectors)
+{
+  unsigned char header[SUM_RECORD] = { 0 };
+  struct stat st;
+
+  if (fstat (fd, &st) == -1 || pread (fd, header, sizeof header, 0) == -1)
+    return g_strerror (errno);
+  if (sum_has_magic (header))
+    return NULL;
+  if (sectors > SUM_PAGE_SECTORS && (uint64_t) st.st_size > sectors * DM_IO_SECTOR_SIZE)
+    return "it has no header of checksums, and is larger than those of this volume";
+  return why_not_records (fd);
+}
+
+/* The same for what cannot be opened as a device: no regular file, or one without a whole sector.  A link may lead to
+ * anything.
+ */
+static const char *
+why_not_made (const char *path, sector_t sectors)
+{
+  const char *why;
+  struct stat st;
+  int fd;
+
+  if (lstat (path, &st) == -1)
+    return NULL;
+  if (!S_ISREG (st.st_mode))
+    return "it is no regular file";
+  if (st.st_size >= DM_IO_SECTOR_SIZE)
+    return NULL;
+  fd = open (path, O_RDONLY | O_CLOEXEC);
+  if (fd == -1)
+    return g_strerror (errno);
+  why = why_not_ours (fd, sectors);
+  close (fd);
+  return why;
+}
+
+static int
+refuse (const char *path, const char *why, char **error)
+{
+  *error = g_strdup_printf ("%s: %s, so it is left alone; move it away", path, why);
+  return -EIO;
+}
+
 /* Create the file, with the owner and the permissions of the copy of the log, unless it is there.  Returns 0 or a
- * negative errno; -EEXIST: something else is there, such as a link, which may lead to anything.  A file without a
- * whole sector could not be opened as a device.
+ * negative errno.  A file without a whole sector could not be opened as a device.
  */
 static int
 create (const char *path, const char *place, uint64_t size)
@@ -33,8 +113,6 @@ create (const char *path, const char *place, uint64_t size)
   struct stat st;
   int r;
 
-  if (lstat (path, &st) == 0 && !S_ISREG (st.st_mode))
-    return -EEXIST;
   if (lstat (path, &st) == 0)
     return st.st_size >= DM_IO_SECTOR_SIZE || truncate (path, size) == 0 ? 0 : -errno;
   spec = spec_parse_log (place, &error);
@@ -65,17 +143,27 @@ open_file (const char *place, sector_t sectors, struct io_region *region, char *
   /* One that is open may be in a directory that this process cannot search any more. */
   g_autofree char *path = region->bdev != NULL ? g_strdup (dm_bdev_name (region->bdev)) :
     beside_copy_path (place, SUFFIX);
+  const bool was_open = region->bdev != NULL;
+  const char *why;
   int r = 0;
 
   if (path == NULL)
     return -ENOTSUP;
-  if (region->bdev == NULL) {
+  if (!was_open) {
+    why = why_not_made (path, sectors);
+    if (why != NULL)
+      return refuse (path, why, error);
     r = create (path, place, sectors * DM_IO_SECTOR_SIZE);
     if (r == 0 && open_device (path, region, error) < 0)
       return -EIO;
   }
   if (r == 0 && bdev_place (region->bdev) != BDEV_IN_PLACE)
     r = -EEXIST;
+  if (r == 0 && (why = why_not_ours (region->bdev->file->fd, sectors)) != NULL) {
+    if (!was_open)
+      g_clear_pointer (&region->bdev, dm_bdev_close);
+    return refuse (path, why, error);
+  }
   if (r == 0 && dm_bdev_sectors (region->bdev) < sectors)
     r = ftruncate (region->bdev->file->fd, sectors * DM_IO_SECTOR_SIZE) == 0 ? 0 : -errno;
   if (r < 0) {
