@@ -154,6 +154,18 @@ check_same_log (struct log_finds *f, const struct log_find *find)
   return true;
 }
 
+/* No mirror counts that far.  Numbers that wrap would make the newest superblock the oldest. */
+static bool
+check_counters (struct log_finds *f, const struct log_find *find)
+{
+  if (find->super.sequence <= G_MAXINT64 && find->super.generation <= G_MAXINT64)
+    return true;
+  log_refuse (f->error, "log copy %s: its superblock has impossible numbers: generation %" PRIu64 ", sequence %" PRIu64
+              "; leave it out or, if there is no other, move it away, name a region that is right first and use "
+              "init=sync", log_name_of_find (f, find), find->super.generation, find->super.sequence);
+  return false;
+}
+
 enum relation { CURRENT, OUTDATED, SET_BACK, ESTRANGED, TOO_OLD };
 
 /* The next superblock is written only when all copies in use have the last one, so a copy in use
@@ -230,6 +242,9 @@ judge (struct log_finds *f)
 
   if (!find_ruling (f))
     return false;
+  for (find = f->find; find < f->find + f->n; find++)
+    if (find->what == LOG_FIND_VALID && !check_counters (f, find))
+      return false;
   for (find = f->find; find < f->find + f->n; find++)
     if (find->what == LOG_FIND_VALID &&
         (!check_same_log (f, find) || !check_relation (f, find)))

@@ -123,15 +123,19 @@ describe_super (struct describer *r)
     complain (r, "label: %s", verdict_name (r->find.label));
 }
 
-/* The number of bits that are set in a block; all of them count if it is not valid (S3). */
+/* The number of chunks whose bits are set in a block; all of them count if it is not valid (S3).  A block may reach
+ * beyond the end of the volume, or lie there.
+ */
 static uint64_t
 count_block (struct describer *r, struct log_place place,
              enum log_verdict verdict, const uint64_t *words)
 {
   uint64_t first = (uint64_t) place.index * LOG_BLOCK_BITS;
+  uint64_t n = first < r->g.chunks ? MIN (r->g.chunks - first, LOG_BLOCK_BITS) : 0;
 
   if (verdict == LOG_VALID)
-    return log_count_bits (words, LOG_BLOCK_WORDS);
+    return log_count_bits (words, n / 64) +
+      (n % 64 == 0 ? 0 : __builtin_popcountll (words[n / 64] & log_bits (0, n % 64)));
   if (place.type == LOG_DIRTY)
     complain (r, "bitmap of dirty chunks, block %u: %s, all are dirty",
               place.index, verdict_name (verdict));
@@ -139,7 +143,7 @@ count_block (struct describer *r, struct log_place place,
     complain (r, "out-of-sync bitmap of region %u, block %u: %s, all are out of sync",
               r->find.super.legs[place.slot].number, place.index,
               verdict_name (verdict));
-  return MIN (r->g.chunks - first, LOG_BLOCK_BITS);
+  return n;
 }
 
 static void

@@ -337,7 +337,7 @@ are_sane (const struct log_super_leg *legs, unsigned int n)
     if (legs[i].state == DM_LOG_VACANT)
       continue;
     if (legs[i].state > DM_LOG_FAILED || legs[i].number >= LOG_MAX_LEGS ||
-        legs[i].described >= LOG_MAX_LEGS || legs[i].replaces >= (int) n ||
+        legs[i].described >= LOG_MAX_LEGS || legs[i].replaces >= (int) n || legs[i].replaces == (int) i ||
         (legs[i].replaces >= 0 && legs[legs[i].replaces].state == DM_LOG_VACANT))
       return false;
     number = UINT64_C (1) << legs[i].number;
@@ -362,7 +362,7 @@ is_sane (const struct log_super *super)
   if (super->num_legs == 0 || super->num_legs > LOG_MAX_LEGS ||
       super->num_history > LOG_HISTORY ||
       super->num_history >= super->generation ||
-      super->quiet > super->num_history || super->voters > LOG_MAX_COPIES || super->term.number > G_MAXINT64)
+      super->quiet > super->num_history || super->voters > LOG_MAX_COPIES || super->term.number > TERM_MAX)
     return false;
   return are_sane (super->legs, super->num_legs);
 }
@@ -557,6 +557,8 @@ log_decode_leg (const void *block, const unsigned char *uuid,
   else if (!take_string (block, 0, &at, &names->id) ||
            !take_string (block, 1, &at, &names->name) ||
            !take_string (block, 2, &at, &names->identity))
+    log_names_clear (names);
+  if (length_of (names->id) == 0 || !log_names_fit (names))
     log_names_clear (names);
   return names->id != NULL;
 }
