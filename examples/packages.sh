@@ -4,7 +4,7 @@
 # shellcheck shell=bash
 
 # Lists the Debian packages that are needed, and installs those that are missing.
-# Sourced by quickstart.sh and tests/run.sh.
+# Sourced by quickstart.sh, tests/run.sh and tests/fuzz/fuzz.sh.
 
 # Needed to build.
 # shellcheck disable=SC2034
@@ -26,6 +26,10 @@ packages_tests=(bsdutils e2fsprogs fdisk fuse3 git gnutls-bin iproute2 jq libxml
 # For tests/lint.
 # shellcheck disable=SC2034
 packages_lint=(clang-format-19 clang-tidy-19 flake8 git shellcheck)
+
+# For tests/fuzz/fuzz.sh.
+# shellcheck disable=SC2034
+packages_fuzz=(clang-19 git libclang-rt-19-dev llvm-19)
 
 # Also needed by the long run.
 # shellcheck disable=SC2034

@@ -4,7 +4,7 @@
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(top_srcdir)/lib -I$(srcdir)/lib \
 	-I$(top_srcdir)/plugin $(GLIB_CFLAGS) $(LIBNBD_CFLAGS) \
-	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS) $(LIBURING_CFLAGS)
+	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS) $(LIBURING_CFLAGS) $(LIBXXHASH_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
@@ -20,6 +20,9 @@ unit_tests = \
 	unit/test-escape \
 	unit/test-file \
 	unit/test-file-lease \
+	fuzz/test-fuzz-log \
+	fuzz/test-fuzz-sums \
+	fuzz/test-fuzz-term \
 	unit/test-identity \
 	unit/test-kinds \
 	unit/test-line-limit \
@@ -366,6 +369,32 @@ unit_test_kinds_SOURCES = \
 	$(nbdkit_server)
 unit_test_locks_SOURCES = unit/test-locks.c lib/test-files.h
 
+# The fuzz targets without libFuzzer: see fuzz/fuzz.h.
+mutate = fuzz/fuzz.c fuzz/fuzz.h fuzz/mutate.c
+log_image = fuzz/log-image.c fuzz/log-image.h fuzz/sparse-device.c fuzz/sparse-device.h
+fuzz_test_fuzz_log_SOURCES = \
+	fuzz/test-fuzz-log.c \
+	fuzz/fuzz-log.c \
+	../plugin/text/escape.c \
+	../plugin/tool/dmioctl-log.c \
+	../plugin/tool/dmioctl-text.c \
+	../plugin/tool/dmioctl-value.c \
+	$(mutate) \
+	$(log_image)
+fuzz_test_fuzz_sums_SOURCES = \
+	fuzz/test-fuzz-sums.c \
+	fuzz/fuzz-sums.c \
+	fuzz/sums-input.h \
+	$(mutate) \
+	$(log_image)
+fuzz_test_fuzz_sums_LDADD = $(LDADD) $(LIBXXHASH_LIBS)
+fuzz_test_fuzz_term_SOURCES = \
+	fuzz/test-fuzz-term.c \
+	fuzz/fuzz-term.c \
+	fuzz/report-error.c \
+	../plugin/leg/fence.c \
+	$(mutate)
+
 doubt = unit/doubt.c unit/doubt.h
 unit_test_mirror_doubt_SOURCES = unit/test-mirror-doubt.c $(doubt)
 unit_test_mirror_pace_SOURCES = unit/test-mirror-pace.c $(doubt)
@@ -591,6 +620,9 @@ EXTRA_DIST = \
 	docs/run-page.py \
 	docs/three-hosts.sh \
 	fuzz/fuzz-spec.dict \
+	fuzz/fuzz.mk \
+	fuzz/fuzz.sh \
+	fuzz/write-seeds.c \
 	lib/processes.sh \
 	lib/timed.sh \
 	lint/exempt \
