@@ -127,7 +127,7 @@ print (const struct sparse_device *device, char **error)
   int fd = memfd_create ("log", MFD_CLOEXEC);
   g_autofree char *path = g_strdup_printf ("/proc/self/fd/%d", fd);
   FILE *real_stdout = stdout;
-  char *text = NULL;
+  static char *text; /* else gcc 12 takes it for dangling, after open_memstream */
   size_t size;
   bool ok;
 
@@ -141,7 +141,7 @@ print (const struct sparse_device *device, char **error)
   stdout = real_stdout;
   close (fd);
   g_assert_cmpint (ok, ==, *error == NULL);
-  return text;
+  return g_steal_pointer (&text);
 }
 
 /* Whatever bytes its place has, a leg has one line, from which the place can be told. */
