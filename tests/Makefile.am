@@ -21,6 +21,7 @@ unit_tests = \
 	unit/test-file \
 	unit/test-file-lease \
 	fuzz/test-fuzz-log \
+	fuzz/test-fuzz-scrub \
 	fuzz/test-fuzz-sums \
 	fuzz/test-fuzz-term \
 	unit/test-identity \
@@ -381,6 +382,11 @@ fuzz_test_fuzz_log_SOURCES = \
 	../plugin/tool/dmioctl-value.c \
 	$(mutate) \
 	$(log_image)
+fuzz_test_fuzz_scrub_SOURCES = \
+	fuzz/test-fuzz-scrub.c \
+	fuzz/fuzz-scrub.c \
+	../plugin/control/scrub-record.c \
+	$(mutate)
 fuzz_test_fuzz_sums_SOURCES = \
 	fuzz/test-fuzz-sums.c \
 	fuzz/fuzz-sums.c \

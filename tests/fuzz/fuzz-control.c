@@ -13,12 +13,10 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "fuzz.h"
 #include "control/exchange.h"
 #include "control/frame.h"
 #include "control/span.h"
-
-extern int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
-extern void fuzz_seeds (void (*add) (const void *data, size_t size));
 
 static char *
 text_of (struct span value)

@@ -19,11 +19,10 @@
 #include <glib.h>
 #include <libudev.h>
 
+#include "fuzz.h"
 #include "base/path.h"
 #include "text/value.h"
 #include "volume/spec.h"
-
-int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
 
 /* Takes the place of libudev's, and leaves the list empty. */
 struct udev_list_entry *

@@ -14,6 +14,7 @@
 
 #include <glib.h>
 
+#include "../fuzz/fuzz.h"
 #include "text/value.h"
 #include "tool/dmioctl-text.h"
 
@@ -22,9 +23,6 @@
 #define GIB (UINT64_C (1) << 30)
 #define SECOND UINT64_C (1000000)
 #define ROUNDS 5000
-
-/* In fuzz/fuzz-spec.c. */
-extern int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
 
 typedef const char *parser (const char *text, uint64_t *value);
 
