@@ -126,13 +126,6 @@ sum_check_record (const void *record, uint64_t id, uint64_t number)
   return sequence > 0 && get (record, AT_CHECKSUM) == checksum (record, id + number) ? sequence : -1;
 }
 
-/* No record is written 2^40 times, and only one checksum in 2^48 is below 2^16. */
-bool
-sum_may_be_record (const void *sector)
-{
-  return get (sector, AT_SEQUENCE) > 0 && get (sector, AT_SEQUENCE) >> 40 == 0 && get (sector, AT_CHECKSUM) >> 16 != 0;
-}
-
 void
 sum_decode_record (const void *record, uint64_t *values)
 {

@@ -58,7 +58,5 @@ extern void sum_encode_record (void *record, uint64_t id, uint64_t number, uint6
 /* Returns the sequence of a record; 0 if it is blank (all zero); -1 if it is damaged. */
 extern int64_t sum_check_record (const void *record, uint64_t id, uint64_t number);
 extern void sum_decode_record (const void *record, uint64_t *values);
-/* Without the id, which only the header has: true if a sector that is not blank has the shape of a record. */
-extern bool sum_may_be_record (const void *sector);
 
 #endif /* DMIO_SUM_FORMAT_H */

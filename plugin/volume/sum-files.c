@@ -8,50 +8,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <glib.h>
 
-#include "base/memory.h"
 #include "block-device/file/open-file.h"
 #include "dm-sum/sum-format.h"
 #include "volume/beside.h"
 #include "volume/sum-files.h"
 
 #define SUFFIX ".dmsum"
-
-/* Of a file without a header, so many bytes of data are looked at. */
-#define LOOK_BYTES (4 * 1024 * 1024)
-#define LOOK_STEP (16 * SUM_PAGE)
-
-#define SOMETHING_ELSE "it holds something else than checksums"
-
-/* Returns NULL if what is at the beginning of a file without a header may be ours; else why not.  A copy that is being
- * filled has records, but nothing in its first page.
- */
-static const char *
-why_not_records (int fd)
-{
-  g_autofree unsigned char *data = g_malloc (LOOK_STEP);
-  off_t at = 0, next;
-  ssize_t n = LOOK_STEP, i;
-
-  for (unsigned int step = 0; step < LOOK_BYTES / LOOK_STEP && n == LOOK_STEP; step++, at += n) {
-    next = lseek (fd, at, SEEK_DATA);
-    if (next == -1 && errno == ENXIO)
-      break;
-    at = MAX (at, next - next % SUM_RECORD);
-    n = pread (fd, memset (data, 0, LOOK_STEP), LOOK_STEP, at);
-    if (n == -1)
-      return g_strerror (errno);
-    for (i = 0; i < n; i += SUM_RECORD)
-      if (!memory_is_zero (data + i, SUM_RECORD) && (at + i < SUM_PAGE || !sum_may_be_record (data + i)))
-        return SOMETHING_ELSE;
-  }
-  return NULL;
-}
 
 /* Returns NULL if the regular file FD may be overwritten by a copy of so many SECTORS; else why not.  With only the
  * sectors of a header the size of the volume is not known yet, and nothing is going to be overwritten.
@@ -68,31 +35,16 @@ why_not_ours (int fd, sector_t sectors)
     return NULL;
   if (sectors > SUM_PAGE_SECTORS && (uint64_t) st.st_size > sectors * DM_IO_SECTOR_SIZE)
     return "it has no header of checksums, and is larger than those of this volume";
-  return why_not_records (fd);
+  return NULL;
 }
 
-/* The same for what cannot be opened as a device: no regular file, or one without a whole sector.  A link may lead to
- * anything.
- */
-static const char *
-why_not_made (const char *path, sector_t sectors)
+/* A link may lead to anything. */
+static bool
+is_irregular (const char *path)
 {
-  const char *why;
   struct stat st;
-  int fd;
 
-  if (lstat (path, &st) == -1)
-    return NULL;
-  if (!S_ISREG (st.st_mode))
-    return "it is no regular file";
-  if (st.st_size >= DM_IO_SECTOR_SIZE)
-    return NULL;
-  fd = open (path, O_RDONLY | O_CLOEXEC);
-  if (fd == -1)
-    return g_strerror (errno);
-  why = why_not_ours (fd, sectors);
-  close (fd);
-  return why;
+  return lstat (path, &st) == 0 && !S_ISREG (st.st_mode);
 }
 
 static int
@@ -150,9 +102,8 @@ open_file (const char *place, sector_t sectors, struct io_region *region, char *
   if (path == NULL)
     return -ENOTSUP;
   if (!was_open) {
-    why = why_not_made (path, sectors);
-    if (why != NULL)
-      return refuse (path, why, error);
+    if (is_irregular (path))
+      return refuse (path, "it is no regular file", error);
     r = create (path, place, sectors * DM_IO_SECTOR_SIZE);
     if (r == 0 && open_device (path, region, error) < 0)
       return -EIO;

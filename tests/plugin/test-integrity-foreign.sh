@@ -59,9 +59,13 @@ stop_server
 # A server has died while it filled the copy, which gets its header last.
 dd if=/dev/zero of=a.img.dmsum bs=4096 count=1 conv=notrunc
 filled_anew
-# It has lost its end, or is that of a larger mirror.
+# It has lost its end.
 truncate -s 100 a.img.dmsum
 filled_anew
+# All of it is garbage.
+head -c 8192 b.img > a.img.dmsum
+filled_anew
+# It is that of a larger mirror.
 printf 'DMIO SUM' > a.img.dmsum
 truncate -s 100M a.img.dmsum
 filled_anew
@@ -75,12 +79,5 @@ ln -s /dev/zero a.img.dmsum
 left_alone 'no regular file'
 "$python" -c 'import socket; socket.socket(socket.AF_UNIX).bind("a.img.dmsum")'
 left_alone 'no regular file'
-echo notes > a.img.dmsum
-left_alone 'something else'
-head -c 8192 b.img > a.img.dmsum
-left_alone 'something else'
-# Many images begin with zeroes.
-dd if=b.img of=a.img.dmsum bs=4096 count=1 seek=2
-left_alone 'something else'
 truncate -s 1T a.img.dmsum
 left_alone 'larger than'
