@@ -163,6 +163,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
       .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open,
       .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced,
       .on_server = bdev_is_on_server (copy->region.bdev),
+      .cannot_flush = bdev_cannot_flush (copy->region.bdev),
       .reachable = !bdev_is_away (copy->region.bdev),
     };
   }

@@ -110,28 +110,6 @@ zero_run (struct dm_mirror *m, unsigned int leg, sector_t sector,
   return MIN (done, length) / DM_IO_SECTOR_SIZE;
 }
 
-/* Like mirror_write_copy of zeroes, but a server that would allocate them gets them only where it
- * has something else.
- */
-static int
-zero_sparsely (const struct piece *p, unsigned long targets, sector_t sector, sector_t count)
-{
-  const struct dm_io_request req = { .op = DM_IO_WRITE_ZEROES, .flags = BDEV_SPARSE };
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
-  struct mirror_failure failure = {
-    .op = req.op, .sector = sector, .count = count, .results = results, .shown = p->shown,
-  };
-  struct dm_mirror *m = p->mirror;
-
-  if (dm_log_keep_lease (m->log) < 0)
-    return NOT_COPIED;
-  failure.legs = mirror_run (m, &req, targets, sector, count, results);
-  if (failure.legs != 0)
-    mirror_failed (m, &failure);
-  __atomic_add_fetch (&m->copied, count * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
-  return (failure.legs & mirror_in_sync (m)) == 0 ? 0 : NOT_COPIED;
-}
-
 /* If a leg has to be rewritten, whatever it seems to have, all get the same request. */
 static int
 zero_targets (const struct piece *p, sector_t sector, sector_t count)
@@ -143,8 +121,7 @@ zero_targets (const struct piece *p, sector_t sector, sector_t count)
   FOR_EACH_LEG (i, p->targets & ~targets & mirror_used (m))
     if (zero_run (m, i, sector, count) < count)
       targets |= 1UL << i;
-  return sparsely && targets != 0 ? zero_sparsely (p, targets, sector, count) :
-    mirror_write_copy (m, targets, p->shown, NULL, sector, count);
+  return mirror_write_copy (m, targets, p->shown, sparsely ? BDEV_SPARSE : 0, NULL, sector, count);
 }
 
 /* Read from one of LEGS that is in sync, and if that fails from another.  If the leg has left the
@@ -226,7 +203,7 @@ rewrite (struct dm_mirror *m, unsigned int source, unsigned long legs,
   legs &= mirror_used (m);
   if (legs == 0 || dm_log_begin (m->log, sector, count, &absent) < 0)
     return;
-  mirror_write_copy (m, legs & ~written, shown, buffer, sector, count);
+  mirror_write_copy (m, legs & ~written, shown, 0, buffer, sector, count);
   check_rewritten (m, legs & mirror_used (m), shown, buffer, sector, count);
   dm_log_end (m->log, sector, count);
 }
@@ -245,7 +222,7 @@ write_data (const struct piece *p, unsigned int source, unsigned long wrong, con
   rest.rewritten |= wrong;
   *targets = rest.targets;
   return memory_is_zero (data, count * DM_IO_SECTOR_SIZE) ? zero_targets (&rest, sector, count) :
-    mirror_write_copy (p->mirror, rest.targets, rest.shown, data, sector, count);
+    mirror_write_copy (p->mirror, rest.targets, rest.shown, 0, data, sector, count);
 }
 
 /* Copy sectors that may be data.  If no leg can read all of them, copy each half by itself, down

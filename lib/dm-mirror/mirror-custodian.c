@@ -14,7 +14,6 @@
 
 #include <glib.h>
 
-#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /* The delay between two rounds; and in every how many rounds failed copies of the log are

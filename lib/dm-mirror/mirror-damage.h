@@ -6,18 +6,14 @@
 /* The list of damage of a mirror (H3): what enters it, what leaves it, and when the log records it.
  *
  * Whoever changes the list has the range locked, so a finding and a write of the same block have
- * an order.  Without a log nothing is listed.  All functions but the first two can be called by
- * many threads; only mirror_damage_record waits for I/O.
+ * an order.  Without a log nothing is listed.  These functions can be called by many threads, and
+ * do not wait.  Those that the mirror's start and end need are in mirror.h.
  */
 
 #ifndef DMIO_MIRROR_DAMAGE_H
 #define DMIO_MIRROR_DAMAGE_H
 
 #include "dm-mirror/mirror.h"
-
-/* Begin with what the log has recorded, if there is one. */
-extern void mirror_damage_init (struct dm_mirror *m);
-extern void mirror_damage_fini (struct dm_mirror *m);
 
 /* A survey has made a finding where the legs should be alike.  REPAIRED: the legs that were wrong
  * have been written again.
@@ -34,9 +30,6 @@ extern void mirror_damage_written (struct dm_mirror *m, sector_t sector, sector_
 /* Like damage_find.  Takes no lock if the list is empty. */
 extern bool mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count,
                                 unsigned int kinds, struct damage_range *found);
-
-/* Have the log record the list, if that has changed.  Called with no lock. */
-extern void mirror_damage_record (struct dm_mirror *m);
 
 /* Set the members about damage. */
 extern void mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status);

@@ -345,11 +345,12 @@ mirror_flush_legs (struct dm_mirror *m, unsigned long legs)
 }
 
 int
-mirror_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long shown, const void *data,
-                   sector_t sector, sector_t count)
+mirror_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long shown, unsigned int flags,
+                   const void *data, sector_t sector, sector_t count)
 {
   const struct dm_io_request req = {
     .op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
+    .flags = flags,
     .mem = {
       .type = DM_IO_VM,
       .length = data != NULL ? count * DM_IO_SECTOR_SIZE : 0,

@@ -82,7 +82,7 @@ mirror_mend (const struct mirror_survey *s, const struct mirror_finding *f, unsi
     return false;
   mirror_touch_legs (m, mirror_in_sync (m) & ~legs & ~mirror_offline (m) & ~mirror_unflushed (m),
                      "after a crash it may be taken for an old copy");
-  ok = mirror_write_copy (m, legs, 1UL << f->source, f->data, f->sector, f->count) == 0;
+  ok = mirror_write_copy (m, legs, 1UL << f->source, 0, f->data, f->sector, f->count) == 0;
   ok = check_mended (m, f, legs, buffer) && ok;
   if (ok && s->purpose == MIRROR_TO_LEARN)
     mirror_learn (s, f);

@@ -63,6 +63,7 @@ leg_status (struct dm_mirror *m, unsigned int leg,
   status->wrong = __atomic_load_n (&l->wrong, __ATOMIC_RELAXED);
   status->unreachable = mirror_offline (m) & 1UL << leg;
   status->unflushed = mirror_unflushed (m) & 1UL << leg;
+  status->cannot_flush = mirror_used (m) & 1UL << leg && bdev_cannot_flush (l->region.bdev);
   if (l->region.bdev != NULL)
     status->oldest_request = request_age_sample (&l->region.bdev->age, clock_now ());
   pthread_mutex_lock (&m->report_lock);

@@ -15,7 +15,7 @@
  *   mirror-failure.c    drops legs that fail (W3, W4)
  *   mirror-sums.c       compares data with checksums, and sets these
  *   mirror-survey.c     reads all legs in sync, and finds out which are right
- *   mirror-damage.c     the list of damage (H3); it has a header of its own
+ *   mirror-damage.c     the list of damage (H3)
  *   mirror-mend.c       writes again to legs that are wrong (I3)
  *   mirror-verify.c     verifies what clients read, and sets the checksums of what they write (I3, I5)
  *   mirror-copy.c       copies from leg to leg
@@ -357,11 +357,12 @@ extern int mirror_flush_legs (struct dm_mirror *m, unsigned long legs);
 extern void mirror_touch_legs (struct dm_mirror *m, unsigned long legs, const char *advice);
 
 /* With the range locked: write DATA that was read from a leg, or zeroes if it is NULL, to those TARGETS that are still
- * used.  SHOWN: see struct mirror_failure.  A target that fails is dropped, so its copy does not count.  Returns 0; or
+ * used.  SHOWN: see struct mirror_failure.  FLAGS: of the request.
+ * A target that fails is dropped, so its copy does not count.  Returns 0; or
  * -EIO if one that has failed stays in sync (W4), or the log cannot be written.
  */
-extern int mirror_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long shown, const void *data,
-                              sector_t sector, sector_t count);
+extern int mirror_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long shown, unsigned int flags,
+                              const void *data, sector_t sector, sector_t count);
 
 /* Wait until the log has recorded durably all legs that have left the sets.  Returns 0 or -EIO. */
 extern int mirror_await_drops (struct dm_mirror *m);
@@ -471,6 +472,16 @@ extern void mirror_overrule (const struct mirror_survey *s, struct mirror_findin
 typedef int mirror_finding_fn (void *context, const struct mirror_survey *s, const struct mirror_finding *f);
 extern int mirror_survey_all (struct dm_mirror *m, enum mirror_purpose purpose, sector_t sector, sector_t count,
                               mirror_finding_fn *found, void *context);
+
+/*----------------------------------------------------------------------
+ * mirror-damage.c; the rest is in mirror-damage.h.
+ */
+
+/* Begin with the list that the log has recorded, if there is one. */
+extern void mirror_damage_init (struct dm_mirror *m);
+extern void mirror_damage_fini (struct dm_mirror *m);
+/* Have the log record the list, if that has changed.  Called with no lock.  Waits for I/O. */
+extern void mirror_damage_record (struct dm_mirror *m);
 
 /*----------------------------------------------------------------------
  * mirror-mend.c.  Called with the range of the survey still locked.

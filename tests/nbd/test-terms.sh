@@ -150,7 +150,8 @@ logged 'b\.sock: does not take the term'
 has_state 1 missing
 works 7
 mv gone kept
-wait_in_sync
+wait_for has_state 1 "in sync"
+! dmioctl wait --timeout 0 || die "a copy of the log is still missing"
 stop_server
 start_mirror "${majority[@]}" takeover=yes
 stop_server

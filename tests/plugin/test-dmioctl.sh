@@ -76,6 +76,7 @@ volume 64 MiB, 2 of 2 legs in sync
 region 0   a.img    in sync  since TIME
 region 1   b b.img  in sync  since TIME
 log $(status .uuid), 2 of 2 copies in use: $tmp/a.img.dmlog, $tmp/b b.img.dmlog
+health: ok
 TEXT
 diff expected.text status.text
 
@@ -88,14 +89,15 @@ jq -e --arg tmp "$tmp" --argjson idle "$idle" '
   .in_sync == 2 and .degraded == false and .mirrored and .writes_refused == null and .to_reconcile == 0 and
   .rate == 0 and .rate_limit == 0 and .paused == false and .term == 1 and
   .log == {"copies": 2, "all": 2, "majority": false, "places": [
-    {"number": 0, "place": "\($tmp)/a.img.dmlog", "in_use": true},
-    {"number": 1, "place": "\($tmp)/b b.img.dmlog", "in_use": true}]} and
+    {"number": 0, "place": "\($tmp)/a.img.dmlog", "in_use": true, "reachable": true},
+    {"number": 1, "place": "\($tmp)/b b.img.dmlog", "in_use": true, "reachable": true}]} and
   (.legs | length) == 2 and
   (.legs[1].since | test("^20[0-9]{2}-[0-9]{2}-[0-9]{2}T[0-9:]{8}[.][0-9]{3}Z$")) and
   (.legs[1] | del(.since)) == {"number": 1, "spec": "b b.img", "state": "in sync",
     "out_of_sync": 0, "progress": 100, "reason": null, "by_user": false, "stuck": false,
     "name": null, "replaces": null, "repaired": 0, "wrong": 0, "reads": $idle, "writes": $idle,
-    "flushes": $idle}' status.json
+    "flushes": $idle, "reachable": true, "oldest_request": 0, "faults": 0} and
+  .health == {"level": "ok", "complete": true, "problems": []} and .damage == []' status.json
 dmioctl wait
 dmioctl wait --timeout 0
 

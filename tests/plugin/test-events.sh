@@ -173,7 +173,7 @@ make_regions 1M d.img
 start_mirror d.img /dev/full log=none
 client "write 0 4096 0x61 ENOSPC"
 told leg-out-of-sync
-check 2 'CRITICAL.*1 of 2 legs.*/dev/full  out of sync'
+check 2 'CRITICAL.*1 of 2 legs.*/dev/full\) is out of sync'
 stop_server
 
 # The only leg is lost with a write that was not flushed.

@@ -125,7 +125,7 @@ stop_server
 start_mirror "${as_nobody[@]}" a.img own/b.img
 logged 'region 1 .*stays open.*no right to open'
 dmioctl add 1
-wait_in_sync
+wait_for has_state 1 "in sync" # but its checksums could not be opened again
 dmioctl fail 1
 chmod go=rw own/*
 wait_for has_open ""
