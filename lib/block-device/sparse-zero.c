@@ -191,13 +191,14 @@ differs (struct span s, uint64_t at, const unsigned char *is, const unsigned cha
                           memcmp (is + (at - s.begin), wanted + (at - s.begin), *end - at) != 0;
 }
 
+/* Data that is put back may have been flushed long ago, and has to be as durable again. */
 static int
 write_part (struct block_device *bdev, struct span s, struct span part, unsigned char *wanted)
 {
   if (length_of (part) == 0)
     return 0;
   return wanted == NULL ? run (bdev, DM_IO_WRITE_ZEROES, 0, part, NULL) :
-                          run (bdev, DM_IO_WRITE, 0, part, wanted + (part.begin - s.begin));
+                          run (bdev, DM_IO_WRITE, DM_IO_FUA, part, wanted + (part.begin - s.begin));
 }
 
 /* Let S hold WANTED, or zeroes if that is NULL.  It is read into BUFFER for that; if it cannot be,

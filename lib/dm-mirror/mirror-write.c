@@ -164,7 +164,7 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct mirror_
   ok = conclude (m, legs, &failure);
   if (sums != NULL && (!refused || failure.legs != 0))
     mirror_end_sums (m, sums, !refused && (mirror_in_sync (m) & ~failure.others) == 0);
-  if (ok && !refused && req->op != DM_IO_DISCARD) /* that may have done nothing */
+  if (ok && !refused)
     mirror_damage_written (m, sector, count);
   if (m->log != NULL)
     dm_log_end (m->log, sector, count);
@@ -202,17 +202,15 @@ lock_range (struct dm_mirror *m, struct range_lock *range, sector_t sector,
   return sums;
 }
 
-/* Called with the range locked.  A discard has to say if it does nothing, or the checksums would be wrong. */
+/* Called with the range locked. */
 static bool
-write_with_sums (struct dm_mirror *m, struct dm_io_request *req, sector_t sector, sector_t count,
+write_with_sums (struct dm_mirror *m, const struct dm_io_request *req, sector_t sector, sector_t count,
                  struct dm_io_result *results)
 {
   struct mirror_change_sums sums = {
     .data = req->op == DM_IO_WRITE ? req->mem.ptr.vm : NULL, .sector = sector, .count = count,
   };
 
-  if (req->op == DM_IO_DISCARD)
-    req->flags |= BDEV_FAST_ZERO;
   return write_legs (m, req, &sums, sector, count, results);
 }
 
@@ -239,6 +237,8 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags,
     memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
     return true;
   }
+  if (op == DM_IO_DISCARD)      /* it has to say if it does nothing, for the checksums and the list of damage */
+    req.flags |= BDEV_FAST_ZERO;
   ok = lock_range (m, &range, sector, count) ? write_with_sums (m, &req, sector, count, results) :
     write_legs (m, &req, NULL, sector, count, results);
   range_unlock (&m->ranges, &range);

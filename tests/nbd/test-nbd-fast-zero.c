@@ -99,6 +99,18 @@ assert_not_filled (struct nbd *f, unsigned int except)
       g_assert_null (memchr (before + e[i].offset, 0, e[i].length));
 }
 
+/* What a trial has zeroed may have been flushed before: a power cut must not take it. */
+static void
+assert_undone_durably (struct nbd *f)
+{
+  size_t n = fake_server_count (f->server, SERVER_WRITE);
+  const struct fake_server_event *e = fake_server_trace (f->server, SERVER_WRITE, n);
+
+  g_assert_cmpuint (n, >, 0);
+  for (size_t i = 0; i < n; i++)
+    g_assert_true (e[i].flags & SERVER_FUA);
+}
+
 static void
 test_accepted (struct pair *p, gconstpointer unused)
 {
@@ -134,6 +146,7 @@ test_refused (struct pair *p, gconstpointer how)
   assert_not_filled (&p->first, SERVER_FAST_ZERO);
   assert_not_filled (&p->second, SERVER_FAST_ZERO);
   g_assert_false (bdev_can_punch (p->second.bdev));
+  assert_undone_durably (&p->first);
 }
 
 /* A long one does nothing; a short one is done by hand. */

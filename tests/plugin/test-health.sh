@@ -191,7 +191,7 @@ line=(a.img b.img 'c|.img' resync-rate=1)
 restart
 shows leg-not-in-sync replacing
 dmioctl rate none
-wait_in_sync
+wait_in_sync 120
 [ "$(status '.legs | length')" -eq 2 ]
 stop_server
 
@@ -242,7 +242,12 @@ shows log-copy-unused
 told log-copy-failed
 restart_remote x
 shows
+kill_remote x
+restart degraded=yes
+dmioctl log remove "${remote_uri[x]}" # it is not going to come back
+shows
 stop_server
+restart_remote x
 
 # Servers that flush badly, and not at all.
 serve_c=(nbdkit -t 1 eval get_size='echo 1048576'

@@ -199,6 +199,7 @@ refuses 'holds a file system.*--overwrite' log add x.img
 same x.img x.saved
 answer 'yes\n' log add x.img
 dmioctl log list | grep 'x\.img  in use'
+dmioctl log remove x.img
 
 # A leg server hears no term before the answer.
 mirror_pid=$server_pid

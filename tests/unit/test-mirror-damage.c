@@ -87,6 +87,17 @@ test_written (struct volume *v, unsigned int kind)
   assert_listed (v, DAMAGE_NONE);
 }
 
+/* A trim cures only if it does something. */
+static void
+test_trimmed (struct volume *v, unsigned int left)
+{
+  start_damaged (v, DAMAGE_UNDECIDED);
+  scrub (v, false, -1);
+  g_assert_true (dm_mirror_write (v->mirror, DM_IO_DISCARD, 0, NULL, AT, BLOCK, v->results));
+  g_assert_cmpint (leg_byte (v, 0, AT), ==, left == DAMAGE_NONE ? 0 : 5);
+  assert_listed (v, left);
+}
+
 static void
 test_repaired (struct volume *v, unsigned int kind)
 {
@@ -187,6 +198,8 @@ static const struct volume_test tests[] = {
   { "written/undecided", test_written, DAMAGE_UNDECIDED, &volume_plain },
   { "written/unreadable", test_written, DAMAGE_UNREADABLE, &volume_plain },
   { "written/lost", test_written, DAMAGE_LOST, &volume_plain },
+  { "trimmed/thin", test_trimmed, DAMAGE_NONE, &volume_thin },
+  { "trimmed/plain", test_trimmed, DAMAGE_UNDECIDED, &volume_plain },
   { "repaired/repairable", test_repaired, DAMAGE_REPAIRABLE, &volume_plain },
   { "repaired/undecided", test_repaired, DAMAGE_UNDECIDED, &volume_plain },
   { "repaired/lost", test_repaired, DAMAGE_LOST, &volume_plain },
