@@ -231,14 +231,18 @@ assess_damage (struct health *health, const struct dm_mirror_status *status)
     [DAMAGE_UNREADABLE] = { HEALTH_DAMAGE_UNREADABLE,
                             "could not be read from any leg: write them again, or let 'dmioctl "
                             "scrub start' try once more" },
-    [DAMAGE_LOST] = { HEALTH_DAMAGE_LOST, "are right on no leg: write them again, or 'dmioctl "
-                                          "scrub start --repair-from LEG'" },
+    [DAMAGE_LOST] = { HEALTH_DAMAGE_LOST, "were right on no leg in sync: 'dmioctl scrub start "
+                                          "--repair' tries all legs again; "
+                                          "else write them again, or use --repair-from LEG" },
   };
 
   for (unsigned int kind = DAMAGE_KINDS - 1; kind > DAMAGE_NONE; kind--)
     if (status->damaged[kind] > 0)
-      add (health, kinds[kind].cause, the_volume, "%s%" PRIu64 " bytes %s",
-           status->damaged_exactly ? "" : "up to ", status->damaged[kind], kinds[kind].text);
+      add (health, kinds[kind].cause, the_volume, "%s%" PRIu64 " bytes %s%s",
+           status->damaged_exactly ? "" : "up to ", status->damaged[kind], kinds[kind].text,
+           status->in_sync < status->num_legs ?
+             " (but first bring back the other legs, which may have them right)" :
+             "");
 }
 
 static void

@@ -256,12 +256,14 @@ copy_data (const struct piece *p, sector_t sector, sector_t count)
 }
 
 /* A block that has its checksum on no leg is copied to recovering legs all the same: it cannot be read there either,
- * and without it they would never be in sync, which would leave all other blocks with fewer copies.
+ * and without it they would never be in sync, which would leave all other blocks with fewer copies.  Legs in sync keep
+ * what they have of such a block, and of one whose difference is listed and cannot be decided.
  */
 static int
 copy_finding (void *context, const struct mirror_survey *s, const struct mirror_finding *f)
 {
   struct piece p = *(const struct piece *) context;
+  const bool is_evidence = f->verdict == MIRROR_LOST || (f->verdict == MIRROR_UNDECIDED && f->listed != DAMAGE_NONE);
   unsigned long written;
   int r;
 
@@ -271,16 +273,27 @@ copy_finding (void *context, const struct mirror_survey *s, const struct mirror_
     mirror_damage_note (s, f, false);
     return s->away == 0 && s->bad_sector ? NOT_READ : NOT_COPIED;
   }
-  if (f->verdict == MIRROR_LOST) {
+  mirror_damage_copying (s, f);
+  if (is_evidence) {
     p.targets &= ~s->legs;
     p.rewritten = 0;
   }
   mirror_settle (s, f);
   *p.sources |= s->legs & 1UL << f->source;
   r = write_data (&p, f->source, ~s->legs & 1UL << f->source, f->data, f->sector, f->count, &written);
-  if (r == 0 && p.equalize)
+  if (r == 0 && p.equalize && !is_evidence)
     mirror_learn (s, f);
   return r;
+}
+
+/* The same as copy_data, for whole blocks, of which all legs in sync are read to find the best. */
+static int
+copy_surveyed (const struct piece *p, sector_t sector, sector_t count)
+{
+  int r = mirror_survey_all (p->mirror, p->equalize ? MIRROR_TO_EQUALIZE : MIRROR_TO_READ, sector, count, copy_finding,
+                             (void *) p);
+
+  return r == 0 || r == NOT_READ ? r : NOT_COPIED;
 }
 
 /* The same as copy_data, for a piece that is verified. */
@@ -290,15 +303,13 @@ copy_verified (const struct piece *p, sector_t sector, sector_t count)
   struct dm_mirror *m = p->mirror;
   unsigned long bad = 0, written;
   int source = p->equalize && !mirror_sums_are_sure (m, sector, count) ? -1 :
-    read_source (m, -1UL, false, p->buffer, sector, count, &bad), r;
+    read_source (m, -1UL, false, p->buffer, sector, count, &bad);
 
   if (source >= 0 && bad == 0 && mirror_count_right (m, p->buffer, sector, count) == count) {
     *p->sources |= 1UL << source;
     return write_data (p, source, 0, p->buffer, sector, count, &written);
   }
-  r = mirror_survey_all (m, p->equalize ? MIRROR_TO_EQUALIZE : MIRROR_TO_READ, sector, count, copy_finding,
-                         (void *) p);
-  return r == 0 || r == NOT_READ ? r : NOT_COPIED;
+  return copy_surveyed (p, sector, count);
 }
 
 /* The extents of the source say that these sectors are zero.  Is that to be believed without reading? */
@@ -352,6 +363,17 @@ find_extents (const struct piece *p, sector_t at, unsigned long *source,
   return bdev_round_extents (extents, n, p->verified ? DM_SUM_BYTES : m->block_size);
 }
 
+/* Then the first leg may be wrong (H3).  Only whole blocks can be surveyed. */
+static bool
+has_listed_difference (const struct piece *p)
+{
+  sector_t sector = p->sector, count = p->count;
+  struct damage_range damage;
+
+  mirror_whole_blocks (p->mirror, &sector, &count);
+  return count == p->count && mirror_damage_find (p->mirror, sector, count, ~(1U << DAMAGE_UNREADABLE), &damage);
+}
+
 /* Called with the range of the piece locked. */
 static int
 copy_piece (struct piece *p)
@@ -365,6 +387,8 @@ copy_piece (struct piece *p)
   p->verified = mirror_can_verify (p->mirror, p->sector, p->count);
   if (p->verified)
     p->ticket = mirror_ticket (p->mirror, p->sector, p->count);
+  if (has_listed_difference (p))
+    return copy_surveyed (p, p->sector, p->count);
   while (at < end) {
     n = find_extents (p, at, &source, extents);
     *p->sources |= source;

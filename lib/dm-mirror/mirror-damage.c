@@ -151,33 +151,108 @@ mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count, unsign
   return any;
 }
 
+void
+mirror_damage_copying (const struct mirror_survey *s, const struct mirror_finding *f)
+{
+  const bool has_one_voice =
+    f->verdict == MIRROR_AGREED && COUNT (s->legs & ~s->away & ~s->bad) == 1;
+
+  if (f->listed == DAMAGE_REPAIRABLE && (f->verdict == MIRROR_UNDECIDED || has_one_voice))
+    add (s->mirror, DAMAGE_UNDECIDED, f->sector, f->count);
+}
+
+/* Like mirror_damage_find, but only for ranges that are exact. */
+static bool
+find_exact (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int kinds,
+            struct damage_range *found)
+{
+  const sector_t end = sector + count;
+
+  for (; mirror_damage_find (m, sector, end - sector, kinds, found);
+       sector = found->sector + found->count)
+    if (found->exact)
+      return true;
+  return false;
+}
+
+enum damage_kind
+mirror_damage_at (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  enum damage_kind kind = is_empty (m) ? DAMAGE_NONE : DAMAGE_KINDS - 1;
+  struct damage_range found;
+
+  while (kind > DAMAGE_NONE && !find_exact (m, sector, count, 1U << kind, &found))
+    kind--;
+  return kind;
+}
+
+sector_t
+mirror_damage_count_sound (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct damage_range lost;
+
+  if (!find_exact (m, sector, count, 1U << DAMAGE_LOST, &lost))
+    return count;
+  return MAX (lost.sector - lost.sector % DM_SUM_SECTORS, sector) - sector;
+}
+
+void
+mirror_damage_follow_sums (struct dm_mirror *m)
+{
+  struct mirror_damage *const damage = m->damage;
+
+  if (is_empty (m) || dm_sum_is_on (m->sums))
+    return;
+  pthread_mutex_lock (&damage->lock);
+  for (unsigned int i = 0; i < damage->list.n; i++)
+    if (damage->list.ranges[i].kind == DAMAGE_LOST) {
+      damage->list.ranges[i].kind = DAMAGE_UNDECIDED;
+      note_change (damage);
+    }
+  pthread_mutex_unlock (&damage->lock);
+}
+
+/* A leg that fails this is dropped, and then the others count. */
+static bool
+flush_cures (struct dm_mirror *m)
+{
+  unsigned long legs;
+
+  do {
+    legs = mirror_used (m);
+    if (mirror_flush_legs (m, legs) == 0)
+      return true;
+  } while (mirror_used (m) != legs);
+  return false;
+}
+
 /* The write that has cured a block is made durable first: a power cut must not bring back damage
  * that is no longer listed.  If that or the log fails, which is logged there, the next call tries
  * again.
  */
-void
+bool
 mirror_damage_record (struct dm_mirror *m)
 {
   struct mirror_damage *const damage = m->damage;
   struct damage_summary summary;
   uint64_t version;
-  bool flush;
+  bool shrunk;
 
   if (damage == NULL || __atomic_load_n (&damage->version, __ATOMIC_ACQUIRE) ==
                           __atomic_load_n (&damage->recorded, __ATOMIC_ACQUIRE))
-    return;
+    return true;
   pthread_mutex_lock (&damage->lock);
   version = damage->version;
-  flush = damage->shrunk > damage->recorded;
+  shrunk = damage->shrunk > damage->recorded;
   damage_summarize (&damage->list, &summary);
   pthread_mutex_unlock (&damage->lock);
 
-  if ((flush && mirror_flush_legs (m, mirror_used (m)) < 0) ||
-      dm_log_set_damage (m->log, &summary, version) < 0)
-    return;
+  if ((shrunk && !flush_cures (m)) || dm_log_set_damage (m->log, &summary, version) < 0)
+    return !shrunk;
   pthread_mutex_lock (&damage->lock);
   __atomic_store_n (&damage->recorded, MAX (damage->recorded, version), __ATOMIC_RELEASE);
   pthread_mutex_unlock (&damage->lock);
+  return true;
 }
 
 void

@@ -54,7 +54,7 @@ comparable (const struct scrubber *c)
     __atomic_load_n (&m->in_doubt, __ATOMIC_ACQUIRE);
 
   return (c->filling || mirror_recovering (m) == 0) && (legs & not_now) == 0 &&
-    (COUNT (legs) > 1 || dm_sum_is_on (m->sums)) ? legs : 0;
+    (COUNT (legs) > 1 || legs == mirror_all_legs (m) || dm_sum_is_on (m->sums)) ? legs : 0;
 }
 
 /* Called with the range locked.  False if the legs have changed; or if some of these chunks may differ, since a crash
@@ -197,15 +197,12 @@ skip_zeroes (struct scrubber *c, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = c->mirror;
   sector_t zero = zero_on_all (m, c->legs, sector, count);
-  struct damage_range damage;
   struct range_lock range;
   uint64_t ticket;
 
   zero -= zero < count ? zero % DM_SUM_SECTORS : 0;
-  if (zero > 0 && mirror_damage_find (m, sector, zero, DAMAGE_ANY, &damage))
-    zero = damage.sector - damage.sector % DM_SUM_SECTORS - sector;
   if (zero == 0 || !dm_sum_is_on (m->sums))
-    return zero;
+    return mirror_count_zero (m, sector, zero);
   count = MIN (zero, ZERO_WINDOW);
   range_lock (&m->ranges, &range, sector, count);
   ticket = mirror_ticket (m, sector, count);

@@ -9,6 +9,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /* So many checksums are got or set at once. */
@@ -70,7 +71,7 @@ count_good (struct dm_mirror *m, const unsigned char *data, sector_t sector, sec
 sector_t
 mirror_count_right (struct dm_mirror *m, const void *data, sector_t sector, sector_t count)
 {
-  return count_good (m, data, sector, count);
+  return count_good (m, data, sector, mirror_damage_count_sound (m, sector, count));
 }
 
 bool
@@ -83,7 +84,10 @@ sector_t
 mirror_count_zero (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   uint64_t first = sector / DM_SUM_SECTORS, end;
+  struct damage_range damage;
 
+  if (mirror_damage_find (m, sector, count, DAMAGE_ANY, &damage))
+    count = MAX (damage.sector - damage.sector % DM_SUM_SECTORS, sector) - sector;
   if (count == 0 || !dm_sum_is_on (m->sums))
     return count;
   end = first + dm_sum_may_be_zero (m->sums, first, dm_sum_blocks (sector + count) - first);

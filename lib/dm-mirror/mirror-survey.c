@@ -10,6 +10,9 @@
  * not flushed, without anybody having heard of it yet.  So the legs are flushed before any is blamed: then such a leg
  * is dropped; or it stays, and the checksums of dirty chunks are no longer sure.  Either way the survey has to be made
  * again.
+ *
+ * The list of damage is evidence, too (H3).  A block that is listed as lost is judged by its checksum, even if that is no
+ * longer sure or known; and on one that is listed as undecided no majority counts, as it may consist of copies.
  */
 
 #include <config.h>
@@ -19,6 +22,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /* How often mirror_survey_all tries while the legs keep changing. */
@@ -154,7 +158,7 @@ judge_without_sum (const struct mirror_survey *s, struct mirror_finding *f, uint
   if (!decided && last != 0)
     best = having (s, f, voters, last);
   source = FIRST (best != 0 ? best : voters);
-  conclude (s, f, decided ? MIRROR_MAJORITY : MIRROR_UNDECIDED, source,
+  conclude (s, f, decided && f->listed != DAMAGE_UNDECIDED ? MIRROR_MAJORITY : MIRROR_UNDECIDED, source,
             decided && voters == readable (s) ? best : alike (s, f, readable (s), source));
   if (f->wrong == 0)
     f->verdict = MIRROR_AGREED;
@@ -226,7 +230,8 @@ may_have_been_lost (const struct mirror_survey *s, const struct mirror_finding *
 {
   uint64_t chunk = f->sector / dm_log_chunk (s->mirror->log);
 
-  return s->unflushed != 0 && f->wrong != 0 && dm_log_next_dirty (s->mirror->log, chunk) == chunk;
+  return s->unflushed != 0 && f->wrong != 0 && f->listed != DAMAGE_LOST &&
+    dm_log_next_dirty (s->mirror->log, chunk) == chunk;
 }
 
 static void
@@ -289,6 +294,7 @@ join_findings (struct mirror_survey *s)
 
   for (f = last + 1; f < s->findings + s->n; f++)
     if (f->verdict == last->verdict && f->source == last->source && f->wrong == last->wrong &&
+        f->listed == last->listed &&
         f->data == last->data + last->count * DM_IO_SECTOR_SIZE)
       last->count += f->count;
     else
@@ -301,14 +307,16 @@ static bool
 judge_all (struct mirror_survey *s, struct dm_sum_entry *entries)
 {
   struct mirror_finding *f;
-  bool flush = false;
+  bool flush = false, verified = mirror_can_verify (s->mirror, s->sector, s->count);
 
   s->n = dm_sum_blocks (s->count);
-  if (mirror_can_verify (s->mirror, s->sector, s->count))
+  if (verified)
     dm_sum_get (s->mirror->sums, s->sector / DM_SUM_SECTORS, s->n, entries);
   for (f = s->findings; f < s->findings + s->n; f++) {
     f->sector = s->sector + (f - s->findings) * DM_SUM_SECTORS;
     f->count = MIN (DM_SUM_SECTORS, s->sector + s->count - f->sector);
+    f->listed = mirror_damage_at (s->mirror, f->sector, f->count);
+    entries->sure = entries->sure || (verified && f->listed == DAMAGE_LOST);
     judge (s, f, entries++);
     flush = flush || needs_flush (s, f);
   }

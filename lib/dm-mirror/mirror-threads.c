@@ -112,6 +112,8 @@ dm_mirror_set_integrity (struct dm_mirror *m, bool on)
 
   if (dm_sum_is_on (m->sums))
     mirror_make_sum_copies (m);
+  mirror_damage_follow_sums (m);
+  mirror_damage_record (m);
   dm_mirror_rouse (m);
   pthread_mutex_lock (&m->state_lock);
   pthread_cond_broadcast (&m->state_changed); /* for the summer */

@@ -242,7 +242,8 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags,
   ok = lock_range (m, &range, sector, count) ? write_with_sums (m, &req, sector, count, results) :
     write_legs (m, &req, NULL, sector, count, results);
   range_unlock (&m->ranges, &range);
-  return ok;
+  /* Else a block that this has cured would be lost again after a crash (H3). */
+  return ok && mirror_damage_record (m);
 }
 
 void

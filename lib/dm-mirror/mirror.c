@@ -221,6 +221,7 @@ dm_mirror_start (struct dm_mirror *m)
   }
   if (m->log == NULL)
     return mirror_start_watching (m);
+  mirror_damage_follow_sums (m);
   r = dm_log_watch (m->log);
   return r < 0 ? r : mirror_start_threads (m);
 }

@@ -13,9 +13,9 @@
  *   mirror-doubt.c      chunks in doubt (S5)
  *   mirror-partial.c    recovering legs on which only chunks in doubt are out of sync
  *   mirror-failure.c    drops legs that fail (W3, W4)
+ *   mirror-damage.c     the list of damage (H3)
  *   mirror-sums.c       compares data with checksums, and sets these
  *   mirror-survey.c     reads all legs in sync, and finds out which are right
- *   mirror-damage.c     the list of damage (H3)
  *   mirror-mend.c       writes again to legs that are wrong (I3)
  *   mirror-verify.c     verifies what clients read, and sets the checksums of what they write (I3, I5)
  *   mirror-copy.c       copies from leg to leg
@@ -396,13 +396,15 @@ extern bool mirror_can_verify (const struct dm_mirror *m, sector_t sector, secto
 extern uint64_t mirror_ticket (struct dm_mirror *m, sector_t sector, sector_t count);
 /* With the range locked: these blocks hold DATA now, or zeroes if it is NULL. */
 extern void mirror_set_sums (struct dm_mirror *m, uint64_t ticket, const void *data, sector_t sector, sector_t count);
-/* How many sectors of DATA come before the first block that does not have its checksum, though that is sure. */
+/* How many sectors of DATA come before the first block that does not have its checksum, though that is sure, or
+ * is listed as lost.
+ */
 extern sector_t mirror_count_right (struct dm_mirror *m, const void *data, sector_t sector, sector_t count);
 extern bool mirror_sums_are_sure (struct dm_mirror *m, sector_t sector, sector_t count);
 /* True if they have been filled in for the whole volume. */
 extern bool mirror_sums_are_complete (struct dm_mirror *m);
 
-/* How many of any COUNT sectors come before the first block that is sure not to be zero. */
+/* How many of any COUNT sectors come before the first block that is sure not to be zero, or is listed as damaged. */
 extern sector_t mirror_count_zero (struct dm_mirror *m, sector_t sector, sector_t count);
 
 /*----------------------------------------------------------------------
@@ -432,6 +434,7 @@ struct mirror_finding {
   const unsigned char *data;    /* in the memory of the survey; not with UNPROVED and UNREAD */
   unsigned int source;          /* the leg that it was read from, which may be recovering */
   unsigned long wrong;          /* legs in sync that have returned something else, or without the checksums */
+  enum damage_kind listed;      /* what the list of damage said of exactly these blocks before */
 };
 
 enum mirror_purpose {
@@ -480,8 +483,12 @@ extern int mirror_survey_all (struct dm_mirror *m, enum mirror_purpose purpose, 
 /* Begin with the list that the log has recorded, if there is one. */
 extern void mirror_damage_init (struct dm_mirror *m);
 extern void mirror_damage_fini (struct dm_mirror *m);
-/* Have the log record the list, if that has changed.  Called with no lock.  Waits for I/O. */
-extern void mirror_damage_record (struct dm_mirror *m);
+/* Have the log record the list, if that has changed.  Called with no lock.  Waits for I/O.  False if the log still has
+ * damage that has left the list.
+ */
+extern bool mirror_damage_record (struct dm_mirror *m);
+/* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
+extern void mirror_damage_follow_sums (struct dm_mirror *m);
 
 /*----------------------------------------------------------------------
  * mirror-mend.c.  Called with the range of the survey still locked.

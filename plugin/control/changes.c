@@ -13,6 +13,7 @@
 
 #include "control/changes.h"
 #include "control/scrub.h"
+#include "volume/remarks.h"
 
 /* The slot of the leg that CHANGE names, or -1 with a message in *ERROR. */
 static int
@@ -55,9 +56,16 @@ move (struct assembly *a, const struct change *change, char **error)
 static bool
 remove_leg (struct assembly *a, const struct change *change, char **error)
 {
+  g_autofree struct damage_list *damage = g_new (struct damage_list, 1);
   int leg = find_leg (a, change, error);
 
-  return leg >= 0 && assembly_remove (a, leg, error) == 0;
+  if (leg < 0 || assembly_remove (a, leg, error) != 0)
+    return false;
+  dm_mirror_get_damage (assembly_mirror (a), damage);
+  if (damage->n > 0)
+    remark ("blocks are listed as damaged, and region '%s' may have the only right copy of some: keep it "
+            "until a scrub has emptied the list", dm_mirror_leg_id (assembly_mirror (a), leg));
+  return true;
 }
 
 /* The leg keeps its place, and the region that was to take it is removed. */

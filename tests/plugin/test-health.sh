@@ -342,7 +342,11 @@ shows damage-lost
 dmioctl status | grep -x "damage: offset $lost, 4096 bytes: lost"
 crash_and_restart
 shows damage-lost
-client "write $lost 4096 1"
+stop_server
+rm a.img.dmsum b.img.dmsum
+start_mirror "${line[@]}"
+shows damage-lost
+client "read $lost 4096 0 EIO" "write $lost 4096 1"
 shows
 stop_server
 
@@ -370,8 +374,12 @@ shows damage-unreadable
 rm bad
 bounded nbdcopy "$uri" null:
 shows
+stop_server
 
 # A scrub that cannot end; and files that are in the place of its own.
+fill
+new_mirror a.img b.img log=c.img.log
+dmioctl fail 1
 fails 'has not ended in that time' scrub start --wait --timeout 0.3
 fails '--timeout is for --wait' scrub start --timeout 1
 dmioctl scrub stop

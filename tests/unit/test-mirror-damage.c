@@ -150,18 +150,75 @@ test_leg_offline (struct volume *v, unsigned int unused)
   leg_set_offline (v, 2, false);
 }
 
-/* The log never forgets damage before the write that cures it is durable. */
+/* What a write has cured does not come back. */
 static void
-test_unflushed_cure (struct volume *v, unsigned int unused)
+test_cured_then_crash (struct volume *v, unsigned int kind)
 {
-  start_damaged (v, DAMAGE_UNDECIDED);
+  start_damaged (v, kind);
   scrub (v, false, -1);
   g_assert_true (volume_write (v, 9, AT, BLOCK));
-  scrub (v, false, -1); /* which records the list */
   cut_power (v);
   assert_listed (v, DAMAGE_NONE);
+  g_assert_cmpint (volume_read (v, AT), ==, 9);
+}
+
+/* A crash with the chunk dirty neither spreads the damage nor hides it. */
+static void
+test_reconciled (struct volume *v, unsigned int kind)
+{
+  start_damaged (v, kind);
+  scrub (v, false, -1);
+  g_assert_true (volume_write (v, 9, 0, BLOCK));
+  volume_crash (v, 1);
+  volume_start (v);
+  volume_await_in_sync (v);
+  assert_listed (v, kind);
   for (unsigned int leg = 0; leg < LEGS; leg++)
-    g_assert_cmpint (leg_byte (v, leg, AT), ==, 9);
+    g_assert_cmpint (leg_byte (v, leg, AT), ==, kind == DAMAGE_REPAIRABLE ? 4 : 5 + (int)leg);
+  if (kind == DAMAGE_LOST)
+    g_assert_cmpint (volume_read (v, AT), ==, -1);
+  scrub (v, true, -1);
+  assert_listed (v, kind == DAMAGE_REPAIRABLE ? DAMAGE_NONE : kind);
+}
+
+/* Leg 0 is wrong.  A new leg gets what the majority has; or, if there is none without the legs
+ * that are AWAY, has no vote.  Either way leg 1 keeps the right data.
+ */
+static void
+test_copied (struct volume *v, unsigned int away)
+{
+  unsigned int new;
+
+  start_damaged (v, DAMAGE_REPAIRABLE);
+  scrub (v, false, -1);
+  volume_stop (v);
+  volume_start (v);
+  if (away)
+    g_assert_cmpint (dm_mirror_fail (v->mirror, 2), ==, 0);
+  new = volume_add_device (v, &volume_plain);
+  volume_add_leg (v, new);
+  volume_await_state (v, new, DM_MIRROR_IN_SYNC);
+  scrub (v, true, -1);
+  assert_listed (v, away ? DAMAGE_UNDECIDED : DAMAGE_NONE);
+  g_assert_cmpint (leg_byte (v, 1, AT), ==, 4);
+  g_assert_cmpint (leg_byte (v, new, AT), ==, away ? 5 : 4);
+}
+
+/* The user gives up the checksums, or all legs but one: then a scrub empties the list. */
+static void
+test_given_up (struct volume *v, unsigned int unused)
+{
+  g_autofree char *error = NULL;
+
+  start_damaged (v, DAMAGE_LOST);
+  scrub (v, false, -1);
+  g_assert_cmpint (dm_mirror_set_integrity (v->mirror, false), ==, 0);
+  assert_listed (v, DAMAGE_UNDECIDED);
+  g_assert_cmpint (volume_read (v, AT), >=, 5);
+  for (unsigned int leg = 1; leg < LEGS; leg++)
+    g_assert_cmpint (dm_mirror_remove (v->mirror, leg, &error), ==, 0);
+  scrub (v, false, -1);
+  assert_listed (v, DAMAGE_NONE);
 }
 
 /* The log has a summary; only the list that it was made of takes its place. */
@@ -207,7 +264,14 @@ static const struct volume_test tests[] = {
   { "read/lost", test_read, DAMAGE_LOST, &volume_plain },
   { "wrong-leg-away", test_wrong_leg_away, 0, &volume_plain },
   { "leg-offline", test_leg_offline, 0, &volume_plain },
-  { "unflushed-cure", test_unflushed_cure, 0, &volume_plain },
+  { "cured-then-crash/undecided", test_cured_then_crash, DAMAGE_UNDECIDED, &volume_plain },
+  { "cured-then-crash/lost", test_cured_then_crash, DAMAGE_LOST, &volume_plain },
+  { "reconciled/repairable", test_reconciled, DAMAGE_REPAIRABLE, &volume_plain },
+  { "reconciled/undecided", test_reconciled, DAMAGE_UNDECIDED, &volume_plain },
+  { "reconciled/lost", test_reconciled, DAMAGE_LOST, &volume_plain },
+  { "copied/majority", test_copied, false, &volume_plain },
+  { "copied/no-majority", test_copied, true, &volume_plain },
+  { "given-up", test_given_up, 0, &volume_plain },
   { "long-list", test_long_list, 0, &volume_plain },
 };
 
