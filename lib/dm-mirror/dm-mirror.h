@@ -103,6 +103,11 @@ enum dm_mirror_read {
  *   copies is needed.  Does the same for all copies that are not open, and returns how many are left.  May be NULL.
  * remove: called by a thread of the mirror, perhaps again and again, when another leg has taken the
  *   place of LEG.  Has to return what dm_mirror_remove does for it.  NULL: just that is called.
+ * how_used: called by a thread of the mirror before each recovery, with the id and the region of the leg.
+ *   Returns NULL; or how somebody else uses it, such as "is mounted on /mnt", to be freed with g_free: then
+ *   the leg is FAILED, and is tried again later.  May be NULL.
+ * before_recovery: called by that thread just before a recovery begins.  If all of the leg is to be
+ *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
  * context: the first argument of these functions.
  */
 struct dm_mirror_options {
@@ -120,6 +125,9 @@ struct dm_mirror_options {
   unsigned int unopened_copies;
   unsigned int (*find_copies) (void *context);
   int (*remove) (void *context, unsigned int leg, char **error);
+  char *(*how_used) (void *context, const char *id, const struct io_region *region);
+  void (*before_recovery) (void *context, const char *id, const struct io_region *region,
+                           const struct io_region *source);
   void *context;
 };
 

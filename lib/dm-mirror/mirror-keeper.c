@@ -28,6 +28,9 @@
 #define OUTAGE_NSEC (5 * NSEC_PER_SEC)
 /* How long the return of a leg waits for a copy of the log that cannot be reached. */
 #define UNSEEN_NSEC (30 * NSEC_PER_SEC)
+/* Between two looks at a leg that somebody else uses; and how its reason begins. */
+#define IN_USE_NSEC (3 * NSEC_PER_SEC)
+#define IN_USE "in use elsewhere: it "
 
 /* A try of a leg that is not used begins.  While it lasts retry_at is UINT64_MAX, unless the user
  * adds the leg: then it is tried again at once, whatever comes of this.
@@ -114,7 +117,34 @@ note_verdict (struct dm_mirror *m, unsigned int leg,
   }
 }
 
-/* The leg can be reached again: recover it, if the copies of the log that belong to it allow that.
+/* True if somebody else uses the leg: then it is FAILED until a later try.  That is told once. */
+static bool
+is_used_elsewhere (struct dm_mirror *m, unsigned int leg)
+{
+  struct leg *l = &m->legs[leg];
+  g_autofree char *how = m->options.how_used == NULL ? NULL :
+    m->options.how_used (m->options.context, l->id, &l->region);
+  g_autofree char *reason = how != NULL ? g_strconcat (IN_USE, how, NULL) : NULL;
+  bool waits, is_news;
+
+  pthread_mutex_lock (&m->state_lock);
+  waits = !l->by_user && (l->state == DM_MIRROR_FAILED || l->state == DM_MIRROR_OUT_OF_SYNC);
+  is_news = waits && how != NULL && g_strcmp0 (l->reason, reason) != 0;
+  if (is_news)
+    mirror_set_state (m, leg, DM_MIRROR_FAILED, reason);
+  else if (waits && how == NULL && l->reason != NULL && g_str_has_prefix (l->reason, IN_USE))
+    mirror_set_state (m, leg, DM_MIRROR_FAILED, "it was in use elsewhere");
+  pthread_mutex_unlock (&m->state_lock);
+  if (is_news)
+    mirror_report (m, leg, NOTICE_LEG_FAILED, "is not used while it %s (it is overwritten when that "
+                   "ends, unless 'dmioctl fail' or 'dmioctl remove' comes first)", how);
+  if (how != NULL)
+    try_later (m, leg, IN_USE_NSEC);
+  return how != NULL;
+}
+
+/* The leg can be reached again: recover it, if nobody else uses it, and the copies of the log that
+ * belong to it allow that.
  */
 static void
 try_to_recover (struct dm_mirror *m, unsigned int leg)
@@ -123,6 +153,8 @@ try_to_recover (struct dm_mirror *m, unsigned int leg)
   g_autofree char *error = NULL;
   enum mirror_return verdict;
 
+  if (is_used_elsewhere (m, leg))
+    return;
   verdict = mirror_may_return (m, leg, l->region.bdev, &error);
   pthread_mutex_lock (&m->state_lock);
   if (verdict == MIRROR_RETURN_LATER && error == NULL && has_waited (l))

@@ -284,6 +284,16 @@ look_at_it (struct dm_mirror *m, unsigned int leg)
   return r > 0 ? dm_log_set_all_out_of_sync (m->log, leg) == 0 : r == 0;
 }
 
+static void
+announce_recovery (struct dm_mirror *m, unsigned int leg)
+{
+  const unsigned long sources = mirror_in_sync (m) & ~mirror_offline (m);
+  const bool all = sources != 0 && dm_log_out_of_sync (m->log, leg) == mirror_chunks (m);
+
+  m->options.before_recovery (m->options.context, m->legs[leg].id, &m->legs[leg].region,
+                              all ? &m->legs[FIRST (sources)].region : NULL);
+}
+
 bool
 mirror_begin_recovery (struct dm_mirror *m, unsigned int leg)
 {
@@ -301,6 +311,8 @@ mirror_begin_recovery (struct dm_mirror *m, unsigned int leg)
   stamped = bdev_stamp (l->region.bdev, &stamp);
   if (stamped == 0 && stamp.valid && !look_at_it (m, leg))
     return false;
+  if (stamped == 0 && m->options.before_recovery != NULL)
+    announce_recovery (m, leg);
   pthread_mutex_lock (&m->state_lock);
   away = is_away (m, leg) && !l->by_user && closings == count_closings (m, leg);
   if (stamped < 0 && away)

@@ -365,6 +365,23 @@ unopen (void *context, struct io_region *region)
   legs_unopen (a->legs, region);
 }
 
+static char *
+how_used (void *context, const char *id, const struct io_region *region)
+{
+  struct assembly *a = context;
+
+  return legs_how_used (a->legs, id, region);
+}
+
+static void
+before_recovery (void *context, const char *id, const struct io_region *region,
+                 const struct io_region *source)
+{
+  struct assembly *a = context;
+
+  legs_before_recovery (a->legs, id, region, source);
+}
+
 /* Legs that the user is just changing may take long; then the mirror tries again. */
 static int
 remove_replaced (void *context, unsigned int leg, char **error)
@@ -436,6 +453,8 @@ new_mirror (struct assembly *a)
     .unopened_copies = a->copies != NULL ? copies_count_unopened (a->copies) : 0,
     .find_copies = find_copies,
     .remove = remove_replaced,
+    .how_used = how_used,
+    .before_recovery = before_recovery,
     .context = a,
   };
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];

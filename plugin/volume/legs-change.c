@@ -489,11 +489,14 @@ add_here (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struc
   description.add = a->add;
   description.replaces = a->replaces;
   set_given_up (legs, leg, gives_up_log (leg, log, known, a->add));
+  __atomic_store_n (&leg->looked_at, true, __ATOMIC_RELAXED); /* the recovery may begin at once */
   slot = dm_mirror_add (mirror, &description, error);
   if (slot >= 0) {
     overwrite_report (leg->spec, lost);
     legs_record_identity (leg, log, slot);
   }
+  else
+    __atomic_store_n (&leg->looked_at, false, __ATOMIC_RELAXED);
   if (slot >= 0 && a->add == DM_MIRROR_ADD_OVERWRITE)
     beside_give_up (leg->spec, log);
   set_given_up (legs, leg, false);

@@ -22,6 +22,7 @@
 #include "dm-io/open-bdev.h"
 #include "volume/identity.h"
 #include "volume/legs-private.h"
+#include "volume/mounted.h"
 #include "volume/part.h"
 #include "volume/recognise.h"
 #include "volume/terms.h"
@@ -176,6 +177,7 @@ legs_begin (const struct params *params)
   for (i = 0; i < params->num_regions; i++) {
     leg = legs_append (legs, params->regions[i]);
     leg->named = true;
+    leg->looked_at = params->init == INIT_SYNC && i > 0;
     leg->opening = begin_region (leg->spec, leg->spec->device, legs->timeout);
   }
   return legs;
@@ -452,6 +454,34 @@ legs_find_spec (struct legs *legs, const char *id)
     spec = spec_ref (leg->spec);
   pthread_mutex_unlock (&legs->lock);
   return spec;
+}
+
+char *
+legs_how_used (struct legs *legs, const char *id, const struct io_region *region)
+{
+  struct spec *spec = legs_find_spec (legs, id);
+  g_autofree char *idle = NULL;
+  char *how = spec != NULL ? mounted_how (spec, region->count, &idle) : NULL;
+
+  spec_unref (spec);
+  return how;
+}
+
+void
+legs_before_recovery (struct legs *legs, const char *id, const struct io_region *region,
+                      const struct io_region *source)
+{
+  struct spec *spec = NULL;
+  struct open_leg *leg;
+
+  pthread_mutex_lock (&legs->lock);
+  leg = legs_find_id (legs, id);
+  if (leg != NULL && !__atomic_exchange_n (&leg->looked_at, false, __ATOMIC_RELAXED))
+    spec = spec_ref (leg->spec);
+  pthread_mutex_unlock (&legs->lock);
+  if (spec != NULL && source != NULL && !spec->is_uri)
+    overwrite_report_resync (&(struct target) { spec, *region }, source);
+  spec_unref (spec);
 }
 
 /* Called for a leg that is held.  Returns false with a message in *ERROR if it cannot be opened, or is

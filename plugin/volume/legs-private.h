@@ -31,6 +31,7 @@ struct open_leg {
   bool added;                   /* after the start: the mirror uses it */
   bool given_up;                /* the copy of a log beside it is about to be removed */
   bool refused;                 /* another disk was there: report that once */
+  bool looked_at;               /* atomic: what its next recovery overwrites has been named */
   int removed;                  /* the slot that it had in the mirror, until it is closed; or -1 */
 };
 

@@ -56,6 +56,13 @@ extern bool legs_reopen (struct legs *legs, struct dm_log *log, const char *name
                          struct io_region *region);
 extern void legs_unopen (struct legs *legs, struct io_region *region);
 
+/* For how_used and before_recovery of dm_mirror_options, from any thread.  The second names what is
+ * overwritten in a file or disk, unless init=sync or the user's command has looked at that.
+ */
+extern char *legs_how_used (struct legs *legs, const char *id, const struct io_region *region);
+extern void legs_before_recovery (struct legs *legs, const char *id, const struct io_region *region,
+                                  const struct io_region *source);
+
 /* legs-change.c: what users change while the mirror runs.  Any thread can call these functions; they
  * wait until regions are open and closed.  A slot is that of a leg in the mirror, and LOG is the
  * mirror's.  They return -1 with a message in *ERROR, to be freed with g_free, if nothing has changed.

@@ -298,6 +298,16 @@ overwrite_report (const struct spec *spec, const char *lost)
     remark ("%s '%s': overwriting %s", spec->what, spec->text, lost);
 }
 
+void
+overwrite_report_resync (const struct target *t, const struct io_region *volume)
+{
+  g_autofree char *holds = contents_describe (&t->region);
+  g_autofree char *own = holds != NULL ? contents_describe (volume) : NULL;
+
+  if (g_strcmp0 (holds, own) != 0)
+    overwrite_report (t->spec, holds);
+}
+
 char *
 overwrite_not_raw (const struct spec *spec, struct block_device *bdev)
 {

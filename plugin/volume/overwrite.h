@@ -62,6 +62,11 @@ extern bool overwrite_may_start_copy (const struct target *target, char **lost, 
 /* Tell the user that LOST, unless it is NULL, is overwritten now. */
 extern void overwrite_report (const struct spec *spec, const char *lost);
 
+/* A resync that began by itself overwrites all of TARGET: name what is known there, unless VOLUME
+ * holds the same.
+ */
+extern void overwrite_report_resync (const struct target *target, const struct io_region *volume);
+
 /* If SPEC, open as BDEV, is a disk image that is not raw: a message about that.  Else NULL. */
 extern char *overwrite_not_raw (const struct spec *spec, struct block_device *bdev);
 

@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # A file that is mounted, or behind a loop device in use, becomes neither a leg nor a log, under
-# any name, and whatever the user says.
+# any name, and whatever the user says.  Nor is it resynced, or served by a leg server.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -71,4 +71,62 @@ exec 8<> "$loop"
 refuses 'in use' add fs.img
 exec 8>&-
 dmioctl add fs.img
+stop_server
+
+#-----------------------------------------------------------------------
+# A resync that begins by itself waits until the leg is free
+
+# use FILE: mount it, and write to it.
+use ()
+{
+  attach "$1"
+  mount "$loop" mnt
+  echo precious-words > mnt/file
+  sync -f mnt
+}
+
+# is_spared FILE: leg 1, which is that, is not written while it is mounted; and then it is.
+is_spared ()
+{
+  wait_for has_state 1 failed
+  logged "region 1 .* is not used while it $mounted"
+  status '.legs[1].reason' | grep "$mounted"
+  if wait_in_sync 4; then die "it was resynced"; fi
+  [ "$(grep -c "$mounted" "$server_log")" -eq 1 ]
+  grep -qa precious-words "$1"
+  umount mnt
+  wait_in_sync 120
+  same one.img "$1"
+}
+
+make_regions 8M one.img two.img other.img late.img
+mkfs.ext4 -q -L volume one.img
+ln -s two.img current
+start_mirror one.img current init=sync
+wait_in_sync 120
+stop_server
+
+# At a later start.  What the volume holds, too, is not named.
+use two.img
+start_mirror one.img current
+is_spared two.img
+not_logged overwriting
+stop_server
+
+# The link leads elsewhere.
+mkfs.ext4 -q -L other other.img
+use other.img
+ln -sfn other.img current
+start_mirror one.img current degraded=yes
+is_spared other.img
+logged "'current': overwriting a file system \(ext4, label 'other'"
+stop_server
+
+# A leg that was missing returns.
+mkfs.ext4 -q -L late late.img
+use late.img
+mv other.img gone.img
+start_mirror one.img current degraded=yes
+mv late.img other.img
+is_spared other.img
 stop_server
