@@ -20,7 +20,9 @@ in_both_plugins = \
 	text/log.c \
 	text/log.h \
 	text/value.c \
-	text/value.h
+	text/value.h \
+	volume/mounted.c \
+	volume/mounted.h
 plugin_ldflags = $(SANITIZER_CFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
 	-Wl,--version-script=$(srcdir)/plugin.map
@@ -87,8 +89,6 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	volume/legs-known.h \
 	volume/legs-open.c \
 	volume/legs-private.h \
-	volume/mounted.c \
-	volume/mounted.h \
 	volume/overwrite.c \
 	volume/overwrite.h \
 	volume/params.c \

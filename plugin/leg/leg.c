@@ -26,6 +26,7 @@
 #include "request/request.h"
 #include "text/log.h"
 #include "text/value.h"
+#include "volume/mounted.h"
 
 /* nbdkit 1.32.4 to 1.33.9 aborts if a client hangs up while several threads answer it.  An old server does just that
  * when another takes over.  So there each connection has one thread; a mirror makes several connections.
@@ -158,6 +159,18 @@ open_device (void)
   return leg.bdev != NULL && !leg.bdev->read_only;
 }
 
+/* The mirror cannot see this from its end of the connection. */
+static bool
+is_unused (void)
+{
+  g_autofree char *idle = NULL;
+  g_autofree char *how = mounted_how_path (leg.file, 0, bdev_size (leg.bdev), &idle);
+
+  if (how != NULL)
+    report_error ("%s: %s; end that first, or name another", leg.file, how);
+  return how == NULL;
+}
+
 /* Beside the file itself, so that all of its names lead to the same term.  What is beside a device is gone at a reboot.
  */
 static bool
@@ -182,7 +195,7 @@ open_terms (void)
 static int
 leg_get_ready (void)
 {
-  if (!open_device () || !open_terms ())
+  if (!open_device () || !is_unused () || !open_terms ())
     return -1;
   leg.failures = failure_log_new (1);
   failure_log_set_name (leg.failures, 0, 0, leg.file);

@@ -215,17 +215,26 @@ search_loops (const char *path, const struct storage *region, char **idle)
 }
 
 char *
-mounted_how (const struct spec *spec, sector_t count, char **idle)
+mounted_how_path (const char *path, uint64_t offset, uint64_t length, char **idle)
 {
   g_autofree char *mount = NULL;
   struct storage region;
 
   *idle = NULL;
-  if (spec->is_uri || !find_storage (spec->absolute, spec->sector * DM_IO_SECTOR_SIZE,
-                                     count * DM_IO_SECTOR_SIZE, &region))
+  if (!find_storage (path, offset, length, &region))
     return NULL;
-  mount = find_mount (is_same_file, spec->absolute);
+  mount = find_mount (is_same_file, path);
   if (mount != NULL)
     return g_strdup_printf ("is mounted on %s", mount);
-  return search_loops (spec->absolute, &region, idle);
+  return search_loops (path, &region, idle);
+}
+
+char *
+mounted_how (const struct spec *spec, sector_t count, char **idle)
+{
+  *idle = NULL;
+  if (spec->is_uri)
+    return NULL;
+  return mounted_how_path (spec->absolute, spec->sector * DM_IO_SECTOR_SIZE,
+                           count * DM_IO_SECTOR_SIZE, idle);
 }

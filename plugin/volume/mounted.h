@@ -18,6 +18,9 @@
  */
 extern char *mounted_how (const struct spec *spec, sector_t count, char **idle);
 
+/* The same for LENGTH bytes of the file or device at PATH, from OFFSET on. */
+extern char *mounted_how_path (const char *path, uint64_t offset, uint64_t length, char **idle);
+
 /* The file behind SPEC, if that is a loop device or a partition of one, to be freed with g_free. */
 extern char *mounted_backing_file (const struct spec *spec);
 

@@ -130,3 +130,19 @@ start_mirror one.img current degraded=yes
 mv late.img other.img
 is_spared other.img
 stop_server
+
+#-----------------------------------------------------------------------
+# A leg server
+
+leg_plugin=${DMIO_PLUGIN%/*}/nbdkit-dmio-leg-plugin.so
+make_regions 8M served.img
+mkfs.ext4 -q served.img
+use served.img
+DMIO_PLUGIN=$leg_plugin refused_mirror "served.img: $mounted" served.img
+umount mnt
+exec 8<> "$loop"
+DMIO_PLUGIN=$leg_plugin refused_mirror "behind the loop device $loop, which is in use" served.img
+exec 8>&-
+[ ! -e served.img.dmterm ]
+start_nbdkit "$leg_plugin" served.img
+stop_server
