@@ -126,7 +126,7 @@ new_log (struct assembly *a, sector_t volume, sector_t chunk)
     if (!describe_leg (a, i, &legs[i]))
       return false;
   if (!copies_create (a->copies, dm_log_least_sectors (volume, chunk),
-                      dm_log_new_copy_sectors (volume, chunk)))
+                      dm_log_new_copy_sectors (volume, chunk), COPIES_NEED_ALL))
     return false;
   n = copies_get (a->copies, copies);
   a->log = dm_log_new (n, copies, volume, chunk, legs_count (a->legs), legs,
@@ -301,7 +301,7 @@ add_copies (struct assembly *a, unsigned int num_loaded)
   unsigned int i, n;
 
   dm_log_copy_sizes (a->log, &least, &whole);
-  if (!copies_create (a->copies, least, whole))
+  if (!copies_create (a->copies, least, whole, a->params->degraded ? COPIES_NEED_NONE : COPIES_NEED_CONSENT))
     return false;
   n = copies_get (a->copies, copies);
   for (i = num_loaded; i < n; i++)

@@ -111,7 +111,8 @@ create_file (struct copy *copy, sector_t sectors, char **message)
 {
   const struct stat like = { .st_mode = copy->mode, .st_uid = -1, .st_gid = -1 }; /* our own */
   const char *path = copy->spec->device;
-  int r = open_file_create (path, (copy->spec->sector + sectors) * DM_IO_SECTOR_SIZE, &like);
+  int r = open_file_create (copy->spec->absolute, (copy->spec->sector + MAX (sectors, copy->spec->count)) *
+                            DM_IO_SECTOR_SIZE, &like);
 
   copy->created = r == 0;
   if (r < 0)
@@ -121,20 +122,36 @@ create_file (struct copy *copy, sector_t sectors, char **message)
   return r == 0;
 }
 
+/* *MESSAGE says why a file cannot be created.  True if the start goes on; then it is NULL. */
+static bool
+do_without (const struct copies *copies, enum copies_need need, char **message)
+{
+  g_autofree char *why = NULL;
+
+  if (need == COPIES_NEED_ALL || copies->are_beside)
+    return false;
+  why = g_steal_pointer (message);
+  if (need == COPIES_NEED_NONE)
+    report_error ("%s; it is missing until then", why);
+  else
+    *message = g_strdup_printf ("%s, or say degraded=yes to start without it", why);
+  return need == COPIES_NEED_NONE;
+}
+
 static bool
 create (struct copies *copies, struct copy *copy, sector_t least, sector_t sectors,
-        char **message)
+        enum copies_need need, char **message)
 {
   if (copy->region.bdev != NULL || copy->mode == 0)
     return true;
-  if (!create_file (copy, MAX (sectors, copy->spec->count), message))
-    return false;
+  if (!create_file (copy, sectors, message))
+    return do_without (copies, need, message);
   copies_begin_one (copies, copy, copy->spec->device);
   return copies_end_one (copy, false, message) == 0 && check_size (copy, least, message);
 }
 
 bool
-copies_create (struct copies *copies, sector_t least, sector_t sectors)
+copies_create (struct copies *copies, sector_t least, sector_t sectors, enum copies_need need)
 {
   g_autofree char *message = NULL;
   unsigned int i;
@@ -142,7 +159,7 @@ copies_create (struct copies *copies, sector_t least, sector_t sectors)
   for (i = 0; i < copies->n && message == NULL; i++)
     check_size (&copies->list[i], least, &message);
   for (i = 0; i < copies->n && message == NULL; i++)
-    create (copies, &copies->list[i], least, sectors, &message);
+    create (copies, &copies->list[i], least, sectors, need, &message);
   for (i = 0; i < copies->n && message == NULL; i++)
     overwrite_report (copies->list[i].spec, copies->list[i].lost);
   if (message == NULL)
@@ -180,9 +197,25 @@ copies_open_new (struct copies *copies, struct copy *copy, struct dm_log *log,
   err = copies_end_one (copy, false, message);
   if (err == ENOENT) {
     g_clear_pointer (message, g_free);
-    return create (copies, copy, least, whole, message);
+    return create (copies, copy, least, whole, COPIES_NEED_ALL, message);
   }
   return err == 0 && check_size (copy, least, message);
+}
+
+void
+copies_create_later (struct copy *copy, struct dm_log *log)
+{
+  g_autofree char *message = NULL;
+  sector_t least, whole;
+
+  if (copy->mode == 0 || access (copy->spec->absolute, F_OK) == 0)
+    return;
+  dm_log_copy_sizes (log, &least, &whole);
+  if (create_file (copy, whole, &message))
+    g_message ("log copy '%s': did not exist, and is made from the other copies", copy->spec->text);
+  else
+    g_debug ("%s", message);
+  copy->created = false;
 }
 
 /* The permissions of the leg beside which the copy is. */

@@ -394,6 +394,8 @@ open_named_later (struct copies *copies, struct dm_log *log)
     struct copy *copy = &copies->list[i];
     g_autofree char *message = NULL;
 
+    if (copy->region.bdev == NULL && again && !copies->are_beside)
+      copies_create_later (copy, log);
     if (copy->region.bdev == NULL && again &&
         copies_open_one_later (copies, log, copy, &message) != 0)
       g_debug ("%s", message);

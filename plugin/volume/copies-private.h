@@ -51,6 +51,9 @@ extern struct copy *copies_find (struct copies *copies,
 extern bool copies_open_new (struct copies *copies, struct copy *copy,
                              struct dm_log *log, char **message);
 
+/* While the mirror runs: create the file that the start could not create, if that is possible now. */
+extern void copies_create_later (struct copy *copy, struct dm_log *log);
+
 /* The message for an open copy with HAS sectors where NEEDED are, to be freed with g_free. */
 extern char *copies_too_small (const struct copy *copy, sector_t has, sector_t needed);
 

@@ -116,12 +116,19 @@ extern unsigned int copies_get (const struct copies *copies,
 /* The names of all copies, for a message, to be freed with g_free. */
 extern char *copies_names (const struct copies *copies);
 
+/* What becomes of a start if a file that log= names cannot be created. */
+enum copies_need {
+  COPIES_NEED_ALL,              /* it is refused: the mirror is new */
+  COPIES_NEED_CONSENT,          /* it is refused, but would not be with degraded=yes */
+  COPIES_NEED_NONE,             /* it goes on; the copy is missing, and is created later */
+};
+
 /* Check that the copies that exist have at least LEAST sectors, and create the others
  * with SECTORS, durably; copies_get puts these last.  Returns false after report_error;
  * then no new file is left.
  */
 extern bool copies_create (struct copies *copies, sector_t least,
-                           sector_t sectors);
+                           sector_t sectors, enum copies_need need);
 
 /* Remove the files that copies_create has created. */
 extern void copies_remove_created (struct copies *copies);

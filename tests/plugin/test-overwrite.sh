@@ -213,3 +213,26 @@ answer 'y\n' add "'$(uri_of far)'"
 wait_in_sync 120
 stop_servers "$mirror_pid"
 stop_named far
+
+#-----------------------------------------------------------------------
+# A copy of the log whose directory is gone is missing, until it is back or can be made
+
+fresh
+mkdir p q
+logs=(log=p/log log=q/log)
+refused_mirror "'r/log'.*cannot be created" a.img b.img log=p/log log=r/log init=clean degraded=yes
+start_mirror a.img b.img "${logs[@]}" init=clean
+stop_server
+for remedy in 'mv gone q' 'mkdir q'; do
+  mv q gone
+  refused_mirror "'q/log'.*cannot be created.*degraded=yes" a.img b.img "${logs[@]}"
+  start_mirror a.img b.img "${logs[@]}" degraded=yes
+  logged "'q/log'.*cannot be created"
+  if dmioctl status --check; then die "a copy is missing"; fi
+  $remedy
+  wait_for dmioctl status --check
+  dmioctl log list | grep 'q/log  *in use'
+  stop_server
+done
+start_mirror a.img b.img "${logs[@]}"
+stop_server
