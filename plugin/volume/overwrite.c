@@ -18,6 +18,7 @@
 #include "volume/foreign.h"
 #include "volume/mounted.h"
 #include "volume/overwrite.h"
+#include "volume/part.h"
 #include "volume/remarks.h"
 
 /* A whole file of this size is a disk image: no log needs more than 70 MB. */
@@ -52,18 +53,25 @@ refuse (char **error, const struct target *t, const char *fmt, ...)
   return false;
 }
 
-/* A new leg may begin in the midst of something. */
+/* A new leg or log may begin in the midst of something, other than the volume.  A log is small
+ * enough for the free blocks of a file system, so its place counts also if it is blank.
+ */
 static void
 look_around (const struct target *t, findings *f)
 {
   const struct io_region device = contents_whole (t->region.bdev);
   g_autofree char *around = NULL;
 
-  if (f->holds != NULL || t->region.sector == 0)
+  if (f->holds != NULL || t->region.sector == 0 ||
+      (t->spec->is_log && part_is_behind_leg (t->spec, t->region.bdev)))
     return;
   around = contents_describe (&device);
-  if (around != NULL && strcmp (around, CONTENTS_LOG) != 0 && !contents_are_blank (&t->region))
+  if (around == NULL || strcmp (around, CONTENTS_LOG) == 0)
+    return;
+  if (!contents_are_blank (&t->region))
     f->holds = g_strdup_printf ("data of a device with %s", around);
+  else if (t->spec->is_log)
+    f->holds = g_strdup_printf ("blank sectors of a device with %s", around);
 }
 
 static bool
@@ -219,6 +227,7 @@ overwrite_may_add_copy (const struct target *t, struct dm_log *log, struct conse
     return refuse (error, t,
                    "is the log of %s; name another place, or say --overwrite if it may be lost",
                    whose);
+  look_around (t, &f);
   if (!check_consent (t, &f, consent, error))
     return false;
   if (content != DM_LOG_BLANK && !consent->overwrite)
@@ -287,6 +296,7 @@ overwrite_may_start_copy (const struct target *t, char **lost, char **error)
     return refuse (error, t,
                    "is too large: a file of 1 TiB or more is hardly meant for a log; name another "
                    "place with log=, or a part of this one with count=");
+  look_around (t, &f);
   *lost = g_steal_pointer (&f.holds);
   return true;
 }

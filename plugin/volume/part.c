@@ -21,6 +21,7 @@
 struct part {
   struct part *next;
   char *name;                   /* "region 'a.img'" */
+  char *uri;                    /* NULL for a file or disk */
   bool is_log;
   struct io_region region;
 };
@@ -34,6 +35,7 @@ new_part (const struct spec *spec, const struct io_region *region)
   struct part *part = g_new0 (struct part, 1);
 
   part->name = g_strdup_printf ("%s '%s'", spec->what, spec->text);
+  part->uri = spec->is_uri ? g_strdup (spec->absolute) : NULL;
   part->is_log = spec->is_log;
   part->region = *region;
   return part;
@@ -43,6 +45,7 @@ static void
 free_part (struct part *part)
 {
   g_free (part->name);
+  g_free (part->uri);
   g_free (part);
 }
 
@@ -126,6 +129,21 @@ part_resize (const struct io_region *region, char **error)
     part->region.count = before;
   pthread_mutex_unlock (&lock);
   return *error == NULL;
+}
+
+bool
+part_is_behind_leg (const struct spec *spec, const struct block_device *bdev)
+{
+  const struct part *part;
+  bool is = false;
+
+  pthread_mutex_lock (&lock);
+  for (part = parts; part != NULL && !is; part = part->next)
+    is = !part->is_log && part->region.sector == 0 &&
+      (spec->is_uri ? g_strcmp0 (part->uri, spec->absolute) == 0 :
+       bdev->file != NULL && part->region.bdev->file == bdev->file);
+  pthread_mutex_unlock (&lock);
+  return is;
 }
 
 void

@@ -34,4 +34,7 @@ extern void part_give_back (const struct block_device *bdev);
 /* Close the device and give back the sectors that were taken.  NULL is ignored. */
 extern void part_close (struct block_device *bdev);
 
+/* True if a leg has the first sector of the device of SPEC, which is open as BDEV. */
+extern bool part_is_behind_leg (const struct spec *spec, const struct block_device *bdev);
+
 #endif /* DMIO_PART_H */

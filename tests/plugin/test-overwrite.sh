@@ -236,3 +236,32 @@ for remedy in 'mv gone q' 'mkdir q'; do
 done
 start_mirror a.img b.img "${logs[@]}"
 stop_server
+
+#-----------------------------------------------------------------------
+# A copy of the log in the free blocks of a file system
+
+fresh
+fill ext4
+place=x.img,sector=12288,count=2048
+cmp -i 6M:0 -n 1M x.img /dev/zero
+start_mirror a.img b.img init=clean
+if answer 'n\n' log add $place; then die "it has not asked"; fi
+grep "with a file system (ext4, label 'precious'" screen
+same x.img x.saved
+dmioctl log add $place 2> said
+grep "overwriting .* with a file system (ext4" said
+stop_server
+fresh
+fill ext4
+start_mirror a.img b.img log=$place init=clean
+logged "overwriting .* with a file system \(ext4"
+stop_server
+
+# Behind a region, the file system at the start of the device is the volume's.
+fresh
+make_regions 12M disk.img
+mkfs.ext4 -q disk.img 4M
+start_mirror disk.img,count=8192 log=disk.img,sector=8192,count=8192 init=clean
+answer '' log add disk.img,sector=16384
+not_logged overwriting
+stop_server
