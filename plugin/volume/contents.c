@@ -31,6 +31,8 @@
 #define BLANK_SECTORS (64 * MIB)
 #define BLANK_SAMPLES 256
 
+#define VHD_COOKIE "conectix"
+
 /* What libblkid does not know; and NTFS, of which it wants more than the ends. */
 static const struct magic {
   size_t offset;
@@ -44,7 +46,7 @@ static const struct magic {
   { 0, "COWD", "vmdk", NULL },
   { 0, "# Disk DescriptorFile", "vmdk", NULL },
   { 0, "vhdxfile", "vhdx", NULL },
-  { 0, "conectix", "vpc", NULL },
+  { 0, VHD_COOKIE, "vpc", NULL },
   { 64, "\x7f\x10\xda\xbe", "vdi", NULL },
   { 0, "DMIO LOG", NULL, CONTENTS_LOG },
   { 0, "DMIO SUM", NULL, "the checksums of a mirror" },
@@ -229,9 +231,19 @@ describe_found (blkid_probe probe)
   return g_string_free (text, FALSE);
 }
 
+/* A VHD of fixed size is a raw image with a footer. */
+static bool
+has_vhd_footer (int fd, sector_t sectors)
+{
+  char cookie[sizeof VHD_COOKIE - 1];
+
+  return pread (fd, cookie, sizeof cookie, (sectors - 1) * DM_IO_SECTOR_SIZE) == sizeof cookie &&
+         memcmp (cookie, VHD_COOKIE, sizeof cookie) == 0;
+}
+
 /* The first signature counts: a region that has several holds something all the more. */
 static char *
-ask_blkid (const struct io_region *region)
+describe_ends (const struct io_region *region)
 {
   const int fd = copy_ends (region);
   blkid_probe probe = fd != -1 ? blkid_new_probe () : NULL;
@@ -245,6 +257,8 @@ ask_blkid (const struct io_region *region)
       text = describe_found (probe);
   }
   blkid_free_probe (probe);
+  if (text == NULL && fd != -1 && has_vhd_footer (fd, region->count))
+    text = g_strdup ("a disk image (vpc)");
   if (fd != -1)
     close (fd);
   return text;
@@ -261,6 +275,6 @@ contents_describe (const struct io_region *region)
   magic = find_magic (region->bdev, region->sector);
   if (magic != NULL && magic->format != NULL)
     return g_strdup_printf ("a disk image (%s)", magic->format);
-  text = ask_blkid (region);
+  text = describe_ends (region);
   return text == NULL && magic != NULL ? g_strdup (magic->other) : text;
 }

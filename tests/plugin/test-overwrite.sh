@@ -72,6 +72,11 @@ for kind in ext4 swap dos ntfs linux_raid_member qcow2 vmdk vhdx vdi; do
 done
 [ ! -e a.img.dmlog ]
 
+# A VHD of fixed size has only a footer.
+fresh
+qemu-img create -q -f vpc -o subformat=fixed fixed.vhd 8M
+refused_mirror "holds a disk image \(vpc\).*which is blank" a.img fixed.vhd init=sync
+
 # In a part of a file, in the midst of a file system, and on a server.
 fill ext4
 refused_mirror 'data of a device with a file system' a.img x.img,sector=8 init=sync
