@@ -208,19 +208,42 @@ beside_give_up (const struct spec *region, struct dm_log *log)
   dm_bdev_close (bdev);
 }
 
+static char *
+sidecar_of_copy (const struct spec *copy, const char *suffix)
+{
+  const char *path = copy->absolute;
+  const int length = strlen (path) - (g_str_has_suffix (path, BESIDE_SUFFIX) ? strlen (BESIDE_SUFFIX) : 0);
+
+  return copy->sector == 0 ? g_strdup_printf ("%.*s%s", length, path, suffix) :
+    g_strdup_printf ("%.*s.%" PRIu64 "%s", length, path, (uint64_t) copy->sector, suffix);
+}
+
 char *
 beside_copy_path (const char *place, const char *suffix)
 {
   g_autofree char *error = NULL;
   struct spec *spec = place != NULL ? spec_parse_log (place, &error) : NULL;
   char *path = NULL;
-  int length;
 
-  if (spec != NULL && !spec->is_uri && g_file_test (spec->device, G_FILE_TEST_IS_REGULAR)) {
-    length = strlen (spec->device) - (g_str_has_suffix (spec->device, BESIDE_SUFFIX) ? strlen (BESIDE_SUFFIX) : 0);
-    path = spec->sector == 0 ? g_strdup_printf ("%.*s%s", length, spec->device, suffix) :
-      g_strdup_printf ("%.*s.%" PRIu64 "%s", length, spec->device, (uint64_t) spec->sector, suffix);
-  }
+  if (spec != NULL && !spec->is_uri && g_file_test (spec->device, G_FILE_TEST_IS_REGULAR))
+    path = sidecar_of_copy (spec, suffix);
   spec_unref (spec);
   return path;
+}
+
+bool
+beside_is_sidecar (const struct spec *file, const struct spec *owner)
+{
+  static const char *const suffixes[] = { ".dmsum", ".dmscrub", ".dmterm" };
+  bool is = false;
+  size_t i;
+
+  for (i = 0; i < G_N_ELEMENTS (suffixes) && !is && !owner->is_uri; i++) {
+    g_autofree char *real = spec_canonical_path (owner);
+    g_autofree char *path = owner->is_log ? sidecar_of_copy (owner, suffixes[i]) :
+      g_strconcat (real, suffixes[i], NULL);
+
+    is = spec_is_same_path (file, &(struct spec) { .absolute = path });
+  }
+  return is;
 }

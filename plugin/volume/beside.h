@@ -42,6 +42,11 @@ extern bool beside_is_place (const char *place, const char *id);
  */
 extern char *beside_copy_path (const char *place, const char *suffix);
 
+/* True if FILE has the name of a sidecar of OWNER, a region or a copy of the log: of its checksums, its scrub or
+ * its term.  Neither need exist.
+ */
+extern bool beside_is_sidecar (const struct spec *file, const struct spec *owner);
+
 /* Open the file beside a region read-only and without a lock.  Returns NULL and a message in *ERROR, to be freed
  * with free, if that fails.
  */

@@ -88,7 +88,7 @@ may_add (struct copies *copies, const struct spec *spec, char **error)
   else if (copies->n == DM_IO_MAX_REGIONS)
     refuse (error, spec, "there can be at most %zu copies of the log",
             DM_IO_MAX_REGIONS);
-  return *error == NULL;
+  return *error == NULL && copies_check_name (copies, spec, error);
 }
 
 static bool

@@ -18,6 +18,7 @@
 #include "block-device/file/open-file.h"
 #include "text/log.h"
 #include "volume/beside.h"
+#include "volume/contents.h"
 #include "volume/copies-private.h"
 #include "volume/part.h"
 #include "volume/remarks.h"
@@ -88,6 +89,46 @@ check_size (const struct copy *copy, sector_t sectors, char **message)
   return false;
 }
 
+static void
+check_sidecar (const struct spec *file, const struct spec *owner, char **error)
+{
+  if (*error == NULL && beside_is_sidecar (file, owner))
+    *error = g_strdup_printf ("%s '%s': has the name of a sidecar of %s '%s'; name another place for the log",
+                              file->what, file->text, owner->what, owner->text);
+}
+
+bool
+copies_check_name (const struct copies *copies, const struct spec *spec, char **error)
+{
+  struct spec *regions[DM_IO_MAX_REGIONS];
+  unsigned int n = legs_specs (copies->legs, regions), i;
+
+  for (i = 0; i < n; i++) {
+    check_sidecar (spec, regions[i], error);
+    spec_unref (regions[i]);
+  }
+  for (i = 0; i < copies->n; i++) {
+    check_sidecar (spec, copies->list[i].spec, error);
+    check_sidecar (copies->list[i].spec, spec, error);
+  }
+  return *error == NULL;
+}
+
+/* A log that is there has to open, whatever its name. */
+static bool
+check_new_name (const struct copies *copies, const struct copy *copy, char **error)
+{
+  g_autofree char *holds = NULL;
+
+  if (copies->are_beside || (copy->region.bdev == NULL && copy->mode == 0) ||
+      copies_check_name (copies, copy->spec, error))
+    return true;
+  holds = copy->region.bdev != NULL ? contents_describe (&copy->region) : NULL;
+  if (g_strcmp0 (holds, CONTENTS_LOG) == 0)
+    g_clear_pointer (error, g_free);
+  return *error == NULL;
+}
+
 bool
 copies_look (struct copies *copies)
 {
@@ -98,7 +139,7 @@ copies_look (struct copies *copies)
   for (copy = copies->list; copy < copies->list + copies->n && error == NULL; copy++) {
     const struct target target = { copy->spec, copy->region };
 
-    if (copy->region.bdev != NULL && check_size (copy, least, &error))
+    if (check_new_name (copies, copy, &error) && copy->region.bdev != NULL && check_size (copy, least, &error))
       overwrite_may_start_copy (&target, &copy->lost, &error);
   }
   if (error != NULL)

@@ -54,6 +54,11 @@ extern bool copies_open_new (struct copies *copies, struct copy *copy,
 /* While the mirror runs: create the file that the start could not create, if that is possible now. */
 extern void copies_create_later (struct copy *copy, struct dm_log *log);
 
+/* May there be a new copy at SPEC?  False with a message in *ERROR, which must be NULL before, if it would be a
+ * sidecar of a leg or of another copy, or another copy would be one of its sidecars.
+ */
+extern bool copies_check_name (const struct copies *copies, const struct spec *spec, char **error);
+
 /* The message for an open copy with HAS sectors where NEEDED are, to be freed with g_free. */
 extern char *copies_too_small (const struct copy *copy, sector_t has, sector_t needed);
 

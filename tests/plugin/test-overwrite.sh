@@ -270,3 +270,20 @@ start_mirror disk.img,count=8192 log=disk.img,sector=8192,count=8192 init=clean
 answer '' log add disk.img,sector=16384
 not_logged overwriting
 stop_server
+
+#-----------------------------------------------------------------------
+# The names of sidecars are taken, also before the files are made
+
+fresh
+ln -s . here
+for name in b.img.dmsum here/b.img.dmscrub b.img.dmterm log.dmsum; do
+  refused_mirror "$name'.* sidecar" a.img b.img log=log log=$name init=clean
+done
+start_mirror a.img b.img init=clean
+for name in b.img.dmsum here/b.img.dmscrub b.img.dmterm; do
+  refuses "$name'.* sidecar of " log add --overwrite $name
+  [ ! -e $name ]
+done
+dmioctl log add free.dmsum
+refuses "free.dmsum'.* sidecar of " log add free.dmlog
+stop_server
