@@ -117,9 +117,9 @@ look_at (struct dm_log *log, struct block_device *bdev, char **whose)
   return dm_log_look_at (log, &region, whose);
 }
 
-bool
-beside_allows (const struct spec *region, struct dm_log *log, bool known,
-               char **error)
+static bool
+allows (const struct spec *region, struct dm_log *log, bool known, const char *command,
+        char **error)
 {
   g_autofree char *path = beside_path (region), *whose = NULL;
   struct block_device *bdev;
@@ -132,16 +132,30 @@ beside_allows (const struct spec *region, struct dm_log *log, bool known,
   dm_bdev_close (bdev);
   if (content == DM_LOG_OF_OTHER)
     *error = g_strdup_printf ("region '%s': %s is the log of %s, so this may be "
-                              "a leg of that; use 'dmioctl add --overwrite' if "
+                              "a leg of that; use 'dmioctl %s --overwrite' if "
                               "what it holds may be lost", region->text, path,
-                              whose);
+                              whose, command);
   else if (content == DM_LOG_SPLIT && !known) /* for known legs, the mirror finds out more */
     *error = g_strdup_printf ("region '%s': %s has seen changes that this mirror "
                               "has not (split brain); give up what the region "
-                              "has with 'dmioctl add --overwrite', or start a "
+                              "has with 'dmioctl %s --overwrite', or start a "
                               "server with it and that copy alone",
-                              region->text, path);
+                              region->text, path, command);
   return *error == NULL;
+}
+
+bool
+beside_allows (const struct spec *region, struct dm_log *log, bool known,
+               char **error)
+{
+  return allows (region, log, known, "add", error);
+}
+
+bool
+beside_allows_replacing (const struct spec *region, struct dm_log *log, bool known,
+                         char **error)
+{
+  return allows (region, log, known, "replace", error);
 }
 
 static bool

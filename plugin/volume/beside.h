@@ -59,6 +59,10 @@ extern struct block_device *beside_open (const char *path, char **error);
 extern bool beside_allows (const struct spec *region, struct dm_log *log,
                            bool known, char **error);
 
+/* The same for a region that is to take the place of a leg: the message advises that command. */
+extern bool beside_allows_replacing (const struct spec *region, struct dm_log *log,
+                                     bool known, char **error);
+
 /* The same for a leg of a mirror whose log is not beside its legs, or at a start.  A log that is left over from an
  * earlier mirror does not count: it must know this very file as its leg, and LOG must not.
  */

@@ -459,7 +459,8 @@ may_overwrite (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
   const int slot = dm_mirror_find_leg (mirror, leg->id);
   const struct target target = target_of (leg);
 
-  if (a->add != DM_MIRROR_ADD_OVERWRITE && !beside_allows (leg->spec, log, slot >= 0, error))
+  if (a->add != DM_MIRROR_ADD_OVERWRITE &&
+      !(a->replaces != NULL ? beside_allows_replacing : beside_allows) (leg->spec, log, slot >= 0, error))
     return false;
   if (leg->region.count < dm_mirror_sectors (mirror))
     return true;

@@ -142,6 +142,7 @@ for region in "${foreign[@]}"; do
   refuses 'mirror [0-9a-f-]{36}.*--overwrite' add "$region"
   refuses 'mirror [0-9a-f-]{36}.*--overwrite' log add "$region"
 done
+refuses "use 'dmioctl replace --overwrite'" replace 1 o.img
 dmioctl add --overwrite before.img 2> said
 grep 'overwriting data of mirror' said
 dmioctl log add --overwrite other.log
