@@ -42,6 +42,10 @@ grep "warning: listen is not set" listen.log
 for wrong in "${majority[*]:2}" "${majority[*]:0:4}" "${majority[*]} "{quorum=x,what=1,control=c}; do
   OCF_RESKEY_parameters=$wrong agent one validate-all 6
 done
+for right in "a.img LOG=l1 Log=l2 log=l3" "Region=a.img log=l1 log=l2 log=l3" "uuid=1234 log=l1 log=l2 log=l3"; do
+  OCF_RESKEY_parameters=$right agent one validate-all 0
+done
+OCF_RESKEY_parameters="QUORUM=1 log=l1 log=l2 log=l3" agent one validate-all 6
 listen="-U one.sock --what" agent one start 6
 listen="-U one.sock --filter=missing" agent one start 5
 OCF_RESKEY_plugin=missing agent one start 5
