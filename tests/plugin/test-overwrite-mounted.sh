@@ -131,6 +131,17 @@ mv late.img other.img
 is_spared other.img
 stop_server
 
+# The user keeps what it holds.
+use other.img
+start_mirror one.img current
+wait_for has_state 1 failed
+dmioctl fail 1
+umount mnt
+if wait_in_sync 4; then die "it was resynced"; fi
+status '.legs[1].reason' | grep 'failed by the user'
+grep -qa precious-words other.img
+stop_server
+
 #-----------------------------------------------------------------------
 # A leg server
 

@@ -288,3 +288,11 @@ done
 dmioctl log add free.dmsum
 refuses "free.dmsum'.* sidecar of " log add free.dmlog
 stop_server
+
+# A log that has such a name already opens.
+fresh
+start_mirror a.img b.img log=log init=clean
+stop_server
+mv log b.img.dmscrub
+start_mirror a.img b.img log=b.img.dmscrub
+stop_server
