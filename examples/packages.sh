@@ -17,10 +17,11 @@ packages_build=(autoconf automake gcc libblkid-dev libc6-dev libglib2.0-dev
 # shellcheck disable=SC2034
 packages_clients=(libnbd-bin qemu-utils)
 
-# Also needed by the short run of the tests.  None of them is a kernel or starts a service.
+# Also needed by the short run of the tests.  None of them is a kernel or leaves a service running:
+# that of nbd-server ends at once, as it has no exports.
 # shellcheck disable=SC2034
 packages_tests=(bsdutils e2fsprogs fdisk fuse3 git gnutls-bin iproute2 jq libxml2-utils mount
-                python3 nbd-server python3-libnbd python3-prometheus-client qemu-system-common socat
+                nbd-server python3 python3-libnbd python3-prometheus-client qemu-system-common socat
                 strace util-linux xz-utils)
 
 # For tests/lint.
