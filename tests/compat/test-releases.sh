@@ -253,7 +253,8 @@ facts_of ()
              (.legs[] | [.number, .state, .by_user])' out.text ;;
     *--json) fields < out.text ;;
     metrics)
-      grep '^# TYPE' out.text
+      # A state set has the samples of a gauge, and made classic parsers refuse all metrics.
+      grep '^# TYPE' out.text | sed 's/ stateset$/ gauge/'
       sed -n '/^dmio/ { s/="[^"]*"//g; s/ .*//; p }' out.text ;;
     events*)
       fields < out.text
@@ -289,6 +290,9 @@ check_dmioctl ()
   still_hold "the old dmioctl with today's server"
   use_dmioctl today today > new.facts
   still_hold "today's dmioctl"
+  [ "$release" != 157d0a5 ] || return 0 # its server takes no relative path for a leg
+  use_dmioctl "$release" today > new.facts
+  still_hold "today's dmioctl with the old server"
 }
 
 #-----------------------------------------------------------------------

@@ -64,7 +64,7 @@ serves ()
 
   dmioctl status > status.text
   grep -F "region 0   $shown " status.text
-  [ "$(wc -l < status.text)" -eq 4 ]
+  [ "$(wc -l < status.text)" -eq 5 ]
   dmioctl status --json > status.json
   "$python" -c 'import json, sys; json.load(open(sys.argv[1], encoding="utf-8"))' \
             status.json
