@@ -186,7 +186,7 @@ launcher=()
 is_listening ()
 {
   ! has_ended "$server_pid" || return 0
-  [ -S "$server_socket" ] && nbdinfo --can connect "$uri" > /dev/null 2>&1
+  [ -S "$server_socket" ] && bounded nbdinfo --can connect "$uri" > /dev/null 2>&1
 }
 
 # start_nbdkit ARGUMENT...: starts a server, waits until it answers and sets

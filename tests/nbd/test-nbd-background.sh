@@ -21,7 +21,7 @@ start ()
   bounded "${nbdkit[@]}" -P "$tmp/daemon.pid" -U "$tmp/daemon.sock" \
     "$DMIO_PLUGIN" log=none timeout=2 "$@" < /dev/null > message.log 2>&1
   uri="nbd+unix:///?socket=$tmp/daemon.sock"
-  wait_for nbdinfo --can connect "$uri"
+  wait_for bounded nbdinfo --can connect "$uri"
   pid=$(cat daemon.pid)
   [ "$(readlink "/proc/$pid/cwd")" = / ]
 }

@@ -57,8 +57,8 @@ uri_of ()
   echo "nbd+unix:///e?socket=$tmp/$1.sock"
 }
 
-# serve NAME KIND ARGUMENT...: returns when it answers.  nbd-server goes into the background.
-serve ()
+# launch NAME KIND ARGUMENT...: nbd-server goes into the background.
+launch ()
 {
   rm -f "$1.sock" "$1.pid"
   "by_$2" "$1" "${@:3}" < /dev/null >> "$1.log" 2>&1 &
@@ -67,7 +67,14 @@ serve ()
     wait_for test -s "$1.pid"
     pid_of[$1]=$(cat "$1.pid")
   fi
-  wait_for nbdinfo --can connect "$(uri_of "$1")" 2> /dev/null
+}
+
+# serve NAME KIND ARGUMENT...: returns when it answers.  Not while the mirror runs: qemu-nbd takes
+# one client at a time, and the mirror may come first.
+serve ()
+{
+  launch "$@"
+  wait_for bounded nbdinfo --can connect "$(uri_of "$1")" 2> /dev/null
 }
 
 # crash NAME...: nbd-server and socat have a child for each connection.
@@ -123,7 +130,7 @@ mirrors ()
     "write $(( 20 * MiB )) 4096 0x16" flush
   has_state 1 failed out-of-sync
   read -r -a arguments <<< "${again:-${*:2}}"
-  serve r "$1" "${arguments[@]}"
+  launch r "$1" "${arguments[@]}"
   wait_in_sync 120
   is_thin
   bounded nbdcopy "$uri" - | cmp a.img -

@@ -60,7 +60,7 @@ uri="nbd+unix:///?socket=$tmp/daemon.sock"
 bounded "${nbdkit[@]}" -P "$tmp/daemon.pid" -U "$tmp/daemon.sock" \
   "$DMIO_PLUGIN" log=none timeout=5 \
   "nbds+unix://alice@/?socket=c.sock&tls-psk-file=keys.psk" < /dev/null
-wait_for nbdinfo --can connect "$uri"
+wait_for bounded nbdinfo --can connect "$uri"
 client "write 0 65536 0x35" flush
 kill_remote c
 client "read 0 65536 0 EIO"

@@ -22,7 +22,7 @@ make_regions 8M a.img b.img c.img
 bounded "${nbdkit[@]}" -P "$tmp/pid" -U "$tmp/sock" "$DMIO_PLUGIN" \
   a.img b.img ./c.img log=none < /dev/null > message.log 2>&1
 uri="nbd+unix:///?socket=$tmp/sock"
-wait_for nbdinfo --can connect "$uri"
+wait_for bounded nbdinfo --can connect "$uri"
 pid=$(cat pid)
 [ "$(readlink "/proc/$pid/cwd")" = / ]
 

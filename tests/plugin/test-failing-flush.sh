@@ -42,7 +42,7 @@ start_fuse ()
     > eval.log 2>&1 &
   eval_pid=$!
   servers+=("$eval_pid")
-  wait_for nbdinfo --can connect "nbd+unix:///?socket=$tmp/eval.sock"
+  wait_for bounded nbdinfo --can connect "nbd+unix:///?socket=$tmp/eval.sock"
   nbdfuse mnt/region.img --unix "$tmp/eval.sock" > fuse.log 2>&1 &
   fuse_pid=$!
   servers+=("$fuse_pid")

@@ -27,7 +27,7 @@ is_ready ()
 {
   ! has_ended "$server_pid" || return 0
   [ -s server.pid ] &&
-    nbdinfo --can connect "nbd://127.0.0.1:$port" > /dev/null 2>&1
+    bounded nbdinfo --can connect "nbd://127.0.0.1:$port" > /dev/null 2>&1
 }
 
 # start_tcp REGION...: like start_dmio, but on a TCP port, for the kernel's
