@@ -636,6 +636,7 @@ EXTRA_DIST = \
 	lib/loops.sh \
 	lib/leg-servers.sh \
 	lib/mirror.sh \
+	lib/own-mounts.sh \
 	lib/preload.c \
 	crash/crash-compare.sh \
 	vm/lvm-compare.sh \

@@ -10,6 +10,8 @@
 # smaller than the device's sectors are possible, and do not switch off fast ones.
 # A device that is mounted, or named under two names, is refused.
 
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh

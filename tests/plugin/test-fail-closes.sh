@@ -8,6 +8,8 @@
 # only what the leg has missed, and notices if it was changed meanwhile; it is refused,
 # in one line, if another program has the file, or it has gone.
 
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh

@@ -6,6 +6,8 @@
 # A file that is mounted, or behind a loop device in use, becomes neither a leg nor a log, under
 # any name, and whatever the user says.  Nor is it resynced, or served by a leg server.
 
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh
