@@ -146,6 +146,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/mirror-custodian.c \
 	dm-mirror/mirror-damage.c \
 	dm-mirror/mirror-damage.h \
+	dm-mirror/mirror-integrity.h \
 	dm-mirror/mirror-doubt.c \
 	dm-mirror/mirror-failure.c \
 	dm-mirror/mirror-grow.c \

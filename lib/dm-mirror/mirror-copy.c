@@ -33,6 +33,7 @@
 
 #include "base/memory.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 #define MAX_EXTENTS 16

@@ -14,6 +14,8 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 /* The delay between two rounds; and in every how many rounds failed copies of the log are

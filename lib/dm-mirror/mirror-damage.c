@@ -13,6 +13,8 @@
 #include <glib.h>
 
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/mirror-integrity.h"
+#include "dm-mirror/mirror.h"
 
 struct mirror_damage {
   pthread_mutex_t lock; /* owns the rest */

@@ -17,6 +17,7 @@
 #include <glib.h>
 
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 /* How often a read is tried at most while the set of legs used in part keeps changing. */

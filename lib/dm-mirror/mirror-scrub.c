@@ -21,6 +21,7 @@
 #include <glib.h>
 
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 /* How many sectors are compared in one call; and how many zeroes, if their checksums have to be looked at. */

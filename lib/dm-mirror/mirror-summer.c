@@ -15,6 +15,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 /* How long it sleeps if there is nothing that it can do; and how long progress may wait until it is durable. */

@@ -23,6 +23,7 @@
 #include <glib.h>
 
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 /* How often mirror_survey_all tries while the legs keep changing. */

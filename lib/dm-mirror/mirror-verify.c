@@ -17,6 +17,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 /*----------------------------------------------------------------------

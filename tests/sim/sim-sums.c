@@ -22,6 +22,7 @@
 #include <glib.h>
 
 #include "dm-log/log-private.h"
+#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 #include "dm-sum/sum-private.h"
 #include "sim-plan.h"
