@@ -127,6 +127,7 @@ test_same_moment (struct nbd *f, gconstpointer unused)
   } cases[] = {
     { DM_IO_WRITE, 0, SERVER_WRITE, false, false },
     { DM_IO_WRITE_ZEROES, 0, SERVER_ZERO, false, false },
+    { DM_IO_DISCARD, 0, SERVER_ZERO, false, false },
     { DM_IO_WRITE, DM_IO_FUA, SERVER_WRITE, false, true },
     { DM_IO_WRITE, DM_IO_FUA, SERVER_WRITE, true, false },
     { DM_IO_FLUSH, 0, SERVER_FLUSH, false, true },
