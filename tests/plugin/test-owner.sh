@@ -126,6 +126,8 @@ start_mirror "${as_nobody[@]}" a.img own/b.img
 logged 'region 1 .*stays open.*no right to open'
 dmioctl add 1
 wait_for has_state 1 "in sync" # but its checksums could not be opened again
+! dmioctl wait --timeout 0 || die "a copy of the checksums is still missing"
+status '.health.problems' | grep checksum-copy-unused
 dmioctl fail 1
 chmod go=rw own/*
 wait_for has_open ""
