@@ -14,7 +14,6 @@
 
 #include <glib.h>
 
-#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 

@@ -6,24 +6,14 @@
 /* The list of damage of a mirror (H3): what enters it, what leaves it, and when the log records it.
  *
  * Whoever changes the list has the range locked, so a finding and a write of the same block have
- * an order.  Without a log nothing is listed.  Between mirror_damage_init and mirror_damage_fini
- * these functions can be called by many threads; only mirror_damage_record waits.
+ * an order.  Without a log nothing is listed.  These functions can be called by many threads, and
+ * do not wait.  Those that the mirror's start and end need are in mirror.h.
  */
 
 #ifndef DMIO_MIRROR_DAMAGE_H
 #define DMIO_MIRROR_DAMAGE_H
 
 #include "dm-mirror/mirror-integrity.h"
-
-/* Begin with the list that the log has recorded, if there is one. */
-extern void mirror_damage_init (struct dm_mirror *m);
-extern void mirror_damage_fini (struct dm_mirror *m);
-/* Have the log record the list, if that has changed.  Called with no lock.  Waits for I/O.  False
- * if the log still has damage that has left the list.
- */
-extern bool mirror_damage_record (struct dm_mirror *m);
-/* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
-extern void mirror_damage_follow_sums (struct dm_mirror *m);
 
 /* A survey has made a finding where the legs should be alike.  REPAIRED: the legs that were wrong
  * have been written again.

@@ -49,7 +49,6 @@
 
 #include <glib.h>
 
-#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 static unsigned int

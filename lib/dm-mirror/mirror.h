@@ -29,7 +29,7 @@
  * mirror-check.c, mirror-assemble.c and mirror-add.c, which check legs and accept them, at the
  * start and later.  mirror-move.c, mirror-remove.c, mirror-grow.c and mirror-scrub.c do what the user wishes.
  *
- * mirror-damage.h declares mirror-damage.c, and mirror-integrity.h the four files after it.
+ * mirror-integrity.h declares mirror-sums.c, mirror-survey.c, mirror-mend.c and mirror-verify.c.
  *
  * Locks: see mirror.c.
  */
@@ -382,6 +382,20 @@ extern bool mirror_is_last (struct dm_mirror *m, unsigned int leg);
  * sync can be reached, only warn.
  */
 extern void mirror_displaced (struct dm_mirror *m, unsigned int leg, enum bdev_place place);
+
+/*----------------------------------------------------------------------
+ * mirror-damage.c; the rest is in mirror-damage.h.
+ */
+
+/* Begin with the list that the log has recorded, if there is one. */
+extern void mirror_damage_init (struct dm_mirror *m);
+extern void mirror_damage_fini (struct dm_mirror *m);
+/* Have the log record the list, if that has changed.  Called with no lock.  Waits for I/O.  False if the log still has
+ * damage that has left the list.
+ */
+extern bool mirror_damage_record (struct dm_mirror *m);
+/* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
+extern void mirror_damage_follow_sums (struct dm_mirror *m);
 
 /*----------------------------------------------------------------------
  * mirror-copy.c
