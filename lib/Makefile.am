@@ -27,6 +27,8 @@ libdmio_core_la_SOURCES = \
 	base/notice.h \
 	base/path.c \
 	base/path.h \
+	base/scheduler.c \
+	base/scheduler.h \
 	base/worker.c \
 	base/worker.h \
 	block-device/block-device-extents.c \

@@ -7,6 +7,7 @@
 #ifndef DMIO_CLOCK_H
 #define DMIO_CLOCK_H
 
+#include <pthread.h>
 #include <stdint.h>
 #include <time.h>
 
@@ -46,6 +47,30 @@ static inline struct timespec
 clock_timespec (uint64_t nsec)
 {
   return (struct timespec) { .tv_sec = nsec / NSEC_PER_SEC, .tv_nsec = nsec % NSEC_PER_SEC };
+}
+
+/* A condition for clock_wait. */
+static inline void
+clock_cond_init (pthread_cond_t *cond)
+{
+  pthread_condattr_t attr;
+
+  pthread_condattr_init (&attr);
+  pthread_condattr_setclock (&attr, CLOCK_MONOTONIC);
+  pthread_cond_init (cond, &attr);
+  pthread_condattr_destroy (&attr);
+}
+
+/* Wait for COND, but not longer than UNTIL (clock_now; UINT64_MAX: no limit). */
+static inline void
+clock_wait (pthread_cond_t *cond, pthread_mutex_t *lock, uint64_t until)
+{
+  const struct timespec t = clock_timespec (until);
+
+  if (until == UINT64_MAX)
+    pthread_cond_wait (cond, lock);
+  else
+    pthread_cond_timedwait (cond, lock, &t);
 }
 
 /* Wait until a change of a file gets a time that is later than now.  The kernel gives a file
