@@ -16,7 +16,6 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
 #define SECTOR DM_IO_SECTOR_SIZE
@@ -143,7 +142,7 @@ struct change {
 static unsigned long
 having (const struct change *c)
 {
-  return sim_legs_of (dm_log_in_sync_for (mirror->log, mirror->partial, c->sector, c->count));
+  return sim_legs_of (dm_log_in_sync_for (inspect_mirror (mirror).log, inspect_mirror (mirror).partial, c->sector, c->count));
 }
 
 static void
@@ -155,8 +154,8 @@ begin_change (struct change *c)
   c->counted = having (c);
   sim_record_read (&record, true, SIM_ALL_COPIES);
   c->counted |= record.in_sync;
-  c->recovering = sim_legs_of (mirror_recovering (mirror));
-  c->partial_changes = mirror->partial_changes;
+  c->recovering = sim_legs_of (inspect_mirror (mirror).recovering);
+  c->partial_changes = inspect_mirror (mirror).partial_changes;
   for (i = 0; i < SIM_MAX_LEGS; i++)
     if (legs[i] != NULL) {
       c->losses[i] = legs[i]->losses;
@@ -243,8 +242,8 @@ check_quorum (const struct change *c, const struct sim_record *record,
   unsigned int i, have = 0;
 
   /* A leg may have begun to count in between, and have failed since. */
-  counted |= c->recovering & ~sim_legs_of (mirror_recovering (mirror));
-  if (c->partial_changes != mirror->partial_changes)
+  counted |= c->recovering & ~sim_legs_of (inspect_mirror (mirror).recovering);
+  if (c->partial_changes != inspect_mirror (mirror).partial_changes)
     counted = ~0UL;
   for (i = 0; i < SIM_MAX_LEGS; i++)
     if (legs[i] != NULL && legs[i]->leg >= 0 &&
@@ -476,7 +475,7 @@ check_repaired (const struct sim_fiber *fiber)
   sim_record_read (&record, true, SIM_ALL_COPIES);
   for (i = 0; i < MAX_NOTES; i++)
     if (notes[i].fiber == fiber && sim_in_sync (&record, notes[i].dev) &&
-        sim_legs_of (mirror_in_sync (mirror)) & 1UL << notes[i].dev->number &&
+        sim_legs_of (inspect_mirror (mirror).in_sync) & 1UL << notes[i].dev->number &&
         !notes[i].dev->bdev.offline && notes[i].dev->flags[notes[i].sector] & SIM_BAD)
       sim_fail ("R1: sector %u of leg %u could not be read, was not "
                 "rewritten, and the leg is in sync",
@@ -494,7 +493,7 @@ legs_agree (const struct sim_record *record, uint32_t sector,
 
   for (i = 0; i < SIM_MAX_LEGS; i++)
     if (legs[i] != NULL && sim_in_sync (record, legs[i]) &&
-        (sim_legs_of (mirror->unflushed) & 1UL << i ||
+        (sim_legs_of (inspect_mirror (mirror).unflushed) & 1UL << i ||
          legs[i]->cached[legs[i]->start + sector] != value))
       return false;
   return true;
@@ -530,7 +529,7 @@ read_range (unsigned char *buffer, uint32_t sector, uint32_t count)
   sim_trace ("%s: read %u+%u", sim_fiber_name (sim_self ()), sector, count);
   for (i = 0; i < count; i++)
     memset (buffer + i * SECTOR, 0xff, 8);
-  if (mirror->partial != 0)
+  if (inspect_mirror (mirror).partial != 0)
     sim_count (SIM_PARTIAL_READ);
   ok = dm_mirror_read (mirror, buffer, sector, count, results);
   sim_update_losses ();
@@ -633,7 +632,7 @@ client (void *arg)
 void
 sim_count_in_recovery (enum sim_event event)
 {
-  if (mirror != NULL && plan.resync_rate != 0 && mirror_recovering (mirror) != 0)
+  if (mirror != NULL && plan.resync_rate != 0 && inspect_mirror (mirror).recovering != 0)
     sim_count (event);
 }
 
@@ -666,7 +665,7 @@ static bool
 is_left_out (const struct sim_device *dev)
 {
   return sim_has_state (dev, DM_MIRROR_MISSING) ||
-    (sim_has_state (dev, DM_MIRROR_FAILED) && mirror->legs[dev->leg].by_user);
+    (sim_has_state (dev, DM_MIRROR_FAILED) && inspect_leg (mirror, dev->leg).by_user);
 }
 
 static void

@@ -14,7 +14,6 @@
 
 #include "base/clock.h"
 #include "dm-log/log-private.h"
-#include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
 /*----------------------------------------------------------------------

@@ -35,7 +35,7 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
-#define MAX_FIBERS 64
+#define MAX_FIBERS 128
 #define GUARD 4096
 #if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
 #define STACK (1024 * 1024)
@@ -471,6 +471,8 @@ sim_kill (const void *process)
 void *
 sim_join (struct sim_fiber *f)
 {
+  if (f == current || f->state == UNUSED)
+    sim_fail ("%s joins itself, or a thread that was joined", current->name);
   while (f->state != ENDED)
     sim_block (f, SIM_NEVER, "join");
   f->state = UNUSED;

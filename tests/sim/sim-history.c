@@ -21,7 +21,6 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
 struct dm_mirror *mirror;
@@ -324,7 +323,7 @@ judge_start (const struct sim_record *seen, const char *error)
 static unsigned long
 believed_legs (void)
 {
-  return sim_legs_of (mirror_in_sync (mirror));
+  return sim_legs_of (inspect_mirror (mirror).in_sync);
 }
 
 /* Legs on which old writes may still land after a crash: while others are in sync, the mirror
@@ -365,7 +364,7 @@ note_leaving_copies (void)
   unsigned int i;
 
   for (i = 0; mirror != NULL && i < SIM_MAX_LEGS; i++)
-    if (legs[i] != NULL && legs[i]->leg >= 0 && mirror->legs[legs[i]->leg].by_user &&
+    if (legs[i] != NULL && legs[i]->leg >= 0 && inspect_leg (mirror, legs[i]->leg).by_user &&
         sim_beside (legs[i]) != NULL)
       sim_beside (legs[i])->faulty = true;
 }
@@ -436,7 +435,7 @@ shut_down (void)
 {
   uint64_t begun = sim_flush_begin ();
   struct dm_mirror *ending = mirror;
-  bool untold = mirror->losses != mirror->losses_told;
+  bool untold = inspect_mirror (mirror).has_untold_loss;
 
   sim_note_looked (0);
   mirror = NULL;

@@ -19,7 +19,6 @@
 
 #include "base/clock.h"
 #include "dm-log/log-private.h"
-#include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
 /*----------------------------------------------------------------------
@@ -51,7 +50,7 @@ bool
 sim_has_state (const struct sim_device *dev, enum dm_mirror_state state)
 {
   return dev->leg >= 0 && (unsigned) dev->leg < dm_mirror_num_legs (mirror) &&
-    mirror->legs[dev->leg].state == state;
+    inspect_leg (mirror, dev->leg).state == state;
 }
 
 unsigned long
@@ -91,7 +90,7 @@ was_looked_at (const struct sim_device *dev)
   if (mirror == NULL || !is_used (dev))
     return false;
   if (sim_has_state (dev, DM_MIRROR_IN_SYNC) ||
-      is_recorded (mirror->log))
+      is_recorded (inspect_mirror (mirror).log))
     return true;
   sim_record_read (&record, true, SIM_ALL_COPIES);
   return sim_in_sync (&record, dev);
@@ -545,8 +544,8 @@ sim_edit_lost (void)
   if (dev != NULL)
     sim_sleep (LATE);
   if (!sim_can_edit (dev) || !dev->bdev.failed || is_used (dev) ||
-      mirror->log->dead || mirror->legs[dev->leg].state == DM_MIRROR_MISSING ||
-      sim_date () < mirror->legs[dev->leg].left + LATE)
+      inspect_mirror (mirror).log->dead || inspect_leg (mirror, dev->leg).state == DM_MIRROR_MISSING ||
+      sim_date () < inspect_leg (mirror, dev->leg).left + LATE)
     return;
   sim_record_read (&record, true, SIM_ALL_COPIES);
   if (!sim_in_sync (&record, dev) && sim_date () > record.until[dev->number])

@@ -12,7 +12,6 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
 struct sim_rng sim_plan;
@@ -38,7 +37,7 @@ plan_chunks (void)
     sim_count (SIM_LARGE_CHUNKS);
   }
   else if (kind == 30) {
-    plan.chunk = 2 * MIRROR_PIECE;
+    plan.chunk = 2 * inspect_copy_unit ();
     plan.chunks = sim_pick (1, 3);
     sim_count (SIM_MANY_PIECES);
   }

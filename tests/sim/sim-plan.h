@@ -10,6 +10,7 @@
 #ifndef DMIO_SIM_PLAN_H
 #define DMIO_SIM_PLAN_H
 
+#include "sim-inspect.h"
 #include "sim.h"
 
 struct plan {

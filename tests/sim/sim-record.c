@@ -17,7 +17,6 @@
 #include <glib.h>
 
 #include "dm-log/log-format.h"
-#include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
 /* What one copy says. */
@@ -409,7 +408,8 @@ sim_check_leg_write (struct sim_device *dev, uint32_t sector, uint32_t count)
   sim_note_looked (0);
   if (newest == NULL || (newest->slot[dev->number] < 0 && is_in_use (dev)))
     sim_fail ("W1: leg %u is written, but no log knows it", dev->number);
-  if (mirror != NULL && (mirror_used (mirror) & ~mirror_all_legs (mirror)) != 0)
+  if (mirror != NULL &&
+      ((inspect_mirror (mirror).in_sync | inspect_mirror (mirror).recovering) & ~inspect_mirror (mirror).legs) != 0)
     sim_fail ("a leg is used that was removed");
   end = (sector + count + newest->super.chunk - 1) / newest->super.chunk;
   for (chunk = sector / newest->super.chunk; chunk < end; chunk++)

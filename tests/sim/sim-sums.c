@@ -21,9 +21,9 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
+#include "base/notice.h"
 #include "dm-log/log-private.h"
-#include "dm-mirror/mirror-integrity.h"
-#include "dm-mirror/mirror.h"
 #include "dm-sum/sum-private.h"
 #include "sim-plan.h"
 
@@ -202,8 +202,8 @@ may_lie (const struct sim_device *dev, uint32_t sector)
   uint32_t at = sector - dev->start;
 
   return mirror != NULL && sim_has_state (honest, DM_MIRROR_IN_SYNC) && are_sums_safe () && !phase.growing &&
-    (mirror->in_doubt & mirror->in_sync) == 0 && at < plan.sectors && at / DM_SUM_SECTORS < sums->filled &&
-    !exempt[at / DM_SUM_SECTORS] && !is_lacking (at) && !log_test_bit (mirror->log->unreconciled, at / plan.chunk);
+    (inspect_mirror (mirror).in_doubt & inspect_mirror (mirror).in_sync) == 0 && at < plan.sectors && at / DM_SUM_SECTORS < sums->filled &&
+    !exempt[at / DM_SUM_SECTORS] && !is_lacking (at) && !log_test_bit (inspect_mirror (mirror).log->unreconciled, at / plan.chunk);
 }
 
 void
@@ -345,6 +345,6 @@ sim_check_sums (void)
     for (s = 0; legs[i]->lies != NULL && sim_has_state (legs[i], DM_MIRROR_IN_SYNC) && s < legs[i]->sectors; s++)
       if (sim_shown (legs[i], s) != legs[i]->cached[s])
         sim_fail ("after a scrub, leg %u is still wrong in sector %u", i, s - legs[i]->start);
-  if (!mirror_sums_are_sure (mirror, 0, plan.sectors))
+  if (!inspect_sums_known (mirror, 0, plan.sectors))
     sim_fail ("after a scrub, not all checksums are known");
 }

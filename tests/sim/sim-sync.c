@@ -303,6 +303,13 @@ sim_pthread_create (pthread_t *thread, const pthread_attr_t *attr,
   return create_thread (thread, run, arg);
 }
 
+pthread_t sim_pthread_self (void) __asm__ ("__wrap_pthread_self");
+pthread_t
+sim_pthread_self (void)
+{
+  return (pthread_t) sim_self ();
+}
+
 int sim_pthread_join (pthread_t, void **) __asm__ ("__wrap_pthread_join");
 int
 sim_pthread_join (pthread_t thread, void **result)

@@ -14,7 +14,6 @@
 
 #include "base/clock.h"
 #include "dm-log/log-private.h"
-#include "dm-mirror/mirror.h"
 #include "sim-plan.h"
 
 /*----------------------------------------------------------------------
@@ -33,7 +32,7 @@ describe (struct sim_device *dev)
 static int
 next_slot (void)
 {
-  unsigned long reusable = mirror->log->reusable;
+  unsigned long reusable = inspect_mirror (mirror).log->reusable;
 
   return reusable != 0 ? __builtin_ctzl (reusable) : (int) dm_mirror_num_legs (mirror);
 }
@@ -47,7 +46,7 @@ was_removed (const struct sim_device *dev)
   unsigned int i;
 
   for (i = 0; i < dm_mirror_num_legs (mirror); i++)
-    if (mirror->legs[i].state == DM_MIRROR_REMOVED && mirror->legs[i].region.bdev == &dev->bdev)
+    if (inspect_leg (mirror, i).state == DM_MIRROR_REMOVED && inspect_leg (mirror, i).bdev == &dev->bdev)
       return true;
   return false;
 }
@@ -181,7 +180,7 @@ fail_leg (void)
   if (sim_chance (&sim_plan, 30))
     sim_hang (dev);
   r = dm_mirror_fail (mirror, dev->leg);
-  if (mirror->log->given_up != NULL)
+  if (inspect_mirror (mirror).log->given_up != NULL)
     sim_count (SIM_GIVE_UP);
   dev->leaving = false;
   sim_oracle_leg_left ();
@@ -204,10 +203,10 @@ remove_copy (struct sim_device *dev)
 {
   int r;
 
-  if (mirror->log->dead || dev->spared)
+  if (inspect_mirror (mirror).log->dead || dev->spared)
     return false;
   dev->faulty = true;
-  r = dm_log_remove_copy (mirror->log, &dev->bdev, NULL, NULL);
+  r = dm_log_remove_copy (inspect_mirror (mirror).log, &dev->bdev, NULL, NULL);
   sim_trace ("user: remove %s: %s", dev->name, r == 0 ? "done" : g_strerror (-r));
   if (r == 0)
     sim_count (SIM_REMOVE_COPY);
@@ -306,8 +305,8 @@ is_in_log (const struct sim_device *copy)
 {
   unsigned int i;
 
-  for (i = 0; i < mirror->log->num_copies; i++)
-    if (mirror->log->copies[i].region.bdev == &copy->bdev)
+  for (i = 0; i < inspect_mirror (mirror).log->num_copies; i++)
+    if (inspect_mirror (mirror).log->copies[i].region.bdev == &copy->bdev)
       return true;
   return false;
 }
@@ -323,13 +322,13 @@ add_copy (struct sim_device *dev)
 
   if (dev->bdev.late > 0 || !dev->present)
     return;
-  dm_log_add_copy (mirror->log, &copy);
-  if (dm_log_restore_copy (mirror->log, &dev->bdev))
+  dm_log_add_copy (inspect_mirror (mirror).log, &copy);
+  if (dm_log_restore_copy (inspect_mirror (mirror).log, &dev->bdev))
     sim_count (SIM_ADD_COPY);
   else {
-    dm_log_remove_copy (mirror->log, &dev->bdev, NULL, NULL);
+    dm_log_remove_copy (inspect_mirror (mirror).log, &dev->bdev, NULL, NULL);
     /* No copy could record that this one is out of use again, and it may be erased in part. */
-    phase.blank = phase.blank || mirror->log->dead;
+    phase.blank = phase.blank || inspect_mirror (mirror).log->dead;
   }
   sim_trace ("user: add %s: %s", dev->name, is_in_log (dev) ? "done" : "refused");
 }

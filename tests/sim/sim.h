@@ -19,6 +19,7 @@
  *   sim-bdev.c     bdev_*: stamps, extents, reviving a device
  *   sim-oracle.c   which values may be read from each sector
  *   sim-record.c   what the log copies durably say, for W1, R1 and S1
+ *   sim-inspect.c  what oracles see of the inside of the mirror
  *   sim-plan.c     what a history is made of
  *   sim-history.c  one history: starts, power cuts, the end
  *   sim-clients.c  those who read and write in it

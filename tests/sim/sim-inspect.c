@@ -1,0 +1,48 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include "dm-mirror/mirror-integrity.h"
+#include "dm-mirror/mirror.h"
+#include "sim-inspect.h"
+
+struct mirror_view
+inspect_mirror (struct dm_mirror *m)
+{
+  return (struct mirror_view){
+    .log = m->log,
+    .legs = mirror_all_legs (m),
+    .in_sync = mirror_in_sync (m),
+    .recovering = mirror_recovering (m),
+    .partial = m->partial,
+    .in_doubt = m->in_doubt,
+    .unflushed = m->unflushed,
+    .partial_changes = m->partial_changes,
+    .has_untold_loss = m->losses != m->losses_told,
+  };
+}
+
+struct leg_view
+inspect_leg (struct dm_mirror *m, unsigned int slot)
+{
+  const struct leg *leg = &m->legs[slot];
+
+  return (struct leg_view){
+    .state = leg->state, .by_user = leg->by_user, .left = leg->left, .bdev = leg->region.bdev
+  };
+}
+
+sector_t
+inspect_copy_unit (void)
+{
+  return MIRROR_PIECE;
+}
+
+bool
+inspect_sums_known (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  return mirror_sums_are_sure (m, sector, count);
+}
