@@ -62,17 +62,9 @@ static struct {
 } dmio = { .lock = PTHREAD_MUTEX_INITIALIZER };
 
 static void
-on_notice (const struct notice *notice)
-{
-  log_notice (notice);
-  events_add (notice);
-}
-
-static void
 dmio_load (void)
 {
   log_route ();
-  notice_set_handler (on_notice);
   dmio.clients = g_hash_table_new_full (NULL, NULL, free, NULL);
   request_ignore_file_size_signal ();
 }
@@ -99,7 +91,6 @@ dmio_unload (void)
 {
   params_clear (&dmio.params);
   g_hash_table_destroy (dmio.clients);
-  notice_set_handler (NULL);
   log_unroute ();
   events_clear ();
 }
@@ -148,7 +139,7 @@ dmio_get_ready (void)
     if (dmio.socket == NULL)
       return -1;
   }
-  dmio.assembly = assemble (&dmio.params);
+  dmio.assembly = assemble (&dmio.params, events_sink);
   if (dmio.assembly == NULL) {
     control_socket_free (dmio.socket);
     return -1;

@@ -98,8 +98,6 @@ static const struct {
     "df495ab293934783b59fa9b9a84d3e9c" },
 };
 
-static void (*handler) (const struct notice *notice);
-
 const char *
 notice_name (enum notice_kind kind)
 {
@@ -119,16 +117,17 @@ notice_id (enum notice_kind kind)
 }
 
 void
-notice_tell (const struct notice *notice)
+notice_tell (const struct notice_sink *sink, const struct notice *notice)
 {
-  if (handler != NULL)
-    handler (notice);
+  if (sink->fn != NULL)
+    sink->fn (sink->context, notice);
   else if (!notice->unlogged)
     g_log (G_LOG_DOMAIN, notice_level (notice->kind), "%s", notice->message);
 }
 
 void
-notice (enum notice_kind kind, int leg, const char *name, const char *fmt, ...)
+notice (const struct notice_sink *sink, enum notice_kind kind, int leg, const char *name,
+        const char *fmt, ...)
 {
   g_autofree char *message = NULL;
   va_list args;
@@ -136,13 +135,7 @@ notice (enum notice_kind kind, int leg, const char *name, const char *fmt, ...)
   va_start (args, fmt);
   message = g_strdup_vprintf (fmt, args);
   va_end (args);
-  notice_tell (&(struct notice) {
+  notice_tell (sink, &(struct notice) {
     .kind = kind, .leg = leg, .name = name, .message = message,
   });
-}
-
-void
-notice_set_handler (void (*new) (const struct notice *notice))
-{
-  handler = new;
 }

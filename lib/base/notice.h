@@ -78,18 +78,18 @@ extern GLogLevelFlags notice_level (enum notice_kind kind);
 /* Its MESSAGE_ID in the journal of systemd: 32 hexadecimal digits. */
 extern const char *notice_id (enum notice_kind kind);
 
-/* Tell of it: to the handler if there is one, else to GLib's log.  Any thread can call this, with locks
- * held.
+/* Where the notices of one volume go.  FN gets all of them, and writes the log, too.  It is called by
+ * any thread, with locks held, and must not wait or use the mirror.  FN NULL: GLib's log gets them.
  */
-extern void notice_tell (const struct notice *notice);
+struct notice_sink {
+  void (*fn) (void *context, const struct notice *notice);
+  void *context;
+};
+
+extern void notice_tell (const struct notice_sink *sink, const struct notice *notice);
 
 /* The same, with a message that is made here. */
-extern void notice (enum notice_kind kind, int leg, const char *name, const char *fmt, ...)
-  __attribute__ ((__format__ (__printf__, 4, 5)));
-
-/* From now on HANDLER gets all notices, and writes the log, too; NULL: GLib's log gets them again.  It is
- * called by any thread, and must not wait or use the mirror.  To be set while no mirror runs.
- */
-extern void notice_set_handler (void (*handler) (const struct notice *notice));
+extern void notice (const struct notice_sink *sink, enum notice_kind kind, int leg,
+                    const char *name, const char *fmt, ...) G_GNUC_PRINTF (5, 6);
 
 #endif /* DMIO_NOTICE_H */

@@ -27,6 +27,7 @@
 #include <stdint.h>
 
 #include "base/damage.h"
+#include "base/notice.h"
 #include "block-device/block-device.h"
 #include "dm-io.h"
 
@@ -121,6 +122,10 @@ extern struct dm_log *dm_log_new (unsigned int num_copies,
 extern struct dm_log *dm_log_load (unsigned int num_copies,
                                    const struct dm_log_copy *copies,
                                    char **error);
+
+/* Where the notices of the log and of its checksums go.  To be set before other threads use the log. */
+extern void dm_log_set_sink (struct dm_log *log, struct notice_sink sink);
+extern const struct notice_sink *dm_log_sink (const struct dm_log *log);
 
 /* Add a copy.  A copy added before dm_log_start is overwritten by dm_log_start.  One added later
  * comes into use with dm_log_restore, which does not overwrite a copy of another log, or one that

@@ -375,7 +375,7 @@ log_died (struct dm_log *log)
   log->joining = 0;
   log->legs_changed |= log->legs_change; /* not every copy has recorded it */
   forget_disk (log);
-  notice (NOTICE_LOG_LOST, -1, NULL, "%s", log->voters == 0 ?
+  notice (&log->sink, NOTICE_LOG_LOST, -1, NULL, "%s", log->voters == 0 ?
           "no copy of the log can be written: all writes to the volume are refused until one can be" :
           "no majority of the copies of the log can be written: all writes to the volume are refused until it can be");
 }
@@ -396,7 +396,7 @@ log_run_commit (struct dm_log *log)
     return;
   }
   if (log->dead)
-    notice (NOTICE_LOG_BACK, -1, NULL, "the log can be written again");
+    notice (&log->sink, NOTICE_LOG_BACK, -1, NULL, "the log can be written again");
   log->dead = false;
   log->last = copies;
   log->done = number;

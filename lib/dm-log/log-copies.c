@@ -243,7 +243,8 @@ expel_displaced (struct dm_log *log)
   for (left = others; left != 0; left &= left - 1) {
     copy = &log->copies[__builtin_ctzl (left)];
     copy->displaced = true;
-    notice (NOTICE_LOG_COPY_FAILED, -1, copy->name, "log copy %s: its file was deleted or replaced "
+    notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, copy->name,
+            "log copy %s: its file was deleted or replaced "
             "while it was in use: it is made anew", copy->name);
   }
   if (others != 0)
@@ -318,7 +319,8 @@ restore (struct dm_log *log, unsigned long copies)
   for (left = used; left != 0; left &= left - 1) {
     copy = &log->copies[__builtin_ctzl (left)];
     copy->late = false;
-    notice (NOTICE_LOG_COPY_USED, -1, copy->name, "log copy %s: it is in use", copy->name);
+    notice (&log->sink, NOTICE_LOG_COPY_USED, -1, copy->name,
+            "log copy %s: it is in use", copy->name);
   }
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);

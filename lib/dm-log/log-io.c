@@ -195,7 +195,8 @@ copy_failed (struct dm_log *log, unsigned int copy, enum dm_io_op op,
 {
   const char *name = log->copies[copy].name;
 
-  notice (NOTICE_LOG_COPY_FAILED, -1, name, "log copy %s: %s of block %" PRIu64 " failed: %s; it is not "
+  notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, name,
+          "log copy %s: %s of block %" PRIu64 " failed: %s; it is not "
           "used until it can be written again", name, op == DM_IO_FLUSH ? "flush" : "write", block,
           g_strerror (error));
 }

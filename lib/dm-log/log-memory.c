@@ -107,6 +107,18 @@ log_alloc (const struct log_geometry *g, const unsigned char *uuid)
 }
 
 void
+dm_log_set_sink (struct dm_log *log, struct notice_sink sink)
+{
+  log->sink = sink;
+}
+
+const struct notice_sink *
+dm_log_sink (const struct dm_log *log)
+{
+  return &log->sink;
+}
+
+void
 dm_log_free (struct dm_log *log)
 {
   unsigned int i;

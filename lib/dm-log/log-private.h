@@ -93,6 +93,7 @@ struct log_writer {
 
 struct dm_log {
   /* These do not change once the log is loaded. */
+  struct notice_sink sink;
   struct log_geometry g;
   unsigned char uuid[LOG_UUID];
   char uuid_string[LOG_UUID_STRING];

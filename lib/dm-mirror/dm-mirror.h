@@ -109,6 +109,7 @@ enum dm_mirror_read {
  * before_recovery: called by that thread just before a recovery begins.  If all of the leg is to be
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
  * context: the first argument of these functions.
+ * sink: where its notices go.  The log has its own: dm_log_set_sink.
  */
 struct dm_mirror_options {
   enum dm_mirror_read policy;
@@ -129,6 +130,7 @@ struct dm_mirror_options {
   void (*before_recovery) (void *context, const char *id, const struct io_region *region,
                            const struct io_region *source);
   void *context;
+  struct notice_sink sink;
 };
 
 /* Make a mirror over 1 to DM_IO_MAX_REGIONS legs.  Its size is what the log says; without a log,

@@ -40,7 +40,8 @@ grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   pthread_mutex_unlock (&m->state_lock);
   mirror_wake (m);
   if (r == 0 && volume > before)
-    notice (NOTICE_VOLUME_GROWN, -1, NULL, "the volume has grown from %" PRIu64 " to %" PRIu64 " bytes",
+    notice (&m->options.sink, NOTICE_VOLUME_GROWN, -1, NULL,
+            "the volume has grown from %" PRIu64 " to %" PRIu64 " bytes",
             before * DM_IO_SECTOR_SIZE, volume * DM_IO_SECTOR_SIZE);
   return r;
 }

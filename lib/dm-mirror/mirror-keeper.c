@@ -162,7 +162,7 @@ try_to_recover (struct dm_mirror *m, unsigned int leg)
   note_verdict (m, leg, verdict, error);
   pthread_mutex_unlock (&m->state_lock);
   if (error != NULL)
-    notice (verdict == MIRROR_SPLIT_BRAIN ? NOTICE_SPLIT_BRAIN : NOTICE_LEG_STUCK,
+    notice (&m->options.sink, verdict == MIRROR_SPLIT_BRAIN ? NOTICE_SPLIT_BRAIN : NOTICE_LEG_STUCK,
             mirror_number (m, leg), l->name, "%s", error);
   else if (verdict == MIRROR_RETURN && mirror_begin_recovery (m, leg)) {
     mirror_wake (m);
@@ -220,7 +220,7 @@ try_missing (struct dm_mirror *m, unsigned int leg)
     find_later (m, leg, MIRROR_FIRST_DELAY);
   else if (!mirror_readmit (m, leg, &region, &error)) {
     if (error != NULL)
-      notice (NOTICE_LEG_STUCK, mirror_number (m, leg), l->name, "%s", error);
+      notice (&m->options.sink, NOTICE_LEG_STUCK, mirror_number (m, leg), l->name, "%s", error);
     m->options.unopen (m->options.context, &region);
     find_later (m, leg, MIRROR_LAST_DELAY);
   }

@@ -80,7 +80,7 @@ tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *
   pthread_mutex_lock (&m->report_lock);
   logged = !is_repetitive (kind) || line_limit_allows (lines, notice_level (kind), message);
   pthread_mutex_unlock (&m->report_lock);
-  notice_tell (&(struct notice) {
+  notice_tell (&m->options.sink, &(struct notice) {
     .kind = kind, .leg = number, .name = l->name, .message = message, .unlogged = !logged,
   });
 }
@@ -169,7 +169,7 @@ mirror_report_refusal (struct dm_mirror *m)
   bool before = __atomic_exchange_n (&m->told_refusal, why != NULL, __ATOMIC_RELAXED);
 
   if (before != (why != NULL))
-    notice_tell (&(struct notice) {
+    notice_tell (&m->options.sink, &(struct notice) {
       .kind = why != NULL ? NOTICE_WRITES_REFUSED : NOTICE_WRITES_RESUMED, .leg = -1,
       .message = why != NULL ? why : "writes are done again", .unlogged = true,
     });

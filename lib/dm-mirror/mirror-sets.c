@@ -29,7 +29,7 @@ mirror_note_loss (struct dm_mirror *m)
   if (m->sums != NULL)          /* first: who sees the new count finds no checksum sure that is not */
     dm_sum_doubt (m->sums);
   __atomic_add_fetch (&m->losses, 1, __ATOMIC_ACQ_REL);
-  notice_tell (&(struct notice) {
+  notice_tell (&m->options.sink, &(struct notice) {
     .kind = NOTICE_WRITES_LOST, .leg = -1, .unlogged = true, /* the cause is logged */
     .message = "writes that were not flushed may be lost: the next flush of each client fails",
   });

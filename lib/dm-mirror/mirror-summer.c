@@ -44,15 +44,18 @@ on_difference (void *context, const struct dm_mirror_difference *d)
 }
 
 static void
-tell_complete (struct summer *s)
+tell_complete (struct dm_mirror *m, struct summer *s)
 {
   if (s->without == 0 && s->resumed)
-    notice (NOTICE_SUMS_COMPLETE, -1, NULL, "the rest of the checksums has been taken; 'dmioctl scrub start' shows if "
+    notice (&m->options.sink, NOTICE_SUMS_COMPLETE, -1, NULL,
+            "the rest of the checksums has been taken; 'dmioctl scrub start' shows if "
             "the last server has left blocks without one");
   else if (s->without == 0)
-    notice (NOTICE_SUMS_COMPLETE, -1, NULL, "all blocks of the volume have checksums");
+    notice (&m->options.sink, NOTICE_SUMS_COMPLETE, -1, NULL,
+            "all blocks of the volume have checksums");
   else
-    notice (NOTICE_SUMS_COMPLETE, -1, NULL, "all blocks of the volume have checksums, but for %" PRIu64 " bytes that "
+    notice (&m->options.sink, NOTICE_SUMS_COMPLETE, -1, NULL,
+            "all blocks of the volume have checksums, but for %" PRIu64 " bytes that "
             "differ between the regions or cannot be read: 'dmioctl scrub start' shows where",
             s->without * DM_IO_SECTOR_SIZE);
   s->without = 0;
@@ -78,7 +81,7 @@ fill (struct summer *s)
     s->keep_at = clock_now () + KEEP_NSEC;
   }
   if (complete)
-    tell_complete (s);
+    tell_complete (m, s);
   return true;
 }
 

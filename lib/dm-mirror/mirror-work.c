@@ -109,7 +109,8 @@ dm_mirror_set_paused (struct dm_mirror *m, bool paused)
   if (__atomic_exchange_n (&m->work.paused, paused, __ATOMIC_ACQ_REL) == paused)
     return;
   mirror_wake (m);
-  notice (paused ? NOTICE_RECOVERY_PAUSED : NOTICE_RECOVERY_RESUMED, -1, NULL, "recovery %s",
+  notice (&m->options.sink, paused ? NOTICE_RECOVERY_PAUSED : NOTICE_RECOVERY_RESUMED, -1, NULL,
+          "recovery %s",
           paused ? "is paused until 'dmioctl resume'" : "goes on");
 }
 

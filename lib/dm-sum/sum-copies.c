@@ -286,7 +286,8 @@ end_copy (struct dm_sum *s, unsigned int copy)
     __atomic_add_fetch (&s->ticket, 1, __ATOMIC_RELEASE);
   s->current |= 1UL << copy;
   if (c->told)
-    notice (NOTICE_SUMS_COPY_USED, -1, c->place, "the checksums beside log copy %s: they are in use again", c->place);
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, c->place,
+            "the checksums beside log copy %s: they are in use again", c->place);
   c->told = false;
 }
 

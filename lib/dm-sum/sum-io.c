@@ -70,7 +70,8 @@ drop_copy (struct dm_sum *s, unsigned int copy)
   pthread_cond_broadcast (&s->idle);
   if (last) {
     sum_forget_all (s);
-    notice (NOTICE_SUMS_LOST, -1, NULL, "no copy of the checksums is left: reads are not verified until they "
+    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+            "no copy of the checksums is left: reads are not verified until they "
             "have been taken anew from the regions");
   }
 }
@@ -81,7 +82,8 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
   struct sum_copy *c = &s->copies[copy];
 
   if (why != NULL && !c->told)
-    notice (NOTICE_SUMS_COPY_FAILED, -1, c->place, "the checksums beside log copy %s: %s; they are not used "
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
+            "the checksums beside log copy %s: %s; they are not used "
             "until they can be written again", c->place, why);
   c->told = c->told || why != NULL;
   c->retry_at = clock_now () + RETRY_NSEC;

@@ -84,7 +84,8 @@ load (struct dm_sum *s, uint64_t token, bool believe)
   if (s->current != 0)
     sum_doubt_dirty (s);        /* I2 */
   else if (had_sums)
-    notice (NOTICE_SUMS_LOST, -1, NULL, "%s: reads are not verified until the checksums have been taken anew from "
+    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+            "%s: reads are not verified until the checksums have been taken anew from "
             "the regions", believe ? "no copy of the checksums is up to date" :
             "the regions may have been written without the copies of the log that are there");
 }

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "control/events.h"
 #include "control/message.h"
+#include "text/log.h"
 
 /* In one answer, so that it does not get too long. */
 #define MOST 64
@@ -41,12 +42,13 @@ clear_event (struct event *event)
   *event = (struct event) { .name = NULL };
 }
 
-void
-events_add (const struct notice *notice)
+static void
+events_add (void *unused, const struct notice *notice)
 {
   const uint64_t one = 1;
   struct event *event;
 
+  log_notice (notice);
   pthread_mutex_lock (&events.lock);
   events.counts[notice->kind]++;
   event = &events.list[++events.last % EVENTS_KEPT];
@@ -59,6 +61,8 @@ events_add (const struct notice *notice)
     ;
   pthread_mutex_unlock (&events.lock);
 }
+
+const struct notice_sink events_sink = { .fn = events_add };
 
 void
 events_wake (int fd)

@@ -18,7 +18,8 @@
 /* How many are kept. */
 #define EVENTS_KEPT 1024
 
-extern void events_add (const struct notice *notice);
+/* Logs a notice, and adds it to the list. */
+extern const struct notice_sink events_sink;
 
 /* From now on, write to FD, an eventfd, after each new event; -1: no longer. */
 extern void events_wake (int fd);

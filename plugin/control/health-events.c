@@ -87,7 +87,7 @@ report (enum notice_kind kind, const struct health_problem *problem, const char 
     .unlogged = events_of[problem->cause].reporter != HERE,
   };
 
-  notice_tell (&notice);
+  notice_tell (&events_sink, &notice);
 }
 
 /* Returns true if there was any. */
@@ -162,7 +162,7 @@ report_change (const struct health *now)
     .unlogged = true,
   };
 
-  notice_tell (&notice);
+  notice_tell (&events_sink, &notice);
 }
 
 static void

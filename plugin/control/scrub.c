@@ -23,6 +23,7 @@
 #include "base/clock.h"
 #include "base/notice.h"
 #include "base/worker.h"
+#include "control/events.h"
 #include "control/message.h"
 #include "control/scrub-file.h"
 #include "control/scrub.h"
@@ -80,12 +81,13 @@ tell_difference (const struct scrub_difference *d)
   bool several = d->wrong & (d->wrong - 1);
 
   if (d->wrong != 0)
-    notice (NOTICE_SCRUB_DIFFERENCE, several ? -1 : __builtin_ctzll (d->wrong), NULL,
+    notice (&events_sink, NOTICE_SCRUB_DIFFERENCE, several ? -1 : __builtin_ctzll (d->wrong), NULL,
             "scrub: of %s, %s differ%s from the %s: %" PRIu64 " bytes at offset %" PRIu64 "%s", all, wrong,
             several ? "" : "s", d->by_sum ? "checksums" : "others", d->length, d->offset,
             d->repaired ? "; repaired" : "");
   else
-    notice (NOTICE_SCRUB_DIFFERENCE, -1, NULL, "scrub: %s differ, and there is no majority that shows "
+    notice (&events_sink, NOTICE_SCRUB_DIFFERENCE, -1, NULL,
+            "scrub: %s differ, and there is no majority that shows "
             "which is right: %" PRIu64 " bytes at offset %" PRIu64, all, d->length, d->offset);
 }
 
@@ -137,7 +139,8 @@ end_scrub (bool done)
   r->state = SCRUB_NONE;
   scrub.run++;
   keep_within (0);
-  notice (NOTICE_SCRUB_ENDED, -1, NULL, "scrub %s: %s", done ? "has ended" : "was stopped", found);
+  notice (&events_sink, NOTICE_SCRUB_ENDED, -1, NULL,
+          "scrub %s: %s", done ? "has ended" : "was stopped", found);
 }
 
 /*----------------------------------------------------------------------
@@ -346,7 +349,8 @@ scrub_start (uint64_t rate, bool repair, int from, char **error)
     scrub.waiting = false;
     scrub.next = 0;
     scrub.known = true;
-    notice (NOTICE_SCRUB_BEGUN, -1, NULL, "scrub has begun: all regions in sync are read and compared%s",
+    notice (&events_sink, NOTICE_SCRUB_BEGUN, -1, NULL,
+            "scrub has begun: all regions in sync are read and compared%s",
             repair ? ", and those that are wrong repaired" : "");
     await_kept ();
     ok = true;

@@ -34,6 +34,7 @@
 #include "volume/terms.h"
 
 struct assembly {
+  struct notice_sink sink;
   const struct params *params;
   struct legs *legs;
   struct copies *copies;        /* NULL: no log */
@@ -131,7 +132,10 @@ new_log (struct assembly *a, sector_t volume, sector_t chunk)
   n = copies_get (a->copies, copies);
   a->log = dm_log_new (n, copies, volume, chunk, legs_count (a->legs), legs,
                        &error);
-  return a->log != NULL ? terms_record (a->params, a->log) : failed (error);
+  if (a->log == NULL)
+    return failed (error);
+  dm_log_set_sink (a->log, a->sink);
+  return terms_record (a->params, a->log);
 }
 
 /* No copy of a log was found.  Only the user knows if this is the first start, or
@@ -339,10 +343,11 @@ open_log (struct assembly *a)
   n = copies_get (a->copies, copies);
   if (n > 0)
     a->log = dm_log_load (n, copies, &error);
-  if (a->log != NULL)
-    return check_params (a, copies[0].name) && terms_record (a->params, a->log) &&
-      legs_recognise (a->legs, a->log) && add_copies (a, n);
-  return error == NULL ? make_log (a) : failed (error);
+  if (a->log == NULL)
+    return error == NULL ? make_log (a) : failed (error);
+  dm_log_set_sink (a->log, a->sink);
+  return check_params (a, copies[0].name) && terms_record (a->params, a->log) &&
+    legs_recognise (a->legs, a->log) && add_copies (a, n);
 }
 
 /*----------------------------------------------------------------------
@@ -456,6 +461,7 @@ new_mirror (struct assembly *a)
     .how_used = how_used,
     .before_recovery = before_recovery,
     .context = a,
+    .sink = a->sink,
   };
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
   unsigned int i;
@@ -566,11 +572,12 @@ assemble_all (struct assembly *a)
 }
 
 struct assembly *
-assemble (const struct params *params)
+assemble (const struct params *params, struct notice_sink sink)
 {
   struct assembly *a = g_new0 (struct assembly, 1);
 
   a->params = params;
+  a->sink = sink;
   if (assemble_all (a)) {
     if (a->copies != NULL)
       copies_give_up_lost (a->copies, a->log);

@@ -20,7 +20,7 @@ struct assembly;
 /* Returns NULL after report_error; then no region was written, and no new file is
  * left.  PARAMS must live as long as the result, which assembly_free frees.
  */
-extern struct assembly *assemble (const struct params *params);
+extern struct assembly *assemble (const struct params *params, struct notice_sink sink);
 
 extern struct dm_mirror *assembly_mirror (const struct assembly *a);
 /* NULL with log=none. */

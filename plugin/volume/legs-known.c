@@ -190,7 +190,8 @@ legs_recognise (struct legs *legs, struct dm_log *log)
   recognise (known.n, known.known, legs->n, given, results);
   for (i = 0; i < legs->n; i++) {
     if (results[i].message != NULL && results[i].leg >= 0)
-      notice (NOTICE_LEG_MOVED, results[i].leg, given[i].text, "%s", results[i].message);
+      notice (dm_log_sink (log), NOTICE_LEG_MOVED, results[i].leg, given[i].text,
+              "%s", results[i].message);
     else if (results[i].message != NULL)
       report_error ("%s", results[i].message);
     ok = ok && (results[i].message == NULL || results[i].leg >= 0);

@@ -49,7 +49,7 @@ sim_has_liars (void)
  */
 
 static void
-on_notice (const struct notice *notice)
+on_notice (void *unused, const struct notice *notice)
 {
   if (!notice->unlogged)
     sim_trace ("log: %s", notice->message);
@@ -94,6 +94,8 @@ sim_open_sums (struct dm_log *log, struct dm_mirror_options *options)
 
   if (!sim_with_sums)
     return;
+  options->sink = (struct notice_sink) { .fn = on_notice };
+  dm_log_set_sink (log, options->sink);
   options->sums = sums = dm_sum_new (log, &store, sim_below (&rng, 3) * sizeof (struct sum_page));
   options->integrity = !turned_off || phase.last;
 }
@@ -154,7 +156,6 @@ sim_plan_sums (uint64_t seed)
 
   honest = NULL;
   sums = NULL;
-  notice_set_handler (sim_with_sums ? on_notice : NULL);
   if (!sim_with_sums)
     return;
   memset (exempt, 0, sizeof exempt);
