@@ -17,8 +17,6 @@ libdmio_core_la_SOURCES = \
 	base/day-count.h \
 	base/failure-log.c \
 	base/failure-log.h \
-	base/line-limit.c \
-	base/line-limit.h \
 	base/memory.c \
 	base/memory.h \
 	base/mempool.c \
@@ -27,6 +25,8 @@ libdmio_core_la_SOURCES = \
 	base/notice.h \
 	base/path.c \
 	base/path.h \
+	base/ratelimit.c \
+	base/ratelimit.h \
 	base/scheduler.c \
 	base/scheduler.h \
 	base/worker.c \

@@ -65,6 +65,7 @@ static void
 dmio_load (void)
 {
   log_route ();
+  unaligned_begin ();
   dmio.clients = g_hash_table_new_full (NULL, NULL, free, NULL);
   request_ignore_file_size_signal ();
 }
@@ -80,7 +81,6 @@ dmio_cleanup (void)
   scrub_close ();
   assembly_free (dmio.assembly);
   health_events_end ();
-  unaligned_end ();
   dmio.control = NULL;
   dmio.socket = NULL;
   dmio.assembly = NULL;
@@ -91,6 +91,7 @@ dmio_unload (void)
 {
   params_clear (&dmio.params);
   g_hash_table_destroy (dmio.clients);
+  unaligned_end ();
   log_unroute ();
   events_clear ();
 }

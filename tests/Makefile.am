@@ -26,7 +26,7 @@ unit_tests = \
 	fuzz/test-fuzz-term \
 	unit/test-identity \
 	unit/test-kinds \
-	unit/test-line-limit \
+	unit/test-ratelimit \
 	unit/test-locks \
 	unit/test-log \
 	unit/test-log-damage \

@@ -249,7 +249,6 @@ mirror_take_new (struct dm_mirror *m, const struct dm_mirror_leg *leg, unsigned 
   mirror_give (m, slot);
   l->is_new = true;
   l->delay = MIRROR_FIRST_DELAY;
-  failure_log_set_name (m->failures, slot, l->number, leg->name);
   if (leg->write_mostly)
     __atomic_or_fetch (&m->write_mostly, 1UL << slot, __ATOMIC_RELAXED);
   __atomic_store_n (&m->num_legs, MAX (m->num_legs, slot + 1), __ATOMIC_RELEASE);

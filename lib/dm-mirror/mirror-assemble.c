@@ -360,7 +360,6 @@ set_states (struct dm_mirror *m, const struct findings *f)
   FOR_EACH_LEG (i, mirror_all_legs (m)) {
     struct leg *l = &m->legs[i];
 
-    failure_log_set_name (m->failures, i, l->number, l->name);
     if (m->in_sync & 1UL << i)
       l->state = DM_MIRROR_IN_SYNC;
     else if (!(f->there & 1UL << i))

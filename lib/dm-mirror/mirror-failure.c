@@ -64,7 +64,8 @@ mirror_log_failures (struct dm_mirror *m, const struct mirror_failure *f,
     if (bdev_is_released (m->legs[i].region.bdev))
       continue;                 /* the user has failed it meanwhile */
     struct failure failure = {
-      .region = i,
+      .number = mirror_number (m, i),
+      .name = m->legs[i].name,
       .op = f->op,
       .offset = f->sector * DM_IO_SECTOR_SIZE,
       .length = f->count * DM_IO_SECTOR_SIZE,

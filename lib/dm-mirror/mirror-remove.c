@@ -68,7 +68,6 @@ mirror_forget (struct dm_mirror *m, unsigned int leg)
     return;
   m->legs[next].replaces = -1;
   __atomic_store_n (&m->legs[next].number, m->legs[leg].number, __ATOMIC_RELAXED);
-  failure_log_set_name (m->failures, next, m->legs[next].number, m->legs[next].name);
 }
 
 /* Called with state_lock. */

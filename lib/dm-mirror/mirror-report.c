@@ -4,7 +4,7 @@
  */
 
 /* Tells what happens to legs, and if there are enough of them.  A leg that keeps failing and returning
- * does not fill the log (line-limit.h), but programs are told everything.
+ * does not fill the log (ratelimit.h), but programs are told everything.
  */
 
 #include <config.h>
@@ -19,28 +19,10 @@
  * One leg
  */
 
-/* Log what was left out of these lines, if it is time to. */
-static void
-catch_up (struct dm_mirror *m, struct line_limit *lines)
-{
-  g_autofree char *line = NULL;
-  GLogLevelFlags level;
-
-  pthread_mutex_lock (&m->report_lock);
-  line = line_limit_end (lines, &level);
-  pthread_mutex_unlock (&m->report_lock);
-  if (line != NULL)
-    g_log (G_LOG_DOMAIN, level, "%s", line);
-}
-
 void
 mirror_report_left_out (struct dm_mirror *m)
 {
-  FOR_EACH_LEG (i, mirror_all_legs (m)) {
-    catch_up (m, &m->legs[i].lines[LINES_OF_STATE]);
-    if (m->sums != NULL)
-      catch_up (m, &m->legs[i].lines[LINES_OF_DATA]);
-  }
+  ratelimit_tick (m->lines, clock_now ());
 }
 
 static bool
@@ -71,15 +53,14 @@ tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *
   struct leg *l = &m->legs[leg];
   unsigned int number = mirror_number (m, leg);
   g_autofree char *message = g_strdup_printf ("region %u (%s)%s", number, l->name, what);
-  struct line_limit *lines = &l->lines[is_of_data (kind) ? LINES_OF_DATA : LINES_OF_STATE];
+  g_autofree char *key = g_strdup_printf ("%u %s", leg, is_of_data (kind) ? "data" : "state");
+  const struct ratelimit_message line = { .key = key, .text = message, .level = notice_level (kind) };
   bool logged;
 
   if (kind == NOTICE_LEG_FAILED || kind == NOTICE_LEG_REPAIRED)
     mirror_count_faults (m, leg, 1);
-  catch_up (m, lines);
-  pthread_mutex_lock (&m->report_lock);
-  logged = !is_repetitive (kind) || line_limit_allows (lines, notice_level (kind), message);
-  pthread_mutex_unlock (&m->report_lock);
+  mirror_report_left_out (m);
+  logged = !is_repetitive (kind) || ratelimit_pass (m->lines, &line, clock_now ());
   notice_tell (&m->options.sink, &(struct notice) {
     .kind = kind, .leg = number, .name = l->name, .message = message, .unlogged = !logged,
   });
@@ -110,7 +91,8 @@ mirror_log_unread (struct dm_mirror *m, unsigned int leg, sector_t sector, secto
                    const char *consequence)
 {
   const struct failure failure = {
-    .region = leg,
+    .number = mirror_number (m, leg),
+    .name = m->legs[leg].name,
     .op = DM_IO_READ,
     .offset = sector * DM_IO_SECTOR_SIZE,
     .length = count * DM_IO_SECTOR_SIZE,

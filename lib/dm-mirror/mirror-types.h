@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/day-count.h"
 #include "base/failure-log.h"
-#include "base/line-limit.h"
+#include "base/ratelimit.h"
 #include "base/notice.h"
 #include "dm-mirror/dm-mirror.h"
 #include "dm-mirror/range-lock.h"
@@ -30,9 +30,6 @@
 /* Delay before a FAILED leg is retried: first, and maximum.  For a MISSING leg it does not grow. */
 #define MIRROR_FIRST_DELAY NSEC_PER_SEC
 #define MIRROR_LAST_DELAY (60 * NSEC_PER_SEC)
-
-/* Lines about a leg are limited apart from each other: those about its state, and about wrong data. */
-enum { LINES_OF_STATE, LINES_OF_DATA, LINES_KINDS };
 
 struct leg {
   struct io_region region;      /* set before the leg is used first; bdev NULL: not open */
@@ -66,7 +63,6 @@ struct leg {
   uint64_t doubt_until;         /* clock_now until when writes of the last server may land, so
                                  * that chunks are in doubt (S5) */
 
-  struct line_limit lines[LINES_KINDS]; /* about it, in the log; owned by report_lock */
   struct day_count faults;      /* see struct dm_mirror_leg_status; owned by report_lock */
   bool untouchable;             /* atomic: a warning has said that its time of modification cannot be set */
   bool displaced;               /* the custodian's: it has warned that the file was replaced */
@@ -117,7 +113,8 @@ struct dm_mirror {
   unsigned int quorum;
   struct range_locks ranges;
   struct range_locks reconciling; /* chunks that a reader is making equal */
-  struct failure_log *failures;
+  struct ratelimit *failures;
+  struct ratelimit *lines;      /* about the states of legs, and about their data */
   struct read_balance balance;
 
   pthread_mutex_t state_lock;

@@ -81,7 +81,6 @@ take_legs (struct dm_mirror *m, unsigned int num_legs,
       m->write_mostly |= 1UL << i;
     m->legs[i].number = i;
     m->legs[i].replaces = -1;
-    failure_log_set_name (m->failures, i, i, legs[i].name);
     mirror_give (m, i);
   }
   m->sectors -= m->sectors % (m->block_size / DM_IO_SECTOR_SIZE);
@@ -94,7 +93,8 @@ free_mirror (struct dm_mirror *m)
 {
   unsigned int i;
 
-  failure_log_free (m->failures);
+  ratelimit_free (m->failures);
+  ratelimit_free (m->lines);
   mirror_damage_fini (m);
   pthread_cond_destroy (&m->idle.ended);
   pthread_mutex_destroy (&m->idle.lock);
@@ -113,8 +113,6 @@ free_mirror (struct dm_mirror *m)
     g_free (m->legs[i].label);
     g_free (m->legs[i].reason);
     g_free (m->legs[i].why_not_replaced);
-    line_limit_clear (&m->legs[i].lines[LINES_OF_STATE]);
-    line_limit_clear (&m->legs[i].lines[LINES_OF_DATA]);
   }
   g_free (m);
 }
@@ -158,7 +156,8 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   pthread_mutex_init (&m->idle.lock, NULL);
   init_condition (&m->idle.ended);
   m->work.rate_limit = options->resync_rate;
-  m->failures = failure_log_new (DM_IO_MAX_REGIONS);
+  m->failures = failure_log_new ();
+  m->lines = ratelimit_new_for_states ();
   mirror_damage_init (m);
   if (m->log == NULL)
     take_legs (m, num_legs, legs);
@@ -177,9 +176,7 @@ dm_mirror_free (struct dm_mirror *m)
   if (m == NULL)
     return;
   mirror_stop_threads (m);
-  for (i = 0; i < m->num_legs; i++) /* what was left out is logged now */
-    m->legs[i].lines[LINES_OF_STATE].begun = m->legs[i].lines[LINES_OF_DATA].begun = 0;
-  mirror_report_left_out (m);
+  ratelimit_tick (m->lines, clock_now () + RATELIMIT_INTERVAL);
   if (m->log != NULL) {
     mirror_flush_legs (m, mirror_used (m));
     mirror_damage_record (m);

@@ -55,7 +55,7 @@ static struct {
   char *file, *terms;           /* absolute */
   unsigned int direct;          /* DM_BDEV_DIRECT, DM_BDEV_BUFFERED, or 0 */
   struct block_device *bdev;
-  struct failure_log *failures;
+  struct ratelimit *failures;
 
   /* .unload frees the clients that were still connected: nbdkit does not call .close for them. */
   pthread_mutex_t lock;         /* owns the set; a leaf */
@@ -70,6 +70,7 @@ static void
 leg_load (void)
 {
   log_route ();
+  unaligned_begin ();
   request_ignore_file_size_signal ();
   leg.clients = g_hash_table_new_full (NULL, NULL, g_free, NULL);
 }
@@ -77,7 +78,7 @@ leg_load (void)
 static void
 leg_unload (void)
 {
-  g_clear_pointer (&leg.failures, failure_log_free);
+  g_clear_pointer (&leg.failures, ratelimit_free);
   dm_bdev_close (leg.bdev);
   fence_close ();
   unaligned_end ();
@@ -197,8 +198,7 @@ leg_get_ready (void)
 {
   if (!open_device () || !is_unused () || !open_terms ())
     return -1;
-  leg.failures = failure_log_new (1);
-  failure_log_set_name (leg.failures, 0, 0, leg.file);
+  leg.failures = failure_log_new ();
   bdev_quiesce (leg.bdev);
   workers_quiesce ();
   return 0;
@@ -340,7 +340,8 @@ run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint3
   if (r == 0)
     return 0;
   failure_log_add (leg.failures, &(struct failure) {
-    .op = op, .offset = offset, .length = count, .error = result.error, .consequence = "the client is told",
+    .name = leg.file, .op = op, .offset = offset, .length = count, .error = result.error,
+    .consequence = "the client is told",
   });
   nbdkit_set_error (op == DM_IO_FLUSH ? EIO : reply_errno (&result, 1));
   return -1;

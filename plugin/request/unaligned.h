@@ -3,21 +3,20 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Log lines for requests that are not in whole blocks; few lines for many. */
+/* The messages about requests that are not in whole blocks.  The first of each operation is logged
+ * in full, with the remedy; repeats are summed up (ratelimit.h).
+ */
 
 #ifndef DMIO_UNALIGNED_H
 #define DMIO_UNALIGNED_H
 
 #include <stdint.h>
 
-/* Log a request that is not in whole blocks of UNIT bytes; or only count it if
- * one with the same OP was logged less than FAILURE_LOG_INTERVAL ago.  COUNT and
- * OFFSET are in bytes.  OP is not copied.  Can be called by many threads.
- */
-extern void unaligned_add (const char *op, uint32_t count, uint64_t offset,
-                           unsigned int unit);
-
-/* Log how many were counted and not logged yet. */
+/* For .load, and after the last request. */
+extern void unaligned_begin (void);
 extern void unaligned_end (void);
+
+/* COUNT, OFFSET and UNIT, the size of a block, are in bytes.  Can be called by many threads. */
+extern void unaligned_add (const char *op, uint32_t count, uint64_t offset, unsigned int unit);
 
 #endif /* DMIO_UNALIGNED_H */

@@ -448,15 +448,14 @@ test_n3_sizes (void)
 static void
 test_repeats (void)
 {
-  struct failure_log *log = failure_log_new (2);
+  struct ratelimit *log = failure_log_new ();
   struct failure write = {
-    .region = 1, .op = DM_IO_WRITE, .length = 512, .error = EIO,
+    .number = 1, .name = "b", .op = DM_IO_WRITE, .length = 512, .error = EIO,
     .consequence = "so",
   };
   struct failure read = write;
   int i;
 
-  failure_log_set_name (log, 1, 1, "b");
   expect ("region 1 (b): write of 512 bytes at offset 0 failed: "
           "Input/output error; so");
   for (i = 0; i < 5; i++) {
@@ -477,7 +476,7 @@ test_repeats (void)
 
   expect ("region 1 (b): write failed 9 more times between offsets 512 and "
           "2048, last with: Input/output error");
-  failure_log_free (log);
+  ratelimit_free (log);
   g_test_assert_expected_messages ();
 }
 

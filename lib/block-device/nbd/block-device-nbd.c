@@ -416,7 +416,7 @@ free_nbd (struct nbdev *nbd)
   pthread_mutex_destroy (&nbd->inbox_lock);
   g_free (nbd->why);
   g_free (nbd->last_error);
-  line_limit_clear (&nbd->lines);
+  ratelimit_free (nbd->lines);
   g_free (nbd->export_name);
   g_free (nbd->uri);
   g_free (nbd);
@@ -462,6 +462,7 @@ new_nbd (char *uri, unsigned int timeout)
   nbd->export_name = nbdev_export_of_uri (uri);
   nbd->timeout = timeout;
   nbd->delay = NBD_FIRST_DELAY;
+  nbd->lines = ratelimit_new_for_states ();
   nbd->inbox_end = &nbd->inbox;
   pthread_mutex_init (&nbd->inbox_lock, NULL);
   pthread_mutex_init (&nbd->lock, NULL);

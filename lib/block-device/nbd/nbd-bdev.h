@@ -25,7 +25,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "base/line-limit.h"
+#include "base/ratelimit.h"
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-disconnect.h"
@@ -137,7 +137,7 @@ struct nbdev {
   struct nbdev_attempt *attempt; /* to connect again; or NULL */
   uint64_t delay, attempt_at;   /* nsec between attempts; clock_now of the next one */
   char *last_error;             /* why attempts fail, as last logged; or NULL */
-  struct line_limit lines;      /* about lost and new connections, in the log */
+  struct ratelimit *lines;      /* about lost and new connections, in the log */
 
   bool failed;                  /* all I/O fails until the device is revived, */
   bool for_good;                /* or until it is opened again */

@@ -77,17 +77,6 @@ set_returned (struct nbdev *nbd, bool returned)
   __atomic_store_n (&nbd->common.returned, returned, __ATOMIC_RELEASE);
 }
 
-/* Log what was left out of the lines about the connections, if it is time to. */
-static void
-catch_up (struct nbdev *nbd)
-{
-  GLogLevelFlags level;
-  g_autofree char *line = line_limit_end (&nbd->lines, &level);
-
-  if (line != NULL)
-    g_log (G_LOG_DOMAIN, level, "%s", line);
-}
-
 /* A server that keeps going and coming back does not fill the log. */
 G_GNUC_PRINTF (3, 4)
 static void
@@ -100,8 +89,8 @@ report (struct nbdev *nbd, GLogLevelFlags level, const char *fmt, ...)
   what = g_strdup_vprintf (fmt, args);
   va_end (args);
   line = g_strdup_printf ("%s: %s", nbd->common.name, what);
-  catch_up (nbd);
-  if (line_limit_allows (&nbd->lines, level, line))
+  if (ratelimit_pass (nbd->lines, &(struct ratelimit_message) { .key = "", .text = line, .level = level },
+                      clock_now ()))
     g_log (G_LOG_DOMAIN, level, "%s", line);
 }
 
@@ -350,7 +339,7 @@ nbdev_keep_time (struct nbdev *nbd)
   uint64_t now = clock_now ();
   g_autofree char *why = NULL;
 
-  catch_up (nbd);
+  ratelimit_tick (nbd->lines, now);
   if (is_overdue (nbd, now)) {
     why = g_strdup_printf ("the server does not answer a command within %u "
                            "seconds", nbd->timeout);
@@ -370,7 +359,7 @@ nbdev_keep_time (struct nbdev *nbd)
 uint64_t
 nbdev_next_event (const struct nbdev *nbd)
 {
-  uint64_t at = line_limit_until (&nbd->lines);
+  uint64_t at = ratelimit_due (nbd->lines);
 
   if (nbd->flying.first != NULL)
     at = MIN (at, nbd->flying.first->deadline);
