@@ -3,12 +3,14 @@
 # SPDX-License-Identifier: BSD-3-Clause
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) \
-	$(GLIB_CFLAGS) $(LIBNBD_CFLAGS) $(LIBURING_CFLAGS) $(LIBXXHASH_CFLAGS)
+	$(GLIB_CFLAGS) $(LIBNBD_CFLAGS) $(LIBURING_CFLAGS) $(LIBXXHASH_CFLAGS) \
+	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
-# All of the library; the plugin and the tests are linked with it.
-noinst_LTLIBRARIES = libdmio-core.la
+noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-volume.la
+
+# All up to the mirror; the plugins and the tests are linked with it.
 libdmio_core_la_SOURCES = \
 	dm-io.h \
 	base/clock.h \
@@ -182,7 +184,66 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/read-balance.h
 libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 
-# What of it other programs can use.
+# What the leg server needs, too.  It can do without libblkid and libudev.
+libdmio_util_la_SOURCES = \
+	base/escape.c \
+	base/escape.h \
+	base/value.c \
+	base/value.h \
+	volume/mounted.c \
+	volume/mounted.h
+
+# Volumes.  To be linked before libdmio-core.la.
+libdmio_volume_la_SOURCES = \
+	volume/assemble.c \
+	volume/beside.c \
+	volume/beside.h \
+	volume/claim.c \
+	volume/claim.h \
+	volume/contents.c \
+	volume/contents.h \
+	volume/copies-change.c \
+	volume/copies-create.c \
+	volume/copies-elsewhere.c \
+	volume/copies-none.c \
+	volume/copies-open.c \
+	volume/copies-private.h \
+	volume/copies.h \
+	volume/foreign.c \
+	volume/foreign.h \
+	volume/identity.c \
+	volume/identity.h \
+	volume/legs-change.c \
+	volume/legs-known.c \
+	volume/legs-known.h \
+	volume/legs-open.c \
+	volume/legs-private.h \
+	volume/legs.h \
+	volume/overwrite.c \
+	volume/overwrite.h \
+	volume/owner.c \
+	volume/owner.h \
+	volume/params.c \
+	volume/params.h \
+	volume/part.c \
+	volume/part.h \
+	volume/recognise.c \
+	volume/recognise.h \
+	volume/reconfigure.c \
+	volume/remarks.c \
+	volume/remarks.h \
+	volume/spec.c \
+	volume/spec.h \
+	volume/sum-files.c \
+	volume/sum-files.h \
+	volume/tag.c \
+	volume/tag.h \
+	volume/volume-private.h \
+	volume/volume.c \
+	volume/volume.h
+libdmio_volume_la_LIBADD = libdmio-util.la $(LIBBLKID_LIBS) $(LIBUDEV_LIBS)
+
+# What of libdmio-core.la other programs can use.
 lib_LTLIBRARIES = libdmio.la
 libdmio_la_SOURCES =
 libdmio_la_LIBADD = libdmio-core.la

@@ -4,10 +4,12 @@
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) -I$(top_srcdir)/lib \
 	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) $(JSONRPC_GLIB_CFLAGS) \
-	$(LIBBLKID_CFLAGS) $(LIBNBD_CFLAGS) $(LIBUDEV_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
+	$(LIBNBD_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 
 plugin_LTLIBRARIES = nbdkit-dmio-plugin.la nbdkit-dmio-leg-plugin.la
+
+volume_libs = ../lib/libdmio-volume.la ../lib/libdmio-core.la $(GLIB_LIBS)
 
 in_both_plugins = \
 	request/reply.c \
@@ -15,14 +17,8 @@ in_both_plugins = \
 	request/request.h \
 	request/unaligned.c \
 	request/unaligned.h \
-	text/escape.c \
-	text/escape.h \
 	text/log.c \
-	text/log.h \
-	text/value.c \
-	text/value.h \
-	volume/mounted.c \
-	volume/mounted.h
+	text/log.h
 plugin_ldflags = $(SANITIZER_CFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
 	-Wl,--version-script=$(srcdir)/plugin.map
@@ -33,7 +29,6 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/control-socket.c \
 	control/control-socket.h \
 	control/changes.c \
-	control/changes.h \
 	control/control.c \
 	control/control.h \
 	control/frame.c \
@@ -65,50 +60,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/wait.c \
 	control/wait.h \
 	control/watch.c \
-	control/watch.h \
-	volume/assemble.c \
-	volume/assemble.h \
-	volume/beside.c \
-	volume/beside.h \
-	volume/contents.c \
-	volume/contents.h \
-	volume/copies-change.c \
-	volume/copies-create.c \
-	volume/copies-elsewhere.c \
-	volume/copies-none.c \
-	volume/copies-private.h \
-	volume/copies-open.c \
-	volume/copies.h \
-	volume/foreign.c \
-	volume/foreign.h \
-	volume/identity.c \
-	volume/identity.h \
-	volume/legs.h \
-	volume/legs-change.c \
-	volume/legs-known.c \
-	volume/legs-known.h \
-	volume/legs-open.c \
-	volume/legs-private.h \
-	volume/overwrite.c \
-	volume/overwrite.h \
-	volume/params.c \
-	volume/params.h \
-	volume/part.c \
-	volume/part.h \
-	volume/remarks.c \
-	volume/remarks.h \
-	volume/sum-files.c \
-	volume/sum-files.h \
-	volume/terms.c \
-	volume/terms.h \
-	volume/recognise.c \
-	volume/recognise.h \
-	volume/spec.c \
-	volume/spec.h \
-	volume/tag.c \
-	volume/tag.h
-nbdkit_dmio_plugin_la_LIBADD = ../lib/libdmio-core.la \
-	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) -lm
+	control/watch.h
+nbdkit_dmio_plugin_la_LIBADD = $(volume_libs) $(JSON_GLIB_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
@@ -117,7 +70,7 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/fence.h \
 	leg/leg.c \
 	$(in_both_plugins)
-nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-core.la $(GLIB_LIBS)
+nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS)
 nbdkit_dmio_leg_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_leg_plugin_la_DEPENDENCIES = plugin.map
 
@@ -130,10 +83,6 @@ uninstall-hook:
 
 bin_PROGRAMS = dmioctl
 dmioctl_SOURCES = \
-	text/escape.c \
-	text/escape.h \
-	text/value.c \
-	text/value.h \
 	tool/dmioctl-check.c \
 	tool/dmioctl-check.h \
 	tool/dmioctl-classic.c \
@@ -158,16 +107,10 @@ dmioctl_SOURCES = \
 	tool/dmioctl-text.h \
 	tool/dmioctl-value.c \
 	tool/dmioctl-value.h \
-	tool/dmioctl.c \
-	volume/spec.c \
-	volume/spec.h \
-	volume/tag.c \
-	volume/tag.h
+	tool/dmioctl.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS)
-dmioctl_LDADD = ../lib/libdmio-core.la \
-	$(GLIB_LIBS) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) \
-	$(MICROHTTPD_LIBS)
+dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 man_MANS = dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The nbdkit plugin: turns the callbacks of nbdkit into calls of dm-mirror.h.
+/* The nbdkit plugin: turns the callbacks of nbdkit into calls of volume.h.
  * Mirroring itself is in lib/.
  *
  * Threads: nbdkit calls .config to .after_fork, .cleanup and .unload in one
@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define NBDKIT_API_VERSION 2
 #include <nbdkit-plugin.h>
@@ -36,22 +37,66 @@
 #include "control/health-events.h"
 #include "control/measure.h"
 #include "control/scrub.h"
-#include "dm-mirror/dm-mirror.h"
 #include "request/reply.h"
 #include "request/request.h"
-#include "volume/assemble.h"
-#include "volume/params.h"
+#include "volume/volume-private.h"
+#include "volume/volume.h"
 
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
+
+/* Shown by nbdkit dmio --help. */
+#define PARAMS_HELP                                                     \
+  "[region=]SPEC  (required) A region of the mirror, up to 64 times:\n" \
+  "               PATH, NBD URI, UUID=, LABEL=, PARTUUID= or\n"         \
+  "               PARTLABEL=, then any of\n"                            \
+  "               ,sector=N ,count=N   from sector N on, N sectors of\n" \
+  "                                    512 bytes\n"                     \
+  "               ,direct=on|off       past the page cache or through\n" \
+  "                                    it; default on for block\n"      \
+  "                                    devices, off for files\n"        \
+  "               ,write-mostly        read only if no other can be\n"  \
+  "               ,name=NAME           in messages and for dmioctl\n"   \
+  "               ',,' stands for a comma in the path or URI.\n"        \
+  "init=clean     First start of a mirror: the regions are alike, or\n" \
+  "init=sync      copy the first over the others.  (One of them is\n"   \
+  "               required then, and refused later.)\n"                 \
+  "log=SPEC       Where a copy of the log is, up to 64 times (default\n" \
+  "               PATH.dmlog beside every region that is a file), or\n" \
+  "log=none       remember no failed or interrupted write.\n"           \
+  "log-quorum=majority\n"                                               \
+  "               Serve only with more than half of the copies that\n"  \
+  "               log= names, so that another host can take over; or\n" \
+  "log-quorum=any with any one of them (default).\n"                    \
+  "takeover=yes   Start although another server may be running, and\n"  \
+  "               stop that.  Needs log-quorum=majority.\n"             \
+  "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
+  "               of two (default 1M, more for large volumes).  Only\n" \
+  "               with init=.\n"                                        \
+  "degraded=yes   Start although a region in sync is missing.\n"        \
+  "grow=yes       The volume becomes larger if all regions are.\n"      \
+  "quorum=N       So many regions in sync must have a write (default\n" \
+  "               1).\n"                                                \
+  "resync-rate=SIZE\n"                                                  \
+  "               Copy at most SIZE per second to regions that are\n"   \
+  "               out of sync (default: no limit).\n"                   \
+  "integrity=on   Keep a checksum of each block, and verify all that\n" \
+  "               is read; until integrity=off.\n"                      \
+  "integrity-cache=SIZE\n"                                              \
+  "               Memory for checksums (default 64M).\n"                \
+  "control=SOCKET Unix socket for dmioctl(1).\n"                        \
+  "read=balance   Read from the region that can be expected to answer\n" \
+  "               first (default), or\n"                                \
+  "read=first     from the first that can be read.\n"                   \
+  "timeout=SECS   How long an NBD server may take to connect and to\n"  \
+  "               answer a request (default 30s)."
 
 /* -D dmio.io=1: log the result of each request on each region, and its time. */
 NBDKIT_DLL_PUBLIC int dmio_debug_io;
 
 static struct {
-  struct params params;
   struct control_socket *socket;
-  struct assembly *assembly;
-  struct dm_mirror *mirror;     /* belongs to assembly */
+  struct volume *volume;
+  struct dm_mirror *mirror;     /* belongs to volume */
   struct control *control;
 
   /* One struct dm_mirror_client for each connection.  .unload frees those whose
@@ -62,9 +107,34 @@ static struct {
 } dmio = { .lock = PTHREAD_MUTEX_INITIALIZER };
 
 static void
+on_message (void *unused, GLogLevelFlags level, const char *text)
+{
+  if (level == G_LOG_LEVEL_CRITICAL)
+    report_error ("%s", text);
+  else
+    g_log (G_LOG_DOMAIN, level, "%s", text);
+}
+
+/* T3.  The process ends as in a crash, which the log is made for.  An end in order would wait until
+ * all clients have hung up, and answer their requests with errors meanwhile.  This way they lose
+ * their connections, and can send the same requests to the new server.
+ */
+G_GNUC_NORETURN static void
+on_takeover (void *unused, const char *text)
+{
+  report_error ("%s", text);
+  _exit (EXIT_FAILURE);
+}
+
+static void
 dmio_load (void)
 {
+  const struct volume_owner owner = {
+    .notices = events_sink, .message = on_message, .taken_over = on_takeover,
+  };
+
   log_route ();
+  dmio.volume = volume_new (&owner);
   unaligned_begin ();
   dmio.clients = g_hash_table_new_full (NULL, NULL, free, NULL);
   request_ignore_file_size_signal ();
@@ -79,17 +149,16 @@ dmio_cleanup (void)
   control_stop (dmio.control);
   control_socket_free (dmio.socket);
   scrub_close ();
-  assembly_free (dmio.assembly);
+  g_clear_pointer (&dmio.volume, volume_free);
   health_events_end ();
   dmio.control = NULL;
   dmio.socket = NULL;
-  dmio.assembly = NULL;
 }
 
 static void
 dmio_unload (void)
 {
-  params_clear (&dmio.params);
+  volume_free (dmio.volume);
   g_hash_table_destroy (dmio.clients);
   unaligned_end ();
   log_unroute ();
@@ -116,16 +185,30 @@ dmio_dump_plugin (void)
  * The start
  */
 
+/* Returns what a callback has to return, and frees *ERROR. */
+static int
+check (bool ok, char **error)
+{
+  if (!ok && **error != '\0')
+    report_error ("%s", *error);
+  g_free (*error);
+  return ok ? 0 : -1;
+}
+
 static int
 dmio_config (const char *key, const char *value)
 {
-  return params_set (&dmio.params, key, value);
+  char *error = NULL;
+
+  return check (volume_configure (dmio.volume, key, value, &error), &error);
 }
 
 static int
 dmio_config_complete (void)
 {
-  return params_check (&dmio.params);
+  char *error = NULL;
+
+  return check (volume_configure_complete (dmio.volume, &error), &error);
 }
 
 /* Finds every mistake in the parameters before nbdkit forks and changes its
@@ -135,37 +218,39 @@ dmio_config_complete (void)
 static int
 dmio_get_ready (void)
 {
-  if (dmio.params.control != NULL) {
-    dmio.socket = control_socket_new (dmio.params.control);
-    if (dmio.socket == NULL)
-      return -1;
-  }
-  dmio.assembly = assemble (&dmio.params, events_sink);
-  if (dmio.assembly == NULL) {
-    control_socket_free (dmio.socket);
+  const char *path = volume_control_path (dmio.volume);
+  char *error = NULL;
+
+  if (path != NULL && (dmio.socket = control_socket_new (path)) == NULL)
+    return -1;
+  if (check (volume_assemble (dmio.volume, &error), &error) == -1) {
+    g_clear_pointer (&dmio.volume, volume_free);
+    g_clear_pointer (&dmio.socket, control_socket_free);
     return -1;
   }
-  dmio.mirror = assembly_mirror (dmio.assembly);
-  assembly_quiesce (dmio.assembly);
+  dmio.mirror = volume_mirror (dmio.volume);
+  volume_quiesce (dmio.volume);
   return 0;
 }
 
 static int
 dmio_after_fork (void)
 {
+  const unsigned int timeout = dmio.volume->params.timeout;
+  char *error = NULL;
   int r;
 
   scrub_open (dmio.mirror);
-  health_events_start (dmio.mirror, dmio.params.timeout != 0 ? dmio.params.timeout : DM_BDEV_TIMEOUT);
-  r = dm_mirror_start (dmio.mirror);
-  if (r == 0 && dmio.socket != NULL)
-    scrub_go_on ();
-  if (r == 0 && dmio.socket != NULL)
-    r = control_start (dmio.socket, dmio.assembly, &dmio.control);
-  if (r == 0)
+  health_events_start (dmio.mirror, timeout != 0 ? timeout : DM_BDEV_TIMEOUT);
+  if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
+    return -1;
+  if (dmio.socket == NULL)
     return 0;
-  report_error ("cannot start a thread: %s", strerror (-r));
-  return -1;
+  scrub_go_on ();
+  r = control_start (dmio.socket, dmio.volume, &dmio.control);
+  if (r < 0)
+    report_error ("cannot start a thread: %s", strerror (-r));
+  return r < 0 ? -1 : 0;
 }
 
 /*----------------------------------------------------------------------
@@ -284,14 +369,6 @@ check_aligned (const char *op, uint32_t count, uint64_t offset)
   return request_is_aligned (op, count, offset, dm_mirror_block_size (dmio.mirror));
 }
 
-/* The results of a request.  num_legs is read before it begins, as legs may be
- * added meanwhile.
- */
-struct outcome {
-  unsigned int num_legs;
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
-};
-
 /* True if the request was sent to this leg.  Results of other legs are zero. */
 static bool
 was_asked (const struct dm_io_result *result)
@@ -301,7 +378,7 @@ was_asked (const struct dm_io_result *result)
 
 static void
 trace (enum dm_io_op op, uint32_t count, uint64_t offset, unsigned int flags,
-       const struct outcome *outcome)
+       const struct volume_outcome *outcome)
 {
   const struct dm_io_result *results = outcome->results;
   g_autoptr (GString) line = g_string_new (NULL);
@@ -324,7 +401,7 @@ trace (enum dm_io_op op, uint32_t count, uint64_t offset, unsigned int flags,
 /* Ends a request: returns what its callback has to return, and sets the errno. */
 static int
 reply (bool ok, enum dm_io_op op, uint32_t count, uint64_t offset,
-       unsigned int flags, const struct outcome *outcome)
+       unsigned int flags, const struct volume_outcome *outcome)
 {
   measure_add (op, count, outcome->results, outcome->num_legs);
   if (dmio_debug_io)
@@ -339,14 +416,13 @@ static int
 dmio_pread (void *handle, void *buf, uint32_t count, uint64_t offset,
             uint32_t flags)
 {
-  struct outcome outcome;
+  struct volume_outcome outcome;
   bool ok;
 
   if (!check_aligned ("read", count, offset))
     return -1;
-  outcome.num_legs = dm_mirror_num_legs (dmio.mirror);
-  ok = dm_mirror_read (dmio.mirror, buf, offset / DM_IO_SECTOR_SIZE,
-                       count / DM_IO_SECTOR_SIZE, outcome.results);
+  ok = volume_io_read (dmio.volume, buf, offset / DM_IO_SECTOR_SIZE,
+                       count / DM_IO_SECTOR_SIZE, &outcome);
   return reply (ok, DM_IO_READ, count, offset, 0, &outcome);
 }
 
@@ -355,15 +431,14 @@ static int
 change (enum dm_io_op op, const void *buf, uint32_t count, uint64_t offset,
         unsigned int flags)
 {
-  struct outcome outcome;
+  struct volume_outcome outcome;
   bool ok;
 
   if (!check_aligned (failure_log_op_name (op), count, offset))
     return -1;
-  outcome.num_legs = dm_mirror_num_legs (dmio.mirror);
-  ok = dm_mirror_write (dmio.mirror, op, flags, buf,
+  ok = volume_io_write (dmio.volume, op, flags, buf,
                         offset / DM_IO_SECTOR_SIZE,
-                        count / DM_IO_SECTOR_SIZE, outcome.results);
+                        count / DM_IO_SECTOR_SIZE, &outcome);
   return reply (ok, op, count, offset, flags, &outcome);
 }
 
@@ -399,8 +474,8 @@ dmio_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 static int
 dmio_flush (void *handle, uint32_t flags)
 {
-  struct outcome outcome = { .num_legs = dm_mirror_num_legs (dmio.mirror) };
-  bool ok = dm_mirror_flush (dmio.mirror, handle, outcome.results);
+  struct volume_outcome outcome;
+  bool ok = volume_io_flush (dmio.volume, handle, &outcome);
 
   return reply (ok, DM_IO_FLUSH, 0, 0, 0, &outcome);
 }
@@ -416,7 +491,7 @@ dmio_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags,
 
   if (!check_aligned ("block status", count, offset))
     return -1;
-  n = dm_mirror_extents (dmio.mirror, offset / DM_IO_SECTOR_SIZE,
+  n = volume_io_extents (dmio.volume, offset / DM_IO_SECTOR_SIZE,
                          count / DM_IO_SECTOR_SIZE, extent, max);
   if (n < 0) {
     report_error ("block status at offset %" PRIu64 ": %s",
@@ -433,7 +508,7 @@ dmio_cache (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 {
   if (!check_aligned ("cache", count, offset))
     return -1;
-  dm_mirror_prefetch (dmio.mirror, offset / DM_IO_SECTOR_SIZE,
+  volume_io_prefetch (dmio.volume, offset / DM_IO_SECTOR_SIZE,
                       count / DM_IO_SECTOR_SIZE);
   return 0;
 }

@@ -337,26 +337,24 @@ unit_test_control_SOURCES = \
 	../plugin/control/exchange.c \
 	../plugin/control/frame.c \
 	../plugin/control/message.c \
-	../plugin/control/span.c \
-	../plugin/text/escape.c
+	../plugin/control/span.c
 unit_test_control_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
-unit_test_control_LDADD = $(GLIB_LIBS) $(JSON_GLIB_LIBS)
-unit_test_escape_SOURCES = unit/test-escape.c ../plugin/text/escape.c
+unit_test_control_LDADD = ../lib/libdmio-util.la $(GLIB_LIBS) $(JSON_GLIB_LIBS)
+unit_test_escape_LDADD = ../lib/libdmio-util.la $(LDADD)
 unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 
 unit_test_log_version_1_SOURCES = unit/test-log-version-1.c
 unit_test_log_version_1_CPPFLAGS = $(AM_CPPFLAGS) -DTEST_DATA='"$(abs_srcdir)/data"'
 
-spec = ../plugin/volume/spec.c ../plugin/volume/tag.c ../plugin/text/escape.c ../plugin/text/value.c
-spec_libs = $(LDADD) $(LIBBLKID_LIBS) $(LIBUDEV_LIBS)
-unit_test_spec_SOURCES = unit/test-spec.c $(spec)
+spec_libs = ../lib/libdmio-volume.la $(LDADD)
+unit_test_spec_SOURCES = unit/test-spec.c
 unit_test_spec_LDADD = $(spec_libs)
-unit_test_path_SOURCES = unit/test-path.c $(spec)
+unit_test_path_SOURCES = unit/test-path.c
 unit_test_path_LDADD = $(spec_libs)
-unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c $(spec) \
+unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c \
 	../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
 unit_test_value_LDADD = $(spec_libs)
-unit_test_recognise_SOURCES = unit/test-recognise.c ../plugin/volume/recognise.c
+unit_test_recognise_LDADD = $(spec_libs)
 
 unit_test_file_SOURCES = unit/test-file.c lib/test-files.h
 unit_test_kinds_SOURCES = \
@@ -376,12 +374,12 @@ log_image = fuzz/log-image.c fuzz/log-image.h fuzz/sparse-device.c fuzz/sparse-d
 fuzz_test_fuzz_log_SOURCES = \
 	fuzz/test-fuzz-log.c \
 	fuzz/fuzz-log.c \
-	../plugin/text/escape.c \
 	../plugin/tool/dmioctl-log.c \
 	../plugin/tool/dmioctl-text.c \
 	../plugin/tool/dmioctl-value.c \
 	$(mutate) \
 	$(log_image)
+fuzz_test_fuzz_log_LDADD = ../lib/libdmio-util.la $(LDADD)
 fuzz_test_fuzz_scrub_SOURCES = \
 	fuzz/test-fuzz-scrub.c \
 	fuzz/fuzz-scrub.c \
@@ -495,9 +493,7 @@ unit_test_identity_SOURCES = \
 	unit/test-identity.c \
 	unit/loop-device.c \
 	unit/loop-device.h \
-	lib/test-files.h \
-	../plugin/volume/identity.c \
-	$(spec)
+	lib/test-files.h
 unit_test_identity_LDADD = $(spec_libs)
 unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) fstat statx)
 

@@ -61,7 +61,8 @@ extern bool term_parse_description (const char *text, struct term_report *report
  */
 struct term_claim {
   struct term term;
-  void (*superseded) (const char *name, const struct term *other);
+  void (*superseded) (void *context, const char *name, const struct term *other);
+  void *context;
 };
 
 #endif /* DMIO_TERM_H */

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The control socket: answers its methods, and starts those that change the mirror (changes.c).
+/* The control socket: answers its methods, and starts those that change the mirror (volume.h).
  *
  * One thread, the control thread, serves all clients from a main context of its own.
  * It must not block for long: each change is a job with a thread of its own,
@@ -26,9 +26,8 @@
 
 #include <glib-unix.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "base/worker.h"
-#include "control/changes.h"
 #include "control/control.h"
 #include "control/events.h"
 #include "control/measure.h"
@@ -39,13 +38,10 @@
 #include "control/status.h"
 #include "control/wait.h"
 #include "control/watch.h"
-#include "dm-mirror/dm-mirror.h"
-#include "volume/remarks.h"
 
 struct control {
   pthread_t thread;
-  struct dm_mirror *mirror;
-  struct assembly *assembly;
+  struct volume *volume;
   int fd;
   int wake_fd;                  /* an eventfd */
 
@@ -73,7 +69,7 @@ static void
 method_status (struct control *control, struct rpc_call *call,
                GVariant *params)
 {
-  rpc_reply (call, status_as_variant (control->mirror));
+  rpc_reply (call, status_as_variant (control->volume));
 }
 
 static void
@@ -97,7 +93,7 @@ method_metrics (struct control *control, struct rpc_call *call,
   GVariantBuilder object;
 
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
-  message_put (&object, "text", g_variant_new_take_string (metrics_as_text (control->mirror)));
+  message_put (&object, "text", g_variant_new_take_string (metrics_as_text (volume_mirror (control->volume))));
   rpc_reply (call, g_variant_builder_end (&object));
 }
 
@@ -111,15 +107,37 @@ method_scrub (struct control *control, struct rpc_call *call, GVariant *params)
  * Changes of the mirror: jobs with a thread of their own
  */
 
+static const struct change_method {
+  const char *name;
+  const char *what;             /* name of the first parameter: "leg" or "copy"; NULL: none */
+  enum { CHANGE_NO_TO, CHANGE_MAY_HAVE_TO, CHANGE_NEEDS_TO } to;
+  volume_command *run;
+} changes[] = {
+  { "fail", "leg", CHANGE_NO_TO, volume_leg_fail },
+  { "add", "leg", CHANGE_NO_TO, volume_leg_add },
+  { "remove", "leg", CHANGE_NO_TO, volume_leg_remove },
+  { "replace", "leg", CHANGE_MAY_HAVE_TO, volume_leg_replace },
+  { "move", "leg", CHANGE_NEEDS_TO, volume_leg_move },
+  { "rename", "leg", CHANGE_NEEDS_TO, volume_leg_rename },
+  { "grow", NULL, CHANGE_NO_TO, volume_grow },
+  { "log_add", "copy", CHANGE_NO_TO, volume_log_add },
+  { "log_remove", "copy", CHANGE_NO_TO, volume_log_remove },
+  { "log_move", "copy", CHANGE_NEEDS_TO, volume_log_move },
+  { "integrity_on", NULL, CHANGE_NO_TO, volume_integrity_on },
+  { "integrity_off", NULL, CHANGE_NO_TO, volume_integrity_off },
+  { "scrub_start", NULL, CHANGE_NO_TO, volume_scrub_start },
+  { "scrub_pause", NULL, CHANGE_NO_TO, volume_scrub_pause },
+  { "scrub_resume", NULL, CHANGE_NO_TO, volume_scrub_resume },
+  { "scrub_stop", NULL, CHANGE_NO_TO, volume_scrub_stop },
+};
+
 struct job {
   struct job *next;             /* in control->ended */
   struct control *control;
   struct rpc_call *call;
   pthread_t thread;
   const struct change_method *method;
-  struct change change;
-  struct consent consent;
-  GPtrArray *remarks;
+  struct volume_change change;
   bool ok;                      /* what the method returned */
   char *error;                  /* its message, if it was false */
 };
@@ -139,9 +157,7 @@ job_thread (void *arg)
   struct job *job = arg;
   struct control *control = job->control;
 
-  remarks_collect (job->remarks);
-  job->ok = job->method->run (control->assembly, &job->change, &job->error);
-  remarks_collect (NULL);
+  job->ok = job->method->run (control->volume, &job->change, &job->error);
   pthread_mutex_lock (&control->lock);
   job->next = control->ended;
   control->ended = job;
@@ -153,7 +169,7 @@ job_thread (void *arg)
 static void
 free_job (struct job *job)
 {
-  g_ptr_array_unref (job->remarks);
+  g_ptr_array_unref (job->change.dialogue.remarks);
   g_free (job->error);
   g_free (job->change.what);
   g_free (job->change.to);
@@ -165,7 +181,7 @@ free_job (struct job *job)
 static GVariant *
 result_of (const struct job *job)
 {
-  g_autoptr (GVariant) status = g_variant_ref_sink (status_as_variant (job->control->mirror));
+  g_autoptr (GVariant) status = g_variant_ref_sink (status_as_variant (job->control->volume));
   GVariantBuilder object, remarks;
   GVariant *member;
   GVariantIter iter;
@@ -175,12 +191,12 @@ result_of (const struct job *job)
   for (g_variant_iter_init (&iter, status); (member = g_variant_iter_next_value (&iter)) != NULL;
        g_variant_unref (member))
     g_variant_builder_add_value (&object, member);
-  if (job->consent.asked)
+  if (job->change.dialogue.asked)
     message_put (&object, "would_overwrite", message_string (job->error));
-  if (job->remarks->len > 0) {
+  if (job->change.dialogue.remarks->len > 0) {
     g_variant_builder_init (&remarks, G_VARIANT_TYPE ("av"));
-    for (i = 0; i < job->remarks->len; i++)
-      g_variant_builder_add (&remarks, "v", message_string (job->remarks->pdata[i]));
+    for (i = 0; i < job->change.dialogue.remarks->len; i++)
+      g_variant_builder_add (&remarks, "v", message_string (job->change.dialogue.remarks->pdata[i]));
     message_put (&object, "remarks", g_variant_builder_end (&remarks));
   }
   return g_variant_builder_end (&object);
@@ -190,8 +206,8 @@ static void
 end_job (struct control *control, struct job *job)
 {
   pthread_join (job->thread, NULL);
-  dm_mirror_rouse (control->mirror);
-  if (job->ok || job->consent.asked)
+  dm_mirror_rouse (volume_mirror (control->volume));
+  if (job->ok || job->change.dialogue.asked)
     rpc_reply (job->call, result_of (job));
   else
     rpc_error (job->call, RPC_FAILED, "%s", job->error);
@@ -227,55 +243,19 @@ parse_flag (GVariant *params, const char *name, gboolean *flag)
   return true;
 }
 
-enum log_use { LOG_NONE, LOG_IN_USE, LOG_LOST /* no copy can be written */ };
-
-static enum log_use
-get_log_use (struct dm_mirror *mirror)
-{
-  struct dm_mirror_status status;
-  enum log_use use;
-
-  dm_mirror_get_status (mirror, &status);
-  use = status.uuid == NULL ? LOG_NONE : status.log_copies > 0 ? LOG_IN_USE : LOG_LOST;
-  dm_mirror_status_clear (&status);
-  return use;
-}
-
-/* Why the mirror cannot record the change, or NULL.  Another copy of the log can always be named, and a scrub
- * is not recorded there.
- */
-static const char *
-why_not_now (struct dm_mirror *mirror, const struct change_method *method)
-{
-  switch (get_log_use (mirror)) {
-  case LOG_NONE:
-    return "this mirror has no log (log=none), so what a leg misses could not be remembered";
-  case LOG_LOST:
-    if (strcmp (method->name, "log_add") != 0 && !g_str_has_prefix (method->name, "scrub"))
-      return "no copy of the log can be written now, so this could not be remembered: make one "
-        "reachable, and try again";
-    return NULL;
-  default:
-    return NULL;
-  }
-}
-
 /* False, with an answer, if the parameters are not those of the method. */
 static bool
 parse_change (const struct change_method *method, struct rpc_call *call, GVariant *params,
-              struct change *change, struct consent *consent)
+              struct volume_change *change)
 {
   gboolean ask = FALSE, full = FALSE, overwrite = FALSE, repair = FALSE;
   g_autoptr (GVariant) value = g_variant_lookup_value (params, "rate", NULL);
   gint64 rate = value == NULL ? 0 :
     g_variant_is_of_type (value, G_VARIANT_TYPE_INT64) ? g_variant_get_int64 (value) : -1;
 
-  *change = (struct change) {
-    .what = method->what != NULL ? parse_string (params, method->what) : NULL,
-    .to = parse_string (params, "to"),
-    .from = parse_string (params, "repair_from"),
-    .consent = consent,
-  };
+  change->what = method->what != NULL ? parse_string (params, method->what) : NULL;
+  change->to = parse_string (params, "to");
+  change->from = parse_string (params, "repair_from");
   if (change->what == NULL && method->what != NULL)
     rpc_error (call, RPC_INVALID_PARAMS, "%s must be %s", method->what,
                strcmp (method->what, "leg") == 0 ? "the number, the name or the SPEC of a leg" :
@@ -292,9 +272,9 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
   else if (rate < 0)
     rpc_error (call, RPC_INVALID_PARAMS, "rate must be a number of bytes per second; 0 is no limit");
   else {
-    change->add = overwrite ? DM_MIRROR_ADD_OVERWRITE :
-      full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
-    *consent = (struct consent) { .overwrite = overwrite, .ask = ask };
+    change->full = full;
+    change->dialogue.overwrite = overwrite;
+    change->dialogue.ask = ask;
     change->rate = rate;
     change->repair = repair;
     return true;
@@ -307,16 +287,11 @@ start_job (struct control *control, struct rpc_call *call, GVariant *params,
            const struct change_method *method)
 {
   struct job *job = g_new0 (struct job, 1);
-  const char *why = why_not_now (control->mirror, method);
 
   *job = (struct job) { .control = control, .call = call, .method = method };
-  job->remarks = g_ptr_array_new_with_free_func (g_free);
-  if (!parse_change (method, call, params, &job->change, &job->consent))
+  job->change.dialogue.remarks = g_ptr_array_new_with_free_func (g_free);
+  if (!parse_change (method, call, params, &job->change))
     free_job (job);
-  else if (why != NULL) {
-    rpc_error (call, RPC_FAILED, "%s", why);
-    free_job (job);
-  }
   else if (create_thread (&job->thread, job_thread, job) != 0) {
     rpc_error (call, RPC_FAILED, "the server cannot start a thread; try again");
     free_job (job);
@@ -327,50 +302,48 @@ start_job (struct control *control, struct rpc_call *call, GVariant *params,
  * rate, pause and resume
  */
 
-/* False, with an answer, if the mirror never recovers a leg. */
-static bool
-can_recover (struct control *control, struct rpc_call *call)
+/* Answer with the status, or with ERROR unless that is NULL. */
+static void
+reply_status (struct control *control, struct rpc_call *call, char *error)
 {
-  if (get_log_use (control->mirror) != LOG_NONE)
-    return true;
-  rpc_error (call, RPC_FAILED, "this mirror has no log (log=none), so it never copies from one "
-             "leg to another");
-  return false;
+  if (error == NULL)
+    rpc_reply (call, status_as_variant (control->volume));
+  else
+    rpc_error (call, RPC_FAILED, "%s", error);
+  g_free (error);
 }
 
 static void
 method_rate (struct control *control, struct rpc_call *call, GVariant *params)
 {
+  char *error = NULL;
   gint64 limit;
 
-  if (!g_variant_lookup (params, "limit", "x", &limit) || limit < 0)
+  if (!g_variant_lookup (params, "limit", "x", &limit) || limit < 0) {
     rpc_error (call, RPC_INVALID_PARAMS, "limit must be a number of bytes per second; 0 is no "
                "limit");
-  else if (can_recover (control, call)) {
-    dm_mirror_set_rate (control->mirror, limit);
-    rpc_reply (call, status_as_variant (control->mirror));
-  }
-}
-
-static void
-set_paused (struct control *control, struct rpc_call *call, bool paused)
-{
-  if (!can_recover (control, call))
     return;
-  dm_mirror_set_paused (control->mirror, paused);
-  rpc_reply (call, status_as_variant (control->mirror));
+  }
+  volume_resync_rate (control->volume, limit, &error);
+  reply_status (control, call, error);
 }
 
 static void
 method_pause (struct control *control, struct rpc_call *call, GVariant *params)
 {
-  set_paused (control, call, true);
+  char *error = NULL;
+
+  volume_resync_pause (control->volume, true, &error);
+  reply_status (control, call, error);
 }
 
 static void
 method_resume (struct control *control, struct rpc_call *call, GVariant *params)
 {
-  set_paused (control, call, false);
+  char *error = NULL;
+
+  volume_resync_pause (control->volume, false, &error);
+  reply_status (control, call, error);
 }
 
 /*----------------------------------------------------------------------
@@ -399,7 +372,8 @@ refuse_method (struct rpc_call *call, const char *method)
 
   for (i = 0; i < G_N_ELEMENTS (methods); i++)
     g_string_append_printf (names, "%s%s", i > 0 ? ", " : "", methods[i].name);
-  change_list (names);
+  for (i = 0; i < G_N_ELEMENTS (changes); i++)
+    g_string_append_printf (names, ", %s", changes[i].name);
   rpc_error (call, RPC_NO_SUCH_METHOD, "there is no method '%s'; there are %s", method,
              names->str);
 }
@@ -410,13 +384,16 @@ on_call (void *arg, struct rpc_call *call, const char *method,
 {
   g_autoptr (GVariant) object = params != NULL ? g_variant_ref (params) :
     g_variant_ref_sink (g_variant_new_parsed ("@a{sv} {}"));
-  const struct change_method *change = change_find (method);
+  const struct change_method *change = NULL;
   method_fn run = NULL;
   size_t i;
 
   for (i = 0; i < G_N_ELEMENTS (methods); i++)
     if (strcmp (method, methods[i].name) == 0)
       run = methods[i].run;
+  for (i = 0; i < G_N_ELEMENTS (changes); i++)
+    if (strcmp (method, changes[i].name) == 0)
+      change = &changes[i];
   if (run == NULL && change == NULL)
     refuse_method (call, method);
   else if (!g_variant_is_of_type (object, G_VARIANT_TYPE_VARDICT))
@@ -509,7 +486,7 @@ control_thread (void *arg)
   g_main_context_push_thread_default (control->context);
   attach (control, wake, G_SOURCE_FUNC (on_wake));
   resume_ticks (control);
-  control->waits = waits_new (control->mirror);
+  control->waits = waits_new (control->volume);
   control->watches = watches_new ();
   events_wake (control->wake_fd);
   control->rpc = rpc_new (control->fd, on_call, control);
@@ -537,7 +514,7 @@ free_control (struct control *control)
 }
 
 int
-control_start (struct control_socket *socket, struct assembly *assembly,
+control_start (struct control_socket *socket, struct volume *volume,
                struct control **result)
 {
   int wake_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK), err;
@@ -546,8 +523,7 @@ control_start (struct control_socket *socket, struct assembly *assembly,
   if (wake_fd == -1)
     return -errno;
   control = g_new0 (struct control, 1);
-  control->mirror = assembly_mirror (assembly);
-  control->assembly = assembly;
+  control->volume = volume;
   control->fd = control_socket_fd (socket);
   control->wake_fd = wake_fd;
   pthread_mutex_init (&control->lock, NULL);

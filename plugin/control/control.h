@@ -9,15 +9,15 @@
 #define DMIO_CONTROL_H
 
 #include "control/control-socket.h"
-#include "volume/assemble.h"
+#include "volume/volume.h"
 
 struct control;
 
-/* Start a thread that serves the socket.  SOCKET and ASSEMBLY have to stay until
+/* Start a thread that serves the socket.  SOCKET and VOLUME have to stay until
  * control_stop.  Returns 0 or a negative errno.
  */
 extern int control_start (struct control_socket *socket,
-                          struct assembly *assembly,
+                          struct volume *volume,
                           struct control **control);
 
 /* End the thread, and free CONTROL.  Waits for commands fail and add that are under

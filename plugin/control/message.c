@@ -10,7 +10,7 @@
 #include <stdbool.h>
 
 #include "base/clock.h"
-#include "text/escape.h"
+#include "base/escape.h"
 #include "control/message.h"
 
 bool

@@ -15,7 +15,7 @@
 #include "control/metrics.h"
 #include "control/status.h"
 #include "dm-mirror/health.h"
-#include "text/escape.h"
+#include "base/escape.h"
 
 /* Begin a metric family.  UNIT is what its name ends with, or NULL. */
 static void

@@ -17,7 +17,6 @@
 #include "control/scrub.h"
 #include "control/status.h"
 #include "dm-mirror/health.h"
-#include "volume/terms.h"
 
 static double
 progress (const struct dm_mirror_leg_status *leg)
@@ -207,15 +206,16 @@ damage_as_variant (struct dm_mirror *mirror)
 }
 
 GVariant *
-status_as_variant (struct dm_mirror *mirror)
+status_as_variant (struct volume *volume)
 {
+  struct dm_mirror *mirror = volume_mirror (volume);
   struct dm_mirror_status status;
   GVariantBuilder object;
 
   dm_mirror_get_status (mirror, &status);
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "uuid", string_or_null (status.uuid));
-  message_put (&object, "term", g_variant_new_uint64 (terms_own ()->number));
+  message_put (&object, "term", g_variant_new_uint64 (volume_term (volume)));
   message_put (&object, "size", g_variant_new_uint64 (status.size));
   message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
   message_put (&object, "quorum", g_variant_new_uint32 (status.quorum));

@@ -10,10 +10,10 @@
 
 #include <glib.h>
 
-#include "dm-mirror/dm-mirror.h"
+#include "volume/volume.h"
 
 /* Returns an object (a{sv}), floating. */
-extern GVariant *status_as_variant (struct dm_mirror *mirror);
+extern GVariant *status_as_variant (struct volume *volume);
 
 /* True if the leg is used, and its device answers. */
 extern bool status_is_reachable (const struct dm_mirror_leg_status *leg);

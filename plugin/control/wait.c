@@ -18,7 +18,7 @@
 #define LOOK_INTERVAL 150       /* milliseconds */
 
 struct waits {
-  struct dm_mirror *mirror;
+  struct volume *volume;
   GList *calls;                 /* struct wait */
   GSource *look;                /* the timer; or NULL if there are no calls */
 };
@@ -53,10 +53,12 @@ why_incomplete (struct dm_mirror *mirror)
  * has gone; or if time is up.  True if so.
  */
 static bool
-try_to_answer (struct dm_mirror *mirror, struct wait *wait, const char *why)
+try_to_answer (struct volume *volume, struct wait *wait, const char *why)
 {
+  struct dm_mirror *mirror = volume_mirror (volume);
+
   if (why == NULL)
-    rpc_reply (wait->call, status_as_variant (mirror));
+    rpc_reply (wait->call, status_as_variant (volume));
   else if (rpc_is_gone (wait->call))
     rpc_error (wait->call, RPC_FAILED, "gone");
   else if (g_get_monotonic_time () >= wait->until || (dm_mirror_is_paused (mirror) && !dm_mirror_is_in_sync (mirror)))
@@ -72,11 +74,11 @@ try_to_answer (struct dm_mirror *mirror, struct wait *wait, const char *why)
 void
 waits_look (struct waits *waits)
 {
-  g_autofree char *why = why_incomplete (waits->mirror);
+  g_autofree char *why = why_incomplete (volume_mirror (waits->volume));
   GList *calls = g_steal_pointer (&waits->calls), *l;
 
   for (l = calls; l != NULL; l = l->next) {
-    if (try_to_answer (waits->mirror, l->data, why))
+    if (try_to_answer (waits->volume, l->data, why))
       g_free (l->data);
     else
       waits->calls = g_list_prepend (waits->calls, l->data);
@@ -99,7 +101,7 @@ on_look (gpointer arg)
 void
 waits_add (struct waits *waits, struct rpc_call *call, GVariant *params)
 {
-  g_autofree char *why = why_incomplete (waits->mirror);
+  g_autofree char *why = why_incomplete (volume_mirror (waits->volume));
   struct wait *wait;
   gint64 until;
 
@@ -109,7 +111,7 @@ waits_add (struct waits *waits, struct rpc_call *call, GVariant *params)
     return;
   }
   if (why == NULL) {
-    rpc_reply (call, status_as_variant (waits->mirror));
+    rpc_reply (call, status_as_variant (waits->volume));
     return;
   }
   wait = g_new (struct wait, 1);
@@ -123,11 +125,11 @@ waits_add (struct waits *waits, struct rpc_call *call, GVariant *params)
 }
 
 struct waits *
-waits_new (struct dm_mirror *mirror)
+waits_new (struct volume *volume)
 {
   struct waits *waits = g_new0 (struct waits, 1);
 
-  waits->mirror = mirror;
+  waits->volume = volume;
   return waits;
 }
 

@@ -11,11 +11,11 @@
 #define DMIO_WAIT_H
 
 #include "control/rpc.h"
-#include "dm-mirror/dm-mirror.h"
+#include "volume/volume.h"
 
 struct waits;
 
-extern struct waits *waits_new (struct dm_mirror *mirror);
+extern struct waits *waits_new (struct volume *volume);
 /* Only when all calls have an answer. */
 extern void waits_free (struct waits *waits);
 

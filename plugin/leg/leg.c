@@ -25,7 +25,7 @@
 #include "request/reply.h"
 #include "request/request.h"
 #include "text/log.h"
-#include "text/value.h"
+#include "base/value.h"
 #include "volume/mounted.h"
 
 /* nbdkit 1.32.4 to 1.33.9 aborts if a client hangs up while several threads answer it.  An old server does just that

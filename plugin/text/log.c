@@ -17,7 +17,7 @@
 
 #include <glib.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "text/log.h"
 
 static guint handler;

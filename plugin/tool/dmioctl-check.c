@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "tool/dmioctl-check.h"
 #include "tool/dmioctl-health.h"
 #include "tool/dmioctl-server.h"

@@ -14,8 +14,8 @@
 #include <gio/gio.h>
 #include <json-glib/json-glib.h>
 
-#include "text/escape.h"
-#include "text/value.h"
+#include "base/escape.h"
+#include "base/value.h"
 #include "tool/dmioctl-check.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-confirm.h"

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "tool/dmioctl-confirm.h"
 #include "tool/dmioctl-server.h"
 

@@ -17,7 +17,7 @@
 
 #include <json-glib/json-glib.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "tool/dmioctl-events.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"

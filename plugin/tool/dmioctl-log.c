@@ -15,7 +15,7 @@
 
 #include <glib.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "base/clock.h"
 #include "block-device/block-device.h"
 #include "dm-log/log-describe.h"

@@ -14,7 +14,7 @@
 #include <gio/gunixsocketaddress.h>
 #include <jsonrpc-glib.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "tool/dmioctl-server.h"
 
 #define EXIT_UNKNOWN 3

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 

@@ -5,7 +5,7 @@
 
 #include <config.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 #include "tool/dmioctl-value.h"
 
 double

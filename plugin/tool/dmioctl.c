@@ -18,7 +18,7 @@
 #include <glib.h>
 
 #include "base/path.h"
-#include "text/value.h"
+#include "base/value.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-server.h"
 

@@ -23,7 +23,7 @@
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 #include "log-image.h"
-#include "text/escape.h"
+#include "base/escape.h"
 #include "tool/dmioctl-log.h"
 
 /* What a copy says of itself. */

@@ -21,7 +21,7 @@
 
 #include "fuzz.h"
 #include "base/path.h"
-#include "text/value.h"
+#include "base/value.h"
 #include "volume/spec.h"
 
 /* Takes the place of libudev's, and leaves the list empty. */

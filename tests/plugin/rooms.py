@@ -20,7 +20,7 @@ import sys
 ROOMS = [
     "lib", "lib/base", "lib/block-device", "lib/block-device/file",
     "lib/block-device/nbd", "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror",
-    "plugin/text", "plugin/volume", "plugin/control", "plugin/tool", "plugin/request", "plugin/leg", "plugin",
+    "lib/volume", "plugin/text", "plugin/control", "plugin/tool", "plugin/request", "plugin/leg", "plugin",
 ]
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 LIBNBD = re.compile(r'^(?:extern .*|(?:struct|enum|union) )?\b(nbd_\w+) [({]', re.M)

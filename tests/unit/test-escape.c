@@ -13,7 +13,7 @@
 
 #include <glib.h>
 
-#include "text/escape.h"
+#include "base/escape.h"
 
 static const struct {
   const char *name, *in_message, *in_line;

@@ -15,7 +15,7 @@
 #include <glib.h>
 
 #include "../fuzz/fuzz.h"
-#include "text/value.h"
+#include "base/value.h"
 #include "tool/dmioctl-text.h"
 
 #define KIB (UINT64_C (1) << 10)

@@ -61,7 +61,7 @@ nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export)
 {
   if (nbd->claim == NULL || !export->is_leg_server || !term_supersedes (&export->report.term, &nbd->claim->term))
     return false;
-  nbd->claim->superseded (nbd->common.name, &export->report.term);
+  nbd->claim->superseded (nbd->claim->context, nbd->common.name, &export->report.term);
   return true;
 }
 

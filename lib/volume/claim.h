@@ -1,0 +1,38 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The term that a volume claims on leg servers, and its loss to another server (T3). */
+
+#ifndef DMIO_VOLUME_CLAIM_H
+#define DMIO_VOLUME_CLAIM_H
+
+#include "dm-log/dm-log.h"
+#include "volume/owner.h"
+#include "volume/spec.h"
+
+struct claim;
+
+/* To be freed after all devices that it has claimed are closed. */
+extern struct claim *claim_new (const struct volume_owner *owner);
+extern void claim_free (struct claim *claim);
+
+/* At the start, before anything is written: see dm_log_take_term. */
+extern bool claim_take (struct claim *claim, const struct dm_log_rules *rules,
+                        unsigned int num_copies, const struct dm_log_copy *copies,
+                        unsigned int num_legs, struct block_device *const *legs, char **error);
+
+/* After that the term does not change, and any thread can call the rest. */
+extern const struct term *claim_term (const struct claim *claim);
+
+/* Claim a device that was opened later.  IS_OURS: it was named at the start, so a higher term there
+ * is a takeover; else the user is adding it, and it is refused if it is another's.
+ */
+extern bool claim_device (struct claim *claim, const struct spec *spec, struct block_device *bdev,
+                          bool is_ours, char **error);
+
+/* True if another server has taken over.  Then it waits until the owner has been told. */
+extern bool claim_is_lost (struct claim *claim);
+
+#endif /* DMIO_VOLUME_CLAIM_H */

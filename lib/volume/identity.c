@@ -1,0 +1,186 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Finds out what a region is.
+ *
+ * A file is its inode and its time of birth: so a new file that got the inode of a deleted one is
+ * not taken for it.  The UUID of the file system would say less, as a copied file system has the
+ * same, and often only root can read it.
+ *
+ * A block device is what the kernel says in sysfs, and only if that is nothing, what udev has
+ * recorded.  So it is the same in a container or rescue system without udev, and for every user.
+ */
+
+#include <config.h>
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <glib.h>
+#include <libudev.h>
+
+#include "block-device/nbd/nbd-uri.h"
+#include "volume/identity.h"
+
+/* A longer value is replaced by its checksum. */
+#define MAX_VALUE 128
+
+/* The attributes in sysfs that tell disks apart, from the best on. */
+static const struct {
+  const char *kind, *attribute;
+} attributes[] = {
+  { "loop:", "loop/backing_file" }, { "dm:", "dm/uuid" }, { "wwid:", "wwid" }, /* NVMe */
+  { "wwid:", "device/wwid" },                                                  /* SCSI and SATA */
+  { "serial:", "serial" },                                                     /* virtio */
+  { "serial:", "device/serial" },                                              /* MMC */
+};
+
+/* A comma begins what follows the value, so one in it is doubled. */
+static char *
+make (const char *kind, const char *value)
+{
+  g_autofree char *escaped = g_strescape (value, NULL);
+  GString *identity = g_string_new (escaped);
+
+  g_string_replace (identity, ",", ",,", 0);
+  if (identity->len > MAX_VALUE) {
+    g_autofree char *sum = g_compute_checksum_for_string (G_CHECKSUM_SHA256, value, -1);
+
+    g_string_assign (identity, sum);
+  }
+  g_string_prepend (identity, kind);
+  return g_string_free (identity, FALSE);
+}
+
+/* Append ",OPTION=N" to the identity, unless N is 0. */
+static char *
+with_option (char *identity, const char *option, uint64_t n)
+{
+  char *longer;
+
+  if (identity == NULL || n == 0)
+    return identity;
+  longer = g_strdup_printf ("%s,%s=%" PRIu64, identity, option, n);
+  g_free (identity);
+  return longer;
+}
+
+/*----------------------------------------------------------------------
+ * Block devices
+ */
+
+static uint64_t
+number (struct udev_device *device, const char *attribute)
+{
+  const char *value = udev_device_get_sysattr_value (device, attribute);
+
+  return value != NULL ? g_ascii_strtoull (value, NULL, 10) : 0;
+}
+
+/* ID_SERIAL is only the model if the disk has no serial number; then ID_SERIAL_SHORT is missing.
+ * ID_WWN is not used, as all disks of some arrays have the same.
+ */
+static const char *
+recorded_serial (struct udev_device *disk)
+{
+  return udev_device_get_property_value (disk, "ID_SERIAL_SHORT") != NULL ?
+           udev_device_get_property_value (disk, "ID_SERIAL") :
+           NULL;
+}
+
+static char *
+disk_identity (struct udev_device *disk)
+{
+  const char *value;
+  size_t i;
+
+  for (i = 0; i < G_N_ELEMENTS (attributes); i++) {
+    value = udev_device_get_sysattr_value (disk, attributes[i].attribute);
+    if (value != NULL && value[strspn (value, " ")] != '\0')
+      return with_option (make (attributes[i].kind, value), "offset", number (disk, "loop/offset"));
+  }
+  value = recorded_serial (disk);
+  return value != NULL ? make ("udev:", value) : NULL;
+}
+
+/* The place on its disk, or its UUID if nothing is known of the disk.  A disk that was copied to
+ * another has the same UUIDs.
+ */
+static char *
+partition_identity (struct udev_device *partition)
+{
+  struct udev_device *disk =
+    udev_device_get_parent_with_subsystem_devtype (partition, "block", "disk");
+  char *identity = disk != NULL ? disk_identity (disk) : NULL;
+  const char *uuid;
+
+  if (identity != NULL)
+    return with_option (identity, "start", number (partition, "start"));
+  uuid = udev_device_get_property_value (partition, "ID_PART_ENTRY_UUID");
+  return uuid != NULL ? make ("partition:", uuid) : NULL;
+}
+
+static char *
+device_identity (dev_t number_of_device)
+{
+  struct udev *udev = udev_new ();
+  struct udev_device *device = udev_device_new_from_devnum (udev, 'b', number_of_device);
+  char *identity = NULL;
+
+  if (device != NULL)
+    identity = g_strcmp0 (udev_device_get_devtype (device), "partition") == 0 ?
+                 partition_identity (device) :
+                 disk_identity (device);
+  udev_device_unref (device);
+  udev_unref (udev);
+  return identity;
+}
+
+/*----------------------------------------------------------------------*/
+
+static char *
+file_identity (int fd)
+{
+  struct statx st;
+
+  if (statx (fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &st) == -1 ||
+      !(st.stx_mask & STATX_BTIME))
+    return NULL;
+  return g_strdup_printf (IDENTITY_FILE "%" PRIu64 ",born=%" PRId64 ".%09" PRIu32,
+                          (uint64_t)st.stx_ino, (int64_t)st.stx_btime.tv_sec,
+                          (uint32_t)st.stx_btime.tv_nsec);
+}
+
+/* Of a URI that GLib does not understand, it is not known what in it is secret. */
+static char *
+export_identity (const char *uri)
+{
+  g_autofree char *export = nbdev_export_of_uri (uri);
+
+  return g_uri_is_valid (uri, G_URI_FLAGS_NON_DNS, NULL) ? make (IDENTITY_EXPORT, export) : NULL;
+}
+
+char *
+identity_of (const struct spec *spec)
+{
+  char *identity = NULL;
+  struct stat st;
+  int fd;
+
+  if (spec->is_uri)
+    return with_option (export_identity (spec->absolute), "sector", spec->sector);
+  fd = open (spec->absolute, O_PATH | O_CLOEXEC);
+  if (fd == -1)
+    return NULL;
+  if (fstat (fd, &st) == 0 && S_ISREG (st.st_mode))
+    identity = file_identity (fd);
+  else if (fstat (fd, &st) == 0 && S_ISBLK (st.st_mode))
+    identity = device_identity (st.st_rdev);
+  close (fd);
+  return with_option (identity, "sector", spec->sector);
+}

@@ -1,0 +1,49 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* How a volume talks to the program that owns it.  Any thread can call these functions. */
+
+#ifndef DMIO_VOLUME_OWNER_H
+#define DMIO_VOLUME_OWNER_H
+
+#include <stdbool.h>
+
+#include <glib.h>
+
+#include "base/notice.h"
+
+/* The callbacks are called by any thread, with locks held, and must not use the volume. */
+struct volume_owner {
+  /* Events, which are lines for the log, too. */
+  struct notice_sink notices;
+  /* Any other line for the log.  LEVEL: G_LOG_LEVEL_CRITICAL, _MESSAGE or _DEBUG. */
+  void (*message) (void *context, GLogLevelFlags level, const char *text);
+  /* Another server has taken over (T3).  Called once; no request fails for that reason before it
+   * returns, and none succeeds after.  It need not return; if it does, the volume is to be freed.
+   */
+  void (*taken_over) (void *context, const char *text);
+  void *context;
+};
+
+/* The dialogue with a user who changes a running volume. */
+struct dialogue {
+  bool overwrite;     /* --overwrite */
+  bool ask;           /* stop before something known is overwritten */
+  bool asked;         /* set if it has stopped for that: then the error says what is there */
+  GPtrArray *remarks; /* NULL, or gets what the user has to hear: strings that g_free frees */
+};
+
+/* Log a line, and append it to the remarks of DIALOGUE, which may be NULL. */
+extern void remark (const struct volume_owner *owner, struct dialogue *dialogue,
+                    GLogLevelFlags level, const char *fmt, ...) G_GNUC_PRINTF (4, 5);
+
+#define owner_error(owner, ...) remark (owner, NULL, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)
+#define owner_message(owner, ...) remark (owner, NULL, G_LOG_LEVEL_MESSAGE, __VA_ARGS__)
+#define owner_debug(owner, ...) remark (owner, NULL, G_LOG_LEVEL_DEBUG, __VA_ARGS__)
+
+/* Replace *ERROR by a message, of which the old one can be a part.  Returns false. */
+extern bool refuse (char **error, const char *fmt, ...) G_GNUC_PRINTF (2, 3);
+
+#endif /* DMIO_VOLUME_OWNER_H */

@@ -1,0 +1,301 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A function and a row for each parameter.  A function says only what is wrong with the value. */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/un.h>
+
+#include "base/path.h"
+#include "base/value.h"
+#include "volume/owner.h"
+#include "volume/params.h"
+#include "volume/tag.h"
+
+#define MAX_TIMEOUT 86400 /* seconds */
+#define MIN_CACHE_KIB 16
+#define MIN_CHUNK (DM_LOG_MIN_CHUNK * DM_IO_SECTOR_SIZE)
+#define MAX_CHUNK (DM_LOG_MAX_CHUNK * DM_IO_SECTOR_SIZE)
+
+static bool
+set_region (struct params *p, const char *value, char **error)
+{
+  struct spec *spec;
+
+  if (p->num_regions == DM_IO_MAX_REGIONS)
+    return refuse (error, "region '%s': there can be at most %zu regions", value,
+                   DM_IO_MAX_REGIONS);
+  spec = spec_parse_at_start (value, false, error);
+  if (spec == NULL)
+    return false;
+  p->regions[p->num_regions++] = spec;
+  for (unsigned int i = 0; p->regions[i] != spec; i++)
+    if (spec_names_clash (p->regions[i], spec))
+      return refuse (
+        error, "region '%s': region '%s' has the same name; give each its own with name=", value,
+        p->regions[i]->text);
+  return true;
+}
+
+static bool
+set_log (struct params *p, const char *value, char **error)
+{
+  /* Earlier releases made a file of "None", and it may be the only copy of a log. */
+  bool none = strcmp (value, "none") == 0 || (value_is (value, "none") && value_is_setting (value));
+
+  if (none && p->log_none)
+    return refuse (error, "log=none is given twice");
+  if (p->log_none || (none && p->num_logs > 0))
+    return refuse (error,
+                   "log=%s: with log=none there are no copies of the log; leave out one of them "
+                   "(./none is a file of that name)",
+                   value);
+  p->log_none = none;
+  if (none)
+    return true;
+  if (p->num_logs == DM_IO_MAX_REGIONS)
+    return refuse (error, "log copy '%s': there can be at most %zu copies of the log", value,
+                   DM_IO_MAX_REGIONS);
+  p->logs[p->num_logs] = spec_parse_at_start (value, true, error);
+  if (p->logs[p->num_logs] == NULL)
+    return refuse (
+      error, "%s; or say log=none to keep no log, or leave out log= to keep it beside each file",
+      *error);
+  p->num_logs++;
+  return true;
+}
+
+static bool
+set_init (struct params *p, const char *value, char **error)
+{
+  p->init = value_is (value, "sync") ? INIT_SYNC : INIT_CLEAN;
+  return p->init == INIT_SYNC || value_is (value, "clean") ||
+         refuse (error, "it can be clean (the regions are alike) or sync (copy the first over the "
+                        "others)");
+}
+
+static bool
+set_chunk (struct params *p, const char *value, char **error)
+{
+  const char *why = value_parse_size (value, &p->chunk);
+  g_autofree char *size = g_strdup_printf ("that is %" PRIu64 " bytes", p->chunk);
+
+  if (why == NULL &&
+      (p->chunk < MIN_CHUNK || p->chunk > MAX_CHUNK || (p->chunk & (p->chunk - 1)) != 0))
+    why = size;
+  return why == NULL ||
+         refuse (error, "%s; give a power of two from 64K to 1T, such as 1M or 1MiB", why);
+}
+
+static bool
+set_quorum (struct params *p, const char *value, char **error)
+{
+  guint64 n;
+
+  if (!g_ascii_string_to_unsigned (value, 10, 1, DM_IO_MAX_REGIONS, &n, NULL))
+    return refuse (error, "give a number of regions from 1 to %zu", DM_IO_MAX_REGIONS);
+  p->quorum = n;
+  return true;
+}
+
+static bool
+set_read (struct params *p, const char *value, char **error)
+{
+  p->read = value_is (value, "first") ? DM_MIRROR_READ_FIRST : DM_MIRROR_READ_BALANCE;
+  return p->read == DM_MIRROR_READ_FIRST || value_is (value, "balance") ||
+         refuse (error, "it can be balance or first");
+}
+
+static bool
+set_log_quorum (struct params *p, const char *value, char **error)
+{
+  p->log_quorum = value_is (value, "any") ? LOG_QUORUM_ANY : LOG_QUORUM_MAJORITY;
+  return p->log_quorum == LOG_QUORUM_ANY || value_is (value, "majority") ||
+         refuse (error, "it can be any or majority");
+}
+
+static bool
+set_timeout (struct params *p, const char *value, char **error)
+{
+  uint64_t usec;
+  const char *why = value_parse_duration (value, &usec);
+
+  if (why == NULL && usec % G_USEC_PER_SEC != 0)
+    why = "it is not a whole number of seconds";
+  else if (why == NULL && (usec == 0 || usec / G_USEC_PER_SEC > MAX_TIMEOUT))
+    why = "it is out of range";
+  p->timeout = usec / G_USEC_PER_SEC;
+  return why == NULL ||
+         refuse (error, "%s; give a number of seconds from 1 to %d, or a time such as 30s or 5m",
+                 why, MAX_TIMEOUT);
+}
+
+static bool
+parse_bool (const char *value, bool *yes, char **error)
+{
+  *error = g_strdup (value_parse_bool (value, yes));
+  return *error == NULL;
+}
+
+static bool
+set_degraded (struct params *p, const char *value, char **error)
+{
+  return parse_bool (value, &p->degraded, error);
+}
+
+static bool
+set_takeover (struct params *p, const char *value, char **error)
+{
+  return parse_bool (value, &p->takeover, error);
+}
+
+static bool
+set_grow (struct params *p, const char *value, char **error)
+{
+  return parse_bool (value, &p->grow, error);
+}
+
+static bool
+set_integrity (struct params *p, const char *value, char **error)
+{
+  bool on, ok = parse_bool (value, &on, error);
+
+  p->integrity = on ? INTEGRITY_ON : INTEGRITY_OFF;
+  return ok;
+}
+
+static bool
+set_control (struct params *p, const char *value, char **error)
+{
+  const size_t most = sizeof ((struct sockaddr_un *)NULL)->sun_path - 1;
+
+  if (value[0] == '\0')
+    return refuse (error, "the path is empty; name a socket to be made");
+  p->control = path_absolute (value, NULL);
+  return strlen (p->control) <= most ||
+         refuse (error,
+                 "%s is too long for a Unix socket, which can have %zu bytes; use a shorter one",
+                 p->control, most);
+}
+
+static bool
+set_resync_rate (struct params *p, const char *value, char **error)
+{
+  const char *why = value_parse_rate (value, &p->resync_rate);
+
+  return why == NULL ||
+         refuse (
+           error,
+           "%s; give a number of bytes per second, such as 50M or 50MB/s, or none for no limit",
+           why);
+}
+
+static bool
+set_integrity_cache (struct params *p, const char *value, char **error)
+{
+  const char *why = value_parse_size (value, &p->integrity_cache);
+
+  if (why == NULL && p->integrity_cache < MIN_CACHE_KIB * 1024)
+    why = "it is too small";
+  return why == NULL || refuse (error, "%s; give a number of bytes, at least %dK, such as 64M", why,
+                                MIN_CACHE_KIB);
+}
+
+static const struct {
+  const char *key;
+  bool (*set) (struct params *p, const char *value, char **error);
+  bool is_spec; /* can be given several times, and its messages name it */
+  bool of_log;  /* has no meaning without a log */
+} known[] = {
+  { "region", set_region, .is_spec = true },
+  { "log", set_log, .is_spec = true },
+  { "init", set_init, .of_log = true },
+  { "chunk", set_chunk, .of_log = true },
+  { "degraded", set_degraded, .of_log = true },
+  { "log-quorum", set_log_quorum, .of_log = true },
+  { "takeover", set_takeover, .of_log = true },
+  { "grow", set_grow, .of_log = true },
+  { "quorum", set_quorum, .of_log = true },
+  { "resync-rate", set_resync_rate, .of_log = true },
+  { "integrity", set_integrity, .of_log = true },
+  { "integrity-cache", set_integrity_cache, .of_log = true },
+  { "control", set_control, .of_log = false },
+  { "read", set_read, .of_log = false },
+  { "timeout", set_timeout, .of_log = false },
+};
+
+bool
+params_set (struct params *p, const char *key, const char *value, char **error)
+{
+  g_autofree char *word = g_strconcat (key, "=", value, NULL);
+  unsigned int i = 0;
+
+  /* A SPEC such as UUID=... looks like a parameter. */
+  if (tag_is_tag (word))
+    return set_region (p, word, error);
+  while (i < G_N_ELEMENTS (known) && !value_is (key, known[i].key))
+    i++;
+  if (i == G_N_ELEMENTS (known))
+    return refuse (error,
+                   "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
+                   "chunk=SIZE, degraded=yes, grow=yes, log-quorum=any|majority, takeover=yes, "
+                   "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
+                   "control=SOCKET, read=balance|first and timeout=SECONDS (a file with '=' in its "
+                   "name needs region= before it)",
+                   key);
+  if (known[i].is_spec)
+    return known[i].set (p, value, error);
+  if (p->given & 1U << i)
+    return refuse (error, "%s= is given twice", key);
+  p->given |= 1U << i;
+  return known[i].set (p, value, error) || refuse (error, "%s=%s: %s", known[i].key, value, *error);
+}
+
+static bool
+are_present (struct spec *const *specs, unsigned int n, char **error)
+{
+  for (unsigned int i = 0; i < n; i++)
+    if (specs[i]->is_absent)
+      return refuse (error, "%s '%s': " TAG_NOT_FOUND, specs[i]->what, specs[i]->text);
+  return true;
+}
+
+bool
+params_check (const struct params *p, char **error)
+{
+  if (p->num_regions == 0)
+    return refuse (error, "no region was given; name at least one file, block device or NBD "
+                          "server, for example: nbdkit dmio a.img b.img init=sync");
+  if (p->quorum > p->num_regions)
+    return refuse (error, "quorum=%u: there are only %u regions, so no write could succeed",
+                   p->quorum, p->num_regions);
+  /* Only a log can do without a disk, and only one that knows it. */
+  if ((p->log_none || p->init != INIT_NOT_SAID) &&
+      !(are_present (p->regions, p->num_regions, error) &&
+        are_present (p->logs, p->num_logs, error)))
+    return false;
+  for (unsigned int i = 0; p->log_none && i < G_N_ELEMENTS (known); i++)
+    if (known[i].of_log && p->given & 1U << i)
+      return refuse (error, "%s= has no meaning with log=none; leave out one of them",
+                     known[i].key);
+  if (p->log_quorum == LOG_QUORUM_MAJORITY && p->num_logs < 3)
+    return refuse (error, "log-quorum=majority: of fewer than three copies of the log none could "
+                          "fail, and no other server could take over; name three or more with "
+                          "log=, on as many machines");
+  return true;
+}
+
+void
+params_clear (struct params *p)
+{
+  for (unsigned int i = 0; i < p->num_regions; i++)
+    spec_unref (p->regions[i]);
+  for (unsigned int i = 0; i < p->num_logs; i++)
+    spec_unref (p->logs[i]);
+  g_free (p->control);
+}

@@ -1,0 +1,82 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A region, or a copy of the log, as named by the user: a path, a tag (tag.h)
+ * or an NBD URI, and options.
+ */
+
+#ifndef DMIO_SPEC_H
+#define DMIO_SPEC_H
+
+#include <stdbool.h>
+
+#include "dm-io.h"
+
+/* Does not change after it was parsed.  Freed with the last reference. */
+struct spec {
+  const char *what; /* "region" or "log copy" */
+  char *text;       /* as given but without name=, for messages */
+  char *device;     /* path or URI; for a tag or "~/", the path that it means */
+  char *options;    /* as given, from the first option's comma on */
+  char *absolute;   /* device, with absolute paths: for any directory */
+  bool is_log;      /* a log copy */
+  bool is_uri;
+  bool is_absent; /* a tag that no device has: see spec_parse_at_start */
+  bool has_sector, has_count, has_write_mostly;
+  sector_t sector, count; /* 0 if not given */
+  unsigned int direct;    /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
+  bool write_mostly;
+  char *name; /* NULL if not given */
+};
+
+/* Parse TEXT.  The result is to be released with spec_unref.  Returns NULL if TEXT is
+ * wrong, with a message in *ERROR, to be freed with g_free.  A copy of the log can have
+ * fewer options than a region.  All functions here can be called by many threads.
+ */
+extern struct spec *spec_parse_region (const char *text, char **error);
+extern struct spec *spec_parse_log (const char *text, char **error);
+/* The same, but a tag that no device has is a disk that is missing, and no mistake. */
+extern struct spec *spec_parse_at_start (const char *text, bool is_log, char **error);
+extern struct spec *spec_ref (struct spec *spec);
+extern void spec_unref (struct spec *spec);
+
+/* True if TEXT can be the name of a leg; else *ERROR is a message, to be freed with g_free. */
+extern bool spec_is_name (const char *text, char **error);
+
+/* True if a name that A or B was given also means the other. */
+extern bool spec_names_clash (const struct spec *a, const struct spec *b);
+
+/* The absolute path, with symbolic links resolved as far as it exists.  To be freed with
+ * g_free.
+ */
+extern char *spec_canonical_path (const struct spec *spec);
+
+/* True if both are paths, and the same when symbolic links are resolved. */
+extern bool spec_is_same_path (const struct spec *a, const struct spec *b);
+
+/* A SPEC that means the same in every directory, to be freed with g_free. */
+extern char *spec_absolute_text (const struct spec *spec);
+
+/* The id by which the log recognises a region: its absolute path or URI, and its first
+ * sector if that is not 0.  Symbolic links are not resolved: the region is whatever they lead to
+ * when it is opened.  To be freed with g_free.
+ */
+extern char *spec_id (const struct spec *spec);
+
+/* The id that releases up to 0.2.0 gave the region, if that is another one and nothing is there:
+ * they removed ".." from the text of a path.  Else NULL.  To be freed with g_free.
+ */
+extern char *spec_former_id (const struct spec *spec);
+
+/* True if two ids lead to the same place now, perhaps through symbolic links. */
+extern bool spec_ids_meet (const char *a, const char *b);
+
+/* Set *REGION to the sectors of the open device BDEV that SPEC means.  Returns false if the
+ * device does not have them, with a message in *ERROR, to be freed with g_free.
+ */
+extern bool spec_resolve (const struct spec *spec, struct block_device *bdev,
+                          struct io_region *region, char **error);
+
+#endif /* DMIO_SPEC_H */

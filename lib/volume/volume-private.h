@@ -1,0 +1,41 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What the three files of struct volume share: volume.c (life and requests), assemble.c (the start)
+ * and reconfigure.c (the commands).  Each calls only those named after it.  The fields do not
+ * change after volume_assemble; each module behind them has its own locks.
+ */
+
+#ifndef DMIO_VOLUME_PRIVATE_H
+#define DMIO_VOLUME_PRIVATE_H
+
+#include "dm-mirror/dm-mirror.h"
+#include "volume/owner.h"
+#include "volume/params.h"
+
+struct volume {
+  struct volume_owner owner;
+  struct params params;
+  struct claim *claim;
+  struct legs *legs;
+  struct copies *copies; /* NULL with log=none, as are the next two */
+  struct dm_log *log;
+  struct dm_sum *sums;
+  struct dm_mirror *mirror;
+  unsigned int num_new_copies;
+  char *lost[DM_IO_MAX_REGIONS];
+};
+
+/* Close whatever volume_assemble has opened. */
+extern void volume_disassemble (struct volume *v);
+
+/* May a command begin?  NEEDS_COPY: only if a copy of the log can record it. */
+extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);
+/* The slot of the leg that the user calls TEXT, or -1. */
+extern int volume_find_leg (struct volume *v, const char *text, char **error);
+/* Remove a leg, and the copy of the log that is its sidecar.  Returns 0 or -1. */
+extern int volume_remove_slot (struct volume *v, unsigned int slot, char **error);
+
+#endif /* DMIO_VOLUME_PRIVATE_H */

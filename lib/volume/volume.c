@@ -1,0 +1,157 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The life of a volume, and its requests. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "volume/claim.h"
+#include "volume/volume-private.h"
+#include "volume/volume.h"
+
+struct volume *
+volume_new (const struct volume_owner *owner)
+{
+  struct volume *v = g_new0 (struct volume, 1);
+
+  v->owner = *owner;
+  v->claim = claim_new (&v->owner);
+  return v;
+}
+
+bool
+volume_configure (struct volume *v, const char *key, const char *value, char **error)
+{
+  return params_set (&v->params, key, value, error);
+}
+
+bool
+volume_configure_complete (struct volume *v, char **error)
+{
+  return params_check (&v->params, error);
+}
+
+struct volume *
+volume_from_args (const char *const *args, const struct volume_owner *owner, char **error)
+{
+  struct volume *v = volume_new (owner);
+  bool ok = true;
+
+  for (; ok && *args != NULL; args++) {
+    const size_t n = strspn (*args, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-");
+    const bool has_key = g_ascii_isalpha (**args) && (*args)[n] == '=';
+    g_autofree char *key = has_key ? g_strndup (*args, n) : g_strdup ("region");
+
+    ok = volume_configure (v, key, has_key ? *args + n + 1 : *args, error);
+  }
+  if (ok && volume_configure_complete (v, error) && volume_assemble (v, error))
+    return v;
+  volume_free (v);
+  return NULL;
+}
+
+bool
+volume_start_jobs (struct volume *v, char **error)
+{
+  const int r = dm_mirror_start (v->mirror);
+
+  return r == 0 || refuse (error, "cannot start a thread: %s", strerror (-r));
+}
+
+void
+volume_free (struct volume *v)
+{
+  if (v == NULL)
+    return;
+  volume_disassemble (v);
+  claim_free (v->claim);
+  params_clear (&v->params);
+  g_free (v);
+}
+
+const char *
+volume_control_path (const struct volume *v)
+{
+  return v->params.control;
+}
+
+struct dm_mirror *
+volume_mirror (const struct volume *v)
+{
+  return v->mirror;
+}
+
+struct dm_log *
+volume_log (const struct volume *v)
+{
+  return v->log;
+}
+
+uint64_t
+volume_term (const struct volume *v)
+{
+  return claim_term (v->claim)->number;
+}
+
+/*----------------------------------------------------------------------
+ * Requests.  One that was under way at a takeover fails, too: the mirror may have gone on without
+ * the leg that refused it (T3).
+ */
+
+/* Legs may be added during the request, so they are counted before it. */
+static bool
+begin (struct volume *v, struct volume_outcome *outcome)
+{
+  const bool lost = claim_is_lost (v->claim);
+
+  outcome->num_legs = lost ? 0 : dm_mirror_num_legs (v->mirror);
+  return !lost;
+}
+
+bool
+volume_io_read (struct volume *v, void *data, sector_t sector, sector_t count,
+                struct volume_outcome *outcome)
+{
+  const bool ok =
+    begin (v, outcome) && dm_mirror_read (v->mirror, data, sector, count, outcome->results);
+
+  return !claim_is_lost (v->claim) && ok;
+}
+
+bool
+volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags, const void *data,
+                 sector_t sector, sector_t count, struct volume_outcome *outcome)
+{
+  const bool ok = begin (v, outcome) &&
+                  dm_mirror_write (v->mirror, op, flags, data, sector, count, outcome->results);
+
+  return !claim_is_lost (v->claim) && ok;
+}
+
+bool
+volume_io_flush (struct volume *v, struct dm_mirror_client *client, struct volume_outcome *outcome)
+{
+  const bool ok = begin (v, outcome) && dm_mirror_flush (v->mirror, client, outcome->results);
+
+  return !claim_is_lost (v->claim) && ok;
+}
+
+int
+volume_io_extents (struct volume *v, sector_t sector, sector_t count, struct bdev_extent *extents,
+                   int max)
+{
+  const int n = dm_mirror_extents (v->mirror, sector, count, extents, max);
+
+  return claim_is_lost (v->claim) ? -EIO : n;
+}
+
+int
+volume_io_prefetch (struct volume *v, sector_t sector, sector_t count)
+{
+  return claim_is_lost (v->claim) ? -EIO : dm_mirror_prefetch (v->mirror, sector, count);
+}

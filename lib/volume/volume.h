@@ -1,0 +1,124 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A mirrored volume as a user knows it: from a command line to an open mirror with its legs, the
+ * copies of its log, their sidecar files and its term, and the commands that change it.  A process
+ * can have any number of volumes.
+ *
+ * Functions that have an argument ERROR return false or NULL with a message in *ERROR, which must
+ * be NULL before, to be freed with g_free.
+ */
+
+#ifndef DMIO_VOLUME_VOLUME_H
+#define DMIO_VOLUME_VOLUME_H
+
+#include "dm-mirror/dm-mirror.h"
+#include "volume/owner.h"
+
+struct volume;
+
+/*----------------------------------------------------------------------
+ * The life of a volume: by one thread, in this order
+ */
+
+/* A volume without parameters.  OWNER is copied. */
+extern struct volume *volume_new (const struct volume_owner *owner);
+
+/* Check and store one parameter of nbdkit-dmio-plugin(1); then check that they go together. */
+extern bool volume_configure (struct volume *v, const char *key, const char *value, char **error);
+extern bool volume_configure_complete (struct volume *v, char **error);
+
+/* Open the legs and the copies of the log.  If that is refused, no leg was written and no new file
+ * is left, and the volume can only be freed.
+ */
+extern bool volume_assemble (struct volume *v, char **error);
+
+/* All of the above for ARGS, which end with NULL.  Each is KEY=VALUE, or else a region. */
+extern struct volume *volume_from_args (const char *const *args, const struct volume_owner *owner,
+                                        char **error);
+
+/* End all threads that the devices have started, so that the process can fork. */
+extern void volume_quiesce (struct volume *v);
+
+/* Start the background jobs.  Requests and commands can follow. */
+extern bool volume_start_jobs (struct volume *v, char **error);
+
+/* Stop in order, and close everything.  No request or command may be under way.  V may be NULL. */
+extern void volume_free (struct volume *v);
+
+/*----------------------------------------------------------------------
+ * What it is: by any thread
+ */
+
+/* The absolute path of control=, or NULL.  Serving that socket is up to the owner. */
+extern const char *volume_control_path (const struct volume *v);
+
+/* After volume_assemble: the mirror, for its geometry and status; the log, NULL with log=none; and
+ * the number of the term.
+ */
+extern struct dm_mirror *volume_mirror (const struct volume *v);
+extern struct dm_log *volume_log (const struct volume *v);
+extern uint64_t volume_term (const struct volume *v);
+
+/*----------------------------------------------------------------------
+ * Requests: by any thread.  They are those of dm-mirror.h, but fail after a takeover.
+ */
+
+/* The result of a request on each slot of the mirror. */
+struct volume_outcome {
+  unsigned int num_legs;
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+};
+
+extern bool volume_io_read (struct volume *v, void *data, sector_t sector, sector_t count,
+                            struct volume_outcome *outcome);
+extern bool volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags,
+                             const void *data, sector_t sector, sector_t count,
+                             struct volume_outcome *outcome);
+extern bool volume_io_flush (struct volume *v, struct dm_mirror_client *client,
+                             struct volume_outcome *outcome);
+extern int volume_io_extents (struct volume *v, sector_t sector, sector_t count,
+                              struct bdev_extent *extents, int max);
+extern int volume_io_prefetch (struct volume *v, sector_t sector, sector_t count);
+
+/*----------------------------------------------------------------------
+ * The commands of dmioctl(1): by any thread.  They wait until the change is durable.  If they
+ * return false, nothing has changed.
+ */
+
+/* The arguments of a command; what it does not have is zero. */
+struct volume_change {
+  char *what;    /* a leg: its number, name or SPEC; a copy of the log: its number or SPEC */
+  char *to;      /* its new place or name, or what replaces it */
+  char *from;    /* scrub: the leg that is right */
+  uint64_t rate; /* bytes per second; 0: no limit */
+  bool full;     /* copy everything to the leg */
+  bool repair;
+  struct dialogue dialogue;
+};
+typedef bool volume_command (struct volume *v, struct volume_change *change, char **error);
+
+extern volume_command volume_leg_fail;      /* what */
+extern volume_command volume_leg_add;       /* what, full, dialogue */
+extern volume_command volume_leg_remove;    /* what */
+extern volume_command volume_leg_replace;   /* what, to (NULL: cancel), full, dialogue */
+extern volume_command volume_leg_move;      /* what, to */
+extern volume_command volume_leg_rename;    /* what, to */
+extern volume_command volume_grow;          /* no arguments */
+extern volume_command volume_log_add;       /* what, dialogue */
+extern volume_command volume_log_remove;    /* what */
+extern volume_command volume_log_move;      /* what, to, dialogue */
+extern volume_command volume_integrity_on;  /* no arguments */
+extern volume_command volume_integrity_off; /* no arguments */
+extern volume_command volume_scrub_start;   /* rate, repair, from */
+extern volume_command volume_scrub_pause;   /* no arguments */
+extern volume_command volume_scrub_resume;  /* no arguments */
+extern volume_command volume_scrub_stop;    /* no arguments */
+
+/* 'rate', and 'pause' and 'resume'.  These do not wait. */
+extern bool volume_resync_rate (struct volume *v, uint64_t rate, char **error);
+extern bool volume_resync_pause (struct volume *v, bool paused, char **error);
+
+#endif /* DMIO_VOLUME_VOLUME_H */
