@@ -200,6 +200,7 @@ plugin_tests = \
 	plugin/test-repeats.sh \
 	plugin/test-requests.sh \
 	plugin/test-rooms.sh \
+	plugin/test-layers.sh \
 	plugin/test-same-storage.sh \
 	plugin/test-scrub.sh \
 	plugin/test-scrub-disk.sh \
@@ -576,9 +577,10 @@ LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(SHELL) \
 	$(top_srcdir)/build-aux/tap-driver.sh
 # GLib before 2.76 hands memory from thread to thread under locks that ThreadSanitizer does not see.
 AM_TESTS_ENVIRONMENT = \
+	DMIO_CC='$(CC)' \
 	DMIO_PRELOAD='$(SANITIZER_PRELOAD)' \
 	DMIO_SANITIZER_CFLAGS='$(SANITIZER_CFLAGS)'; \
-	export DMIO_PRELOAD DMIO_SANITIZER_CFLAGS; \
+	export DMIO_CC DMIO_PRELOAD DMIO_SANITIZER_CFLAGS; \
 	case $$DMIO_PRELOAD in *tsan*) G_SLICE=always-malloc; export G_SLICE;; esac;
 
 EXTRA_DIST = \
@@ -645,6 +647,7 @@ EXTRA_DIST = \
 	other-release.sh \
 	lib/load.py \
 	plugin/rooms.py \
+	plugin/layers.py \
 	lib/remotes.sh \
 	lib/scrub.sh \
 	run.sh \

@@ -298,13 +298,6 @@ dm_log_uuid (const struct dm_log *log)
   return log->uuid_string;
 }
 
-void
-dm_log_copy_sizes (struct dm_log *log, sector_t *least, sector_t *whole)
-{
-  *least = dm_log_least_sectors (dm_log_volume (log), log->g.chunk);
-  *whole = (sector_t) log_where_at (&log->g, LOG_MAX_COPIES) * LOG_BLOCK_SECTORS;
-}
-
 unsigned int
 dm_log_num_legs (struct dm_log *log)
 {

@@ -58,6 +58,13 @@ dm_log_new_copy_sectors (sector_t volume, sector_t chunk)
   return (sector_t) log_where_at (&g, LOG_MAX_COPIES) * LOG_BLOCK_SECTORS;
 }
 
+void
+dm_log_copy_sizes (struct dm_log *log, sector_t *least, sector_t *whole)
+{
+  *least = dm_log_least_sectors (dm_log_volume (log), log->g.chunk);
+  *whole = (sector_t) log_where_at (&log->g, LOG_MAX_COPIES) * LOG_BLOCK_SECTORS;
+}
+
 /*----------------------------------------------------------------------
  * A new log
  */

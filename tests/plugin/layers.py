@@ -1,0 +1,207 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+
+"""layers.py SOURCE BUILD: check the structure of lib/ and plugin/, by nm on the built objects.
+
+A layer is a directory.  A module is a header X.h with X.c and each X-*.c that has no header of its
+own; any other .c file is a module by itself.  These are faults:
+
+- a call or an #include of a layer above; modules that call, or files that include, in a circle;
+- a name of ours that begins with nbd_, as the next libnbd may have it; nbdkit's names in lib/;
+- writable global data, exit and printing in the layers of which a process can have many instances.
+
+To take the address of a function, or to use a variable, counts as a call.  $CC is the compiler of
+the build, which is needed if the objects were made for link-time optimization.
+"""
+
+import collections
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+# From the bottom up, as in HACKING.md.
+LAYERS = [
+    "lib", "lib/base", "lib/block-device", "lib/block-device/file", "lib/block-device/nbd",
+    "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror", "lib/volume",
+    "plugin/text", "plugin/control", "plugin/tool", "plugin/request",
+    "plugin/leg", "plugin",
+]
+# These count as one module: sparse-zero.c makes requests of the layer that it serves.
+ONE_MODULE = ["lib/block-device"]
+
+EXITS = r"_?exit|_Exit|quick_exit|v?errx?"
+PRINTS = (r"(__)?(v?[fd]?printf|v?syslog)(_chk)?|f?puts|putchar|perror|v?warnx?|stdout|stderr"
+          r"|g_print|g_printerr|g_v?f?printf")
+# The layers without global state, and what they must not use.  A volume logs through its owner.
+FORBIDDEN = {
+    "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}"),
+    "lib/volume": re.compile(f"{EXITS}|{PRINTS}|g_logv?|g_log_structured.*"),
+}
+WRITABLE = re.compile(r"\.t?bss|\.t?data(?!\.rel\.ro)|\*COM\*")
+OF_COMPILER = re.compile(r"__|\.L|anon\.")  # such as the data of sanitizers and coverage
+
+INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
+LIBNBD = re.compile(r"^(?:extern .*|(?:struct|enum|union) )?\b(nbd_\w+) [({]", re.M)
+
+Symbol = collections.namedtuple("Symbol", "name kind section")
+
+
+def layer_of(path):
+    return str(path.parent)
+
+
+def is_above(path, other):
+    return LAYERS.index(layer_of(path)) > LAYERS.index(layer_of(other))
+
+
+def module_of(path, files):
+    if layer_of(path) in ONE_MODULE:
+        return layer_of(path)
+    words = path.stem.split("-")
+    for n in range(len(words), 0, -1):
+        name = "-".join(words[:n])
+        if path.with_name(name + ".h") in files:
+            return str(path.with_name(name))
+    return str(path.with_suffix(""))
+
+
+def shortest_circle(graph, start):
+    """The nodes of a circle from START to START, or None."""
+    paths, seen = collections.deque([[start]]), set()
+    while paths:
+        path = paths.popleft()
+        for node in sorted(graph.get(path[-1], ())):
+            if node == start:
+                return path + [node]
+            if node not in seen:
+                seen.add(node)
+                paths.append(path + [node])
+    return None
+
+
+def circles(graph, what):
+    """A circle for each node that is in any.  GRAPH[a][b] has the reasons why a needs b."""
+    shown = set()
+    for circle in sorted(filter(None, (shortest_circle(graph, n) for n in sorted(graph))), key=len):
+        if not shown.issuperset(circle):
+            shown.update(circle)
+            yield f"a circle of {what}:" + "".join(
+                f"\n  {a} -> {b}: {', '.join(sorted(graph[a][b]))}"
+                for a, b in zip(circle, circle[1:]))
+
+
+def new_graph():
+    return collections.defaultdict(lambda: collections.defaultdict(set))
+
+
+def check_text(top, files):
+    """What leaves no trace in objects: types, macros and inline functions."""
+    graph = new_graph()
+    for path in sorted(files):
+        text = (top / path).read_text(encoding="utf-8")
+        for name in LIBNBD.findall(text):
+            yield f"{path}: {name} may become a name of libnbd"
+        for name in INCLUDE.findall(text):
+            other = next((p for p in (Path("lib", name), Path("plugin", name)) if p in files), None)
+            if other is None:
+                yield f"{path}: includes {name}, which is not there"
+            elif is_above(other, path):
+                yield f"{path}: includes {name} from a layer above"
+            elif other.with_suffix("") != path.with_suffix(""):
+                graph[str(path.with_suffix(""))][str(other.with_suffix(""))].add(path.name)
+    yield from circles(graph, "includes")
+
+
+def find_object(build, path):
+    """The newest object of a source, or None.  automake may put the target's name in front."""
+    name = re.compile(rf"(\w+_la-|dmioctl-)?{re.escape(path.stem)}\.o")
+    directory = build / path.parent
+    found = [p for p in [*directory.glob("*.o"), *directory.glob(".libs/*.o")]
+             if name.fullmatch(p.name)]
+    return max(found, key=os.path.getmtime, default=None)
+
+
+def with_machine_code(obj, scratch):
+    """In an object for link-time optimization nm sees no static data, and no call of a built-in."""
+    data = obj.read_bytes()
+    if data.startswith(b"BC"):
+        flags = ["-c", "-fPIC", "-x", "ir"]
+    elif b"__gnu_lto_slim" in data:
+        flags = ["-r", "-nostdlib", "-flto", "-flinker-output=nolto-rel"]
+    else:
+        return obj
+    compiler = shlex.split(os.environ.get("CC", "cc"))
+    subprocess.run([*compiler, "-w", *flags, obj, "-o", scratch], check=True)
+    return scratch
+
+
+def read_symbols(obj):
+    with tempfile.TemporaryDirectory() as directory:
+        code = with_machine_code(obj, Path(directory, "code.o"))
+        table = subprocess.run(["nm", "--format=sysv", code], check=True, text=True,
+                               stdout=subprocess.PIPE).stdout
+    rows = ([cell.strip() for cell in line.split("|")] for line in table.splitlines())
+    return [Symbol(row[0], row[2], row[6]) for row in rows if len(row) == 7]
+
+
+def check_symbol(path, symbol):
+    forbidden = FORBIDDEN.get(layer_of(path))
+    if symbol.kind == "U":
+        if path.parts[0] == "lib" and symbol.name.startswith("nbdkit_"):
+            yield f"{path}: calls {symbol.name}, but lib/ does not know nbdkit"
+        if forbidden and forbidden.fullmatch(symbol.name):
+            yield f"{path}: uses {symbol.name}, but must neither print nor exit"
+    elif symbol.name.startswith("nbd_") and symbol.kind.isupper():
+        yield f"{path}: {symbol.name} may become a name of libnbd"
+    elif forbidden and WRITABLE.match(symbol.section) and not OF_COMPILER.match(symbol.name):
+        yield f"{path}: {symbol.name} is writable global data"
+
+
+def check_objects(build, files):
+    symbols, graph = {}, new_graph()
+    for path in sorted(p for p in files if p.suffix == ".c"):
+        obj = find_object(build, path)
+        if obj is None:
+            yield f"{path}: has no object in {build}"
+        else:
+            symbols[path] = read_symbols(obj)
+    home = {s.name: path for path in symbols for s in symbols[path]
+            if s.kind.isupper() and s.kind != "U"}
+    for path in symbols:
+        for symbol in symbols[path]:
+            yield from check_symbol(path, symbol)
+            other = home.get(symbol.name) if symbol.kind == "U" else None
+            if other is None:
+                continue
+            if is_above(other, path):
+                yield f"{path}: calls {symbol.name} of {other}, in a layer above"
+            elif module_of(path, files) != module_of(other, files):
+                graph[module_of(path, files)][module_of(other, files)].add(symbol.name)
+    if not graph:
+        yield f"no call between modules was found in {build}"
+    yield from circles(graph, "calls")
+
+
+def check(top, build):
+    files = {p.relative_to(top) for part in ("lib", "plugin") for p in (top / part).rglob("*.[ch]")}
+    strays = {p for p in files if layer_of(p) not in LAYERS}
+    for path in sorted(strays):
+        yield f"{path}: {layer_of(path)} is not one of the layers"
+    yield from check_text(top, files - strays)
+    yield from check_objects(build, files - strays)
+
+
+def main():
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    faults = list(check(Path(sys.argv[1]), Path(sys.argv[2])))
+    sys.exit("\n".join(faults) or None)
+
+
+if __name__ == "__main__":
+    main()
