@@ -22,16 +22,18 @@ open_leg (struct volume *v, unsigned int leg,
 }
 
 static void
-open_copies (struct volume *v)
+open_copies (struct volume *v, unsigned int num_copies)
 {
   const struct mock_options options = { .max_trace = 16384 };
-  char name[] = "copy?";
   unsigned int i;
 
-  for (i = 0; i < VOLUME_COPIES; i++) {
-    name[4] = '0' + i;
+  v->num_copies = num_copies;
+  v->copies_given = (2UL << (num_copies - 1)) - 1;
+  for (i = 0; i < num_copies; i++) {
+    g_autofree char *name = g_strdup_printf ("copy%u", i);
+
     v->copies[i] =
-      mock_open (name, dm_log_copy_sectors (v->sectors, v->chunk) * SECTOR,
+      mock_open (name, dm_log_new_copy_sectors (v->sectors, v->chunk) * SECTOR,
                  &options);
   }
 }
@@ -58,7 +60,7 @@ get_copies (struct volume *v, struct dm_log_copy *copies)
 {
   unsigned int i, n = 0;
 
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     if (v->copies_given & BIT (i))
       copies[n++] = (struct dm_log_copy) {
         .region = {
@@ -66,7 +68,8 @@ get_copies (struct volume *v, struct dm_log_copy *copies)
           .count = dm_bdev_sectors (v->copies[i]),
         },
         .name = dm_bdev_name (v->copies[i]),
-        .place = v->sum_copies[i] != NULL ? dm_bdev_name (v->copies[i]) : NULL,
+        .place = dm_bdev_name (v->copies[i]),
+        .leg = v->log_apart ? NULL : dm_bdev_name (v->legs[i]),
       };
   return n;
 }
@@ -75,7 +78,7 @@ static void
 make_log (struct volume *v, unsigned long in_sync)
 {
   struct dm_log_leg legs[DM_IO_MAX_REGIONS] = { 0 };
-  struct dm_log_copy copies[VOLUME_COPIES];
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   char *error = NULL;
   unsigned int i;
 
@@ -105,12 +108,11 @@ volume_open (struct volume *v, unsigned int num_legs, sector_t sectors,
   v->sectors = sectors;
   v->chunk = chunk;
   v->given = (2UL << (num_legs - 1)) - 1;
-  v->copies_given = BIT (VOLUME_COPIES) - 1;
   v->options.policy = DM_MIRROR_READ_FIRST;
   log_lines_clear ();
   for (i = 0; i < num_legs; i++)
     open_leg (v, i, options);
-  open_copies (v);
+  open_copies (v, num_legs);
   make_log (v, in_sync);
 }
 
@@ -130,7 +132,7 @@ volume_close (struct volume *v)
   volume_stop (v);
   for (i = 0; i < v->num_legs; i++)
     mock_close (v->legs[i]);
-  for (i = 0; i < VOLUME_COPIES; i++) {
+  for (i = 0; i < v->num_copies; i++) {
     mock_close (v->copies[i]);
     if (v->sum_copies[i] != NULL)
       mock_close (v->sum_copies[i]);
@@ -204,7 +206,7 @@ forget_log (struct volume *v)
 void
 volume_load (struct volume *v)
 {
-  struct dm_log_copy copies[VOLUME_COPIES];
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   char *error = NULL;
 
   forget_log (v);
@@ -213,12 +215,25 @@ volume_load (struct volume *v)
     g_error ("dm_log_load: %s", error);
 }
 
+void
+volume_with_log_apart (struct volume *v)
+{
+  unsigned int i;
+
+  forget_log (v);
+  for (i = 0; i < v->num_copies; i++)
+    mock_close (g_steal_pointer (&v->copies[i]));
+  v->log_apart = true;
+  open_copies (v, 2);
+  make_log (v, v->given);
+}
+
 static struct volume *with_sums;
 
 static int
 open_sums (const char *place, sector_t sectors, struct io_region *region, char **error)
 {
-  struct block_device *bdev = with_sums->sum_copies[place[strlen (place) - 1] - '0'];
+  struct block_device *bdev = with_sums->sum_copies[atoi (place + strlen ("copy"))];
 
   if (region->bdev == NULL)
     mock_reopen (bdev);
@@ -235,17 +250,17 @@ close_sums (struct io_region *region, bool remove)
 void
 volume_with_sums (struct volume *v, uint64_t cache)
 {
-  char name[] = "sum?";
   unsigned int i;
 
-  for (i = 0; i < VOLUME_COPIES; i++) {
-    name[3] = '0' + i;
+  for (i = 0; i < v->num_copies; i++) {
+    g_autofree char *name = g_strdup_printf ("sum%u", i);
+
     v->sum_copies[i] = mock_open (name, ((v->sectors + ROOM) / 3968 + 2) * 4096, &volume_thin);
   }
   with_sums = v;
   v->sum_cache = cache;
   v->options.integrity = true;
-  forget_log (v);               /* its copies need places */
+  forget_log (v);
 }
 
 static struct dm_mirror *
@@ -300,7 +315,7 @@ changed (struct volume *v)
 
   for (i = 0; i < v->num_legs; i++)
     n += mock_changed (v->legs[i]);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     n += mock_changed (v->copies[i]);
   return n;
 }
@@ -329,7 +344,7 @@ volume_stop (struct volume *v)
   forget_log (v);
   for (i = 0; i < v->num_legs; i++)
     mock_reopen (v->legs[i]);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     mock_reopen (v->copies[i]);
 }
 
@@ -342,7 +357,7 @@ volume_crash (struct volume *v, uint64_t seed)
   volume_stop (v);
   for (i = 0; i < v->num_legs; i++)
     mock_power_cut (v->legs[i], seed + i);
-  for (i = 0; i < VOLUME_COPIES; i++) {
+  for (i = 0; i < v->num_copies; i++) {
     mock_power_cut (v->copies[i], ~seed - i);
     if (v->sum_copies[i] != NULL)
       mock_power_cut (v->sum_copies[i], 3 * seed + i);
@@ -536,6 +551,15 @@ volume_fail_copy (struct volume *v, unsigned int copy, unsigned int ops)
 }
 
 void
+volume_fail_log (struct volume *v, unsigned int ops)
+{
+  unsigned int i;
+
+  for (i = 0; i < v->num_copies; i++)
+    volume_fail_copy (v, i, ops);
+}
+
+void
 volume_hold (struct block_device *bdev, unsigned int ops,
              struct mock_gate *gate)
 {
@@ -553,7 +577,7 @@ volume_heal (struct volume *v)
     mock_clear_faults (v->legs[i]);
     mock_set_revive (v->legs[i], 0, 0);
   }
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     mock_clear_faults (v->copies[i]);
 }
 
@@ -689,7 +713,7 @@ volume_clear_traces (struct volume *v)
 
   for (i = 0; i < v->num_legs; i++)
     mock_clear_trace (v->legs[i]);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     mock_clear_trace (v->copies[i]);
 }
 
@@ -698,7 +722,7 @@ volume_count_copies (struct volume *v, unsigned int ops)
 {
   unsigned int i, n = 0;
 
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     n += mock_count (v->copies[i], ops);
   return n;
 }

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A mirror with a log, over mock devices: the legs are "leg0", "leg1", ..., the copies of the log
- * "copy0" and "copy1".  The devices outlive the mirror, so it can be stopped, or lose its power,
- * and be started again.
+/* A mirror with a log, over mock devices: the legs are "leg0", "leg1", ..., and beside each is a
+ * copy of the log, "copy0", "copy1", ..., as by default.  The devices outlive the mirror, so it can
+ * be stopped, or lose its power, and be started again.
  *
  * What the library logs is kept (log-lines.h), since threads of the mirror log, too.
  */
@@ -26,8 +26,6 @@
 #define SECTORS (CHUNKS * CHUNK)
 #define ALL_LEGS (BIT (LEGS) - 1)
 
-#define VOLUME_COPIES 2
-
 /* Sectors that the mirror locks and copies at once.  A test that needs a chunk of which a part is
  * copied, and another not yet, has a volume of several pieces.
  */
@@ -41,11 +39,12 @@
 #define LEG_START(LEG) ((sector_t) (LEG) % 8 * 8)
 
 struct volume {
-  unsigned int num_legs;
+  unsigned int num_legs, num_copies;
+  bool log_apart;               /* the copies are beside no leg */
   sector_t sectors, chunk;
   struct block_device *legs[DM_IO_MAX_REGIONS];
-  struct block_device *copies[VOLUME_COPIES];
-  struct block_device *sum_copies[VOLUME_COPIES]; /* NULL until volume_with_sums */
+  struct block_device *copies[DM_IO_MAX_REGIONS];
+  struct block_device *sum_copies[DM_IO_MAX_REGIONS]; /* NULL until volume_with_sums */
 
   /* For the next start.  Sets of legs, and of copies, are bits. */
   unsigned long given;          /* legs that are named */
@@ -76,7 +75,12 @@ extern void volume_open (struct volume *v, unsigned int num_legs,
                          const struct mock_options *options);
 extern void volume_close (struct volume *v);
 
-/* From the next start on the mirror has checksums, on the devices "sum0" and "sum1", with so many bytes of cache. */
+/* Before the first start of a volume whose legs are all in sync: it gets another log, in two copies
+ * that are beside no leg, as with log=.
+ */
+extern void volume_with_log_apart (struct volume *v);
+
+/* From the next start on the mirror has checksums, on the devices "sum0", "sum1", ..., with so many bytes of cache. */
 extern void volume_with_sums (struct volume *v, uint64_t cache);
 
 /* Start the mirror with its threads, or without them: then nothing happens by itself. */
@@ -93,7 +97,7 @@ extern void volume_stop (struct volume *v);
  */
 extern void volume_crash (struct volume *v, uint64_t seed);
 
-/* One more device, which is not a leg yet.  Returns its number. */
+/* One more device, which is not a leg yet, and has no copy of the log beside it.  Returns its number. */
 extern unsigned int volume_add_device (struct volume *v,
                                        const struct mock_options *options);
 extern struct io_region volume_region (struct volume *v, unsigned int leg);
@@ -187,6 +191,8 @@ extern void volume_kill (struct volume *v, unsigned int leg,
                          unsigned int ops, int error);
 /* These operations of a copy of the log fail. */
 extern void volume_fail_copy (struct volume *v, unsigned int copy, unsigned int ops);
+/* The same for all copies. */
+extern void volume_fail_log (struct volume *v, unsigned int ops);
 /* These operations of a device wait at the gate. */
 extern void volume_hold (struct block_device *bdev, unsigned int ops,
                          struct mock_gate *gate);

@@ -49,7 +49,7 @@ test_r2_hot (struct volume *v, unsigned int unused)
   before = volume_count_copies (v, MOCK_WRITE);
   keep_hot (v, 0, 7);
   g_assert_cmpuint (volume_count_copies (v, MOCK_WRITE) - before, <=,
-                    4 * VOLUME_COPIES);
+                    4 * v->num_copies);
   mock_power_off ();
   mock_gate_open (&v->gate);
   g_assert_false (client_finish (&writer));

@@ -67,7 +67,7 @@ test_r2_forgotten_by_one (struct volume *v, unsigned int unused)
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 1, 0, 8));
   volume_fail_once (v, BIT (0), MOCK_FLUSH, EIO);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     volume_hold (v->copies[i], MOCK_WRITE, &v->log_gate);
   client_start (&flusher);
   mock_gate_await (&v->log_gate, 1);

@@ -16,7 +16,7 @@
  * The log comes first
  */
 
-/* W1: both copies have the dirty bit before any leg is written. */
+/* W1: all copies have the dirty bit before any leg is written. */
 static void
 test_r1_log_first (struct volume *v, unsigned int unused)
 {
@@ -25,7 +25,7 @@ test_r1_log_first (struct volume *v, unsigned int unused)
   volume_start_quiet (v);
   volume_clear_traces (v);
   g_assert_true (volume_write (v, 1, CHUNK - 1, 2));
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     for (j = 0; j < LEGS; j++)
       g_assert_cmpuint (volume_find_event (v->copies[i], MOCK_ANY,
                                            true)->end, <,
@@ -91,7 +91,7 @@ test_r1_once (struct volume *v, unsigned int unused)
     g_assert_true (volume_write (v, i, i, 1));
   g_assert_cmpuint (volume_count_copies (v, MOCK_ANY), ==, 0);
   g_assert_true (volume_write (v, 1, CHUNK, 1));
-  g_assert_cmpuint (volume_count_copies (v, MOCK_WRITE), ==, 2);
+  g_assert_cmpuint (volume_count_copies (v, MOCK_WRITE), ==, LEGS);
 }
 
 /* W2: writes that begin while the log is written share its next commit. */
@@ -324,10 +324,10 @@ assert_copies (struct volume *v, unsigned int expected)
   unsigned int all;
 
   g_assert_cmpuint (dm_log_copies (v->log, &all), ==, expected);
-  g_assert_cmpuint (all, ==, VOLUME_COPIES);
+  g_assert_cmpuint (all, ==, v->num_copies);
 }
 
-/* R11: one copy cannot be written or flushed.  The other goes on, and the first is not believed
+/* R11: one copy cannot be written or flushed.  The others go on, and the first is not believed
  * when it comes back.
  */
 static void
@@ -335,12 +335,12 @@ test_r11_one_copy (struct volume *v, unsigned int ops)
 {
   unsigned int copy;
 
-  for (copy = 0; copy < VOLUME_COPIES; copy++) {
+  for (copy = 0; copy < LEGS - 1; copy++) {
     volume_start_quiet (v);
-    assert_copies (v, 2);
+    assert_copies (v, LEGS);
     volume_fail_copy (v, copy, ops);
     g_assert_true (volume_write (v, copy, copy * CHUNK, 1));
-    assert_copies (v, 1);
+    assert_copies (v, LEGS - 1);
     volume_kill (v, 1 + copy, MOCK_WRITE, EIO);
     g_assert_true (volume_write (v, 10 + copy, copy * CHUNK, 1));
     volume_crash (v, copy);
@@ -351,7 +351,7 @@ test_r11_one_copy (struct volume *v, unsigned int ops)
   }
 }
 
-/* A copy cannot be read at the start, and may have recorded more than the other: the user has to
+/* A copy cannot be read at the start, and may have recorded more than the others: the user has to
  * say that the mirror may start without it.
  */
 static void
@@ -382,6 +382,7 @@ test_r11_all_gone (struct volume *v, unsigned int unused)
   g_assert_true (volume_write (v, 1, 0, 1));
   volume_fail_copy (v, 0, MOCK_WRITE);
   volume_fail_copy (v, 1, MOCK_FLUSH | MOCK_WRITE);
+  volume_fail_copy (v, 2, MOCK_WRITE);
   volume_clear_traces (v);
   g_assert_false (volume_write (v, 2, CHUNK, 1));
   g_assert_false (volume_write (v, 2, CHUNK, 1));
@@ -390,10 +391,10 @@ test_r11_all_gone (struct volume *v, unsigned int unused)
   g_assert_cmpint (volume_read (v, 0), ==, 1);
   assert_copies (v, 0);
   volume_heal (v);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     mock_reopen (v->copies[i]);
   g_assert_true (dm_log_restore (v->log));
-  assert_copies (v, 2);
+  assert_copies (v, LEGS);
   g_assert_true (volume_write (v, 3, CHUNK, 1));
   volume_assert_alike (v, ALL_LEGS);
 }
@@ -402,8 +403,7 @@ test_r11_all_gone (struct volume *v, unsigned int unused)
 static void
 lose_log_and (struct volume *v, unsigned int leg)
 {
-  for (unsigned int i = 0; i < VOLUME_COPIES; i++)
-    volume_fail_copy (v, i, MOCK_WRITE);
+  volume_fail_log (v, MOCK_WRITE);
   volume_kill (v, leg, MOCK_WRITE, EIO);
 }
 
@@ -465,7 +465,7 @@ test_r11_log_back (struct volume *v, unsigned int unused)
   g_assert_false (volume_write (v, 2, 0, 1));
   g_assert_cmpint (volume_read (v, 0), ==, -1);
   volume_heal (v);
-  for (unsigned int i = 0; i < VOLUME_COPIES; i++)
+  for (unsigned int i = 0; i < v->num_copies; i++)
     mock_reopen (v->copies[i]);
   g_assert_true (dm_log_restore (v->log));
   g_assert_true (volume_flush (v));
@@ -483,8 +483,7 @@ test_r15_all_dead (struct volume *v, unsigned int unused)
   g_assert_true (volume_write (v, 1, 0, 1));
   for (i = 0; i < LEGS; i++)
     volume_kill (v, i, MOCK_ANY, EIO);
-  for (i = 0; i < VOLUME_COPIES; i++)
-    volume_fail_copy (v, i, MOCK_ANY);
+  volume_fail_log (v, MOCK_ANY);
   begun = g_get_monotonic_time ();
   g_assert_false (volume_write (v, 2, 0, 1));
   g_assert_cmpint (volume_read (v, 0), ==, -1);

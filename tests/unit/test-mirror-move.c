@@ -158,8 +158,7 @@ test_in_use (struct volume *v, unsigned int unused)
 
   volume_start (v);
   assert_refused (v, new, "is in use");
-  volume_fail_copy (v, 0, MOCK_WRITE);
-  volume_fail_copy (v, 1, MOCK_WRITE);
+  volume_fail_log (v, MOCK_WRITE);
   g_assert_cmpint (dm_mirror_set_aside (v->mirror, 1), ==, -EIO);
 }
 

@@ -288,7 +288,7 @@ test_log_too (struct volume *v, unsigned int unused)
   volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_plain);
   volume_start (v);
   g_assert_true (volume_write (v, 1, 0, 1));
-  for (i = 0; i < VOLUME_COPIES; i++) {
+  for (i = 0; i < v->num_copies; i++) {
     mock_set_revive (v->copies[i], 1, 0);
     mock_set_failed (v->copies[i], true);
   }

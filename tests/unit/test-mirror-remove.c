@@ -141,8 +141,7 @@ static void
 test_remove_dead_log (struct volume *v, unsigned int unused)
 {
   volume_start (v);
-  volume_fail_copy (v, 0, MOCK_WRITE);
-  volume_fail_copy (v, 1, MOCK_WRITE);
+  volume_fail_log (v, MOCK_WRITE);
   assert_not_removed (v, "leg1", "the log cannot be written");
   volume_heal (v);
   volume_await_in_sync (v);
@@ -251,8 +250,7 @@ test_rename (struct volume *v, unsigned int unused)
   volume_stop (v);
   volume_start (v);
   g_assert_cmpint (dm_mirror_find_leg (v->mirror, "disk"), ==, 1);
-  volume_fail_copy (v, 0, MOCK_WRITE);
-  volume_fail_copy (v, 1, MOCK_WRITE);
+  volume_fail_log (v, MOCK_WRITE);
   g_assert_cmpint (dm_mirror_rename (v->mirror, 1, "other", &error), ==, -1);
   g_free (error);
   g_assert_cmpint (dm_mirror_find_leg (v->mirror, "disk"), ==, 1);

@@ -50,7 +50,7 @@ begin_restored (struct volume *v)
   volume_fail_copy (v, 0, MOCK_WRITE);
   volume_kill (v, 1, MOCK_WRITE, EIO);
   g_assert_true (volume_write (v, 1, 0, 1));
-  g_assert_cmpuint (dm_log_copies (v->log, &all), ==, 1);
+  g_assert_cmpuint (dm_log_copies (v->log, &all), ==, LEGS - 1);
   mock_clear_faults (v->copies[0]);
 }
 
@@ -59,11 +59,11 @@ end_restored (struct volume *v)
 {
   unsigned int all;
 
-  AWAIT (dm_log_copies (v->log, &all) == VOLUME_COPIES);
+  AWAIT (dm_log_copies (v->log, &all) == v->num_copies);
   g_assert_true (volume_write (v, 2, 4 * CHUNK, 1));
   volume_crash (v, 1);
   v->copies_given = BIT (0);
-  v->options.degraded = true;   /* the other copy is not there */
+  v->options.degraded = true;   /* the other copies are not there */
   volume_start_quiet (v);
   g_assert_cmpint (log_state (v, 1), ==, DM_LOG_OUT_OF_SYNC);
   g_assert_true (log_is_out_of_sync (v, 1, 0));

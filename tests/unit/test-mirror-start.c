@@ -240,11 +240,8 @@ test_r12_block_size (struct volume *v, unsigned int unused)
 static void
 test_r11_no_copy (struct volume *v, unsigned int unused)
 {
-  unsigned int i;
-
   make_stale (v, 0, 0);
-  for (i = 0; i < VOLUME_COPIES; i++)
-    volume_fail_copy (v, i, CHANGES);
+  volume_fail_log (v, CHANGES);
   v->closed = BIT (1);
   v->options.degraded = true;
   volume_load (v);
@@ -276,13 +273,13 @@ test_r12_torn_map (struct volume *v, unsigned int copies)
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 1, 0, 1));
   volume_stop (v);
-  if (copies == VOLUME_COPIES)  /* otherwise the start finds that they differ */
+  if (copies == v->num_copies)  /* otherwise the start finds that they differ */
     leg_set (v, 1, 7, 5 * CHUNK, 1);
   for (i = 0; i < copies; i++)
     spoil_block (v, i, LOG_DIRTY_AT);
   volume_start_quiet (v);
-  g_assert_cmpint (log_is_dirty (v, 5), ==, copies == VOLUME_COPIES);
-  if (copies == VOLUME_COPIES)
+  g_assert_cmpint (log_is_dirty (v, 5), ==, copies == v->num_copies);
+  if (copies == v->num_copies)
     assert_recovers (v, 0, 5 * CHUNK);
 }
 
@@ -331,7 +328,7 @@ test_r12_torn_leg (struct volume *v, unsigned int copies)
     spoil_block (v, i, log_leg_at (&g, 1) + 1);
   volume_start_quiet (v);
   g_assert_true (log_is_out_of_sync (v, 1, 0));
-  g_assert_true (log_is_out_of_sync (v, 1, 5) == (copies == VOLUME_COPIES));
+  g_assert_true (log_is_out_of_sync (v, 1, 5) == (copies == v->num_copies));
   assert_dropped (v, 1);
 }
 
@@ -355,9 +352,9 @@ test_r12_torn_super (struct volume *v, unsigned int copy)
   assert_only_first (v);
 }
 
-/* One copy is not named.  The user has to allow that, since it may have recorded more than the
- * others.  Later only that copy is named: it has recorded nothing of what happened without it, but
- * was brought up to date when both were named.
+/* Two copies are not named.  The user has to allow that, since they may have recorded more than the
+ * other.  Later only one of them is named: it has recorded nothing of what happened without it, but
+ * was brought up to date when all were named.
  */
 static void
 test_r11_old_copy (struct volume *v, unsigned int unused)
@@ -371,7 +368,7 @@ test_r11_old_copy (struct volume *v, unsigned int unused)
   g_assert_true (volume_write (v, 2, 0, 1));
   volume_stop (v);
   v->options.degraded = false;
-  v->copies_given = BIT (0) | BIT (1);
+  v->copies_given = ALL_LEGS;
   volume_start_quiet (v);
   assert_only_first (v);
   volume_stop (v);
@@ -405,7 +402,7 @@ test_s2_took_over (struct volume *v, unsigned int there)
   v->closed = there ? 0 : BIT (1);
   volume_refused (v, "a copy of the log that was in use is missing");
 
-  /* The user allows a start without the other copy. */
+  /* The user allows a start without the other copies. */
   v->options.degraded = true;
   volume_start_quiet (v);
   g_assert_cmpint (volume_read (v, 0), ==, 2);
@@ -456,7 +453,7 @@ test_s2_distrusted (struct volume *v, unsigned int changed)
   if (changed)
     mock_touch (v->legs[2], clock_date ()); /* in the time of the lease */
   v->closed = 0;
-  v->copies_given = BIT (0) | BIT (1);
+  v->copies_given = ALL_LEGS;
   volume_start_quiet (v);
   assert_dropped (v, 2);
   g_assert_cmpuint (leg_out_of_sync (v, 2), ==,
@@ -707,8 +704,10 @@ static const struct volume_test tests[] = {
   { "s4-old-disk/dirty", test_s4_old_disk_dirty, 0, &volume_plain },
   { "r12-torn-map/1", test_r12_torn_map, 1, &volume_plain },
   { "r12-torn-map/2", test_r12_torn_map, 2, &volume_plain },
+  { "r12-torn-map/all", test_r12_torn_map, LEGS, &volume_plain },
   { "r12-torn-leg-map/1", test_r12_torn_leg, 1, &volume_plain },
   { "r12-torn-leg-map/2", test_r12_torn_leg, 2, &volume_plain },
+  { "r12-torn-leg-map/all", test_r12_torn_leg, LEGS, &volume_plain },
   { "r12-torn-superblock/0", test_r12_torn_super, 0, &volume_plain },
   { "r12-torn-superblock/1", test_r12_torn_super, 1, &volume_plain },
   { "r11-no-copy", test_r11_no_copy, 0, &volume_plain },

@@ -456,8 +456,8 @@ test_restored (struct volume *v, unsigned int unused)
   begin_with (v, 2, COVERED + CHUNK, &volume_thin);
   volume_stop (v);
   size = dm_bdev_sectors (v->copies[0]) * SECTOR;
-  backup = g_malloc (VOLUME_COPIES * size);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  backup = g_malloc (v->num_copies * size);
+  for (i = 0; i < v->num_copies; i++)
     memcpy (backup + i * size, mock_data (v->copies[i]), size);
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 2, 0, BLOCK));
@@ -465,7 +465,7 @@ test_restored (struct volume *v, unsigned int unused)
   mock_power_off ();
   volume_stop (v);
   mock_power_on ();
-  for (i = 0; i < VOLUME_COPIES; i++) {
+  for (i = 0; i < v->num_copies; i++) {
     mock_set (v->copies[i], 0, backup + i * size, size);
     leg_set (v, i, 1, 0, BLOCK);
   }

@@ -88,11 +88,10 @@ test_fail_unrecorded (struct volume *v, unsigned int unused)
   unsigned int i;
 
   volume_start (v);
-  for (i = 0; i < VOLUME_COPIES; i++)
-    volume_fail_copy (v, i, MOCK_WRITE);
+  volume_fail_log (v, MOCK_WRITE);
   g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, -EIO);
   g_assert_false (is_by_user (v, 1));
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     mock_clear_faults (v->copies[i]);
   volume_await_in_sync (v);
   volume_crash (v, 1);
@@ -164,6 +163,7 @@ static void
 test_add_unknown (struct volume *v, unsigned int unused)
 {
   volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_stamped);
+  volume_with_log_apart (v);
   volume_start (v);
   g_assert_true (volume_write (v, 3, 0, SECTORS));
   AWAIT (!dm_log_is_dirty (v->log));

@@ -197,7 +197,7 @@ test_w6_join (struct volume *v, unsigned int unused)
   volume_hold (v->legs[1], MOCK_FLUSH, &v->gate);
   volume_start (v);
   mock_gate_await (&v->gate, 1);
-  for (i = 0; i < VOLUME_COPIES; i++)
+  for (i = 0; i < v->num_copies; i++)
     volume_hold (v->copies[i], MOCK_WRITE, &v->log_gate);
   mock_gate_open (&v->gate);
   mock_gate_await (&v->log_gate, 1);
