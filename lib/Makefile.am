@@ -209,8 +209,12 @@ libdmio_volume_la_SOURCES = \
 	volume/copies-open.c \
 	volume/copies-private.h \
 	volume/copies.h \
+	volume/events.c \
+	volume/events.h \
 	volume/foreign.c \
 	volume/foreign.h \
+	volume/health-events.c \
+	volume/health-events.h \
 	volume/identity.c \
 	volume/identity.h \
 	volume/legs-change.c \
@@ -232,8 +236,16 @@ libdmio_volume_la_SOURCES = \
 	volume/reconfigure.c \
 	volume/remarks.c \
 	volume/remarks.h \
+	volume/scrub-file.c \
+	volume/scrub-file.h \
+	volume/scrub-record.c \
+	volume/scrub-record.h \
+	volume/scrub.c \
+	volume/scrub.h \
 	volume/spec.c \
 	volume/spec.h \
+	volume/stats.c \
+	volume/stats.h \
 	volume/sum-files.c \
 	volume/sum-files.h \
 	volume/tag.c \

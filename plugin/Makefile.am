@@ -28,39 +28,24 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	$(in_both_plugins) \
 	control/control-socket.c \
 	control/control-socket.h \
-	control/changes.c \
 	control/control.c \
 	control/control.h \
 	control/frame.c \
 	control/frame.h \
-	control/events.c \
-	control/events.h \
-	control/health-events.c \
-	control/health-events.h \
 	control/exchange.c \
 	control/exchange.h \
-	control/measure.c \
-	control/measure.h \
 	control/metrics.c \
 	control/metrics.h \
 	control/message.c \
 	control/message.h \
 	control/rpc.c \
 	control/rpc.h \
-	control/scrub-file.c \
-	control/scrub-file.h \
-	control/scrub-record.c \
-	control/scrub-record.h \
-	control/scrub.c \
-	control/scrub.h \
 	control/span.c \
 	control/span.h \
 	control/status.c \
 	control/status.h \
 	control/wait.c \
-	control/wait.h \
-	control/watch.c \
-	control/watch.h
+	control/wait.h
 nbdkit_dmio_plugin_la_LIBADD = $(volume_libs) $(JSON_GLIB_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map

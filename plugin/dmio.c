@@ -33,13 +33,8 @@
 #include "block-device/file/ring.h"
 #include "control/control-socket.h"
 #include "control/control.h"
-#include "control/events.h"
-#include "control/health-events.h"
-#include "control/measure.h"
-#include "control/scrub.h"
 #include "request/reply.h"
 #include "request/request.h"
-#include "volume/volume-private.h"
 #include "volume/volume.h"
 
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
@@ -130,7 +125,7 @@ static void
 dmio_load (void)
 {
   const struct volume_owner owner = {
-    .notices = events_sink, .message = on_message, .taken_over = on_takeover,
+    .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover,
   };
 
   log_route ();
@@ -148,9 +143,7 @@ dmio_cleanup (void)
 {
   control_stop (dmio.control);
   control_socket_free (dmio.socket);
-  scrub_close ();
   g_clear_pointer (&dmio.volume, volume_free);
-  health_events_end ();
   dmio.control = NULL;
   dmio.socket = NULL;
 }
@@ -162,7 +155,6 @@ dmio_unload (void)
   g_hash_table_destroy (dmio.clients);
   unaligned_end ();
   log_unroute ();
-  events_clear ();
 }
 
 static void
@@ -236,17 +228,13 @@ dmio_get_ready (void)
 static int
 dmio_after_fork (void)
 {
-  const unsigned int timeout = dmio.volume->params.timeout;
   char *error = NULL;
   int r;
 
-  scrub_open (dmio.mirror);
-  health_events_start (dmio.mirror, timeout != 0 ? timeout : DM_BDEV_TIMEOUT);
   if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
     return -1;
   if (dmio.socket == NULL)
     return 0;
-  scrub_go_on ();
   r = control_start (dmio.socket, dmio.volume, &dmio.control);
   if (r < 0)
     report_error ("cannot start a thread: %s", strerror (-r));
@@ -403,7 +391,6 @@ static int
 reply (bool ok, enum dm_io_op op, uint32_t count, uint64_t offset,
        unsigned int flags, const struct volume_outcome *outcome)
 {
-  measure_add (op, count, outcome->results, outcome->num_legs);
   if (dmio_debug_io)
     trace (op, count, offset, flags, outcome);
   if (ok)

@@ -384,8 +384,8 @@ fuzz_test_fuzz_log_LDADD = ../lib/libdmio-util.la $(LDADD)
 fuzz_test_fuzz_scrub_SOURCES = \
 	fuzz/test-fuzz-scrub.c \
 	fuzz/fuzz-scrub.c \
-	../plugin/control/scrub-record.c \
 	$(mutate)
+fuzz_test_fuzz_scrub_LDADD = $(spec_libs)
 fuzz_test_fuzz_sums_SOURCES = \
 	fuzz/test-fuzz-sums.c \
 	fuzz/fuzz-sums.c \

@@ -18,7 +18,7 @@
 struct volume_owner {
   /* Events, which are lines for the log, too. */
   struct notice_sink notices;
-  /* Any other line for the log.  LEVEL: G_LOG_LEVEL_CRITICAL, _MESSAGE or _DEBUG. */
+  /* Any other line for the log.  LEVEL: G_LOG_LEVEL_CRITICAL, _WARNING, _MESSAGE or _DEBUG. */
   void (*message) (void *context, GLogLevelFlags level, const char *text);
   /* Another server has taken over (T3).  Called once; no request fails for that reason before it
    * returns, and none succeeds after.  It need not return; if it does, the volume is to be freed.

@@ -18,12 +18,17 @@
 struct volume {
   struct volume_owner owner;
   struct params params;
+  struct scheduler *scheduler;
+  struct events *events;
+  struct stats *stats;
   struct claim *claim;
   struct legs *legs;
   struct copies *copies; /* NULL with log=none, as are the next two */
   struct dm_log *log;
   struct dm_sum *sums;
   struct dm_mirror *mirror;
+  struct scrub *scrub; /* from volume_start_jobs on, as is the next */
+  struct health_events *health;
   unsigned int num_new_copies;
   char *lost[DM_IO_MAX_REGIONS];
 };

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The life of a volume, and its requests. */
+/* The life of a volume, its requests, and the commands of the scrub. */
 
 #include <config.h>
 
@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "volume/claim.h"
+#include "volume/health-events.h"
+#include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
@@ -19,7 +21,11 @@ volume_new (const struct volume_owner *owner)
 {
   struct volume *v = g_new0 (struct volume, 1);
 
+  v->scheduler = scheduler_new ();
+  v->events = events_new (owner->notices);
+  v->stats = stats_new (v->scheduler);
   v->owner = *owner;
+  v->owner.notices = events_sink (v->events);
   v->claim = claim_new (&v->owner);
   return v;
 }
@@ -58,8 +64,15 @@ volume_from_args (const char *const *args, const struct volume_owner *owner, cha
 bool
 volume_start_jobs (struct volume *v, char **error)
 {
-  const int r = dm_mirror_start (v->mirror);
+  const unsigned int timeout = v->params.timeout != 0 ? v->params.timeout : DM_BDEV_TIMEOUT;
+  int r = scheduler_start (v->scheduler);
 
+  v->scrub = scrub_new (v->mirror, v->log, v->scheduler, &v->owner);
+  v->health = health_events_new (v->mirror, v->events, v->scrub, timeout);
+  if (r == 0)
+    r = dm_mirror_start (v->mirror);
+  if (r == 0 && v->params.control != NULL) /* else nobody could stop it */
+    scrub_continue (v->scrub);
   return r == 0 || refuse (error, "cannot start a thread: %s", strerror (-r));
 }
 
@@ -68,8 +81,15 @@ volume_free (struct volume *v)
 {
   if (v == NULL)
     return;
+  if (v->scrub != NULL)
+    scrub_close (v->scrub);
   volume_disassemble (v);
+  g_clear_pointer (&v->health, health_events_free);
+  g_clear_pointer (&v->scrub, scrub_free);
+  stats_free (v->stats);
+  scheduler_free (v->scheduler);
   claim_free (v->claim);
+  events_free (v->events);
   params_clear (&v->params);
   g_free (v);
 }
@@ -98,6 +118,24 @@ volume_term (const struct volume *v)
   return claim_term (v->claim)->number;
 }
 
+struct events *
+volume_events (const struct volume *v)
+{
+  return v->events;
+}
+
+struct stats *
+volume_stats (const struct volume *v)
+{
+  return v->stats;
+}
+
+struct scrub *
+volume_scrub (const struct volume *v)
+{
+  return v->scrub;
+}
+
 /*----------------------------------------------------------------------
  * Requests.  One that was under way at a takeover fails, too: the mirror may have gone on without
  * the leg that refused it (T3).
@@ -113,6 +151,14 @@ begin (struct volume *v, struct volume_outcome *outcome)
   return !lost;
 }
 
+static bool
+end (struct volume *v, bool ok, enum dm_io_op op, sector_t count,
+     const struct volume_outcome *outcome)
+{
+  stats_add (v->stats, op, count * DM_IO_SECTOR_SIZE, outcome->results, outcome->num_legs);
+  return !claim_is_lost (v->claim) && ok;
+}
+
 bool
 volume_io_read (struct volume *v, void *data, sector_t sector, sector_t count,
                 struct volume_outcome *outcome)
@@ -120,7 +166,7 @@ volume_io_read (struct volume *v, void *data, sector_t sector, sector_t count,
   const bool ok =
     begin (v, outcome) && dm_mirror_read (v->mirror, data, sector, count, outcome->results);
 
-  return !claim_is_lost (v->claim) && ok;
+  return end (v, ok, DM_IO_READ, count, outcome);
 }
 
 bool
@@ -130,7 +176,7 @@ volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags, const v
   const bool ok = begin (v, outcome) &&
                   dm_mirror_write (v->mirror, op, flags, data, sector, count, outcome->results);
 
-  return !claim_is_lost (v->claim) && ok;
+  return end (v, ok, op, count, outcome);
 }
 
 bool
@@ -138,7 +184,7 @@ volume_io_flush (struct volume *v, struct dm_mirror_client *client, struct volum
 {
   const bool ok = begin (v, outcome) && dm_mirror_flush (v->mirror, client, outcome->results);
 
-  return !claim_is_lost (v->claim) && ok;
+  return end (v, ok, DM_IO_FLUSH, 0, outcome);
 }
 
 int
@@ -154,4 +200,37 @@ int
 volume_io_prefetch (struct volume *v, sector_t sector, sector_t count)
 {
   return claim_is_lost (v->claim) ? -EIO : dm_mirror_prefetch (v->mirror, sector, count);
+}
+
+/*----------------------------------------------------------------------
+ * The scrub
+ */
+
+bool
+volume_scrub_start (struct volume *v, struct volume_change *change, char **error)
+{
+  if (!volume_may_change (v, false, error))
+    return false;
+  const int from = change->from != NULL ? volume_find_leg (v, change->from, error) : -1;
+
+  return *error == NULL &&
+         scrub_start (v->scrub, change->rate, change->repair || from >= 0, from, error);
+}
+
+bool
+volume_scrub_pause (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, false, error) && scrub_set_state (v->scrub, SCRUB_PAUSED, error);
+}
+
+bool
+volume_scrub_resume (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, false, error) && scrub_set_state (v->scrub, SCRUB_RUNNING, error);
+}
+
+bool
+volume_scrub_stop (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, false, error) && scrub_set_state (v->scrub, SCRUB_NONE, error);
 }

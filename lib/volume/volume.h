@@ -62,6 +62,11 @@ extern struct dm_mirror *volume_mirror (const struct volume *v);
 extern struct dm_log *volume_log (const struct volume *v);
 extern uint64_t volume_term (const struct volume *v);
 
+/* For events.h and stats.h; and for scrub.h, after volume_start_jobs. */
+extern struct events *volume_events (const struct volume *v);
+extern struct stats *volume_stats (const struct volume *v);
+extern struct scrub *volume_scrub (const struct volume *v);
+
 /*----------------------------------------------------------------------
  * Requests: by any thread.  They are those of dm-mirror.h, but fail after a takeover.
  */

@@ -7,7 +7,7 @@
  *
  * One thread, the control thread, serves all clients from a main context of its own.
  * It must not block for long: each change is a job with a thread of its own,
- * and wait.c keeps calls of wait in a list that a timer looks at.
+ * and wait.c keeps calls of wait and events in a list that a timer looks at.
  *
  * Lock: control->lock owns stop and ended; a leaf.  Only the control thread uses the
  * fields below them; those above do not change.  Other threads wake it through
@@ -29,15 +29,12 @@
 #include "base/escape.h"
 #include "base/worker.h"
 #include "control/control.h"
-#include "control/events.h"
-#include "control/measure.h"
 #include "control/message.h"
 #include "control/metrics.h"
 #include "control/rpc.h"
-#include "control/scrub.h"
 #include "control/status.h"
 #include "control/wait.h"
-#include "control/watch.h"
+#include "volume/events.h"
 
 struct control {
   pthread_t thread;
@@ -50,11 +47,9 @@ struct control {
   struct job *ended;            /* jobs whose run has returned */
 
   GMainContext *context;
-  GSource *tick;                /* NULL while there are no requests to measure */
   struct rpc *rpc;
   bool stopping;
-  struct waits *waits;          /* calls of wait without an answer */
-  struct watches *watches;      /* and of events */
+  struct waits *waits;          /* calls of wait and events without an answer */
 };
 
 /* A method answers with rpc_reply or rpc_error, at once or later.  PARAMS is an object. */
@@ -76,14 +71,14 @@ static void
 method_wait (struct control *control, struct rpc_call *call,
              GVariant *params)
 {
-  waits_add (control->waits, call, params);
+  waits_add_in_sync (control->waits, call, params);
 }
 
 static void
 method_events (struct control *control, struct rpc_call *call,
                GVariant *params)
 {
-  watches_add (control->watches, call, params);
+  waits_add_events (control->waits, call, params);
 }
 
 static void
@@ -93,14 +88,14 @@ method_metrics (struct control *control, struct rpc_call *call,
   GVariantBuilder object;
 
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
-  message_put (&object, "text", g_variant_new_take_string (metrics_as_text (volume_mirror (control->volume))));
+  message_put (&object, "text", g_variant_new_take_string (metrics_as_text (control->volume)));
   rpc_reply (call, g_variant_builder_end (&object));
 }
 
 static void
 method_scrub (struct control *control, struct rpc_call *call, GVariant *params)
 {
-  rpc_reply (call, scrub_findings_as_variant ());
+  rpc_reply (call, status_scrub_as_variant (control->volume, true));
 }
 
 /*----------------------------------------------------------------------
@@ -143,8 +138,9 @@ struct job {
 };
 
 static void
-wake (struct control *control)
+wake (void *arg)
 {
+  struct control *control = arg;
   uint64_t one = 1;
 
   while (write (control->wake_fd, &one, sizeof one) == -1 && errno == EINTR)
@@ -410,44 +406,7 @@ begin_to_stop (struct control *control)
 {
   control->stopping = true;
   rpc_close (control->rpc);
-  waits_look (control->waits);
-  watches_look (control->watches);
-}
-
-/* Attach the source to the context of the control thread. */
-static void
-attach (struct control *control, GSource *source, GSourceFunc callback)
-{
-  g_source_set_callback (source, callback, control, NULL);
-  g_source_attach (source, control->context);
-}
-
-static void
-detach (GSource *source)
-{
-  g_source_destroy (source);
-  g_source_unref (source);
-}
-
-static gboolean
-on_tick (gpointer arg)
-{
-  struct control *control = arg;
-
-  watches_look (control->watches);
-  if (!measure_tick (control->wake_fd))
-    g_clear_pointer (&control->tick, detach);
-  return G_SOURCE_CONTINUE;
-}
-
-static void
-resume_ticks (struct control *control)
-{
-  if (control->tick != NULL)
-    return;
-  measure_resume ();
-  control->tick = g_timeout_source_new_seconds (MEASURE_INTERVAL);
-  attach (control, control->tick, on_tick);
+  waits_poll (control->waits);
 }
 
 static gboolean
@@ -469,8 +428,7 @@ on_wake (gint fd, GIOCondition condition, gpointer arg)
     next = ended->next;
     end_job (control, ended);
   }
-  watches_look (control->watches); /* there may be an event, */
-  resume_ticks (control);       /* or a request */
+  waits_poll (control->waits);  /* there may be an event */
   if (stop && !control->stopping)
     begin_to_stop (control);
   return G_SOURCE_CONTINUE;
@@ -480,26 +438,23 @@ static void *
 control_thread (void *arg)
 {
   struct control *control = arg;
-  GSource *wake = g_unix_fd_source_new (control->wake_fd, G_IO_IN);
+  GSource *woken = g_unix_fd_source_new (control->wake_fd, G_IO_IN);
 
   control->context = g_main_context_new ();
   g_main_context_push_thread_default (control->context);
-  attach (control, wake, G_SOURCE_FUNC (on_wake));
-  resume_ticks (control);
+  g_source_set_callback (woken, G_SOURCE_FUNC (on_wake), control, NULL);
+  g_source_attach (woken, control->context);
   control->waits = waits_new (control->volume);
-  control->watches = watches_new ();
-  events_wake (control->wake_fd);
+  events_listen (volume_events (control->volume), wake, control);
   control->rpc = rpc_new (control->fd, on_call, control);
   while (!control->stopping || rpc_is_busy (control->rpc))
     g_main_context_iteration (control->context, TRUE);
 
-  events_wake (-1);
+  events_listen (volume_events (control->volume), NULL, NULL);
   rpc_free (control->rpc);
-  watches_free (control->watches);
   waits_free (control->waits);
-  detach (wake);
-  g_clear_pointer (&control->tick, detach);
-  measure_resume ();            /* wake_fd is closed soon */
+  g_source_destroy (woken);
+  g_source_unref (woken);
   g_main_context_pop_thread_default (control->context);
   g_main_context_unref (control->context);
   return NULL;

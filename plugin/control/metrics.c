@@ -10,12 +10,12 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "control/events.h"
-#include "control/measure.h"
 #include "control/metrics.h"
 #include "control/status.h"
 #include "dm-mirror/health.h"
 #include "base/escape.h"
+#include "volume/events.h"
+#include "volume/stats.h"
 
 /* Begin a metric family.  UNIT is what its name ends with, or NULL. */
 static void
@@ -131,23 +131,23 @@ states (GString *text, const struct dm_mirror_status *status, char **labels)
     g_string_append_printf (text, "dmio_leg_wrong_bytes_total{%s} %" PRIu64 "\n", labels[i], status->legs[i].wrong);
 }
 
-static const char *const operations[MEASURED_KINDS] = {
-  [MEASURED_READS] = "read",
-  [MEASURED_WRITES] = "write",
-  [MEASURED_FLUSHES] = "flush",
+static const char *const operations[STATS_OPS] = {
+  [STATS_READS] = "read",
+  [STATS_WRITES] = "write",
+  [STATS_FLUSHES] = "flush",
 };
 
 static void
-times (GString *text, const char *labels, const struct measure *m)
+times (GString *text, const char *labels, const struct stats_counters *m)
 {
   uint64_t n = 0;
   unsigned int i;
 
-  for (i = 0; i + 1 < MEASURE_BUCKETS; i++) {
+  for (i = 0; i + 1 < STATS_BUCKETS; i++) {
     n += m->buckets[i];
     g_string_append_printf (text, "dmio_leg_request_seconds_bucket{%s,le=\"%" PRIu64 ".%06" PRIu64
-                            "\"} %" PRIu64 "\n", labels, MEASURE_LIMIT (i) / 1000000,
-                            MEASURE_LIMIT (i) % 1000000, n);
+                            "\"} %" PRIu64 "\n", labels, STATS_LIMIT (i) / 1000000,
+                            STATS_LIMIT (i) % 1000000, n);
   }
   n += m->buckets[i];
   g_string_append_printf (text, "dmio_leg_request_seconds_bucket{%s,le=\"+Inf\"} %" PRIu64 "\n"
@@ -158,44 +158,45 @@ times (GString *text, const char *labels, const struct measure *m)
 }
 
 static void
-bytes (GString *text, const char *labels, const struct measure *m)
+bytes (GString *text, const char *labels, const struct stats_counters *m)
 {
   g_string_append_printf (text, "dmio_leg_request_bytes_total{%s} %" PRIu64 "\n", labels, m->bytes);
 }
 
 static void
-errors (GString *text, const char *labels, const struct measure *m)
+errors (GString *text, const char *labels, const struct stats_counters *m)
 {
   g_string_append_printf (text, "dmio_leg_errors_total{%s} %" PRIu64 "\n", labels, m->errors);
 }
 
 /* Let PUT write the samples of each operation on each leg. */
 static void
-for_each_operation (GString *text, const struct dm_mirror_status *status, char **labels,
-                    void (*put) (GString *text, const char *labels, const struct measure *m))
+for_each_operation (GString *text, struct stats *stats, const struct dm_mirror_status *status,
+                    char **labels,
+                    void (*put) (GString *text, const char *labels, const struct stats_counters *m))
 {
-  struct measure m;
+  struct stats_counters m;
   unsigned int i, kind;
 
   for (i = 0; i < status->num_legs; i++)
-    for (kind = 0; kind < MEASURED_KINDS; kind++) {
+    for (kind = 0; kind < STATS_OPS; kind++) {
       g_autofree char *all = g_strdup_printf ("%s,operation=\"%s\"", labels[i], operations[kind]);
 
-      measure_get (status->legs[i].slot, kind, &m);
+      m = stats_total (stats, status->legs[i].slot, kind);
       put (text, all, &m);
     }
 }
 
 static void
-requests (GString *text, const struct dm_mirror_status *status, char **labels)
+requests (GString *text, struct stats *stats, const struct dm_mirror_status *status, char **labels)
 {
   family (text, "leg_request_seconds", "histogram", "seconds",
           "How long requests of clients took on a leg.");
-  for_each_operation (text, status, labels, times);
+  for_each_operation (text, stats, status, labels, times);
   family (text, "leg_request_bytes", "counter", "bytes", "What clients have read and written.");
-  for_each_operation (text, status, labels, bytes);
+  for_each_operation (text, stats, status, labels, bytes);
   family (text, "leg_errors", "counter", NULL, "Requests of clients that failed on a leg.");
-  for_each_operation (text, status, labels, errors);
+  for_each_operation (text, stats, status, labels, errors);
 }
 
 static void
@@ -232,32 +233,32 @@ health (GString *text, const struct dm_mirror_status *status, char **labels)
 }
 
 static void
-event_counts (GString *text)
+event_counts (GString *text, struct events *events)
 {
   enum notice_kind kind;
 
   family (text, "events", "counter", NULL, "What has happened, by the names of 'dmioctl events'.");
   for (kind = 0; kind < NOTICE_KINDS; kind++)
     g_string_append_printf (text, "dmio_events_total{event=\"%s\"} %" PRIu64 "\n", notice_name (kind),
-                            events_count (kind));
+                            events_count (events, kind));
 }
 
 char *
-metrics_as_text (struct dm_mirror *mirror)
+metrics_as_text (struct volume *v)
 {
   g_auto (GStrv) labels = g_new0 (char *, DM_IO_MAX_REGIONS + 1);
   GString *text = g_string_new (NULL);
   struct dm_mirror_status status;
   unsigned int i;
 
-  dm_mirror_get_status (mirror, &status);
+  dm_mirror_get_status (volume_mirror (v), &status);
   for (i = 0; i < status.num_legs; i++)
     labels[i] = labels_of (&status.legs[i]);
   volume (text, &status);
   health (text, &status, labels);
   states (text, &status, labels);
-  requests (text, &status, labels);
-  event_counts (text);
+  requests (text, volume_stats (v), &status, labels);
+  event_counts (text, volume_events (v));
   g_string_append (text, "# EOF\n");
   dm_mirror_status_clear (&status);
   return g_string_free (text, FALSE);

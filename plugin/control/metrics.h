@@ -8,9 +8,9 @@
 #ifndef DMIO_METRICS_H
 #define DMIO_METRICS_H
 
-#include "dm-mirror/dm-mirror.h"
+#include "volume/volume.h"
 
 /* Returns the text, to be freed with g_free. */
-extern char *metrics_as_text (struct dm_mirror *mirror);
+extern char *metrics_as_text (struct volume *v);
 
 #endif /* DMIO_METRICS_H */

@@ -12,11 +12,11 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "control/measure.h"
 #include "control/message.h"
-#include "control/scrub.h"
 #include "control/status.h"
 #include "dm-mirror/health.h"
+#include "volume/scrub.h"
+#include "volume/stats.h"
 
 static double
 progress (const struct dm_mirror_leg_status *leg)
@@ -38,21 +38,17 @@ string_or_null (const char *s)
 
 /* How the leg has done lately, and its errors since the start.  Times are in seconds. */
 static GVariant *
-work_as_variant (unsigned int slot, enum measured kind)
+work_as_variant (struct stats *stats, unsigned int slot, enum stats_op op)
 {
-  struct measure all, lately = { 0 };
-  double seconds = measure_get_lately (slot, kind, &lately);
+  const struct stats_recent recent = stats_recent (stats, slot, op);
   GVariantBuilder object;
 
-  measure_get (slot, kind, &all);
-  seconds = MAX (seconds, 1);
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
-  message_put (&object, "rate", g_variant_new_double (round (lately.bytes / seconds)));
-  message_put (&object, "per_second",
-               g_variant_new_double (round (10 * measure_count (&lately) / seconds) / 10));
-  message_put (&object, "mean", g_variant_new_double (measure_mean (&lately)));
-  message_put (&object, "most", g_variant_new_double (measure_99 (&lately)));
-  message_put (&object, "errors", g_variant_new_uint64 (all.errors));
+  message_put (&object, "rate", g_variant_new_double (round (recent.bytes_per_second)));
+  message_put (&object, "per_second", g_variant_new_double (round (10 * recent.per_second) / 10));
+  message_put (&object, "mean", g_variant_new_double (recent.mean));
+  message_put (&object, "most", g_variant_new_double (recent.percentile_99));
+  message_put (&object, "errors", g_variant_new_uint64 (stats_total (stats, slot, op).errors));
   return g_variant_builder_end (&object);
 }
 
@@ -63,7 +59,7 @@ status_is_reachable (const struct dm_mirror_leg_status *leg)
 }
 
 static GVariant *
-leg_as_variant (const struct dm_mirror_leg_status *leg)
+leg_as_variant (struct stats *stats, const struct dm_mirror_leg_status *leg)
 {
   GVariantBuilder object;
 
@@ -86,21 +82,21 @@ leg_as_variant (const struct dm_mirror_leg_status *leg)
   message_put (&object, "reachable", g_variant_new_boolean (status_is_reachable (leg)));
   message_put (&object, "oldest_request", g_variant_new_uint64 (leg->oldest_request / NSEC_PER_SEC));
   message_put (&object, "faults", g_variant_new_uint64 (leg->faults));
-  message_put (&object, "reads", work_as_variant (leg->slot, MEASURED_READS));
-  message_put (&object, "writes", work_as_variant (leg->slot, MEASURED_WRITES));
-  message_put (&object, "flushes", work_as_variant (leg->slot, MEASURED_FLUSHES));
+  message_put (&object, "reads", work_as_variant (stats, leg->slot, STATS_READS));
+  message_put (&object, "writes", work_as_variant (stats, leg->slot, STATS_WRITES));
+  message_put (&object, "flushes", work_as_variant (stats, leg->slot, STATS_FLUSHES));
   return g_variant_builder_end (&object);
 }
 
 static GVariant *
-legs_as_variant (const struct dm_mirror_status *status)
+legs_as_variant (struct stats *stats, const struct dm_mirror_status *status)
 {
   GVariantBuilder array;
   unsigned int i;
 
   g_variant_builder_init (&array, G_VARIANT_TYPE ("aa{sv}"));
   for (i = 0; i < status->num_legs; i++)
-    g_variant_builder_add_value (&array, leg_as_variant (&status->legs[i]));
+    g_variant_builder_add_value (&array, leg_as_variant (stats, &status->legs[i]));
   return g_variant_builder_end (&array);
 }
 
@@ -205,6 +201,82 @@ damage_as_variant (struct dm_mirror *mirror)
   return g_variant_builder_end (&places);
 }
 
+/* SIZE is that of the volume now. */
+static GVariant *
+scrub_result_as_variant (const struct scrub_result *r, uint64_t size)
+{
+  GVariantBuilder object;
+
+  if (r->began == 0)
+    return message_null ();
+  if (r->ended != 0)
+    size = r->size;
+  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  message_put (&object, "began", message_time (r->began));
+  message_put (&object, "ended", r->ended != 0 ? message_time (r->ended) : message_null ());
+  message_put (&object, "progress",
+               g_variant_new_double (floor (1000.0 * MIN (r->done, size) / size) / 10));
+  message_put (&object, "differences", g_variant_new_uint64 (r->differences));
+  message_put (&object, "different", g_variant_new_uint64 (r->different));
+  message_put (&object, "repaired", g_variant_new_uint64 (r->repaired));
+  message_put (&object, "unread", g_variant_new_uint64 (r->unread));
+  return g_variant_builder_end (&object);
+}
+
+static GVariant *
+numbers_as_variant (uint64_t numbers)
+{
+  GVariantBuilder list;
+
+  g_variant_builder_init (&list, G_VARIANT_TYPE ("au"));
+  for (; numbers != 0; numbers &= numbers - 1)
+    g_variant_builder_add (&list, "u", __builtin_ctzll (numbers));
+  return g_variant_builder_end (&list);
+}
+
+static GVariant *
+differences_as_variant (const struct scrub_record *record)
+{
+  GVariantBuilder list, object;
+
+  g_variant_builder_init (&list, G_VARIANT_TYPE ("aa{sv}"));
+  for (const struct scrub_difference *d = record->list; d < record->list + record->n; d++) {
+    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    message_put (&object, "offset", g_variant_new_uint64 (d->offset));
+    message_put (&object, "length", g_variant_new_uint64 (d->length));
+    message_put (&object, "legs", numbers_as_variant (d->legs));
+    message_put (&object, "wrong", numbers_as_variant (d->wrong));
+    message_put (&object, "by_checksum", g_variant_new_boolean (d->by_sum));
+    message_put (&object, "repaired", g_variant_new_boolean (d->repaired));
+    g_variant_builder_add_value (&list, g_variant_builder_end (&object));
+  }
+  return g_variant_builder_end (&list);
+}
+
+GVariant *
+status_scrub_as_variant (struct volume *volume, bool findings)
+{
+  bool waiting;
+  g_autofree struct scrub_record *r = scrub_get_record (volume_scrub (volume), &waiting);
+  const uint64_t size = dm_mirror_sectors (volume_mirror (volume)) * DM_IO_SECTOR_SIZE;
+  const char *state = r->state == SCRUB_PAUSED ? "paused" :
+    r->state == SCRUB_NONE ? "none" : waiting ? "waiting" : "running";
+  GVariantBuilder object;
+
+  if (!findings && !scrub_record_has_scrub (r))
+    return message_null ();
+  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  message_put (&object, "state", g_variant_new_string (state));
+  message_put (&object, "rate_limit", g_variant_new_uint64 (r->rate));
+  message_put (&object, "repair", g_variant_new_boolean (r->repair));
+  message_put (&object, "repair_from", number_or_null (r->from));
+  message_put (&object, "now", scrub_result_as_variant (&r->now, size));
+  message_put (&object, "last", scrub_result_as_variant (&r->last, size));
+  if (findings)
+    message_put (&object, "list", differences_as_variant (r));
+  return g_variant_builder_end (&object);
+}
+
 GVariant *
 status_as_variant (struct volume *volume)
 {
@@ -219,7 +291,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "size", g_variant_new_uint64 (status.size));
   message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
   message_put (&object, "quorum", g_variant_new_uint32 (status.quorum));
-  message_put (&object, "legs", legs_as_variant (&status));
+  message_put (&object, "legs", legs_as_variant (volume_stats (volume), &status));
   message_put (&object, "in_sync", g_variant_new_uint32 (status.in_sync));
   message_put (&object, "degraded",
        g_variant_new_boolean (status.in_sync < status.num_legs));
@@ -232,7 +304,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "paused", g_variant_new_boolean (dm_mirror_is_paused (mirror)));
   message_put (&object, "log", log_as_variant (&status));
   message_put (&object, "integrity", integrity_as_variant (&status));
-  message_put (&object, "scrub", scrub_as_variant ());
+  message_put (&object, "scrub", status_scrub_as_variant (volume, false));
   message_put (&object, "health", health_as_variant (&status));
   message_put (&object, "damage", damage_as_variant (mirror));
   dm_mirror_status_clear (&status);

@@ -15,6 +15,11 @@
 /* Returns an object (a{sv}), floating. */
 extern GVariant *status_as_variant (struct volume *volume);
 
+/* The result of the method scrub; or, without FINDINGS, a part of the status, which is null if there
+ * was no scrub yet.  Floating.
+ */
+extern GVariant *status_scrub_as_variant (struct volume *volume, bool findings);
+
 /* True if the leg is used, and its device answers. */
 extern bool status_is_reachable (const struct dm_mirror_leg_status *leg);
 

@@ -112,7 +112,7 @@ report_error (const char *fmt, ...)
 }
 
 void
-log_notice (const struct notice *notice)
+log_notice (void *unused, const struct notice *notice)
 {
   if (!notice->unlogged)
     put (notice_level (notice->kind), notice, notice->message);

@@ -22,8 +22,8 @@
 extern void log_route (void);
 extern void log_unroute (void);
 
-/* Log a notice, unless it is not for the log. */
-extern void log_notice (const struct notice *notice);
+/* For a struct notice_sink: log a notice, unless it is not for the log. */
+extern void log_notice (void *unused, const struct notice *notice);
 
 /* Like nbdkit_error, which the plugin calls nowhere else.  Control characters are
  * escaped, so a name with a line feed in it does not begin another line.

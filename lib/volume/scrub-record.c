@@ -3,8 +3,6 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See scrub-record.h. */
-
 #include <config.h>
 
 #include <inttypes.h>
@@ -12,8 +10,8 @@
 
 #include <glib.h>
 
-#include "control/scrub-record.h"
 #include "dm-io.h"
+#include "volume/scrub-record.h"
 
 #define GROUP "scrub"
 

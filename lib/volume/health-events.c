@@ -3,22 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Compares the mirror's health with what it was at the last look, and reports the difference.
- *
- * Lock: watch.lock owns the rest, and is held for a whole look, so that events have the order of
- * the changes.  Only the mirror's watching threads take it.
- */
+/* Compares the mirror's health with what it was at the last check, and reports the difference. */
 
 #include <config.h>
 
-#include <pthread.h>
-
 #include "base/clock.h"
-#include "base/notice.h"
-#include "control/events.h"
-#include "control/health-events.h"
-#include "control/scrub.h"
 #include "dm-mirror/health.h"
+#include "volume/health-events.h"
 
 #define NO_EVENT NOTICE_KINDS
 
@@ -54,30 +45,34 @@ static const struct {
   [HEALTH_DAMAGE_LOST] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
 };
 
-static struct {
+struct health_events {
+  struct dm_mirror *mirror;
+  struct events *events;
+  struct notice_sink sink;
+  struct scrub *scrub;
+  /* Owns the rest.  It is held for a whole check, so that events have the order of the changes.
+   * Only the mirror's watcher takes it.
+   */
   pthread_mutex_t lock;
-  struct health last; /* problems is NULL before the first look */
+  struct health last; /* problems is NULL before the first check */
   uint64_t damage_version;
-} watch = { .lock = PTHREAD_MUTEX_INITIALIZER };
-
-static bool
-is_about_same (const struct health_problem *a, const struct health_problem *b)
-{
-  return a->leg == b->leg && a->copy == b->copy;
-}
+};
 
 static bool
 has_problem (const struct health *health, const struct health_problem *problem)
 {
-  for (unsigned int i = 0; health->problems != NULL && i < health->problems->len; i++)
-    if (health_problem (health, i)->cause == problem->cause &&
-        is_about_same (health_problem (health, i), problem))
+  for (unsigned int i = 0; health->problems != NULL && i < health->problems->len; i++) {
+    const struct health_problem *const p = health_problem (health, i);
+
+    if (p->cause == problem->cause && p->leg == problem->leg && p->copy == problem->copy)
       return true;
+  }
   return false;
 }
 
 static void
-report (enum notice_kind kind, const struct health_problem *problem, const char *message)
+report (const struct health_events *h, enum notice_kind kind, const struct health_problem *problem,
+        const char *message)
 {
   const struct notice notice = {
     .kind = kind,
@@ -87,26 +82,26 @@ report (enum notice_kind kind, const struct health_problem *problem, const char 
     .unlogged = events_of[problem->cause].reporter != HERE,
   };
 
-  notice_tell (&events_sink, &notice);
+  notice_tell (&h->sink, &notice);
 }
 
 /* Returns true if there was any. */
 static bool
-report_new (const struct health *now)
+report_new (const struct health_events *h, const struct health *now)
 {
-  const bool is_first = watch.last.problems == NULL;
+  const bool is_first = h->last.problems == NULL;
   bool any = false;
 
   for (unsigned int i = 0; i < now->problems->len; i++) {
     const struct health_problem *const problem = health_problem (now, i);
     const enum notice_kind kind = events_of[problem->cause].begins;
 
-    if (has_problem (&watch.last, problem))
+    if (has_problem (&h->last, problem))
       continue;
     any = true;
-    if (kind != NO_EVENT &&
-        (events_of[problem->cause].reporter != LIBRARY || (is_first && events_count (kind) == 0)))
-      report (kind, problem, problem->text);
+    if (kind != NO_EVENT && (events_of[problem->cause].reporter != LIBRARY ||
+                             (is_first && events_count (h->events, kind) == 0)))
+      report (h, kind, problem, problem->text);
   }
   return any;
 }
@@ -127,12 +122,13 @@ is_back (const struct dm_mirror_status *status, const struct health_problem *pro
 
 /* Returns true if there was any. */
 static bool
-report_ended (const struct dm_mirror_status *status, const struct health *now)
+report_ended (const struct health_events *h, const struct dm_mirror_status *status,
+              const struct health *now)
 {
   bool any = false;
 
-  for (unsigned int i = 0; watch.last.problems != NULL && i < watch.last.problems->len; i++) {
-    const struct health_problem *const problem = health_problem (&watch.last, i);
+  for (unsigned int i = 0; h->last.problems != NULL && i < h->last.problems->len; i++) {
+    const struct health_problem *const problem = health_problem (&h->last, i);
     const enum notice_kind kind = events_of[problem->cause].ends;
     g_autofree char *message = NULL;
 
@@ -144,13 +140,13 @@ report_ended (const struct dm_mirror_status *status, const struct health *now)
     message =
       g_strdup_printf ("%s %d (%s) can be reached again", problem->leg >= 0 ? "region" : "log copy",
                        MAX (problem->leg, problem->copy), problem->name);
-    report (kind, problem, message);
+    report (h, kind, problem, message);
   }
   return any;
 }
 
 static void
-report_change (const struct health *now)
+report_change (const struct health_events *h, const struct health *now)
 {
   g_autofree char *problems = health_describe (now, false);
   g_autofree char *message = g_strdup_printf ("health is %s%s%s", health_level_name (now->level),
@@ -162,46 +158,54 @@ report_change (const struct health *now)
     .unlogged = true,
   };
 
-  notice_tell (&events_sink, &notice);
+  notice_tell (&h->sink, &notice);
 }
 
 static void
-look (void *mirror)
+check_health (void *context)
 {
+  struct health_events *h = context;
   struct dm_mirror_status status;
   struct health now;
   bool ended;
 
-  pthread_mutex_lock (&watch.lock);
-  dm_mirror_get_status (mirror, &status);
+  pthread_mutex_lock (&h->lock);
+  dm_mirror_get_status (h->mirror, &status);
   health_assess (&status, &now);
-  ended = report_ended (&status, &now);
-  if (report_new (&now) || ended)
-    report_change (&now);
-  if (status.damage_version != watch.damage_version)
-    scrub_damage_changed ();
-  watch.damage_version = status.damage_version;
-  health_clear (&watch.last);
-  watch.last = now;
+  ended = report_ended (h, &status, &now);
+  if (report_new (h, &now) || ended)
+    report_change (h, &now);
+  if (status.damage_version != h->damage_version)
+    scrub_damage_changed (h->scrub);
+  h->damage_version = status.damage_version;
+  health_clear (&h->last);
+  h->last = now;
   dm_mirror_status_clear (&status);
-  pthread_mutex_unlock (&watch.lock);
+  pthread_mutex_unlock (&h->lock);
 }
 
-void
-health_events_start (struct dm_mirror *mirror, unsigned int timeout)
+struct health_events *
+health_events_new (struct dm_mirror *mirror, struct events *events, struct scrub *scrub,
+                   unsigned int timeout)
 {
-  const struct dm_mirror_watcher watcher = {
-    .look = look,
-    .context = mirror,
-    .timeout = timeout * NSEC_PER_SEC,
+  struct health_events *h = g_new (struct health_events, 1);
+  const struct dm_mirror_watcher watcher = { .look = check_health,
+                                             .context = h,
+                                             .timeout = timeout * NSEC_PER_SEC };
+
+  *h = (struct health_events){
+    .mirror = mirror, .events = events, .sink = events_sink (events), .scrub = scrub
   };
-
+  pthread_mutex_init (&h->lock, NULL);
   dm_mirror_set_watcher (mirror, &watcher);
-  look (mirror);
+  check_health (h);
+  return h;
 }
 
 void
-health_events_end (void)
+health_events_free (struct health_events *h)
 {
-  health_clear (&watch.last);
+  health_clear (&h->last);
+  pthread_mutex_destroy (&h->lock);
+  g_free (h);
 }

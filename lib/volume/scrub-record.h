@@ -6,8 +6,8 @@
 /* What is kept of the scrub over a restart, and its text: a key file.  No function here does I/O.
  */
 
-#ifndef DMIO_SCRUB_RECORD_H
-#define DMIO_SCRUB_RECORD_H
+#ifndef DMIO_VOLUME_SCRUB_RECORD_H
+#define DMIO_VOLUME_SCRUB_RECORD_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -53,6 +53,13 @@ struct scrub_record {
   struct damage_list damage; /* of the mirror */
 };
 
+/* Is there, or was there, a scrub? */
+static inline bool
+scrub_record_has_scrub (const struct scrub_record *record)
+{
+  return record->now.began != 0 || record->last.began != 0;
+}
+
 /* Returns the text for the mirror with this UUID, to be freed with g_free. */
 extern char *scrub_record_compose (const struct scrub_record *record, const char *uuid,
                                    size_t *length);
@@ -63,4 +70,4 @@ extern char *scrub_record_compose (const struct scrub_record *record, const char
 extern bool scrub_record_parse (const char *text, size_t length, const char *uuid, uint64_t sectors,
                                 struct scrub_record *record);
 
-#endif /* DMIO_SCRUB_RECORD_H */
+#endif /* DMIO_VOLUME_SCRUB_RECORD_H */

@@ -1,0 +1,138 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "volume/beside.h"
+#include "volume/scrub-file.h"
+
+struct scrub_files {
+  struct dm_log *log;
+  const struct volume_owner *owner;
+  GPtrArray *paths; /* where the record was read from, or written to last */
+  bool warned;      /* that one could not be written */
+};
+
+static GPtrArray *
+find_paths (struct dm_log *log)
+{
+  GPtrArray *paths = g_ptr_array_new_with_free_func (g_free);
+  struct dm_log_copy_status copy;
+
+  for (unsigned int i = 0; log != NULL && dm_log_get_copy (log, i, &copy); i++) {
+    char *path = beside_copy_path (copy.place, ".dmscrub");
+
+    if (path != NULL)
+      g_ptr_array_add (paths, path);
+  }
+  return paths;
+}
+
+/* Read the whole file into TEXT, of SCRUB_RECORD_MAX bytes.  Returns NULL, or why that fails. */
+static const char *
+read_text (int fd, char *text, size_t *length)
+{
+  struct stat st;
+  ssize_t n;
+
+  if (fd == -1 || fstat (fd, &st) == -1)
+    return g_strerror (errno);
+  if (!S_ISREG (st.st_mode))
+    return "it is not a regular file";
+  if (st.st_size > SCRUB_RECORD_MAX)
+    return "it has more than 1 MiB";
+  while ((n = read (fd, text + *length, SCRUB_RECORD_MAX - *length)) > 0)
+    *length += n;
+  return n == -1 ? g_strerror (errno) : NULL;
+}
+
+/* Take the contents of a file, unless it is of another mirror, or not newer than RECORD. */
+static void
+load (const struct scrub_files *files, const char *path, struct scrub_record *record)
+{
+  const int fd = open (path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+  size_t length = 0;
+
+  if (fd == -1 && errno == ENOENT)
+    return;
+  struct scrub_record *found = g_new (struct scrub_record, 1);
+  char *text = g_malloc (SCRUB_RECORD_MAX);
+  const char *why = read_text (fd, text, &length);
+
+  if (fd != -1)
+    close (fd);
+  if (why != NULL)
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING, "scrub file %s is ignored: %s; move it away",
+            path, why);
+  else if (scrub_record_parse (text, length, dm_log_uuid (files->log), dm_log_volume (files->log),
+                               found) &&
+           found->date > record->date)
+    *record = *found;
+  g_free (text);
+  g_free (found);
+}
+
+struct scrub_files *
+scrub_files_open (struct dm_log *log, const struct volume_owner *owner, struct scrub_record *record)
+{
+  struct scrub_files *files = g_new (struct scrub_files, 1);
+
+  *files = (struct scrub_files){ .log = log, .owner = owner, .paths = find_paths (log) };
+  for (guint i = 0; i < files->paths->len; i++)
+    load (files, files->paths->pdata[i], record);
+  return files;
+}
+
+void
+scrub_files_free (struct scrub_files *files)
+{
+  g_ptr_array_unref (files->paths);
+  g_free (files);
+}
+
+/* True if what is there cannot be a scrub file.  The start has said so, and it is left alone. */
+static bool
+is_foreign (const char *path)
+{
+  struct stat st;
+
+  return stat (path, &st) == 0 && (!S_ISREG (st.st_mode) || st.st_size > SCRUB_RECORD_MAX);
+}
+
+static void
+write_one (struct scrub_files *files, const char *path, const struct scrub_record *record)
+{
+  const int flags = G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE;
+  g_autofree char *text = scrub_record_compose (record, dm_log_uuid (files->log), NULL);
+  g_autoptr (GError) error = NULL;
+
+  /* NOLINTNEXTLINE(*.EnumCastOutOfRange): these are flags */
+  if (is_foreign (path) || g_file_set_contents_full (path, text, -1, flags, 0600, &error) ||
+      files->warned)
+    return;
+  remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
+          "what scrub finds cannot be kept there, and is lost when the server ends: %s",
+          error->message);
+  files->warned = true;
+}
+
+void
+scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
+{
+  g_autoptr (GPtrArray) old = files->paths;
+
+  files->paths = find_paths (files->log);
+  for (guint i = 0; i < files->paths->len; i++)
+    write_one (files, files->paths->pdata[i], record);
+  for (guint i = 0; i < old->len; i++)
+    if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
+        !is_foreign (old->pdata[i]))
+      unlink (old->pdata[i]);
+}
