@@ -95,6 +95,7 @@ unit_tests = \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-value \
+	unit/test-volume-objects \
 	unit/test-zeroes
 
 # Tests of the plugin, with real servers and clients.
@@ -497,6 +498,8 @@ unit_test_identity_SOURCES = \
 	lib/test-files.h
 unit_test_identity_LDADD = $(spec_libs)
 unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) fstat statx)
+unit_test_volume_objects_LDADD = $(spec_libs)
+unit_test_volume_objects_LDFLAGS = $(AM_LDFLAGS) $(call wrap,g_file_set_contents_full)
 
 unit_test_mirror_move_LDFLAGS = $(AM_LDFLAGS) $(call wrap,dm_log_begin)
 
