@@ -44,23 +44,32 @@ may_go (const struct dm_log *log, unsigned long copy)
   return needed & copy && (log->dead || needed == copy) ? -EBUSY : 0;
 }
 
-static void
+/* False if the copy may still have a superblock. */
+static bool
 erase (struct dm_log *log, struct log_writer *writer, unsigned long copy)
 {
   const struct log_copy *c = &log->copies[__builtin_ctzl (copy)];
 
-  if (!bdev_is_released (c->region.bdev) && !log_erase (log, writer, copy))
-    g_warning ("log copy %s: it is removed, but cannot be erased", c->name);
+  if (bdev_is_released (c->region.bdev))
+    return false;
+  if (log_erase (log, writer, copy))
+    return true;
+  g_warning ("log copy %s: it is removed, but cannot be erased", c->name);
+  return false;
 }
 
-/* Locked, but for the I/O.  Free the slot, and have the other copies forget the place. */
+/* Locked, but for the I/O.  Free the slot, and have the other copies forget the place.  Unless the copy is
+ * ERASED, its epoch has to stay in the history, whatever the next copy with its number hears.
+ */
 static void
-forget (struct dm_log *log, const struct log_writer *writer, unsigned int i)
+forget (struct dm_log *log, const struct log_writer *writer, unsigned int i, bool erased)
 {
   struct log_copy *copy = &log->copies[i];
   unsigned long others;
 
   log_wait_to_lead (log);
+  if (!erased)
+    log->may_have_heard = log->may_have_heard_last = ~UINT64_C (0);
   log->late_until = MAX (log->late_until,
                          MAX (copy->doubt_until,
                               __atomic_load_n (&copy->region.bdev->late_until, __ATOMIC_ACQUIRE)));
@@ -84,6 +93,7 @@ dm_log_remove_copy (struct dm_log *log, const struct block_device *bdev,
 {
   struct log_writer writer = { 0 };
   unsigned long copy, used;
+  bool erased;
   int r;
 
   pthread_mutex_lock (&log->lock);
@@ -109,12 +119,11 @@ dm_log_remove_copy (struct dm_log *log, const struct block_device *bdev,
   pthread_mutex_unlock (&log->lock);
   if (r == 0 && detach != NULL && !detach (context))
     r = -ECANCELED;
-  if (r == 0)
-    erase (log, &writer, copy);
+  erased = r == 0 && erase (log, &writer, copy);
   pthread_mutex_lock (&log->lock);
   if (r == 0) {
     log_await_hanging (log, copy); /* dm_log_leave_out may have come during the erasure */
-    forget (log, &writer, __builtin_ctzl (copy));
+    forget (log, &writer, __builtin_ctzl (copy), erased);
   }
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);

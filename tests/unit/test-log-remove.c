@@ -402,6 +402,25 @@ test_look (void)
   logs_close (&other);
 }
 
+/* A copy that could not be erased is still known to be old when another has had its number. */
+static void
+test_not_erased (void)
+{
+  struct logs f;
+
+  make_two (&f);
+  chunk_write (f.log, 7);
+  copy_fail (&f, 1, MOCK_WRITE);
+  g_assert_cmpint (remove_copy (&f, 1), ==, 0);
+  copy_mend (&f, 1);
+  g_assert_true (add (&f, 2));
+  g_assert_cmpint (remove_copy (&f, 0), ==, 0);
+  logs_load (&f, 2 | 4);
+  g_assert_true (chunk_is_dirty (f.log, 7));
+  log_lines_clear ();
+  logs_close (&f);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -412,6 +431,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/log-remove/unnoticed/remove", NULL, test_unnoticed);
   g_test_add_data_func ("/log-remove/unnoticed/release", "", test_unnoticed);
   g_test_add_func ("/log-remove/all-fail", test_all_fail);
+  g_test_add_func ("/log-remove/not-erased", test_not_erased);
   g_test_add_func ("/log-remove/late", test_late);
   g_test_add_func ("/log-remove/released", test_released);
   g_test_add_func ("/log-remove/refused", test_refused);
