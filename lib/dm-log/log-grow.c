@@ -85,18 +85,21 @@ forget_map (const struct dm_log *log, struct log_map *map, uint64_t first)
 }
 
 /* Locked.  The files of legs in use have become larger, and so have a new time: that is no change by others
- * (S4).
+ * (S4).  A start believes that only while a chunk is dirty, and the volume may have got no new one.
  */
 static void
 excuse_changes (struct dm_log *log, const struct bdev_stamp *stamps)
 {
   unsigned long legs = log_all_legs (log) & ~log->absent;
+  const uint64_t last = log->g.chunks - 1;
   struct bdev_stamp *known;
 
   for (; legs != 0; legs &= legs - 1) {
     known = &log->legs[__builtin_ctzl (legs)].info.stamp;
-    if (stamps[__builtin_ctzl (legs)].valid)
-      known->size = stamps[__builtin_ctzl (legs)].size;
+    if (!stamps[__builtin_ctzl (legs)].valid || known->size == stamps[__builtin_ctzl (legs)].size)
+      continue;
+    known->size = stamps[__builtin_ctzl (legs)].size;
+    set_new (log, last / 64, log_bits (last, last + 1));
   }
   log_extend_lease (log, clock_date ());
 }

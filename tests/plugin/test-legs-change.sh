@@ -205,6 +205,15 @@ wait_in_sync
 stop_server
 cmp a.img b.img
 
+# One region is larger, so the volume is not.  That is no change by others, also after a crash.
+start_mirror a.img b.img
+truncate -s 9M a.img
+! dmioctl grow || die "grown"
+again a.img b.img
+[ "$(legs)" = '0 - a.img in sync;1 - b.img in sync' ]
+not_logged 'changed while it was not served'
+stop_server
+
 # An NBD server tells its new size only to new connections.
 truncate -s 2M r.img
 truncate -s 2M s.img
