@@ -84,7 +84,7 @@ write_one (struct dm_log *log, const struct log_copy *copy,
     .count = LOG_BLOCK_SECTORS,
   };
   const struct dm_io_request request = {
-    .op = DM_IO_WRITE,
+    .op = DM_IO_WRITE, .flags = DM_IO_FUA,
     .mem = { .type = DM_IO_VM, .length = LOG_BLOCK, .ptr.vm = block },
   };
   const char *place = place_of (log, number);

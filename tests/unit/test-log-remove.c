@@ -421,12 +421,31 @@ test_not_erased (void)
   logs_close (&f);
 }
 
+/* A start may find only the new copy, and the others by its places, also after a power cut. */
+static void
+test_places_durable (void)
+{
+  for (unsigned int seed = 0; seed < 16; seed++) {
+    g_autofree char *missing = NULL;
+    struct logs f;
+
+    make_two (&f);
+    g_assert_true (add (&f, 2));
+    mock_power_cut (f.where[2].bdev, seed);
+    logs_load (&f, 4);
+    missing = dm_log_missing_copies (f.log);
+    g_assert_cmpstr (missing, ==, "/a, /b");
+    logs_close (&f);
+  }
+}
+
 int
 main (int argc, char *argv[])
 {
   test_init (&argc, &argv);
   log_lines_keep ();
   g_test_add_func ("/log-remove/add", test_add);
+  g_test_add_func ("/log-remove/places-durable", test_places_durable);
   g_test_add_func ("/log-remove/remove", test_remove);
   g_test_add_data_func ("/log-remove/unnoticed/remove", NULL, test_unnoticed);
   g_test_add_data_func ("/log-remove/unnoticed/release", "", test_unnoticed);
