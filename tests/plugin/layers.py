@@ -156,7 +156,7 @@ def check_symbol(path, symbol):
             yield f"{path}: calls {symbol.name}, but lib/ does not know nbdkit"
         if forbidden and forbidden.fullmatch(symbol.name):
             yield f"{path}: uses {symbol.name}, but must neither print nor exit"
-    elif symbol.name.startswith("nbd_") and symbol.kind.isupper():
+    elif re.fullmatch(r"nbd_\w+", symbol.name) and symbol.kind.isupper():
         yield f"{path}: {symbol.name} may become a name of libnbd"
     elif forbidden and WRITABLE.match(symbol.section) and not OF_COMPILER.match(symbol.name):
         yield f"{path}: {symbol.name} is writable global data"

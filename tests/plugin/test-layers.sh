@@ -32,6 +32,7 @@ make_tree ()
 {
   rm -rf tree sound
   add lib/base/low.c 'int calls; void low (void) { calls++; }'
+  add lib/base/nbd-file.c 'int only_the_name_of_the_file_has_nbd;'
   add lib/volume/a-own.h 'void own (void);'
   add lib/volume/a.h '#include "volume/a-own.h"'
   add lib/volume/a.c 'void more (void); void a (void) { more (); }'
@@ -56,7 +57,7 @@ refused ()
   done
 }
 
-for options in -O0 '-O2 -flto'; do
+for options in -O0 '-O2 -g -flto'; do
   read -r -a flags <<< "$options"
   make_tree
   refused lib/volume/b.c 'void a (void); void back (void) { a (); }' 'a circle of calls' \
