@@ -137,30 +137,32 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-io.c \
 	dm-sum/sum-private.h \
 	dm-sum/sum-start.c \
-	dm-mirror/mirror.c \
+	dm-mirror/compare.c \
+	dm-mirror/compare.h \
 	dm-mirror/dm-mirror.h \
 	dm-mirror/health.c \
 	dm-mirror/health.h \
+	dm-mirror/jobs.h \
+	dm-mirror/leg-io.c \
+	dm-mirror/leg-io.h \
+	dm-mirror/members.c \
+	dm-mirror/members.h \
 	dm-mirror/mirror-add.c \
 	dm-mirror/mirror-assemble.c \
 	dm-mirror/mirror-check.c \
 	dm-mirror/mirror-close.c \
 	dm-mirror/mirror-copiers.c \
-	dm-mirror/mirror-copy.c \
 	dm-mirror/mirror-custodian.c \
 	dm-mirror/mirror-damage.c \
 	dm-mirror/mirror-damage.h \
-	dm-mirror/mirror-integrity.h \
 	dm-mirror/mirror-doubt.c \
 	dm-mirror/mirror-failure.c \
 	dm-mirror/mirror-grow.c \
 	dm-mirror/mirror-idle.c \
 	dm-mirror/mirror-keeper.c \
 	dm-mirror/mirror-legs.c \
-	dm-mirror/mirror-mend.c \
 	dm-mirror/mirror-move.c \
 	dm-mirror/mirror-partial.c \
-	dm-mirror/mirror-read.c \
 	dm-mirror/mirror-reconcile.c \
 	dm-mirror/mirror-recovery.c \
 	dm-mirror/mirror-remove.c \
@@ -170,18 +172,22 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/mirror-sets.c \
 	dm-mirror/mirror-status.c \
 	dm-mirror/mirror-summer.c \
-	dm-mirror/mirror-sums.c \
-	dm-mirror/mirror-survey.c \
 	dm-mirror/mirror-threads.c \
 	dm-mirror/mirror-types.h \
-	dm-mirror/mirror-verify.c \
 	dm-mirror/mirror-work.c \
-	dm-mirror/mirror-write.c \
+	dm-mirror/mirror.c \
 	dm-mirror/mirror.h \
+	dm-mirror/parts.h \
 	dm-mirror/range-lock.c \
 	dm-mirror/range-lock.h \
 	dm-mirror/read-balance.c \
-	dm-mirror/read-balance.h
+	dm-mirror/read-balance.h \
+	dm-mirror/read.c \
+	dm-mirror/reconcile.h \
+	dm-mirror/repair.c \
+	dm-mirror/repair.h \
+	dm-mirror/resync.h \
+	dm-mirror/write.c
 libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 
 # What the leg server needs, too.  It can do without libblkid and libudev.

@@ -23,6 +23,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror.h"
 
 /* How long dm_mirror_fail waits for requests under way. */
@@ -99,7 +100,7 @@ try_to_close (struct dm_mirror *m, unsigned int leg)
   bool released = !may_return || dm_log_release (m->log, leg, &kept);
   bool sums_closed = m->sums == NULL || dm_sum_close_unused (m->sums);
 
-  if (!released || mirror_is_leg_busy (m, leg))
+  if (!released || leg_io_is_busy (m, leg))
     return soon;
   if (may_return && bdev_is_locked_out (l->region.bdev))
     return are_sidecars_held (m, leg) ? all_held : leg_held;
@@ -124,7 +125,7 @@ close_leg (struct dm_mirror *m, unsigned int leg)
   pthread_mutex_lock (&m->state_lock);
   m->legs[leg].why_open = why;
   pthread_mutex_unlock (&m->state_lock);
-  return why != soon && !mirror_is_leg_busy (m, leg);
+  return why != soon && !leg_io_is_busy (m, leg);
 }
 
 bool
@@ -156,7 +157,7 @@ dm_mirror_is_closed (struct dm_mirror *m, unsigned int leg)
   const struct block_device *bdev = m->legs[leg].region.bdev;
 
   return bdev == NULL ||
-    (bdev_is_released (bdev) && !mirror_is_leg_busy (m, leg) &&
+    (bdev_is_released (bdev) && !leg_io_is_busy (m, leg) &&
      clock_now () >= __atomic_load_n (&bdev->late_until, __ATOMIC_ACQUIRE));
 }
 

@@ -24,6 +24,8 @@
 
 #include <glib.h>
 
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/repair.h"
 #include "dm-mirror/mirror.h"
 
 /* How much one copier takes at once: so many bytes, or this part of the volume if that is more.  Otherwise the holes of
@@ -142,9 +144,9 @@ is_wanted (struct dm_mirror *m, bool busy)
   return m->work.busy == (busy ? 1 : 0) || !mirror_clients_active (m);
 }
 
-enum finding { NOTHING, ITEM, END_OF_PASS };
+enum found { NOTHING, ITEM, END_OF_PASS };
 
-static enum finding
+static enum found
 find_work (struct dm_mirror *m, struct mirror_item *item)
 {
   if (!begin_pass (m))
@@ -170,7 +172,7 @@ begin_batch (struct copier *c)
 
   b->begun = clock_now ();
   b->sources = 0;
-  b->copied_before = __atomic_load_n (&m->copied, __ATOMIC_RELAXED);
+  b->copied_before = leg_io_copied (m);
   pthread_mutex_lock (&m->state_lock);
   for (i = 0; i < m->num_legs; i++)
     b->recoveries[i] = m->legs[i].recoveries;
@@ -235,7 +237,7 @@ end_batch (struct copier *c)
    * has lost its connection no source is flushed, as it may be back soon; then nothing is
    * recorded, and all of the batch is copied again.
    */
-  flushed = mirror_flush_legs (m, written_legs (c) | (offline ? 0 : sources)) == 0 ||
+  flushed = leg_io_flush (m, written_legs (c) | (offline ? 0 : sources)) == 0 ||
     mirror_cannot_flush (m);
   /* Dropped legs must be durably out of sync before a chunk counts as reconciled: else one of
    * them could be the source after a crash.
@@ -255,7 +257,7 @@ is_full (const struct copier *c)
   const struct batch *b = &c->batch;
 
   return b->n == BATCH_ITEMS || clock_now () - b->begun >= BATCH_NSEC ||
-    __atomic_load_n (&c->mirror->copied, __ATOMIC_RELAXED) -
+    leg_io_copied (c->mirror) -
     b->copied_before >= BATCH_BYTES;
 }
 
@@ -360,7 +362,7 @@ static void
 copy_in_steps (struct copier *c, const struct mirror_item *item)
 {
   struct dm_mirror *m = c->mirror;
-  uint64_t most = MAX (MIRROR_PIECE / dm_log_chunk (m->log), 1);
+  uint64_t most = MAX (REPAIR_PIECE / dm_log_chunk (m->log), 1);
   uint64_t least = MAX (ITEM_BYTES / DM_IO_SECTOR_SIZE / dm_log_chunk (m->log), 1);
   struct mirror_item step = *item;
 
@@ -462,7 +464,7 @@ run_copier (struct copier *c)
   struct mirror_work *w = &c->mirror->work;
   struct mirror_item item;
   bool busy = false;
-  enum finding found;
+  enum found found;
 
   pthread_mutex_lock (&w->lock);
   while (!w->stop) {
@@ -492,7 +494,7 @@ mirror_copier (void *mirror)
   struct copier *c = g_new0 (struct copier, 1);
 
   c->mirror = mirror;
-  c->buffer = g_malloc (MIRROR_PIECE * DM_IO_SECTOR_SIZE);
+  c->buffer = g_malloc (REPAIR_PIECE * DM_IO_SECTOR_SIZE);
   run_copier (c);
   g_free (c->buffer);
   g_free (c);

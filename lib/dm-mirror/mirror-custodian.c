@@ -14,7 +14,8 @@
 
 #include <glib.h>
 
-#include "dm-mirror/mirror-integrity.h"
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 /* The delay between two rounds; and in every how many rounds failed copies of the log are
@@ -108,7 +109,7 @@ clean (struct dm_mirror *m, bool thorough)
    * the leg was revived in an outage.  mirror_stamp has taken state_lock since the flush, so
    * unflushed has all such legs.
    */
-  if (mirror_flush_legs (m, legs) < 0 || !mirror_stamp (m) || mirror_unflushed (m) != 0)
+  if (leg_io_flush (m, legs) < 0 || !mirror_stamp (m) || mirror_unflushed (m) != 0)
     return;
   if (m->sums == NULL)
     dm_log_clean_end (m->log);
@@ -125,7 +126,7 @@ mirror_clean (struct dm_mirror *m)
 static void
 measure_rate (struct dm_mirror *m, uint64_t *before)
 {
-  uint64_t copied = __atomic_load_n (&m->copied, __ATOMIC_RELAXED);
+  uint64_t copied = leg_io_copied (m);
 
   __atomic_store_n (&m->rate, (copied - *before) * NSEC_PER_SEC /
                     CUSTODIAN_NSEC, __ATOMIC_RELAXED);

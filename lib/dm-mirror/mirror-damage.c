@@ -12,9 +12,8 @@
 
 #include <glib.h>
 
+#include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
-#include "dm-mirror/mirror-integrity.h"
-#include "dm-mirror/mirror.h"
 
 struct mirror_damage {
   pthread_mutex_t lock; /* owns the rest */
@@ -22,6 +21,7 @@ struct mirror_damage {
   uint64_t version;     /* atomic to read: how often the list has changed since the start */
   uint64_t recorded;    /* atomic to read: the version that the log has */
   uint64_t shrunk;      /* the last version in which something has left the list */
+  uint64_t hits;        /* atomic: see mirror_damage_count_hit */
   struct damage_list list;
 };
 
@@ -51,19 +51,19 @@ mirror_damage_fini (struct dm_mirror *m)
 static bool
 is_empty (const struct dm_mirror *m)
 {
-  return m->damage == NULL || !__atomic_load_n (&m->damage->any, __ATOMIC_ACQUIRE);
+  return m->damage == NULL || !LOAD (m->damage->any);
 }
 
 /* Called with the lock.  Returns the new version. */
 static uint64_t
 note_change (struct mirror_damage *damage)
 {
-  __atomic_store_n (&damage->any, damage->list.n > 0, __ATOMIC_RELEASE);
+  STORE (damage->any, damage->list.n > 0);
   return __atomic_add_fetch (&damage->version, 1, __ATOMIC_RELEASE);
 }
 
-static void
-add (struct dm_mirror *m, enum damage_kind kind, sector_t sector, sector_t count)
+void
+mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, sector_t sector, sector_t count)
 {
   const struct damage_range range = { sector, count, kind, true };
 
@@ -76,8 +76,8 @@ add (struct dm_mirror *m, enum damage_kind kind, sector_t sector, sector_t count
   dm_mirror_rouse (m);
 }
 
-static void
-take_out (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t count)
+void
+mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t count)
 {
   if (is_empty (m))
     return;
@@ -89,54 +89,9 @@ take_out (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t cou
 }
 
 void
-mirror_damage_unreadable (struct dm_mirror *m, sector_t sector, sector_t count)
+mirror_damage_count_hit (struct dm_mirror *m)
 {
-  add (m, DAMAGE_UNREADABLE, sector, count);
-}
-
-/* LEGS have the same, right data.  A difference may be on another, and come back with it. */
-static void
-found_right (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
-{
-  take_out (m, (mirror_all_legs (m) & ~legs) == 0 ? DAMAGE_ANY : DAMAGE_FAILS_READS, sector, count);
-}
-
-void
-mirror_damage_written (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  take_out (m, DAMAGE_ANY, sector, count);
-}
-
-/* Of a finding that is not repaired.  DAMAGE_NONE if it shows none, or nothing: a leg that is away
- * or hangs may have the block.
- */
-static enum damage_kind
-kind_of (const struct mirror_survey *s, const struct mirror_finding *f)
-{
-  switch (f->verdict) {
-  case MIRROR_LOST:
-    return DAMAGE_LOST;
-  case MIRROR_UNPROVED:
-  case MIRROR_UNREAD:
-    if (s->away != 0 || !s->bad_sector)
-      return DAMAGE_NONE;
-    return f->wrong != 0 ? DAMAGE_LOST : DAMAGE_UNREADABLE;
-  case MIRROR_UNDECIDED:
-    return DAMAGE_UNDECIDED;
-  default:
-    return f->wrong != 0 ? DAMAGE_REPAIRABLE : DAMAGE_NONE;
-  }
-}
-
-void
-mirror_damage_note (const struct mirror_survey *s, const struct mirror_finding *f, bool repaired)
-{
-  const enum damage_kind kind = repaired ? DAMAGE_NONE : kind_of (s, f);
-
-  if (kind != DAMAGE_NONE)
-    add (s->mirror, kind, f->sector, f->count);
-  else if (f->verdict != MIRROR_UNPROVED && f->verdict != MIRROR_UNREAD)
-    found_right (s->mirror, s->legs & ~s->away & (repaired ? ~0UL : ~s->bad), f->sector, f->count);
+  __atomic_add_fetch (&m->damage->hits, 1, __ATOMIC_RELAXED);
 }
 
 bool
@@ -151,16 +106,6 @@ mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count, unsign
   any = damage_find (&m->damage->list, sector, count, kinds, found);
   pthread_mutex_unlock (&m->damage->lock);
   return any;
-}
-
-void
-mirror_damage_copying (const struct mirror_survey *s, const struct mirror_finding *f)
-{
-  const bool has_one_voice =
-    f->verdict == MIRROR_AGREED && COUNT (s->legs & ~s->away & ~s->bad) == 1;
-
-  if (f->listed == DAMAGE_REPAIRABLE && (f->verdict == MIRROR_UNDECIDED || has_one_voice))
-    add (s->mirror, DAMAGE_UNDECIDED, f->sector, f->count);
 }
 
 /* Like mirror_damage_find, but only for ranges that are exact. */
@@ -221,10 +166,10 @@ flush_cures (struct dm_mirror *m)
   unsigned long legs;
 
   do {
-    legs = mirror_used (m);
-    if (mirror_flush_legs (m, legs) == 0)
+    legs = members_written (m);
+    if (leg_io_flush (m, legs) == 0)
       return true;
-  } while (mirror_used (m) != legs);
+  } while (members_written (m) != legs);
   return false;
 }
 
@@ -240,8 +185,7 @@ mirror_damage_record (struct dm_mirror *m)
   uint64_t version;
   bool shrunk;
 
-  if (damage == NULL || __atomic_load_n (&damage->version, __ATOMIC_ACQUIRE) ==
-                          __atomic_load_n (&damage->recorded, __ATOMIC_ACQUIRE))
+  if (damage == NULL || LOAD (damage->version) == LOAD (damage->recorded))
     return true;
   pthread_mutex_lock (&damage->lock);
   version = damage->version;
@@ -252,7 +196,7 @@ mirror_damage_record (struct dm_mirror *m)
   if ((shrunk && !flush_cures (m)) || dm_log_set_damage (m->log, &summary, version) < 0)
     return !shrunk;
   pthread_mutex_lock (&damage->lock);
-  __atomic_store_n (&damage->recorded, MAX (damage->recorded, version), __ATOMIC_RELEASE);
+  STORE (damage->recorded, MAX (damage->recorded, version));
   pthread_mutex_unlock (&damage->lock);
   return true;
 }
@@ -266,6 +210,7 @@ mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
     return;
   pthread_mutex_lock (&damage->lock);
   status->damage_version = damage->version;
+  status->lost = LOAD (damage->hits);
   status->damaged_exactly = true;
   for (unsigned int i = 0; i < damage->list.n; i++) {
     const struct damage_range *const range = &damage->list.ranges[i];

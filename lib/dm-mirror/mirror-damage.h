@@ -7,28 +7,32 @@
  *
  * Whoever changes the list has the range locked, so a finding and a write of the same block have
  * an order.  Without a log nothing is listed.  These functions can be called by many threads, and
- * do not wait.  Those that the mirror's start and end need are in mirror.h.
+ * do not wait, except for mirror_damage_record.
  */
 
 #ifndef DMIO_MIRROR_DAMAGE_H
 #define DMIO_MIRROR_DAMAGE_H
 
-#include "dm-mirror/mirror-integrity.h"
+#include "dm-mirror/parts.h"
 
-/* A survey has made a finding where the legs should be alike.  REPAIRED: the legs that were wrong
- * have been written again.
+/* Begin with the list that the log has recorded, if there is one. */
+extern void mirror_damage_init (struct dm_mirror *m);
+extern void mirror_damage_fini (struct dm_mirror *m);
+
+/* KINDS is a set, such as DAMAGE_ANY. */
+extern void mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, sector_t sector,
+                               sector_t count);
+extern void mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector,
+                                  sector_t count);
+/* A block was needed that has its checksum on no leg. */
+extern void mirror_damage_count_hit (struct dm_mirror *m);
+/* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
+extern void mirror_damage_follow_sums (struct dm_mirror *m);
+
+/* Have the log record the list, if that has changed.  Called with no lock.  False if the log still
+ * has damage that has left the list.
  */
-extern void mirror_damage_note (const struct mirror_survey *s, const struct mirror_finding *f,
-                                bool repaired);
-
-/* The data of a finding is about to be copied.  If that may be wrong, the copy must not vote. */
-extern void mirror_damage_copying (const struct mirror_survey *s, const struct mirror_finding *f);
-
-/* No leg in sync can read these sectors. */
-extern void mirror_damage_unreadable (struct dm_mirror *m, sector_t sector, sector_t count);
-
-/* A client has written these sectors. */
-extern void mirror_damage_written (struct dm_mirror *m, sector_t sector, sector_t count);
+extern bool mirror_damage_record (struct dm_mirror *m);
 
 /* Like damage_find.  Takes no lock if the list is empty. */
 extern bool mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count,

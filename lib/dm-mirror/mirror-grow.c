@@ -58,10 +58,10 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   if (m->sums == NULL)
     return grow (m, volume, sectors);
   dm_sum_grow (m->sums, volume);
-  range_lock (&m->ranges, &range, last, DM_SUM_SECTORS);
+  range_lock (m->ranges, &range, last, DM_SUM_SECTORS);
   if (last < before && volume > before)
     dm_sum_set (m->sums, DM_SUM_NO_TICKET, last / DM_SUM_SECTORS, 1, &unknown);
   r = grow (m, volume, sectors);
-  range_unlock (&m->ranges, &range);
+  range_unlock (m->ranges, &range);
   return r;
 }

@@ -14,6 +14,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror.h"
 
 /* Called with state_lock.  False with a message in *ERROR if the leg is in use, or writes to its old
@@ -33,7 +34,7 @@ may_move (struct dm_mirror *m, unsigned int leg, char **error)
     mirror_refuse (error, "region %u (%s) takes the place of another, or another takes its place: "
                    "wait until that is done, or end it with 'dmioctl replace --cancel'", l->number,
                    l->name);
-  else if (m->in_doubt & 1UL << leg || mirror_is_leg_busy (m, leg))
+  else if (m->in_doubt & 1UL << leg || leg_io_is_busy (m, leg))
     mirror_refuse (error, "region %u (%s): writes may still reach its old place; try again when the "
                    "timeout= of the server is over", l->number, l->name);
   return *error == NULL;

@@ -62,7 +62,7 @@ mirror_is_right (struct dm_mirror *m, const struct mirror_reading *r,
 
   if (r->in_sync & bit)
     return mirror_in_sync (m) & bit;
-  range_wait (&m->ranges, r->sector, r->count);
+  range_wait (m->ranges, r->sector, r->count);
   return mirror_in_sync_for (m, r->sector, r->count) & bit &&
     !mirror_may_read_again (m, r);
 }

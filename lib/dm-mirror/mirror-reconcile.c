@@ -16,12 +16,15 @@
 
 #include <glib.h>
 
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/repair.h"
 #include "dm-mirror/mirror.h"
+#include "dm-mirror/reconcile.h"
 
 static int
 flush_reconciled (struct dm_mirror *m, unsigned long legs)
 {
-  return mirror_flush_legs (m, legs) == 0 || mirror_cannot_flush (m) ? 0 : -EIO;
+  return leg_io_flush (m, legs) == 0 || mirror_cannot_flush (m) ? 0 : -EIO;
 }
 
 /* If this fails and a leg has left in_sync meanwhile, it is tried again with the others.
@@ -32,7 +35,7 @@ reconcile_item (struct dm_mirror *m, struct mirror_item *item)
 {
   unsigned int differs = dm_log_differs (m->log, item->first);
   g_autofree unsigned char *buffer =
-    g_try_malloc (MIRROR_PIECE * DM_IO_SECTOR_SIZE);
+    g_try_malloc (REPAIR_PIECE * DM_IO_SECTOR_SIZE);
   unsigned long legs;
   int r;
 
@@ -79,12 +82,12 @@ reconcile_range (struct dm_mirror *m, sector_t sector, sector_t count, void *buf
   int r = 0;
 
   for (; r == 0 && sector < end; sector += count) {
-    count = MIN (MIRROR_PIECE, end - sector);
+    count = MIN (REPAIR_PIECE, end - sector);
     r = mirror_make_alike (m, sector, count, buffer);
   }
   if (r == 0)
     return flush_reconciled (m, mirror_in_sync (m));
-  return r == -EIO ? mirror_do_without (m) : r;
+  return r == -EIO ? repair_distrust_last (m) : r;
 }
 
 /* The log does not record this, since the rest of the chunk has yet to be reconciled. */
@@ -92,7 +95,7 @@ int
 mirror_reconcile_part (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   g_autofree unsigned char *buffer =
-    g_try_malloc (MIN (count, MIRROR_PIECE) * DM_IO_SECTOR_SIZE);
+    g_try_malloc (MIN (count, REPAIR_PIECE) * DM_IO_SECTOR_SIZE);
   unsigned long legs;
   int r;
 
@@ -144,15 +147,49 @@ mirror_reconcile (struct dm_mirror *m, sector_t sector, sector_t count)
 }
 
 sector_t
-mirror_alike (struct dm_mirror *m, sector_t sector, sector_t count)
+reconcile_count_equal (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  sector_t chunk, after;
+  sector_t next = next_unreconciled (m, sector, count) * dm_log_chunk (m->log);
 
-  if (!may_differ (m))
-    return count;
-  chunk = dm_log_chunk (m->log);
-  after = chunk - sector % chunk;       /* sectors up to the next chunk */
-  if (mirror_reconcile (m, sector, MIN (after, count)) < 0)
-    return 0;
-  return next_unreconciled (m, sector, count) * chunk - sector;
+  return MIN (MAX (next, sector) - sector, count);
+}
+
+uint64_t
+mirror_zero_end (struct dm_mirror *m, struct mirror_item *item)
+{
+  struct copy copy = { COPY_RESYNC, .targets = item->out_of_sync };
+  uint64_t end = item->reconcile ? item->first : repair_skip_zeroes (m, &copy, item->first, item->end);
+
+  item->sources |= copy.sources;
+  return end;
+}
+
+int
+mirror_make_alike (struct dm_mirror *m, sector_t sector, sector_t count, void *buffer)
+{
+  return repair_copy_piece (m, &(struct copy) { COPY_RECONCILE_PART, .buffer = buffer }, sector, count);
+}
+
+int
+mirror_copy_item (struct dm_mirror *m, struct mirror_item *item, void *buffer, bool paced)
+{
+  struct copy copy = {
+    item->reconcile ? COPY_RECONCILE : item->rewrite ? COPY_REWRITE : COPY_RESYNC, item->out_of_sync, .buffer = buffer,
+  };
+  sector_t chunk = dm_log_chunk (m->log), at = item->first * chunk, count;
+  sector_t end = MIN (item->end * chunk, mirror_sectors (m));
+  uint64_t begun;
+  int r = 0;
+
+  for (; at < end; at += count) {
+    if (paced && mirror_must_rest (m, item))
+      return -ECANCELED;
+    begun = clock_now ();
+    count = MIN (REPAIR_PIECE, end - at);
+    r = worse_result (r, repair_copy_piece (m, &copy, at, count));
+    item->sources |= copy.sources;
+    if (paced)
+      mirror_pace (m, begun, BYTES (count));
+  }
+  return r == -EIO && item->reconcile ? repair_distrust_last (m) : r;
 }

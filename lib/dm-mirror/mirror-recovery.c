@@ -17,6 +17,7 @@
 
 #include <glib.h>
 
+#include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror.h"
 
 /*----------------------------------------------------------------------
@@ -385,7 +386,7 @@ show_change (struct dm_mirror *m)
 
   if (dm_log_begin (m->log, 0, 1, &absent) < 0)
     return false;
-  mirror_touch_legs (m, legs, "do not start with only copies of the log that were not in use when a leg "
+  leg_io_touch (m, legs, "do not start with only copies of the log that were not in use when a leg "
                      "was added");
   dm_log_end (m->log, 0, 1);
   return true;

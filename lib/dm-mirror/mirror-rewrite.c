@@ -19,6 +19,8 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/repair.h"
 #include "dm-mirror/mirror.h"
 
 /* A part of the chunk cannot be read from any leg in sync.  Marked as unreconciled, the chunk stays
@@ -61,7 +63,7 @@ static int
 rewrite_dirty (struct dm_mirror *m)
 {
   g_autofree unsigned char *buffer =
-    g_try_malloc (MIRROR_PIECE * DM_IO_SECTOR_SIZE);
+    g_try_malloc (REPAIR_PIECE * DM_IO_SECTOR_SIZE);
   struct mirror_item item = { .rewrite = true };
   uint64_t end = mirror_chunks (m);
   bool unread = false;
@@ -80,7 +82,7 @@ rewrite_dirty (struct dm_mirror *m)
     }
   }
   if (r == 0)
-    r = mirror_flush_legs (m, mirror_in_sync (m));
+    r = leg_io_flush (m, mirror_in_sync (m));
   return r == 0 ? unread : r;
 }
 

@@ -21,7 +21,8 @@
 #include <glib.h>
 
 #include "dm-mirror/mirror-damage.h"
-#include "dm-mirror/mirror-integrity.h"
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/repair.h"
 #include "dm-mirror/mirror.h"
 
 /* How many sectors are compared in one call; and how many zeroes, if their checksums have to be looked at. */
@@ -35,10 +36,10 @@ struct scrubber {
   bool filling;                 /* it is for the checksums, so legs may be recovering */
   uint64_t ticket;              /* then: for dm_sum_fill */
   unsigned long legs;
-  struct mirror_survey survey;
+  struct survey survey;
   bool unread;                  /* of the last piece: no leg can read it */
   unsigned int n;               /* its differences */
-  struct dm_mirror_difference differences[MIRROR_SURVEY_BLOCKS];
+  struct dm_mirror_difference differences[SURVEY_BLOCKS];
 };
 
 /*----------------------------------------------------------------------
@@ -69,40 +70,40 @@ should_be_alike (const struct scrubber *c, sector_t sector, sector_t count)
 
 /* Called with the range locked.  True if the legs that were wrong have been written again. */
 static bool
-repair (struct scrubber *c, struct mirror_finding *f)
+repair (struct scrubber *c, struct finding *f)
 {
-  struct mirror_survey *s = &c->survey;
+  struct survey *s = &c->survey;
   int from = c->scrub->from;
 
-  if (!c->scrub->repair || f->verdict == MIRROR_UNPROVED)
+  if (!c->scrub->repair || f->verdict == VERDICT_UNPROVED)
     return false;
-  if (f->verdict != MIRROR_PROVED && from >= 0 && s->legs & ~s->bad & 1UL << from)
-    mirror_overrule (s, f, from);
-  return f->verdict != MIRROR_UNDECIDED && f->verdict != MIRROR_LOST && mirror_mend (s, f, f->wrong | s->bad);
+  if (f->verdict != VERDICT_PROVED && from >= 0 && s->legs & ~s->bad & 1UL << from)
+    survey_overrule (s, f, from);
+  return f->verdict != VERDICT_UNDECIDED && f->verdict != VERDICT_LOST && repair_finding (s, f, f->wrong | s->bad);
 }
 
 /* Called with the range locked. */
 static void
-take_finding (struct scrubber *c, struct mirror_finding *f)
+take_finding (struct scrubber *c, struct finding *f)
 {
-  struct mirror_survey *s = &c->survey;
-  bool by_sum = f->verdict == MIRROR_PROVED || f->verdict == MIRROR_LOST || f->verdict == MIRROR_UNPROVED;
+  struct survey *s = &c->survey;
+  bool by_sum = f->verdict == VERDICT_PROVED || f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED;
   bool repaired;
 
-  if (f->verdict == MIRROR_AGREED || (f->verdict == MIRROR_MAJORITY && c->filling))
-    mirror_learn (s, f);
-  c->unread = s->bad == s->legs && f->verdict != MIRROR_PROVED;
+  if (f->verdict == VERDICT_AGREED || (f->verdict == VERDICT_MAJORITY && c->filling))
+    survey_learn (s, f);
+  c->unread = s->bad == s->legs && f->verdict != VERDICT_PROVED;
   if (f->wrong == 0) {
-    mirror_damage_note (s, f, false);
+    survey_list_damage (s, f, false);
     return;
   }
   c->differences[c->n] = (struct dm_mirror_difference) {
     .sector = f->sector, .count = f->count, .legs = s->legs & ~s->bad, .wrong = f->wrong, .by_sum = by_sum,
   };
   repaired = repair (c, f);
-  mirror_damage_note (s, f, repaired);
+  survey_list_damage (s, f, repaired);
   if (!by_sum)
-    c->differences[c->n].wrong = f->verdict == MIRROR_UNDECIDED ? 0 : f->wrong;
+    c->differences[c->n].wrong = f->verdict == VERDICT_UNDECIDED ? 0 : f->wrong;
   c->differences[c->n++].repaired = repaired;
 }
 
@@ -121,18 +122,18 @@ must_wait (const struct scrubber *c)
 static int
 look (struct scrubber *c, sector_t sector, sector_t count, bool anyhow)
 {
-  struct mirror_survey *s = &c->survey;
+  struct survey *s = &c->survey;
   struct range_lock range;
   unsigned int i;
   bool ok;
 
   c->n = 0;
-  range_lock (&c->mirror->ranges, &range, sector, count);
-  ok = should_be_alike (c, sector, count) && mirror_survey (s, sector, count) == 0 && s->away == 0 &&
+  range_lock (c->mirror->ranges, &range, sector, count);
+  ok = should_be_alike (c, sector, count) && survey_run (s, sector, count) == 0 && s->away == 0 &&
     s->legs == c->legs && comparable (c) == c->legs && !must_wait (c);
   for (i = 0; ok && (s->bad == 0 || anyhow) && i < s->n; i++)
     take_finding (c, &s->findings[i]);
-  range_unlock (&c->mirror->ranges, &range);
+  range_unlock (c->mirror->ranges, &range);
   for (i = 0; i < c->n; i++)
     c->scrub->found (c->scrub->context, &c->differences[i]);
   return ok ? 0 : -EAGAIN;
@@ -144,7 +145,7 @@ look (struct scrubber *c, sector_t sector, sector_t count, bool anyhow)
 static int
 scrub_piece (struct scrubber *c, sector_t sector, sector_t *count)
 {
-  const struct mirror_survey *s = &c->survey;
+  const struct survey *s = &c->survey;
   sector_t all = *count, done, n = 0;
   int r = look (c, sector, all, false);
 
@@ -164,7 +165,7 @@ scrub_piece (struct scrubber *c, sector_t sector, sector_t *count)
     return done > 0 ? 0 : r < 0 ? r : -EIO; /* the next call tells of it */
   }
   if (c->n == 0)
-    mirror_repair (c->mirror, s->bad, sector + done, n);
+    repair_unreadable (c->mirror, s->bad, sector + done, n);
   *count += n;
   return 0;
 }
@@ -203,17 +204,17 @@ skip_zeroes (struct scrubber *c, sector_t sector, sector_t count)
 
   zero -= zero < count ? zero % DM_SUM_SECTORS : 0;
   if (zero == 0 || !dm_sum_is_on (m->sums))
-    return mirror_count_zero (m, sector, zero);
+    return compare_count_zero (m, sector, zero);
   count = MIN (zero, ZERO_WINDOW);
-  range_lock (&m->ranges, &range, sector, count);
-  ticket = mirror_ticket (m, sector, count);
-  zero = mirror_count_zero (m, sector, zero_on_all (m, c->legs, sector, count));
+  range_lock (m->ranges, &range, sector, count);
+  ticket = compare_ticket (m, sector, count);
+  zero = compare_count_zero (m, sector, zero_on_all (m, c->legs, sector, count));
   zero -= sector + zero < mirror_sectors (m) ? zero % DM_SUM_SECTORS : 0;
   if (ticket == DM_SUM_NO_TICKET || !should_be_alike (c, sector, zero))
     zero = 0;
   dm_sum_found_zero (m->sums, c->filling ? c->ticket : ticket, sector / DM_SUM_SECTORS, dm_sum_blocks (zero),
                      c->filling);
-  range_unlock (&m->ranges, &range);
+  range_unlock (m->ranges, &range);
   return zero;
 }
 
@@ -261,9 +262,9 @@ scrub_window (struct scrubber *c, sector_t sector, sector_t *count)
   int r = 0;
 
   if (!c->filling)
-    mirror_uncache (c->mirror, c->legs, sector, all);
+    leg_io_uncache (c->mirror, c->legs, sector, all);
   while (r == 0 && done < all) {
-    n = MIN (MIRROR_SURVEY, all - done);
+    n = MIN (SURVEY_SECTORS, all - done);
     r = scrub_piece (c, sector + done, &n);
     if (r == 0)
       done += n;
@@ -280,7 +281,7 @@ scrub_from (struct scrubber *c, sector_t sector, sector_t *count)
   sector_t zero;
   int r;
 
-  c->survey = (struct mirror_survey) { .mirror = m, .purpose = MIRROR_TO_LEARN };
+  c->survey = (struct survey) { .mirror = m, .purpose = SURVEY_TO_LEARN };
   c->legs = comparable (c);
   r = c->legs == 0 ? -EAGAIN : find_alike (m, sector, count);
   if (r < 0)
@@ -292,7 +293,7 @@ scrub_from (struct scrubber *c, sector_t sector, sector_t *count)
   }
   *count = MIN (*count, WINDOW - sector % WINDOW);
   r = scrub_window (c, sector, count);
-  mirror_survey_clear (&c->survey);
+  survey_clear (&c->survey);
   mirror_leave_time (m, begun);
   return r;
 }
@@ -344,19 +345,19 @@ retake (struct dm_mirror *m, sector_t sector, sector_t end)
 {
   static const struct dm_mirror_scrub quietly = { .from = -1, .found = ignore_difference };
   struct scrubber c = {
-    .mirror = m, .scrub = &quietly, .filling = true, .survey = { .mirror = m, .purpose = MIRROR_TO_LEARN },
+    .mirror = m, .scrub = &quietly, .filling = true, .survey = { .mirror = m, .purpose = SURVEY_TO_LEARN },
   };
   sector_t count;
   int r = 0;
 
   for (; r != -EAGAIN && sector < end; sector += count) {
-    count = MIN (MIRROR_SURVEY, end - sector);
-    if (mirror_sums_are_sure (m, sector, count))
+    count = MIN (SURVEY_SECTORS, end - sector);
+    if (compare_sums_are_sure (m, sector, count))
       continue;
     c.legs = comparable (&c);
     r = c.legs == 0 ? -EAGAIN : scrub_piece (&c, sector, &count);
   }
-  mirror_survey_clear (&c.survey);
+  survey_clear (&c.survey);
   return r != -EAGAIN;
 }
 

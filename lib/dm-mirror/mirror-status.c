@@ -13,6 +13,7 @@
 #include <glib.h>
 
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror.h"
 
 static uint64_t
@@ -134,7 +135,6 @@ sums_status (struct dm_mirror *m, struct dm_mirror_status *status)
   status->sum_copies = sums.copies;
   status->sum_copies_all = sums.wanted;
   status->to_sum = sums.on ? status->size - MIN (sums.filled * DM_SUM_BYTES, status->size) : 0;
-  status->lost = __atomic_load_n (&m->lost, __ATOMIC_RELAXED);
 }
 
 void
@@ -145,7 +145,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
   memset (status, 0, sizeof *status);
   status->size = mirror_sectors (m) * DM_IO_SECTOR_SIZE;
   status->quorum = m->quorum;
-  status->copied = __atomic_load_n (&m->copied, __ATOMIC_RELAXED);
+  status->copied = leg_io_copied (m);
   status->rate = __atomic_load_n (&m->rate, __ATOMIC_RELAXED);
   pthread_mutex_lock (&m->work.lock);
   status->rate_limit = m->work.rate_limit;

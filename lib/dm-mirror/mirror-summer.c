@@ -15,7 +15,6 @@
 
 #include <glib.h>
 
-#include "dm-mirror/mirror-integrity.h"
 #include "dm-mirror/mirror.h"
 
 /* How long it sleeps if there is nothing that it can do; and how long progress may wait until it is durable. */
@@ -106,4 +105,10 @@ mirror_summer (void *mirror)
   }
   pthread_mutex_unlock (&m->state_lock);
   return NULL;
+}
+
+bool
+mirror_sums_are_complete (struct dm_mirror *m)
+{
+  return dm_sum_filled (m->sums) * DM_SUM_SECTORS >= mirror_sectors (m);
 }

@@ -21,6 +21,7 @@
 #include <glib.h>
 
 #include "base/worker.h"
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 #define LEASE_NSEC (2 * NSEC_PER_SEC)

@@ -64,7 +64,6 @@ struct leg {
                                  * that chunks are in doubt (S5) */
 
   struct day_count faults;      /* see struct dm_mirror_leg_status; owned by report_lock */
-  bool untouchable;             /* atomic: a warning has said that its time of modification cannot be set */
   bool displaced;               /* the custodian's: it has warned that the file was replaced */
 
   /* Atomic: the date (clock_date) of the last write to a leg that is no longer used.  A file with
@@ -111,11 +110,11 @@ struct dm_mirror {
   struct dm_sum *sums;          /* or NULL */
   struct dm_mirror_options options;
   unsigned int quorum;
-  struct range_locks ranges;
+  struct range_locks ranges[1];
   struct range_locks reconciling; /* chunks that a reader is making equal */
   struct ratelimit *failures;
   struct ratelimit *lines;      /* about the states of legs, and about their data */
-  struct read_balance balance;
+  struct leg_io *leg_io;
 
   pthread_mutex_t state_lock;
   pthread_cond_t state_changed; /* a state or a set has changed, chunks are no longer in doubt, or
@@ -153,9 +152,7 @@ struct dm_mirror {
   uint64_t outage_since;        /* the keeper's: clock_now when it saw an outage begin; or 0 */
   unsigned int unopened_copies; /* atomic: see struct dm_mirror_options */
   bool unreconciled;            /* atomic: chunks may differ between legs in sync */
-  uint64_t copied;              /* atomic: bytes copied since the start */
   uint64_t rate;                /* atomic: bytes copied per second, lately */
-  uint64_t lost;                /* atomic: see struct dm_mirror_status */
 
   pthread_mutex_t rewriting;    /* one thread rewrites at a time; owns the next three */
   uint64_t rewrite_at, rewrite_delay; /* the next try (clock_now), and the delay after it */
@@ -172,7 +169,6 @@ struct dm_mirror {
    * all others, and for long.
    */
   pthread_mutex_t closing;
-  unsigned int in_flight[DM_IO_MAX_REGIONS]; /* atomic: requests of mirror_run on each leg */
   bool has_summer;              /* owned by state_lock: that thread has been started */
   unsigned int num_threads;
   pthread_t threads[MIRROR_COPIERS + 6];

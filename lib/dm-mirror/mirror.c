@@ -49,6 +49,8 @@
 
 #include <glib.h>
 
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/mirror.h"
 
 static unsigned int
@@ -96,6 +98,7 @@ free_mirror (struct dm_mirror *m)
   ratelimit_free (m->failures);
   ratelimit_free (m->lines);
   mirror_damage_fini (m);
+  leg_io_free (m->leg_io);
   pthread_cond_destroy (&m->idle.ended);
   pthread_mutex_destroy (&m->idle.lock);
   pthread_cond_destroy (&m->work.changed);
@@ -106,7 +109,7 @@ free_mirror (struct dm_mirror *m)
   pthread_mutex_destroy (&m->rewriting);
   pthread_mutex_destroy (&m->closing);
   range_locks_fini (&m->reconciling);
-  range_locks_fini (&m->ranges);
+  range_locks_fini (m->ranges);
   for (i = 0; i < m->num_legs; i++) {
     g_free (m->legs[i].name);
     g_free (m->legs[i].id);
@@ -142,8 +145,8 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->unopened_copies = options->unopened_copies;
   m->began = clock_date ();
   m->block_size = largest_block (num_legs, legs);
-  read_balance_init (&m->balance);
-  range_locks_init (&m->ranges);
+  m->leg_io = leg_io_new ();
+  range_locks_init (m->ranges);
   range_locks_init (&m->reconciling);
   pthread_mutex_init (&m->state_lock, NULL);
   pthread_mutex_init (&m->report_lock, NULL);
@@ -178,7 +181,7 @@ dm_mirror_free (struct dm_mirror *m)
   mirror_stop_threads (m);
   ratelimit_tick (m->lines, clock_now () + RATELIMIT_INTERVAL);
   if (m->log != NULL) {
-    mirror_flush_legs (m, mirror_used (m));
+    leg_io_flush (m, mirror_used (m));
     mirror_damage_record (m);
     mirror_clean (m);           /* this leaves what was written since the last call */
     mirror_clean (m);
@@ -237,15 +240,6 @@ unsigned int
 dm_mirror_block_size (const struct dm_mirror *m)
 {
   return m->block_size;
-}
-
-bool
-dm_mirror_fast_zero (const struct dm_mirror *m)
-{
-  FOR_EACH_LEG (i, mirror_used (m))
-    if (!bdev_can_punch (m->legs[i].region.bdev))
-      return false;
-  return true;
 }
 
 bool

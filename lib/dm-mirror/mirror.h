@@ -37,7 +37,7 @@
 #ifndef DMIO_MIRROR_H
 #define DMIO_MIRROR_H
 
-#include "dm-mirror/mirror-types.h"
+#include "dm-mirror/parts.h"
 
 /*----------------------------------------------------------------------
  * mirror-legs.c
@@ -85,30 +85,10 @@ extern bool mirror_is_outage (const struct dm_mirror *m);
  */
 extern void mirror_note_left (struct leg *l);
 
-/* Run one dm-io request on a set of legs, which is not empty, and wait for it.  Returns the legs
- * that failed.  Sets RESULTS for all legs of the mirror; those that were not in the set get 0.
- */
-extern unsigned long mirror_run (struct dm_mirror *m,
-                                 const struct dm_io_request *req,
-                                 unsigned long legs, sector_t sector,
-                                 sector_t count,
-                                 struct dm_io_result *results);
 
-/* True if a request is under way on the leg.  One may still begin on a leg that has left the sets
- * just now.
- */
-extern bool mirror_is_leg_busy (struct dm_mirror *m, unsigned int leg);
 
-/* Read from one leg, and wait for it.  Returns 0 or an errno, positive. */
-extern int mirror_read_leg (struct dm_mirror *m, unsigned int leg, void *data,
-                            sector_t sector, sector_t count,
-                            struct dm_io_result *result);
 
-/* Let the next read of these sectors come from the disks of LEGS, as far as that is possible. */
-extern void mirror_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count);
 
-/* About half of COUNT, in whole blocks; 0 if COUNT is not more than one block. */
-extern sector_t mirror_half (const struct dm_mirror *m, sector_t count);
 
 /*----------------------------------------------------------------------
  * mirror-status.c
@@ -350,21 +330,8 @@ extern int mirror_failed (struct dm_mirror *m,
 extern void mirror_failed_flush (struct dm_mirror *m, unsigned int leg,
                                  int error);
 
-/* Flush LEGS, and call mirror_failed for those that fail.  Returns 0, or -EIO if any has failed. */
-extern int mirror_flush_legs (struct dm_mirror *m, unsigned long legs);
 
-/* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the warning if that
- * is not possible.
- */
-extern void mirror_touch_legs (struct dm_mirror *m, unsigned long legs, const char *advice);
 
-/* With the range locked: write DATA that was read from a leg, or zeroes if it is NULL, to those TARGETS that are still
- * used.  SHOWN: see struct mirror_failure.  FLAGS: of the request.
- * A target that fails is dropped, so its copy does not count.  Returns 0; or
- * -EIO if one that has failed stays in sync (W4), or the log cannot be written.
- */
-extern int mirror_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long shown, unsigned int flags,
-                              const void *data, sector_t sector, sector_t count);
 
 /* Wait until the log has recorded durably all legs that have left the sets.  Returns 0 or -EIO. */
 extern int mirror_await_drops (struct dm_mirror *m);
@@ -387,15 +354,6 @@ extern void mirror_displaced (struct dm_mirror *m, unsigned int leg, enum bdev_p
  * mirror-damage.c; the rest is in mirror-damage.h.
  */
 
-/* Begin with the list that the log has recorded, if there is one. */
-extern void mirror_damage_init (struct dm_mirror *m);
-extern void mirror_damage_fini (struct dm_mirror *m);
-/* Have the log record the list, if that has changed.  Called with no lock.  Waits for I/O.  False if the log still has
- * damage that has left the list.
- */
-extern bool mirror_damage_record (struct dm_mirror *m);
-/* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
-extern void mirror_damage_follow_sums (struct dm_mirror *m);
 
 /*----------------------------------------------------------------------
  * mirror-copy.c
@@ -412,8 +370,6 @@ struct mirror_item {
   unsigned long sources;        /* set by copying: the legs that were read */
 };
 
-/* The leg of LEGS, which are in sync, that is copied from. */
-extern unsigned int mirror_choose_source (const struct dm_mirror *m, unsigned long legs);
 
 /* The first chunk of the item that does not read as zero on both the source and the targets, or
  * the item's end.  The chunks before it need no copying, so a thin volume is recovered quickly.
@@ -437,15 +393,7 @@ extern int mirror_copy_item (struct dm_mirror *m,
 extern int mirror_make_alike (struct dm_mirror *m, sector_t sector,
                               sector_t count, void *buffer);
 
-/* The only leg in sync could not be written again.  Go on reading it, but distrust it: flushes
- * fail until mirror_rewrite has succeeded.  Returns 0; or -EIO if other legs are in sync, this one
- * cannot be reached, or it was the log that could not be written.
- */
-extern int mirror_do_without (struct dm_mirror *m);
 
-/* Rewrite on these legs what could not be read there (R1). */
-extern void mirror_repair (struct dm_mirror *m, unsigned long legs,
-                           sector_t sector, sector_t count);
 
 /*----------------------------------------------------------------------
  * mirror-rewrite.c
@@ -479,11 +427,6 @@ extern int mirror_reconcile (struct dm_mirror *m, sector_t sector,
 extern int mirror_reconcile_part (struct dm_mirror *m, sector_t sector,
                                   sector_t count);
 
-/* How many sectors from SECTOR on are equal on all legs in sync; this may be more than COUNT.
- * The first chunk is made equal if need be; 0 if that fails.
- */
-extern sector_t mirror_alike (struct dm_mirror *m, sector_t sector,
-                              sector_t count);
 
 /* True if none of the chunks of these sectors has to be reconciled. */
 extern bool mirror_is_reconciled (struct dm_mirror *m, sector_t sector, sector_t count);
@@ -665,6 +608,7 @@ extern int mirror_take_sums (struct dm_mirror *m, const struct dm_mirror_scrub *
  */
 extern void mirror_retake_sums (struct dm_mirror *m);
 
+extern bool mirror_sums_are_complete (struct dm_mirror *m);
 extern void *mirror_summer (void *mirror);
 /* Checksums have just been turned on: make their copies now, so that what clients write gets them at once. */
 extern void mirror_make_sum_copies (struct dm_mirror *m);

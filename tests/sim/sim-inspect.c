@@ -5,7 +5,7 @@
 
 #include <config.h>
 
-#include "dm-mirror/mirror-integrity.h"
+#include "dm-mirror/repair.h"
 #include "dm-mirror/mirror.h"
 #include "sim-inspect.h"
 
@@ -38,11 +38,11 @@ inspect_leg (struct dm_mirror *m, unsigned int slot)
 sector_t
 inspect_copy_unit (void)
 {
-  return MIRROR_PIECE;
+  return REPAIR_PIECE;
 }
 
 bool
 inspect_sums_known (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  return mirror_sums_are_sure (m, sector, count);
+  return compare_sums_are_sure (m, sector, count);
 }

@@ -8,7 +8,7 @@
 #include <config.h>
 
 #include "base/clock.h"
-#include "dm-mirror/mirror.h"
+#include "dm-mirror/leg-io.h"
 #include "doubt.h"
 
 #define PIECES 16
@@ -117,7 +117,8 @@ test_spare_source (struct volume *v, unsigned int unused)
   volume_start_quiet (v);
   g_assert_true (mirror_begin_recovery (v->mirror, 2));
   g_assert_cmpint (leg_state (v, 2), ==, DM_MIRROR_RECOVERING);
-  read_balance_init (&v->mirror->balance);
+  leg_io_free (v->mirror->leg_io); /* it has latencies from the comparison of the legs */
+  v->mirror->leg_io = leg_io_new ();
   v->mirror->rate = SLOW;       /* as if there were copiers */
   volume_clear_traces (v);
   g_assert_cmpint (volume_read (v, 0), >=, 0);

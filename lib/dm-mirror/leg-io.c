@@ -1,0 +1,224 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/read-balance.h"
+
+#define MAX_EXTENTS 16
+
+/* All fields are atomic. */
+struct leg_io {
+  unsigned int in_flight[DM_IO_MAX_REGIONS]; /* requests of leg_io_run */
+  struct read_balance balance;               /* has those of leg_io_read */
+  uint64_t copied;
+  unsigned long untouchable; /* legs whose time cannot be set, as a warning has said */
+};
+
+struct leg_io *
+leg_io_new (void)
+{
+  struct leg_io *io = g_new0 (struct leg_io, 1);
+
+  read_balance_init (&io->balance);
+  return io;
+}
+
+void
+leg_io_free (struct leg_io *io)
+{
+  g_free (io);
+}
+
+static struct io_region
+on_leg (const struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  const struct io_region *region = &members_leg (m, leg)->region;
+
+  return (struct io_region){ region->bdev, region->sector + sector, count };
+}
+
+unsigned long
+leg_io_run (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
+            sector_t sector, sector_t count, struct dm_io_result *results)
+{
+  unsigned int *in_flight = m->leg_io->in_flight, n = 0;
+  struct io_region where[DM_IO_MAX_REGIONS];
+  struct dm_io_result some[DM_IO_MAX_REGIONS];
+  struct dm_io_request req = *request;
+  unsigned long failed = 0;
+
+  req.results = some;
+  FOR_EACH_LEG (i, legs) {
+    __atomic_add_fetch (&in_flight[i], 1, __ATOMIC_ACQ_REL);
+    where[n++] = on_leg (m, i, sector, count);
+  }
+  g_assert (n > 0);
+  const int r = dm_io (&req, n, where, NULL);
+  g_assert (r == 0 || r == -EIO);
+  if (req.op != DM_IO_FLUSH)
+    members_note_changed (m, legs);
+  memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
+  n = 0;
+  FOR_EACH_LEG (i, legs) {
+    __atomic_sub_fetch (&in_flight[i], 1, __ATOMIC_ACQ_REL);
+    results[i] = some[n++];
+    if (results[i].error != 0)
+      failed |= 1UL << i;
+  }
+  return failed;
+}
+
+int
+leg_io_read (struct dm_mirror *m, unsigned int leg, void *data, sector_t sector, sector_t count,
+             struct dm_io_result *result)
+{
+  struct io_region where = on_leg (m, leg, sector, count);
+  struct dm_io_result own;
+  const struct dm_io_request req = {
+    .op = DM_IO_READ,
+    .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = data },
+    .results = result != NULL ? result : &own,
+  };
+
+  read_balance_begin (&m->leg_io->balance, leg);
+  dm_io (&req, 1, &where, NULL);
+  read_balance_end (&m->leg_io->balance, leg, req.results->error == 0, req.results->nsec);
+  return req.results->error;
+}
+
+unsigned int
+leg_io_balance (struct dm_mirror *m, unsigned long legs, int spare, sector_t sector, sector_t count)
+{
+  if (spare >= 0)
+    legs = read_balance_spare (&m->leg_io->balance, legs, spare);
+  return read_balance_choose (&m->leg_io->balance, legs, sector, count);
+}
+
+int
+leg_io_extents (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                struct bdev_extent *extents, int max)
+{
+  const struct io_region where = on_leg (m, leg, sector, count);
+
+  return bdev_extents (where.bdev, BYTES (where.sector), BYTES (count), extents, max);
+}
+
+static sector_t
+count_zero (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  const struct io_region where = on_leg (m, leg, sector, count);
+  struct bdev_extent extents[MAX_EXTENTS];
+  uint64_t done = 0;
+
+  for (int i = 0, n = 0; done < BYTES (count); done += extents[i++].length) {
+    if (i == n) {
+      n = bdev_extents (where.bdev, BYTES (where.sector) + done, BYTES (count) - done, extents,
+                        MAX_EXTENTS);
+      i = 0;
+    }
+    if (n <= 0 || !extents[i].zero)
+      break;
+  }
+  return MIN (done / DM_IO_SECTOR_SIZE, count);
+}
+
+sector_t
+leg_io_count_zero (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  FOR_EACH_LEG (i, legs)
+    count = count_zero (m, i, sector, count);
+  return count;
+}
+
+void
+leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  FOR_EACH_LEG (i, legs) {
+    const struct io_region where = on_leg (m, i, sector, count);
+
+    bdev_uncache (where.bdev, BYTES (where.sector), BYTES (count));
+  }
+}
+
+bool
+leg_io_is_busy (const struct dm_mirror *m, unsigned int leg)
+{
+  return LOAD (m->leg_io->in_flight[leg]) != 0 || read_balance_is_busy (&m->leg_io->balance, leg);
+}
+
+uint64_t
+leg_io_copied (const struct dm_mirror *m)
+{
+  return LOAD (m->leg_io->copied);
+}
+
+/* Run REQUEST on LEGS, drop those that fail, and return them. */
+static unsigned long
+run_or_drop (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
+             struct leg_failure *failure)
+{
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+
+  FOR_EACH_LEG (i, leg_io_run (m, request, legs, failure->sector, failure->count, results))
+    leg_failure_add (failure, i, results[i].error);
+  if (failure->legs != 0)
+    members_drop (m, failure);
+  return failure->legs;
+}
+
+int
+leg_io_flush (struct dm_mirror *m, unsigned long legs)
+{
+  const struct dm_io_request req = { .op = DM_IO_FLUSH };
+  struct leg_failure failure = { .op = DM_IO_FLUSH };
+
+  return legs == 0 || run_or_drop (m, &req, legs, &failure) == 0 ? 0 : -EIO;
+}
+
+void
+leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
+{
+  struct bdev_stamp stamp;
+
+  FOR_EACH_LEG (i, legs) {
+    const struct member *leg = members_leg (m, i);
+    int r = bdev_touch (leg->region.bdev);
+
+    if (r < 0 &&
+        !(__atomic_fetch_or (&m->leg_io->untouchable, 1UL << i, __ATOMIC_RELAXED) & 1UL << i))
+      g_warning ("region %u (%s): its time of modification cannot be set: %s; %s",
+                 dm_mirror_leg_number (m, i), leg->name, g_strerror (-r), advice);
+    r = bdev_stamp (leg->region.bdev, &stamp);
+    if (r < 0)
+      members_drop_unflushed (m, i, -r);
+  }
+}
+
+int
+leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
+                   unsigned int flags, const void *data, sector_t sector, sector_t count)
+{
+  const struct dm_io_request req = {
+    .op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
+    .flags = flags,
+    .mem = { .type = DM_IO_VM, .length = data != NULL ? BYTES (count) : 0, .ptr.vm = (void *)data },
+  };
+  struct leg_failure failure = { req.op, sector, count, .source = source };
+
+  targets &= members_written (m);
+  if (targets == 0)
+    return 0;
+  /* Reading may have taken longer than the lease, and no job renews that while the mirror ends. */
+  if (dm_log_keep_lease (m->log) < 0)
+    return -EIO;
+  const unsigned long failed = run_or_drop (m, &req, targets, &failure);
+  __atomic_add_fetch (&m->leg_io->copied, BYTES (count), __ATOMIC_RELAXED);
+  return (failed & members_in_sync (m)) == 0 ? 0 : -EIO;
+}

@@ -1,0 +1,67 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* I/O to legs, in sectors of the volume.  Owns what is in flight, the latencies, and the count of
+ * copied bytes.  All functions wait for the I/O, and take no lock.
+ */
+
+#ifndef DMIO_LEG_IO_H
+#define DMIO_LEG_IO_H
+
+#include "dm-mirror/members.h"
+
+extern struct leg_io *leg_io_new (void);
+extern void leg_io_free (struct leg_io *io);
+
+/* Run one request on LEGS, a set that is not empty.  Sets RESULTS for all slots, to 0 for other
+ * legs.  Returns the legs that failed: the caller has to drop them.
+ */
+extern unsigned long leg_io_run (struct dm_mirror *m, const struct dm_io_request *request,
+                                 unsigned long legs, sector_t sector, sector_t count,
+                                 struct dm_io_result *results);
+
+/* Returns 0 or an errno, positive.  RESULT may be NULL. */
+extern int leg_io_read (struct dm_mirror *m, unsigned int leg, void *data, sector_t sector,
+                        sector_t count, struct dm_io_result *result);
+/* The leg of LEGS from which an answer can be expected first.  SPARE is -1, or a leg that is left
+ * alone if another is nearly as quick.
+ */
+extern unsigned int leg_io_balance (struct dm_mirror *m, unsigned long legs, int spare,
+                                    sector_t sector, sector_t count);
+
+/* Like bdev_extents. */
+extern int leg_io_extents (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                           struct bdev_extent *extents, int max);
+/* How many of COUNT sectors, from SECTOR on, are zero on all LEGS according to their extents. */
+extern sector_t leg_io_count_zero (struct dm_mirror *m, unsigned long legs, sector_t sector,
+                                   sector_t count);
+/* Let the next read of these sectors come from the disks of LEGS, as far as that is possible. */
+extern void leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
+                            sector_t count);
+
+/* True if a request is under way.  One may still begin on a leg that has been dropped just now. */
+extern bool leg_io_is_busy (const struct dm_mirror *m, unsigned int leg);
+/* Bytes that leg_io_write_copy has written since the start. */
+extern uint64_t leg_io_copied (const struct dm_mirror *m);
+
+/*----------------------------------------------------------------------
+ * These drop the legs that fail.
+ */
+
+/* Returns 0, or -EIO if any leg has failed. */
+extern int leg_io_flush (struct dm_mirror *m, unsigned long legs);
+/* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the
+ * warning if that is not possible.
+ */
+extern void leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice);
+/* With the range locked: write DATA that was read from a leg, or zeroes if it is NULL, to those
+ * TARGETS that are still written.  SOURCE: see struct leg_failure.  Returns 0; or -EIO if a target
+ * that has failed stays in sync (W4), or the log cannot be written.
+ */
+extern int leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
+                              unsigned int flags, const void *data, sector_t sector,
+                              sector_t count);
+
+#endif /* DMIO_LEG_IO_H */
