@@ -137,56 +137,52 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-io.c \
 	dm-sum/sum-private.h \
 	dm-sum/sum-start.c \
+	dm-mirror/admin.c \
+	dm-mirror/admin.h \
+	dm-mirror/assemble.c \
+	dm-mirror/assemble.h \
+	dm-mirror/checkpoint.c \
+	dm-mirror/checkpoint.h \
 	dm-mirror/compare.c \
 	dm-mirror/compare.h \
 	dm-mirror/dm-mirror.h \
+	dm-mirror/examine.c \
+	dm-mirror/examine.h \
 	dm-mirror/health.c \
 	dm-mirror/health.h \
+	dm-mirror/jobs.c \
 	dm-mirror/jobs.h \
 	dm-mirror/leg-io.c \
 	dm-mirror/leg-io.h \
+	dm-mirror/lifecycle.c \
+	dm-mirror/members-drop.c \
+	dm-mirror/members-private.h \
+	dm-mirror/members-report.c \
+	dm-mirror/members-return.c \
+	dm-mirror/members-table.c \
 	dm-mirror/members.c \
 	dm-mirror/members.h \
-	dm-mirror/mirror-add.c \
-	dm-mirror/mirror-assemble.c \
-	dm-mirror/mirror-check.c \
-	dm-mirror/mirror-close.c \
-	dm-mirror/mirror-copiers.c \
-	dm-mirror/mirror-custodian.c \
 	dm-mirror/mirror-damage.c \
 	dm-mirror/mirror-damage.h \
-	dm-mirror/mirror-doubt.c \
-	dm-mirror/mirror-failure.c \
-	dm-mirror/mirror-grow.c \
-	dm-mirror/mirror-idle.c \
-	dm-mirror/mirror-keeper.c \
-	dm-mirror/mirror-legs.c \
-	dm-mirror/mirror-move.c \
-	dm-mirror/mirror-partial.c \
-	dm-mirror/mirror-reconcile.c \
-	dm-mirror/mirror-recovery.c \
-	dm-mirror/mirror-remove.c \
-	dm-mirror/mirror-report.c \
-	dm-mirror/mirror-rewrite.c \
-	dm-mirror/mirror-scrub.c \
-	dm-mirror/mirror-sets.c \
-	dm-mirror/mirror-status.c \
-	dm-mirror/mirror-summer.c \
-	dm-mirror/mirror-threads.c \
-	dm-mirror/mirror-types.h \
-	dm-mirror/mirror-work.c \
-	dm-mirror/mirror.c \
-	dm-mirror/mirror.h \
+	dm-mirror/monitor.c \
+	dm-mirror/monitor.h \
 	dm-mirror/parts.h \
 	dm-mirror/range-lock.c \
 	dm-mirror/range-lock.h \
 	dm-mirror/read-balance.c \
 	dm-mirror/read-balance.h \
 	dm-mirror/read.c \
+	dm-mirror/reconcile.c \
 	dm-mirror/reconcile.h \
+	dm-mirror/release.c \
+	dm-mirror/release.h \
 	dm-mirror/repair.c \
 	dm-mirror/repair.h \
+	dm-mirror/resync.c \
 	dm-mirror/resync.h \
+	dm-mirror/scan.c \
+	dm-mirror/scan.h \
+	dm-mirror/status.c \
 	dm-mirror/write.c
 libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 

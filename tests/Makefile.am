@@ -315,6 +315,7 @@ lib_libtest_la_SOURCES = \
 	lib/async-cases.h \
 	lib/fast-clock.c \
 	lib/log-fixture.c \
+	lib/log-changes.h \
 	lib/log-fixture.h \
 	lib/log-lines.c \
 	lib/log-lines.h \

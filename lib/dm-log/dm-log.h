@@ -18,6 +18,9 @@
  * if their comment says nothing else.  They can be called by many threads at once, except for
  * dm_log_start, dm_log_free and functions that have to be called before dm_log_start.  What makes
  * something durable waits for I/O to the copies.
+ *
+ * Changes of the states and stamps of legs that are "for dm_log_commit" never wait: so the caller can
+ * make them under a lock of its own, and wait without it.
  */
 
 #ifndef DMIO_DM_LOG_H
@@ -271,11 +274,14 @@ extern int dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
 extern void dm_log_end (struct dm_log *log, sector_t sector, sector_t count);
 
 /* LEGS have missed a write: they are absent and out of sync from now on, and all chunks that are
- * dirty now are out of sync on them (W6).  When this returns 0, that is durable, also for legs
- * that other threads dropped before.  With LEGS 0 it only waits for those.  -EIO: no copy can be
- * written.
+ * dirty now are out of sync on them (W6).  For dm_log_commit.
  */
-extern int dm_log_drop (struct dm_log *log, unsigned long legs);
+extern void dm_log_drop (struct dm_log *log, unsigned long legs);
+/* Make all changes of legs so far durable; or only the drops.  -EIO: no copy can be written; then they
+ * are recorded when one can.
+ */
+extern int dm_log_commit (struct dm_log *log);
+extern int dm_log_await_drops (struct dm_log *log);
 
 /*----------------------------------------------------------------------
  * Dirty chunks become clean (W2)
@@ -292,18 +298,17 @@ extern uint64_t dm_log_clean_begin (struct dm_log *log);
  */
 extern int dm_log_clean_end (struct dm_log *log);
 
-/* Record the stamps of the legs, durably.  STAMPS has one for each leg; those of absent legs do
+/* Record the stamps of the legs, for dm_log_commit.  STAMPS has one for each leg; those of absent legs do
  * not count.  Call this between dm_log_clean_begin and dm_log_clean_end, or when nothing is dirty.
  */
-extern int dm_log_stamp (struct dm_log *log, const struct bdev_stamp *stamps);
+extern void dm_log_stamp (struct dm_log *log, const struct bdev_stamp *stamps);
 
 /* Record the stamp of an absent leg, taken after the leg had done all that it was sent: any later
  * change is another program's (S4).  If STAMP is not valid, record only that the mirror wrote
- * nothing to the leg after DATE (nsec since 1970).  Durable when it returns 0.  -EAGAIN: the leg
- * is not absent.
+ * nothing to the leg after DATE (nsec since 1970).  For dm_log_commit.
  */
-extern int dm_log_left (struct dm_log *log, unsigned int leg,
-                        const struct bdev_stamp *stamp, uint64_t date);
+extern void dm_log_left (struct dm_log *log, unsigned int leg,
+                         const struct bdev_stamp *stamp, uint64_t date);
 
 /* Extend the lease if it ends soon.  The lease is the time until which the mirror may write to the
  * legs that are not absent.  After a crash, a leg that was changed later was changed by another
@@ -409,11 +414,11 @@ extern bool dm_log_in_doubt (struct dm_log *log, unsigned long legs,
  */
 
 /* Recovery of a leg begins.  The leg is no longer absent: writes are sent to it, but it stays out
- * of sync until dm_log_join.  STAMP is its stamp now, or NULL.  -EIO: no copy can be written; then
- * the leg is still absent.
+ * of sync until dm_log_join.  STAMP is its stamp now, or NULL.  For dm_log_commit, before which
+ * nothing may be copied to the leg; if that fails, drop it.
  */
-extern int dm_log_recover (struct dm_log *log, unsigned int leg,
-                           const struct bdev_stamp *stamp);
+extern void dm_log_recover (struct dm_log *log, unsigned int leg,
+                            const struct bdev_stamp *stamp);
 
 /* Find the next chunks in [*FIRST, END) to copy to any of LEGS: out of sync there, and not in
  * doubt.  Sets *FIRST and *AFTER to the limits of a run of chunks that have to be copied to the
@@ -454,11 +459,11 @@ extern void dm_log_copied (struct dm_log *log, unsigned int leg,
 /* Make everything durable that has changed in the log.  -EIO: no copy can be written. */
 extern int dm_log_sync (struct dm_log *log);
 
-/* The leg is in sync: durable when it returns 0.  STAMP is its stamp now, or NULL.  -EAGAIN: it is
- * absent, or a chunk is out of sync on it.  -EIO: no copy can be written; then it is not in sync.
+/* The leg is in sync, for dm_log_commit; if that fails, take it back with dm_log_set_failed.  STAMP is
+ * its stamp now, or NULL.  False: it is absent, or a chunk is out of sync on it.
  */
-extern int dm_log_join (struct dm_log *log, unsigned int leg,
-                        const struct bdev_stamp *stamp);
+extern bool dm_log_join (struct dm_log *log, unsigned int leg,
+                         const struct bdev_stamp *stamp);
 
 /*----------------------------------------------------------------------
  * Commands of the user, and files that are deleted or replaced
@@ -489,11 +494,11 @@ extern int dm_log_take_over (struct dm_log *log, unsigned int new, unsigned int 
  */
 extern int dm_log_rename (struct dm_log *log, unsigned int leg,
                           const struct dm_log_leg *names);
-/* All chunks are out of sync on an absent leg: durable when it returns 0. */
-extern int dm_log_set_all_out_of_sync (struct dm_log *log, unsigned int leg);
-/* Set the state of an absent leg to FAILED, or back to OUT_OF_SYNC: durable when it returns 0. */
-extern int dm_log_set_failed (struct dm_log *log, unsigned int leg,
-                              bool failed);
+/* All chunks are out of sync on an absent leg.  For dm_log_commit. */
+extern void dm_log_set_all_out_of_sync (struct dm_log *log, unsigned int leg);
+/* Set the state of an absent leg to FAILED; or of any to OUT_OF_SYNC.  For dm_log_commit. */
+extern void dm_log_set_failed (struct dm_log *log, unsigned int leg,
+                               bool failed);
 
 /* The volume gets larger, or has its old size but legs have others.  SECTORS has the size of the region in
  * each slot, and STAMPS what the device is now, which may not be valid.  All that is new is dirty,

@@ -18,8 +18,8 @@
  *    commit has begun to clear a bit, the bit does not count as durable for dm_log_begin.
  * W3 dm_log_begin also waits until the log has recorded durably that no absent leg is in sync, and
  *    that the chunks of the write are out of sync on these legs.  It reads the set of absent legs
- *    last, under the lock, and returns it.  dm_log_drop waits for the same, but for all dirty
- *    chunks.
+ *    last, under the lock, and returns it.  dm_log_await_drops waits for the same, but for all
+ *    dirty chunks.
  */
 
 #include <config.h>

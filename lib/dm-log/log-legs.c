@@ -57,43 +57,57 @@ log_drop_legs (struct dm_log *log, unsigned long legs)
   log_recompute_lease (log);
 }
 
-int
+void
 dm_log_drop (struct dm_log *log, unsigned long legs)
+{
+  pthread_mutex_lock (&log->lock);
+  log_drop_legs (log, legs);
+  pthread_mutex_unlock (&log->lock);
+}
+
+static int
+commit_if_needed (struct dm_log *log, bool only_for_drops)
 {
   int r = 0;
 
   pthread_mutex_lock (&log->lock);
-  log_drop_legs (log, legs);
-  if (log->drops_durable != log->drops_wanted)
+  if (log->drops_durable != log->drops_wanted ||
+      (!only_for_drops && log->super_durable != log->super_wanted))
     r = log_commit (log, false);
   pthread_mutex_unlock (&log->lock);
   return r;
 }
 
 int
-dm_log_set_all_out_of_sync (struct dm_log *log, unsigned int leg)
+dm_log_await_drops (struct dm_log *log)
 {
-  int r;
-
-  pthread_mutex_lock (&log->lock);
-  log->legs_changed = true;
-  log_set_all_out_of_sync (log, leg);
-  r = log_commit (log, false);
-  pthread_mutex_unlock (&log->lock);
-  return r;
+  return commit_if_needed (log, true);
 }
 
 int
-dm_log_set_failed (struct dm_log *log, unsigned int leg, bool failed)
+dm_log_commit (struct dm_log *log)
 {
-  int r;
+  return commit_if_needed (log, false);
+}
 
+void
+dm_log_set_all_out_of_sync (struct dm_log *log, unsigned int leg)
+{
   pthread_mutex_lock (&log->lock);
   log->legs_changed = true;
-  log_set_state (log, leg, failed ? DM_LOG_FAILED : DM_LOG_OUT_OF_SYNC);
-  r = log_commit (log, false);
+  log->super_wanted++;
+  log_set_all_out_of_sync (log, leg);
   pthread_mutex_unlock (&log->lock);
-  return r;
+}
+
+void
+dm_log_set_failed (struct dm_log *log, unsigned int leg, bool failed)
+{
+  pthread_mutex_lock (&log->lock);
+  log->legs_changed = true;
+  if (log_all_legs (log) & 1UL << leg) /* it may just be removed */
+    log_set_state (log, leg, failed ? DM_LOG_FAILED : DM_LOG_OUT_OF_SYNC);
+  pthread_mutex_unlock (&log->lock);
 }
 
 void

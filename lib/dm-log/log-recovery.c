@@ -15,11 +15,9 @@
 
 #include "dm-log/log-private.h"
 
-int
+void
 dm_log_recover (struct dm_log *log, unsigned int leg, const struct bdev_stamp *stamp)
 {
-  int r = 0;
-
   pthread_mutex_lock (&log->lock);
   log->absent &= ~(1UL << leg);
   log_recompute_lease (log);
@@ -29,12 +27,7 @@ dm_log_recover (struct dm_log *log, unsigned int leg, const struct bdev_stamp *s
    * any more.  A commit under way may be writing one that does.
    */
   log->super_wanted += log->quiet > 0 || log->leading;
-  if (log->super_wanted != log->super_durable)
-    r = log_commit (log, false);
-  if (r < 0)
-    log_drop_legs (log, 1UL << leg);
   pthread_mutex_unlock (&log->lock);
-  return r;
 }
 
 void
@@ -239,21 +232,18 @@ can_join (const struct dm_log *log, unsigned int leg)
   return log_next_bit (map, 0, log->g.chunks) == log->g.chunks;
 }
 
-int
+bool
 dm_log_join (struct dm_log *log, unsigned int leg,
              const struct bdev_stamp *stamp)
 {
-  int r = -EAGAIN;
+  bool joins;
 
   pthread_mutex_lock (&log->lock);
-  if (can_join (log, leg)) {
+  joins = can_join (log, leg);
+  if (joins)
     log_set_state (log, leg, DM_LOG_IN_SYNC);
-    if (stamp != NULL)
-      log_set_stamp (log, leg, stamp);
-    r = log_commit (log, false);
-    if (r < 0)                  /* chunks may be out of sync when a copy is back */
-      log_set_state (log, leg, DM_LOG_OUT_OF_SYNC);
-  }
+  if (joins && stamp != NULL)
+    log_set_stamp (log, leg, stamp);
   pthread_mutex_unlock (&log->lock);
-  return r;
+  return joins;
 }

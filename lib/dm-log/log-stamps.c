@@ -33,50 +33,33 @@ dm_log_keep_lease (struct dm_log *log)
   return r;
 }
 
-int
+void
 dm_log_stamp (struct dm_log *log, const struct bdev_stamp *stamps)
 {
   unsigned long legs;
-  int r = 0;
 
   pthread_mutex_lock (&log->lock);
   for (legs = log_all_legs (log) & ~log->absent; legs != 0; legs &= legs - 1)
     log_set_stamp (log, __builtin_ctzl (legs), &stamps[__builtin_ctzl (legs)]);
   if (!log_has_dirty (log))
     log_end_lease (log);
-  if (log->super_wanted != log->super_durable)
-    r = log_commit (log, false);
   pthread_mutex_unlock (&log->lock);
-  return r;
 }
 
-/* Locked. */
-static int
-stamp_left (struct dm_log *log, unsigned int leg, const struct bdev_stamp *stamp,
-            uint64_t date)
+void
+dm_log_left (struct dm_log *log, unsigned int leg, const struct bdev_stamp *stamp,
+             uint64_t date)
 {
   struct log_super_leg *info = &log->legs[leg].info;
-  uint64_t until = stamp->valid ? 0 : MIN (info->until, date);
+  uint64_t until;
 
-  if (!(log->absent & 1UL << leg))
-    return -EAGAIN;
+  pthread_mutex_lock (&log->lock);
+  until = stamp->valid ? 0 : MIN (info->until, date);
   if (stamp->valid)
     log_set_stamp (log, leg, stamp);
   log->super_wanted += info->until != until;
   info->until = until;
-  return log->super_wanted != log->super_durable ? log_commit (log, false) : 0;
-}
-
-int
-dm_log_left (struct dm_log *log, unsigned int leg, const struct bdev_stamp *stamp,
-             uint64_t date)
-{
-  int r;
-
-  pthread_mutex_lock (&log->lock);
-  r = stamp_left (log, leg, stamp, date);
   pthread_mutex_unlock (&log->lock);
-  return r;
 }
 
 void

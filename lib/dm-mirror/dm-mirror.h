@@ -90,25 +90,26 @@ enum dm_mirror_read {
  *   sync count.  For a write, a recovering leg counts, too, if only chunks in doubt (S5) are out of
  *   sync on it and the write is to none of these.  0 is 1.
  * resync_rate: what dm_mirror_set_rate would set.
- * reopen: called regularly, by a thread of the mirror, for each leg that is missing, with the name
+ * reopen: called regularly, by a job of the mirror, for each leg that is missing, with the name
  *   it was given.  Opens the leg and sets *REGION, or returns false.  May be NULL.
  * unopen: closes a region that reopen has opened, if it cannot be used.
- * open_copies: called with the id of a leg that was not used, before it is used again; by a thread
- *   of the mirror or one that calls dm_mirror_add.  Opens those copies of the log that may have
+ * open_copies: called with the id of a leg that was not used, before it is used again; by a job
+ *   of the mirror or a thread that calls dm_mirror_add.  Opens those copies of the log that may have
  *   been used with the leg and are not open, and gives them to dm_log_add_copy.  Returns 0;
  *   -EAGAIN if some cannot be opened now; or another negative errno, and a message in *ERROR, to
  *   be freed with g_free, if the copy beside the leg cannot be opened.  May be NULL.
  * unopened_copies: how many copies of the log the user has named that are not open.
- * find_copies: called regularly by a thread of the mirror, while there are such or if a majority of the
+ * find_copies: called regularly by a job of the mirror, while there are such or if a majority of the
  *   copies is needed.  Does the same for all copies that are not open, and returns how many are left.  May be NULL.
- * remove: called by a thread of the mirror, perhaps again and again, when another leg has taken the
+ * remove: called by a job of the mirror, perhaps again and again, when another leg has taken the
  *   place of LEG.  Has to return what dm_mirror_remove does for it.  NULL: just that is called.
- * how_used: called by a thread of the mirror before each recovery, with the id and the region of the leg.
+ * how_used: called by a job of the mirror before each recovery, with the id and the region of the leg.
  *   Returns NULL; or how somebody else uses it, such as "is mounted on /mnt", to be freed with g_free: then
  *   the leg is FAILED, and is tried again later.  May be NULL.
- * before_recovery: called by that thread just before a recovery begins.  If all of the leg is to be
+ * before_recovery: called by that job just before a recovery begins.  If all of the leg is to be
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
  * context: the first argument of these functions.
+ * scheduler: on which its jobs run, and which must outlive it; NULL: it has one of its own.
  * sink: where its notices go.  The log has its own: dm_log_set_sink.
  */
 struct dm_mirror_options {
@@ -130,6 +131,7 @@ struct dm_mirror_options {
   void (*before_recovery) (void *context, const char *id, const struct io_region *region,
                            const struct io_region *source);
   void *context;
+  struct scheduler *scheduler;
   struct notice_sink sink;
 };
 
@@ -146,7 +148,7 @@ extern struct dm_mirror *
 dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
                const struct dm_mirror_options *options, char **error);
 
-/* Who follows the health of a mirror (health.h).  LOOK is called by threads of the mirror, with no lock held: about
+/* Who follows the health of a mirror (health.h).  LOOK is called by jobs of the mirror, with no lock held: about
  * every second, more seldom while the mirror is idle, and never for local legs without a log.
  */
 struct dm_mirror_watcher {
@@ -157,17 +159,17 @@ struct dm_mirror_watcher {
 /* Before dm_mirror_start. */
 extern void dm_mirror_set_watcher (struct dm_mirror *mirror, const struct dm_mirror_watcher *watcher);
 
-/* Start the threads of the mirror and of its devices.  A process that forks has to do so before.
+/* Start the jobs of the mirror, and the threads of its devices.  A process that forks has to do so before.
  * Returns 0 or a negative errno.
  */
 extern int dm_mirror_start (struct dm_mirror *mirror);
 
-/* The threads sleep while the mirror is whole, clean and unused.  Requests and changes of legs wake them.  Call this
+/* No job runs while the mirror is whole, clean and unused.  Requests and changes of legs wake them.  Call this
  * after a change of the copies of the log, or they follow it only after some seconds.  Does not wait.
  */
 extern void dm_mirror_rouse (struct dm_mirror *mirror);
 
-/* End the threads, flush the legs, record in the log that they are quiet, and free the mirror,
+/* End the jobs, flush the legs, record in the log that they are quiet, and free the mirror,
  * which may be NULL.  No request may be under way.  Waits for I/O.
  */
 extern void dm_mirror_free (struct dm_mirror *mirror);
@@ -299,7 +301,7 @@ struct dm_mirror_status {
   struct dm_mirror_leg_status legs[DM_IO_MAX_REGIONS];
 };
 
-/* Set *STATUS, whose strings dm_mirror_status_clear frees.  May wait for I/O to the log. */
+/* Set *STATUS, whose strings dm_mirror_status_clear frees.  Never waits for I/O. */
 extern void dm_mirror_get_status (struct dm_mirror *mirror,
                                   struct dm_mirror_status *status);
 extern void dm_mirror_status_clear (struct dm_mirror_status *status);
@@ -393,8 +395,8 @@ extern void dm_mirror_set_rate (struct dm_mirror *mirror, uint64_t rate);
 extern void dm_mirror_set_paused (struct dm_mirror *mirror, bool paused);
 extern bool dm_mirror_is_paused (const struct dm_mirror *mirror);
 
-/* Turn checksums on or off; only for a mirror with sums, after dm_mirror_start.  A thread of the mirror takes
- * them from the legs.  Returns what dm_sum_turn does, or -EAGAIN if the thread cannot be started.
+/* Turn checksums on or off; only for a mirror with sums, after dm_mirror_start.  A job of the mirror takes
+ * them from the legs.  Returns what dm_sum_turn does.
  */
 extern int dm_mirror_set_integrity (struct dm_mirror *mirror, bool on);
 

@@ -3,12 +3,58 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What the background work has to know. */
+/* When the mirror's background jobs run, and whether the mirror is in use.
+ *
+ * A mirror that is whole, clean and unused is idle: only its checkpoint is scheduled, so a machine
+ * can have hundreds.  Whatever may bring work calls dm_mirror_rouse; work that nobody has announced
+ * is found by the next checkpoint.  Only jobs_stop and jobs_yield wait.
+ */
 
 #ifndef DMIO_JOBS_H
 #define DMIO_JOBS_H
 
-#define jobs_note_request mirror_note_request
-#define jobs_are_stopping mirror_stopping
+#include "base/scheduler.h"
+#include "dm-mirror/parts.h"
+
+enum job_kind {
+  JOB_WATCH = 1 << 0,
+  JOB_RETRY = 1 << 1,
+  JOB_REOPEN = 1 << 2,
+  JOB_CHECKPOINT = 1 << 3,
+  JOB_LEASE = 1 << 4,
+  JOB_FILL_SUMS = 1 << 5,
+  JOB_RESYNC = 1 << 6,
+};
+
+struct mirror_job {
+  enum job_kind kind;
+  uint64_t (*run) (struct dm_mirror *m); /* returns when it is due again, or JOB_NEVER */
+  uint64_t delay;                        /* of its first run after the start, or after idleness */
+};
+
+extern struct jobs *jobs_new (void);
+extern void jobs_free (struct jobs *jobs);
+/* TABLE has to outlive the mirror.  Returns 0 or a negative errno. */
+extern int jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsigned int n);
+/* Set the flag for jobs_are_stopping, call INTERRUPT, and wait until no job runs. */
+extern void jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m));
+extern bool jobs_are_stopping (const struct dm_mirror *m);
+
+/* Run the jobs of these kinds at once. */
+extern void jobs_wake (struct dm_mirror *m, unsigned int kinds);
+/* How often that was asked for JOB_RESYNC. */
+extern unsigned int jobs_resync_wakeups (const struct dm_mirror *m);
+
+/* A checkpoint has found nothing to do.  If the last one did so, too, and nobody has called
+ * dm_mirror_rouse since, the mirror is idle.
+ */
+extern void jobs_mark_quiet (struct dm_mirror *m);
+extern bool jobs_are_idle (const struct dm_mirror *m);
+
+/* A client has sent a request: for a while clients count as active, and get most of the time. */
+extern void jobs_note_request (struct dm_mirror *m);
+extern bool jobs_clients_are_active (struct dm_mirror *m);
+/* Background I/O has taken since BEGUN.  If clients are active, leave them as much time. */
+extern void jobs_yield (struct dm_mirror *m, uint64_t begun);
 
 #endif /* DMIO_JOBS_H */

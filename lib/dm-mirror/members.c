@@ -3,123 +3,396 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* The states of legs, the sets that follow from them, and the answers to questions about them.
+ *
+ * A leg is in sync until it misses a write or a flush, and the set of those is never empty.
+ *
+ * A recovering leg on which only chunks in doubt (S5) are out of sync has the same data as those in
+ * sync in all other chunks.  There it is read, and counts for the quorum: it is used in part.  But
+ * a write that all legs in sync refuse has failed, even if this leg has done it; then the leg is
+ * dropped.  A reader that has got the data of such a write must discard it, even if the leg is used
+ * in part again by then: partial_changes shows that.  No leg is used in part while one in sync is
+ * unflushed: it may have writes which that one has lost.
+ */
+
 #include <config.h>
 
-#include <errno.h>
-#include <inttypes.h>
+#include "dm-mirror/members-private.h"
 
-#include "dm-mirror/members.h"
-#include "dm-mirror/parts.h"
+/* How long after the end of a doubt a write waits until the chunks have been copied. */
+#define COPY_NSEC (60 * NSEC_PER_SEC)
 
-/* Remove the FAILED legs from in_sync, but never the last one.  Returns those that were removed. */
+#define TO(state) (1U << DM_MIRROR_##state)
+
+static const struct {
+  const char *name;
+  unsigned int next; /* the transitions that are allowed */
+} states[DM_MIRROR_STATES] = {
+  /* Out of sync only without a log. */
+  [DM_MIRROR_IN_SYNC] = { "in sync", TO (FAILED) | TO (OUT_OF_SYNC) },
+  /* Out of sync only when the mirror ends. */
+  [DM_MIRROR_RECOVERING] = { "recovering", TO (IN_SYNC) | TO (FAILED) | TO (OUT_OF_SYNC) },
+  [DM_MIRROR_OUT_OF_SYNC] = { "out of sync", TO (RECOVERING) | TO (FAILED) | TO (REMOVED) },
+  /* Failed again, for another reason. */
+  [DM_MIRROR_FAILED] = { "failed", TO (RECOVERING) | TO (FAILED) | TO (REMOVED) },
+  [DM_MIRROR_MISSING] = { "missing", TO (OUT_OF_SYNC) | TO (REMOVED) },
+  /* The first state of a slot's leg. */
+  [DM_MIRROR_REMOVED] = { "removed", TO (IN_SYNC) | TO (OUT_OF_SYNC) | TO (FAILED) | TO (MISSING) },
+};
+
+const char *
+dm_mirror_state_name (enum dm_mirror_state state)
+{
+  return states[state].name;
+}
+
+/*----------------------------------------------------------------------
+ * Changes
+ */
+
+struct members *
+members_lock (struct dm_mirror *m)
+{
+  struct members *ms = members_lock_now (m);
+
+  while (ms->resuming)
+    pthread_cond_wait (&ms->changed, &ms->lock);
+  return ms;
+}
+
 static unsigned long
-drop (struct dm_mirror *m, unsigned long failed)
+with (unsigned long set, unsigned int leg, bool member)
 {
-  unsigned long old, dropped;
-
-  pthread_mutex_lock (&m->state_lock);
-  old = m->in_sync;
-  dropped = old & failed;
-  if (dropped == old)
-    dropped &= ~(1UL << FIRST (preferably_not (old, mirror_offline (m))));
-  FOR_EACH_LEG (i, dropped) {
-    mirror_set_state (m, i, DM_MIRROR_OUT_OF_SYNC,
-                      "a request has failed, and without a log nothing "
-                      "records what it lacks");
-    m->legs[i].stuck = true;
-  }
-  pthread_mutex_unlock (&m->state_lock);
-  return dropped;
+  return member ? set | 1UL << leg : set & ~(1UL << leg);
 }
 
-static const char *
-consequence (struct dm_mirror *m, unsigned int leg, unsigned long dropped)
+static bool
+is_written (enum dm_mirror_state state)
 {
-  unsigned long bit = 1UL << leg;
-
-  if (dropped & bit)
-    return "it is now out of sync";
-  if (mirror_in_sync (m) & bit)
-    return "it is the last one in sync, and stays so";
-  return "it is out of sync already";
+  return state == DM_MIRROR_IN_SYNC || state == DM_MIRROR_RECOVERING;
 }
 
-/* Drop the legs that failed, and log that. */
 static void
-fail_unlogged (struct dm_mirror *m, const struct mirror_failure *f)
+note_left (struct leg *l)
 {
-  unsigned long dropped = drop (m, f->legs), in_sync = mirror_in_sync (m);
-
-  mirror_log_failures (m, f, dropped, consequence);
-  FOR_EACH_LEG (i, dropped)
-    mirror_tell (m, i, NOTICE_LEG_OUT_OF_SYNC,
-                 ": is now out of sync, and stays so until restart: reads "
-                 "do not use it; %u of %u regions in sync",
-                 COUNT (in_sync), m->num_legs);
+  STORE (l->left, clock_date ());
+  STORE (l->unstamped, true);
 }
 
-int
-members_drop (struct dm_mirror *m, const struct leg_failure *f)
+void
+members_set_partial (struct members *ms, unsigned long legs)
 {
-  struct dm_io_result results[DM_IO_MAX_REGIONS] = { 0 };
-  const struct mirror_failure failure = { .op = f->op,
-                                          .sector = f->sector,
-                                          .count = f->count,
-                                          .legs = f->legs,
-                                          .fua = f->fua,
-                                          .shown = f->source,
-                                          .results = results };
-
-  FOR_EACH_LEG (i, f->legs)
-    results[i].error = f->errors[i];
-  if (m->log != NULL)
-    return mirror_failed (m, &failure);
-  fail_unlogged (m, &failure);
-  return -EIO;
+  if (ms->partial == legs)
+    return;
+  STORE (ms->partial, legs);
+  STORE (ms->partial_changes, ms->partial_changes + 1);
 }
 
-struct members_snapshot
-members_snapshot (struct dm_mirror *m)
+/* The checksums are invalidated before the count is published, so no reader trusts a stale one. */
+void
+members_note_loss (struct dm_mirror *m)
 {
-  pthread_mutex_lock (&m->state_lock);
-  const struct members_snapshot now = { m->unflushed };
-  pthread_mutex_unlock (&m->state_lock);
-  return now;
+  const struct notice lost = {
+    NOTICE_WRITES_LOST, .leg = -1, .unlogged = true, /* the cause is logged */
+    .message = "writes that were not flushed may be lost: the next flush of each client fails"
+  };
+
+  if (m->sums != NULL)
+    dm_sum_doubt (m->sums);
+  STORE (m->members->losses, m->members->losses + 1);
+  notice_tell (&m->options.sink, &lost);
 }
 
-bool
-members_have_quorum (const struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+/* A leg that joins enters in_sync before it leaves partial and recovering, so that who reads these
+ * first sees it in one of them.
+ */
+void
+members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
+                   const char *reason)
 {
-  return COUNT (members_readable (m, sector, count) & legs & ~members_unflushed (m)) >= m->quorum;
+  struct members *ms = m->members;
+  struct leg *l = &ms->legs[leg];
+  const struct io_region *region = &l->member.region;
+
+  g_assert (states[l->state].next & 1U << state);
+  /* If only unflushed legs stay, this was the only one sure to have all writes. */
+  if ((ms->in_sync & ~ms->unflushed) == 1UL << leg && ms->unflushed != 0)
+    members_note_loss (m);
+  STORE (ms->in_sync, with (ms->in_sync, leg, state == DM_MIRROR_IN_SYNC));
+  members_set_partial (ms, with (ms->partial, leg, false));
+  STORE (ms->recovering, with (ms->recovering, leg, state == DM_MIRROR_RECOVERING));
+  STORE (ms->unflushed, with (ms->unflushed, leg, false));
+  if (is_written (l->state))
+    note_left (l);
+  if (is_written (state)) /* for the next start */
+    STORE (region->bdev->needed_size, BYTES (region->sector + mirror_sectors (m)));
+  if (state != l->state)
+    l->since = clock_date ();
+  l->state = state;
+  l->stuck = false;
+  g_free (l->reason);
+  l->reason = g_strdup (reason);
+  members_mark_changed (ms, leg);
+  pthread_cond_broadcast (&ms->changed);
+  jobs_wake (m, JOB_WATCH | JOB_RETRY);
 }
 
-struct members_read
-members_begin_read (const struct dm_mirror *m, sector_t sector, sector_t count)
+/* Why W6 holds: chunks become clean only after a flush of all legs, so all that a leg took since
+ * its last good flush is in dirty chunks; and these become out of sync on a leg that is dropped.
+ */
+void
+members_set_failed (struct dm_mirror *m, unsigned long legs, const char *reason)
 {
-  struct members_read r = { .sector = sector, .count = count };
+  FOR_EACH_LEG (i, legs) {
+    struct leg *l = &m->members->legs[i];
+    const bool was_written = is_written (l->state);
 
-  mirror_begin_reading (m, &r);
-  return r;
+    members_set_state (m, i, DM_MIRROR_FAILED, reason);
+    l->retry_at = clock_now () + l->delay;
+    l->delay = MIN (2 * l->delay, RETRY_LAST_DELAY);
+    if (was_written)
+      dm_log_drop (m->log, 1UL << i);
+  }
 }
 
-bool
-members_may_read_again (struct dm_mirror *m, const struct members_read *r)
+void
+members_copy_again (struct dm_mirror *m)
 {
-  members_snapshot (m);
-  return mirror_may_read_again (m, r);
+  FOR_EACH_LEG (i, m->members->recovering) {
+    dm_log_set_dirty_out_of_sync (m->log, i);
+    members_mark_changed (m->members, i);
+  }
 }
 
 void
 members_note_changed (struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs & ~members_written (m))
-    mirror_note_left (&m->legs[i]);
+    note_left (&m->members->legs[i]);
+}
+
+/*----------------------------------------------------------------------
+ * Questions
+ */
+
+#define GETTER(type, field)                                                                        \
+  type members_##field (const struct dm_mirror *m) { return LOAD (m->members->field); }
+
+GETTER (unsigned long, all)
+GETTER (unsigned long, in_sync)
+GETTER (unsigned long, recovering)
+GETTER (unsigned long, unflushed)
+GETTER (unsigned long, in_doubt)
+GETTER (unsigned long, write_mostly)
+GETTER (unsigned int, losses)
+GETTER (unsigned int, differences)
+GETTER (bool, may_differ)
+
+unsigned long
+members_readable (const struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  const unsigned long partial = LOAD (m->members->partial), in_sync = members_in_sync (m);
+
+  if (partial == 0 || count == 0 || members_unflushed (m) != 0)
+    return in_sync;
+  return in_sync | dm_log_in_sync_for (m->log, partial, sector, count);
+}
+
+unsigned long
+members_written (const struct dm_mirror *m)
+{
+  const unsigned long recovering = members_recovering (m);
+
+  return members_in_sync (m) | recovering;
+}
+
+bool
+members_have_quorum (const struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  legs &= members_readable (m, sector, count);
+  legs &= ~members_unflushed (m);
+  return m->quorum == 1 ? legs != 0 : COUNT (legs) >= m->quorum;
+}
+
+unsigned long
+members_offline (const struct dm_mirror *m)
+{
+  unsigned long offline = 0;
+
+  FOR_EACH_LEG (i, members_written (m))
+    if (bdev_is_away (members_bdev (m, i)))
+      offline |= 1UL << i;
+  return offline;
+}
+
+bool
+members_is_outage (const struct dm_mirror *m)
+{
+  return (members_in_sync (m) & ~members_offline (m)) == 0;
+}
+
+bool
+members_is_last (const struct dm_mirror *m, unsigned int leg)
+{
+  return m->members->legs[leg].state == DM_MIRROR_IN_SYNC &&
+         (m->members->resuming ||
+          with (members_in_sync (m) & ~members_offline (m), leg, false) == 0);
+}
+
+unsigned int
+members_given_first (const struct dm_mirror *m, unsigned long legs)
+{
+  unsigned int first = FIRST (legs);
+
+  FOR_EACH_LEG (i, legs)
+    if (m->members->legs[i].rank < m->members->legs[first].rank)
+      first = i;
+  return first;
+}
+
+int
+members_successor (const struct members *ms, unsigned int leg)
+{
+  FOR_EACH_LEG (i, ms->all)
+    if (ms->legs[i].replaces == (int)leg)
+      return i;
+  return -1;
+}
+
+const struct member *
+members_leg (const struct dm_mirror *m, unsigned int leg)
+{
+  return &m->members->legs[leg].member;
+}
+
+unsigned int
+dm_mirror_num_legs (struct dm_mirror *m)
+{
+  return LOAD (m->members->num_legs);
+}
+
+unsigned int
+dm_mirror_leg_number (struct dm_mirror *m, unsigned int leg)
+{
+  return LOAD (m->members->legs[leg].number);
+}
+
+struct member_state
+members_get (struct dm_mirror *m, unsigned int leg)
+{
+  const struct leg *l = &members_lock_now (m)->legs[leg];
+  const struct member_state now = { l->state, l->member.region.bdev != NULL, l->by_user, l->is_new,
+                                    LOAD (l->left) };
+
+  members_unlock (m);
+  return now;
+}
+
+struct members_snapshot
+members_snapshot (struct dm_mirror *m)
+{
+  const struct members *ms = members_lock (m);
+  const struct members_snapshot now = { ms->version, members_written (m), ms->unflushed };
+
+  members_unlock (m);
+  return now;
+}
+
+unsigned long
+members_changed_since (struct dm_mirror *m, uint64_t version)
+{
+  members_lock (m);
+  const unsigned long legs = members_changed (m->members, version);
+  members_unlock (m);
+  return legs;
+}
+
+/*----------------------------------------------------------------------
+ * Requests of clients
+ */
+
+struct members_read
+members_begin_read (const struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct members_read r = { sector, count, .partial_changes = LOAD (m->members->partial_changes) };
+
+  r.legs = members_readable (m, sector, count);
+  r.in_sync = members_in_sync (m);
+  return r;
+}
+
+bool
+members_end_read (struct dm_mirror *m, const struct members_read *r, unsigned int leg)
+{
+  if (r->in_sync & 1UL << leg)
+    return members_in_sync (m) & 1UL << leg;
+  range_wait (m->ranges, r->sector, r->count);
+  return members_readable (m, r->sector, r->count) & 1UL << leg &&
+         LOAD (m->members->partial_changes) == r->partial_changes;
+}
+
+/* No leg is used in part while one is resuming, and they are again if that fails. */
+bool
+members_may_read_again (struct dm_mirror *m, const struct members_read *r)
+{
+  const bool changed = members_lock (m)->partial_changes != r->partial_changes;
+
+  members_unlock (m);
+  return changed;
+}
+
+uint64_t
+members_late_until (const struct leg *l)
+{
+  const uint64_t device = LOAD (l->member.region.bdev->late_until);
+
+  return MAX (l->doubt_until, device);
+}
+
+/* in_sync is read only once, since a leg may join at any time. */
+bool
+members_must_await_doubt (const struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  if (members_in_doubt (m) == 0)
+    return false;
+  const unsigned long in_sync = members_in_sync (m);
+  return (in_sync & ~members_in_doubt (m)) == 0 && dm_log_in_doubt (m->log, in_sync, sector, count);
+}
+
+void
+members_await_doubt (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  if (!members_must_await_doubt (m, sector, count))
+    return;
+  struct members *ms = members_lock (m);
+  while (members_must_await_doubt (m, sector, count))
+    pthread_cond_wait (&ms->changed, &ms->lock);
+  members_unlock (m);
+}
+
+bool
+members_expect_quorum (struct dm_mirror *m, unsigned long stuck, sector_t sector, sector_t count)
+{
+  if (LOAD (m->members->partial) == 0 || COUNT (members_readable (m, sector, count)) >= m->quorum)
+    return false;
+  const struct members *ms = members_lock (m);
+  const unsigned long in_time = clock_now () < ms->doubt_ended + COPY_NSEC ? ~stuck : 0;
+  const bool will = COUNT (ms->in_sync | (ms->partial & (ms->in_doubt | in_time))) >= m->quorum;
+
+  members_unlock (m);
+  return will;
+}
+
+unsigned long
+members_needed_for_quorum (const struct dm_mirror *m)
+{
+  return COUNT (members_in_sync (m)) < m->quorum ? LOAD (m->members->partial) : 0;
 }
 
 void
 dm_mirror_client_init (struct dm_mirror *m, struct dm_mirror_client *client)
 {
-  client->told = LOAD (m->losses_told);
+  client->told = LOAD (m->members->losses_told);
 }
 
 bool
@@ -129,18 +402,6 @@ members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *client)
 
   if (__atomic_exchange_n (&client->told, losses, __ATOMIC_ACQ_REL) == losses)
     return false;
-  STORE (m->losses_told, losses);
+  STORE (m->members->losses_told, losses);
   return true;
-}
-
-void
-members_tell_corrected (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
-                        bool by_sum)
-{
-  __atomic_add_fetch (&m->legs[leg].wrong, BYTES (count), __ATOMIC_RELAXED);
-  mirror_count_faults (m, leg, dm_sum_blocks (count));
-  mirror_tell (m, leg, NOTICE_LEG_WRONG,
-               ": %" PRIu64 " bytes at offset %" PRIu64 " %s, and have been written again",
-               BYTES (count), BYTES (sector),
-               by_sum ? "did not have their checksums" : "were not those of the other regions");
 }

@@ -3,16 +3,77 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What all modules of a mirror share: sets of legs, and sizes. */
+/* What a mirror consists of: its settings, and the modules, each of which has a struct that only it
+ * sees.  docs/design.md has their order and their locks.
+ */
 
 #ifndef DMIO_PARTS_H
 #define DMIO_PARTS_H
 
-#include "dm-mirror/mirror-types.h"
+#include <glib.h>
+
+#include "base/clock.h"
+#include "dm-mirror/dm-mirror.h"
+#include "dm-mirror/range-lock.h"
+
+/* Nothing here changes after dm_mirror_start, except that members_grow sets sectors. */
+struct dm_mirror {
+  struct dm_mirror_options options;
+  struct dm_mirror_watcher watcher;
+  struct dm_log *log;  /* or NULL */
+  struct dm_sum *sums; /* or NULL */
+  unsigned int quorum, block_size;
+  sector_t sectors;
+
+  struct range_locks ranges[1]; /* sectors that are being written or copied (W5, S1) */
+  struct jobs *jobs;
+  struct members *members;
+  struct leg_io *leg_io;
+  struct mirror_damage *damage;
+  struct reconcile *reconcile;
+  struct resync *resync;
+  struct sum_fill *sum_fill;
+  struct release *release;
+  struct monitor *monitor;
+  struct checkpoint *checkpoint;
+};
 
 #define BYTES(sectors) ((uint64_t)(sectors) * DM_IO_SECTOR_SIZE)
 #define LOAD(variable) __atomic_load_n (&(variable), __ATOMIC_ACQUIRE)
 #define STORE(variable, value) __atomic_store_n (&(variable), (value), __ATOMIC_RELEASE)
+
+/* In a set of legs, bit i is the leg in slot i. */
+#define FIRST(set) ((unsigned int)__builtin_ctzl (set))
+#define COUNT(set) ((unsigned int)__builtin_popcountl (set))
+#define FOR_EACH_LEG(i, set)                                                                       \
+  for (unsigned long i##_left = (set), i = 0; i##_left != 0 && ((i) = FIRST (i##_left), 1);        \
+       i##_left &= i##_left - 1)
+
+/* The legs of A that are not in B; or A, if there are none. */
+static inline unsigned long
+preferably_not (unsigned long a, unsigned long b)
+{
+  return (a & ~b) != 0 ? a & ~b : a;
+}
+
+static inline sector_t
+mirror_sectors (const struct dm_mirror *m)
+{
+  return LOAD (m->sectors);
+}
+
+static inline uint64_t
+mirror_chunks (const struct dm_mirror *m)
+{
+  return (mirror_sectors (m) + dm_log_chunk (m->log) - 1) / dm_log_chunk (m->log);
+}
+
+/* The size of so many chunks, of which one may be the short last one. */
+static inline uint64_t
+mirror_chunk_bytes (const struct dm_mirror *m, uint64_t chunks)
+{
+  return BYTES (MIN (chunks * dm_log_chunk (m->log), mirror_sectors (m)));
+}
 
 /* About half of COUNT, in whole blocks; 0 if COUNT is not more than one block. */
 static inline sector_t
@@ -22,5 +83,8 @@ mirror_half (const struct dm_mirror *m, sector_t count)
 
   return count <= block ? 0 : (count / block + 1) / 2 * block;
 }
+
+/* Sets *ERROR to a message for the user, to be freed with g_free, and is false. */
+#define REFUSE(error, ...) (*(error) = g_strdup_printf (__VA_ARGS__), false)
 
 #endif /* DMIO_PARTS_H */

@@ -498,8 +498,8 @@ equalize (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t coun
   return r;
 }
 
-int
-repair_copy_piece (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t count)
+static int
+copy_piece (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t count)
 {
   struct range_lock range;
   int r = -EIO;
@@ -517,8 +517,8 @@ repair_copy_piece (struct dm_mirror *m, struct copy *copy, sector_t sector, sect
 /* The only leg in sync could not be written again.  Go on reading it, but let flushes fail until it
  * has been rewritten.  Not if it cannot be reached, or it was the log that could not be written.
  */
-int
-repair_distrust_last (struct dm_mirror *m)
+static int
+distrust_last (struct dm_mirror *m)
 {
   const unsigned long in_sync = members_in_sync (m);
 
@@ -536,8 +536,8 @@ repair_copy (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t c
 
   for (const sector_t end = MIN (sector + count, mirror_sectors (m)); sector < end;
        sector += REPAIR_PIECE)
-    r = worse_result (r, repair_copy_piece (m, copy, sector, MIN (REPAIR_PIECE, end - sector)));
-  return r == -EIO && reconciles ? repair_distrust_last (m) : r;
+    r = worse_result (r, copy_piece (m, copy, sector, MIN (REPAIR_PIECE, end - sector)));
+  return r == -EIO && reconciles ? distrust_last (m) : r;
 }
 
 uint64_t

@@ -54,9 +54,6 @@ struct copy {
  * to reconcile it, that leg is distrusted until it has been rewritten, and the result is 0.
  */
 extern int repair_copy (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t count);
-extern int repair_copy_piece (struct dm_mirror *m, struct copy *copy, sector_t sector,
-                              sector_t count);
-extern int repair_distrust_last (struct dm_mirror *m);
 
 /* For a resync: the first chunk in [FIRST, END) that does not read as zero on both the source and
  * the targets, or END.  Those before it need no copying, so a thin volume is recovered quickly.

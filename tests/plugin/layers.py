@@ -5,7 +5,7 @@
 """layers.py SOURCE BUILD: check the structure of lib/ and plugin/, by nm on the built objects.
 
 A layer is a directory.  A module is a header X.h with X.c and each X-*.c that has no header of its
-own; any other .c file is a module by itself.  These are faults:
+own; any other .c file is a module by itself.  X-private.h is part of X.  These are faults:
 
 - a call or an #include of a layer above; modules that call, or files that include, in a circle;
 - a name of ours that begins with nbd_, as the next libnbd may have it; nbdkit's names in lib/;
@@ -62,7 +62,7 @@ def is_above(path, other):
 def module_of(path, files):
     if layer_of(path) in ONE_MODULE:
         return layer_of(path)
-    words = path.stem.split("-")
+    words = path.stem.removesuffix("-private").split("-")
     for n in range(len(words), 0, -1):
         name = "-".join(words[:n])
         if path.with_name(name + ".h") in files:

@@ -6,7 +6,7 @@
 #include <config.h>
 
 #include "dm-mirror/repair.h"
-#include "dm-mirror/mirror.h"
+#include "dm-mirror/members-private.h"
 #include "sim-inspect.h"
 
 struct mirror_view
@@ -14,24 +14,24 @@ inspect_mirror (struct dm_mirror *m)
 {
   return (struct mirror_view){
     .log = m->log,
-    .legs = mirror_all_legs (m),
-    .in_sync = mirror_in_sync (m),
-    .recovering = mirror_recovering (m),
-    .partial = m->partial,
-    .in_doubt = m->in_doubt,
-    .unflushed = m->unflushed,
-    .partial_changes = m->partial_changes,
-    .has_untold_loss = m->losses != m->losses_told,
+    .legs = members_all (m),
+    .in_sync = members_in_sync (m),
+    .recovering = members_recovering (m),
+    .partial = m->members->partial,
+    .in_doubt = m->members->in_doubt,
+    .unflushed = m->members->unflushed,
+    .partial_changes = m->members->partial_changes,
+    .has_untold_loss = m->members->losses != m->members->losses_told,
   };
 }
 
 struct leg_view
 inspect_leg (struct dm_mirror *m, unsigned int slot)
 {
-  const struct leg *leg = &m->legs[slot];
+  const struct leg *leg = &m->members->legs[slot];
 
   return (struct leg_view){
-    .state = leg->state, .by_user = leg->by_user, .left = leg->left, .bdev = leg->region.bdev
+    .state = leg->state, .by_user = leg->by_user, .left = leg->left, .bdev = leg->member.region.bdev
   };
 }
 

@@ -10,6 +10,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 /*----------------------------------------------------------------------
@@ -183,7 +184,7 @@ test_s3_block_cannot_be_read (void)
 
   logs_make (&f, 2);
   chunk_write (f.log, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   mock_fault (f.where[0].bdev, &fault);
   logs_load (&f, 3);
   g_assert_cmpuint (dm_log_out_of_sync (f.log, 1), ==, 1);
@@ -211,7 +212,7 @@ test_s3_corrupt_blocks (void)
   for (block = DIRTY_BLOCK; block < USED_BLOCKS (LEGS); block++) {
     logs_make (&f, 2);
     chunk_write (f.log, 1);
-    g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+    g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
     copy_block (&f, 0, block)[100 + block] ^= 4;
     logs_load (&f, 3);
     g_assert_cmpuint (dm_log_out_of_sync (f.log, 1), ==, 1);
@@ -271,7 +272,7 @@ test_s3_misplaced_block (void)
   struct logs f;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   chunk_write (f.log, 1);
   memcpy (copy_block (&f, 0, OUT_OF_SYNC_BLOCK (1)),
           copy_block (&f, 0, OUT_OF_SYNC_BLOCK (2)), LOG_BLOCK);
@@ -293,7 +294,7 @@ test_s3_lost_superblock (void)
   struct logs f;
 
   logs_make (&f, 2);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   chunk_write (f.log, 1);
   copy_block (&f, 0, 1)[70] ^= 1;
   logs_refused (&f, 1, "log copy copy-a: its newest superblock is damaged: "

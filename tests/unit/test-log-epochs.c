@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 static unsigned int
@@ -48,10 +49,10 @@ test_quiet_until_recovery (void)
   struct logs f;
 
   logs_make (&f, 2);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   logs_restart (&f, 1);
   g_assert_cmpuint (quiet_on (&f, 0), ==, 1);
-  g_assert_cmpint (dm_log_recover (f.log, 1, NULL), ==, 0);
+  g_assert_cmpint (commit_recover (f.log, 1, NULL), ==, 0);
   g_assert_cmpuint (quiet_on (&f, 0), ==, 0);
   logs_close (&f);
 }
@@ -88,7 +89,7 @@ test_copy_fails (void)
   dm_log_end (f.log, 8 * CHUNK, 1);
   chunks_clean (f.log);
   copy_fail (&f, 1, MOCK_WRITE);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   g_assert_cmpuint (copies_in_use (f.log), ==, 1);
   g_assert_cmpuint (quiet_on (&f, 0), ==, 1);
   log_lines_clear ();
@@ -106,13 +107,13 @@ test_copy_fails_after_change (void)
   struct logs f;
 
   logs_make (&f, 3);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   copy_fail (&f, 2, MOCK_WRITE);
-  g_assert_cmpint (dm_log_set_failed (f.log, 1, true), ==, 0);
+  g_assert_cmpint (commit_set_failed (f.log, 1, true), ==, 0);
   g_assert_cmpuint (copies_in_use (f.log), ==, 2);
   g_assert_cmpuint (quiet_on (&f, 0), ==, 0);
   copy_fail (&f, 1, MOCK_WRITE);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 2), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 2), ==, 0);
   g_assert_cmpuint (copies_in_use (f.log), ==, 1);
   g_assert_cmpuint (quiet_on (&f, 0), ==, 1);
   log_lines_clear ();
@@ -130,9 +131,9 @@ test_log_fails_with_change (void)
   struct logs f;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   copy_fail (&f, 0, MOCK_WRITE);
-  g_assert_cmpint (dm_log_set_failed (f.log, 1, true), ==, -EIO);
+  g_assert_cmpint (commit_set_failed (f.log, 1, true), ==, -EIO);
   log_lines_clear ();
   copy_mend (&f, 0);
   g_assert_true (dm_log_restore (f.log));
@@ -186,7 +187,7 @@ new_superblock (struct logs *f, struct rng *rng)
   struct bdev_stamp stamps[LEGS] = { { 0 } };
 
   stamps[0] = (struct bdev_stamp) { .valid = true, .mtime = rng_next (rng) };
-  g_assert_cmpint (dm_log_stamp (f->log, stamps), ==, 0);
+  g_assert_cmpint (commit_stamp (f->log, stamps), ==, 0);
 }
 
 /* A copy fails while the others go on, and may come back.  Returns the set of copies that are
@@ -270,7 +271,7 @@ turn_up (struct logs *f, bool b_writes)
     chunk_write (f->log, 3);
   logs_restart (f, 1);
   chunk_write (f->log, 2);
-  g_assert_cmpint (dm_log_drop (f->log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f->log, 1 << 1), ==, 0);
   dm_log_add_copy (f->log, &f->copies[1]);
 }
 
@@ -341,7 +342,7 @@ test_innocent (void)
 
   turn_up (&f, true);
   g_free (split_brain (&f, false));
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 2), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 2), ==, 0);
   g_assert_cmpint (dm_log_split_brain (f.log, 2, f.where[0].bdev, false,
                                        &copy), ==, 0);
   g_assert_null (copy);
@@ -466,7 +467,7 @@ test_of_another_leg (void)
   chunk_write (f.log, 3);
   logs_restart (&f, 1);
   chunk_write (f.log, 2);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   f.copies[1].leg = "/c.img";
   dm_log_add_copy (f.log, &f.copies[1]);
   g_assert_null (split_brain (&f, false));

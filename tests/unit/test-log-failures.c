@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 /* R11: one copy fails.  The others record that it is out of use before anything else happens, and
@@ -23,7 +24,7 @@ check_copy_fails (unsigned int ops)
   logs_make (&f, 3);
   epoch = copy_super (&f, 0).epoch;
   copy_fail (&f, 1, ops);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 0), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 0), ==, 0);
   chunk_write (f.log, 20);      /* two blocks, so there is a flush */
   log_lines_await_one ("log copy copy-b: * failed: Input/output error; *", 1);
   log_lines_clear ();
@@ -101,7 +102,7 @@ test_r11_all_fail (void)
   log_lines_clear ();
   g_assert_cmpuint (copies_in_use (f.log), ==, 0);
   g_assert_cmpint (dm_log_begin (f.log, CHUNK, 1, &absent), ==, -EIO);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, -EIO);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, -EIO);
   g_assert_cmpint (dm_log_sync (f.log), ==, -EIO);
   g_assert_cmpint (dm_log_keep_lease (f.log), ==, -EIO); /* so nothing is copied to a leg */
   g_assert_cmpint (leg_add (f.log, "/d.img", 1), ==, -EIO);
@@ -132,18 +133,18 @@ test_r11_fails_while_joining (void)
   struct logs f;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   chunk_write (f.log, 4);
-  dm_log_recover (f.log, 1, NULL);
+  commit_recover (f.log, 1, NULL);
   dm_log_copied (f.log, 1, 0, CHUNKS);
   copy_fail (&f, 0, MOCK_WRITE);
-  g_assert_cmpint (dm_log_join (f.log, 1, NULL), ==, -EIO);
+  g_assert_cmpint (commit_join (f.log, 1, NULL), ==, -EIO);
   g_assert_cmpint (recorded_state (f.log, 1), ==, DM_LOG_OUT_OF_SYNC);
   copy_mend (&f, 0);
   g_assert_true (dm_log_restore (f.log));
   log_lines_clear ();
   g_assert_cmpint (copy_super (&f, 0).legs[1].state, ==, DM_LOG_OUT_OF_SYNC);
-  g_assert_cmpint (dm_log_join (f.log, 1, NULL), ==, 0);
+  g_assert_cmpint (commit_join (f.log, 1, NULL), ==, 0);
   logs_close (&f);
 }
 
@@ -156,7 +157,7 @@ test_r11_fails_while_dropping (void)
   logs_make (&f, 1);
   chunk_write (f.log, 4);
   copy_fail (&f, 0, MOCK_WRITE);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, -EIO);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, -EIO);
   copy_mend (&f, 0);
   g_assert_true (dm_log_restore (f.log));
   log_lines_clear ();
@@ -225,7 +226,7 @@ test_r11_restore_and_write (void)
   mock_gate_await (&gate, 1);
   chunk_write (f.log, 2);       /* does not wait for it */
   chunks_clean (f.log);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   chunk_write (f.log, 3);
   g_assert_cmpint (leg_add (f.log, "/d.img", 7), ==, LEGS);
   mock_gate_open (&gate);
@@ -253,11 +254,11 @@ test_s2_only_the_last_can_go_on (void)
   copy_fail (&f, 1, MOCK_WRITE);
   chunk_write (f.log, 1);
   copy_fail (&f, 0, MOCK_WRITE);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, -EIO);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, -EIO);
   copy_mend (&f, 1);
   log_lines_clear ();
   g_assert_false (dm_log_restore (f.log));
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, -EIO);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, -EIO);
   g_assert_cmpuint (copies_in_use (f.log), ==, 0);
 
   copy_mend (&f, 0);
@@ -287,7 +288,7 @@ test_s2_the_last_was_told (void)
   chunk_write (f.log, 1);
   copy_fail (&f, 0, MOCK_WRITE);
   mock_fault (f.where[1].bdev, &late);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, -EIO);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, -EIO);
   copy_mend (&f, 0);
   log_lines_clear ();
   g_assert_false (dm_log_restore (f.log));
@@ -311,7 +312,7 @@ test_s2_last_fails_while_another_joins (void)
   log_lines_clear ();
   g_assert_false (dm_log_restore (f.log));
   log_lines_await_count ("no copy of the log can be written: *", 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, -EIO);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, -EIO);
   copy_mend (&f, 0);
   g_assert_true (dm_log_restore (f.log));
   g_assert_cmphex (copy_super (&f, 0).copies, ==, 1);
@@ -334,10 +335,10 @@ test_s2_flapping_copy (void)
   for (i = 0; i < LOG_HISTORY + 2; i++) {
     copy_fail (&f, 1, MOCK_WRITE);
     stamps[0].mtime++;
-    g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+    g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
     copy_mend (&f, 1);
     stamps[0].mtime += i % 3 == 0; /* sometimes it misses a second change */
-    g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+    g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
     g_assert_true (dm_log_restore (f.log));
     g_assert_cmpuint (copies_in_use (f.log), ==, 2);
     log_lines_clear ();

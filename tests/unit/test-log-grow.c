@@ -10,6 +10,7 @@
 #include <errno.h>
 
 #include "base/memory.h"
+#include "log-changes.h"
 #include "log-fixture.h"
 
 #define LARGER ((CHUNKS + 70) * CHUNK)
@@ -46,7 +47,7 @@ static void
 make (struct logs *f)
 {
   logs_make (f, 2);
-  g_assert_cmpint (dm_log_drop (f->log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f->log, 1 << 1), ==, 0);
 }
 
 static void

@@ -10,6 +10,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 /* The lease of a leg has run out. */
@@ -41,7 +42,7 @@ test_lease_is_renewed (void)
   dm_log_end (f.log, CHUNK, 2 * CHUNK);
 
   /* The lease of a leg that is dropped is not renewed ... */
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 2), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 2), ==, 0);
   g_assert_cmpuint (copy_super (&f, 0).legs[2].until, <, soon);
   dm_log_get_leg (f.log, 2, &info);
   logs_clear_traces (&f);
@@ -59,7 +60,7 @@ test_lease_is_renewed (void)
   pthread_mutex_unlock (&f.log->lock);
   chunk_begin (f.log, 2);
   logs_assert_trace (&f, "");
-  dm_log_recover (f.log, 2, NULL);
+  commit_recover (f.log, 2, NULL);
   chunk_begin (f.log, 2);
   logs_assert_trace (&f, "W0 ");
   g_assert_cmpuint (f.log->legs[2].until, >, soon);
@@ -103,7 +104,7 @@ test_lease_ends (void)
   chunk_write (f.log, 1);
   dm_log_clean_begin (f.log);
   dm_log_clean_begin (f.log);
-  g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+  g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
   g_assert_cmpuint (copy_super (&f, 0).legs[0].until, >, clock_date ());
   g_assert_cmpint (dm_log_clean_end (f.log), ==, 0);
   g_assert_cmpuint (copy_super (&f, 0).legs[0].until, ==, 0);
@@ -116,7 +117,7 @@ test_lease_ends (void)
                     clock_date () + 16 * NSEC_PER_SEC);
 
   /* Not while something is dirty. */
-  g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+  g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
   g_assert_cmpuint (copy_super (&f, 0).legs[0].until, >, clock_date ());
   dm_log_end (f.log, CHUNK, 1);
   logs_close (&f);
@@ -132,7 +133,7 @@ test_clock_set_back (void)
   struct logs f;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+  g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
   chunk_write (f.log, 1);
   g_assert_cmpuint (copy_super (&f, 0).legs[0].stamp.mtime, <, clock_date ());
   g_assert_true (copy_super (&f, 0).legs[0].stamp.valid);
@@ -154,13 +155,13 @@ test_stamps (void)
 
   logs_make (&f, 2);
   logs_clear_traces (&f);
-  g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+  g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
   logs_assert_trace (&f, "W1 ");
-  g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+  g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
   logs_assert_trace (&f, "");
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 2), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 2), ==, 0);
   stamps[0].mtime = stamps[2].mtime = 5000;
-  g_assert_cmpint (dm_log_stamp (f.log, stamps), ==, 0);
+  g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
   logs_load (&f, 3);
   dm_log_get_leg (f.log, 0, &info);
   g_assert_true (info.stamp.valid);
@@ -172,9 +173,9 @@ test_stamps (void)
   g_assert_cmpuint (info.stamp.mtime, ==, 3000);
 
   g_assert_cmpint (dm_log_start (f.log, 1 << 2, 0), ==, 0);
-  dm_log_recover (f.log, 2, NULL);
+  commit_recover (f.log, 2, NULL);
   dm_log_copied (f.log, 2, 0, CHUNKS);
-  g_assert_cmpint (dm_log_join (f.log, 2, &stamps[2]), ==, 0);
+  g_assert_cmpint (commit_join (f.log, 2, &stamps[2]), ==, 0);
   g_assert_cmpuint (copy_super (&f, 1).legs[2].stamp.mtime, ==, 5000);
   logs_close (&f);
 }

@@ -10,6 +10,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 /*----------------------------------------------------------------------
@@ -109,7 +110,7 @@ test_s2_outdated_copies (void)
   chunk_write (f.log, 50);
   logs_restart (&f, 3);         /* without copy-c */
   chunks_clean (f.log);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 0), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 0), ==, 0);
   logs_restart (&f, 1);         /* without copy-b */
   chunk_write (f.log, 51);
   for (i = 0; i < G_N_ELEMENTS (orders); i++) {
@@ -297,7 +298,7 @@ test_s3_what_is_read_is_flushed (void)
 
   logs_make (&f, 1);
   mock_fault (f.where[0].bdev, &killed);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   {
     unsigned long absent;
 

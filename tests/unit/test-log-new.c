@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 /*----------------------------------------------------------------------
@@ -155,7 +156,7 @@ test_describe (void)
   logs_make (&f, 2);
   chunk_write (f.log, 1);
   chunk_write (f.log, 2);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   copy_block (&f, 1, OUT_OF_SYNC_BLOCK (2))[1000] ^= 1;
   g_assert_true (log_describe (&f.where[1], &d, &error));
   g_assert_cmpstr (d.uuid, ==, dm_log_uuid (f.log));

@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 /*----------------------------------------------------------------------
@@ -75,7 +76,7 @@ step_drop (struct logs *f, struct model *m, struct rng *rng)
 {
   unsigned int leg = 1 + rng_below (rng, LEGS - 1), i;
 
-  if (dm_log_drop (f->log, 1UL << leg) < 0)
+  if (commit_drop (f->log, 1UL << leg) < 0)
     return false;
   m->out[leg] = true;
   for (i = 0; i < CHUNKS; i++)
@@ -104,7 +105,7 @@ step_recover (struct logs *f, struct model *m, struct rng *rng)
 
   if (recorded_state (f->log, leg) == DM_LOG_IN_SYNC)
     return true;
-  dm_log_recover (f->log, leg, NULL);
+  commit_recover (f->log, leg, NULL);
   end = rng_below (rng, 3) == 0 ? rng_below (rng, CHUNKS) : CHUNKS;
   for (i = 0; i < end; i++)
     m->lacks[leg][i] = false;
@@ -114,7 +115,7 @@ step_recover (struct logs *f, struct model *m, struct rng *rng)
   if (dm_log_out_of_sync (f->log, leg) > 0)
     return true;
   m->out[leg] = false;
-  return dm_log_join (f->log, leg, NULL) == 0;
+  return commit_join (f->log, leg, NULL) == 0;
 }
 
 static bool
@@ -126,7 +127,7 @@ step_other (struct logs *f, struct model *m, struct rng *rng)
   case 0:
     return dm_log_keep_lease (f->log) == 0;
   case 1:
-    return dm_log_stamp (f->log, stamps) == 0;
+    return commit_stamp (f->log, stamps) == 0;
   default:
     return dm_log_sync (f->log) == 0;
   }
@@ -355,7 +356,7 @@ check_survivor (unsigned int first, unsigned int second,
   logs_make (&f, 2);
   chunk_write (f.log, 1);
   mock_power_off_after (first);
-  dropped = dm_log_drop (f.log, 1 << 1) == 0;
+  dropped = commit_drop (f.log, 1 << 1) == 0;
   gone = mock_power_is_off ();
   mock_power_on ();
   lose_power (&f, rng);

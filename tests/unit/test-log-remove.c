@@ -9,6 +9,7 @@
 
 #include <errno.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 static const char *const places[COPIES] = { "/a", "/b", "/c" };
@@ -235,7 +236,7 @@ test_refused (void)
   assert_copies (&f, 1, 1);
 
   copy_fail (&f, 0, MOCK_WRITE);
-  g_assert_cmpint (dm_log_drop (f.log, 2), ==, -EIO);
+  g_assert_cmpint (commit_drop (f.log, 2), ==, -EIO);
   g_assert_cmpint (remove_copy (&f, 0), ==, -EBUSY);
   copy_mend (&f, 0);
   g_assert_true (dm_log_restore (f.log));

@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 static void
@@ -117,7 +118,7 @@ test_remove_doubtful (void)
   dm_log_doubt (f.log, 1, 3 * CHUNK, CHUNK);
   chunks_clean (f.log);
   g_assert_true (chunk_is_dirty (f.log, 3));
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   g_assert_cmpint (dm_log_remove_leg (f.log, 1), ==, 0);
   chunks_clean (f.log);
   g_assert_false (chunk_is_dirty (f.log, 3));
@@ -133,7 +134,7 @@ test_remove (void)
   struct logs f;
 
   logs_make (&f, 2);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   g_assert_cmpint (dm_log_remove_leg (f.log, 1), ==, 0);
   g_assert_cmpint (recorded_state (f.log, 1), ==, DM_LOG_VACANT);
   g_assert_cmpint (leg_add (f.log, "/d.img", 7), ==, 3);
@@ -158,7 +159,7 @@ test_remove (void)
 static int
 remove_1 (struct dm_log *log)
 {
-  int r = dm_log_drop (log, 1 << 1);
+  int r = commit_drop (log, 1 << 1);
 
   return r < 0 ? r : dm_log_remove_leg (log, 1);
 }
@@ -194,7 +195,7 @@ test_remove_dead (void)
   struct logs f;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   copy_fail (&f, 0, MOCK_WRITE);
   g_assert_cmpint (dm_log_remove_leg (f.log, 1), ==, -EIO);
   g_assert_cmpint (dm_log_remove_leg (f.log, 1), ==, -EIO);
@@ -220,9 +221,9 @@ add_successor (struct logs *f)
 
   logs_make (f, 2);
   g_assert_cmpint (dm_log_add_leg (f->log, &leg, 1), ==, 3);
-  g_assert_cmpint (dm_log_recover (f->log, 3, NULL), ==, 0);
+  g_assert_cmpint (commit_recover (f->log, 3, NULL), ==, 0);
   dm_log_copied (f->log, 3, 0, CHUNKS);
-  g_assert_cmpint (dm_log_join (f->log, 3, NULL), ==, 0);
+  g_assert_cmpint (commit_join (f->log, 3, NULL), ==, 0);
 }
 
 /* In one step leg 1 is gone and the new one has its number. */
@@ -262,7 +263,7 @@ add_to_move (struct logs *f)
   const struct dm_log_leg leg = { .id = (char *) "/moved/b.img", .sectors = 9 };
 
   logs_make (f, 2);
-  g_assert_cmpint (dm_log_drop (f->log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f->log, 1 << 1), ==, 0);
   chunk_write (f->log, 5);
   chunks_clean (f->log);
   g_assert_cmpint (dm_log_add_leg (f->log, &leg, 1), ==, 3);

@@ -10,6 +10,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "log-fixture.h"
 
 /*----------------------------------------------------------------------
@@ -95,7 +96,7 @@ test_ahead_absent (void)
   unsigned int i;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   for (i = 0; i < 40; i++)
     chunk_write (f.log, i);
   g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 40);
@@ -115,7 +116,7 @@ test_w3_drop_is_durable (void)
   logs_make (&f, 2);
   chunk_begin (f.log, 1);
   logs_clear_traces (&f);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   logs_assert_trace (&f, "W7 W1 ");  /* the third superblock, in the second slot */
   for (i = 0; i < 2; i++) {
     mock_power_cut (f.where[i].bdev, i);
@@ -133,7 +134,7 @@ test_w3_drop_is_durable (void)
   dm_log_end (f.log, 9 * CHUNK, 1);
 
   /* Nothing new: no I/O. */
-  g_assert_cmpint (dm_log_drop (f.log, 0), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 0), ==, 0);
   logs_assert_trace (&f, "");
   logs_close (&f);
 }
@@ -149,7 +150,7 @@ test_w3_absent_lacks_what_is_dirty_already (void)
   logs_make (&f, 1);
   chunk_write (f.log, 2);
   chunks_clean (f.log);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 2), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 2), ==, 0);
   g_assert_false (chunk_is_out_of_sync (f.log, 2, 2));
   chunk_write (f.log, 2);
   g_assert_cmphex (copy_word (&f, 0, OUT_OF_SYNC_BLOCK (2)), ==, 1 << 2);
@@ -259,7 +260,7 @@ test_w2_cleared_bits_are_not_durable (void)
 static void *
 drop_one (void *context)
 {
-  g_assert_cmpint (dm_log_drop (context, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (context, 1 << 1), ==, 0);
   return NULL;
 }
 
@@ -279,11 +280,11 @@ test_w3_state_is_durable_too (void)
   struct logs f;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   chunk_write (f.log, 4);
-  dm_log_recover (f.log, 1, NULL);
+  commit_recover (f.log, 1, NULL);
   dm_log_copied (f.log, 1, 4, 5);
-  g_assert_cmpint (dm_log_join (f.log, 1, NULL), ==, 0);
+  g_assert_cmpint (commit_join (f.log, 1, NULL), ==, 0);
   g_assert_cmphex (copy_word (&f, 0, OUT_OF_SYNC_BLOCK (1)), ==, 1 << 4);
   mock_fault (f.where[0].bdev, &hold);
   g_assert_cmpint (pthread_create (&dropper, NULL, drop_one, f.log), ==, 0);
@@ -314,8 +315,8 @@ test_sets_come_before_clears (void)
   dm_log_clean_begin (f.log);
   dm_log_clean_begin (f.log);
   logs_clear_traces (&f);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 0), ==, 0);
-  dm_log_recover (f.log, 0, NULL);
+  g_assert_cmpint (commit_drop (f.log, 1 << 0), ==, 0);
+  commit_recover (f.log, 0, NULL);
   g_assert_cmpint (dm_log_clean_end (f.log), ==, 0);
   logs_assert_trace (&f, "W5 W1 W3 ");
 
@@ -488,16 +489,16 @@ race_to_drop (void *context)
 
   while (!__atomic_load_n (&race->stop, __ATOMIC_SEQ_CST)) {
     leg = 1 + rng_below (&rng, 2);
-    g_assert_cmpint (dm_log_drop (log, 1UL << leg), ==, 0);
+    g_assert_cmpint (commit_drop (log, 1UL << leg), ==, 0);
     g_usleep (300);
-    dm_log_recover (log, leg, NULL);
+    commit_recover (log, leg, NULL);
     for (first = 0; dm_log_next_out_of_sync (log, 1UL << leg, &first, CHUNKS,
                                          &after, &out_of_sync); first++) {
       pthread_mutex_lock (&race->chunks[first]);
       dm_log_copied (log, leg, first, first + 1);
       pthread_mutex_unlock (&race->chunks[first]);
     }
-    dm_log_join (log, leg, NULL);
+    commit_join (log, leg, NULL);
   }
   return NULL;
 }
@@ -574,10 +575,10 @@ test_s1_recovery (void)
   struct logs f;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1 | 1 << 2), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1 | 1 << 2), ==, 0);
   chunk_write (f.log, 10);
   chunk_write (f.log, 11);
-  dm_log_recover (f.log, 2, NULL);
+  commit_recover (f.log, 2, NULL);
   g_assert_cmphex (chunk_begin (f.log, 70), ==, 1 << 1);
   dm_log_end (f.log, 70 * CHUNK, 1);
   g_assert_cmpuint (dm_log_out_of_sync (f.log, 1), ==, 3);
@@ -599,12 +600,12 @@ test_s1_recovery (void)
                                        &out_of_sync));
 
   dm_log_copied (f.log, 2, 10, 11);
-  g_assert_cmpint (dm_log_join (f.log, 2, NULL), ==, -EAGAIN);
-  g_assert_cmpint (dm_log_join (f.log, 1, NULL), ==, -EAGAIN);
+  g_assert_cmpint (commit_join (f.log, 2, NULL), ==, -EAGAIN);
+  g_assert_cmpint (commit_join (f.log, 1, NULL), ==, -EAGAIN);
   dm_log_copied (f.log, 2, 11, 12);
   dm_log_copied (f.log, 1, 0, CHUNKS);
-  g_assert_cmpint (dm_log_join (f.log, 1, NULL), ==, -EAGAIN);
-  g_assert_cmpint (dm_log_join (f.log, 2, NULL), ==, 0);
+  g_assert_cmpint (commit_join (f.log, 1, NULL), ==, -EAGAIN);
+  g_assert_cmpint (commit_join (f.log, 2, NULL), ==, 0);
   mock_power_cut (f.where[0].bdev, 1);
   logs_load (&f, 1);
   g_assert_cmpint (recorded_state (f.log, 2), ==, DM_LOG_IN_SYNC);
@@ -620,9 +621,9 @@ test_s1_copied_is_durable_after_sync (void)
   unsigned int i;
 
   logs_make (&f, 1);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
-  g_assert_cmpint (dm_log_set_all_out_of_sync (f.log, 1), ==, 0);
-  dm_log_recover (f.log, 1, NULL);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_set_all_out_of_sync (f.log, 1), ==, 0);
+  commit_recover (f.log, 1, NULL);
   dm_log_copied (f.log, 1, 0, 77);
   g_assert_cmpint (dm_log_sync (f.log), ==, 0);
   mock_power_cut (f.where[0].bdev, 1);
@@ -644,7 +645,7 @@ test_r2_unreconciled (void)
   logs_make (&f, 1);
   chunk_write (f.log, 3);
   chunk_write (f.log, 80);
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 2), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 2), ==, 0);
   logs_load (&f, 1);
   g_assert_cmpint (dm_log_start (f.log, 1 << 2, 0), ==, 0);
   g_assert_cmpuint (dm_log_next_unreconciled (f.log, 0, CHUNKS), ==, 3);
@@ -652,7 +653,7 @@ test_r2_unreconciled (void)
   g_assert_cmpuint (dm_log_next_unreconciled (f.log, 4, 80), ==, 80);
   dm_log_clean_begin (f.log);
   g_assert_cmpuint (dm_log_clean_begin (f.log), ==, 0);
-  dm_log_recover (f.log, 2, NULL);
+  commit_recover (f.log, 2, NULL);
   dm_log_copied (f.log, 2, 3, 4);
   g_assert_true (chunk_is_out_of_sync (f.log, 2, 3));
   dm_log_reconciled (f.log, 3, 0);
@@ -665,7 +666,7 @@ test_r2_unreconciled (void)
   g_assert_cmpuint (dm_log_next_unreconciled (f.log, 0, CHUNKS), ==, 80);
 
   /* Leg 1 is dropped: the chunk is out of sync there, and still not reconciled. */
-  g_assert_cmpint (dm_log_drop (f.log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   g_assert_cmpuint (dm_log_next_unreconciled (f.log, 0, CHUNKS), ==, 80);
   g_assert_true (chunk_is_out_of_sync (f.log, 1, 80));
 
@@ -697,11 +698,11 @@ test_add_legs (void)
   g_assert_cmpint (leg_add (f.log, "/65.img", 1), ==, -ENOSPC);
   g_assert_cmphex (chunk_begin (f.log, 9), ==, ~0UL << 3);
   dm_log_end (f.log, 9 * CHUNK, 1);
-  dm_log_recover (f.log, 63, NULL);
+  commit_recover (f.log, 63, NULL);
   dm_log_copied (f.log, 63, 0, CHUNKS);
-  g_assert_cmpint (dm_log_join (f.log, 63, NULL), ==, 0);
+  g_assert_cmpint (commit_join (f.log, 63, NULL), ==, 0);
   g_assert_cmpint (dm_log_sync (f.log), ==, 0);
-  g_assert_cmpint (dm_log_set_failed (f.log, 62, true), ==, 0);
+  g_assert_cmpint (commit_set_failed (f.log, 62, true), ==, 0);
 
   logs_restart (&f, 1);
   g_assert_cmpuint (dm_log_num_legs (f.log), ==, 64);
@@ -716,7 +717,7 @@ test_add_legs (void)
     g_assert_cmpstr (info.id, ==, i == 3 ? "/d.img" : id);
     g_assert_cmpuint (dm_log_out_of_sync (f.log, i), ==, i == 63 ? 0 : CHUNKS);
   }
-  g_assert_cmpint (dm_log_set_failed (f.log, 62, false), ==, 0);
+  g_assert_cmpint (commit_set_failed (f.log, 62, false), ==, 0);
   g_assert_cmpint (copy_super (&f, 0).legs[62].state, ==, DM_LOG_OUT_OF_SYNC);
   logs_close (&f);
 }

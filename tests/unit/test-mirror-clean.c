@@ -9,7 +9,7 @@
 
 #include <config.h>
 
-#include "dm-mirror/mirror.h"
+#include "dm-mirror/jobs.h"
 #include "volume.h"
 
 /* Write to a chunk so often that it is never idle. */
@@ -95,12 +95,12 @@ static void
 test_rouse (struct volume *v, unsigned int by_write)
 {
   volume_start (v);
-  AWAIT (mirror_is_idle (v->mirror));
+  AWAIT (jobs_are_idle (v->mirror));
   if (by_write)
     g_assert_true (volume_write (v, 1, 0, 1));
   else
     g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, 0);
-  g_assert_false (mirror_is_idle (v->mirror));
+  g_assert_false (jobs_are_idle (v->mirror));
   if (!by_write) {
     g_assert_true (volume_write (v, 1, 0, 1));
     volume_add_leg (v, 1);

@@ -12,6 +12,7 @@
 #include <config.h>
 
 #include "doubt.h"
+#include "log-changes.h"
 
 /* Clients read BYTE at AT all the time, and in the end it is on all legs. */
 static void
@@ -130,7 +131,7 @@ test_restart_copied (struct volume *v, unsigned int unused)
 {
   volume_again (v, LEGS, SECTORS, CHUNK, BIT (0) | BIT (2), &volume_plain);
   volume_start_quiet (v);
-  dm_log_recover (v->log, 1, NULL);   /* as a copier does first */
+  commit_recover (v->log, 1, NULL);   /* as a copier does first */
   g_assert_cmpint (dm_log_keep_lease (v->log), ==, 0);
   volume_crash (v, 1);
   doubt_set_late (v, BIT (1));
@@ -150,7 +151,7 @@ test_restart_in_order (struct volume *v, unsigned int unused)
   doubt_set_late (v, BIT (1));
   v->legs[1]->late = 1000 * NSEC_PER_SEC;
   volume_start_quiet (v);
-  dm_log_recover (v->log, 1, NULL);
+  commit_recover (v->log, 1, NULL);
   g_assert_cmpint (dm_log_keep_lease (v->log), ==, 0);
   volume_stop (v);
   volume_start (v);

@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include "log-changes.h"
 #include "volume.h"
 
 /*----------------------------------------------------------------------
@@ -95,7 +96,7 @@ test_other_data (struct volume *v, unsigned int unused)
 
   leg_set (v, new, 7, CHUNK, CHUNK);
   assert_refused (v, new, "does not hold what region 1 (leg1) had");
-  g_assert_cmpint (dm_log_set_all_out_of_sync (v->log, 1), ==, 0);
+  g_assert_cmpint (commit_set_all_out_of_sync (v->log, 1), ==, 0);
   assert_refused (v, new, "nothing that region 1 (leg1) had is known to be good");
 }
 
@@ -108,7 +109,7 @@ test_same_disk (struct volume *v, unsigned int unused)
   const struct dm_log_leg names = { .identity = (char *) "serial:1" };
   char *error = NULL;
 
-  g_assert_cmpint (dm_log_set_all_out_of_sync (v->log, 1), ==, 0);
+  g_assert_cmpint (commit_set_all_out_of_sync (v->log, 1), ==, 0);
   g_assert_cmpint (dm_log_rename (v->log, 1, &names), ==, 0);
   assert_refused (v, new, "nothing that region 1 (leg1) had is known to be good");
   to.identity = "serial:1";
@@ -241,11 +242,10 @@ test_grow_reconciling (struct volume *v, unsigned int unused)
   mock_gate_await (&v->log_gate, 1);
   volume_clear_traces (v);
   client_start (&reader);
-  AWAIT (mock_changed (v->legs[2]) > 0);
-  g_assert_false (client_ends_soon (&reader));
+  g_assert_true (client_finish (&reader));
+  g_assert_cmpuint (mock_changed (v->legs[2]), >, 0);
   mock_gate_open (&v->log_gate);
   pthread_join (thread, NULL);
-  g_assert_true (client_finish (&reader));
 
   volume_stop (v);
   volume_start (v);

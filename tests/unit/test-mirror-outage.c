@@ -12,7 +12,7 @@
 #include <errno.h>
 
 #include "base/clock.h"
-#include "dm-mirror/mirror.h"
+#include "dm-mirror/reconcile.c" /* test_left sets its next try */
 #include "volume.h"
 
 /*----------------------------------------------------------------------
@@ -313,13 +313,13 @@ test_left (struct volume *v, unsigned int unused)
   g_assert_false (volume_flush (v));
   g_assert_false (dm_mirror_is_in_sync (m));
   g_assert_false (volume_write (v, 2, 0, 1));
-  pthread_mutex_lock (&m->rewriting);
-  m->rewrite_at = clock_now () + 10 * MIRROR_LAST_DELAY;
-  pthread_mutex_unlock (&m->rewriting);
+  pthread_mutex_lock (&m->reconcile->rewriting);
+  m->reconcile->next_try = clock_now () + 10 * RETRY_LAST_DELAY;
+  pthread_mutex_unlock (&m->reconcile->rewriting);
   g_assert_false (volume_write (v, 2, 0, 1));
-  pthread_mutex_lock (&m->rewriting);
-  g_assert_cmpuint (m->rewrite_at, <=, clock_now () + MIRROR_LAST_DELAY);
-  pthread_mutex_unlock (&m->rewriting);
+  pthread_mutex_lock (&m->reconcile->rewriting);
+  g_assert_cmpuint (m->reconcile->next_try, <=, clock_now () + RETRY_LAST_DELAY);
+  pthread_mutex_unlock (&m->reconcile->rewriting);
 }
 
 static const struct volume_test tests[] = {

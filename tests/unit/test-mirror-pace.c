@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "dm-mirror/leg-io.h"
+#include "dm-mirror/resync.h"
 #include "doubt.h"
 
 #define PIECES 16
@@ -115,11 +116,12 @@ test_spare_source (struct volume *v, unsigned int unused)
   volume_again (v, 3, PIECES * PIECE, PIECE, BIT (0) | BIT (1), &volume_plain);
   v->options.policy = DM_MIRROR_READ_BALANCE;
   volume_start_quiet (v);
-  g_assert_true (mirror_begin_recovery (v->mirror, 2));
+  g_assert_true (members_recover (v->mirror, 2, members_snapshot (v->mirror).version, NULL, false));
   g_assert_cmpint (leg_state (v, 2), ==, DM_MIRROR_RECOVERING);
   leg_io_free (v->mirror->leg_io); /* it has latencies from the comparison of the legs */
   v->mirror->leg_io = leg_io_new ();
-  v->mirror->rate = SLOW;       /* as if there were copiers */
+  leg_io_write_copy (v->mirror, BIT (2), 0, 0, NULL, 0, 1); /* as if the resync ran */
+  resync_measure_rate (v->mirror, NSEC_PER_SEC);
   volume_clear_traces (v);
   g_assert_cmpint (volume_read (v, 0), >=, 0);
   g_assert_cmpuint (mock_count (v->legs[0], MOCK_READ), ==, 0);

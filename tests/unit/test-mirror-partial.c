@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include "doubt.h"
+#include "log-changes.h"
 
 /* The doubt on the leg ends, and legs 0 and 1 become alike. */
 static void
@@ -96,7 +97,7 @@ test_partial_lacks_all (struct volume *v, unsigned int unused)
 {
   volume_again (v, 2, SECTORS, CHUNK, BIT (0), &volume_plain);
   volume_start_quiet (v);
-  dm_log_recover (v->log, 1, NULL);
+  commit_recover (v->log, 1, NULL);
   g_assert_true (volume_write (v, 2, AT, 1));
   volume_crash (v, 1);
   v->legs[1]->late = LATE_NSEC;

@@ -9,7 +9,9 @@
 
 #include <config.h>
 
-#include "dm-mirror/mirror.h"
+#include "dm-mirror/checkpoint.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/scan.h"
 #include "dm-sum/sum-format.h"
 #include "volume.h"
 
@@ -17,27 +19,19 @@
 #define COVERED (SUM_PER_PAGE * BLOCK)     /* sectors for which a page has checksums */
 #define WRONG 0x66
 
-static void
-ignore (void *context, const struct dm_mirror_difference *difference)
-{
-}
-
-/* What the summer does. */
+/* What the job does. */
 static void
 fill_in (struct volume *v)
 {
-  const struct dm_mirror_scrub how = { .from = -1, .found = ignore };
-  sector_t count;
-
-  while (dm_sum_tend (v->options.sums) || mirror_take_sums (v->mirror, &how, &count) != -EAGAIN)
+  while (scan_fill_job (v->mirror) == JOB_NOW)
     ;
 }
 
 static void
 clean (struct volume *v)
 {
-  mirror_clean (v->mirror);
-  mirror_clean (v->mirror);
+  checkpoint_clean (v->mirror);
+  checkpoint_clean (v->mirror);
 }
 
 /* A mirror of so many legs that runs, has 1 everywhere, all checksums, and nothing dirty. */
@@ -205,7 +199,7 @@ test_extents (struct volume *v, unsigned int unused)
 
   begin (v);
   g_assert_true (dm_mirror_write (v->mirror, DM_IO_DISCARD, 0, NULL, 0, 2 * BLOCK, v->results));
-  hole = mirror_on_leg (v->mirror, 0, 2 * BLOCK, BLOCK);
+  hole = (struct io_region) { v->legs[0], LEG_START (0) + 2 * BLOCK, BLOCK };
   g_assert_cmpint (dm_io (&(struct dm_io_request) { .op = DM_IO_DISCARD }, 1, &hole, NULL), ==, 0);
   g_assert_cmpint (dm_mirror_extents (v->mirror, 0, CHUNK, &extent, 1), ==, 1);
   g_assert_true (extent.zero);

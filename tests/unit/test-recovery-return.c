@@ -9,7 +9,7 @@
 
 #include <config.h>
 
-#include "dm-mirror/mirror.h"
+#include "dm-mirror/members.h"
 #include "volume.h"
 
 /* The leg misses a write that the others have. */
@@ -355,7 +355,7 @@ test_added_meanwhile (struct volume *v, unsigned int unused)
   v->options.context = &o;
   volume_start (v);
   volume_await_in_sync (v);
-  g_assert_cmpuint (clock_now () - begun, <, MIRROR_LAST_DELAY / 2);
+  g_assert_cmpuint (clock_now () - begun, <, RETRY_LAST_DELAY / 2);
   AWAIT (__atomic_load_n (&o.unopened, __ATOMIC_RELAXED) == 1);
   g_assert_cmpuint (o.calls, ==, 1);
 }

@@ -1,0 +1,221 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "dm-mirror/admin.h"
+#include "dm-mirror/examine.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/release.h"
+#include "dm-mirror/scan.h"
+
+static int
+fail (struct dm_mirror *m, unsigned int leg, bool lasting)
+{
+  const int r = members_fail (m, leg, lasting);
+
+  if (r == 0)
+    release_soon (m, leg);
+  return r;
+}
+
+int
+dm_mirror_fail (struct dm_mirror *m, unsigned int leg)
+{
+  return fail (m, leg, true);
+}
+
+int
+dm_mirror_set_aside (struct dm_mirror *m, unsigned int leg)
+{
+  return fail (m, leg, false);
+}
+
+int
+dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
+{
+  if (!members_remove (m, leg, error))
+    return -1;
+  release_soon (m, leg);
+  return 0;
+}
+
+/*----------------------------------------------------------------------
+ * Adding
+ */
+
+/* Find out if how->region can be a leg that has none open. */
+static bool
+check_region (struct dm_mirror *m, unsigned int leg, struct readmission *how, char **error)
+{
+  enum leg_change change = LEG_NOT_KNOWN;
+  struct bdev_stamp stamp;
+
+  how->date = clock_date ();
+  if (!members_get (m, leg).is_open && how->region.bdev != NULL &&
+      !examine_leg (m, leg, members_leg (m, leg)->name, &how->region, &change, &stamp, error))
+    return false;
+  if (change == LEG_CHANGED)
+    how->add = MAX (how->add, DM_MIRROR_ADD_FULL);
+  return true;
+}
+
+bool
+admin_readmit (struct dm_mirror *m, unsigned int leg, struct readmission *how, char **error)
+{
+  return check_region (m, leg, how, error) && members_readmit (m, leg, how, error);
+}
+
+/* If a copy of the log cannot be read now there is no message: the retry of the leg waits for it.
+ * If a leg that was closed is refused, that job closes it again.
+ */
+static bool
+add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *given, char **error)
+{
+  struct readmission how = { given->region, .add = given->add,
+                             .replaces = given->replaces != NULL };
+  bool changed;
+
+  if (!release_reopen (m, leg, &changed, error) || !check_region (m, leg, &how, error))
+    return false;
+  if (changed)
+    how.add = MAX (how.add, DM_MIRROR_ADD_FULL);
+  const struct block_device *bdev =
+    members_get (m, leg).is_open ? members_bdev (m, leg) : given->region.bdev;
+  examine_log_copies (m, leg, how.add != DM_MIRROR_ADD_OVERWRITE ? bdev : NULL, error);
+  return *error == NULL && members_readmit (m, leg, &how, error);
+}
+
+static int
+add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
+{
+  const int known = dm_mirror_find_leg (m, members_id_of (leg));
+  const int replaced = leg->replaces != NULL ? dm_mirror_find_leg (m, leg->replaces) : -1;
+
+  if (leg->replaces != NULL && replaced < 0)
+    *error = g_strdup_printf ("there is no leg '%s' to be replaced", leg->replaces);
+  else if (known >= 0)
+    return add_again (m, known, leg, error) ? known : -1;
+  else if (leg->region.count < mirror_sectors (m))
+    *error = g_strdup_printf ("region '%s' has %" PRIu64 " bytes, less than the volume, which has "
+                              "%" PRIu64 "; make it larger, or name another",
+                              leg->name, BYTES (leg->region.count), BYTES (mirror_sectors (m)));
+  else if (examine_geometry (m, leg->name, &leg->region, leg->region.count, error))
+    return members_add (m, leg, replaced, error);
+  return -1;
+}
+
+int
+dm_mirror_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
+{
+  release_suspend (m);
+  const int slot = add (m, leg, error);
+  release_resume (m);
+  return slot;
+}
+
+/*----------------------------------------------------------------------
+ * Moving
+ */
+
+/* Does the region hold what the leg had when it was used last?  If the log knows what the leg is, a
+ * disk or an inode, and the region is just that, its time must not have changed.  A copy is younger
+ * than what it was made from.
+ */
+static bool
+is_same_data (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
+{
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  const unsigned int number = dm_mirror_leg_number (m, leg);
+  const char *name = members_leg (m, leg)->name;
+  struct dm_log_leg known;
+  enum leg_change change;
+  struct bdev_stamp now;
+  sector_t at;
+  int r = 1;
+
+  if (!examine_leg (m, leg, to->name, &to->region, &change, &now, error))
+    return false;
+  dm_log_get_leg (m->log, leg, &known);
+  const bool same_thing = known.identity != NULL && g_strcmp0 (known.identity, to->identity) == 0;
+  if (same_thing ? change != LEG_CHANGED :
+                   !known.stamp.valid || !now.valid || now.mtime >= known.stamp.mtime)
+    r = sources != 0 ? examine_samples (m, FIRST (sources), leg, &to->region, &at) : -ENOTCONN;
+  if (dm_log_out_of_sync (m->log, leg) == mirror_chunks (m) && !same_thing)
+    return REFUSE (error,
+                   "nothing that region %u (%s) had is known to be good, so nothing shows if it is "
+                   "at '%s' now; 'dmioctl replace' copies all to that",
+                   number, name, to->name);
+  if (r > 0)
+    return REFUSE (error,
+                   "region '%s' does not hold what region %u (%s) had when it was used last; "
+                   "'dmioctl replace' copies all to it",
+                   to->name, number, name);
+  return r == 0 || REFUSE (error, "region '%s' cannot be compared with the others: %s", to->name,
+                           g_strerror (-r));
+}
+
+int
+dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
+{
+  const uint64_t date = clock_date ();
+  int slot = -1;
+
+  release_suspend (m);
+  if (members_may_move (m, leg, leg_io_is_busy (m, leg), error) && is_same_data (m, leg, to, error))
+    slot = members_move (m, leg, leg_io_is_busy (m, leg), to, date, error);
+  release_resume (m);
+  if (slot >= 0)
+    release_soon (m, leg);
+  return slot;
+}
+
+/*----------------------------------------------------------------------
+ * The volume
+ */
+
+/* No leg is added meanwhile that has only the old size.  If the last block was short, it gets
+ * another checksum when it is made equal.
+ */
+int
+dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
+{
+  const uint64_t unknown = 0;
+  struct range_lock range;
+
+  release_suspend (m);
+  const sector_t before = mirror_sectors (m), last = before - before % DM_SUM_SECTORS;
+  const bool extends_block = m->sums != NULL && last < before && volume > before;
+
+  if (m->sums != NULL)
+    dm_sum_grow (m->sums, volume);
+  if (extends_block) {
+    range_lock (m->ranges, &range, last, DM_SUM_SECTORS);
+    dm_sum_set (m->sums, DM_SUM_NO_TICKET, last / DM_SUM_SECTORS, 1, &unknown);
+  }
+  const int r = members_grow (m, volume, sectors);
+  if (extends_block)
+    range_unlock (m->ranges, &range);
+  release_resume (m);
+  return r;
+}
+
+int
+dm_mirror_set_integrity (struct dm_mirror *m, bool on)
+{
+  const int r = dm_sum_turn (m->sums, on);
+
+  if (dm_sum_is_on (m->sums))
+    scan_make_sum_copies (m);
+  mirror_damage_follow_sums (m);
+  mirror_damage_record (m);
+  jobs_wake (m, JOB_FILL_SUMS | JOB_WATCH);
+  return r;
+}

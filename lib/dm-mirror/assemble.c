@@ -1,0 +1,353 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Nothing is written before all checks have passed.
+ *
+ * A leg can be read if it is in sync according to the log, is there, and has not been changed since
+ * (S4).  At least one such leg is needed.  If another leg in sync is missing, it may be the only
+ * one that got the last writes, so the user has to agree to a start without it (degraded=yes).
+ *
+ * The same holds if a copy of the log that was in use is missing: a leg that is out of sync
+ * according to the other copies may have been written alone meanwhile, and only the missing copy
+ * shows that. There is one exception: if all legs, in whatever state, are files whose stamps show
+ * that nobody has written them since.
+ *
+ * Neither needs the user's word if a majority of the copies vouches for the log (T4).
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "dm-mirror/assemble.h"
+#include "dm-mirror/checkpoint.h"
+#include "dm-mirror/examine.h"
+#include "dm-mirror/scan.h"
+
+/* After a crash the mtimes of legs differ as much as writes in flight did, and after a power cut
+ * also by what file systems had not yet written.  A leg that is older than the newest by more than
+ * this has missed writes.
+ */
+#define BEHIND_NSEC (60 * NSEC_PER_SEC)
+
+/* What is found out about the legs; mostly sets of them. */
+struct findings {
+  unsigned long given;      /* named by the caller */
+  unsigned long new;        /* never in sync, says the caller */
+  unsigned long there;      /* open */
+  unsigned long recorded;   /* in sync according to the log */
+  unsigned long in_sync;    /* of these, those that can be believed */
+  unsigned long lost;       /* changed while they were not served (S4), or perhaps */
+  unsigned long set_back;   /* of these: the leg's copy of the log is older than it can be */
+  unsigned long unchanged;  /* stamps show that nobody has written them */
+  unsigned long stamped;    /* with a stamp in the log */
+  unsigned long distrusted; /* perhaps written without the copies of the log that are there */
+  bool other_history;       /* the source may have been, too */
+  unsigned long in_doubt;   /* writes of the last server may still land there (S5) */
+  uint64_t late;            /* how long after the start they may */
+  unsigned long behind;     /* last written earlier than other legs */
+  struct bdev_stamp then[DM_IO_MAX_REGIONS], now[DM_IO_MAX_REGIONS];
+};
+
+static char *
+names_of (const struct dm_mirror *m, unsigned long legs)
+{
+  GString *names = g_string_new (NULL);
+
+  FOR_EACH_LEG (i, legs)
+    g_string_append_printf (names, "%s%s", names->len > 0 ? ", " : "", members_leg (m, i)->name);
+  return g_string_free (names, FALSE);
+}
+
+/*----------------------------------------------------------------------
+ * Looking at the legs, and choosing those in sync
+ */
+
+static bool
+take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct findings *f, char **error)
+{
+  const int i = dm_mirror_find_leg (m, members_id_of (leg));
+  const bool is_open = leg->region.bdev != NULL;
+
+  if (i < 0) {
+    g_autofree char *all = names_of (m, members_all (m));
+
+    return REFUSE (error, "region '%s' %sis not a leg of this mirror, whose legs are %s; %s",
+                   leg->name, is_open ? "" : "cannot be opened, and ", all,
+                   is_open ? "to add it or to replace one, start without it and use 'dmioctl add', "
+                             "which copies the volume to it" :
+                             "correct its name, or leave it out");
+  }
+  if (f->given & 1UL << i)
+    return REFUSE (error, "region '%s' is given twice", leg->name);
+  members_give (m, i, leg);
+  f->given |= 1UL << i;
+  f->there |= is_open ? 1UL << i : 0;
+  f->new |= leg->is_new ? 1UL << i : 0;
+  return true;
+}
+
+/* If a leg that is there cannot be used the start fails, so that the user sees it before anything
+ * is recorded.
+ */
+static bool
+check_legs (struct dm_mirror *m, struct findings *f, char **error)
+{
+  FOR_EACH_LEG (i, members_all (m)) {
+    const struct member *l = members_leg (m, i);
+    struct dm_log_leg known;
+    enum leg_change change;
+
+    dm_log_get_leg (m->log, i, &known);
+    f->recorded |= known.state == DM_LOG_IN_SYNC ? 1UL << i : 0;
+    if (!(f->there & 1UL << i))
+      continue;
+    f->then[i] = known.stamp;
+    f->stamped |= known.stamp.valid ? 1UL << i : 0;
+    if (!examine_leg (m, i, l->name, &l->region, &change, &f->now[i], error))
+      return false;
+    if (dm_log_is_set_back (m->log, i, l->region.bdev))
+      f->set_back |= 1UL << i;
+    if (change == LEG_CHANGED || f->set_back & 1UL << i)
+      f->lost |= 1UL << i;
+    else if (change == LEG_UNCHANGED)
+      f->unchanged |= 1UL << i;
+  }
+  return true;
+}
+
+/* The user has agreed to a start without some copy of the log, which may have recorded later
+ * writes. That only chooses the source.  All other legs are distrusted, since they may have been
+ * written without the source, unless their stamps show that nobody has written them.
+ */
+static void
+trust_one (struct dm_mirror *m, struct findings *f)
+{
+  const unsigned long source = 1UL << members_given_first (m, f->in_sync);
+
+  f->distrusted = members_all (m) & ~source;
+  f->other_history = !(f->unchanged & source);
+  if (f->stamped & source)
+    f->distrusted &= ~f->unchanged;
+  else /* nothing shows whether the source has changed */
+    f->lost |= f->distrusted;
+  f->in_sync &= ~f->distrusted;
+}
+
+/* No leg can be read.  COPIES: those of the log that are missing, or NULL. */
+static bool
+refuse_all (struct dm_mirror *m, const struct findings *f, const char *copies, char **error)
+{
+  const unsigned long changed = f->recorded & f->lost;
+  g_autofree char *names = names_of (m, changed != 0 ? changed : f->recorded);
+  g_autofree char *there = names_of (m, f->there);
+  g_autofree char *hint =
+    copies == NULL ? g_strdup (";") :
+                     g_strdup_printf (", says the log; but a copy of the log that was in use is "
+                                      "missing: bring back %s, or,",
+                                      copies);
+
+  if (changed == 0)
+    return REFUSE (error,
+                   "no region that is in sync is there: in sync is %s, but these are there: %s; "
+                   "name one that is in sync",
+                   names, *there != '\0' ? there : "none");
+  return REFUSE (error,
+                 "%s: changed while the mirror was not served, and no other region is in sync%s if "
+                 "the contents are what you want, " DM_LOG_SET_ASIDE " and start with init=sync "
+                 "and the right region first",
+                 names, hint);
+}
+
+static bool
+choose_legs (struct dm_mirror *m, struct findings *f, char **error)
+{
+  g_autofree char *copies = dm_log_missing_copies (m->log);
+  g_autofree char *absent = names_of (m, f->recorded & ~f->there);
+
+  f->in_sync = f->recorded & f->there & ~f->lost;
+  if (f->in_sync == 0)
+    return refuse_all (m, f, copies, error);
+  if (*absent != '\0' && !m->options.degraded && !dm_log_is_vouched (m->log))
+    return REFUSE (error,
+                   "%s: in sync, according to the log, but missing; bring it back, or say "
+                   "degraded=yes to start without it (it is recovered when it is back)",
+                   absent);
+  if (copies == NULL || (members_all (m) & ~f->unchanged) == 0)
+    return true;
+  if (!m->options.degraded)
+    return REFUSE (error,
+                   "a copy of the log that was in use is missing or not valid: %s; it may have "
+                   "recorded writes that the other copies have not; bring it back, or say "
+                   "degraded=yes to rely on the others (it is written again)",
+                   copies);
+  trust_one (m, f);
+  return true;
+}
+
+/* Compare samples of the legs in sync: one may have been restored from a backup, or be another disk
+ * in its place.  Legs whose stamps show that nobody has written them are not compared with each
+ * other.  A bad sector is repaired when it is read.
+ */
+static bool
+legs_are_alike (struct dm_mirror *m, const struct findings *f, char **error)
+{
+  const unsigned int source = members_given_first (m, f->in_sync);
+  const unsigned long same = f->unchanged & 1UL << source ? f->unchanged : 1UL << source;
+  const char *first = members_leg (m, source)->name;
+  sector_t at;
+
+  FOR_EACH_LEG (i, f->in_sync & ~same) {
+    const struct member *l = members_leg (m, i);
+    const int r = examine_samples (m, source, i, &l->region, &at);
+
+    if (r < 0 && r != -EIO)
+      return REFUSE (error,
+                     "regions '%s' and '%s' cannot be compared: %s; make both reachable, or start "
+                     "without one and with degraded=yes",
+                     first, l->name, g_strerror (-r));
+    if (r > 0)
+      return REFUSE (error,
+                     "regions '%s' and '%s' are in sync, says the log, but differ in the block at "
+                     "offset %" PRIu64
+                     ", for one: one of them is an old copy, or something else in "
+                     "its place; start without that one and with degraded=yes, and then use "
+                     "'dmioctl add --full', which copies the volume to it",
+                     first, l->name, BYTES (at));
+  }
+  return true;
+}
+
+/* After a crash, find the legs in sync that were last written earlier than others.  Such a file may
+ * have been restored, with its times, to its state when the mirror was quiet last; or the last
+ * writes have reached only other legs.  Either way the leg is no source, and the dirty chunks are
+ * copied to it.
+ */
+static void
+choose_behind (struct findings *f)
+{
+  unsigned long stamped = 0, written = 0;
+  uint64_t newest = 0;
+
+  FOR_EACH_LEG (i, f->in_sync & f->stamped) {
+    stamped |= f->now[i].valid ? 1UL << i : 0;
+    if (f->now[i].valid && f->now[i].mtime != f->then[i].mtime) {
+      written |= 1UL << i;
+      newest = MAX (newest, f->now[i].mtime);
+    }
+  }
+  FOR_EACH_LEG (i, stamped)
+    if (f->now[i].mtime + (written & 1UL << i ? BEHIND_NSEC : 0) < newest)
+      f->behind |= 1UL << i;
+  if ((f->in_sync & ~stamped) != 0) /* those without times may have the last writes */
+    f->behind |= stamped & ~written;
+  f->in_sync &= ~f->behind;
+}
+
+/* After a crash, writes of the last server may still land on some legs (S5).  If enough other legs
+ * are in sync, the dirty chunks are out of sync on the doubtful legs, and are copied to them when
+ * the doubt has ended.  Else all legs in sync are in doubt, and reads and writes of dirty chunks
+ * wait until then.  A leg out of sync is in doubt even if nothing is dirty: a chunk that was just
+ * being copied to it is not marked as dirty.
+ */
+static void
+choose_doubtful (struct dm_mirror *m, struct findings *f)
+{
+  FOR_EACH_LEG (i, f->there)
+    if (members_leg (m, i)->was_written && members_bdev (m, i)->late > 0) {
+      f->late = MAX (f->late, members_bdev (m, i)->late);
+      f->in_doubt |= 1UL << i;
+    }
+  if (!dm_log_is_dirty (m->log))
+    f->in_doubt &= ~f->in_sync;
+  else if (COUNT (f->in_sync & ~f->in_doubt) >= m->quorum)
+    f->in_sync &= ~f->in_doubt;
+  else if ((f->in_sync & f->in_doubt) != 0)
+    f->in_doubt |= f->in_sync;
+}
+
+/*----------------------------------------------------------------------
+ * The result
+ */
+
+static const char *
+why_out_of_sync (const struct findings *f, unsigned long leg)
+{
+  if (f->distrusted & leg)
+    return "it may have been written without the copies of the log that are there";
+  if (f->set_back & leg)
+    return "it was set back to an older state, as its copy of the log was";
+  if (f->lost & leg)
+    return "it changed while it was not served";
+  if (f->behind & leg)
+    return "it was written last before others were, so it may be an old copy";
+  if (f->recorded & leg)
+    return "writes from before the crash may still reach it";
+  /* Else it has missed writes, or its first resync was interrupted. */
+  return f->new &leg ? "it is new" : "it lacks data, says the log";
+}
+
+/* A file that has no stamp in the log has never been in sync; other devices never have one. */
+static void
+start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
+{
+  const unsigned long leg = 1UL << i;
+  const bool is_new =
+    f->there & ~f->stamped & ~f->recorded & leg && bdev_shows_changes (members_bdev (m, i));
+
+  if (f->in_sync & leg)
+    members_start_leg (m, i, DM_MIRROR_IN_SYNC, NULL, false);
+  else if (!(f->there & leg))
+    members_start_leg (m, i, DM_MIRROR_MISSING,
+                       f->given & leg ? "it cannot be opened" : "it was not given", false);
+  else if (members_get (m, i).by_user)
+    members_start_leg (
+      m, i, DM_MIRROR_FAILED,
+      f->lost & leg ? "failed by the user, and it changed since" : "failed by the user", is_new);
+  else
+    members_start_leg (m, i, DM_MIRROR_OUT_OF_SYNC, why_out_of_sync (f, leg), is_new);
+}
+
+/* All checks have passed: the checksums and the log are written for the first time. */
+static bool
+start_log (struct dm_mirror *m, const struct findings *f, char **error)
+{
+  if (m->sums != NULL && dm_sum_start (m->sums, m->options.integrity, !f->other_history) < 0)
+    return REFUSE (error, "not enough memory for the checksums; say integrity-cache= with less");
+  dm_log_distrust (m->log, f->distrusted & ~f->there);
+  const int r = dm_log_start (m->log, ~f->in_sync, f->lost | (f->distrusted & f->there));
+  if (r < 0)
+    return REFUSE (error, "the log cannot be written: %s", g_strerror (-r));
+  if (dm_sum_is_on (m->sums)) {
+    dm_sum_confirm (m->sums);
+    scan_make_sum_copies (m);
+  }
+  return true;
+}
+
+bool
+assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_leg *legs,
+                 char **error)
+{
+  g_autofree struct findings *f = g_new0 (struct findings, 1);
+
+  for (unsigned int i = 0; i < num_legs; i++)
+    if (!take_given (m, &legs[i], f, error))
+      return false;
+  if (!check_legs (m, f, error) || !choose_legs (m, f, error) || !legs_are_alike (m, f, error))
+    return false;
+  if (dm_log_is_dirty (m->log))
+    choose_behind (f);
+  choose_doubtful (m, f);
+  if (!start_log (m, f, error))
+    return false;
+  FOR_EACH_LEG (i, members_all (m))
+    start_leg (m, f, i);
+  members_start (m, f->in_doubt, f->late);
+  if (!dm_log_is_dirty (m->log))
+    checkpoint_stamp (m);
+  return true;
+}

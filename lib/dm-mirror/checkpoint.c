@@ -1,0 +1,203 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include "dm-mirror/checkpoint.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/monitor.h"
+#include "dm-mirror/reconcile.h"
+#include "dm-mirror/resync.h"
+#include "dm-mirror/scan.h"
+
+/* The delay between two rounds while the mirror is idle. */
+#define IDLE_NSEC (10 * NSEC_PER_SEC)
+/* In every how many rounds failed copies of the log are restored. */
+#define RESTORE_ROUNDS 5
+/* Under random writes a few chunks are idle by chance in each round.  Less than this part of the
+ * dirty ones is not worth a flush of all legs, except in every so many rounds.
+ */
+#define WORTHWHILE_PART 8
+#define THOROUGH_ROUNDS 15
+
+/* It belongs to the job. */
+struct checkpoint {
+  unsigned int round;
+  unsigned long displaced; /* legs of which it has warned that their files are not in place */
+};
+
+struct checkpoint *
+checkpoint_new (void)
+{
+  return g_new0 (struct checkpoint, 1);
+}
+
+void
+checkpoint_free (struct checkpoint *c)
+{
+  g_free (c);
+}
+
+bool
+checkpoint_stamp (struct dm_mirror *m)
+{
+  struct bdev_stamp stamps[DM_IO_MAX_REGIONS] = { 0 };
+  const struct members_snapshot before = members_snapshot (m);
+  bool ok = true;
+
+  FOR_EACH_LEG (i, before.written) {
+    const int r = bdev_stamp (members_bdev (m, i), &stamps[i]);
+
+    if (r < 0)
+      members_drop_unflushed (m, i, -r);
+    ok = ok && r == 0;
+  }
+  return ok && members_record_stamps (m, &before, stamps);
+}
+
+/* Stamps are recorded also if chunks stay dirty.  So if a file is older than its stamp after a
+ * crash, it is an old copy, which may miss writes to chunks that are clean.
+ *
+ * A flush that succeeds proves nothing for an unflushed leg: an earlier one has failed, or the leg
+ * was revived in an outage.  After members_record_stamps all such legs are known.
+ */
+static void
+clean (struct dm_mirror *m, bool thorough)
+{
+  if (reconcile_rewrite (m) < 0)
+    return;
+  const uint64_t chosen = dm_log_clean_begin (m->log);
+  if (dm_sum_is_on (m->sums))
+    scan_retake_sums (m);
+  if (chosen == 0 || (!thorough && chosen < dm_log_count_dirty (m->log) / WORTHWHILE_PART))
+    return;
+  if (leg_io_flush (m, members_snapshot (m).written) < 0 || !checkpoint_stamp (m) ||
+      members_unflushed (m) != 0)
+    return;
+  if (m->sums == NULL)
+    dm_log_clean_end (m->log);
+  else if (dm_sum_sync (m->sums, true) && dm_log_clean_end (m->log) == 0)
+    dm_sum_confirm (m->sums);
+}
+
+void
+checkpoint_clean (struct dm_mirror *m)
+{
+  clean (m, true);
+}
+
+static void
+check_files (struct dm_mirror *m)
+{
+  const unsigned long warned = m->checkpoint->displaced;
+
+  m->checkpoint->displaced = 0;
+  FOR_EACH_LEG (i, members_written (m)) {
+    const enum bdev_place place = bdev_place (members_bdev (m, i));
+
+    if (place == BDEV_IN_PLACE || members_displace (m, i, place))
+      continue;
+    m->checkpoint->displaced |= 1UL << i;
+    if (!(warned & 1UL << i))
+      members_tell (m, i, NOTICE_LEG_CHANGED, "%s",
+                    place == BDEV_MOVED ?
+                      ": its file was moved while it was in use, and no other is in sync, so it "
+                      "stays in use: name its new place when you start the server again" :
+                      ": its file was deleted or replaced while it was in use, and no other is in "
+                      "sync: it is lost when this server ends; add another with 'dmioctl add' now");
+  }
+  dm_log_look_after (m->log);
+}
+
+/* The server of a leg can go away at any time, and the watch job has to notice that. */
+static bool
+is_settled (struct dm_mirror *m, unsigned int leg)
+{
+  if (!(members_all (m) & 1UL << leg))
+    return dm_mirror_is_closed (m, leg);
+  if (!(members_in_sync (m) & 1UL << leg) || dm_mirror_find_replacement (m, leg) >= 0)
+    return false;
+  struct block_device *bdev = members_bdev (m, leg);
+  return !bdev_is_away (bdev) && !bdev_is_on_server (bdev) &&
+         request_age_sample (&bdev->age, clock_now ()) == 0;
+}
+
+/* True if no job has anything to do until somebody uses or changes the mirror. */
+static bool
+is_quiet (struct dm_mirror *m)
+{
+  struct dm_log_copy_status copy;
+  unsigned int all;
+
+  for (unsigned int i = 0; dm_log_get_copy (m->log, i, &copy); i++)
+    if (copy.on_server)
+      return false;
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++)
+    if (!is_settled (m, i))
+      return false;
+  return (members_unflushed (m) | members_in_doubt (m)) == 0 && !members_may_differ (m) &&
+         monitor_unopened_copies (m) == 0 && !dm_log_is_dirty (m->log) &&
+         dm_log_voters (m->log) == 0 && dm_log_copies (m->log, &all) == all &&
+         (!dm_sum_is_on (m->sums) || scan_sums_are_complete (m));
+}
+
+uint64_t
+checkpoint_job (struct dm_mirror *m)
+{
+  const unsigned int round = ++m->checkpoint->round;
+  unsigned int all;
+
+  if (jobs_are_idle (m) && m->sums != NULL && dm_sum_tend (m->sums))
+    dm_mirror_rouse (m); /* another job goes on with that */
+  resync_measure_rate (m, CHECKPOINT_NSEC);
+  members_report_progress (m);
+  check_files (m); /* first, as a server may have returned that the log needs */
+  mirror_damage_record (m);
+  clean (m, round % THOROUGH_ROUNDS == 0);
+  /* With a majority, one more copy that fails stops the volume: so none is kept waiting. */
+  if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&
+      dm_log_copies (m->log, &all) < all)
+    dm_log_restore (m->log);
+  if (jobs_are_idle (m))
+    monitor_report_health (m);
+  if (is_quiet (m))
+    jobs_mark_quiet (m);
+  else
+    dm_mirror_rouse (m);
+  return clock_now () + (jobs_are_idle (m) ? IDLE_NSEC : CHECKPOINT_NSEC);
+}
+
+uint64_t
+checkpoint_lease_job (struct dm_mirror *m)
+{
+  if (dm_log_is_dirty (m->log) || members_recovering (m) != 0)
+    dm_log_keep_lease (m->log);
+  return clock_now () + CHECKPOINT_NSEC;
+}
+
+void
+checkpoint_final (struct dm_mirror *m)
+{
+  leg_io_flush (m, members_written (m));
+  mirror_damage_record (m);
+  checkpoint_clean (m);
+  checkpoint_clean (m);
+  if (dm_sum_is_on (m->sums))
+    dm_sum_sync (m->sums, false); /* those that were taken of clean chunks */
+  if (!dm_log_is_dirty (m->log))
+    checkpoint_stamp (m);
+  members_stop_recovering (m);
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
+    members_stamp_left (m, i);
+    if (!(members_all (m) & 1UL << i) && members_bdev (m, i) != NULL)
+      dm_log_note_late (m->log, members_bdev (m, i)->late_until);
+  }
+  dm_log_sync (m->log); /* so that the next one writes only the superblock */
+  dm_log_quiesce (m->log);
+  dm_log_sync (m->log);
+  clock_await_tick (); /* so that a later change of a file shows in its mtime */
+}

@@ -1,0 +1,146 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "dm-io/samples.h"
+#include "dm-mirror/examine.h"
+#include "dm-mirror/mirror-damage.h"
+
+bool
+examine_geometry (struct dm_mirror *m, const char *name, const struct io_region *region,
+                  sector_t before, char **error)
+{
+  const unsigned int block = dm_bdev_block_size (region->bdev);
+
+  if (region->count < mirror_sectors (m))
+    return REFUSE (error,
+                   "region '%s' has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
+                   "; give it its size back, unless it was truncated: then start without it, and "
+                   "use 'dmioctl add --full'",
+                   name, BYTES (region->count), BYTES (mirror_sectors (m)));
+  if (region->count < before)
+    return REFUSE (
+      error, "region '%s' had %" PRIu64 " bytes and has %" PRIu64 " now; give it its size back",
+      name, BYTES (before), BYTES (region->count));
+  if (region->count > before && !m->options.larger)
+    return REFUSE (error,
+                   "region '%s' had %" PRIu64 " bytes and has %" PRIu64 " now; say grow=yes if the "
+                   "volume may become larger, or add ,count=%" PRIu64 " to the region to use only "
+                   "what it had",
+                   name, BYTES (before), BYTES (region->count), before);
+  if (region->bdev->read_only)
+    return REFUSE (
+      error, "region '%s' is read-only, so it could not be kept in sync; give write access to it",
+      name);
+  if (block > m->block_size || BYTES (mirror_sectors (m)) % block != 0)
+    return REFUSE (error,
+                   "region '%s' has a block size of %u bytes, which does not fit the volume; use "
+                   "direct=off, or a server with smaller blocks",
+                   name, block);
+  return true;
+}
+
+/* If nothing is dirty, the mirror has not written a leg in sync since its stamp, so any difference
+ * shows a change.  Else the mirror may have written it until its lease ended (known->until), and an
+ * mtime up to then shows nothing.
+ */
+static enum leg_change
+compare_stamps (struct dm_mirror *m, const struct dm_log_leg *known, const struct bdev_stamp *now)
+{
+  const struct bdev_stamp *then = &known->stamp;
+  const bool dirty = dm_log_is_dirty (m->log);
+
+  if (!then->valid || !now->valid || (m->options.larger && now->size > then->size))
+    return LEG_NOT_KNOWN;
+  if (now->size != then->size)
+    return LEG_CHANGED;
+  if (now->mtime == then->mtime)
+    return dirty ? LEG_NOT_KNOWN : LEG_UNCHANGED;
+  if (known->state == DM_LOG_IN_SYNC && !dirty)
+    return LEG_CHANGED;
+  return now->mtime > then->mtime && now->mtime <= known->until ? LEG_NOT_KNOWN : LEG_CHANGED;
+}
+
+bool
+examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
+             const struct io_region *region, enum leg_change *change, struct bdev_stamp *stamp,
+             char **error)
+{
+  struct dm_log_leg known;
+
+  dm_log_get_leg (m->log, leg, &known);
+  if (!examine_geometry (m, name, region, known.sectors, error))
+    return false;
+  const int r = bdev_stamp (region->bdev, stamp);
+  if (r < 0)
+    return REFUSE (error, "region '%s' cannot be flushed: %s", name, g_strerror (-r));
+  *change = compare_stamps (m, &known, stamp);
+  return true;
+}
+
+bool
+examine_was_edited (struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+
+  if (!bdev_touched (bdev, members_get (m, leg).left) || bdev_is_released (bdev))
+    return false;
+  members_tell (m, leg, NOTICE_LEG_CHANGED,
+                " was changed by somebody else while it was not used: all of it is copied");
+  return true;
+}
+
+struct sampled_leg {
+  struct dm_mirror *mirror;
+  unsigned int leg;
+};
+
+/* Where damage is listed the legs are known to differ, which says nothing about the rest. */
+static bool
+is_quiet (void *context, sector_t sector, sector_t count)
+{
+  const struct sampled_leg *l = context;
+  struct damage_range damage;
+
+  return dm_log_is_quiet (l->mirror->log, l->leg, sector, count) &&
+         !mirror_damage_find (l->mirror, sector, count, DAMAGE_ANY, &damage);
+}
+
+int
+examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
+                 const struct io_region *region, sector_t *at)
+{
+  const struct samples_filter filter = { is_quiet, &(struct sampled_leg){ m, leg } };
+
+  return samples_compare (&members_leg (m, source)->region, region, mirror_sectors (m), &filter,
+                          at);
+}
+
+enum leg_return
+examine_log_copies (struct dm_mirror *m, unsigned int leg, const struct block_device *bdev,
+                    char **error)
+{
+  const struct member *l = members_leg (m, leg);
+  const int opened =
+    m->options.open_copies != NULL ? m->options.open_copies (m->options.context, l->id, error) : 0;
+  g_autofree char *copy = NULL;
+
+  if (bdev == NULL || (opened < 0 && opened != -EAGAIN))
+    return RETURN_LATER;
+  const int r = dm_log_split_brain (m->log, leg, bdev, false, &copy);
+  if (copy == NULL)
+    return r == 0 && opened == 0 ? RETURN_NOW : RETURN_LATER;
+  *error = g_strdup_printf (
+    "region %u (%s): log copy %s has seen changes that this mirror has not (split brain), so this "
+    "region is not used: give up what it has with 'dmioctl add --overwrite', or end this server "
+    "and "
+    "start with that region and that copy alone",
+    dm_mirror_leg_number (m, leg), l->name, copy);
+  return RETURN_SPLIT_BRAIN;
+}

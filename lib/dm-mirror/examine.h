@@ -1,0 +1,49 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Whether an open region can be a leg, and whether it still is what it was (S4): at the start, and
+ * when a leg returns, is added or has moved.  Has no state, and changes none.  These functions wait
+ * for I/O; those with ERROR set it to a message if they fail.
+ */
+
+#ifndef DMIO_EXAMINE_H
+#define DMIO_EXAMINE_H
+
+#include "dm-mirror/members.h"
+
+/* True if the region with this NAME is writable, still has BEFORE sectors, and its size and blocks
+ * fit the volume.
+ */
+extern bool examine_geometry (struct dm_mirror *m, const char *name, const struct io_region *region,
+                              sector_t before, char **error);
+
+/* True if the region can be this leg.  *CHANGE says if it was changed while it was not served, and
+ * *STAMP is its stamp now.  May flush the region.
+ */
+enum leg_change { LEG_UNCHANGED, LEG_CHANGED, LEG_NOT_KNOWN };
+extern bool examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
+                         const struct io_region *region, enum leg_change *change,
+                         struct bdev_stamp *stamp, char **error);
+
+/* True if the file of a leg shows that somebody else has written to it since it left; tells that.
+ */
+extern bool examine_was_edited (struct dm_mirror *m, unsigned int leg);
+
+/* Compare samples of REGION, which is LEG or may be, with the leg SOURCE, only in chunks that are
+ * neither dirty nor out of sync on LEG.  Returns, and sets *AT, as samples_compare does.
+ */
+extern int examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
+                            const struct io_region *region, sector_t *at);
+
+/* May a leg that is not written return?  The copies of the log that belong to it decide, which are
+ * opened for that.  SPLIT_BRAIN: one has seen changes that this mirror has not, so the user has to
+ * decide.  LATER: one cannot be read now; then *ERROR stays NULL if that may pass soon, as with a
+ * server that cannot be reached.  With BDEV NULL they are only opened.
+ */
+enum leg_return { RETURN_NOW, RETURN_LATER, RETURN_SPLIT_BRAIN };
+extern enum leg_return examine_log_copies (struct dm_mirror *m, unsigned int leg,
+                                           const struct block_device *bdev, char **error);
+
+#endif /* DMIO_EXAMINE_H */

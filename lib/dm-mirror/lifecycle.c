@@ -1,0 +1,132 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Makes a mirror of its modules, starts its jobs, and ends it. */
+
+#include <config.h>
+
+#include "dm-mirror/assemble.h"
+#include "dm-mirror/checkpoint.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/monitor.h"
+#include "dm-mirror/reconcile.h"
+#include "dm-mirror/release.h"
+#include "dm-mirror/resync.h"
+#include "dm-mirror/scan.h"
+
+/* A mirror without a log has at most the first. */
+static const struct mirror_job jobs[] = {
+  { JOB_WATCH, monitor_watch_job, 0 },
+  { JOB_RETRY, monitor_retry_job, 0 },
+  { JOB_REOPEN, monitor_reopen_job, 0 },
+  { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
+  { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
+  { JOB_FILL_SUMS, scan_fill_job, 0 },
+  { JOB_RESYNC, resync_job, 0 },
+  { JOB_RESYNC, resync_job, 0 },
+  { JOB_RESYNC, resync_job, 0 },
+  { JOB_RESYNC, resync_job, 0 },
+};
+
+static void
+set_geometry (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_leg *legs)
+{
+  sector_t smallest = legs[0].region.count;
+
+  m->block_size = DM_IO_SECTOR_SIZE;
+  for (unsigned int i = 0; i < num_legs; i++) {
+    if (legs[i].region.bdev != NULL)
+      m->block_size = MAX (m->block_size, dm_bdev_block_size (legs[i].region.bdev));
+    smallest = MIN (smallest, legs[i].region.count);
+  }
+  m->sectors = m->log != NULL ? dm_log_volume (m->log) :
+                                smallest - smallest % (m->block_size / DM_IO_SECTOR_SIZE);
+}
+
+static void
+free_parts (struct dm_mirror *m)
+{
+  jobs_free (m->jobs);
+  checkpoint_free (m->checkpoint);
+  monitor_free (m->monitor);
+  release_free (m->release);
+  scan_fill_free (m->sum_fill);
+  resync_free (m->resync);
+  reconcile_free (m->reconcile);
+  mirror_damage_fini (m);
+  leg_io_free (m->leg_io);
+  members_fini (m);
+  range_locks_fini (m->ranges);
+  g_free (m);
+}
+
+struct dm_mirror *
+dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
+               const struct dm_mirror_options *options, char **error)
+{
+  struct dm_mirror *m = g_new0 (struct dm_mirror, 1);
+
+  g_assert (num_legs >= 1 && num_legs <= DM_IO_MAX_REGIONS);
+  m->options = *options;
+  m->log = options->log;
+  m->sums = options->sums;
+  m->quorum = MAX (options->quorum, 1);
+  set_geometry (m, num_legs, legs);
+  range_locks_init (m->ranges);
+  m->jobs = jobs_new ();
+  members_init (m, num_legs, legs);
+  m->leg_io = leg_io_new ();
+  mirror_damage_init (m);
+  m->reconcile = reconcile_new ();
+  m->resync = resync_new (options->resync_rate);
+  m->release = release_new ();
+  m->monitor = monitor_new (options->unopened_copies);
+  m->checkpoint = checkpoint_new ();
+  if (m->log != NULL && !assemble_mirror (m, num_legs, legs, error)) {
+    free_parts (m);
+    return NULL;
+  }
+  m->sum_fill = scan_fill_new (m->sums, m->sectors);
+  return m;
+}
+
+void
+dm_mirror_set_watcher (struct dm_mirror *m, const struct dm_mirror_watcher *watcher)
+{
+  m->watcher = *watcher;
+}
+
+int
+dm_mirror_start (struct dm_mirror *m)
+{
+  bool on_server = false;
+  int r;
+
+  FOR_EACH_LEG (i, members_written (m)) {
+    r = bdev_activate (members_bdev (m, i));
+    if (r < 0)
+      return r;
+    on_server = on_server || bdev_is_on_server (members_bdev (m, i));
+  }
+  /* Local legs without a log change their state only in a request, which tells of it. */
+  if (m->log == NULL)
+    return on_server && m->watcher.look != NULL ? jobs_start (m, jobs, 1) : 0;
+  mirror_damage_follow_sums (m);
+  r = dm_log_watch (m->log);
+  return r < 0 ? r : jobs_start (m, jobs, G_N_ELEMENTS (jobs));
+}
+
+void
+dm_mirror_free (struct dm_mirror *m)
+{
+  if (m == NULL)
+    return;
+  jobs_stop (m, resync_interrupt);
+  if (m->log != NULL)
+    checkpoint_final (m);
+  free_parts (m);
+}

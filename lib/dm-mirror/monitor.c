@@ -1,0 +1,357 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "dm-mirror/admin.h"
+#include "dm-mirror/examine.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/monitor.h"
+#include "dm-mirror/release.h"
+
+#define ROUND_NSEC NSEC_PER_SEC
+/* How long a leg that has only lost its connection gets to be the first back after an outage. */
+#define OUTAGE_NSEC (5 * NSEC_PER_SEC)
+/* How long the return of a leg waits for a copy of the log that cannot be reached. */
+#define UNREACHED_NSEC (30 * NSEC_PER_SEC)
+/* Between two looks at a leg that somebody else uses. */
+#define IN_USE_NSEC (3 * NSEC_PER_SEC)
+
+struct monitor {
+  uint64_t outage_since; /* the watch job's: when it saw an outage begin; or 0 */
+  /* The retry job's: legs that somebody else used; since when each waits for a copy of the log. */
+  unsigned long in_use_elsewhere;
+  uint64_t waiting_since[DM_IO_MAX_REGIONS];
+  unsigned int unopened_copies; /* atomic */
+};
+
+struct monitor *
+monitor_new (unsigned int unopened_copies)
+{
+  struct monitor *monitor = g_new0 (struct monitor, 1);
+
+  monitor->unopened_copies = unopened_copies;
+  return monitor;
+}
+
+void
+monitor_free (struct monitor *monitor)
+{
+  g_free (monitor);
+}
+
+/*----------------------------------------------------------------------
+ * Legs in use
+ */
+
+/* In an outage: true if a leg may go on that may have lost writes.  One that has only lost its
+ * connection has all acknowledged writes, so it gets some time to come back first.
+ */
+static bool
+may_resume (const struct dm_mirror *m)
+{
+  const uint64_t since = m->monitor->outage_since;
+
+  FOR_EACH_LEG (i, members_in_sync (m))
+    if (!members_device_has_failed (m, i))
+      return since != 0 && clock_now () - since >= OUTAGE_NSEC;
+  return true;
+}
+
+static void
+watch_legs (struct dm_mirror *m)
+{
+  members_end_doubts (m);
+  FOR_EACH_LEG (i, members_in_sync (m))
+    if (members_is_outage (m) && bdev_has_returned (members_bdev (m, i)))
+      members_resume_unverified (m, i);
+  if (!members_is_outage (m))
+    m->monitor->outage_since = 0;
+  else if (m->monitor->outage_since == 0)
+    m->monitor->outage_since = clock_now ();
+  FOR_EACH_LEG (i, members_written (m))
+    if (!(members_written (m) & 1UL << i) || !members_device_has_failed (m, i))
+      continue;
+    else if (members_recovering (m) & 1UL << i || !members_is_outage (m))
+      members_drop_unflushed (m, i, ENOTCONN);
+    else if (may_resume (m))
+      members_resume_alone (m, i);
+}
+
+void
+monitor_report_health (struct dm_mirror *m)
+{
+  members_report_refusal (m);
+  if (m->watcher.look != NULL)
+    m->watcher.look (m->watcher.context);
+}
+
+uint64_t
+monitor_watch_job (struct dm_mirror *m)
+{
+  if (m->log != NULL)
+    watch_legs (m);
+  monitor_report_health (m);
+  return clock_now () + ROUND_NSEC;
+}
+
+/*----------------------------------------------------------------------
+ * Is a leg that returns what it was?
+ */
+
+#define DIFFERS_FROM_PEER                                                                          \
+  "it differs from a leg that was away at the same time: see the log of the server"
+
+/* Compare samples of a leg that has no stamps with a leg in sync.  Returns 0 if they are equal; 1
+ * if not, or if a block cannot be read: then all of the leg is to be copied; or a negative errno:
+ * -ESTALE if nobody knows which of the two is right.  IN_USE: bad sectors are no difference.
+ */
+static int
+find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
+{
+  const uint64_t version = members_snapshot (m).version;
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  sector_t at;
+
+  if (sources == 0)
+    return -ENOTCONN;
+  const unsigned int source = FIRST (sources), number = dm_mirror_leg_number (m, source);
+  const int r = examine_samples (m, source, leg, &members_leg (m, leg)->region, &at);
+  /* What could not be read of a source that was lost meanwhile was skipped, as bad sectors are. */
+  if (bdev_is_away (members_bdev (m, source)) || members_changed_since (m, version) & 1UL << source)
+    return -ENOTCONN;
+  if (in_use && (r == -EIO || r == -ENXIO))
+    return 0;
+  if (r >= 0 && !members_trust_source (m, source, leg, r == 0)) {
+    members_tell (m, leg, NOTICE_LEG_CHANGED,
+                  " differs from region %u in the block at offset %" PRIu64 ", for one, and both "
+                  "were away at the same time, so nobody knows which is another disk or an old "
+                  "copy: 'dmioctl add --full' copies region %u to it; or, to keep what it has, end "
+                  "the server, remove the copies of the log, and start with init=sync and this "
+                  "region first",
+                  number, BYTES (at), number);
+    return -ESTALE;
+  }
+  if (r == -EIO)
+    members_tell (m, leg, NOTICE_LEG_CHANGED,
+                  " has blocks that cannot be read: all of it is copied");
+  else if (r > 0)
+    members_tell (m, leg, NOTICE_LEG_CHANGED,
+                  " is not what it was when it was used last: it differs in the block at offset "
+                  "%" PRIu64 ", for one; all of it is copied",
+                  BYTES (at));
+  return r == -EIO ? 1 : r;
+}
+
+/* If the server of a written leg was away and is back, use the leg again or drop it.  In an outage
+ * there is nothing to compare it with, and the watch job accepts it.
+ */
+static void
+check_reconnected (struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+
+  STORE (bdev->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
+  if (!bdev_has_returned (bdev) || members_is_outage (m))
+    return;
+  bdev_examining = true;
+  const int r = find_difference (m, leg, true);
+  bdev_examining = false;
+  if (r == -ENOTCONN) /* one of the two is away again */
+    return;
+  if (r == -ESTALE ? members_reject (m, leg, REJECT_UNTIL_ADDED, DIFFERS_FROM_PEER) :
+                     r != 0 && members_reject (m, leg, r > 0 ? REJECT_DATA : REJECT_FOR_NOW,
+                                               "it is not what it was when it was used last"))
+    members_report (m, leg, NOTICE_LEG_FAILED, "has failed");
+  bdev_revive (bdev);
+}
+
+/* If somebody else has written to a leg while it was not used, or it is another disk now, all
+ * chunks become out of sync on it.  False if the leg cannot be used now; or if it has changed since
+ * VERSION, as it may have been closed, and then nothing is proved.
+ */
+static bool
+check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
+{
+  if (dm_log_out_of_sync (m->log, leg) == mirror_chunks (m))
+    return true;
+  const int r = bdev_shows_changes (members_bdev (m, leg)) ? examine_was_edited (m, leg) :
+                                                             find_difference (m, leg, false);
+  if (r == -ENOTCONN || members_changed_since (m, version) & 1UL << leg)
+    return false;
+  if (r == -ESTALE)
+    members_reject (m, leg, REJECT_UNTIL_ADDED, DIFFERS_FROM_PEER);
+  else if (r < 0 &&
+           members_reject (m, leg, REJECT_FOR_NOW, "it cannot be compared with what it was"))
+    members_report (m, leg, NOTICE_LEG_STUCK,
+                    "cannot be compared with what it was (%s), so it is not used until it can, or "
+                    "until 'dmioctl add --full' copies all to it",
+                    g_strerror (-r));
+  if (r > 0)
+    dm_log_set_all_out_of_sync (m->log, leg);
+  return r == 0 || (r > 0 && dm_log_commit (m->log) == 0);
+}
+
+/*----------------------------------------------------------------------
+ * Legs that are not used
+ */
+
+/* The leg is examined before bdev_stamp, which forgets that bdev_revive has opened another file;
+ * and again after it, so that the stamp does not include a change by somebody else.
+ */
+static bool
+begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
+{
+  const struct member *l = members_leg (m, leg);
+  struct bdev_stamp stamp;
+
+  if (!check_returning (m, leg, version))
+    return false;
+  if (bdev_stamp (l->region.bdev, &stamp) < 0) {
+    if (members_reject (m, leg, REJECT_FOR_NOW, "it cannot be flushed"))
+      members_report (m, leg, NOTICE_LEG_FAILED, "cannot be flushed, so it is not used");
+    return false;
+  }
+  if (stamp.valid && !check_returning (m, leg, version))
+    return false;
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  const bool all = sources != 0 && dm_log_out_of_sync (m->log, leg) == mirror_chunks (m);
+  if (m->options.before_recovery != NULL)
+    m->options.before_recovery (m->options.context, l->id, &l->region,
+                                all ? &members_leg (m, FIRST (sources))->region : NULL);
+  return members_recover (m, leg, version, &stamp, dm_mirror_is_paused (m));
+}
+
+/* Then the leg is FAILED until a later try.  That is told once. */
+static bool
+is_used_elsewhere (struct dm_mirror *m, unsigned int leg)
+{
+  const struct member *l = members_leg (m, leg);
+  unsigned long *in_use = &m->monitor->in_use_elsewhere;
+  g_autofree char *how = m->options.how_used != NULL ?
+                           m->options.how_used (m->options.context, l->id, &l->region) :
+                           NULL;
+
+  if (how == NULL) {
+    if (*in_use & 1UL << leg)
+      members_hold (m, leg, "it was in use elsewhere");
+    *in_use &= ~(1UL << leg);
+    return false;
+  }
+  g_autofree char *reason = g_strconcat ("in use elsewhere: it ", how, NULL);
+  *in_use |= 1UL << leg;
+  if (members_hold (m, leg, reason))
+    members_report (m, leg, NOTICE_LEG_FAILED,
+                    "is not used while it %s (it is overwritten when that ends, unless 'dmioctl "
+                    "fail' or 'dmioctl remove' comes first)",
+                    how);
+  return true;
+}
+
+/* Returns 0 if the copies of the log that belong to the leg let it return; else the delay. */
+static uint64_t
+ask_log_copies (struct dm_mirror *m, unsigned int leg)
+{
+  uint64_t *since = &m->monitor->waiting_since[leg];
+  g_autofree char *error = NULL;
+  const enum leg_return verdict = examine_log_copies (m, leg, members_bdev (m, leg), &error);
+  const bool is_split = verdict == RETURN_SPLIT_BRAIN;
+
+  if (verdict == RETURN_LATER && error == NULL) {
+    *since = *since != 0 ? *since : clock_now ();
+    if (clock_now () - *since < UNREACHED_NSEC)
+      return ROUND_NSEC;
+  }
+  if (error == NULL || is_split)
+    *since = 0;
+  if (error == NULL)
+    return 0;
+  members_hold (m, leg, is_split ? "split brain" : "its copy of the log cannot be looked at");
+  notice (&m->options.sink, is_split ? NOTICE_SPLIT_BRAIN : NOTICE_LEG_STUCK,
+          dm_mirror_leg_number (m, leg), members_leg (m, leg)->name, "%s", error);
+  return is_split ? JOB_NEVER : RETRY_LAST_DELAY;
+}
+
+static void
+retry (struct dm_mirror *m, unsigned int leg)
+{
+  const int r = bdev_revive (members_bdev (m, leg));
+  uint64_t delay = r == -EAGAIN ? ROUND_NSEC : JOB_NEVER;
+
+  if (r == 0)
+    delay = is_used_elsewhere (m, leg) ? IN_USE_NSEC : ask_log_copies (m, leg);
+  const uint64_t version = members_snapshot (m).version;
+  members_retry_later (m, leg, delay);
+  if (r < 0 && r != -EAGAIN)
+    members_report (
+      m, leg, NOTICE_LEG_STUCK,
+      "cannot be used (%s): repair it and use 'dmioctl add', or start the server again",
+      g_strerror (-r));
+  if (delay == 0 && !members_get (m, leg).by_user && begin_recovery (m, leg, version))
+    dm_log_restore (m->log); /* the copy beside the leg may have been away with it */
+}
+
+uint64_t
+monitor_retry_job (struct dm_mirror *m)
+{
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
+    members_stamp_left (m, i);
+    release_try (m, i);
+    if (members_written (m) & 1UL << i)
+      check_reconnected (m, i);
+    else if (members_begin_retry (m, i, false))
+      retry (m, i);
+  }
+  FOR_EACH_LEG (i, members_replaced (m)) {
+    g_autofree char *error = NULL;
+    const int r = m->options.remove != NULL ? m->options.remove (m->options.context, i, &error) :
+                                              dm_mirror_remove (m, i, &error);
+
+    members_note_not_replaced (m, i, r < 0 ? error : NULL);
+  }
+  return clock_now () + ROUND_NSEC;
+}
+
+/*----------------------------------------------------------------------
+ * What is missing
+ */
+
+static void
+reopen (struct dm_mirror *m, unsigned int leg)
+{
+  const char *name = members_leg (m, leg)->name;
+  struct readmission how = { .only_missing = true };
+  g_autofree char *error = NULL;
+
+  if (m->options.reopen == NULL || !m->options.reopen (m->options.context, name, &how.region))
+    members_retry_later (m, leg, RETRY_FIRST_DELAY);
+  else if (!admin_readmit (m, leg, &how, &error)) {
+    if (error != NULL)
+      notice (&m->options.sink, NOTICE_LEG_STUCK, dm_mirror_leg_number (m, leg), name, "%s", error);
+    m->options.unopen (m->options.context, &how.region);
+    members_retry_later (m, leg, RETRY_LAST_DELAY);
+  }
+}
+
+uint64_t
+monitor_reopen_job (struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, members_all (m) & ~members_written (m))
+    if (!jobs_are_stopping (m) && members_begin_retry (m, i, true))
+      reopen (m, i);
+  if (m->options.find_copies != NULL && !jobs_are_stopping (m) &&
+      (dm_log_voters (m->log) != 0 || monitor_unopened_copies (m) != 0))
+    STORE (m->monitor->unopened_copies, m->options.find_copies (m->options.context));
+  return clock_now () + ROUND_NSEC;
+}
+
+unsigned int
+monitor_unopened_copies (const struct dm_mirror *m)
+{
+  return LOAD (m->monitor->unopened_copies);
+}

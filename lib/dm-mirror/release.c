@@ -1,0 +1,205 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The struct block_device stays, since requests that chose the leg before it was dropped may still
+ * come; they fail.  Requests that are under way are waited for first: else the file system stays in
+ * use, and the log would record the leg's stamp before their writes change it.
+ */
+
+#include <config.h>
+
+#include <stdlib.h>
+
+#include "dm-mirror/examine.h"
+#include "dm-mirror/leg-io.h"
+#include "dm-mirror/release.h"
+
+/* How long release_soon waits for requests under way. */
+#define SOON_NSEC (2 * NSEC_PER_SEC)
+
+/* Why something stays open.  From LEG_LOCKED_OUT on, it is for the lack of rights. */
+enum holdup {
+  NONE,
+  BUSY,
+  ONLY_COPY,
+  DEVICE_SHARED,
+  NAME_UNSTABLE,
+  LEG_LOCKED_OUT,
+  SIDECARS_LOCKED_OUT,
+  ALL_LOCKED_OUT
+};
+
+static const char *const holdups[] = {
+  [BUSY] = "it stays open until requests that are under way have ended",
+  [ONLY_COPY] = "the copy of the log beside it is the only one, and stays in use",
+  [DEVICE_SHARED] = "its device stays open, since a copy of the log or another region is on it",
+  [NAME_UNSTABLE] = "it stays open, since its name may not lead to it again",
+  [LEG_LOCKED_OUT] = "it stays open, since this server has no right to open it again",
+  [SIDECARS_LOCKED_OUT] = "the log or checksums beside it stay open, since this server has no "
+                          "right to open them again",
+  [ALL_LOCKED_OUT] = "it stays open with the log or checksums beside it, since this server has no "
+                     "right to open them again",
+};
+
+struct release {
+  pthread_mutex_t lock;                  /* held while a leg is closed or opened */
+  enum holdup holdup[DM_IO_MAX_REGIONS]; /* atomic to read */
+};
+
+struct release *
+release_new (void)
+{
+  struct release *r = g_new0 (struct release, 1);
+
+  pthread_mutex_init (&r->lock, NULL);
+  return r;
+}
+
+void
+release_free (struct release *r)
+{
+  pthread_mutex_destroy (&r->lock);
+  g_free (r);
+}
+
+/* True if the leg has to be closed, and may not be yet. */
+static bool
+is_to_close (struct dm_mirror *m, unsigned int leg)
+{
+  const struct member_state l = members_get (m, leg);
+
+  return l.is_open && (l.state == DM_MIRROR_REMOVED || (l.by_user && l.state == DM_MIRROR_FAILED));
+}
+
+/* No request is under way on it. */
+static enum holdup
+close_device (struct dm_mirror *m, unsigned int leg)
+{
+  members_stamp_left (m, leg);
+  clock_await_tick (); /* so that an edit from now on changes the file's time */
+  const int r = bdev_release (members_bdev (m, leg));
+  return r == 0 ? NONE : r > 0 ? DEVICE_SHARED : NAME_UNSTABLE;
+}
+
+/* True if the copy of the log beside the leg, or that of the checksums, could not be closed. */
+static bool
+are_sidecars_held (struct dm_mirror *m, unsigned int leg)
+{
+  struct dm_log_copy_status copy;
+
+  for (unsigned int i = 0; dm_log_get_copy (m->log, i, &copy); i++)
+    if (g_strcmp0 (copy.leg, members_leg (m, leg)->id) == 0 &&
+        (copy.held_open || (m->sums != NULL && dm_sum_is_held_open (m->sums, copy.place))))
+      return true;
+  return false;
+}
+
+/* The copies beside a leg that was removed are removed by the user, too. */
+static enum holdup
+try_to_close (struct dm_mirror *m, unsigned int leg, enum holdup last)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+  enum holdup why = last == DEVICE_SHARED || last == NAME_UNSTABLE ? last : NONE;
+  const bool may_return = members_all (m) & 1UL << leg;
+  bool kept = false;
+  const bool released = !may_return || dm_log_release (m->log, leg, &kept);
+  const bool sums_closed = m->sums == NULL || dm_sum_close_unused (m->sums);
+
+  if (!released || leg_io_is_busy (m, leg))
+    return BUSY;
+  if (may_return && bdev_is_locked_out (bdev))
+    return are_sidecars_held (m, leg) ? ALL_LOCKED_OUT : LEG_LOCKED_OUT;
+  if (!bdev_is_released (bdev))
+    why = close_device (m, leg);
+  if (why == NONE && may_return && are_sidecars_held (m, leg))
+    return SIDECARS_LOCKED_OUT;
+  return why != NONE ? why : kept ? ONLY_COPY : sums_closed ? NONE : BUSY;
+}
+
+/* Called with the lock.  Returns true unless it is worth trying again soon.  A request may have
+ * begun on the file just before that was closed.
+ */
+static bool
+close_leg (struct dm_mirror *m, unsigned int leg)
+{
+  const enum holdup last = m->release->holdup[leg], why = try_to_close (m, leg, last);
+
+  if (why >= LEG_LOCKED_OUT && why != last)
+    g_warning ("region %u (%s): %s; to take its disk out, give the user of the server access, or "
+               "use 'dmioctl remove'",
+               dm_mirror_leg_number (m, leg), members_leg (m, leg)->name, holdups[why]);
+  STORE (m->release->holdup[leg], why);
+  return why != BUSY && !leg_io_is_busy (m, leg);
+}
+
+bool
+release_try (struct dm_mirror *m, unsigned int leg)
+{
+  if (!is_to_close (m, leg))
+    return true;
+  if (pthread_mutex_trylock (&m->release->lock) != 0)
+    return false;
+  const bool done = !is_to_close (m, leg) || close_leg (m, leg);
+  release_resume (m);
+  return done;
+}
+
+void
+release_soon (struct dm_mirror *m, unsigned int leg)
+{
+  const uint64_t end = clock_now () + SOON_NSEC;
+
+  while (!release_try (m, leg) && clock_now () < end)
+    g_usleep (10000);
+}
+
+const char *
+release_why_open (const struct dm_mirror *m, unsigned int leg)
+{
+  return holdups[LOAD (m->release->holdup[leg])];
+}
+
+bool
+dm_mirror_is_closed (struct dm_mirror *m, unsigned int leg)
+{
+  const struct block_device *bdev = members_bdev (m, leg);
+
+  return bdev == NULL || (bdev_is_released (bdev) && !leg_io_is_busy (m, leg) &&
+                          clock_now () >= LOAD (bdev->late_until));
+}
+
+void
+release_suspend (struct dm_mirror *m)
+{
+  pthread_mutex_lock (&m->release->lock);
+}
+
+void
+release_resume (struct dm_mirror *m)
+{
+  pthread_mutex_unlock (&m->release->lock);
+}
+
+bool
+release_reopen (struct dm_mirror *m, unsigned int leg, bool *changed, char **error)
+{
+  enum holdup *holdup = &m->release->holdup[leg];
+  char *message = NULL;
+
+  if (*holdup >= LEG_LOCKED_OUT && is_to_close (m, leg))
+    close_leg (m, leg); /* another file may have taken its place since the last look */
+  const bool closed = members_get (m, leg).is_open && bdev_is_released (members_bdev (m, leg));
+  if (closed && bdev_reopen (members_bdev (m, leg), &message) < 0) {
+    *error = g_strdup_printf ("region '%s': %s", members_leg (m, leg)->name, message);
+    free (message);
+    return false;
+  }
+  if (dm_log_reopen (m->log, leg, error) < 0)
+    return false;
+  *changed = closed && examine_was_edited (m, leg);
+  if (*holdup >= LEG_LOCKED_OUT) /* it is told again when the leg fails again */
+    STORE (*holdup, NONE);
+  return true;
+}
