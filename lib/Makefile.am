@@ -198,19 +198,10 @@ libdmio_util_la_SOURCES = \
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
 	volume/assemble.c \
-	volume/beside.c \
-	volume/beside.h \
 	volume/claim.c \
 	volume/claim.h \
 	volume/contents.c \
 	volume/contents.h \
-	volume/copies-change.c \
-	volume/copies-create.c \
-	volume/copies-elsewhere.c \
-	volume/copies-none.c \
-	volume/copies-open.c \
-	volume/copies-private.h \
-	volume/copies.h \
 	volume/events.c \
 	volume/events.h \
 	volume/foreign.c \
@@ -220,36 +211,39 @@ libdmio_volume_la_SOURCES = \
 	volume/identity.c \
 	volume/identity.h \
 	volume/legs-change.c \
-	volume/legs-known.c \
-	volume/legs-known.h \
-	volume/legs-open.c \
+	volume/legs-match.c \
 	volume/legs-private.h \
+	volume/legs-open.c \
 	volume/legs.h \
+	volume/log-files-change.c \
+	volume/log-files-private.h \
+	volume/log-files-start.c \
+	volume/log-files-open.c \
+	volume/log-files.h \
+	volume/open.c \
+	volume/open.h \
 	volume/overwrite.c \
 	volume/overwrite.h \
 	volume/owner.c \
 	volume/owner.h \
 	volume/params.c \
 	volume/params.h \
-	volume/part.c \
-	volume/part.h \
 	volume/recognise.c \
 	volume/recognise.h \
 	volume/reconfigure.c \
-	volume/remarks.c \
-	volume/remarks.h \
 	volume/scrub-file.c \
 	volume/scrub-file.h \
 	volume/scrub-record.c \
 	volume/scrub-record.h \
 	volume/scrub.c \
 	volume/scrub.h \
+	volume/sidecar-log.c \
+	volume/sidecar.c \
+	volume/sidecar.h \
 	volume/spec.c \
 	volume/spec.h \
 	volume/stats.c \
 	volume/stats.h \
-	volume/sum-files.c \
-	volume/sum-files.h \
 	volume/tag.c \
 	volume/tag.h \
 	volume/volume-private.h \

@@ -181,7 +181,7 @@ dmio_dump_plugin (void)
 static int
 check (bool ok, char **error)
 {
-  if (!ok && **error != '\0')
+  if (!ok)
     report_error ("%s", *error);
   g_free (*error);
   return ok ? 0 : -1;

@@ -175,6 +175,17 @@ extern unsigned int dm_log_num_legs (struct dm_log *log);
 /* What the log records of a leg.  Strings are the log's own, until dm_log_free. */
 extern void dm_log_get_leg (struct dm_log *log, unsigned int leg,
                             struct dm_log_leg *info);
+/* The same for the first leg from *SLOT on, to which *SLOT is set.  False if there is none. */
+static inline bool
+dm_log_next_leg (struct dm_log *log, unsigned int *slot, struct dm_log_leg *info)
+{
+  for (; *slot < dm_log_num_legs (log); ++*slot) {
+    dm_log_get_leg (log, *slot, info);
+    if (info->state != DM_LOG_VACANT)
+      return true;
+  }
+  return false;
+}
 /* False if the log was loaded, and had not recorded that its last server ended in order. */
 extern bool dm_log_ended_in_order (const struct dm_log *log);
 /* True if any chunk is dirty. */

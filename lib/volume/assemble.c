@@ -3,16 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Starts a mirror.  The order of the steps sees to it that a start that is refused
- * changes nothing: open the regions; open and read the copies of the log that
- * exist; and only when all of that fits, create missing copies and write.  Only leg servers learn
- * the new term before the log is read, as an old server could change it until then.
+/* Starts a volume.  The order of the steps sees to it that a start that is refused changes nothing:
+ * open the regions; open and read the copies of the log that exist; and only when all of that fits,
+ * create missing copies and write.  Only leg servers learn the new term before the log is read, as
+ * an old server could change it until then.
  *
- * legs_begin and copies_begin connect to all NBD servers at the same time.  Their
- * results are then waited for in the order of the command line.
- *
- * Threads: the start has only one.  Threads of the mirror call reopen, unopen,
- * open_copies and find_copies later.
+ * All NBD servers are connected to at the same time, and are then waited for in the order of the
+ * command line.  The start has one thread; jobs of the mirror call its callbacks later.
  */
 
 #include <config.h>
@@ -21,27 +18,19 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include <glib.h>
-
-#include "volume/remarks.h"
-#include "base/worker.h"
-#include "block-device/block-device.h"
 #include "dm-io/samples.h"
-#include "volume/copies.h"
-#include "volume/legs-known.h"
-#include "volume/sum-files.h"
-#include "volume/claim.h"
+#include "volume/log-files.h"
+#include "volume/mounted.h"
+#include "volume/overwrite.h"
+#include "volume/sidecar.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
-/* Report ERROR, a message of the library, and free it.  Returns false. */
-static bool
-failed (char *error)
-{
-  report_error ("%s", error);
-  g_free (error);
-  return false;
-}
+/* What is reported only if the start succeeds. */
+struct findings {
+  bool loaded;                   /* the log was there before */
+  char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
+};
 
 static struct dm_log_rules
 rules_of (const struct params *p)
@@ -56,26 +45,28 @@ rules_of (const struct params *p)
 }
 
 static bool
-record_term (const struct volume *a)
+take_term (struct volume *v, char **error)
 {
-  const struct dm_log_rules rules = rules_of (&a->params);
-  char *error = NULL;
+  const struct dm_log_rules rules = rules_of (&v->params);
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  struct block_device *legs[DM_IO_MAX_REGIONS];
+  const unsigned int num_copies = v->files != NULL ? log_files_get (v->files, false, copies) : 0;
+  unsigned int n = 0;
 
-  return dm_log_set_term (a->log, claim_term (a->claim), &rules, &error) || failed (error);
+  for (unsigned int i = 0; i < legs_count (v->legs); i++)
+    if ((legs[n] = legs_device (v->legs, i)->region.bdev) != NULL)
+      n++;
+  return claim_take (v->claim, &rules, num_copies, copies, n, legs, error);
 }
 
+/* The log has just been loaded or made. */
 static bool
-take_term (const struct volume *a, unsigned int num_copies, const struct dm_log_copy *copies)
+adopt_log (struct volume *v, char **error)
 {
-  struct block_device *legs[DM_IO_MAX_REGIONS];
-  const struct dm_log_rules rules = rules_of (&a->params);
-  unsigned int n = 0, i;
-  char *error = NULL;
+  const struct dm_log_rules rules = rules_of (&v->params);
 
-  for (i = 0; i < legs_count (a->legs); i++)
-    if (legs_get (a->legs, i).region.bdev != NULL)
-      legs[n++] = legs_get (a->legs, i).region.bdev;
-  return claim_take (a->claim, &rules, num_copies, copies, n, legs, &error) || failed (error);
+  dm_log_set_sink (v->log, v->owner.notices);
+  return dm_log_set_term (v->log, claim_term (v->claim), &rules, error);
 }
 
 /*----------------------------------------------------------------------
@@ -84,201 +75,167 @@ take_term (const struct volume *a, unsigned int num_copies, const struct dm_log_
 
 /* Does init=sync overwrite region I? */
 static bool
-is_copied_to (const struct volume *a, unsigned int i)
+is_copied_to (const struct volume *v, unsigned int i)
 {
-  return a->params.init == INIT_SYNC && i > 0;
+  return v->params.init == INIT_SYNC && i > 0;
 }
 
-/* The size of the volume: all legs are open, and have that many whole blocks. */
-static sector_t
-smallest_leg (const struct legs *legs)
-{
-  sector_t smallest = UINT64_MAX;
-  unsigned int i, unit = DM_IO_SECTOR_SIZE;
-
-  for (i = 0; i < legs_count (legs); i++) {
-    struct io_region region = legs_get (legs, i).region;
-
-    smallest = MIN (smallest, region.count);
-    unit = MAX (unit, dm_bdev_block_size (region.bdev));
-  }
-  return smallest - smallest % (unit / DM_IO_SECTOR_SIZE);
-}
-
-static bool
-describe_leg (const struct volume *a, unsigned int i, struct dm_log_leg *leg)
-{
-  struct dm_mirror_leg given = legs_get (a->legs, i);
-  int r = 0;
-
-  *leg = (struct dm_log_leg){
-    .id = (char *)given.id,
-    .name = (char *)given.label,
-    .identity = (char *)given.identity,
-    .state = is_copied_to (a, i) ? DM_LOG_OUT_OF_SYNC : DM_LOG_IN_SYNC,
-    .sectors = given.region.count,
-  };
-  if (leg->state == DM_LOG_IN_SYNC)
-    r = bdev_stamp (given.region.bdev, &leg->stamp);
-  if (r == 0)
-    return true;
-  report_error ("region '%s': cannot be flushed: %s", given.name, strerror (-r));
-  return false;
-}
-
-static bool
-new_log (struct volume *a, sector_t volume, sector_t chunk)
-{
-  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
-  struct dm_log_leg legs[DM_IO_MAX_REGIONS];
-  unsigned int i, n;
-  char *error;
-
-  for (i = 0; i < legs_count (a->legs); i++)
-    if (!describe_leg (a, i, &legs[i]))
-      return false;
-  if (!copies_create (a->copies, dm_log_least_sectors (volume, chunk),
-                      dm_log_new_copy_sectors (volume, chunk), COPIES_NEED_ALL))
-    return false;
-  n = copies_get (a->copies, copies);
-  a->log = dm_log_new (n, copies, volume, chunk, legs_count (a->legs), legs, &error);
-  if (a->log == NULL)
-    return failed (error);
-  dm_log_set_sink (a->log, a->owner.notices);
-  return record_term (a);
-}
-
-/* No copy of a log was found.  Only the user knows if this is the first start, or
- * if names are wrong: with init= he says that it is the first.
+/* No copy of a log was found.  Only the user knows if this is the first start, or if names are
+ * wrong: init= says that it is the first.
  */
 static bool
-check_first_start (const struct volume *a)
+check_first_start (const struct volume *v, char **error)
 {
-  g_autofree char *missing = legs_missing (a->legs);
-  g_autofree char *copies = copies_names (a->copies);
+  g_autofree char *copies = log_files_names (v->files);
+  g_autoptr (GString) missing = g_string_new (NULL);
 
-  if (missing != NULL)
-    report_error ("%s: cannot be opened, and no copy of a log was found in %s: "
-                  "correct the names that are wrong; a mirror that has been "
-                  "used needs a copy of its log, and a new one all of its "
-                  "regions and init=",
-                  missing, copies);
-  else if (a->params.init == INIT_NOT_SAID)
-    report_error ("this mirror has no log yet: say what the regions hold: "
-                  "init=clean if they are alike, init=sync to copy the first "
-                  "over the others (or log=none for a mirror that remembers "
-                  "no failed or interrupted write); if it has been used "
-                  "before, name a copy of its log, as none was found in %s",
-                  copies);
-  return missing == NULL && a->params.init != INIT_NOT_SAID;
+  for (unsigned int i = 0; i < legs_count (v->legs); i++)
+    if (legs_device (v->legs, i)->region.bdev == NULL)
+      g_string_append_printf (missing, "%sregion '%s'", missing->len > 0 ? ", " : "",
+                              legs_device (v->legs, i)->spec->text);
+  if (missing->len > 0)
+    return refuse (error,
+                   "%s: cannot be opened, and no copy of a log was found in %s: correct the names "
+                   "that are wrong; a mirror that has been used needs a copy of its log, and a new "
+                   "one all of its regions and init=",
+                   missing->str, copies);
+  return v->params.init != INIT_NOT_SAID ||
+         refuse (error,
+                 "this mirror has no log yet: say what the regions hold: init=clean if they are "
+                 "alike, init=sync to copy the first over the others (or log=none for a mirror "
+                 "that remembers no failed or interrupted write); if it has been used before, name "
+                 "a copy of its log, as none was found in %s",
+                 copies);
 }
 
-/* init=clean says that the regions are alike.  Compare some of their blocks all the
- * same, since a wrong name is easily given.
- */
+/* An image that is not raw is served as it is: a client may know its format. */
 static bool
-look_alike (const struct volume *a, sector_t volume)
+check_contents (const struct volume *v, struct findings *found, char **error)
 {
-  struct dm_mirror_leg first = legs_get (a->legs, 0), other;
-  unsigned int i;
-  sector_t at;
-  int r;
+  for (unsigned int i = 0; i < legs_count (v->legs); i++) {
+    const struct device *d = legs_device (v->legs, i);
+    g_autofree char *why = NULL;
 
-  for (i = 1; i < legs_count (a->legs); i++) {
-    other = legs_get (a->legs, i);
-    r = samples_compare (&first.region, &other.region, volume, NULL, &at);
-    if (r < 0)
-      report_error ("init=clean: regions '%s' and '%s' cannot be compared: %s", first.name,
-                    other.name, strerror (-r));
-    else if (r > 0)
-      report_error ("init=clean: regions '%s' and '%s' are not alike: they "
-                    "differ in the block at offset %" PRIu64 ", for one; "
-                    "correct the names, or say init=sync to copy the first "
-                    "over the others",
-                    first.name, other.name, at * DM_IO_SECTOR_SIZE);
-    if (r != 0)
+    if (!is_copied_to (v, i) && !device_is_raw (d, &why))
+      owner_error (&v->owner, "%s", why);
+    if (is_copied_to (v, i) ?
+          !overwrite_may_sync (legs_device (v->legs, 0), d, &found->lost[i], error) :
+          !overwrite_is_unused (d, error))
       return false;
   }
   return true;
 }
 
-static struct target
-target_of (const struct volume *a, unsigned int i)
+/* The size of the volume: all legs have that many whole blocks. */
+static sector_t
+smallest_leg (const struct legs *legs)
 {
-  return (struct target){ legs_spec (a->legs, i), legs_get (a->legs, i).region };
+  sector_t smallest = UINT64_MAX, unit = 1;
+
+  for (unsigned int i = 0; i < legs_count (legs); i++) {
+    const struct io_region *region = &legs_device (legs, i)->region;
+
+    smallest = MIN (smallest, region->count);
+    unit = MAX (unit, dm_bdev_block_size (region->bdev) / DM_IO_SECTOR_SIZE);
+  }
+  return smallest - smallest % unit;
 }
 
-/* A region whose contents become the volume.  An image that is not raw is served as it is: a client
- * may know its format.
+/* init=clean says that the regions are alike.  Compare some of their blocks all the same, since a
+ * wrong name is easily given.
  */
 static bool
-may_serve (const struct target *target, char **error)
+check_alike (const struct volume *v, sector_t sectors, char **error)
 {
-  g_autofree char *not_raw = overwrite_not_raw (target->spec, target->region.bdev);
+  const struct device *first = legs_device (v->legs, 0);
 
-  if (not_raw != NULL)
-    report_error ("%s", not_raw);
-  return overwrite_is_unused (target, error);
-}
+  for (unsigned int i = 1; i < legs_count (v->legs); i++) {
+    const struct device *other = legs_device (v->legs, i);
+    sector_t at;
+    const int r = samples_compare (&first->region, &other->region, sectors, NULL, &at);
 
-static bool
-look_at_legs (struct volume *a)
-{
-  const struct target source = target_of (a, 0);
-  char *error = NULL;
-  unsigned int i;
-
-  for (i = 0; i < legs_count (a->legs); i++) {
-    const struct target target = target_of (a, i);
-
-    if (is_copied_to (a, i) ? !overwrite_may_sync (&source, &target, &a->lost[i], &error) :
-                              !may_serve (&target, &error))
-      return failed (error);
+    if (r < 0)
+      return refuse (error, "init=clean: regions '%s' and '%s' cannot be compared: %s",
+                     first->spec->text, other->spec->text, strerror (-r));
+    if (r > 0)
+      return refuse (error,
+                     "init=clean: regions '%s' and '%s' are not alike: they differ in the block at "
+                     "offset %" PRIu64 ", for one; correct the names, or say init=sync to copy the "
+                     "first over the others",
+                     first->spec->text, other->spec->text, at * DM_IO_SECTOR_SIZE);
   }
   return true;
 }
 
 /* Without chunk=, chunks are as large as the smallest place for the log needs them. */
-static sector_t
-choose_chunk (const struct volume *a, sector_t volume)
+static bool
+choose_chunk (const struct volume *v, sector_t sectors, sector_t *chunk, char **error)
 {
-  const sector_t room = copies_least_room (a->copies);
-  sector_t chunk = dm_log_default_chunk (volume);
+  const sector_t room = log_files_least_room (v->files), usual = dm_log_default_chunk (sectors);
+  const uint64_t given = v->params.chunk;
 
-  if (a->params.chunk != 0)
-    return a->params.chunk / DM_IO_SECTOR_SIZE;
-  while (chunk < DM_LOG_MAX_CHUNK && dm_log_least_sectors (volume, chunk) > room)
-    chunk *= 2;
-  if (chunk != dm_log_default_chunk (volume))
-    g_message ("the log has chunks of %" PRIu64 " bytes, so that it fits into a place of %" PRIu64
-               " sectors",
-               chunk * DM_IO_SECTOR_SIZE, room);
-  return chunk;
+  *chunk = given != 0 ? given / DM_IO_SECTOR_SIZE : usual;
+  while (given == 0 && *chunk < DM_LOG_MAX_CHUNK && dm_log_least_sectors (sectors, *chunk) > room)
+    *chunk *= 2;
+  if (given == 0 && *chunk != usual)
+    owner_message (&v->owner,
+                   "the log has chunks of %" PRIu64 " bytes, so that it fits into a place of "
+                   "%" PRIu64 " sectors",
+                   *chunk * DM_IO_SECTOR_SIZE, room);
+  if ((sectors - 1) / *chunk >= DM_LOG_MAX_CHUNKS)
+    return refuse (error,
+                   "the volume of %" PRIu64 " bytes would have more than %" PRIu64 " chunks of "
+                   "%" PRIu64 " bytes; say chunk= with more",
+                   sectors * DM_IO_SECTOR_SIZE, DM_LOG_MAX_CHUNKS, *chunk * DM_IO_SECTOR_SIZE);
+  if (given != 0 && dm_log_least_sectors (sectors, *chunk) > room)
+    owner_error (&v->owner,
+                 "chunk=%" PRIu64 ": a place for the log is too small for so many chunks; leave "
+                 "out chunk=, or say more",
+                 given);
+  return true;
 }
 
 static bool
-make_log (struct volume *a)
+describe_legs (const struct volume *v, struct dm_log_leg *legs, char **error)
 {
-  sector_t volume, chunk;
+  for (unsigned int i = 0; i < legs_count (v->legs); i++) {
+    const struct dm_mirror_leg leg = legs_get (v->legs, i);
+    int r;
 
-  if (!check_first_start (a) || !look_at_legs (a))
-    return false;
-  volume = smallest_leg (a->legs);
-  if (a->params.init == INIT_CLEAN && !look_alike (a, volume))
-    return false;
-  chunk = choose_chunk (a, volume);
-  if ((volume - 1) / chunk >= DM_LOG_MAX_CHUNKS) {
-    report_error ("the volume of %" PRIu64 " bytes would have more than %" PRIu64
-                  " chunks of %" PRIu64 " bytes; say chunk= with more",
-                  volume * DM_IO_SECTOR_SIZE, DM_LOG_MAX_CHUNKS, chunk * DM_IO_SECTOR_SIZE);
-    return false;
+    legs[i] = (struct dm_log_leg){
+      .id = (char *)leg.id,
+      .name = (char *)leg.label,
+      .identity = (char *)leg.identity,
+      .state = is_copied_to (v, i) ? DM_LOG_OUT_OF_SYNC : DM_LOG_IN_SYNC,
+      .sectors = leg.region.count,
+    };
+    r = is_copied_to (v, i) ? 0 : bdev_stamp (leg.region.bdev, &legs[i].stamp);
+    if (r != 0)
+      return refuse (error, "region '%s': cannot be flushed: %s", leg.name, strerror (-r));
   }
-  if (a->params.chunk != 0 && dm_log_least_sectors (volume, chunk) > copies_least_room (a->copies))
-    report_error ("chunk=%" PRIu64
-                  ": a place for the log is too small for so many chunks; leave out "
-                  "chunk=, or say more",
-                  a->params.chunk);
-  return new_log (a, volume, chunk);
+  return true;
+}
+
+static bool
+make_log (struct volume *v, struct findings *found, char **error)
+{
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  struct dm_log_leg legs[DM_IO_MAX_REGIONS];
+  sector_t sectors, chunk;
+  unsigned int n;
+
+  if (!check_first_start (v, error) || !check_contents (v, found, error))
+    return false;
+  sectors = smallest_leg (v->legs);
+  if ((v->params.init == INIT_CLEAN && !check_alike (v, sectors, error)) ||
+      !choose_chunk (v, sectors, &chunk, error) || !describe_legs (v, legs, error) ||
+      !log_files_create (v->files, dm_log_least_sectors (sectors, chunk),
+                         dm_log_new_copy_sectors (sectors, chunk), error))
+    return false;
+  n = log_files_get (v->files, false, copies);
+  n += log_files_get (v->files, true, copies + n);
+  v->log = dm_log_new (n, copies, sectors, chunk, legs_count (v->legs), legs, error);
+  return v->log != NULL && adopt_log (v, error);
 }
 
 /*----------------------------------------------------------------------
@@ -286,345 +243,258 @@ make_log (struct volume *a)
  */
 
 static bool
-check_params (const struct volume *a, const char *first_copy)
+check_params (const struct volume *v, const char *first_copy, char **error)
 {
-  uint64_t chunk = dm_log_chunk (a->log) * DM_IO_SECTOR_SIZE;
+  const uint64_t chunk = dm_log_chunk (v->log) * DM_IO_SECTOR_SIZE;
 
-  if (a->params.init != INIT_NOT_SAID) {
-    report_error (
-      "init=: the mirror has a log already (%s, mirror %s); leave "
-      "out init= to start it.  To make a new mirror of its regions, first " DM_LOG_SET_ASIDE,
-      first_copy, dm_log_uuid (a->log));
-    return false;
-  }
-  if (a->params.chunk != 0 && a->params.chunk != chunk) {
-    report_error ("chunk=%" PRIu64 ": the log has chunks of %" PRIu64
-                  " bytes, which cannot be changed; leave out chunk=",
-                  a->params.chunk, chunk);
-    return false;
-  }
-  return true;
+  if (v->params.init != INIT_NOT_SAID)
+    return refuse (error,
+                   "init=: the mirror has a log already (%s, mirror %s); leave out init= to start "
+                   "it.  To make a new mirror of its regions, first " DM_LOG_SET_ASIDE,
+                   first_copy, dm_log_uuid (v->log));
+  return v->params.chunk == 0 || v->params.chunk == chunk ||
+         refuse (error,
+                 "chunk=%" PRIu64 ": the log has chunks of %" PRIu64 " bytes, which cannot be "
+                 "changed; leave out chunk=",
+                 v->params.chunk, chunk);
 }
 
-/* Create the copies that do not exist, and add them to the log.  Of those that exist
- * only the size is checked here: dm_log_load has reported what else is wrong.
+/* Create the copies that do not exist, and add them to the log.  Of those that exist only the size
+ * is checked here: dm_log_load has reported what else is wrong.
  */
 static bool
-add_copies (struct volume *a, unsigned int num_loaded)
+add_copies (struct volume *v, char **error)
 {
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   sector_t least, whole;
-  unsigned int i, n;
 
-  dm_log_copy_sizes (a->log, &least, &whole);
-  if (!copies_create (a->copies, least, whole,
-                      a->params.degraded ? COPIES_NEED_NONE : COPIES_NEED_CONSENT))
+  dm_log_copy_sizes (v->log, &least, &whole);
+  if (!log_files_create (v->files, least, whole, error))
     return false;
-  n = copies_get (a->copies, copies);
-  for (i = num_loaded; i < n; i++)
-    dm_log_add_copy (a->log, &copies[i]);
-  a->num_new_copies = n - num_loaded;
+  for (unsigned int i = 0, n = log_files_get (v->files, true, copies); i < n; i++)
+    dm_log_add_copy (v->log, &copies[i]);
   return true;
 }
 
-/* Only if the user asks for checksums now: a mirror that has them is started also if their files
- * are missing. */
 static bool
-check_integrity (const struct volume *a)
-{
-  if (a->params.integrity != INTEGRITY_ON || copies_any_file (a->copies))
-    return true;
-  report_error ("integrity=on: " SUM_FILES_NEEDED "; say log=FILE, too");
-  return false;
-}
-
-static bool
-open_log (struct volume *a)
+open_log (struct volume *v, struct findings *found, char **error)
 {
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
-  char *error = NULL;
   unsigned int n;
 
-  if (!copies_open (a->copies, &a->params) || !check_integrity (a))
+  if (!log_files_open (v->files, error))
     return false;
-  n = copies_get (a->copies, copies);
-  if (!take_term (a, n, copies))
+  /* A mirror that has checksums already is started also if their files are missing. */
+  if (v->params.integrity == INTEGRITY_ON && !log_files_any_file (v->files))
+    return refuse (error, "integrity=on: " SIDECAR_SUMS_NEED_FILE "; say log=FILE, too");
+  if (!take_term (v, error))
     return false;
-  legs_close_unclaimed (a->legs);
-  copies_close_unclaimed (a->copies);
-  if (!copies_look (a->copies))
+  legs_close_unclaimed (v->legs);
+  if (!log_files_check (v->files, error))
     return false;
-  n = copies_get (a->copies, copies);
-  if (n > 0)
-    a->log = dm_log_load (n, copies, &error);
-  if (a->log == NULL)
-    return error == NULL ? make_log (a) : failed (error);
-  dm_log_set_sink (a->log, a->owner.notices);
-  return check_params (a, copies[0].name) && record_term (a) && legs_recognise (a->legs, a->log) &&
-         add_copies (a, n);
+  n = log_files_get (v->files, false, copies);
+  v->log = n > 0 ? dm_log_load (n, copies, error) : NULL;
+  found->loaded = v->log != NULL;
+  if (!found->loaded)
+    return *error == NULL && make_log (v, found, error);
+  return check_params (v, copies[0].name, error) && adopt_log (v, error) &&
+         legs_match (v->legs, v->log, error) && add_copies (v, error);
 }
 
 /*----------------------------------------------------------------------
- * The mirror
+ * The mirror, and its callbacks: see struct dm_mirror_options
  */
 
 static bool
 reopen (void *context, const char *name, struct io_region *region)
 {
-  struct volume *a = context;
+  struct volume *v = context;
 
-  return legs_reopen (a->legs, a->log, name, region);
+  return !claim_is_lost (v->claim) && legs_reopen (v->legs, name, region);
 }
 
 static void
 unopen (void *context, struct io_region *region)
 {
-  struct volume *a = context;
-
-  legs_unopen (a->legs, region);
+  legs_unopen (((struct volume *)context)->legs, region);
 }
 
 static char *
 how_used (void *context, const char *id, const struct io_region *region)
 {
-  struct volume *a = context;
+  AUTO_SPEC *spec = legs_find_spec (((struct volume *)context)->legs, id);
+  g_autofree char *idle = NULL;
 
-  return legs_how_used (a->legs, id, region);
+  return spec != NULL ? mounted_how (spec, region->count, &idle) : NULL;
 }
 
 static void
 before_recovery (void *context, const char *id, const struct io_region *region,
                  const struct io_region *source)
 {
-  struct volume *a = context;
-
-  legs_before_recovery (a->legs, id, region, source);
+  legs_before_recovery (((struct volume *)context)->legs, id, region, source);
 }
 
 /* Legs that the user is just changing may take long; then the mirror tries again. */
 static int
-remove_replaced (void *context, unsigned int leg, char **error)
+remove_replaced (void *context, unsigned int slot, char **error)
 {
-  struct volume *a = context;
+  struct volume *v = context;
 
-  if (!legs_are_changing (a->legs))
-    return volume_remove_slot (a, leg, error);
-  *error = g_strdup ("legs are being changed");
-  return -1;
+  if (legs_are_changing (v->legs))
+    refuse (error, "legs are being changed");
+  return *error == NULL && volume_remove_slot (v, slot, NULL, error) ? 0 : -1;
 }
 
-/* If a link has led the leg to another file, its copy of the log follows. */
+/* If a link has led the leg to another file, its sidecar follows. */
 static int
 open_copies (void *context, const char *id, char **error)
 {
-  struct volume *a = context;
+  struct volume *v = context;
   bool left;
   int r;
 
-  if (legs_is_given_up (a->legs, id))
+  if (legs_is_discarding (v->legs, id))
     return -EAGAIN;
-  left = copies_give_up_left (a->copies, a->log, id);
-  r = copies_open_later (a->copies, a->log, id, error);
+  left = log_files_remove_left (v->files, id, NULL);
+  r = log_files_open_for_leg (v->files, id, error);
   if (r == 0 && left)
-    copies_add_beside (a->copies, a->log, id);
+    log_files_add_sidecar (v->files, id, NULL);
   return r;
 }
 
 static unsigned int
 find_copies (void *context)
 {
-  struct volume *a = context;
-
-  copies_find_named (a->copies, a->log);
-  return copies_count_unopened (a->copies);
-}
-
-static void
-new_sums (struct volume *a)
-{
-  a->sums = dm_sum_new (a->log, &sum_files,
-                        a->params.integrity_cache != 0 ? a->params.integrity_cache : DM_SUM_CACHE);
-  copies_set_sums (a->copies, a->sums);
+  return log_files_unopened (((struct volume *)context)->files, true);
 }
 
 static bool
-wants_integrity (const struct volume *a)
+make_mirror (struct volume *v, char **error)
 {
-  return a->params.integrity == INTEGRITY_ON ||
-         (a->params.integrity == INTEGRITY_NOT_SAID && a->log != NULL && dm_log_sums (a->log) != 0);
-}
-
-static bool
-new_mirror (struct volume *a)
-{
-  const struct dm_mirror_options options = {
-    .policy = a->params.read,
-    .log = a->log,
-    .sums = a->sums,
-    .integrity = wants_integrity (a),
-    .degraded = a->params.degraded,
-    .larger = a->params.grow,
-    .quorum = a->params.quorum,
-    .resync_rate = a->params.resync_rate,
+  const struct params *p = &v->params;
+  struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
+  struct dm_mirror_options options = {
+    .policy = p->read,
+    .log = v->log,
+    .degraded = p->degraded,
+    .larger = p->grow,
+    .quorum = p->quorum,
+    .resync_rate = p->resync_rate,
     .reopen = reopen,
     .unopen = unopen,
     .open_copies = open_copies,
-    .unopened_copies = a->copies != NULL ? copies_count_unopened (a->copies) : 0,
     .find_copies = find_copies,
     .remove = remove_replaced,
     .how_used = how_used,
     .before_recovery = before_recovery,
-    .context = a,
-    .sink = a->owner.notices,
+    .context = v,
+    .sink = v->owner.notices,
   };
-  struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
-  unsigned int i;
-  char *error;
 
-  for (i = 0; i < legs_count (a->legs); i++) {
-    legs[i] = legs_get (a->legs, i);
-    legs[i].is_new = is_copied_to (a, i);
+  if (v->log != NULL) {
+    v->sums = options.sums =
+      dm_sum_new (v->log, &sidecar_sums, p->integrity_cache ? p->integrity_cache : DM_SUM_CACHE);
+    log_files_attach (v->files, v->log, v->sums);
+    options.unopened_copies = log_files_unopened (v->files, false);
+    options.integrity = p->integrity == INTEGRITY_ON ||
+                        (p->integrity == INTEGRITY_NOT_SAID && dm_log_sums (v->log) != 0);
   }
-  a->mirror = dm_mirror_new (legs_count (a->legs), legs, &options, &error);
-  return a->mirror != NULL || failed (error);
+  for (unsigned int i = 0; i < legs_count (v->legs); i++) {
+    legs[i] = legs_get (v->legs, i);
+    legs[i].is_new = is_copied_to (v, i);
+  }
+  v->mirror = dm_mirror_new (legs_count (v->legs), legs, &options, error);
+  legs_attach (v->legs, v->log, v->mirror);
+  return v->mirror != NULL;
 }
 
-/* Warn if a part of the region is not used, or if it is read-only.  The mirror itself
- * has reported the states of its legs.
+/*----------------------------------------------------------------------
+ * The mirror has started, and has reported the states of its legs
  */
+
+/* Warn if a part of region I is not used, or if it is read-only. */
 static void
-report_region (const struct volume *a, unsigned int number, const struct dm_mirror_leg *leg)
+report_region (const struct volume *v, unsigned int i)
 {
-  sector_t size = dm_mirror_sectors (a->mirror);
-  const struct block_device *bdev = leg->region.bdev;
+  const struct dm_mirror_leg leg = legs_get (v->legs, i);
+  const sector_t size = dm_mirror_sectors (v->mirror);
+  const unsigned int number =
+    v->log == NULL ? i : dm_mirror_leg_number (v->mirror, dm_mirror_find_leg (v->mirror, leg.id));
 
-  if (leg->region.count > size && !bdev->endless)
-    report_error ("region %u (%s) is larger than the volume, which has %" PRIu64
-                  " bytes in whole blocks of %u; the rest of the "
-                  "region is not used",
-                  number, leg->name, size * DM_IO_SECTOR_SIZE, dm_mirror_block_size (a->mirror));
-  if (bdev->read_only && !dm_mirror_read_only (a->mirror))
-    report_error ("region %u (%s) is read-only: every write to the volume "
-                  "will fail",
-                  number, leg->name);
-}
-
-/* grow=yes.  If the volume cannot grow it is served as it is. */
-static void
-grow (const struct volume *a)
-{
-  g_autofree char *error = NULL;
-
-  if (legs_grow (a->legs, a->mirror, a->log, &error) < 0)
-    report_error ("grow=yes: %s", error);
+  if (leg.region.count > size && !leg.region.bdev->endless)
+    owner_error (&v->owner,
+                 "region %u (%s) is larger than the volume, which has %" PRIu64 " bytes in whole "
+                 "blocks of %u; the rest of the region is not used",
+                 number, leg.name, size * DM_IO_SECTOR_SIZE, dm_mirror_block_size (v->mirror));
+  if (leg.region.bdev->read_only && !dm_mirror_read_only (v->mirror))
+    owner_error (&v->owner, "region %u (%s) is read-only: every write to the volume will fail",
+                 number, leg.name);
 }
 
 static void
-report_copies (const struct volume *a)
+report_loaded_log (const struct volume *v)
 {
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
-  unsigned int i, n = copies_get (a->copies, copies);
-
-  for (i = n - a->num_new_copies; i < n; i++)
-    g_message ("log copy '%s': did not exist, and was made from the other "
-               "copies",
-               copies[i].name);
-}
-
-static void
-report_reconciling (const struct volume *a)
-{
   struct dm_mirror_status status;
 
-  dm_mirror_get_status (a->mirror, &status);
+  for (unsigned int i = 0, n = log_files_get (v->files, true, copies); i < n; i++)
+    owner_message (&v->owner, "log copy '%s': did not exist, and was made from the other copies",
+                   copies[i].name);
+  dm_mirror_get_status (v->mirror, &status);
   if (status.to_reconcile > 0)
-    g_message ("%s%" PRIu64 " of %" PRIu64
-               " bytes may differ between the legs and are made equal now",
-               dm_log_ended_in_order (a->log) ? "" : "the last server did not end in order: ",
-               status.to_reconcile, status.size);
+    owner_message (&v->owner,
+                   "%s%" PRIu64 " of %" PRIu64
+                   " bytes may differ between the legs and are made equal now",
+                   dm_log_ended_in_order (v->log) ? "" : "the last server did not end in order: ",
+                   status.to_reconcile, status.size);
   dm_mirror_status_clear (&status);
 }
 
-/* The number that the mirror shows for region I. */
-static unsigned int
-number_of (const struct volume *a, unsigned int i)
-{
-  return a->log == NULL ? i :
-                          dm_mirror_leg_number (
-                            a->mirror, dm_mirror_find_leg (a->mirror, legs_get (a->legs, i).id));
-}
-
+/* If the volume cannot grow it is served as it is. */
 static void
-report (const struct volume *a)
+finish (struct volume *v, const struct findings *found)
 {
-  unsigned int i;
+  g_autofree char *why = NULL;
 
-  for (i = 0; i < legs_count (a->legs); i++) {
-    struct dm_mirror_leg leg = legs_get (a->legs, i);
-
-    overwrite_report (legs_spec (a->legs, i), a->lost[i]);
-    if (leg.region.bdev != NULL)
-      report_region (a, number_of (a, i), &leg);
+  if (v->files != NULL)
+    log_files_remove_orphans (v->files, NULL);
+  if (v->params.integrity == INTEGRITY_OFF)
+    log_files_remove_sums (v->files);
+  if (v->params.grow && found->loaded && !legs_grow (v->legs, NULL, &why))
+    owner_error (&v->owner, "grow=yes: %s", why);
+  for (unsigned int i = 0; i < legs_count (v->legs); i++) {
+    overwrite_report (&v->owner, NULL, legs_device (v->legs, i)->spec, found->lost[i]);
+    if (legs_device (v->legs, i)->region.bdev != NULL)
+      report_region (v, i);
   }
-  if (a->log != NULL) {
-    report_copies (a);
-    report_reconciling (a);
-  }
-}
-
-static bool
-assemble_all (struct volume *a)
-{
-  a->legs = legs_begin (&a->params, a->claim);
-  if (!a->params.log_none)
-    a->copies = copies_begin (&a->params, a->claim, a->legs);
-  if (!legs_open (a->legs, &a->params))
-    return false;
-  if (a->params.log_none ? !copies_allow_none (a->legs) || !take_term (a, 0, NULL) : !open_log (a))
-    return false;
-  if (a->log != NULL)
-    new_sums (a);
-  return new_mirror (a);
+  if (found->loaded)
+    report_loaded_log (v);
 }
 
 bool
-volume_assemble (struct volume *a, char **error)
+volume_assemble (struct volume *v, char **error)
 {
-  if (!assemble_all (a)) {
-    if (a->copies != NULL)
-      copies_remove_created (a->copies);
-    return refuse (error, "%s", "");
+  const struct params *p = &v->params;
+  struct findings found = { .loaded = false };
+  bool ok;
+
+  v->devices = devices_new (p->timeout);
+  v->legs = legs_new (p, &v->owner, v->devices, v->claim);
+  if (p->log_none)
+    ok = legs_open (v->legs, error) &&
+         sidecar_allows_no_log (p->regions, p->num_regions, &v->owner, error) &&
+         take_term (v, error);
+  else {
+    v->files = log_files_new (p, &v->owner, v->devices, v->claim, v->legs);
+    ok = legs_open (v->legs, error) && open_log (v, &found, error);
   }
-  if (a->copies != NULL)
-    copies_give_up_lost (a->copies, a->log);
-  if (a->params.integrity == INTEGRITY_OFF)
-    copies_remove_sums (a->copies);
-  if (a->params.grow && a->params.init == INIT_NOT_SAID)
-    grow (a);
-  report (a);
-  return true;
-}
-
-void
-volume_quiesce (struct volume *a)
-{
-  legs_quiesce (a->legs);
-  if (a->copies != NULL)
-    copies_quiesce (a->copies);
-  workers_quiesce ();
-}
-
-void
-volume_disassemble (struct volume *a)
-{
-  unsigned int i;
-
-  for (i = 0; i < G_N_ELEMENTS (a->lost); i++)
-    g_free (a->lost[i]);
-  dm_mirror_free (a->mirror);
-  dm_sum_free (a->sums);
-  if (a->log != NULL)
-    dm_log_free (a->log);
-  copies_free (a->copies);
-  legs_free (a->legs);
+  ok = ok && make_mirror (v, error);
+  if (ok)
+    finish (v, &found);
+  else if (v->files != NULL)
+    log_files_remove_created (v->files);
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    g_free (found.lost[i]);
+  return ok;
 }

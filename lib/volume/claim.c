@@ -111,5 +111,5 @@ claim_device (struct claim *c, const struct spec *spec, struct block_device *bde
     return true;
   if (is_ours && term_supersedes (&bdev->leg_server->term, own))
     superseded (c, bdev->name, &bdev->leg_server->term);
-  return refuse (error, "%s '%s': %s", spec->what, spec->text, *error);
+  return spec_refuse (error, spec, "%s", *error);
 }

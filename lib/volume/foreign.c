@@ -13,15 +13,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include <glib.h>
-
-#include "block-device/block-device.h"
 #include "dm-log/log-describe.h"
-#include "volume/beside.h"
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/identity.h"
 #include "volume/mounted.h"
+#include "volume/sidecar.h"
 
 #define MIB ((sector_t)2048)
 
@@ -76,17 +73,14 @@ static bool
 has_leg_there (const struct search *s, const struct log_description *d, const struct spec *place)
 {
   bool has = false;
-  unsigned int i;
 
-  for (i = 0; i < d->num_legs && !has; i++) {
-    g_autofree char *error = NULL;
+  for (unsigned int i = 0; i < d->num_legs && !has; i++) {
     const char *id = d->legs[i].names.id;
-    struct spec *leg = id != NULL ? spec_parse_region (id, &error) : NULL;
+    AUTO_SPEC *leg = id != NULL ? spec_parse_region (id, NULL) : NULL;
 
     has = leg != NULL && overlaps (s->region, leg->sector, d->legs[i].sectors) &&
           (place == NULL || strcmp (leg->absolute, place->absolute) == 0 ||
            spec_is_same_path (leg, place));
-    spec_unref (leg);
   }
   return has;
 }
@@ -95,20 +89,17 @@ has_leg_there (const struct search *s, const struct log_description *d, const st
 static char *
 judge (const struct search *s, const struct log_description *d, sector_t at)
 {
-  g_autofree char *error = NULL;
   const char *text = d->places[d->copy];
-  struct spec *place = text != NULL ? spec_parse_log (text, &error) : NULL;
-  char *evidence = NULL;
+  AUTO_SPEC *place = text != NULL ? spec_parse_log (text, NULL) : NULL;
 
   if (at == s->region->sector)
-    evidence = g_strdup_printf ("is the log of mirror %s", d->uuid);
-  else if ((place == NULL || place->sector == at) &&
-           (overlaps (s->region, at, dm_log_least_sectors (d->volume, d->chunk)) ||
-            has_leg_there (s, d, place)))
-    evidence = g_strdup_printf ("is a part of mirror %s, whose log is at sector %" PRIu64 " of %s",
-                                d->uuid, at, s->spec->is_uri ? "the export" : s->spec->device);
-  spec_unref (place);
-  return evidence;
+    return g_strdup_printf ("is the log of mirror %s", d->uuid);
+  if ((place == NULL || place->sector == at) &&
+      (overlaps (s->region, at, dm_log_least_sectors (d->volume, d->chunk)) ||
+       has_leg_there (s, d, place)))
+    return g_strdup_printf ("is a part of mirror %s, whose log is at sector %" PRIu64 " of %s",
+                            d->uuid, at, s->spec->is_uri ? "the export" : s->spec->device);
+  return NULL;
 }
 
 static void
@@ -172,7 +163,7 @@ search_device (struct search *s)
 }
 
 /*----------------------------------------------------------------------
- * Beside the file
+ * In sidecars
  */
 
 static bool
@@ -188,20 +179,16 @@ knows (const struct log_description *d, const struct spec *spec)
 }
 
 static void
-try_beside (struct search *s, const char *file)
+try_sidecar (struct search *s, const char *file)
 {
-  g_autofree char *path = g_strconcat (file, BESIDE_SUFFIX, NULL);
-  struct block_device *bdev;
+  g_autofree char *path = g_strconcat (file, SIDECAR_LOG, NULL);
   struct log_description d;
   struct io_region where;
 
-  if (s->found.uuid != NULL || beside_file_mode (path) == 0)
+  if (s->found.uuid != NULL || sidecar_file_mode (path) == 0)
     return;
-  bdev = beside_open (path, NULL);
-  if (bdev == NULL)
-    return;
-  where = contents_whole (bdev);
-  if (read_log (s, &where, &d)) {
+  where = sidecar_open_to_read (path, NULL);
+  if (where.bdev != NULL && read_log (s, &where, &d)) {
     s->found = (struct foreign){
       .uuid = g_strdup (d.uuid),
       .evidence =
@@ -210,7 +197,7 @@ try_beside (struct search *s, const char *file)
     };
     log_description_clear (&d);
   }
-  dm_bdev_close (bdev);
+  dm_bdev_close (where.bdev);
 }
 
 /* Hard links can be found only in the same directory. */
@@ -226,12 +213,12 @@ search_links (struct search *s, const char *file, const struct stat *st)
     struct stat other;
 
     if (lstat (path, &other) == 0 && other.st_dev == st->st_dev && other.st_ino == st->st_ino)
-      try_beside (s, path);
+      try_sidecar (s, path);
   }
 }
 
 static void
-search_beside (struct search *s)
+search_sidecars (struct search *s)
 {
   g_autofree char *file = mounted_backing_file (s->spec);
   struct stat st;
@@ -240,7 +227,7 @@ search_beside (struct search *s)
     file = spec_canonical_path (s->spec);
   if (stat (file, &st) == -1 || !S_ISREG (st.st_mode))
     return;
-  try_beside (s, file);
+  try_sidecar (s, file);
   if (st.st_nlink > 1)
     search_links (s, file, &st);
 }
@@ -255,6 +242,6 @@ foreign_find (const struct spec *spec, const struct io_region *region, const cha
   if (!region->bdev->endless)
     search_device (&s);
   if (!spec->is_uri)
-    search_beside (&s);
+    search_sidecars (&s);
   return s.found;
 }

@@ -4,7 +4,7 @@
  */
 
 /* Whether a region is a leg or a log of another mirror, which need not be running.  Only a copy of
- * its log shows that: in the region, elsewhere on its device, or beside its file.  These functions
+ * its log shows that: in the region, elsewhere on its device, or in a sidecar.  These functions
  * only read, and any thread can call them.
  */
 

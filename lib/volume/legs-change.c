@@ -3,8 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Legs that users add, move and remove while the mirror runs.  The threads and locks are described
- * in legs-private.h.
+/* Legs that users add, move and remove while the mirror runs.  legs-private.h describes the locks.
  *
  * The row of a leg that was removed stays until the mirror has closed the leg: so the same file
  * cannot become a leg again while old writes to it are under way.
@@ -16,363 +15,304 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include <glib.h>
-
-#include "block-device/block-device.h"
-#include "volume/beside.h"
 #include "volume/identity.h"
-#include "volume/legs-known.h"
-#include "volume/part.h"
-#include "volume/remarks.h"
+#include "volume/legs-private.h"
+#include "volume/overwrite.h"
+#include "volume/sidecar.h"
 
-/* Called with change_lock: free the rows of removed legs that are closed now. */
+/* Free the rows of removed legs that are closed now. */
 static void
-tidy (struct legs *legs, struct dm_mirror *mirror)
+free_closed (struct legs *legs)
 {
-  struct open_leg *leg;
-
-  pthread_mutex_lock (&legs->lock);
-  for (leg = legs->legs; leg < legs->legs + legs->n; leg++) {
-    if (leg->spec == NULL || leg->removed < 0 || !dm_mirror_is_closed (mirror, leg->removed))
-      continue;
-    part_give_back (leg->region.bdev);
-    if (leg->region.bdev != NULL)
-      legs->old = g_slist_prepend (legs->old, leg->region.bdev);
-    legs_forget (leg);
-  }
-  pthread_mutex_unlock (&legs->lock);
+  FOR_EACH (row, legs)
+    if (row->removed && dm_mirror_is_closed (legs->mirror, row->slot) &&
+        !legs_set (legs, &row->held, true)) {
+      device_retire (legs->devices, &row->dev);
+      legs_forget (legs, row);
+    }
 }
 
 static void
-begin (struct legs *legs, struct dm_mirror *mirror)
+begin_change (struct legs *legs)
 {
   pthread_mutex_lock (&legs->change_lock);
-  tidy (legs, mirror);
+  free_closed (legs);
 }
 
 static void
-end (struct legs *legs, struct dm_mirror *mirror)
+end_change (struct legs *legs)
 {
-  tidy (legs, mirror);
+  free_closed (legs);
   pthread_mutex_unlock (&legs->change_lock);
 }
 
-/* The row of a leg of the mirror; NULL if it was not named at the start. */
-static struct open_leg *
-row_of (struct legs *legs, struct dm_mirror *mirror, unsigned int slot)
+bool
+legs_are_changing (struct legs *legs)
 {
-  return legs_find_id (legs, dm_mirror_leg_id (mirror, slot));
+  if (pthread_mutex_trylock (&legs->change_lock) != 0)
+    return true;
+  pthread_mutex_unlock (&legs->change_lock);
+  return false;
+}
+
+/* The row of a leg of the mirror; NULL if it was not named at the start. */
+static struct leg_row *
+row_of (struct legs *legs, unsigned int slot)
+{
+  return legs_find_id (legs, dm_mirror_leg_id (legs->mirror, slot));
+}
+
+/* The leg in SLOT, which had ROW or none, was removed or has moved. */
+static void
+set_removed (struct legs *legs, struct leg_row *row, unsigned int slot)
+{
+  if (row == NULL)
+    return;
+  row->slot = slot;
+  legs_set (legs, &row->removed, true);
 }
 
 int
-legs_find_slot (struct dm_mirror *mirror, const char *text)
+legs_find_slot (struct legs *legs, const char *text)
 {
-  g_autofree char *message = NULL, *id = NULL;
-  int slot = dm_mirror_find_leg (mirror, text);
-  struct spec *spec = slot < 0 ? spec_parse_region (text, &message) : NULL;
-  unsigned int i;
+  int slot = dm_mirror_find_leg (legs->mirror, text);
+  AUTO_SPEC *spec = slot < 0 ? spec_parse_region (text, NULL) : NULL;
+  g_autofree char *id = spec != NULL ? spec_id (spec) : NULL;
 
-  if (spec == NULL)
+  if (id == NULL)
     return slot;
-  id = spec_id (spec);
-  spec_unref (spec);
-  slot = dm_mirror_find_leg (mirror, id);
-  for (i = 0; i < dm_mirror_num_legs (mirror) && slot < 0; i++)
-    if (dm_mirror_leg_id (mirror, i) != NULL && spec_ids_meet (dm_mirror_leg_id (mirror, i), id))
-      slot =
-        dm_mirror_find_leg (mirror, dm_mirror_leg_id (mirror, i)); /* not one that was removed */
+  slot = dm_mirror_find_leg (legs->mirror, id);
+  for (unsigned int i = 0; i < dm_mirror_num_legs (legs->mirror) && slot < 0; i++) {
+    const char *other = dm_mirror_leg_id (legs->mirror, i);
+
+    if (other != NULL && spec_ids_meet (other, id))
+      slot = dm_mirror_find_leg (legs->mirror, other); /* not one that was removed */
+  }
   return slot;
 }
 
-/* The leg in SLOT was removed, or has moved. */
-static void
-set_removed (struct legs *legs, struct open_leg *leg, unsigned int slot)
+/* The legs of the mirror, as sets of slots. */
+struct slots {
+  unsigned long in_sync;
+  unsigned long used; /* in sync, or recovering */
+  unsigned long missing;
+  unsigned long closed;   /* missing, or failed by the user */
+  unsigned long replaced; /* it takes the place of another leg, or another takes its place */
+};
+
+static struct slots
+get_slots (struct legs *legs)
 {
-  if (leg == NULL)
-    return;
-  pthread_mutex_lock (&legs->lock);
-  leg->removed = slot;
-  pthread_mutex_unlock (&legs->lock);
+  struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  struct slots s = { 0 };
+
+  dm_mirror_get_status (legs->mirror, status);
+  for (unsigned int i = 0; i < status->num_legs; i++) {
+    const struct dm_mirror_leg_status *leg = &status->legs[i];
+    const unsigned long bit = 1UL << leg->slot;
+
+    s.in_sync |= leg->state == DM_MIRROR_IN_SYNC ? bit : 0;
+    s.used |= leg->state == DM_MIRROR_IN_SYNC || leg->state == DM_MIRROR_RECOVERING ? bit : 0;
+    s.missing |= leg->state == DM_MIRROR_MISSING ? bit : 0;
+    s.closed |= leg->state == DM_MIRROR_MISSING || leg->by_user ? bit : 0;
+    for (unsigned int k = 0; k < status->num_legs; k++)
+      if (leg->replaces >= 0 || status->legs[k].replaces == (int)leg->number)
+        s.replaced |= bit;
+  }
+  dm_mirror_status_clear (status);
+  g_free (status);
+  return s;
+}
+
+/* R is what dm_mirror_fail or dm_mirror_set_aside has returned. */
+static bool
+check_failed (struct legs *legs, unsigned int slot, int r, char **error)
+{
+  const char *id = dm_mirror_leg_id (legs->mirror, slot);
+
+  if (r == -EBUSY)
+    return refuse (error,
+                   "region '%s' is the last in sync: it holds what no other does; add another "
+                   "first with 'dmioctl add', and wait until that is in sync",
+                   id);
+  if (r == -ENODEV)
+    return refuse (error, "region '%s' is missing, so it is not used; 'dmioctl remove' forgets it",
+                   id);
+  if (r == -ENOENT)
+    return refuse (error, "region '%s' has just been removed", id);
+  return r >= 0 ||
+         refuse (error, "region '%s': that cannot be recorded in the log: %s", id, g_strerror (-r));
+}
+
+bool
+legs_fail (struct legs *legs, unsigned int slot, char **error)
+{
+  return check_failed (legs, slot, dm_mirror_fail (legs->mirror, slot), error);
+}
+
+bool
+legs_remove (struct legs *legs, unsigned int slot, char **error)
+{
+  bool ok;
+
+  begin_change (legs);
+  ok = dm_mirror_remove (legs->mirror, slot, error) == 0;
+  if (ok)
+    set_removed (legs, row_of (legs, slot), slot);
+  end_change (legs);
+  return ok;
 }
 
 /*----------------------------------------------------------------------
- * A new row
+ * The row that a user names
  */
 
-static bool
-has_free_row (const struct legs *legs)
-{
-  unsigned int i;
-
-  for (i = 0; i < legs->n; i++)
-    if (legs->legs[i].spec == NULL)
-      return true;
-  return legs->n < DM_IO_MAX_REGIONS;
-}
-
-/* The row of the region SPEC, or else of one that is at the same place by another path.  A disk
- * that has got another device name is not at its place, though a link has followed it: it has to
- * move.
+/* The row of SPEC, or else of a region that is at the same place by another path.  A disk that has
+ * got another device name is not at its place, though a link has followed it: it has to move.
  */
-static struct open_leg *
+static struct leg_row *
 find_place (struct legs *legs, const struct spec *spec)
 {
   g_autofree char *id = spec_id (spec), *path = spec_canonical_path (spec);
-  struct open_leg *leg = legs_find_id (legs, id), *each;
+  struct leg_row *found = legs_find_id (legs, id);
 
-  for (each = legs->legs; each < legs->legs + legs->n && leg == NULL; each++)
-    if (each->spec != NULL && spec_ids_meet (each->id, id) &&
-        (beside_file_mode (path) != 0 || strcmp (each->first_path, path) == 0))
-      leg = each;
-  return leg;
+  FOR_EACH (row, legs)
+    if (found == NULL && spec_ids_meet (row->id, id) &&
+        (sidecar_file_mode (path) != 0 || strcmp (row->first_path, path) == 0))
+      found = row;
+  return found;
 }
 
-/* The row for this SPEC, which may have been there before: then *IS_NEW is false. */
-static struct open_leg *
-find_or_append (struct legs *legs, struct spec *spec, bool *is_new, char **error)
+/* TEXT is a SPEC, or means a leg of the mirror.  Sets *IS_NEW if there was no row for it yet. */
+static struct leg_row *
+find_or_append (struct legs *legs, const char *text, bool *is_new, char **error)
 {
-  struct open_leg *leg = find_place (legs, spec);
+  int slot = dm_mirror_find_leg (legs->mirror, text);
+  struct leg_row *row = slot >= 0 ? row_of (legs, slot) : legs_find_name (legs, text);
+  AUTO_SPEC *spec = NULL;
 
-  *is_new = leg == NULL;
-  if (!spec->is_uri && !g_path_is_absolute (spec->device))
-    *error = g_strdup_printf ("region '%s': give an absolute path: the server "
-                              "is in another directory",
-                              spec->text);
-  else if (leg != NULL && leg->removed >= 0)
-    *error =
-      g_strdup_printf ("region '%s' was removed, and requests to it are still under way; try "
-                       "again",
-                       spec->text);
-  else if (leg == NULL && !has_free_row (legs))
-    *error = g_strdup_printf ("region '%s': there can be at most %zu regions", spec->text,
-                              DM_IO_MAX_REGIONS);
-  if (*error != NULL)
+  if (row != NULL && !row->removed)
+    return row;
+  /* Is it another path to a leg that was not named at the start? */
+  if (slot < 0 && g_path_is_absolute (text) && (slot = legs_find_slot (legs, text)) >= 0 &&
+      row_of (legs, slot) != NULL)
+    slot = -1;
+  spec = spec_parse_region (slot >= 0 ? dm_mirror_leg_id (legs->mirror, slot) : text, error);
+  if (spec == NULL || !spec_is_absolute (spec, error))
     return NULL;
-  if (leg != NULL)
-    return leg;
-  pthread_mutex_lock (&legs->lock);
-  leg = legs_append (legs, spec);
-  pthread_mutex_unlock (&legs->lock);
-  return leg;
+  row = find_place (legs, spec);
+  *is_new = row == NULL;
+  if (row != NULL && row->removed)
+    refuse (error, "region '%s' was removed, and requests to it are still under way; try again",
+            spec->text);
+  else if (row == NULL && (row = legs_append (legs, spec)) == NULL)
+    spec_refuse (error, spec, "there can be at most %zu regions", DM_IO_MAX_REGIONS);
+  return *error == NULL ? row : NULL;
 }
 
-/* TEXT is a SPEC. */
-static struct open_leg *
-find_spec (struct legs *legs, const char *text, bool *is_new, char **error)
-{
-  struct spec *spec = spec_parse_region (text, error);
-  struct open_leg *leg = NULL;
-
-  if (spec != NULL)
-    leg = find_or_append (legs, spec, is_new, error);
-  spec_unref (spec);
-  return leg;
-}
-
-/* TEXT is a SPEC, or means a leg of the mirror. */
-static struct open_leg *
-find_to_add (struct legs *legs, struct dm_mirror *mirror, const char *text, bool *is_new,
-             char **error)
-{
-  int slot = dm_mirror_find_leg (mirror, text);
-  struct open_leg *leg = slot >= 0 ? row_of (legs, mirror, slot) : legs_find_name (legs, text);
-
-  *is_new = false;
-  if (leg != NULL && leg->removed < 0)
-    return leg;
-  if (slot < 0 &&
-      g_path_is_absolute (text)) { /* another path to a leg that was not named at the start? */
-    slot = legs_find_slot (mirror, text);
-    if (slot >= 0 && row_of (legs, mirror, slot) != NULL)
-      slot = -1;
-  }
-  return find_spec (legs, slot >= 0 ? dm_mirror_leg_id (mirror, slot) : text, is_new, error);
-}
-
-/* The leg could not be added: make the table what it was before. */
+/* Release ROW.  Unless it is a leg now (SLOT), the table becomes what it was before. */
 static void
-take_back (struct legs *legs, struct open_leg *leg, bool was_open, bool is_new)
+release (struct legs *legs, struct leg_row *row, int slot, bool was_open, bool is_new)
 {
-  if (!was_open)
-    legs_close (legs, leg);
-  if (!is_new)
+  if (slot < 0 && is_new) {
+    legs_forget (legs, row);
     return;
-  pthread_mutex_lock (&legs->lock);
-  legs_forget (leg);
-  pthread_mutex_unlock (&legs->lock);
+  }
+  if (slot >= 0) {
+    row->refused = false;
+    legs_set (legs, &row->added, true);
+  }
+  else if (!was_open)
+    device_close (legs->devices, &row->dev);
+  legs_set (legs, &row->held, false);
 }
 
 static void
-keep (struct legs *legs, struct open_leg *leg)
+identify (struct leg_row *row)
 {
-  pthread_mutex_lock (&legs->lock);
-  leg->busy = false;
-  leg->added = true;
-  leg->refused = false;
-  pthread_mutex_unlock (&legs->lock);
-}
-
-/*----------------------------------------------------------------------
- * The state of a leg
- */
-
-struct use {
-  bool used; /* in sync, or recovering */
-  bool in_sync;
-  bool last;    /* no other is in sync */
-  bool by_user; /* the user has failed it */
-  bool missing;
-  bool replaced; /* it takes the place of another leg, or another takes its place */
-};
-
-static struct use
-get_use (struct dm_mirror *mirror, unsigned int slot)
-{
-  unsigned int number = dm_mirror_leg_number (mirror, slot), i;
-  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
-  struct use use = { .used = false };
-
-  dm_mirror_get_status (mirror, status);
-  for (i = 0; i < status->num_legs; i++) {
-    if (status->legs[i].number == number) {
-      use.used =
-        status->legs[i].state == DM_MIRROR_IN_SYNC || status->legs[i].state == DM_MIRROR_RECOVERING;
-      use.in_sync = status->legs[i].state == DM_MIRROR_IN_SYNC;
-      use.by_user = status->legs[i].by_user;
-      use.missing = status->legs[i].state == DM_MIRROR_MISSING;
-      use.replaced |= status->legs[i].replaces >= 0;
-      use.last = status->legs[i].state == DM_MIRROR_IN_SYNC && status->in_sync == 1;
-    }
-    use.replaced |= status->legs[i].replaces == (int)number;
-  }
-  dm_mirror_status_clear (status);
-  return use;
-}
-
-/* R is what dm_mirror_fail or dm_mirror_set_aside has returned.  Returns 0, or -1 with a message.
- */
-static int
-explain (struct dm_mirror *mirror, unsigned int slot, int r, char **error)
-{
-  const char *name = dm_mirror_leg_id (mirror, slot);
-
-  if (r == -EBUSY)
-    *error = g_strdup_printf ("region '%s' is the last in sync: it holds what no other does; add "
-                              "another first with 'dmioctl add', and wait until that is in sync",
-                              name);
-  else if (r == -ENODEV)
-    *error = g_strdup_printf (
-      "region '%s' is missing, so it is not used; 'dmioctl remove' forgets it", name);
-  else if (r == -ENOENT)
-    *error = g_strdup_printf ("region '%s' has just been removed", name);
-  else if (r < 0)
-    *error = g_strdup_printf ("region '%s': that cannot be recorded in the log: %s", name,
-                              g_strerror (-r));
-  return r < 0 ? -1 : 0;
-}
-
-int
-legs_fail (struct dm_mirror *mirror, unsigned int slot, char **error)
-{
-  return explain (mirror, slot, dm_mirror_fail (mirror, slot), error);
+  g_free (row->identity);
+  row->identity = identity_of (row->dev.spec);
 }
 
 /*----------------------------------------------------------------------
  * Moving
  */
 
-static struct target
-target_of (const struct open_leg *leg)
-{
-  return (struct target){ leg->spec, leg->region };
-}
-
-/* The mirror checks that the region holds the leg's own data. */
-static bool
-may_move_there (const struct open_leg *leg, struct dm_log *log, char **error)
-{
-  const struct target target = target_of (leg);
-
-  return overwrite_is_unused (&target, error) && beside_allows (leg->spec, log, true, error);
-}
-
-/* Refuse what would leave the leg in SLOT out of sync for long, whether it moves or not: it is
- * closed to find out, and has to be recovered after that.
+/* Refuse what would leave the leg out of sync for long, whether it moves or not: it is closed to
+ * find out, and has to be recovered after that.
  */
 static bool
-may_set_aside (struct dm_mirror *mirror, unsigned int slot, const struct use *use, char **error)
+set_aside (struct legs *legs, unsigned int slot, const struct slots *s, char **error)
 {
-  const char *name = dm_mirror_leg_id (mirror, slot);
+  const char *id = dm_mirror_leg_id (legs->mirror, slot);
+  const unsigned long bit = 1UL << slot;
 
-  if (use->replaced)
-    *error =
-      g_strdup_printf ("region '%s' takes the place of another, or another takes its place: wait "
-                       "until that is done, or end it with 'dmioctl replace --cancel'",
-                       name);
-  else if (use->used && !use->last && dm_mirror_is_paused (mirror))
-    *error =
-      g_strdup_printf ("region '%s' must be recovered when it has moved, and recovery is paused; "
-                       "use 'dmioctl resume' first",
-                       name);
-  return *error == NULL;
+  if (s->replaced & bit)
+    return refuse (error,
+                   "region '%s' takes the place of another, or another takes its place: wait until "
+                   "that is done, or end it with 'dmioctl replace --cancel'",
+                   id);
+  if (s->used & bit && s->in_sync != bit && dm_mirror_is_paused (legs->mirror))
+    return refuse (error,
+                   "region '%s' must be recovered when it has moved, and recovery is paused; use "
+                   "'dmioctl resume' first",
+                   id);
+  return s->closed & bit ||
+         check_failed (legs, slot, dm_mirror_set_aside (legs->mirror, slot), error);
 }
 
-/* LEG, which is held, is where the leg in SLOT is now.  That is closed first, so that its file can
- * be opened under another name, and its stamp is valid.  Returns the new slot, or -1.
+/* ROW, which is held, is where the leg in SLOT is now.  That is closed first, so that its file can
+ * be opened under another name, and its stamp is valid.  The mirror checks that the region holds
+ * the leg's own data.  Returns the new slot, or -1.
  */
 static int
-move_to (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struct open_leg *leg,
-         unsigned int slot, char **error)
+move_to (struct legs *legs, struct leg_row *row, unsigned int slot, char **error)
 {
-  struct open_leg *old = row_of (legs, mirror, slot);
-  struct use use = get_use (mirror, slot);
-  struct dm_mirror_leg description;
-  g_autofree char *ignored = NULL;
-  int new = -1;
+  const struct slots s = get_slots (legs);
+  struct leg_row *old = row_of (legs, slot);
+  const bool had_device = old != NULL && !(s.missing & 1UL << slot);
+  g_autofree char *why = NULL;
+  struct dm_mirror_leg leg;
+  int new;
 
-  if (!may_set_aside (mirror, slot, &use, error) ||
-      (!use.missing && !use.by_user &&
-       explain (mirror, slot, dm_mirror_set_aside (mirror, slot), error) < 0))
+  if (!set_aside (legs, slot, &s, error))
     return -1;
-  if (legs_open_later (legs, leg, old != NULL ? old->region.bdev : NULL, error) == 0 &&
-      may_move_there (leg, log, error)) {
-    leg->identity = identity_of (leg->spec);
-    description = legs_describe (leg);
-    new = dm_mirror_move (mirror, slot, &description, error);
-  }
-  if (new >= 0)
-    set_removed (legs, old, slot);
-  else {
-    legs_close (legs, leg);
-    if (!use.missing && !use.by_user) { /* as it was */
-      description = legs_describe (old);
-      if (dm_mirror_add (mirror, &description, &ignored) < 0)
-        report_error ("%s", ignored);
+  if (legs_open_row (legs, row, had_device ? old->dev.region.bdev : NULL, error) &&
+      legs_claim_row (legs, row, error) && overwrite_is_unused (&row->dev, error) &&
+      sidecar_allows (row->dev.spec, legs->log, true, "add", error)) {
+    identify (row);
+    leg = legs_describe (row);
+    new = dm_mirror_move (legs->mirror, slot, &leg, error);
+    if (new >= 0) {
+      set_removed (legs, old, slot);
+      return new;
     }
   }
-  return new;
+  device_close (legs->devices, &row->dev);
+  if (had_device && !(s.closed & 1UL << slot)) { /* as it was */
+    leg = legs_describe (old);
+    if (dm_mirror_add (legs->mirror, &leg, &why) < 0)
+      owner_error (legs->owner, "%s", why);
+  }
+  return -1;
 }
 
 int
-legs_move (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, unsigned int slot,
-           const char *text, char **error)
+legs_move (struct legs *legs, unsigned int slot, const char *text, char **error)
 {
-  struct open_leg *leg;
+  struct leg_row *row;
   bool is_new = false;
   int new = -1;
 
-  begin (legs, mirror);
-  leg = find_to_add (legs, mirror, text, &is_new, error);
-  if (leg != NULL && !is_new)
-    *error = g_strdup_printf ("region '%s' is a leg already", leg->spec->text);
-  else if (leg != NULL && legs_hold (legs, leg)) {
-    new = move_to (legs, mirror, log, leg, slot, error);
-    if (new >= 0)
-      keep (legs, leg);
-    else
-      take_back (legs, leg, false, true);
+  begin_change (legs);
+  row = find_or_append (legs, text, &is_new, error);
+  if (row != NULL && !is_new)
+    refuse (error, "region '%s' is a leg already", row->dev.spec->text);
+  else if (row != NULL && !legs_set (legs, &row->held, true)) {
+    new = move_to (legs, row, slot, error);
+    release (legs, row, new, false, true);
   }
-  end (legs, mirror);
+  end_change (legs);
   return new;
 }
 
@@ -380,263 +320,168 @@ legs_move (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, unsi
  * Adding
  */
 
-/* The legs of the mirror that are not used, as a set. */
-static unsigned long
-unused_legs (struct dm_mirror *mirror)
-{
-  unsigned int n = dm_mirror_num_legs (mirror), i;
-  unsigned long slots = 0;
-
-  for (i = 0; i < n; i++)
-    if (!get_use (mirror, i).used)
-      slots |= 1UL << i;
-  return slots;
-}
-
-/* A known leg at its place. */
-static bool
-may_return (const struct open_leg *leg, struct dm_log *log, enum dm_mirror_add add, char **error)
-{
-  return add != DM_MIRROR_ADD || !legs_is_other_disk (leg, log, error);
-}
-
-/* The mirror looks at a new leg as soon as it has it.  It must not find the copy of a log beside it
- * that the user gives up: that would be a split brain.
- */
-static void
-set_given_up (struct legs *legs, struct open_leg *leg, bool given_up)
-{
-  pthread_mutex_lock (&legs->lock);
-  leg->given_up = given_up;
-  pthread_mutex_unlock (&legs->lock);
-}
-
-/* The log beside a known leg is looked at and overwritten by the mirror, unless it is of another
- * one. */
-static bool
-gives_up_log (const struct open_leg *leg, struct dm_log *log, bool known, enum dm_mirror_add add)
-{
-  g_autofree char *message = NULL;
-
-  return add == DM_MIRROR_ADD_OVERWRITE &&
-         (!known || !beside_allows (leg->spec, log, true, &message));
-}
-
 /* A leg in sync that can be read now, or NULL. */
-static const struct open_leg *
-find_in_sync (struct legs *legs, struct dm_mirror *mirror)
+static const struct device *
+find_source (struct legs *legs, unsigned long in_sync)
 {
-  const struct open_leg *leg;
-  unsigned int i;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    const struct leg_row *row = in_sync & 1UL << i ? row_of (legs, i) : NULL;
 
-  for (i = 0; i < dm_mirror_num_legs (mirror); i++) {
-    leg = get_use (mirror, i).in_sync ? row_of (legs, mirror, i) : NULL;
-    if (leg != NULL && leg->region.bdev != NULL && !bdev_is_away (leg->region.bdev))
-      return leg;
+    if (row != NULL && row->dev.region.bdev != NULL && !bdev_is_away (row->dev.region.bdev))
+      return &row->dev;
   }
   return NULL;
 }
 
-/* A leg that returns.  If the mirror has had it open, it has closed it or cannot use it: then a
- * file or disk is opened once more for the look, and an NBD server is not asked.
+/* The region is open and locked, so no other mirror can begin to use it now.  Nobody is asked about
+ * one that the mirror will refuse.  If the mirror has had it open, it has closed it or cannot use
+ * it: then a file or disk is opened once more to be read, and an NBD server is not asked.
  */
 static bool
-may_overwrite_known (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
-                     const struct open_leg *leg, bool was_open, struct dialogue *consent,
-                     char **lost, char **error)
+may_overwrite (struct legs *legs, const struct leg_row *row, bool was_open,
+               const struct legs_addition *a, char **lost, char **error)
 {
-  const struct open_leg *in_sync = find_in_sync (legs, mirror);
-  const struct target volume = target_of (in_sync != NULL ? in_sync : leg);
+  const int slot = dm_mirror_find_leg (legs->mirror, row->id);
+  const struct slots s = get_slots (legs);
+  const struct device *source = find_source (legs, s.in_sync);
   struct block_device *again = NULL;
-  struct target target = target_of (leg);
+  struct device target = row->dev;
   bool may;
 
-  if (was_open && !leg->spec->is_uri)
-    target.region.bdev = again = beside_open (leg->spec->absolute, NULL);
-  if (in_sync == NULL || (was_open && again == NULL))
+  if (a->add != DM_MIRROR_ADD_OVERWRITE &&
+      !sidecar_allows (target.spec, legs->log, slot >= 0, a->replaces ? "replace" : "add", error))
+    return false;
+  if (target.region.count < dm_mirror_sectors (legs->mirror) || (slot >= 0 && s.used & 1UL << slot))
+    return true;
+  if (slot < 0)
+    return overwrite_may_add_leg (&target, NULL, legs->log, a->dialogue, lost, error);
+  if (was_open && !target.spec->is_uri)
+    target.region.bdev = again = sidecar_open_to_read (target.spec->absolute, NULL).bdev;
+  if (source == NULL || (was_open && again == NULL))
     may = overwrite_is_unused (&target, error);
   else
-    may = overwrite_may_add_leg (&target, &volume, log, consent, lost, error);
+    may = overwrite_may_add_leg (&target, source, legs->log, a->dialogue, lost, error);
   dm_bdev_close (again);
   return may;
 }
 
-/* The region is open and locked, so no other mirror can begin to use it now.  Nobody is asked about
- * one that the mirror will refuse.
- */
-static bool
-may_overwrite (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
-               const struct open_leg *leg, bool was_open, const struct legs_addition *a,
-               char **lost, char **error)
+static void
+record_identity (struct legs *legs, const struct leg_row *row, unsigned int slot)
 {
-  const int slot = dm_mirror_find_leg (mirror, leg->id);
-  const struct target target = target_of (leg);
+  struct dm_log_leg known;
+  int r = 0;
 
-  if (a->add != DM_MIRROR_ADD_OVERWRITE &&
-      !(a->replaces != NULL ? beside_allows_replacing : beside_allows) (leg->spec, log, slot >= 0,
-                                                                        error))
-    return false;
-  if (leg->region.count < dm_mirror_sectors (mirror))
-    return true;
-  if (slot < 0)
-    return overwrite_may_add_leg (&target, NULL, log, a->consent, lost, error);
-  return get_use (mirror, slot).used ||
-         may_overwrite_known (legs, mirror, log, leg, was_open, a->consent, lost, error);
+  dm_log_get_leg (legs->log, slot, &known);
+  if (row->identity != NULL && g_strcmp0 (known.identity, row->identity) != 0)
+    r = dm_log_rename (legs->log, slot, &(struct dm_log_leg){ .identity = row->identity });
+  if (r < 0)
+    owner_error (legs->owner,
+                 "region '%s': the log cannot record what it is (%s): if its device gets another "
+                 "name, it is not recognised there",
+                 row->dev.spec->text, g_strerror (-r));
 }
 
+/* The mirror examines a leg as soon as it has it, and may begin to recover it.  It must not find a
+ * sidecar that the user gives up: that would be a split brain.  That of a KNOWN leg it overwrites
+ * itself, unless it is the log of another mirror.
+ */
 static int
-add_here (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struct open_leg *leg,
-          bool known, const struct legs_addition *a, char **error)
+add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_addition *a,
+          char **error)
 {
-  const bool was_open = leg->region.bdev != NULL;
-  struct dm_mirror_leg description;
+  const bool was_open = row->dev.region.bdev != NULL, forced = a->add == DM_MIRROR_ADD_OVERWRITE;
   g_autofree char *lost = NULL;
-  int slot = -1;
+  struct dm_mirror_leg leg;
+  int slot;
 
-  if ((known && !may_return (leg, log, a->add, error)) ||
-      legs_open_to_look (legs, leg, NULL, error) != 0 ||
-      !may_overwrite (legs, mirror, log, leg, was_open, a, &lost, error) ||
-      (!was_open && !legs_claim (legs, leg, error)))
+  if ((known && a->add == DM_MIRROR_ADD && !legs_is_same_disk (legs, row, error)) ||
+      !legs_open_row (legs, row, NULL, error) ||
+      !may_overwrite (legs, row, was_open, a, &lost, error) ||
+      (!was_open && !legs_claim_row (legs, row, error)))
     return -1;
-  g_free (leg->identity);
-  leg->identity = identity_of (leg->spec);
-  description = legs_describe (leg);
-  description.add = a->add;
-  description.replaces = a->replaces;
-  set_given_up (legs, leg, gives_up_log (leg, log, known, a->add));
-  __atomic_store_n (&leg->looked_at, true, __ATOMIC_RELAXED); /* the recovery may begin at once */
-  slot = dm_mirror_add (mirror, &description, error);
+  identify (row);
+  leg = legs_describe (row);
+  leg.add = a->add;
+  leg.replaces = a->replaces;
+  legs_set (legs, &row->discarding,
+            forced && !(known && sidecar_allows (row->dev.spec, legs->log, true, "add", NULL)));
+  legs_set (legs, &row->announced, true);
+  slot = dm_mirror_add (legs->mirror, &leg, error);
   if (slot >= 0) {
-    overwrite_report (leg->spec, lost);
-    legs_record_identity (leg, log, slot);
+    overwrite_report (legs->owner, a->dialogue, row->dev.spec, lost);
+    record_identity (legs, row, slot);
+    if (forced)
+      sidecar_discard (row->dev.spec, legs->log, legs->owner);
   }
   else
-    __atomic_store_n (&leg->looked_at, false, __ATOMIC_RELAXED);
-  if (slot >= 0 && a->add == DM_MIRROR_ADD_OVERWRITE)
-    beside_give_up (leg->spec, log);
-  set_given_up (legs, leg, false);
+    legs_set (legs, &row->announced, false);
+  legs_set (legs, &row->discarding, false);
   return slot;
 }
 
-/* LEG is held. */
 static int
-add_or_move (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struct open_leg *leg,
-             const struct legs_addition *a, char **error)
+add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition *a, char **error)
 {
-  bool known = dm_mirror_find_leg (mirror, leg->id) >= 0;
+  const bool known = dm_mirror_find_leg (legs->mirror, row->id) >= 0;
   int moved = -1;
 
   if (!known && a->add == DM_MIRROR_ADD && a->replaces == NULL) {
-    leg->identity = identity_of (leg->spec);
-    moved = legs_find_moved (leg, log, unused_legs (mirror));
-    g_clear_pointer (&leg->identity, g_free);
+    identify (row);
+    moved = legs_match_moved (legs, row, ~get_slots (legs).used);
   }
-  return moved >= 0 ? move_to (legs, mirror, log, leg, moved, error) :
-                      add_here (legs, mirror, log, leg, known, a, error);
+  return moved >= 0 ? move_to (legs, row, moved, error) : add_here (legs, row, known, a, error);
 }
 
 int
-legs_add (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
-          const struct legs_addition *a, char **error)
+legs_add (struct legs *legs, const struct legs_addition *a, char **error)
 {
-  bool is_new = false, was_open;
-  struct open_leg *leg;
+  struct leg_row *row;
+  bool is_new = false;
   int slot = -1;
 
-  begin (legs, mirror);
-  leg = find_to_add (legs, mirror, a->text, &is_new, error);
-  if (leg != NULL && !legs_hold (legs, leg))
-    *error = g_strdup_printf ("region '%s': is just being opened; try again", leg->spec->text);
-  else if (leg != NULL) {
-    was_open = leg->region.bdev != NULL;
-    slot = add_or_move (legs, mirror, log, leg, a, error);
-    if (slot >= 0)
-      keep (legs, leg);
-    else {
-      take_back (legs, leg, was_open, is_new);
-      if (!is_new)
-        legs_release (legs, leg);
-    }
+  begin_change (legs);
+  row = find_or_append (legs, a->text, &is_new, error);
+  if (row != NULL && legs_set (legs, &row->held, true))
+    spec_refuse (error, row->dev.spec, "is just being opened; try again");
+  else if (row != NULL) {
+    const bool was_open = row->dev.region.bdev != NULL;
+
+    slot = add_or_move (legs, row, a, error);
+    release (legs, row, slot, was_open, is_new);
   }
-  end (legs, mirror);
+  end_change (legs);
   return slot;
-}
-
-/*----------------------------------------------------------------------
- * Removing
- */
-
-int
-legs_remove (struct legs *legs, struct dm_mirror *mirror, unsigned int slot, char **error)
-{
-  int r;
-
-  begin (legs, mirror);
-  r = dm_mirror_remove (mirror, slot, error);
-  if (r == 0)
-    set_removed (legs, row_of (legs, mirror, slot), slot);
-  end (legs, mirror);
-  return r;
 }
 
 /*----------------------------------------------------------------------
  * A larger volume
  */
 
-/* The sizes that the regions have now. */
-struct sizes {
-  sector_t sectors[DM_IO_MAX_REGIONS]; /* of each slot */
-  sector_t smallest;
-  const char *name; /* of the smallest region; belongs to its row */
-  bool is_remote;   /* the smallest is on an NBD server */
-};
-
-/* Find out the size of the leg in SLOT.  False with a message in *ERROR if it is not open, or
- * cannot be used with that size.
- */
-static bool
-find_size (struct legs *legs, struct dm_mirror *mirror, unsigned int slot, struct sizes *sizes,
-           char **error)
+/* Set SECTORS to the size that the region in each slot has now.  Returns the smallest, or NULL. */
+static const struct device *
+find_sizes (struct legs *legs, sector_t *sectors, char **error)
 {
-  struct open_leg *leg = row_of (legs, mirror, slot);
-  struct io_region region;
-
-  if (leg == NULL || leg->region.bdev == NULL || bdev_is_released (leg->region.bdev)) {
-    *error =
-      g_strdup_printf ("region '%s' is not used, so its size is not known; use 'dmioctl add' or "
-                       "'dmioctl remove' first",
-                       dm_mirror_leg_id (mirror, slot));
-    return false;
-  }
-  bdev_grown (leg->region.bdev);
-  if (!spec_resolve (leg->spec, leg->region.bdev, &region, error) || !part_resize (&region, error))
-    return false;
-  pthread_mutex_lock (&legs->lock);
-  leg->region.count = region.count;
-  pthread_mutex_unlock (&legs->lock);
-  sizes->sectors[slot] = region.count;
-  if (region.count < sizes->smallest) {
-    sizes->smallest = region.count;
-    sizes->name = leg->spec->text;
-    sizes->is_remote = leg->spec->is_uri;
-  }
-  return true;
-}
-
-static bool
-find_sizes (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, struct sizes *sizes,
-            char **error)
-{
+  const unsigned long missing = get_slots (legs).missing;
+  const struct device *smallest = NULL;
   struct dm_log_leg leg;
-  unsigned int i;
 
-  *sizes = (struct sizes){ .smallest = UINT64_MAX };
-  for (i = 0; i < dm_log_num_legs (log); i++) {
-    dm_log_get_leg (log, i, &leg);
-    if (leg.state != DM_LOG_VACANT && !find_size (legs, mirror, i, sizes, error))
-      return false;
+  for (unsigned int i = 0; dm_log_next_leg (legs->log, &i, &leg); i++) {
+    struct leg_row *row = missing & 1UL << i ? NULL : row_of (legs, i);
+
+    if (row == NULL || row->dev.region.bdev == NULL || bdev_is_released (row->dev.region.bdev)) {
+      refuse (error,
+              "region '%s' is not used, so its size is not known; use 'dmioctl add' or 'dmioctl "
+              "remove' first",
+              dm_mirror_leg_id (legs->mirror, i));
+      return NULL;
+    }
+    if (!device_resize (legs->devices, &row->dev, error))
+      return NULL;
+    sectors[i] = row->dev.region.count;
+    if (smallest == NULL || sectors[i] < smallest->region.count)
+      smallest = &row->dev;
   }
-  return true;
+  return smallest;
 }
 
 /* Why the volume cannot have WANTED sectors, and the remedy; to be freed with g_free. */
@@ -644,67 +489,67 @@ static char *
 explain_limit (struct dm_log *log, sector_t wanted)
 {
   const char *smallest;
-  const sector_t most = dm_log_growth_limit (log, &smallest);
+  const uint64_t most = dm_log_growth_limit (log, &smallest) * DM_IO_SECTOR_SIZE;
   sector_t least, whole;
 
   dm_log_copy_sizes (log, &least, &whole);
   if (smallest != NULL)
-    return g_strdup_printf ("log copy '%s' has room for a volume of %" PRIu64 " bytes; move it "
-                            "to a place of %" PRIu64 " sectors, with 'dmioctl log move' or "
-                            "another log=",
-                            smallest, most * DM_IO_SECTOR_SIZE, whole);
+    return g_strdup_printf ("log copy '%s' has room for a volume of %" PRIu64 " bytes; move it to "
+                            "a place of %" PRIu64 " sectors, with 'dmioctl log move' or another "
+                            "log=",
+                            smallest, most, whole);
   return g_strdup_printf (
-    "its log has room for %" PRIu64 " bytes; to make a new one, wait until "
-    "all regions are in sync, stop the server, " DM_LOG_SET_ASIDE " and start with "
-    "init=sync, and with integrity= and name= as before; with the default "
-    "chunk size each needs %" PRIu64 " sectors",
-    most * DM_IO_SECTOR_SIZE, dm_log_least_sectors (wanted, dm_log_default_chunk (wanted)));
+    "its log has room for %" PRIu64 " bytes; to make a new one, wait until all regions are in "
+    "sync, stop the server, " DM_LOG_SET_ASIDE " and start with init=sync, and with integrity= and "
+    "name= as before; with the default chunk size each needs %" PRIu64 " sectors",
+    most, dm_log_least_sectors (wanted, dm_log_default_chunk (wanted)));
 }
 
-/* Called with change_lock.  The sizes of the regions are recorded also if the volume keeps its own,
- * as the next start compares them.
+/* The sizes of the regions are recorded also if the volume keeps its own, as the next start
+ * compares them.
  */
-static int
-grow (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, char **error)
+static bool
+grow (struct legs *legs, struct dialogue *dialogue, char **error)
 {
-  sector_t unit = dm_mirror_block_size (mirror) / DM_IO_SECTOR_SIZE;
-  sector_t before = dm_mirror_sectors (mirror), volume, most = dm_log_growth_limit (log, NULL);
+  const sector_t unit = dm_mirror_block_size (legs->mirror) / DM_IO_SECTOR_SIZE;
+  const sector_t before = dm_mirror_sectors (legs->mirror);
+  const sector_t most = dm_log_growth_limit (legs->log, NULL);
+  sector_t sectors[DM_IO_MAX_REGIONS] = { 0 }, volume;
+  const struct device *smallest = find_sizes (legs, sectors, error);
   g_autofree char *limit = NULL;
-  struct sizes sizes;
   int r;
 
-  if (!find_sizes (legs, mirror, log, &sizes, error))
-    return -1;
-  volume = MIN (sizes.smallest, most);
-  volume = MAX (volume - volume % unit, before);
-  r = dm_mirror_grow (mirror, volume, sizes.sectors);
-  if (sizes.smallest > most)
-    limit = explain_limit (log, sizes.smallest);
+  if (smallest == NULL)
+    return false;
+  volume = MAX (MIN (smallest->region.count, most) / unit * unit, before);
+  r = dm_mirror_grow (legs->mirror, volume, sectors);
   if (r < 0)
-    *error =
-      g_strdup_printf ("the volume cannot grow: the log cannot be written: %s", g_strerror (-r));
-  else if (volume == before && limit != NULL)
-    *error = g_strdup_printf ("the volume cannot grow: %s", limit);
-  else if (limit != NULL)
-    remark_shortfall ("the volume stays smaller than its regions: %s", limit);
-  else if (volume == before)
-    *error = g_strdup_printf (
-      "the volume cannot grow: region '%s' has %" PRIu64 " bytes; make it and "
-      "all others larger first%s",
-      sizes.name, sizes.smallest * DM_IO_SECTOR_SIZE,
-      sizes.is_remote ? ", and start the server again with grow=yes, as an NBD server tells its "
-                        "new size only to new connections" :
-                        "");
-  return *error == NULL ? 0 : -1;
+    return refuse (error, "the volume cannot grow: the log cannot be written: %s", g_strerror (-r));
+  if (smallest->region.count > most)
+    limit = explain_limit (legs->log, smallest->region.count);
+  if (volume == before && limit != NULL)
+    return refuse (error, "the volume cannot grow: %s", limit);
+  if (limit != NULL)
+    remark (legs->owner, dialogue, G_LOG_LEVEL_CRITICAL,
+            "the volume stays smaller than its regions: %s", limit);
+  return volume != before ||
+         refuse (error,
+                 "the volume cannot grow: region '%s' has %" PRIu64 " bytes; make it and all "
+                 "others larger first%s",
+                 smallest->spec->text, smallest->region.count * DM_IO_SECTOR_SIZE,
+                 smallest->spec->is_uri ?
+                   ", and start the server again with grow=yes, as an NBD server tells its new "
+                   "size only to new connections" :
+                   "");
 }
 
-int
-legs_grow (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log, char **error)
+bool
+legs_grow (struct legs *legs, struct dialogue *dialogue, char **error)
 {
-  int r;
+  bool ok;
 
-  begin (legs, mirror);
-  r = grow (legs, mirror, log, error);
-  end (legs, mirror);
-  return r;
+  begin_change (legs);
+  ok = grow (legs, dialogue, error);
+  end_change (legs);
+  return ok;
 }

@@ -3,120 +3,92 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The regions that are the legs of the mirror: open, or missing.  Functions can be called
- * only by the thread of the start, if nothing else is said.
+/* The regions that are the legs of a volume, open or missing: which is which leg of the mirror, and
+ * how users add, move and remove them.  A slot is that of a leg in the mirror.
  */
 
-#ifndef DMIO_LEGS_H
-#define DMIO_LEGS_H
-
-#include <stdbool.h>
+#ifndef DMIO_VOLUME_LEGS_H
+#define DMIO_VOLUME_LEGS_H
 
 #include "dm-mirror/dm-mirror.h"
-#include "volume/overwrite.h"
+#include "volume/claim.h"
+#include "volume/open.h"
 #include "volume/params.h"
 
-struct claim;
 struct legs;
 
-/* Begin to open the regions: all NBD servers are connected to at the same time.  The
- * result is to be freed with legs_free.
+/*----------------------------------------------------------------------
+ * The start: by one thread, in this order
  */
-extern struct legs *legs_begin (const struct params *params, struct claim *claim);
 
-/* Wait until the regions are open.  One that cannot be opened is missing then; but with
- * log=none or init= all are needed.  Returns false after report_error if the mirror must not
- * be started.
+/* Begin to open the regions.  The arguments must live as long as the result. */
+extern struct legs *legs_new (const struct params *params, const struct volume_owner *owner,
+                              struct devices *devices, struct claim *claim);
+/* Wait until they are open.  One that cannot be is missing; with log=none or init= all are needed.
  */
-extern bool legs_open (struct legs *legs, const struct params *params);
-
+extern bool legs_open (struct legs *legs, char **error);
 /* Close those on leg servers that have not taken the term: they are missing. */
 extern void legs_close_unclaimed (struct legs *legs);
+/* For a log that was loaded: report the legs that have moved, and let LOG record their places,
+ * names and identities with dm_log_start.  False if a region must not be used.
+ */
+extern bool legs_match (struct legs *legs, struct dm_log *log, char **error);
+/* The mirror has been made of them. */
+extern void legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror);
 
-/* Close all regions.  The mirror must have been freed. */
-extern void legs_free (struct legs *legs);
-
-/* End the threads of the regions' devices, so that the process can fork. */
-extern void legs_quiesce (struct legs *legs);
-
-/* How many there are, and one of them.  Strings belong to LEGS. */
+/* Until the mirror is started: how many regions there are, and one of them. */
 extern unsigned int legs_count (const struct legs *legs);
-extern const struct spec *legs_spec (const struct legs *legs, unsigned int i);
+extern const struct device *legs_device (const struct legs *legs, unsigned int i);
 extern struct dm_mirror_leg legs_get (const struct legs *legs, unsigned int i);
 
-/* The names of missing regions, such as "region 'a.img', region 'b.img'", to be freed
- * with g_free; NULL if none is missing.
- */
-extern char *legs_missing (const struct legs *legs);
+/* Close all regions, after the mirror was freed.  LEGS may be NULL. */
+extern void legs_free (struct legs *legs);
 
-/* For reopen and unopen of dm_mirror_options, from any thread: try again to open a missing
- * region; and close it again, as the mirror cannot use it.  Another disk at its place is not it.
+/*----------------------------------------------------------------------
+ * By any thread.  These never wait for a change.
  */
-extern bool legs_reopen (struct legs *legs, struct dm_log *log, const char *name,
-                         struct io_region *region);
-extern void legs_unopen (struct legs *legs, struct io_region *region);
 
-/* For how_used and before_recovery of dm_mirror_options, from any thread.  The second names what is
- * overwritten in a file or disk, unless init=sync or the user's command has looked at that.
- */
-extern char *legs_how_used (struct legs *legs, const char *id, const struct io_region *region);
+/* The specs of all regions; and that of the leg with this id, to be released, or NULL. */
+extern GPtrArray *legs_specs (struct legs *legs);
+extern struct spec *legs_find_spec (struct legs *legs, const char *id);
+
+/* For the functions of these names in struct dm_mirror_options. */
+extern bool legs_reopen (struct legs *legs, const char *name, struct io_region *region);
+extern void legs_unopen (struct legs *legs, const struct io_region *region);
 extern void legs_before_recovery (struct legs *legs, const char *id, const struct io_region *region,
                                   const struct io_region *source);
 
-/* legs-change.c: what users change while the mirror runs.  Any thread can call these functions;
- * they wait until regions are open and closed.  A slot is that of a leg in the mirror, and LOG is
- * the mirror's.  They return -1 with a message in *ERROR, to be freed with g_free, if nothing has
- * changed.
- */
+/* True while the sidecar of this leg, which is being added, is discarded as the user wishes. */
+extern bool legs_is_discarding (struct legs *legs, const char *id);
+/* True while a change is under way. */
+extern bool legs_are_changing (struct legs *legs);
 
 /* The slot of the leg with this number or name, or at the place to which this SPEC leads; or -1. */
-extern int legs_find_slot (struct dm_mirror *mirror, const char *text);
-
+extern int legs_find_slot (struct legs *legs, const char *text);
 /* Stop using a leg, and close it. */
-extern int legs_fail (struct dm_mirror *mirror, unsigned int slot, char **error);
+extern bool legs_fail (struct legs *legs, unsigned int slot, char **error);
+
+/*----------------------------------------------------------------------
+ * Changes: by any thread; one waits for the other, and for I/O.  Those that return a slot return -1
+ * with a message if nothing has changed.
+ */
 
 /* Use a leg again that has failed or is missing, or add a new one.  A leg that is not at its place
- * is recognised, and moves there.  Returns its slot.
+ * is recognised, and moves there.
  */
 struct legs_addition {
   const char *text; /* its number, name or SPEC */
   enum dm_mirror_add add;
   const char *replaces; /* see struct dm_mirror_leg */
-  struct dialogue *consent;
+  struct dialogue *dialogue;
 };
-extern int legs_add (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
-                     const struct legs_addition *addition, char **error);
+extern int legs_add (struct legs *legs, const struct legs_addition *addition, char **error);
 
-/* The leg is at the place TEXT, a SPEC, now: see dm_mirror_move.  Returns the new slot. */
-extern int legs_move (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
-                      unsigned int slot, const char *text, char **error);
-
+/* The leg is at the place TEXT, a SPEC, now: see dm_mirror_move. */
+extern int legs_move (struct legs *legs, unsigned int slot, const char *text, char **error);
 /* Forget a leg, and close it: see dm_mirror_remove. */
-extern int legs_remove (struct legs *legs, struct dm_mirror *mirror, unsigned int slot,
-                        char **error);
+extern bool legs_remove (struct legs *legs, unsigned int slot, char **error);
+/* Make the volume as large as the smallest region is now.  DIALOGUE may be NULL. */
+extern bool legs_grow (struct legs *legs, struct dialogue *dialogue, char **error);
 
-/* Make the volume as large as the smallest region is now.  At a start, also call this if regions
- * have other sizes than the log has recorded.
- */
-extern int legs_grow (struct legs *legs, struct dm_mirror *mirror, struct dm_log *log,
-                      char **error);
-
-/* True if one of these is being done just now, which may take long. */
-extern bool legs_are_changing (struct legs *legs);
-/* True if the copy of a log beside this leg, which is being added, is just being removed, as the
- * user wishes. */
-extern bool legs_is_given_up (struct legs *legs, const char *id);
-
-/* The specs of all regions, each to be released with spec_unref.  Returns how many, up to
- * DM_IO_MAX_REGIONS.  Any thread can call it.
- */
-extern unsigned int legs_specs (struct legs *legs, struct spec **specs);
-/* The spec of the leg with this id, likewise; or NULL. */
-extern struct spec *legs_find_spec (struct legs *legs, const char *id);
-
-/* True if ERR, an errno of dm_bdev_open, says that the device may be there later; false
- * if it is there but cannot be a region, or somebody else has it open.
- */
-extern bool may_come_back (const struct spec *spec, int err);
-
-#endif /* DMIO_LEGS_H */
+#endif /* DMIO_VOLUME_LEGS_H */

@@ -9,17 +9,12 @@
 
 #include <string.h>
 
-#include <glib.h>
-
-#include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
 #include "dm-log/log-format.h"
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/mounted.h"
 #include "volume/overwrite.h"
-#include "volume/part.h"
-#include "volume/remarks.h"
 
 /* A whole file of this size is a disk image: no log needs more than 70 MB. */
 #define IMAGE_SECTORS (UINT64_C (1) << 31)
@@ -39,31 +34,16 @@ findings_clear (findings *f)
 
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC (findings, findings_clear)
 
-G_GNUC_PRINTF (3, 4)
-static bool
-refuse_place (char **error, const struct target *t, const char *fmt, ...)
-{
-  g_autofree char *why = NULL;
-  va_list args;
-
-  va_start (args, fmt);
-  why = g_strdup_vprintf (fmt, args);
-  va_end (args);
-  *error = g_strdup_printf ("%s '%s': %s", t->spec->what, t->spec->text, why);
-  return false;
-}
-
 /* A new leg or log may begin in the midst of something, other than the volume.  A log is small
  * enough for the free blocks of a file system, so its place counts also if it is blank.
  */
 static void
-look_around (const struct target *t, findings *f)
+look_around (const struct device *t, findings *f)
 {
   const struct io_region device = contents_whole (t->region.bdev);
   g_autofree char *around = NULL;
 
-  if (f->holds != NULL || t->region.sector == 0 ||
-      (t->spec->is_log && part_is_behind_leg (t->spec, t->region.bdev)))
+  if (f->holds != NULL || t->region.sector == 0 || (t->spec->is_log && t->behind_leg))
     return;
   around = contents_describe (&device);
   if (around == NULL || strcmp (around, CONTENTS_LOG) == 0)
@@ -75,15 +55,15 @@ look_around (const struct target *t, findings *f)
 }
 
 static bool
-check_unused (const struct target *t, char **idle, char **error)
+check_unused (const struct device *t, char **idle, char **error)
 {
   g_autofree char *how = mounted_how (t->spec, t->region.count, idle);
 
-  return how == NULL || refuse_place (error, t, "%s; end that first, or name another", how);
+  return how == NULL || spec_refuse (error, t->spec, "%s; end that first, or name another", how);
 }
 
 bool
-overwrite_is_unused (const struct target *t, char **error)
+overwrite_is_unused (const struct device *t, char **error)
 {
   g_autofree char *idle = NULL;
 
@@ -92,7 +72,7 @@ overwrite_is_unused (const struct target *t, char **error)
 
 /* False if the target is in use.  OWN: the UUID of this mirror, if it has one yet. */
 static bool
-look (const struct target *t, const char *own, findings *f, char **error)
+look (const struct device *t, const char *own, findings *f, char **error)
 {
   g_autofree char *idle = NULL;
 
@@ -107,7 +87,7 @@ look (const struct target *t, const char *own, findings *f, char **error)
 
 /* At a start nobody can say --overwrite, so a log that is left beside a new file is no obstacle. */
 static bool
-is_foreign_at_start (const struct target *t, const findings *f)
+is_foreign_at_start (const struct device *t, const findings *f)
 {
   return f->foreign.uuid != NULL && (f->foreign.is_sure || !contents_are_blank (&t->region));
 }
@@ -124,7 +104,7 @@ loss_of (const findings *f)
 }
 
 static bool
-is_of_mirror (const struct target *t, const char *own, const char *uuid)
+is_of_mirror (const struct device *t, const char *own, const char *uuid)
 {
   struct foreign foreign = foreign_find (t->spec, &t->region, own);
   const bool is = g_strcmp0 (foreign.uuid, uuid) == 0;
@@ -135,7 +115,7 @@ is_of_mirror (const struct target *t, const char *own, const char *uuid)
 
 /* A new mirror can be made of the legs of an old one. */
 bool
-overwrite_may_sync (const struct target *source, const struct target *t, char **lost, char **error)
+overwrite_may_sync (const struct device *source, const struct device *t, char **lost, char **error)
 {
   g_auto (findings) f = { 0 };
 
@@ -145,13 +125,13 @@ overwrite_may_sync (const struct target *source, const struct target *t, char **
   if (!is_foreign_at_start (t, &f))
     foreign_clear (&f.foreign);
   else if (!is_of_mirror (source, NULL, f.foreign.uuid))
-    return refuse_place (error, t,
-                         "%s; if what it holds may be lost, start without it and use "
-                         "'dmioctl add --overwrite'",
-                         f.foreign.evidence);
+    return spec_refuse (error, t->spec,
+                        "%s; if what it holds may be lost, start without it and use "
+                        "'dmioctl add --overwrite'",
+                        f.foreign.evidence);
   if (f.holds != NULL && contents_are_blank (&source->region))
-    return refuse_place (
-      error, t,
+    return spec_refuse (
+      error, t->spec,
       "holds %s, and init=sync would copy '%s', which is blank, over it; name the "
       "region with the data first or, if that may be lost, start without it and use "
       "'dmioctl add'",
@@ -160,25 +140,25 @@ overwrite_may_sync (const struct target *source, const struct target *t, char **
   return true;
 }
 
-/* False if the user has to say more than CONSENT has. */
+/* False if the user has to say more than they have. */
 static bool
-check_consent (const struct target *t, const findings *f, struct dialogue *consent, char **error)
+check_consent (const struct device *t, const findings *f, struct dialogue *dialogue, char **error)
 {
-  if (consent->overwrite)
+  if (dialogue->overwrite)
     return true;
   if (f->foreign.uuid != NULL)
-    return refuse_place (error, t,
-                         "%s; name another place, or say --overwrite if what it holds may be lost",
-                         f->foreign.evidence);
-  consent->asked = consent->ask && f->holds != NULL;
-  if (consent->asked)
+    return spec_refuse (error, t->spec,
+                        "%s; name another place, or say --overwrite if what it holds may be lost",
+                        f->foreign.evidence);
+  dialogue->asked = dialogue->ask && f->holds != NULL;
+  if (dialogue->asked)
     *error = g_strdup_printf ("%s '%s' holds %s", t->spec->what, t->spec->text, f->holds);
-  return !consent->asked;
+  return !dialogue->asked;
 }
 
 /* What the volume holds, too, is the leg's own. */
 static void
-forget_own (findings *f, const struct target *volume, const char *own)
+forget_own (findings *f, const struct device *volume, const char *own)
 {
   g_autofree char *holds = f->holds != NULL ? contents_describe (&volume->region) : NULL;
   const bool is_same = holds != NULL && strcmp (f->holds, holds) == 0;
@@ -190,8 +170,8 @@ forget_own (findings *f, const struct target *volume, const char *own)
 }
 
 bool
-overwrite_may_add_leg (const struct target *t, const struct target *volume, struct dm_log *log,
-                       struct dialogue *consent, char **lost, char **error)
+overwrite_may_add_leg (const struct device *t, const struct device *volume, struct dm_log *log,
+                       struct dialogue *dialogue, char **lost, char **error)
 {
   g_auto (findings) f = { 0 };
 
@@ -201,7 +181,7 @@ overwrite_may_add_leg (const struct target *t, const struct target *volume, stru
     forget_own (&f, volume, dm_log_uuid (log));
   else
     look_around (t, &f);
-  if (!check_consent (t, &f, consent, error))
+  if (!check_consent (t, &f, dialogue, error))
     return false;
   *lost = loss_of (&f);
   return true;
@@ -209,7 +189,7 @@ overwrite_may_add_leg (const struct target *t, const struct target *volume, stru
 
 /* Unlike a leg, a place for the log is expected to be blank: data of any kind needs consent. */
 bool
-overwrite_may_add_copy (const struct target *t, struct dm_log *log, struct dialogue *consent,
+overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialogue *dialogue,
                         char **lost, char **error)
 {
   g_autofree char *whose = NULL;
@@ -220,22 +200,22 @@ overwrite_may_add_copy (const struct target *t, struct dm_log *log, struct dialo
     return overwrite_is_unused (t, error);
   if (!look (t, dm_log_uuid (log), &f, error))
     return false;
-  if (content == DM_LOG_SPLIT && !consent->overwrite)
-    return refuse_place (
-      error, t,
+  if (content == DM_LOG_SPLIT && !dialogue->overwrite)
+    return spec_refuse (
+      error, t->spec,
       "has seen changes that this mirror has not (split brain); name another place, "
       "or say --overwrite to give them up");
-  if (content == DM_LOG_OF_OTHER && !consent->overwrite)
-    return refuse_place (
-      error, t, "is the log of %s; name another place, or say --overwrite if it may be lost",
+  if (content == DM_LOG_OF_OTHER && !dialogue->overwrite)
+    return spec_refuse (
+      error, t->spec, "is the log of %s; name another place, or say --overwrite if it may be lost",
       whose);
   look_around (t, &f);
-  if (!check_consent (t, &f, consent, error))
+  if (!check_consent (t, &f, dialogue, error))
     return false;
-  if (content != DM_LOG_BLANK && !consent->overwrite)
-    return refuse_place (error, t,
-                         "holds %s; name another place, or say --overwrite if that may be lost",
-                         f.holds != NULL ? f.holds : "something else, or cannot be read");
+  if (content != DM_LOG_BLANK && !dialogue->overwrite)
+    return spec_refuse (error, t->spec,
+                        "holds %s; name another place, or say --overwrite if that may be lost",
+                        f.holds != NULL ? f.holds : "something else, or cannot be read");
   *lost = loss_of (&f);
   if (*lost == NULL && content != DM_LOG_BLANK)
     *lost = g_strdup ("data of an unknown kind");
@@ -268,7 +248,7 @@ read_start (const struct io_region *region)
 }
 
 static bool
-is_whole_file (const struct target *t)
+is_whole_file (const struct device *t)
 {
   const struct open_file *file = t->region.bdev->file;
 
@@ -279,7 +259,7 @@ is_whole_file (const struct target *t)
  * file that ends within a sector.
  */
 bool
-overwrite_may_start_copy (const struct target *t, char **lost, char **error)
+overwrite_may_start_copy (const struct device *t, char **lost, char **error)
 {
   const enum log_start start = read_start (&t->region);
   g_auto (findings) f = { 0 };
@@ -289,15 +269,15 @@ overwrite_may_start_copy (const struct target *t, char **lost, char **error)
   if (!look (t, NULL, &f, error))
     return false;
   if (is_foreign_at_start (t, &f))
-    return refuse_place (error, t, "%s; name another place with log=", f.foreign.evidence);
+    return spec_refuse (error, t->spec, "%s; name another place with log=", f.foreign.evidence);
   if (start == START_OF_OTHER &&
       (f.holds != NULL ||
        (is_whole_file (t) && bdev_size (t->region.bdev) % DM_IO_SECTOR_SIZE != 0)))
-    return refuse_place (error, t, "holds %s, not a log; name another place with log=",
-                         f.holds != NULL ? f.holds : "something else");
+    return spec_refuse (error, t->spec, "holds %s, not a log; name another place with log=",
+                        f.holds != NULL ? f.holds : "something else");
   if (is_whole_file (t) && t->region.count >= IMAGE_SECTORS)
-    return refuse_place (
-      error, t,
+    return spec_refuse (
+      error, t->spec,
       "is too large: a file of 1 TiB or more is hardly meant for a log; name another "
       "place with log=, or a part of this one with count=");
   look_around (t, &f);
@@ -306,31 +286,21 @@ overwrite_may_start_copy (const struct target *t, char **lost, char **error)
 }
 
 void
-overwrite_report (const struct spec *spec, const char *lost)
+overwrite_report (const struct volume_owner *owner, struct dialogue *dialogue,
+                  const struct spec *spec, const char *lost)
 {
   if (lost != NULL)
-    remark_done ("%s '%s': overwriting %s", spec->what, spec->text, lost);
+    remark (owner, dialogue, G_LOG_LEVEL_MESSAGE, "%s '%s': overwriting %s", spec->what, spec->text,
+            lost);
 }
 
 void
-overwrite_report_resync (const struct target *t, const struct io_region *volume)
+overwrite_report_resync (const struct volume_owner *owner, const struct spec *spec,
+                         const struct io_region *region, const struct io_region *volume)
 {
-  g_autofree char *holds = contents_describe (&t->region);
+  g_autofree char *holds = contents_describe (region);
   g_autofree char *own = holds != NULL ? contents_describe (volume) : NULL;
 
   if (g_strcmp0 (holds, own) != 0)
-    overwrite_report (t->spec, holds);
-}
-
-char *
-overwrite_not_raw (const struct spec *spec, struct block_device *bdev)
-{
-  const char *format = contents_image_format (bdev, spec->sector);
-
-  if (format == NULL)
-    return NULL;
-  return g_strdup_printf ("%s '%s': is a %s image, not a raw one, so dmio sees the container and "
-                          "not the disk in it; serve it with 'qemu-nbd -f %s' and name that NBD "
-                          "URI, or make a raw copy with 'qemu-img convert -O raw'",
-                          spec->what, spec->text, format, format);
+    overwrite_report (owner, NULL, spec, holds);
 }

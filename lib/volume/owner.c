@@ -25,9 +25,12 @@ remark (const struct volume_owner *owner, struct dialogue *dialogue, GLogLevelFl
 bool
 refuse (char **error, const char *fmt, ...)
 {
-  char *old = *error;
   va_list args;
+  char *old;
 
+  if (error == NULL)
+    return false;
+  old = *error;
   va_start (args, fmt);
   *error = g_strdup_vprintf (fmt, args);
   va_end (args);

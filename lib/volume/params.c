@@ -13,7 +13,6 @@
 
 #include "base/path.h"
 #include "base/value.h"
-#include "volume/owner.h"
 #include "volume/params.h"
 #include "volume/tag.h"
 
@@ -261,7 +260,7 @@ are_present (struct spec *const *specs, unsigned int n, char **error)
 {
   for (unsigned int i = 0; i < n; i++)
     if (specs[i]->is_absent)
-      return refuse (error, "%s '%s': " TAG_NOT_FOUND, specs[i]->what, specs[i]->text);
+      return spec_refuse (error, specs[i], TAG_NOT_FOUND);
   return true;
 }
 

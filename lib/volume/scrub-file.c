@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "volume/beside.h"
 #include "volume/scrub-file.h"
+#include "volume/sidecar.h"
 
 struct scrub_files {
   struct dm_log *log;
@@ -27,7 +27,7 @@ find_paths (struct dm_log *log)
   struct dm_log_copy_status copy;
 
   for (unsigned int i = 0; log != NULL && dm_log_get_copy (log, i, &copy); i++) {
-    char *path = beside_copy_path (copy.place, ".dmscrub");
+    char *path = sidecar_path (copy.place, ".dmscrub");
 
     if (path != NULL)
       g_ptr_array_add (paths, path);

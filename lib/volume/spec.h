@@ -10,9 +10,8 @@
 #ifndef DMIO_SPEC_H
 #define DMIO_SPEC_H
 
-#include <stdbool.h>
-
 #include "dm-io.h"
+#include "volume/owner.h"
 
 /* Does not change after it was parsed.  Freed with the last reference. */
 struct spec {
@@ -32,7 +31,7 @@ struct spec {
 };
 
 /* Parse TEXT.  The result is to be released with spec_unref.  Returns NULL if TEXT is
- * wrong, with a message in *ERROR, to be freed with g_free.  A copy of the log can have
+ * wrong, with a message in *ERROR, unless ERROR is NULL.  A copy of the log can have
  * fewer options than a region.  All functions here can be called by many threads.
  */
 extern struct spec *spec_parse_region (const char *text, char **error);
@@ -41,6 +40,21 @@ extern struct spec *spec_parse_log (const char *text, char **error);
 extern struct spec *spec_parse_at_start (const char *text, bool is_log, char **error);
 extern struct spec *spec_ref (struct spec *spec);
 extern void spec_unref (struct spec *spec);
+
+/* The type of a variable that is released at the end of its scope: AUTO_SPEC *spec = ... */
+#define AUTO_SPEC __attribute__ ((cleanup (spec_release))) struct spec
+static inline void
+spec_release (struct spec **spec)
+{
+  spec_unref (*spec);
+}
+
+/* refuse, with a message that begins with what SPEC is, and its text. */
+#define spec_refuse(error, spec, fmt, ...)                                                         \
+  refuse (error, "%s '%s': " fmt, (spec)->what, (spec)->text, ##__VA_ARGS__)
+
+/* False if SPEC is a relative path, which a running server cannot use. */
+extern bool spec_is_absolute (const struct spec *spec, char **error);
 
 /* True if TEXT can be the name of a leg; else *ERROR is a message, to be freed with g_free. */
 extern bool spec_is_name (const char *text, char **error);
@@ -56,6 +70,8 @@ extern char *spec_canonical_path (const struct spec *spec);
 /* True if both are paths, and the same when symbolic links are resolved. */
 extern bool spec_is_same_path (const struct spec *a, const struct spec *b);
 
+/* The SPEC of a path or URI, followed by OPTIONS; to be freed with g_free. */
+extern char *spec_quote (const char *path, const char *options);
 /* A SPEC that means the same in every directory, to be freed with g_free. */
 extern char *spec_absolute_text (const struct spec *spec);
 

@@ -22,25 +22,22 @@ struct volume {
   struct events *events;
   struct stats *stats;
   struct claim *claim;
+  struct devices *devices;
   struct legs *legs;
-  struct copies *copies; /* NULL with log=none, as are the next two */
+  struct log_files *files; /* NULL with log=none, as are the next two */
   struct dm_log *log;
   struct dm_sum *sums;
   struct dm_mirror *mirror;
   struct scrub *scrub; /* from volume_start_jobs on, as is the next */
   struct health_events *health;
-  unsigned int num_new_copies;
-  char *lost[DM_IO_MAX_REGIONS];
 };
-
-/* Close whatever volume_assemble has opened. */
-extern void volume_disassemble (struct volume *v);
 
 /* May a command begin?  NEEDS_COPY: only if a copy of the log can record it. */
 extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);
 /* The slot of the leg that the user calls TEXT, or -1. */
 extern int volume_find_leg (struct volume *v, const char *text, char **error);
-/* Remove a leg, and the copy of the log that is its sidecar.  Returns 0 or -1. */
-extern int volume_remove_slot (struct volume *v, unsigned int slot, char **error);
+/* Remove a leg, and the copy of the log that is its sidecar. */
+extern bool volume_remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialogue,
+                                char **error);
 
 #endif /* DMIO_VOLUME_PRIVATE_H */

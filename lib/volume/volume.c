@@ -10,8 +10,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "volume/claim.h"
+#include "base/worker.h"
 #include "volume/health-events.h"
+#include "volume/log-files.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -61,6 +62,13 @@ volume_from_args (const char *const *args, const struct volume_owner *owner, cha
   return NULL;
 }
 
+void
+volume_quiesce (struct volume *v)
+{
+  devices_quiesce (v->devices);
+  workers_quiesce ();
+}
+
 bool
 volume_start_jobs (struct volume *v, char **error)
 {
@@ -83,7 +91,12 @@ volume_free (struct volume *v)
     return;
   if (v->scrub != NULL)
     scrub_close (v->scrub);
-  volume_disassemble (v);
+  dm_mirror_free (v->mirror);
+  dm_sum_free (v->sums);
+  dm_log_free (v->log);
+  log_files_free (v->files);
+  legs_free (v->legs);
+  g_clear_pointer (&v->devices, devices_free);
   g_clear_pointer (&v->health, health_events_free);
   g_clear_pointer (&v->scrub, scrub_free);
   stats_free (v->stats);

@@ -1,0 +1,417 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Copies of the log that are added, removed or moved while the mirror runs.
+ *
+ * Without log=, the next start looks for sidecars of the regions.  So when a sidecar is out of use,
+ * a symbolic link to another copy takes its place, and links that lead to a copy which is removed
+ * are changed.  At each step a start finds a copy that is in use.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "volume/log-files-private.h"
+#include "volume/overwrite.h"
+#include "volume/sidecar.h"
+
+/* How long the removal of a copy waits for requests to its checksums. */
+#define CLOSE_NSEC (10 * NSEC_PER_SEC)
+
+/* What the log says of a copy; its number is UINT_MAX if it does not know it. */
+static struct dm_log_copy_status
+status_of (const struct log_files *f, const struct copy *c)
+{
+  struct dm_log_copy_status status;
+
+  for (unsigned int i = 0; IS_OPEN (c) && dm_log_get_copy (f->log, i, &status); i++)
+    if (status.bdev == c->dev.region.bdev)
+      return status;
+  return (struct dm_log_copy_status){ .number = UINT_MAX };
+}
+
+static bool
+is_whole_file (const struct spec *spec)
+{
+  return !spec->is_uri && !spec->has_sector && !spec->has_count;
+}
+
+/*----------------------------------------------------------------------
+ * Adding
+ */
+
+/* The id of the leg whose sidecar is at PATH, to be freed with g_free; or NULL. */
+static char *
+leg_of_sidecar (const struct log_files *f, const char *path)
+{
+  g_autoptr (GPtrArray) regions = legs_specs (f->legs);
+
+  for (unsigned int i = 0; i < regions->len && f->in_sidecars; i++) {
+    g_autofree char *sidecar = sidecar_log_path (regions->pdata[i]);
+
+    if (g_strcmp0 (sidecar, path) == 0)
+      return spec_id (regions->pdata[i]);
+  }
+  return NULL;
+}
+
+static bool
+may_add (struct log_files *f, const struct spec *spec, char **error)
+{
+  const struct copy *same = copies_find (f, spec);
+
+  if (!spec_is_absolute (spec, error))
+    return false;
+  if (same != NULL)
+    return spec_refuse (error, spec, "is a copy of the log already, as '%s'", same->dev.spec->text);
+  if (f->n == DM_IO_MAX_REGIONS)
+    return spec_refuse (error, spec, "there can be at most %zu copies of the log",
+                        DM_IO_MAX_REGIONS);
+  return copies_check_name (f, spec, error);
+}
+
+/* The log takes only a place that begins with zeroes. */
+static bool
+zero_start (const struct device *d, char **error)
+{
+  struct io_region start = d->region;
+  void *zeroes = g_malloc0 (LOG_START_SECTORS * DM_IO_SECTOR_SIZE);
+  int r;
+
+  start.count = MIN (start.count, LOG_START_SECTORS);
+  r = dm_io_sync_vm (1, &start, WRITE, zeroes, NULL);
+  g_free (zeroes);
+  return r == 0 || spec_refuse (error, d->spec, "cannot be written; name another place");
+}
+
+/* If this fails, the log does not know the copy. */
+static bool
+begin_to_use (struct log_files *f, struct copy *c, char **error)
+{
+  const struct spec *spec = c->dev.spec;
+  g_autofree char *lost = NULL;
+  struct block_device *bdev;
+
+  if (!copy_open_or_create (f, c, error) ||
+      !overwrite_may_add_copy (&c->dev, f->log, f->dialogue, &lost, error) ||
+      !claim_device (f->claim, spec, c->dev.region.bdev, false, error))
+    return false;
+  overwrite_report (f->owner, f->dialogue, spec, lost);
+  if (lost != NULL && !zero_start (&c->dev, error))
+    return false;
+  copy_give_to_log (f, c);
+  bdev = c->dev.region.bdev;
+  if (dm_log_restore_copy (f->log, bdev))
+    return true;
+  /* The caller closes the device, and the kernel may still be writing there: no bound is safe. */
+  while (dm_log_remove_copy (f->log, bdev, NULL, NULL) == -EAGAIN)
+    g_usleep (100000);
+  if (bdev->late > 0) /* S5 */
+    return spec_refuse (error, spec,
+                        "cannot be brought into use now: writes from before the start of this "
+                        "server may still reach it; try again %" PRIu64 " s after the start",
+                        bdev->late / NSEC_PER_SEC);
+  return spec_refuse (error, spec, "cannot be brought into use; the log of the server says why");
+}
+
+/* Returns the new copy; or NULL, and then no new file is left. */
+static struct copy *
+add (struct log_files *f, struct spec *spec, char **error)
+{
+  g_autofree char *leg = leg_of_sidecar (f, spec->device);
+  struct copy *c = may_add (f, spec, error) ? copies_append (f, spec, leg) : NULL;
+  bool used;
+
+  if (c == NULL)
+    return NULL;
+  c->mode = S_IRUSR | S_IWUSR;
+  used = begin_to_use (f, c, error);
+  copy_settle (c, used);
+  if (!used)
+    copies_drop (f, c);
+  return used ? c : NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Removing
+ */
+
+struct removal {
+  struct log_files *files;
+  const struct copy *copy;
+  const struct copy *heir; /* to which links are to lead; NULL: any */
+  bool leg_goes;           /* it is the sidecar of a leg that is removed, too */
+  char **error;
+};
+
+static bool
+can_be_linked (const struct removal *r, const struct copy *c)
+{
+  return c != NULL && c != r->copy && is_whole_file (c->dev.spec) && status_of (r->files, c).in_use;
+}
+
+/* Put a link to another copy at PATH. */
+static bool
+make_link (const struct removal *r, const char *path)
+{
+  const struct copy *heir = can_be_linked (r, r->heir) ? r->heir : NULL;
+  g_autofree char *target = NULL;
+  int err;
+
+  FOR_EACH_COPY (c, r->files)
+    if (heir == NULL && can_be_linked (r, c))
+      heir = c;
+  if (heir == NULL)
+    return spec_refuse (r->error, r->copy->dev.spec,
+                        "the next start would not find the log: there is no other copy to which a "
+                        "link beside the region can lead; add one on a file with 'dmioctl log "
+                        "add', or start the server with log=");
+  target = spec_canonical_path (heir->dev.spec);
+  err = sidecar_make_link (path, target);
+  return err == 0 ||
+         spec_refuse (r->error, r->copy->dev.spec, "%s cannot be made a link to another copy: %s",
+                      path, g_strerror (err));
+}
+
+/* For dm_log_remove_copy. */
+static bool
+detach (void *arg)
+{
+  const struct removal *r = arg;
+  g_autofree char *path = spec_canonical_path (r->copy->dev.spec);
+  g_autoptr (GPtrArray) regions = legs_specs (r->files->legs);
+
+  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri)
+    return true;
+  for (unsigned int i = 0; i < regions->len; i++) {
+    g_autofree char *link = sidecar_log_path (regions->pdata[i]);
+    g_autofree char *target = sidecar_read_link (regions->pdata[i]);
+
+    if (g_strcmp0 (target, path) == 0 && !make_link (r, link))
+      return false;
+  }
+  return r->copy->leg == NULL || r->leg_goes || make_link (r, path);
+}
+
+/* The sidecar of a leg that has failed is closed: it is opened, if it is there, to be erased. */
+static bool
+remove_from_log (struct removal *r)
+{
+  const struct spec *spec = r->copy->dev.spec;
+  struct block_device *bdev = r->copy->dev.region.bdev;
+  char *why = NULL;
+  int err;
+
+  if (bdev_is_released (bdev) && (spec->is_uri || access (spec->absolute, F_OK) == 0) &&
+      bdev_reopen (bdev, &why) < 0)
+    shortfall (r->files,
+               "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "
+               "it alone, since what it knows is old",
+               spec->text, why != NULL ? why : "it cannot be opened");
+  free (why);
+  err = -dm_log_remove_copy (r->files->log, bdev, detach, r);
+  if (err == EBUSY)
+    spec_refuse (r->error, spec,
+                 "is the last that is in use; add another first, with 'dmioctl log add'");
+  else if (err == EAGAIN)
+    spec_refuse (r->error, spec, "does not answer; try again when it does");
+  else if (err != 0 && *r->error == NULL)
+    spec_refuse (r->error, spec, "cannot be removed: %s", g_strerror (err));
+  return err == 0;
+}
+
+static void
+remove_path (struct log_files *f, const char *path)
+{
+  if (unlink (path) == -1 && errno != ENOENT)
+    shortfall (f, "%s is not used any more, but the server cannot remove it: %s", path,
+               g_strerror (errno));
+}
+
+/* The checksums can be removed only when the requests to them have ended; a file that hangs is
+ * left. So is that of the copy if it may hold something else, or is a link now.
+ */
+static void
+remove_files (struct log_files *f, const struct copy *c)
+{
+  const uint64_t until = clock_now () + CLOSE_NSEC;
+  g_autofree char *sums = sidecar_path (c->place, SIDECAR_SUMS);
+  const char *path = c->dev.spec->absolute;
+  struct stat st;
+
+  while (!dm_sum_close_unused (f->sums) && clock_now () < until)
+    g_usleep (G_USEC_PER_SEC / 100);
+  sidecar_remove_sums (c->place);
+  if (sums != NULL && access (sums, F_OK) == 0)
+    shortfall (f, "%s is not used any more, but the server has not removed it", sums);
+  if (IS_OPEN (c) && is_whole_file (c->dev.spec) &&
+      (lstat (path, &st) == 0 ? S_ISREG (st.st_mode) : errno == EACCES))
+    remove_path (f, path);
+}
+
+/* HEIR, LEG_GOES: see struct removal.  The last copy of the log is refused for its own sake. */
+static bool
+remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool leg_goes,
+             char **error)
+{
+  unsigned int all;
+
+  if (!dm_sum_hand_over (f->sums, c->place) && dm_log_copies (f->log, &all) > 1)
+    return spec_refuse (error, c->dev.spec,
+                        "has the only checksums that are up to date beside it; make another copy "
+                        "with 'dmioctl log add FILE' first, or say 'dmioctl integrity off'");
+  if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error }))
+    return false;
+  remove_files (f, c);
+  copies_drop (f, c);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * The user's commands
+ */
+
+/* The copy with this number, place or SPEC; or NULL. */
+static struct copy *
+find (struct log_files *f, const char *text)
+{
+  AUTO_SPEC *spec = NULL;
+  guint64 number;
+
+  if (g_ascii_string_to_unsigned (text, 10, 0, DM_IO_MAX_REGIONS, &number, NULL)) {
+    FOR_EACH_COPY (c, f)
+      if (status_of (f, c).number == number)
+        return c;
+    return NULL;
+  }
+  spec = spec_parse_log (text, NULL);
+  return spec != NULL ? copies_find (f, spec) : NULL;
+}
+
+static bool
+change (struct log_files *f, const char *from, const char *to, char **error)
+{
+  struct copy *old = from != NULL ? find (f, from) : NULL, *new;
+  g_autofree char *ignored = NULL;
+  AUTO_SPEC *spec = NULL;
+
+  if (from != NULL && old == NULL)
+    return refuse (error,
+                   "there is no copy of the log '%s'; 'dmioctl log list' shows them: give a number "
+                   "or a place",
+                   from);
+  if (to == NULL)
+    return old != NULL && remove_copy (f, old, NULL, false, error);
+  spec = spec_parse_log (to, error);
+  if (spec == NULL)
+    return false;
+  /* The server may have died when the copy was being moved there. */
+  new = old != NULL ? copies_find (f, spec) : NULL;
+  if (new != NULL &&new != old && status_of (f, new).in_use)
+    return remove_copy (f, old, new, false, error);
+  new = add (f, spec, error);
+  if (new == NULL || old == NULL || remove_copy (f, old, new, false, error))
+    return new != NULL;
+  remove_copy (f, new, NULL, false, &ignored);
+  return false;
+}
+
+bool
+log_files_change (struct log_files *f, const char *from, const char *to, struct dialogue *dialogue,
+                  char **error)
+{
+  bool ok;
+
+  /* Other servers count on the same copies. */
+  if (dm_log_voters (f->log) != 0)
+    return refuse (error, "with log-quorum=majority the copies of the log cannot be changed while "
+                          "the mirror runs: start it with other log=, the same on all hosts");
+  copies_lock (f, dialogue);
+  ok = change (f, from, to, error);
+  copies_unlock (f);
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Sidecars of legs that are removed, or are elsewhere now
+ */
+
+/* Where the copy was moved away, there is a link to remove. */
+static bool
+remove_sidecar (struct log_files *f, const char *id, char **error)
+{
+  AUTO_SPEC *region = f->in_sidecars ? spec_parse_region (id, NULL) : NULL;
+  g_autofree char *link = NULL, *target = NULL;
+
+  for (unsigned int i = f->n; i-- > 0;)
+    if (g_strcmp0 (f->list[i].leg, id) == 0 && !remove_copy (f, &f->list[i], NULL, true, error))
+      return false;
+  if (region != NULL && (target = sidecar_read_link (region)) != NULL)
+    remove_path (f, link = sidecar_log_path (region));
+  return true;
+}
+
+bool
+log_files_remove_sidecar (struct log_files *f, const char *id, struct dialogue *dialogue,
+                          char **error)
+{
+  bool ok;
+
+  copies_lock (f, dialogue);
+  ok = remove_sidecar (f, id, error);
+  copies_unlock (f);
+  return ok;
+}
+
+static bool
+is_leg (struct dm_log *log, const char *id)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
+    if (strcmp (leg.id, id) == 0)
+      return true;
+  return false;
+}
+
+void
+log_files_remove_orphans (struct log_files *f, struct dialogue *dialogue)
+{
+  copies_lock (f, dialogue);
+  for (unsigned int i = f->n; i > 0; i = MIN (i - 1, f->n)) {
+    g_autofree char *id = g_strdup (f->list[i - 1].leg), *why = NULL;
+
+    if (id != NULL && !is_leg (f->log, id) && !remove_sidecar (f, id, &why))
+      owner_error (f->owner, "%s", why);
+  }
+  copies_unlock (f);
+}
+
+bool
+log_files_remove_left (struct log_files *f, const char *id, struct dialogue *dialogue)
+{
+  bool found = false;
+
+  copies_lock (f, dialogue);
+  for (unsigned int i = f->n; i-- > 0;) {
+    struct copy *c = &f->list[i];
+    g_autofree char *why = NULL;
+
+    if (g_strcmp0 (c->leg, id) != 0 || !copy_is_left_behind (f, c))
+      continue;
+    found = true;
+    if (!status_of (f, c).in_use && !remove_copy (f, c, NULL, true, &why))
+      owner_error (f->owner, "%s", why);
+  }
+  copies_unlock (f);
+  return found;
+}

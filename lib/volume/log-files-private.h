@@ -1,0 +1,87 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The list of copies, for log-files-open.c, and for log-files-start.c and
+ * log-files-change.c, which call that.
+ *
+ * After the start the lock owns the list.  It is held while a copy is opened or changed, so that
+ * none is opened twice.  Only commands that change something and the return of a leg take it: never
+ * a request, the status or 'fail'.  It is taken after change_lock of the legs.
+ */
+
+#ifndef DMIO_VOLUME_LOG_FILES_PRIVATE_H
+#define DMIO_VOLUME_LOG_FILES_PRIVATE_H
+
+#include <pthread.h>
+#include <sys/types.h>
+
+#include "volume/log-files.h"
+
+struct copy {
+  struct device dev;
+  char *place;  /* spec_absolute_text */
+  char *leg;    /* id of the leg whose sidecar it is, or NULL */
+  mode_t mode;  /* permissions to create it with; 0: do not */
+  bool created; /* by the start, or by the change that is under way */
+  char *lost;   /* what the start overwrites there, or NULL */
+};
+
+struct log_files {
+  const struct params *params;
+  const struct volume_owner *owner;
+  struct devices *devices;
+  struct claim *claim;
+  struct legs *legs;
+  struct dm_log *log;
+  struct dm_sum *sums;
+  bool in_sidecars; /* there was no log= */
+
+  pthread_mutex_t lock;
+  struct dialogue *dialogue; /* of who has the lock, or NULL */
+  uint64_t not_before;       /* clock_now: no copy that log= names is tried earlier */
+  unsigned int n;
+  struct copy list[DM_IO_MAX_REGIONS];
+};
+
+#define FOR_EACH_COPY(c, f) for (struct copy *c = (f)->list; (c) < (f)->list + (f)->n; (c)++)
+#define IS_OPEN(c) ((c)->dev.region.bdev != NULL)
+
+/* Tell the user of something that was not done as asked. */
+#define shortfall(f, ...) remark ((f)->owner, (f)->dialogue, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)
+
+extern void copies_lock (struct log_files *f, struct dialogue *dialogue);
+extern void copies_unlock (struct log_files *f);
+
+/* Append a copy, NULL if the list is full; and close one and take it out. */
+extern struct copy *copies_append (struct log_files *f, struct spec *spec, const char *leg);
+extern void copies_drop (struct log_files *f, struct copy *c);
+/* The copy at the path or URI, and sector, of SPEC; or NULL. */
+extern struct copy *copies_find (struct log_files *f, const struct spec *spec);
+/* A new copy for the sidecar of REGION; and the copy, new or not, to which a link there leads. */
+extern struct copy *copies_append_sidecar (struct log_files *f, const struct spec *region,
+                                           const char *id);
+extern struct copy *copies_follow_link (struct log_files *f, const struct spec *region);
+/* False if a new copy at SPEC would have the name of a sidecar of a leg or another copy, or the
+ * other way round.
+ */
+extern bool copies_check_name (struct log_files *f, const struct spec *spec, char **error);
+
+/* As device_begin; true if the copy is on the device of a region. */
+extern bool copy_begin (struct log_files *f, struct copy *c, enum open_flags flags);
+/* That, and device_end. */
+extern int copy_open (struct log_files *f, struct copy *c, enum open_flags flags, char **error);
+/* Create its file with SECTORS, durably; and remove that again, unless it is to be KEPT. */
+extern bool copy_create (struct copy *c, sector_t sectors, char **error);
+extern void copy_settle (struct copy *c, bool kept);
+/* While the mirror runs: open a copy, which is created if it does not exist and its mode is not 0.
+ */
+extern bool copy_open_or_create (struct log_files *f, struct copy *c, char **error);
+/* An open copy, as the log knows it; and tell the log of it. */
+extern struct dm_log_copy copy_describe (const struct copy *c);
+extern void copy_give_to_log (struct log_files *f, const struct copy *c);
+/* For a sidecar: true if a symbolic link in the name of its leg leads to another file now. */
+extern bool copy_is_left_behind (struct log_files *f, const struct copy *c);
+
+#endif /* DMIO_VOLUME_LOG_FILES_PRIVATE_H */

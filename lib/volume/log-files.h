@@ -1,0 +1,86 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Where the copies of a volume's log are: files, block devices or exports of NBD servers.  They are
+ * those that log= names or, without log=, a sidecar of each region that is a file.  What is in them
+ * is the business of dm-log.h.
+ */
+
+#ifndef DMIO_VOLUME_LOG_FILES_H
+#define DMIO_VOLUME_LOG_FILES_H
+
+#include "volume/legs.h"
+
+struct log_files;
+
+/*----------------------------------------------------------------------
+ * The start: by one thread, in this order
+ */
+
+/* Begin to open the copies that log= names.  The arguments must live as long as the result. */
+extern struct log_files *log_files_new (const struct params *params,
+                                        const struct volume_owner *owner, struct devices *devices,
+                                        struct claim *claim, struct legs *legs);
+/* After legs_open: wait until they are open, or without log= find and open the copies. */
+extern bool log_files_open (struct log_files *f, char **error);
+/* Set LIST to the open copies that this start has CREATED, or to the others; their strings belong
+ * to F.  Returns how many.
+ */
+extern unsigned int log_files_get (struct log_files *f, bool created, struct dm_log_copy *list);
+/* After the term was taken: close those on leg servers that have not taken it, and refuse those
+ * that must not be overwritten with a log.
+ */
+extern bool log_files_check (struct log_files *f, char **error);
+/* The names of all copies, for a message, to be freed with g_free. */
+extern char *log_files_names (struct log_files *f);
+/* The sectors of the smallest place that has a size of its own; UINT64_MAX if none has. */
+extern sector_t log_files_least_room (struct log_files *f);
+/* Check that the copies that exist have at least LEAST sectors, and create the others with SECTORS,
+ * durably.  With degraded=yes, one that log= names may be created later.
+ */
+extern bool log_files_create (struct log_files *f, sector_t least, sector_t sectors, char **error);
+/* The start is refused after all: remove those files again. */
+extern void log_files_remove_created (struct log_files *f);
+/* The log and its checksums, before the mirror is made. */
+extern void log_files_attach (struct log_files *f, struct dm_log *log, struct dm_sum *sums);
+/* For integrity=off: remove the files of the checksums. */
+extern void log_files_remove_sums (struct log_files *f);
+
+/* Close all copies, after the log was freed.  F may be NULL. */
+extern void log_files_free (struct log_files *f);
+
+/*----------------------------------------------------------------------
+ * By any thread; one waits for the other, and for I/O.  ID is that of a leg.  DIALOGUE is NULL if
+ * no user has asked.
+ */
+
+/* For open_copies of struct dm_mirror_options. */
+extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
+/* How many copies that log= names are not open; with RETRY, after another attempt to open them. */
+extern unsigned int log_files_unopened (struct log_files *f, bool retry);
+/* True if a copy is in a regular file, or will be: so it can have checksums as a sidecar. */
+extern bool log_files_any_file (struct log_files *f);
+
+/* Without log=: bring the sidecar of a leg into use, and create it if need be.  If that fails it is
+ * a remark, and no new file is left.
+ */
+extern void log_files_add_sidecar (struct log_files *f, const char *id, struct dialogue *dialogue);
+/* The leg is being removed: remove its sidecar, unless that is the only copy in use. */
+extern bool log_files_remove_sidecar (struct log_files *f, const char *id,
+                                      struct dialogue *dialogue, char **error);
+/* Do so for all that belong to no leg any more, as legs have moved. */
+extern void log_files_remove_orphans (struct log_files *f, struct dialogue *dialogue);
+/* A symbolic link in the name of the leg may lead to another file now: remove the sidecar of the
+ * old file, unless it is still in use.  True if there was one.
+ */
+extern bool log_files_remove_left (struct log_files *f, const char *id, struct dialogue *dialogue);
+
+/* The user removes the copy FROM (its number, place or SPEC), adds one at TO (a SPEC), or both:
+ * then it moves.  Durable if it returns true; else nothing has changed.
+ */
+extern bool log_files_change (struct log_files *f, const char *from, const char *to,
+                              struct dialogue *dialogue, char **error);
+
+#endif /* DMIO_VOLUME_LOG_FILES_H */

@@ -1,0 +1,66 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The one way to open a leg or a copy of the log, at the start and later.  It keeps track of which
+ * sectors a volume uses: one part of a device can be a leg, and others can hold copies of the log.
+ * Any thread can call these functions, one at a time for each struct device.
+ */
+
+#ifndef DMIO_VOLUME_OPEN_H
+#define DMIO_VOLUME_OPEN_H
+
+#include "volume/spec.h"
+
+/* All open devices of a volume. */
+struct devices;
+
+/* A leg or a copy of the log.  Its user sets the fields up to the empty line. */
+struct device {
+  struct spec *spec;
+  unsigned int direct; /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
+  bool is_sidecar;     /* a copy of the log that nobody has named */
+
+  struct bdev_opening *opening; /* from device_begin to device_end */
+  struct io_region region;      /* bdev NULL: it is not open */
+  bool behind_leg;              /* a leg has the first sector of the same device */
+};
+
+enum open_flags {
+  OPEN_AS_GIVEN = 1 << 0,  /* by the path as it was given: the process is still in that directory */
+  OPEN_READ_ONLY = 1 << 1, /* it need not be writable */
+};
+
+/* TIMEOUT: of NBD servers, in seconds.  devices_free closes those that were retired. */
+extern struct devices *devices_new (unsigned int timeout);
+extern void devices_free (struct devices *all);
+/* End the threads of all devices, so that the process can fork. */
+extern void devices_quiesce (struct devices *all);
+
+/* Open D in two steps, so that NBD servers can be connected to at the same time.  device_end checks
+ * that D is fit for its purpose, and takes its sectors, also if INSTEAD, which may be NULL, has
+ * them.  It returns 0, or a positive errno and a message.  A leg server has not heard a term yet.
+ */
+extern void device_begin (struct devices *all, struct device *d, enum open_flags flags);
+extern int device_end (struct devices *all, struct device *d, enum open_flags flags,
+                       const struct block_device *instead, char **error);
+
+/* Give back the sectors of D, if it is open.  device_retire leaves it open until devices_free. */
+extern void device_close (struct devices *all, struct device *d);
+extern void device_retire (struct devices *all, struct device *d);
+
+/* Take all sectors that the spec of D means now, as its device may have grown. */
+extern bool device_resize (struct devices *all, struct device *d, char **error);
+
+/* False if D, a copy of the log, is open and has fewer SECTORS. */
+extern bool device_has_room (const struct device *d, sector_t sectors, char **error);
+/* False if a disk image that is not raw begins where D does. */
+extern bool device_is_raw (const struct device *d, char **error);
+
+/* True if ERR, of device_end, says that the device may be there later; false if it is there but
+ * cannot be used, or somebody else has it open.
+ */
+extern bool device_may_return (const struct device *d, int err);
+
+#endif /* DMIO_VOLUME_OPEN_H */

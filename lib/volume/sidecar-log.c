@@ -1,0 +1,169 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Reads the log next to a region before the region is overwritten, or is used without a log. */
+
+#include <config.h>
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "volume/identity.h"
+#include "volume/sidecar.h"
+
+/* The path of the sidecar, if it and REGION are files; else NULL. */
+static char *
+existing_log (const struct spec *region)
+{
+  g_autofree char *path = sidecar_log_path (region);
+
+  if (path == NULL || sidecar_file_mode (region->absolute) == 0 || sidecar_file_mode (path) == 0)
+    return NULL;
+  return g_steal_pointer (&path);
+}
+
+bool
+sidecar_allows (const struct spec *region, struct dm_log *log, bool known, const char *command,
+                char **error)
+{
+  g_autofree char *path = existing_log (region), *whose = NULL;
+  const struct io_region file = sidecar_open_to_read (path, NULL);
+  enum dm_log_content content;
+
+  if (file.bdev == NULL)
+    return true;
+  content = dm_log_look_at (log, &file, &whose);
+  dm_bdev_close (file.bdev);
+  if (content == DM_LOG_OF_OTHER)
+    return spec_refuse (error, region,
+                        "%s is the log of %s, so this may be a leg of that; use 'dmioctl %s "
+                        "--overwrite' if what it holds may be lost",
+                        path, whose, command);
+  /* Of a known leg the mirror finds out more. */
+  return content != DM_LOG_SPLIT || known ||
+         spec_refuse (error, region,
+                      "%s has seen changes that this mirror has not (split brain); give up what "
+                      "the region has with 'dmioctl %s --overwrite', or start a server with it and "
+                      "that copy alone",
+                      path, command);
+}
+
+static bool
+knows (struct dm_log *log, const char *identity)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
+    if (g_strcmp0 (leg.identity, identity) == 0)
+      return true;
+  return false;
+}
+
+static bool
+sidecar_knows (const struct spec *region, const char *identity)
+{
+  g_autofree char *path = existing_log (region), *error = NULL;
+  const struct dm_log_copy copy = { .region = sidecar_open_to_read (path, NULL), .name = path };
+  struct dm_log *log = copy.region.bdev != NULL ? dm_log_load (1, &copy, &error) : NULL;
+  const bool known = log != NULL && knows (log, identity);
+
+  dm_log_free (log);
+  dm_bdev_close (copy.region.bdev);
+  return known;
+}
+
+bool
+sidecar_allows_return (const struct spec *region, struct dm_log *log, char **error)
+{
+  g_autofree char *identity = identity_of (region), *why = NULL;
+
+  return identity == NULL || knows (log, identity) ||
+         sidecar_allows (region, log, true, "add", &why) || !sidecar_knows (region, identity) ||
+         refuse (error, "%s", why);
+}
+
+void
+sidecar_discard (const struct spec *region, struct dm_log *log, const struct volume_owner *owner)
+{
+  const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED };
+  g_autofree char *path = existing_log (region), *whose = NULL;
+  struct io_region file = { .bdev = path != NULL ? dm_bdev_open (path, &options, NULL) : NULL };
+  enum dm_log_content content;
+
+  if (file.bdev == NULL)
+    return;
+  file.count = dm_bdev_sectors (file.bdev);
+  content = dm_log_look_at (log, &file, &whose);
+  if ((content == DM_LOG_OF_OTHER || content == DM_LOG_SPLIT) && unlink (path) == 0)
+    owner_message (owner, "region '%s': %s, the log of %s, is removed, as the user wishes",
+                   region->text, path, whose != NULL ? whose : "this mirror without it");
+  dm_bdev_close (file.bdev);
+}
+
+/*----------------------------------------------------------------------
+ * log=none
+ */
+
+/* Why, according to LOG, REGION must not be used without a log; or NULL.  ALONE: it is the only
+ * one, so there is none from which it could differ.
+ */
+static const char *
+objection (struct dm_log *log, const struct spec *region, bool alone)
+{
+  g_autofree char *id = spec_id (region), *identity = identity_of (region);
+  g_autofree char *sidecar = existing_log (region);
+  unsigned long all = 0, found = 0, stale = 0;
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++) {
+    all |= 1UL << i;
+    if (leg.state != DM_LOG_IN_SYNC)
+      stale |= 1UL << i;
+    if (spec_ids_meet (leg.id, id) || (identity != NULL && g_strcmp0 (leg.identity, identity) == 0))
+      found |= 1UL << i;
+  }
+  /* If it has been moved or copied with its sidecar, it may be any leg. */
+  if (found == 0 && sidecar != NULL)
+    found = all;
+  if (found & stale)
+    return (found & (found - 1)) == 0 ? "is out of sync" : "may be a leg that has missed writes";
+  return found != 0 && dm_log_is_dirty (log) && !alone ? "may differ from the others" : NULL;
+}
+
+bool
+sidecar_allows_no_log (struct spec *const *regions, unsigned int n,
+                       const struct volume_owner *owner, char **error)
+{
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  g_autofree char *not_loaded = NULL;
+  unsigned int num_copies = 0;
+  const char *why = NULL;
+  struct dm_log *log;
+
+  for (unsigned int i = 0; i < n; i++) {
+    g_autofree char *path = existing_log (regions[i]), *not_open = NULL;
+    const struct io_region file = sidecar_open_to_read (path, &not_open);
+
+    if (file.bdev != NULL)
+      copies[num_copies++] =
+        (struct dm_log_copy){ .region = file, .name = dm_bdev_name (file.bdev) };
+    else if (path != NULL)
+      refuse_also (owner, error, "log=none: the log beside region '%s' cannot be looked at: %s",
+                   regions[i]->text, not_open);
+  }
+  log = num_copies > 0 ? dm_log_load (num_copies, copies, &not_loaded) : NULL;
+  if (not_loaded != NULL)
+    refuse_also (owner, error, "log=none: %s", not_loaded);
+  for (unsigned int i = 0; log != NULL && i < n && why == NULL; i++)
+    if ((why = objection (log, regions[i], n == 1)) != NULL)
+      refuse_also (owner, error,
+                   "log=none: region '%s' %s, says the log in %s; leave out log=none, so that it "
+                   "is recovered, or move the copies of the log away if they are wrong",
+                   regions[i]->text, why, copies[0].name);
+  dm_log_free (log);
+  for (unsigned int i = 0; i < num_copies; i++)
+    dm_bdev_close (copies[i].region.bdev);
+  return *error == NULL;
+}
