@@ -332,7 +332,7 @@ bool
 assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_leg *legs,
                  char **error)
 {
-  g_autofree struct findings *f = g_new0 (struct findings, 1);
+  struct findings *f = &(struct findings){ 0 };
 
   for (unsigned int i = 0; i < num_legs; i++)
     if (!take_given (m, &legs[i], f, error))

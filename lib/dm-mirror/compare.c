@@ -136,13 +136,17 @@ compare_set_sums (struct dm_mirror *m, uint64_t ticket, const void *data, sector
  * Reading the legs
  */
 
-/* What LEG has at SECTOR.  For a leg behind the last that was read: room for rescued blocks. */
+/* The data that follows that of these legs.  Behind the last is room for rescued blocks. */
+static unsigned char *
+data_behind (const struct survey *s, unsigned long legs, sector_t sector)
+{
+  return s->data + BYTES (COUNT (legs) * s->count + sector - s->sector);
+}
+
 static unsigned char *
 data_of (const struct survey *s, unsigned int leg, sector_t sector)
 {
-  const unsigned int place = COUNT (leg < DM_IO_MAX_REGIONS ? s->legs & ~(~0UL << leg) : s->legs);
-
-  return s->data + BYTES (place * s->count + sector - s->sector);
+  return data_behind (s, s->legs & ((1UL << leg) - 1), sector);
 }
 
 static unsigned long
@@ -314,7 +318,7 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
 {
   struct dm_mirror *m = s->mirror;
   const unsigned long legs = members_written (m) & ~members_offline (m);
-  unsigned char *data = data_of (s, DM_IO_MAX_REGIONS, f->sector);
+  unsigned char *data = data_behind (s, s->legs, f->sector);
 
   FOR_EACH_LEG (i, legs)
     if (piece_together (m, f, i, legs & ~(1UL << i), data) && dm_sum_of (data, f->count) == sum) {

@@ -45,9 +45,11 @@ struct dm_mirror {
 /* In a set of legs, bit i is the leg in slot i. */
 #define FIRST(set) ((unsigned int)__builtin_ctzl (set))
 #define COUNT(set) ((unsigned int)__builtin_popcountl (set))
+/* NOLINTBEGIN(bugprone-macro-parentheses): I is declared here */
 #define FOR_EACH_LEG(i, set)                                                                       \
   for (unsigned long i##_left = (set), i = 0; i##_left != 0 && ((i) = FIRST (i##_left), 1);        \
        i##_left &= i##_left - 1)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* The legs of A that are not in B; or A, if there are none. */
 static inline unsigned long

@@ -207,13 +207,14 @@ read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
   if (all == count)
     return read_settled (m, data, sector, count, true, results);
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
-  g_autofree unsigned char *blocks = g_try_malloc (BYTES (all));
+  unsigned char *blocks = g_try_malloc (BYTES (all));
   if (blocks == NULL)
     g_warning ("no memory to read whole blocks, which could be verified");
-  if (blocks == NULL || !read_settled (m, blocks, first, all, true, results))
-    return false;
-  memcpy (data, blocks + BYTES (sector - first), BYTES (count));
-  return true;
+  const bool ok = blocks != NULL && read_settled (m, blocks, first, all, true, results);
+  if (ok)
+    memcpy (data, blocks + BYTES (sector - first), BYTES (count));
+  g_free (blocks);
+  return ok;
 }
 
 /* Asked after a read: a server that is cut off from the majority may have legs that the next one

@@ -38,10 +38,13 @@ reconcile_free (struct reconcile *r)
 static int
 copy_range (struct dm_mirror *m, enum copy_kind kind, sector_t sector, sector_t count)
 {
-  g_autofree void *buffer = g_try_malloc (BYTES (MIN (count, REPAIR_PIECE)));
-  const int r = buffer != NULL ? dm_log_keep_lease (m->log) : -ENOMEM;
+  void *buffer = g_try_malloc (BYTES (MIN (count, REPAIR_PIECE)));
+  int r = buffer != NULL ? dm_log_keep_lease (m->log) : -ENOMEM;
 
-  return r < 0 ? r : repair_copy (m, &(struct copy){ kind, .buffer = buffer }, sector, count);
+  if (r == 0)
+    r = repair_copy (m, &(struct copy){ kind, .buffer = buffer }, sector, count);
+  g_free (buffer);
+  return r;
 }
 
 /*----------------------------------------------------------------------

@@ -66,11 +66,13 @@ bool
 repair_finding (const struct survey *s, const struct finding *f, unsigned long legs)
 {
   struct dm_mirror *m = s->mirror;
-  g_autofree void *buffer = g_try_malloc (BYTES (f->count));
+  void *buffer = g_try_malloc (BYTES (f->count));
   unsigned long absent;
 
-  if (buffer == NULL || dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
+  if (buffer == NULL || dm_log_begin (m->log, f->sector, f->count, &absent) < 0) {
+    g_free (buffer);
     return false;
+  }
   leg_io_touch (m, members_in_sync (m) & ~legs & ~members_offline (m) & ~members_unflushed (m),
                 "after a crash it may be taken for an old copy");
   bool ok = leg_io_write_copy (m, legs, 1UL << f->source, 0, f->data, f->sector, f->count) == 0;
@@ -80,6 +82,7 @@ repair_finding (const struct survey *s, const struct finding *f, unsigned long l
   if (ok && s->purpose == SURVEY_TO_LEARN)
     survey_learn (s, f);
   dm_log_end (m->log, f->sector, f->count);
+  g_free (buffer);
   return ok;
 }
 

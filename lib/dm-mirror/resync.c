@@ -485,19 +485,17 @@ static void
 work (struct dm_mirror *m)
 {
   struct resync *r = m->resync;
-  g_autofree void *buffer = g_malloc (BYTES (REPAIR_PIECE));
-  g_autofree struct batch *batch = g_new0 (struct batch, 1);
+  struct batch batch = { m, .buffer = g_malloc (BYTES (REPAIR_PIECE)) };
   struct chunk_run run;
 
-  batch->mirror = m;
-  batch->buffer = buffer;
   while (r->in_pass && is_wanted (m, r->busy - 1) && (r->in_pass = find_run (m, &run))) {
     unlock (m);
-    copy_run (batch, &run);
+    copy_run (&batch, &run);
     lock (m);
   }
   unlock (m);
-  end_batch (batch);
+  end_batch (&batch);
+  g_free (batch.buffer);
   if (lock (m)->busy == 1 && !jobs_are_stopping (m)) {
     const bool stuck = r->stuck;
 
