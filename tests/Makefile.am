@@ -47,6 +47,7 @@ unit_tests = \
 	unit/test-mirror-damage \
 	unit/test-mirror-doubt \
 	unit/test-mirror-flush \
+	unit/test-mirror-hung-copy \
 	unit/test-mirror-kept \
 	unit/test-mirror-log \
 	unit/test-mirror-loss \
@@ -130,6 +131,7 @@ plugin_tests = \
 	clients/test-fio-verify.sh \
 	clients/test-hangup.sh \
 	plugin/test-health.sh \
+	plugin/test-hung-checkpoint.sh \
 	plugin/test-idle.sh \
 	plugin/test-install.sh \
 	plugin/test-integrity.sh \
@@ -437,6 +439,7 @@ fast_clock_tests = \
 	unit/test-mirror-clean \
 	unit/test-mirror-doubt \
 	unit/test-mirror-flush \
+	unit/test-mirror-hung-copy \
 	unit/test-mirror-kept \
 	unit/test-mirror-loss \
 	unit/test-mirror-outage \
