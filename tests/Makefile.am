@@ -202,7 +202,6 @@ plugin_tests = \
 	plugin/test-recovery-thin.sh \
 	plugin/test-repeats.sh \
 	plugin/test-requests.sh \
-	plugin/test-rooms.sh \
 	plugin/test-layers.sh \
 	plugin/test-same-storage.sh \
 	plugin/test-scrub.sh \
@@ -653,7 +652,6 @@ EXTRA_DIST = \
 	lib/listen.py \
 	other-release.sh \
 	lib/load.py \
-	plugin/rooms.py \
 	plugin/layers.py \
 	lib/remotes.sh \
 	lib/scrub.sh \

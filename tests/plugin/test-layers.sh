@@ -35,6 +35,8 @@ make_tree ()
   add lib/base/nbd-file.c 'int only_the_name_of_the_file_has_nbd;'
   add lib/volume/a-own.h 'void own (void);'
   add lib/volume/a.h '#include "volume/a-own.h"'
+  add lib/volume/a-private.h '#include "volume/a.h"'
+  add lib/volume/a.c '#include "volume/a-private.h"'
   add lib/volume/a.c 'void more (void); void a (void) { more (); }'
   add lib/volume/a-more.c 'void a (void), own (void); void more (void) { a (); own (); }'
   add lib/volume/a-own.c 'void b (void); void own (void) { b (); }'
@@ -57,6 +59,8 @@ refused ()
   done
 }
 
+check "$srcdir/.." "$builddir/.."
+
 for options in -O0 '-O2 -g -flto'; do
   read -r -a flags <<< "$options"
   make_tree
@@ -78,4 +82,5 @@ refused lib/base/low.h 'struct nbd_export {' 'of libnbd'
 refused lib/base/low.h '#include "volume/a.h"' 'from a layer above'
 refused lib/base/low.h '#include "base/none.h"' 'is not there'
 refused lib/volume/a-own.h '#include "volume/a.h"' 'a circle of includes'
+refused lib/volume/a.h '#include "volume/a-private.h"' 'a circle of includes'
 refused lib/new/new.h '' 'not one of the layers'
