@@ -164,7 +164,7 @@ members_copy_again (struct dm_mirror *m)
   }
 }
 
-void
+inline void
 members_note_changed (struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs & ~members_written (m))
@@ -172,11 +172,11 @@ members_note_changed (struct dm_mirror *m, unsigned long legs)
 }
 
 /*----------------------------------------------------------------------
- * Questions
+ * Questions.  Each write asks those that are marked inline.
  */
 
 #define GETTER(type, field)                                                                        \
-  type members_##field (const struct dm_mirror *m) { return LOAD (m->members->field); }
+  inline type members_##field (const struct dm_mirror *m) { return LOAD (m->members->field); }
 
 GETTER (unsigned long, all)
 GETTER (unsigned long, in_sync)
@@ -188,7 +188,7 @@ GETTER (unsigned int, losses)
 GETTER (unsigned int, differences)
 GETTER (bool, may_differ)
 
-unsigned long
+inline unsigned long
 members_readable (const struct dm_mirror *m, sector_t sector, sector_t count)
 {
   const unsigned long partial = LOAD (m->members->partial), in_sync = members_in_sync (m);
@@ -198,7 +198,7 @@ members_readable (const struct dm_mirror *m, sector_t sector, sector_t count)
   return in_sync | dm_log_in_sync_for (m->log, partial, sector, count);
 }
 
-unsigned long
+inline unsigned long
 members_written (const struct dm_mirror *m)
 {
   const unsigned long recovering = members_recovering (m);
@@ -206,7 +206,7 @@ members_written (const struct dm_mirror *m)
   return members_in_sync (m) | recovering;
 }
 
-bool
+inline bool
 members_have_quorum (const struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
   legs &= members_readable (m, sector, count);
@@ -214,7 +214,7 @@ members_have_quorum (const struct dm_mirror *m, unsigned long legs, sector_t sec
   return m->quorum == 1 ? legs != 0 : COUNT (legs) >= m->quorum;
 }
 
-unsigned long
+inline unsigned long
 members_offline (const struct dm_mirror *m)
 {
   unsigned long offline = 0;
@@ -259,13 +259,13 @@ members_successor (const struct members *ms, unsigned int leg)
   return -1;
 }
 
-const struct member *
+inline const struct member *
 members_leg (const struct dm_mirror *m, unsigned int leg)
 {
   return &m->members->legs[leg].member;
 }
 
-unsigned int
+inline unsigned int
 dm_mirror_num_legs (struct dm_mirror *m)
 {
   return LOAD (m->members->num_legs);
@@ -350,7 +350,7 @@ members_late_until (const struct leg *l)
 }
 
 /* in_sync is read only once, since a leg may join at any time. */
-bool
+inline bool
 members_must_await_doubt (const struct dm_mirror *m, sector_t sector, sector_t count)
 {
   if (members_in_doubt (m) == 0)
@@ -359,7 +359,7 @@ members_must_await_doubt (const struct dm_mirror *m, sector_t sector, sector_t c
   return (in_sync & ~members_in_doubt (m)) == 0 && dm_log_in_doubt (m->log, in_sync, sector, count);
 }
 
-void
+inline void
 members_await_doubt (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   if (!members_must_await_doubt (m, sector, count))

@@ -124,7 +124,9 @@ end_sums (struct dm_mirror *m, const struct write_sums *w, bool done)
 static void
 regain_quorum (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  if (!members_have_quorum (m, ~0UL, sector, count) && COUNT (members_in_sync (m)) >= m->quorum)
+  if (members_have_quorum (m, ~0UL, sector, count))
+    return;
+  if (COUNT (members_in_sync (m)) >= m->quorum)
     reconcile_rewrite (m);
   resync_await_quorum (m, sector, count);
 }

@@ -93,6 +93,14 @@ at_exit ()
   exit_commands=("$1" "${exit_commands[@]}")
 }
 
+# thaw_at_exit DIRECTORY: before servers are killed, which is not possible while they write to a
+# frozen file system.
+thaw_commands=()
+thaw_at_exit ()
+{
+  thaw_commands+=("fsfreeze -u $(printf %q "$1") 2> /dev/null")
+}
+
 # Leaks found at exit are no findings if nbdkit itself allocated the memory: it
 # does not close connections that end while it ends.  Nor is what such memory
 # points to: what filters and the plugin have for that connection.
@@ -120,6 +128,9 @@ finish ()
     echo "$0: servers were not stopped: ${servers[*]}" >&2
     status=1
   fi
+  for command in "${thaw_commands[@]}"; do
+    eval "$command"
+  done
   for pid in "${servers[@]}"; do
     kill -KILL "$pid"
     wait "$pid"

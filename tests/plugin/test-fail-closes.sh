@@ -239,8 +239,7 @@ mkdir hang
 # shellcheck disable=SC2016
 at_exit 'umount "$tmp/hang" 2> /dev/null'
 mount "$loop" hang
-# shellcheck disable=SC2016
-at_exit 'fsfreeze -u "$tmp/hang" 2> /dev/null'
+thaw_at_exit "$tmp/hang"
 rm -f ./*.dmlog
 make_regions 4M a.img hang/b.img
 start_mirror init=clean a.img hang/b.img

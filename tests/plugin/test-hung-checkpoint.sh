@@ -40,16 +40,6 @@ commit_hangs ()
   [ "$(progress a.img.dmlog)" != "$(progress hang/b.img.dmlog)" ]
 }
 
-# A server that writes to a frozen file system cannot be killed, and finish would wait for it.
-thaw_and_finish ()
-{
-  local status=$?
-  set +e
-  fsfreeze -u "$tmp/hang" 2> /dev/null
-  (exit "$status")
-  finish
-}
-
 truncate -s 64M hang.img
 mkfs.ext4 -q hang.img
 attach hang.img
@@ -59,7 +49,7 @@ at_exit 'umount "$tmp/hang" 2> /dev/null'
 mount "$loop" hang
 make_regions 4M a.img hang/b.img
 start_mirror init=clean a.img hang/b.img
-trap thaw_and_finish EXIT
+thaw_at_exit "$tmp/hang"
 
 wait_for freeze_before_checkpoint
 wait_for commit_hangs
