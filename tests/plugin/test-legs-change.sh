@@ -97,6 +97,18 @@ wait_in_sync
 #-----------------------------------------------------------------------
 # replace
 
+# After a start, the empty slot of the old leg is not taken for the leg that has its number.
+new 2M a.img b.img
+truncate -s 2M c.img
+dmioctl replace 0 "$PWD/c.img"
+wait_in_sync
+wait_for test ! -e a.img.dmlog
+stop_server
+start_mirror c.img b.img
+dmioctl fail b.img
+dmioctl add b.img
+wait_in_sync
+
 new 2M a.img b.img
 make_regions 4M c.img d.img
 dmioctl pause
