@@ -528,11 +528,14 @@ simulated = pthread_mutex_init pthread_mutex_destroy pthread_mutex_lock \
 	g_malloc g_malloc0 g_malloc_n g_malloc0_n g_try_malloc \
 	g_try_malloc0 g_try_malloc_n g_try_malloc0_n g_strdup g_free \
 	posix_memalign free
+simulated_files = access close fstat ftruncate lstat memfd_create open pread read realpath rename \
+	stat statx symlink truncate unlink g_file_read_link g_file_set_contents_full g_file_test
 sim_test_sim_SOURCES = \
 	sim/test-sim.c \
 	sim/sim.h \
 	sim/sim-bdev.c \
 	sim/sim-clients.c \
+	sim/sim-command.c \
 	sim/sim-device.c \
 	sim/sim-faults.c \
 	sim/sim-fiber.c \
@@ -541,6 +544,9 @@ sim_test_sim_SOURCES = \
 	sim/sim-inspect.h \
 	sim/sim-io.c \
 	sim/sim-memory.c \
+	sim/sim-names.c \
+	sim/sim-names.h \
+	sim/sim-open.c \
 	sim/sim-oracle.c \
 	sim/sim-people.c \
 	sim/sim-user.c \
@@ -549,10 +555,11 @@ sim_test_sim_SOURCES = \
 	sim/sim-record.c \
 	sim/sim-run.c \
 	sim/sim-run.h \
+	sim/sim-start.c \
 	sim/sim-sums.c \
 	sim/sim-sync.c
-sim_test_sim_LDADD = ../lib/libdmio-core.la $(GLIB_LIBS)
-sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated))
+sim_test_sim_LDADD = ../lib/libdmio-volume.la $(sim_test_takeover_LDADD)
+sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files))
 sim_test_takeover_SOURCES = \
 	sim/test-takeover.c \
 	sim/sim-fiber.c \
@@ -562,8 +569,8 @@ sim_test_takeover_SOURCES = \
 	sim/takeover.h \
 	sim/takeover-net.c \
 	sim/takeover-oracle.c
-sim_test_takeover_LDADD = $(sim_test_sim_LDADD)
-sim_test_takeover_LDFLAGS = $(sim_test_sim_LDFLAGS)
+sim_test_takeover_LDADD = ../lib/libdmio-core.la $(GLIB_LIBS)
+sim_test_takeover_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated))
 
 clients_client_model_SOURCES = clients/client-model.c lib/nbd-load.c lib/nbd-load.h
 clients_client_model_LDADD = $(LIBNBD_LIBS) -lpthread

@@ -17,13 +17,41 @@
 #define SECTOR DM_IO_SECTOR_SIZE
 
 int
-sim_connection_error (const struct sim_device *dev)
+sim_connection_error (const struct block_device *bdev)
 {
-  if (dev->dead || dev->bdev.released)
+  const struct sim_device *dev = sim_device_of (bdev);
+
+  if (dev->dead || bdev->released)
     return EIO;
-  if (dev->bdev.failed)
-    return dev->bdev.offline ? ENOTCONN : EIO;
-  return dev->bdev.offline ? ENOTCONN : 0;
+  if (dev->bdev.offline)
+    return ENOTCONN;
+  return bdev->failed ? EIO : 0;
+}
+
+sector_t
+dm_bdev_sectors (const struct block_device *bdev)
+{
+  return bdev->size / SECTOR;
+}
+
+const char *
+dm_bdev_name (const struct block_device *bdev)
+{
+  return bdev->name;
+}
+
+void
+bdev_grown (struct block_device *bdev)
+{
+  const struct sim_device *dev = sim_device_of (bdev);
+
+  if (!dev->remote)
+    bdev->size = sim_device_size (dev);
+}
+
+void
+bdev_quiesce (struct block_device *bdev)
+{
 }
 
 unsigned int
@@ -45,6 +73,12 @@ bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **er
 }
 
 bool
+bdev_is_denied (const char *path, int mode)
+{
+  return false;
+}
+
+bool
 bdev_is_locked_out (struct block_device *bdev)
 {
   return false;
@@ -53,7 +87,7 @@ bdev_is_locked_out (struct block_device *bdev)
 int
 bdev_release (struct block_device *bdev)
 {
-  struct sim_device *dev = (struct sim_device *) bdev;
+  struct sim_device *dev = sim_device_of (bdev);
 
   sim_yield ();
   sim_trace ("%s: closed", dev->name);
@@ -67,7 +101,7 @@ int
 bdev_reopen (struct block_device *bdev, char **error)
 {
   sim_yield ();
-  sim_trace ("%s: opened again", ((struct sim_device *) bdev)->name);
+  sim_trace ("%s: opened again", sim_device_of (bdev)->name);
   __atomic_store_n (&bdev->released, false, __ATOMIC_RELEASE);
   sim_yield ();
   return 0;
@@ -76,11 +110,10 @@ bdev_reopen (struct block_device *bdev, char **error)
 __thread bool bdev_examining;    /* simulated servers return with what they had */
 
 int
-bdev_revive (struct block_device *bdev)
+sim_revive (struct sim_device *dev)
 {
-  struct sim_device *dev = (struct sim_device *) bdev;
+  struct block_device *bdev = &dev->bdev;
 
-  sim_yield ();
   sim_devices_update ();
   if (bdev->released)
     return -EAGAIN;
@@ -101,27 +134,34 @@ bdev_revive (struct block_device *bdev)
   return 0;
 }
 
+int
+bdev_revive (struct block_device *bdev)
+{
+  sim_yield ();
+  return sim_revive (sim_device_of (bdev));
+}
+
 void
 bdev_glance (struct block_device *bdev, struct bdev_stamp *stamp)
 {
-  struct sim_device *dev = (struct sim_device *) bdev;
+  struct sim_device *dev = sim_device_of (bdev);
 
   *stamp = (struct bdev_stamp) {
-    .valid = !dev->remote && !bdev->released, .size = bdev->size, .mtime = dev->mtime,
+    .valid = !dev->remote && !bdev->released, .size = sim_device_size (dev), .mtime = dev->mtime,
   };
 }
 
 int
 bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 {
-  struct sim_device *dev = (struct sim_device *) bdev;
+  struct sim_device *dev = sim_device_of (bdev);
   uint32_t since = sim_tick;
 
   memset (stamp, 0, sizeof *stamp);
   sim_yield ();
   if (dev->remote)
     return 0;
-  if (sim_connection_error (dev) != 0 || dev->flush_failed)
+  if (sim_connection_error (bdev) != 0 || dev->flush_failed)
     return -EIO;
   sim_stabilize (dev, since);
   bdev_glance (bdev, stamp);
@@ -132,11 +172,12 @@ bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 int
 bdev_touch (struct block_device *bdev)
 {
-  struct sim_device *dev = (struct sim_device *) bdev;
+  struct sim_device *dev = sim_device_of (bdev);
 
   if (dev->remote)
     return 0;
   sim_yield ();
+  sim_note_change ();
   sim_device_touch (dev);
   return 0;
 }
@@ -144,7 +185,7 @@ bdev_touch (struct block_device *bdev)
 void
 bdev_flush_again (struct block_device *bdev)
 {
-  struct sim_device *dev = (struct sim_device *) bdev;
+  struct sim_device *dev = sim_device_of (bdev);
 
   dev->flush_failed = dev->is_unflushed = false;
   dev->renewals++;
@@ -153,19 +194,19 @@ bdev_flush_again (struct block_device *bdev)
 bool
 bdev_shows_changes (const struct block_device *bdev)
 {
-  return !((const struct sim_device *) bdev)->remote;
+  return !sim_device_of (bdev)->remote;
 }
 
 enum bdev_place
 bdev_place (struct block_device *bdev)
 {
-  return BDEV_IN_PLACE;
+  return sim_device_of (bdev)->exists ? BDEV_IN_PLACE : BDEV_DELETED;
 }
 
 bool
 bdev_touched (struct block_device *bdev, uint64_t date)
 {
-  const struct sim_device *dev = (struct sim_device *) bdev;
+  const struct sim_device *dev = sim_device_of (bdev);
 
   return !dev->remote && (bdev->released || dev->mtime > date);
 }
@@ -189,24 +230,24 @@ static uint32_t
 alike (struct sim_device *dev, uint32_t sector, uint32_t end,
        bool *hole)
 {
-  uint32_t i;
+  uint32_t i, unit = dev->kind == SIM_LEG ? 1 : SIM_BLOCK / SECTOR;
 
   *hole = is_hole (dev, sector);
-  for (i = sector + 1; i < end && is_hole (dev, i) == *hole; i++)
+  for (i = sector - sector % unit + unit; i < end && is_hole (dev, i) == *hole; i += unit)
     ;
-  return i - sector;
+  return MIN (i, end) - sector;
 }
 
 int
 bdev_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
               struct bdev_extent *extents, int max)
 {
-  struct sim_device *dev = (struct sim_device *) bdev;
+  struct sim_device *dev = sim_device_of (bdev);
   uint32_t sector = offset / SECTOR, end = (offset + length) / SECTOR, n;
   int i, r;
 
   sim_yield ();
-  r = sim_connection_error (dev);
+  r = sim_connection_error (bdev);
   if (r != 0)
     return -r;
   for (i = 0; i < max && sector < end; i++, sector += n) {

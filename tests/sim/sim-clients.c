@@ -76,7 +76,7 @@ sim_must_succeed (void)
   sim_record_read (&record, true, SIM_ALL_COPIES);
   for (i = 0; i < sim_num_devices; i++) {
     dev = sim_devices[i];
-    if (!dev->present || dev->faulty || dev->bdev.released)
+    if (!dev->present || !dev->held || dev->faulty || dev->bdev.released)
       continue;
     if (dev->kind == SIM_COPY)  /* one that may get old writes, or was closed, may not be in use */
       good_copies += dev->bdev.late == 0 &&
@@ -304,7 +304,7 @@ end_change (const struct change *c, bool ok, bool sure)
 static void
 do_write (unsigned char *buffer)
 {
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  struct volume_outcome outcome;
   struct change c = { .value = sim_oracle_new_value () };
   uint32_t i;
   bool ok;
@@ -316,8 +316,8 @@ do_write (unsigned char *buffer)
   sim_trace ("%s: write %u to %u+%u%s", sim_fiber_name (sim_self ()),
              c.value, c.sector, c.count, c.flags != 0 ? " FUA" : "");
   begin_change (&c);
-  ok = dm_mirror_write (mirror, DM_IO_WRITE, c.flags, buffer, c.sector,
-                        c.count, results);
+  ok = volume_io_write (volume, DM_IO_WRITE, c.flags, buffer, c.sector,
+                        c.count, &outcome);
   end_change (&c, ok, true);
   check_success (ok, "a write");
 }
@@ -339,7 +339,7 @@ do_zero (void)
 {
   enum dm_io_op op = sim_chance (&sim_plan, 50) ? DM_IO_DISCARD :
     DM_IO_WRITE_ZEROES;
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  struct volume_outcome outcome;
   struct change c = { .value = 0 };
   bool ok;
 
@@ -350,8 +350,8 @@ do_zero (void)
   sim_trace ("%s: op %d of %u+%u, flags %u", sim_fiber_name (sim_self ()),
              op, c.sector, c.count, c.flags);
   begin_change (&c);
-  ok = dm_mirror_write (mirror, op, c.flags, NULL, c.sector, c.count,
-                        results);
+  ok = volume_io_write (volume, op, c.flags, NULL, c.sector, c.count,
+                        &outcome);
   end_change (&c, ok, op != DM_IO_DISCARD || can_punch ());
   check_success (ok, "zeroing");
 }
@@ -390,13 +390,13 @@ hear (unsigned int client, const struct dm_io_result *results)
 static void
 do_flush (unsigned int client)
 {
-  struct dm_io_result results[DM_IO_MAX_REGIONS] = { { 0 } };
+  struct volume_outcome outcome = { 0 };
   uint64_t begun = sim_flush_begin ();
   bool too_few = plan.quorum > 1 && !sim_must_succeed (); /* a leg that joins meanwhile does not get it */
   bool ok;
 
   sim_trace ("%s: flush", sim_fiber_name (sim_self ()));
-  ok = dm_mirror_flush (mirror, &connections[client], results);
+  ok = volume_io_flush (volume, &connections[client], &outcome);
   sim_update_losses ();
   sim_trace ("%s: flush: %s", sim_fiber_name (sim_self ()),
              ok ? "done" : "failed");
@@ -406,7 +406,7 @@ do_flush (unsigned int client)
     sim_flush_failed (begun, 1U << client);
   check_success (ok || too_few || told[client] != sim_news, "a flush");
   if (!ok)
-    hear (client, results);
+    hear (client, outcome.results);
 }
 
 static void
@@ -520,7 +520,7 @@ check_data (uint64_t begun, const unsigned char *data, uint32_t sector,
 static void
 read_range (unsigned char *buffer, uint32_t sector, uint32_t count)
 {
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  struct volume_outcome outcome;
   uint64_t begun = sim_read_begin ();
   uint32_t i;
   bool ok;
@@ -531,7 +531,7 @@ read_range (unsigned char *buffer, uint32_t sector, uint32_t count)
     memset (buffer + i * SECTOR, 0xff, 8);
   if (inspect_mirror (mirror).partial != 0)
     sim_count (SIM_PARTIAL_READ);
-  ok = dm_mirror_read (mirror, buffer, sector, count, results);
+  ok = volume_io_read (volume, buffer, sector, count, &outcome);
   sim_update_losses ();
   sim_trace ("%s: read of %u+%u: %s", sim_fiber_name (sim_self ()), sector,
              count, ok ? "done" : "failed");
@@ -563,7 +563,7 @@ do_extents (void)
 
   pick_range (&sector, &count);
   begun = sim_read_begin ();
-  r = dm_mirror_extents (mirror, sector, count, extents, 8);
+  r = volume_io_extents (volume, sector, count, extents, 8);
   sim_update_losses ();
   for (i = 0; i < r; i++)
     for (n = extents[i].length / SECTOR; n > 0 && sector < plan.sectors; n--)

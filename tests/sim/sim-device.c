@@ -13,7 +13,6 @@
 #include <config.h>
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,10 +42,7 @@ sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
   dev->start = start;
   dev->present = true;
   dev->leg = -1;
-  snprintf (dev->name, sizeof dev->name, "%s%u",
-            kind == SIM_LEG ? "/leg" : kind == SIM_COPY ? "/log" : "/sum", number);
   dev->bdev.name = dev->name;
-  dev->bdev.size = (uint64_t) sectors * SECTOR;
   dev->bdev.block_size = SECTOR;
   dev->bdev.mem_align = 1;
   dev->bdev.can_punch = CAN_PUNCH;
@@ -66,11 +62,10 @@ sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
   return dev;
 }
 
-void
-sim_set_room (struct sim_device *dev, uint32_t room)
+uint64_t
+sim_device_size (const struct sim_device *dev)
 {
-  dev->room = room;
-  dev->bdev.size = (uint64_t) (dev->sectors - room) * SECTOR;
+  return (uint64_t) (dev->sectors - dev->room) * SECTOR;
 }
 
 static unsigned char *
@@ -157,6 +152,7 @@ sim_device_blank (struct sim_device *dev)
   }
   else
     free_blocks (dev);
+  dev->is_decoded = false;
   dev->changed = ~UINT64_C (0);
   memset (dev->flags, 0, dev->sectors);
   dev->num_dirty = dev->num_bad = 0;
@@ -333,6 +329,7 @@ write_back (struct sim_device *dev, uint32_t sector)
 static void
 forget (struct sim_device *dev, uint32_t sector)
 {
+  dev->is_decoded = false;
   if (dev->kind == SIM_LEG) {
     dev->cached[sector] = dev->stable[sector];
     if (dev->cached[sector] != 0)
@@ -349,6 +346,7 @@ forget (struct sim_device *dev, uint32_t sector)
 static void
 touch (struct sim_device *dev, uint32_t sector, uint64_t begun)
 {
+  dev->is_decoded = false;
   if (dev->lies != NULL)
     sim_lie_in_write (dev, sector);
   if (dev->flags[sector] & SIM_BAD) {
@@ -398,8 +396,22 @@ static void
 read_values (const struct sim_device *dev, uint32_t sector, uint32_t count,
              unsigned char *data)
 {
-  for (; count > 0; count--, sector++, data += SECTOR)
-    sim_encode (data, dev->cached[sector], sector - dev->start);
+  const sim_value *values = dev->cached + sector;
+  uint32_t i, n, word[2];
+
+  /* As sim_encode, which takes long to clear one sector at a time. */
+  for (i = 0; i < count; i += n + 1) {
+    for (n = 0; i + n < count && (values[i + n] == 0 || sim_with_sums); n++)
+      ;
+    if (n > 0)
+      memset (data + i * SECTOR, 0, n * SECTOR);
+  }
+  for (i = 0; i < count; i++)
+    if (values[i] != 0) {
+      word[0] = values[i];
+      word[1] = sector + i - dev->start;
+      memcpy (data + i * SECTOR, word, sizeof word);
+    }
 }
 
 static void
@@ -412,6 +424,8 @@ read_bytes (const struct sim_device *dev, uint32_t sector, uint32_t count,
   for (; count > 0; count -= n, sector += n, data += n * SECTOR) {
     n = MIN (count, PER_BLOCK - sector % PER_BLOCK);
     block = dev->cached_block[sector / PER_BLOCK];
+    while (block == NULL && n < count && dev->cached_block[(sector + n) / PER_BLOCK] == NULL)
+      n = MIN (count, n + PER_BLOCK);
     if (block == NULL)
       memset (data, 0, n * SECTOR);
     else

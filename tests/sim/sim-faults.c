@@ -143,6 +143,8 @@ strike (struct sim_device *dev, unsigned int kind)
   if (dev->spared)
     return;
   dev->faulty = true;
+  if (dev->kind == SIM_COPY)
+    sim_note_stray (dev);
   sim_count_in_recovery (SIM_FAULT_RECOVERY);
   sim_trace ("%s: fault %u", dev->name, kind);
   if (kind < 4)
@@ -167,8 +169,7 @@ strike (struct sim_device *dev, unsigned int kind)
 struct sim_device *
 sim_beside (const struct sim_device *dev)
 {
-  if (!plan.beside || dev->number >= plan.num_legs ||
-      dev->number >= plan.num_copies)
+  if (!plan.beside || dev->number >= SIM_MAX_LEGS)
     return NULL;
   return dev->kind != SIM_COPY ? copies[dev->number] : legs[dev->number];
 }
@@ -196,11 +197,23 @@ sim_hang (struct sim_device *dev)
   }
 }
 
+/* Seldom one that has no file yet. */
+static struct sim_device *
+pick_device (void)
+{
+  struct sim_device *dev;
+
+  do
+    dev = sim_devices[sim_below (&sim_plan, sim_num_devices)];
+  while (!dev->exists && sim_chance (&sim_plan, 80));
+  return dev;
+}
+
 /* A leg and the copy of the log on the same disk often fail together. */
 static void
 strike_one (void)
 {
-  struct sim_device *dev = sim_devices[sim_below (&sim_plan, sim_num_devices)];
+  struct sim_device *dev = pick_device ();
   struct sim_device *other = sim_beside (dev);
   unsigned int kind = sim_below (&sim_plan, 10);
 

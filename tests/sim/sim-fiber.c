@@ -76,6 +76,7 @@ struct sim_fiber {
 struct sim_rng sim_schedule;
 struct sim_style sim_style;
 uint64_t sim_now, sim_steps;
+bool (*sim_may_cut) (void);
 
 static struct sim_fiber fibers[MAX_FIBERS];
 static unsigned int num_fibers; /* in use: the first so many */
@@ -304,6 +305,12 @@ maybe_jump (void)
     sim_now = next_timeout;
 }
 
+void
+sim_cut_after (uint64_t steps)
+{
+  cut_step = sim_steps + steps;
+}
+
 static void
 cut_here (void)
 {
@@ -319,7 +326,7 @@ choose (void)
   uint64_t io_at;
 
   for (;;) {
-    if (++sim_steps == cut_step)
+    if (++sim_steps >= cut_step && (sim_may_cut == NULL || sim_may_cut ()))
       cut_here ();
     if (sim_steps > MAX_STEPS)
       sim_fail ("the history does not end");

@@ -36,6 +36,7 @@ struct request {
 
 struct op {
   struct request *request;
+  const struct block_device *handle;
   struct sim_device *dev;
   enum dm_io_op op;
   unsigned int flags;
@@ -151,6 +152,17 @@ sim_is_busy (const struct sim_device *leg)
   return false;
 }
 
+bool
+sim_io_uses (const struct block_device *bdev)
+{
+  unsigned int i;
+
+  for (i = 0; i < num_ops; i++)
+    if (ops[i].handle == bdev)
+      return true;
+  return false;
+}
+
 static void
 start_flush (struct op *op)
 {
@@ -165,7 +177,7 @@ start (struct op *op)
 {
   op->started = true;
   op->limit = op->count;
-  op->error = sim_connection_error (op->dev);
+  op->error = sim_connection_error (op->handle);
   if (op->error != 0)
     op->limit = 0;
   else if (op->op == DM_IO_FLUSH)
@@ -553,12 +565,13 @@ coprime (uint32_t n)
 static void
 check_region (const struct dm_io_request *req, const struct io_region *where)
 {
-  struct sim_device *dev = (struct sim_device *) where->bdev;
+  struct sim_device *dev = sim_device_of (where->bdev);
   unsigned int block = where->bdev->block_size / SECTOR;
 
   if (req->op == DM_IO_FLUSH || where->count == 0)
     return;
-  if (where->sector + where->count > dev->sectors ||
+  if (where->sector + where->count > dm_bdev_sectors (where->bdev) ||
+      (where->bdev->read_only && req->op != DM_IO_READ) ||
       where->sector % block != 0 || where->count % block != 0)
     sim_fail ("bad region: %s %u+%u", dev->name, (unsigned) where->sector,
               (unsigned) where->count);
@@ -581,7 +594,7 @@ add_op (struct request *request, const struct dm_io_request *req,
   num_ops++;
   *op = (struct op) {
     .request = request,
-    .dev = (struct sim_device *) where->bdev,
+    .handle = where->bdev, .dev = sim_device_of (where->bdev),
     .op = req->op, .flags = req->flags, .index = index,
     .sector = req->op == DM_IO_FLUSH ? 0 : where->sector,
     .count = req->op == DM_IO_FLUSH ? 0 : where->count,
@@ -636,7 +649,7 @@ trace_request (const struct dm_io_request *req, unsigned int n,
     sim_trace ("%s: %s: op %d flags %x of %u+%u begins",
                sim_fiber_name (sim_self ()), where[i].bdev->name, req->op,
                req->flags, (unsigned) where[i].sector -
-               ((struct sim_device *) where[i].bdev)->start,
+               sim_device_of (where[i].bdev)->start,
                (unsigned) where[i].count);
 }
 
@@ -653,6 +666,8 @@ dm_io (const struct dm_io_request *req, unsigned int n,
     .fn = req->fn, .context = req->context,
   };
   check_request (req, n);
+  if (changes (req->op))
+    sim_note_change ();
   if (sim_verbose)
     trace_request (req, n, where);
   if (req->results != NULL)

@@ -19,6 +19,7 @@
 
 #include "base/clock.h"
 #include "dm-log/log-private.h"
+#include "sim-names.h"
 #include "sim-plan.h"
 
 /*----------------------------------------------------------------------
@@ -175,22 +176,10 @@ any_needs_others (void)
   unsigned int i, j;
 
   for (i = 0; i < SIM_MAX_LEGS; i++)
-    for (j = 0; j < plan.num_copies; j++)
+    for (j = 0; j < SIM_MAX_COPIES; j++)
       if (needs_others (legs[i], 1UL << j))
         return true;
   return false;
-}
-
-static unsigned long
-copies_present (void)
-{
-  unsigned long set = 0;
-  unsigned int i;
-
-  for (i = 0; i < plan.num_copies; i++)
-    if (copies[i]->present)
-      set |= 1UL << i;
-  return set;
 }
 
 /* Would the library notice that this leg was edited? */
@@ -248,6 +237,8 @@ sim_edit_unserved (bool in_order)
   if (!in_order || record.dirty)
     sim_now += LEASE;
   edit (dev, SIM_EDIT_UNSERVED);
+  if (sim_chance (&sim_plan, 30))
+    sim_names_renew (dev);
 }
 
 /*----------------------------------------------------------------------
@@ -275,7 +266,7 @@ sim_save_some (void)
   if (sim_chance (&sim_plan, 70))
     return;
   for (i = 0; i < sim_num_devices; i++)
-    if (!sim_devices[i]->saved &&
+    if (!sim_devices[i]->saved && sim_devices[i]->exists &&
         (sim_devices[i]->kind != SIM_COPY || sim_devices[i]->num_dirty == 0))
       sim_save (sim_devices[i]);
 }
@@ -286,8 +277,8 @@ copies_are_stable (void)
 {
   unsigned int i, n = 0;
 
-  for (i = 0; i < plan.num_copies; i++)
-    n += copies[i]->num_dirty;
+  for (i = 0; i < SIM_MAX_COPIES; i++)
+    n += copies[i] != NULL && copies[i]->exists ? copies[i]->num_dirty : 0;
   return n == 0;
 }
 
@@ -304,13 +295,17 @@ can_do_without (const struct sim_device *copy)
 static void
 blank_copy (struct sim_device *dev)
 {
-  if (!can_do_without (dev) || any_needs_others ())
+  if (!dev->exists || !can_do_without (dev) || any_needs_others ())
     return;
   phase.blank = true;
   sim_trace ("%s is blank", dev->name);
   sim_count (SIM_BLANK_COPY);
   sim_device_blank (dev);
   sim_late_forget (dev);        /* the blank one is another file */
+  if (!dev->remote && sim_chance (&sim_plan, 50)) {
+    sim_count (SIM_COPY_DELETED);
+    sim_names_delete (dev);
+  }
 }
 
 /* Will the next start see another copy that is up to date?  Else nothing shows that this copy
@@ -320,19 +315,15 @@ static bool
 another_is_seen (const struct sim_device *copy)
 {
   struct sim_record record;
-  unsigned int i;
 
   sim_record_read (&record, false, SIM_ALL_COPIES);
-  for (i = 0; i < plan.num_copies; i++)
-    if (copies[i] != copy && copies[i]->present && record.current & 1UL << i)
-      return true;
-  return false;
+  return (record.current & phase.findable & ~(1UL << copy->number)) != 0;
 }
 
 static bool
 set_copy_back (struct sim_device *dev)
 {
-  if (!dev->saved || !can_do_without (dev) || dev->bdev.late > 0 ||
+  if (!dev->saved || !dev->exists || !can_do_without (dev) || dev->bdev.late > 0 ||
       any_needs_others ())
     return false;
   if (!sim_record_set_back (dev)) {
@@ -432,7 +423,7 @@ void
 sim_replace_some (void)
 {
   struct sim_device *leg = legs[sim_below (&sim_plan, plan.num_legs)];
-  struct sim_device *copy = copies[sim_below (&sim_plan, plan.num_copies)];
+  struct sim_device *copy = sim_pick_copy (&sim_plan);
 
   if (phase.growing)
     return;
@@ -454,7 +445,11 @@ sim_replace_some (void)
     break;
   case 9: case 10:
     put_other_disk (leg);
+    break;
+  default:
+    return;
   }
+  sim_find_copies ();
 }
 
 /* Another disk is in the place of this leg.  The user starts with that, or without the leg. */
@@ -464,12 +459,13 @@ show_other_disk (struct sim_device *dev)
   struct sim_record record;
   unsigned int i, others = 0;
 
-  sim_record_read (&record, false, copies_present ());
+  sim_record_read (&record, false, phase.findable);
   for (i = 0; i < SIM_MAX_LEGS; i++)
     others += legs[i] != NULL && legs[i] != dev && legs[i]->present &&
       !legs[i]->edited && sim_in_sync (&record, legs[i]);
   dev->present = others > 0 && !phase.trouble && !phase.last &&
     sim_chance (&sim_plan, 30);
+  dev->omitted = dev->omitted && !dev->present;
   phase.degraded = !dev->present;
 }
 
@@ -481,9 +477,13 @@ show_behind (void)
   for (i = 0; i < SIM_MAX_LEGS; i++)
     if (legs[i] != NULL) {
       legs[i]->present = true;
+      legs[i]->omitted = false;
+      if (sim_beside (legs[i]) != NULL)
+        sim_beside (legs[i])->present = true;
       phase.trouble = phase.trouble || sim_is_faulty (legs[i]);
     }
   phase.degraded = false;
+  sim_find_copies ();
 }
 
 void
@@ -494,7 +494,7 @@ sim_show_replaced (void)
   if (phase.last && phase.blank)
     phase.degraded = true;
   for (i = 0; i < SIM_MAX_LEGS; i++)
-    if (!needs_others (legs[i], copies_present ()))
+    if (!needs_others (legs[i], phase.findable))
       continue;
     else if (legs[i]->behind)
       show_behind ();
@@ -508,8 +508,8 @@ sim_beside_old_copies (void)
   unsigned long set = 0;
   unsigned int i;
 
-  for (i = 0; i < plan.num_copies; i++)
-    if (copies[i]->set_back && sim_beside (copies[i]) != NULL &&
+  for (i = 0; i < SIM_MAX_COPIES; i++)
+    if (copies[i] != NULL && copies[i]->set_back && sim_beside (copies[i]) != NULL &&
         sim_beside (copies[i])->leg >= 0)
       set |= 1UL << sim_beside (copies[i])->number;
   return set;
@@ -522,7 +522,7 @@ sim_other_disks (void)
   unsigned int i;
 
   for (i = 0; i < SIM_MAX_LEGS; i++)
-    if (needs_others (legs[i], copies_present ()) && !legs[i]->behind)
+    if (needs_others (legs[i], phase.findable) && !legs[i]->behind)
       set |= 1UL << i;
   return set;
 }

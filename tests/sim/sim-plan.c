@@ -12,6 +12,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "sim-names.h"
 #include "sim-plan.h"
 
 struct sim_rng sim_plan;
@@ -52,7 +53,7 @@ plan_volume (void)
   };
 
   plan.num_legs = num_legs[sim_below (&sim_plan, sizeof num_legs)];
-  plan.num_copies = sim_pick (1, SIM_MAX_COPIES);
+  plan.num_copies = sim_pick (1, 3);
   plan.quorum = sim_chance (&sim_plan, 15) ?
     MIN (sim_pick (2, 3), plan.num_legs) : 1;
   plan.beside = sim_chance (&sim_plan, 40);
@@ -91,15 +92,56 @@ plan_course (void)
   sim_style.slow = sim_chance (&sim_plan, 15) ? 20 : 0;
 }
 
+/* Unless it EXISTS, the volume creates its file. */
+static struct sim_device *
+make_copy (unsigned int i, bool beside, bool remote, bool exists)
+{
+  copies[i] = sim_device_new (SIM_COPY, i, dm_log_new_copy_sectors (plan.sectors, plan.chunk), 0);
+  copies[i]->remote = remote;
+  if (remote)
+    copies[i]->bdev.late = 5 * NSEC_PER_SEC;
+  sim_names_add (copies[i], beside, exists);
+  if (!remote)
+    sim_make_sums (copies[i], beside);
+  return copies[i];
+}
+
+struct sim_device *
+sim_make_place (unsigned int i)
+{
+  return make_copy (i, false, false, false);
+}
+
+struct sim_device *
+sim_pick_copy (struct sim_rng *rng)
+{
+  struct sim_device *dev;
+
+  while ((dev = copies[sim_below (rng, SIM_MAX_COPIES)]) == NULL)
+    ;
+  return dev;
+}
+
+struct sim_device *
+sim_make_leg (unsigned int i, uint32_t start, bool remote)
+{
+  legs[i] = sim_device_new (SIM_LEG, i, plan.larger + start, start);
+  legs[i]->room = plan.larger - plan.sectors;
+  legs[i]->remote = remote;
+  sim_names_add (legs[i], false, true);
+  if (plan.beside && !remote)
+    make_copy (i, true, false, false);
+  return legs[i];
+}
+
+/* The default layout needs a leg that is a file. */
 static void
 make_leg (unsigned int i)
 {
   static const unsigned char write_back[] = { 0, 10, 90 };
   uint32_t start = sim_chance (&sim_plan, 30) ? 8 : 0;
 
-  legs[i] = sim_device_new (SIM_LEG, i, plan.larger + start, start);
-  sim_set_room (legs[i], plan.larger - plan.sectors);
-  legs[i]->remote = sim_chance (&sim_plan, 40);
+  sim_make_leg (i, start, sim_chance (&sim_plan, 40) && (i > 0 || !plan.beside));
   if (legs[i]->remote && sim_chance (&sim_plan, 70))
     legs[i]->bdev.late = 5 * NSEC_PER_SEC;
   legs[i]->write_back = write_back[sim_below (&sim_plan, 3)];
@@ -117,19 +159,17 @@ preset (struct sim_device *leg, uint32_t sector, sim_value value)
   leg->cached[leg->start + sector] = value;
 }
 
-/* Most copies have the smaller size of old ones, which have no room for where the others are: reading that takes
- * a sixth of the time.
+/* Checksums need a copy that is a file.  Most places that the user has made have the smaller size of old copies, which
+ * have no room for where the others are: reading that takes a sixth of the time.
  */
 static void
-make_copy (unsigned int i)
+make_named_copy (unsigned int i)
 {
-  sector_t sectors = sim_chance (&sim_plan, 80) ?
-    dm_log_copy_sectors (plan.sectors, plan.chunk) :
-    dm_log_new_copy_sectors (plan.sectors, plan.chunk);
+  bool remote = sim_chance (&sim_plan, 25) && (i > 0 || !sim_with_sums);
+  struct sim_device *dev = make_copy (i, false, remote, remote || sim_chance (&sim_plan, 70));
 
-  copies[i] = sim_device_new (SIM_COPY, i, sectors, 0);
-  if (!plan.beside && sim_chance (&sim_plan, 25))
-    copies[i]->bdev.late = 5 * NSEC_PER_SEC;
+  if (dev->exists && sim_chance (&sim_plan, 90))
+    dev->room = dev->sectors - dm_log_copy_sectors (plan.sectors, plan.chunk);
 }
 
 static void
@@ -142,8 +182,8 @@ make_devices (void)
 
   for (i = 0; i < plan.num_legs; i++)
     make_leg (i);
-  for (i = 0; i < plan.num_copies; i++)
-    make_copy (i);
+  for (i = 0; !plan.beside && i < plan.num_copies; i++)
+    make_named_copy (i);
   sim_oracle_init (plan.larger);
   if (zero && !plan.init_sync)
     return;

@@ -12,14 +12,16 @@
 
 #include "sim-inspect.h"
 #include "sim.h"
+#include "volume/volume.h"
 
 struct plan {
-  unsigned int num_legs, num_copies, quorum;
+  unsigned int num_legs, quorum;
+  unsigned int num_copies;      /* that log= names at first */
   uint32_t chunk, chunks, sectors; /* chunk and volume: sectors */
   uint32_t larger;              /* the volume, after it has grown */
   uint32_t block;               /* requests are multiples of so many sectors */
   bool init_sync;
-  bool beside;                  /* copies are beside legs, and fail with them */
+  bool beside;                  /* no log=: copies are beside legs, and fail with them */
   bool clock_jumps;
   uint64_t resync_rate;
   unsigned int phases, clients, requests, faults;
@@ -33,7 +35,16 @@ struct phase {
   bool last, started, ended;
   bool degraded;
   bool trouble;                 /* a device is faulty at the start */
-  unsigned long copies;         /* that can be seen */
+  unsigned long legs;           /* that the user knows of at the start */
+  unsigned long findable;       /* copies to which the command line leads */
+  unsigned long copies;         /* of these, those that can be read */
+  bool with_log_params;         /* the command line has log= */
+  bool may_stray;               /* see sim_note_stray */
+  bool assembling;              /* the start is under way */
+  bool written;                 /* it has changed a device */
+  uint64_t first_write;         /* the step in which it did */
+  uint64_t cut_later;           /* steps from there to the cut; 0: there is none */
+  uint64_t killed_at;           /* sim_now, when the last crash or power cut was */
   bool stale;                   /* none of these is up to date */
   bool stale_unseen;            /* ... and one was set back, so nothing shows that */
   bool over;                    /* the history ends here */
@@ -46,10 +57,18 @@ struct phase {
 extern struct plan plan;
 extern struct phase phase;
 extern struct sim_device *legs[SIM_MAX_LEGS], *copies[SIM_MAX_COPIES];
+/* Both are NULL unless the volume is assembled. */
+extern struct volume *volume;
 extern struct dm_mirror *mirror;
 
 /* Choose the volume and what is going to happen, and make the devices. */
 extern void sim_make_plan (void);
+/* Make legs[I], with SECTORS before the region; in the default layout, also the place beside it. */
+extern struct sim_device *sim_make_leg (unsigned int i, uint32_t start, bool remote);
+/* Make a place for copies[I], which is beside no leg and has no file yet. */
+extern struct sim_device *sim_make_place (unsigned int i);
+/* One of those that have a place. */
+extern struct sim_device *sim_pick_copy (struct sim_rng *rng);
 /* From LOW to HIGH, by the plan. */
 extern uint32_t sim_pick (uint32_t low, uint32_t high);
 /* Between two requests. */
@@ -68,17 +87,32 @@ extern struct sim_device *sim_beside (const struct sim_device *dev);
  */
 extern void sim_hang (struct sim_device *dev);
 
-/* What the library is told of a device. */
-extern struct io_region sim_region_of (struct sim_device *dev);
+/* sim-command.c.  Set phase.legs and phase.findable, by what is present and is not omitted. */
+extern void sim_find_copies (void);
+/* From now on the copies in use may be ones to which nothing beside a leg leads: DEV is a copy that fails, or a leg that
+ * may leave.  The volume keeps no list of places outside of the log, so the user has to say log= then.
+ */
+extern void sim_note_stray (const struct sim_device *dev);
+/* Does log= name one that is not present? */
+extern bool sim_names_absent_copy (void);
+/* Give a volume the command line of this phase.  NULL with a message in *ERROR if it is refused. */
+extern struct volume *sim_assemble (char **error);
+
+/* sim-start.c.  Start the volume, and judge that.  True if it runs; else it may have to be freed all the same. */
+extern bool sim_start (void);
+extern void sim_set_volume (struct volume *v);
+/* The copies that have a file or an export, a set. */
+extern unsigned long sim_existing_copies (void);
+/* The log in these copies, only to look at it; or NULL, with a message in *ERROR unless they are blank. */
+extern struct dm_log *sim_read_log (unsigned long set, char **error);
 
 /* sim-user.c.  A fiber: the user changes legs and copies of the log. */
 extern void *sim_user (void *unused);
-extern bool sim_is_adding;
+/* A command of dmioctl, with fields of struct volume_change.  False if it is refused. */
+#define SIM_COMMAND(command, name, ...) sim_command (command, name, (struct volume_change) { .from = NULL, __VA_ARGS__ })
+extern bool sim_command (volume_command *command, const char *name, struct volume_change change);
 /* REPLACED: the leg whose place it takes, or NULL. */
-extern void sim_add_leg (struct sim_device *dev, const struct sim_device *replaced);
-
-/* The volume grows, as all legs have become larger. */
-extern void sim_grow (void);
+extern void sim_add_leg (struct sim_device *dev, struct sim_device *replaced);
 
 /* sim-people.c.  Others write to legs while no server runs; IN_ORDER: the last one ended properly. */
 extern void sim_edit_unserved (bool in_order);
@@ -109,9 +143,14 @@ extern unsigned long sim_as_known (const struct sim_record *seen);
 extern void sim_plan_sums (uint64_t seed);
 /* Before a start, others damage or replace a copy of the checksums. */
 extern void sim_damage_sums (void);
-/* Set what the mirror with this log needs for them; and free that. */
-extern void sim_open_sums (struct dm_log *log, struct dm_mirror_options *options);
-extern void sim_close_sums (void);
+/* Make the place for those beside a new copy of the log. */
+extern void sim_make_sums (const struct sim_device *copy, bool beside);
+/* The value of integrity=, or NULL.  POSSIBLE: a copy of the log is a file. */
+extern const char *sim_integrity_param (bool possible);
+/* The volume has been assembled, or is gone. */
+extern void sim_follow_sums (void);
+/* Fail if it is a false alarm. */
+extern void sim_judge_notice (const struct notice *notice);
 /* A fiber: legs begin to lie, or the user scrubs and turns checksums off and on. */
 extern void *sim_sums_fiber (void *unused);
 /* In the end, when all legs are in sync: a scrub has to find all lies. */

@@ -24,7 +24,7 @@ struct decoded {
   bool valid;
   struct log_super super;
   int slot[SIM_MAX_LEGS];       /* of each device, or -1: it is no leg */
-  bool dirty_valid, out_of_sync_valid[SIM_MAX_SLOTS];
+  bool any_dirty, dirty_valid, out_of_sync_valid[SIM_MAX_SLOTS];
   uint64_t dirty[LOG_BLOCK_WORDS];
   uint64_t out_of_sync[SIM_MAX_SLOTS][LOG_BLOCK_WORDS];
 };
@@ -62,7 +62,7 @@ block_of (const struct sim_device *dev, unsigned int block, bool stable)
   const void *p = stable ? dev->stable_block[block] :
     dev->cached_block[block];
 
-  return p != NULL ? p : zeroes;
+  return p != NULL && dev->exists ? p : zeroes;
 }
 
 /* The newer of the two superblocks. */
@@ -95,7 +95,7 @@ decode_device (const void *block, const struct log_super *super, unsigned int sl
                        checksum ()))
     return -1;
   for (i = 0; i < SIM_MAX_LEGS; i++)
-    if (legs[i] != NULL && strcmp (legs[i]->name, names.id) == 0)
+    if (legs[i] != NULL && strcmp (legs[i]->spec, names.id) == 0)
       found = i;
   log_names_clear (&names);
   return found;
@@ -171,6 +171,8 @@ decode_maps (struct decoded *d, const struct sim_device *dev)
   decode_map (d, dev, LOG_DIRTY_AT,
               (struct log_place) { LOG_DIRTY, 0, 0 }, d->dirty,
               &d->dirty_valid);
+  if (dev->changed & UINT64_C (1) << LOG_DIRTY_AT)
+    d->any_dirty = !d->dirty_valid || !memory_is_zero (d->dirty, sizeof d->dirty);
   for (i = 0; i < d->super.num_legs; i++)
     decode_map (d, dev, log_leg_at (&g, i) + 1,
                 (struct log_place) { LOG_OUT_OF_SYNC, i, 0 }, d->out_of_sync[i],
@@ -228,6 +230,7 @@ summarize (struct sim_record *record, const struct decoded *d)
       continue;
     leg = &d->super.legs[d->slot[i]];
     record->legs |= 1UL << i;
+    record->slot[i] = d->slot[i];
     if (leg->state == DM_LOG_IN_SYNC)
       record->in_sync |= 1UL << i;
     if (leg->stamp.valid)
@@ -273,12 +276,15 @@ set_stamps_back (struct sim_record *record, const struct decoded *d)
 
 /* What is read now, of one copy. */
 static const struct decoded *
-decode_cached (const struct sim_device *dev)
+decode_cached (struct sim_device *dev)
 {
   static struct decoded all[SIM_MAX_COPIES];
   struct decoded *d = &all[dev->number];
 
-  d->valid = decode_super (&d->super, dev, false);
+  if (dev->is_decoded)
+    return d;
+  dev->is_decoded = true;
+  d->valid = dev->exists && decode_super (&d->super, dev, false);
   if (d->valid)
     find_slots (d, dev, false);
   return d;
@@ -323,13 +329,6 @@ sim_record_set_back (struct sim_device *dev)
   return true;
 }
 
-static bool
-any_dirty (const struct decoded *d)
-{
-  return !d->dirty_valid ||
-    log_next_bit (d->dirty, 0, LOG_BLOCK_BITS) < LOG_BLOCK_BITS;
-}
-
 void
 sim_record_read (struct sim_record *record, bool stable, unsigned long seen)
 {
@@ -352,6 +351,7 @@ sim_record_read (struct sim_record *record, bool stable, unsigned long seen)
     return;
   summarize (record, newest);
   record->volume = newest->super.volume;
+  record->damaged = newest->super.damage.n > 0;
   for (i = 0; i < sim_num_devices; i++) {
     dev = sim_devices[i];
     if (dev->kind != SIM_COPY || d[dev->number] == NULL)
@@ -361,10 +361,47 @@ sim_record_read (struct sim_record *record, bool stable, unsigned long seen)
     if (is_current (dev, d[dev->number], newest)) {
       record->current |= 1UL << dev->number;
       set_stamps_back (record, d[dev->number]);
-      record->dirty = record->dirty || (stable && any_dirty (d[dev->number]));
+      record->dirty = record->dirty || (stable && d[dev->number]->any_dirty);
     }
   }
   record->missing = !stable && (newest->super.copies & ~labels) != 0;
+}
+
+/* Does the copy with this superblock say that DEV is in use, and where it is? */
+static bool
+leads_to (const struct sim_device *from, const struct log_super *super, const struct sim_device *dev)
+{
+  uint64_t label = super->copies & label_of (dev, super);
+  g_autofree char *place = NULL;
+  struct log_geometry g;
+
+  log_geometry_init (&g, super->volume, super->chunk, super->map_blocks);
+  if (label != 0)
+    place = log_decode_where (block_of (from, log_where_at (&g, __builtin_ctzll (label)), false), super->uuid,
+                              __builtin_ctzll (label), checksum ());
+  return g_strcmp0 (place, dev->spec) == 0;
+}
+
+unsigned long
+sim_record_elsewhere (unsigned long seen)
+{
+  const struct decoded *d, *newest = NULL;
+  unsigned long found = 0;
+  unsigned int i, j;
+
+  for (i = 0; i < SIM_MAX_COPIES; i++)
+    if (seen & 1UL << i && (d = decode_cached (copies[i]))->valid &&
+        (newest == NULL || newer (&d->super, &newest->super)))
+      newest = d;
+  for (i = 0; newest != NULL && i < SIM_MAX_COPIES; i++)
+    if (copies[i] != NULL && !(seen & 1UL << i) && (i >= SIM_MAX_LEGS || newest->slot[i] < 0))
+      found |= 1UL << i;
+  for (i = 0; i < SIM_MAX_COPIES; i++)
+    for (j = 0; found & 1UL << i && j < SIM_MAX_COPIES; j++)
+      if (seen & 1UL << j && (d = decode_cached (copies[j]))->valid && !newer (&newest->super, &d->super) &&
+          !leads_to (copies[j], &d->super, copies[i]))
+        found &= ~(1UL << i);
+  return found;
 }
 
 /*----------------------------------------------------------------------

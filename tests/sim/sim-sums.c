@@ -25,7 +25,10 @@
 #include "base/notice.h"
 #include "dm-log/log-private.h"
 #include "dm-sum/sum-private.h"
+#include "sim-names.h"
 #include "sim-plan.h"
+#include "volume/scrub.h"
+#include "volume/volume-private.h"
 
 #define SECTOR DM_IO_SECTOR_SIZE
 #define LIE (SIM_FOREIGN | SIM_FOREIGN >> 1)
@@ -33,6 +36,7 @@
 static struct sim_rng rng;
 static struct sim_device *devices[SIM_MAX_COPIES];
 static struct sim_device *honest;       /* the leg that is spared; NULL: no leg lies */
+static int honest_number;
 static unsigned int misreads, lost_writes; /* of a thousand sectors */
 static bool turned_off;                 /* by the user */
 static struct dm_sum *sums;
@@ -48,17 +52,19 @@ sim_has_liars (void)
  * What the mirror says
  */
 
-static void
-on_notice (void *unused, const struct notice *notice)
+void
+sim_judge_notice (const struct notice *notice)
 {
-  if (!notice->unlogged)
-    sim_trace ("log: %s", notice->message);
   if (notice->kind == NOTICE_SUMS_LOST)
     sim_count (SIM_SUMS_LOST);
   if (notice->kind == NOTICE_LEG_WRONG)
     sim_count (SIM_LIAR_MENDED);
   if (notice->kind == NOTICE_DATA_LOST ||
-      (notice->kind == NOTICE_LEG_WRONG && (honest == NULL || strcmp (notice->name, honest->name) == 0)))
+      (notice->kind == NOTICE_LEG_WRONG && (honest == NULL || strcmp (notice->name, honest->spec) == 0)))
+    sim_fail ("a false alarm: %s", notice->message);
+  /* If no single leg is named, judge_scrub can tell why. */
+  if (notice->kind == NOTICE_SCRUB_DIFFERENCE &&
+      (honest == NULL || notice->leg == honest_number || (notice->leg < 0 && plan.num_legs == 2)))
     sim_fail ("a false alarm: %s", notice->message);
 }
 
@@ -66,44 +72,39 @@ on_notice (void *unused, const struct notice *notice)
  * The copies
  */
 
-static int
-open_copy (const char *place, sector_t sectors, struct io_region *region, char **error)
-{
-  struct sim_device *dev = devices[place[strlen (place) - 1] - '0'];
-
-  if (sectors > dev->sectors)
-    sim_fail ("the checksums want %u sectors", (unsigned) sectors);
-  if (region->bdev == NULL && (bdev_revive (&dev->bdev) < 0 || dev->bdev.offline)) {
-    *error = g_strdup ("it cannot be opened");
-    return -EIO;
-  }
-  *region = sim_region_of (dev);
-  return 0;
-}
-
-static void
-close_copy (struct io_region *region, bool remove)
-{
-  sim_yield ();
-}
-
 void
-sim_open_sums (struct dm_log *log, struct dm_mirror_options *options)
+sim_make_sums (const struct sim_device *copy, bool beside)
 {
-  static const struct dm_sum_store store = { open_copy, close_copy };
-
   if (!sim_with_sums)
     return;
-  options->sink = (struct notice_sink) { .fn = on_notice };
-  dm_log_set_sink (log, options->sink);
-  options->sums = sums = dm_sum_new (log, &store, sim_below (&rng, 3) * sizeof (struct sum_page));
-  options->integrity = !turned_off || phase.last;
+  devices[copy->number] = sim_device_new (SIM_SUMS, copy->number,
+                                          sum_page_at (sum_pages (dm_sum_blocks (plan.larger))), 0);
+  sim_names_add (devices[copy->number], beside, false);
 }
 
-void
-sim_close_sums (void)
+/* Without it they stay as they were. */
+const char *
+sim_integrity_param (bool possible)
 {
-  dm_sum_free (g_steal_pointer (&sums));
+  if (!sim_with_sums || !possible || (phase.created && !phase.last && sim_chance (&rng, 30)))
+    return NULL;
+  return !turned_off || phase.last ? "on" : "off";
+}
+
+/* The smallest cache that integrity-cache= allows would hold all pages of these volumes. */
+void
+sim_follow_sums (void)
+{
+  unsigned int pages;
+
+  sums = sim_with_sums && volume != NULL ? volume->sums : NULL;
+  if (sums == NULL)
+    return;
+  turned_off = !dm_sum_is_on (sums);
+  if (honest != NULL)
+    honest_number = dm_mirror_leg_number (mirror, dm_mirror_find_leg (mirror, honest->spec));
+  pages = sim_chance (&rng, 70) ? 1 : 2;
+  sums->max_pages = CLAMP (pages, sums->num_pages, sums->max_pages);
 }
 
 /* Durably. */
@@ -118,14 +119,14 @@ void
 sim_damage_sums (void)
 {
   unsigned char page[SUM_PAGE];
-  struct sim_device *dev;
+  struct sim_device *copy, *dev;
   struct sum_header header;
 
-  sums = NULL;                  /* that of a server that has crashed */
   if (!sim_with_sums || sim_chance (&rng, 70))
     return;
-  dev = devices[sim_below (&rng, plan.num_copies)];
-  if (dev->spared)
+  copy = sim_pick_copy (&rng);
+  dev = devices[copy->number];
+  if (copy->remote || !dev->exists || dev->spared)
     return;
   sim_read_sectors (dev, 0, 1, page);
   if (dev->saved && sim_chance (&rng, 70)) {
@@ -148,6 +149,16 @@ sim_damage_sums (void)
   }
 }
 
+/* A block that is listed as damaged and then torn by a crash has no checksum, and is left for the user to decide. */
+static bool
+may_cut (void)
+{
+  struct sim_record record;
+
+  sim_record_read (&record, true, SIM_ALL_COPIES);
+  return !record.damaged || !record.dirty;
+}
+
 void
 sim_plan_sums (uint64_t seed)
 {
@@ -156,12 +167,11 @@ sim_plan_sums (uint64_t seed)
 
   honest = NULL;
   sums = NULL;
+  sim_may_cut = NULL;
   if (!sim_with_sums)
     return;
   memset (exempt, 0, sizeof exempt);
   rng.state = seed * 3 + UINT64_C (0x300000003);
-  for (i = 0; i < plan.num_copies; i++)
-    devices[i] = sim_device_new (SIM_SUMS, i, sum_page_at (sum_pages (dm_sum_blocks (plan.larger))), 0);
   turned_off = false;
   if (plan.num_legs == 1 || sim_chance (&rng, 50)) {
     turned_off = sim_chance (&rng, 10);
@@ -169,7 +179,8 @@ sim_plan_sums (uint64_t seed)
   }
   honest = legs[sim_below (&rng, plan.num_legs)];
   honest->spared = copies[0]->spared = devices[0]->spared = true;
-  honest->bdev.late = copies[0]->bdev.late = 0;
+  honest->bdev.late = 0;
+  sim_may_cut = may_cut;
   misreads = rates[sim_below (&rng, 4)];
   lost_writes = 4 * rates[sim_below (&rng, 4)];
   for (i = 0; i < plan.num_legs; i++)
@@ -272,35 +283,46 @@ begin_to_lie (void)
  * The user
  */
 
-static void
-on_difference (void *context, const struct dm_mirror_difference *d)
+/* Returns its state. */
+static enum scrub_state
+judge_scrub (void)
 {
-  if (honest == NULL || sim_legs_of (d->wrong) & 1UL << honest->number || d->wrong == 0)
-    sim_fail ("a scrub finds that legs %lx of %lx are wrong in %u+%u", d->wrong, d->legs, (unsigned) d->sector,
-              (unsigned) d->count);
+  bool waiting;
+  g_autofree struct scrub_record *record = scrub_get_record (volume_scrub (volume), &waiting);
+  const struct scrub_difference *d;
+
+  for (d = record->list; d < record->list + record->n; d++)
+    if (honest == NULL || d->wrong & 1UL << honest_number || d->wrong == 0)
+      sim_fail ("a scrub finds that legs %lx of %lx are wrong in %u+%u", (unsigned long) d->wrong,
+                (unsigned long) d->legs, (unsigned) (d->offset / SECTOR), (unsigned) (d->length / SECTOR));
+  return record->state;
 }
 
-/* Returns false if it has not come to the end. */
-static bool
-scrub (bool repair)
+static void
+command_scrub (void)
 {
-  const struct dm_mirror_scrub how = { .repair = repair, .from = -1, .found = on_difference };
-  sector_t at, count;
+  enum scrub_state state = judge_scrub ();
+  uint64_t rate = sim_chance (&rng, 70) ? 0 : (uint64_t) plan.sectors * SECTOR / 5;
 
-  sim_trace ("user: scrub%s", repair ? " and repair" : "");
-  for (at = 0; at < dm_mirror_sectors (mirror); at += count)
-    if (dm_mirror_scrub (mirror, &how, at, &count) == -EAGAIN)
-      return false;
-  return true;
+  if (state == SCRUB_NONE || sim_chance (&rng, 10))
+    SIM_COMMAND (volume_scrub_start, "scrub start", .repair = sim_chance (&rng, 50), .rate = rate);
+  else if (sim_chance (&rng, 30))
+    SIM_COMMAND (volume_scrub_stop, "scrub stop");
+  else if (state == SCRUB_RUNNING)
+    SIM_COMMAND (volume_scrub_pause, "scrub pause");
+  else
+    SIM_COMMAND (volume_scrub_resume, "scrub resume");
 }
 
 static void
 turn (void)
 {
-  turned_off = !turned_off;
   sim_count (SIM_SUMS_TURNED);
-  sim_trace ("user: integrity %s", turned_off ? "off" : "on");
-  dm_mirror_set_integrity (mirror, !turned_off);
+  if (turned_off)
+    SIM_COMMAND (volume_integrity_on, "integrity on");
+  else
+    SIM_COMMAND (volume_integrity_off, "integrity off");
+  turned_off = !dm_sum_is_on (sums);
 }
 
 void *
@@ -308,10 +330,12 @@ sim_sums_fiber (void *unused)
 {
   unsigned int i, n = sim_below (&rng, 6);
 
+  if (judge_scrub () != SCRUB_NONE)
+    sim_count (SIM_SCRUB_KEPT);
   for (i = 0; i < n; i++) {
     sim_pause ();
-    if (sim_chance (&rng, 10))
-      scrub (sim_chance (&rng, 50));
+    if (sim_chance (&rng, 15))
+      command_scrub ();
     else if (honest != NULL)
       begin_to_lie ();
     else if (sim_chance (&rng, 15))
@@ -320,28 +344,58 @@ sim_sums_fiber (void *unused)
   return NULL;
 }
 
+static unsigned int
+count_file_copies (void)
+{
+  unsigned int i, n = 0;
+
+  for (i = 0; i < SIM_MAX_COPIES; i++)
+    n += copies[i] != NULL && copies[i]->is_open && !copies[i]->remote;
+  return n;
+}
+
 static bool
 is_filled (void)
 {
   struct dm_sum_status status;
 
   dm_sum_get_status (sums, &status);
-  return status.copies == plan.num_copies && status.filled == dm_sum_blocks (plan.sectors) && sums->num_lacking == 0;
+  return status.copies == count_file_copies () &&
+    status.filled == dm_sum_blocks (plan.sectors) && sums->num_lacking == 0;
+}
+
+static bool
+is_scrubbed (void)
+{
+  return judge_scrub () == SCRUB_NONE;
+}
+
+static void
+await (bool (*is_done) (void), const char *otherwise)
+{
+  unsigned int tries;
+
+  for (tries = 0; !is_done (); tries++) {
+    if (tries == 300)
+      sim_fail ("%s", otherwise);
+    sim_sleep (NSEC_PER_SEC);
+  }
 }
 
 void
 sim_check_sums (void)
 {
-  unsigned int i, tries;
+  unsigned int i;
   uint32_t s;
 
   if (!sim_with_sums)
     return;
-  for (tries = 0; !is_filled () || !scrub (true); tries++) {
-    if (tries == 300)
-      sim_fail ("the checksums do not become complete, or a scrub does not end");
-    sim_sleep (NSEC_PER_SEC);
-  }
+  await (is_filled, "the checksums do not become complete");
+  if (!is_scrubbed ())
+    SIM_COMMAND (volume_scrub_stop, "scrub stop");
+  if (!SIM_COMMAND (volume_scrub_start, "scrub start", .repair = true))
+    sim_fail ("a scrub cannot be started");
+  await (is_scrubbed, "a scrub does not end");
   for (i = 0; i < plan.num_legs; i++)
     for (s = 0; legs[i]->lies != NULL && sim_has_state (legs[i], DM_MIRROR_IN_SYNC) && s < legs[i]->sectors; s++)
       if (sim_shown (legs[i], s) != legs[i]->cached[s])

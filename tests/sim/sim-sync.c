@@ -411,11 +411,7 @@ struct sum {
   uint64_t word[16];
 };
 
-static inline uint64_t
-mix (uint64_t sum, uint64_t data)
-{
-  return (sum + (sum << 13) + (sum << 29)) ^ data;
-}
+#define MIX(sum, data) (((sum) + ((sum) << 13) + ((sum) << 29)) ^ (data))
 
 GChecksum *sim_checksum_new (GChecksumType)
   __asm__ ("__wrap_g_checksum_new");
@@ -444,21 +440,27 @@ void sim_checksum_update (GChecksum *, const guchar *, gssize)
 void
 sim_checksum_update (GChecksum *checksum, const guchar *data, gssize length)
 {
-  struct sum sum = *(struct sum *) checksum;
+  typedef uint64_t pair __attribute__ ((__vector_size__ (16), __aligned__ (1), __may_alias__));
+  struct sum *sum = (struct sum *) checksum;
+  pair *pairs = (pair *) sum->word;
   uint64_t word;
-  gssize n;
 
   g_assert (length % sizeof word == 0);
-  while (length > 0) {
-    n = MIN (length, (gssize) sizeof sum);
-    for (gssize i = 0; i < n / (gssize) sizeof word; i++) {
-      memcpy (&word, data + i * sizeof word, sizeof word);
-      sum.word[i] = mix (sum.word[i], word);
+  for (int i = 0; i < 8; i += 4) {
+    pair a = pairs[i], b = pairs[i + 1], c = pairs[i + 2], d = pairs[i + 3];
+
+    for (gssize at = 0; at + (gssize) sizeof *sum <= length; at += sizeof *sum) {
+      const pair *p = (const pair *) (data + at) + i;
+
+      a = MIX (a, p[0]), b = MIX (b, p[1]), c = MIX (c, p[2]), d = MIX (d, p[3]);
     }
-    data += n;
-    length -= n;
+    pairs[i] = a, pairs[i + 1] = b, pairs[i + 2] = c, pairs[i + 3] = d;
   }
-  *(struct sum *) checksum = sum;
+  data += length - length % sizeof *sum;
+  for (size_t i = 0; i < length % sizeof *sum / sizeof word; i++) {
+    memcpy (&word, data + i * sizeof word, sizeof word);
+    sum->word[i] = MIX (sum->word[i], word);
+  }
 }
 
 void sim_checksum_get_digest (GChecksum *, guint8 *, gsize *)
@@ -470,7 +472,7 @@ sim_checksum_get_digest (GChecksum *checksum, guint8 *digest, gsize *length)
   uint64_t all[4] = { 0 };
 
   for (int i = 0; i < 16; i++)
-    all[i % 4] = mix (all[i % 4], sum->word[i]);
+    all[i % 4] = MIX (all[i % 4], sum->word[i]);
   memcpy (digest, all, sizeof all);
   *length = sizeof all;
 }

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The user, who changes legs and copies of the log while the server runs, as dmioctl does it. */
+/* The user, who changes legs and copies of the log while the server runs, by the commands of dmioctl. */
 
 #include <config.h>
 
@@ -14,19 +14,26 @@
 
 #include "base/clock.h"
 #include "dm-log/log-private.h"
+#include "sim-names.h"
 #include "sim-plan.h"
+
+bool
+sim_command (volume_command *command, const char *name, struct volume_change change)
+{
+  g_autofree char *error = NULL;
+  bool ok;
+
+  sim_trace ("dmioctl %s %s %s", name, change.what != NULL ? change.what : "", change.to != NULL ? change.to : "");
+  ok = command (volume, &change, &error);
+  sim_trace ("dmioctl %s: %s", name, ok ? "done" : error);
+  if (ok != (error == NULL))
+    sim_fail ("dmioctl %s %s", name, ok ? "succeeds with an error" : "is refused without a reason");
+  return ok;
+}
 
 /*----------------------------------------------------------------------
  * Legs are added
  */
-
-static struct dm_mirror_leg
-describe (struct sim_device *dev)
-{
-  return (struct dm_mirror_leg) {
-    .region = sim_region_of (dev), .name = dev->name,
-  };
-}
 
 /* The slot that the log gives the next new leg. */
 static int
@@ -51,28 +58,33 @@ was_removed (const struct sim_device *dev)
   return false;
 }
 
-bool sim_is_adding;
+/* The oracles have to know its slot before the command returns.  False if there is none for it. */
+static bool
+expect_leg (struct sim_device *dev)
+{
+  if (dm_mirror_find_leg (mirror, dev->spec) < 0)
+    dev->leg = next_slot () < SIM_MAX_SLOTS ? next_slot () : -1;
+  return dev->leg >= 0;
+}
+
+/* No copy of the log could record that a new one is out of use again, and that may be erased in part. */
+static void
+note_failed_copy (void)
+{
+  phase.blank = phase.blank || inspect_mirror (mirror).log->dead;
+}
 
 void
-sim_add_leg (struct sim_device *dev, const struct sim_device *replaced)
+sim_add_leg (struct sim_device *dev, struct sim_device *replaced)
 {
-  struct dm_mirror_leg leg = describe (dev);
-  char *error = NULL;
-
-  if (was_removed (dev))
+  if (was_removed (dev) || !expect_leg (dev))
     return;
-  sim_is_adding = true;
   if (replaced != NULL)
-    leg.replaces = replaced->name;
-  if (dm_mirror_find_leg (mirror, dev->name) < 0)
-    dev->leg = next_slot ();
-  if (dev->leg >= SIM_MAX_SLOTS)
-    dev->leg = -1;
-  else if (dm_mirror_add (mirror, &leg, &error) < 0)
-    sim_trace ("not added: %s", error);
-  dev->leg = dm_mirror_find_leg (mirror, dev->name);
-  sim_is_adding = false;
-  g_free (error);
+    SIM_COMMAND (volume_leg_replace, "replace", .what = replaced->spec, .to = dev->spec);
+  else
+    SIM_COMMAND (volume_leg_add, "add", .what = dev->spec, .full = sim_chance (&sim_plan, 10),
+                 .dialogue.overwrite = sim_chance (&sim_plan, 10));
+  dev->leg = dm_mirror_find_leg (mirror, dev->spec);
 }
 
 /* What is new may be zero, or anything. */
@@ -86,7 +98,7 @@ lengthen (struct sim_device *dev, bool zero)
     dev->stable[s] = dev->cached[s] = value;
   if (!zero)
     sim_write_end (sim_write_begin (plan.sectors, plan.larger - plan.sectors, value), SIM_MAYBE);
-  sim_set_room (dev, 0);
+  dev->room = 0;
   sim_device_touch (dev);
   dev->saved = false;           /* that was smaller */
 }
@@ -103,9 +115,7 @@ new_device (void)
     ;
   if (i == SIM_MAX_LEGS)
     return NULL;
-  dev = legs[i] = sim_device_new (SIM_LEG, i, plan.larger, 0);
-  sim_set_room (dev, phase.growing ? 0 : plan.larger - plan.sectors);
-  dev->remote = sim_chance (&sim_plan, 30);
+  dev = sim_make_leg (i, 0, sim_chance (&sim_plan, 30));
   if (dev->remote)
     dev->bdev.late = 5 * NSEC_PER_SEC;
   for (s = 0; s < plan.larger; s++)
@@ -131,10 +141,8 @@ add_new_leg (void)
 
   if (dev == NULL)
     dev = new_device ();
-  if (dev == NULL)
-    return;
-  sim_trace ("user: add leg %u", dev->number);
-  sim_add_leg (dev, NULL);
+  if (dev != NULL)
+    sim_add_leg (dev, NULL);
 }
 
 /*----------------------------------------------------------------------
@@ -155,6 +163,13 @@ begin_to_leave (struct sim_device *dev)
   dev->leaving = true;
 }
 
+static void
+end_leaving (struct sim_device *dev)
+{
+  dev->leaving = false;
+  sim_oracle_leg_left ();
+}
+
 static struct sim_device *
 pick_leg (void)
 {
@@ -167,71 +182,51 @@ pick_leg (void)
   return dev->leg < 0 || sim_has_state (dev, DM_MIRROR_REMOVED) ? NULL : dev;
 }
 
+static bool
+fail (struct sim_device *dev)
+{
+  bool ok;
+
+  begin_to_leave (dev);
+  if (sim_chance (&sim_plan, 30))
+    sim_hang (dev);
+  ok = SIM_COMMAND (volume_leg_fail, "fail", .what = dev->spec);
+  if (inspect_mirror (mirror).log->given_up != NULL)
+    sim_count (SIM_GIVE_UP);
+  end_leaving (dev);
+  return ok;
+}
+
 static void
 fail_leg (void)
 {
   struct sim_device *dev = pick_leg ();
-  int r;
+  bool ok;
 
   if (dev == NULL)
     return;
-  sim_trace ("user: fail leg %u", dev->number);
-  begin_to_leave (dev);
-  if (sim_chance (&sim_plan, 30))
-    sim_hang (dev);
-  r = dm_mirror_fail (mirror, dev->leg);
-  if (inspect_mirror (mirror).log->given_up != NULL)
-    sim_count (SIM_GIVE_UP);
-  dev->leaving = false;
-  sim_oracle_leg_left ();
+  ok = fail (dev);
   sim_pause ();
-  if (r == 0)
+  if (ok)
     sim_edit_wished (dev);
-  if (sim_chance (&sim_plan, 60) && dev->present) {
-    sim_trace ("user: add leg %u again", dev->number);
+  if (sim_chance (&sim_plan, 60) && dev->present)
     sim_add_leg (dev, NULL);
-  }
 }
 
-/* Not while no copy can be written, as the control socket refuses that.
- *
- * False if the log cannot do without this copy.  If all others fail meanwhile, it cannot be used again
- * before one of them.
- */
-static bool
-remove_copy (struct sim_device *dev)
-{
-  int r;
-
-  if (inspect_mirror (mirror).log->dead || dev->spared)
-    return false;
-  dev->faulty = true;
-  r = dm_log_remove_copy (inspect_mirror (mirror).log, &dev->bdev, NULL, NULL);
-  sim_trace ("user: remove %s: %s", dev->name, r == 0 ? "done" : g_strerror (-r));
-  if (r == 0)
-    sim_count (SIM_REMOVE_COPY);
-  return r == 0 || r == -ENODEV;
-}
-
-/* The copy of the log beside it goes first. */
+/* Mostly when that is possible: the oracles expect less of a leg that the user is after. */
 static void
 remove_leg (void)
 {
   struct sim_device *dev = pick_leg ();
-  char *error = NULL;
+  g_autofree char *error = NULL;
 
-  if (dev == NULL || !dm_mirror_may_remove (mirror, dev->leg, &error) ||
-      (sim_beside (dev) != NULL && !remove_copy (sim_beside (dev)))) {
-    g_free (error);
+  if (dev == NULL || (!dm_mirror_may_remove (mirror, dev->leg, &error) && sim_chance (&sim_plan, 80)))
     return;
-  }
+  sim_note_stray (dev);
   begin_to_leave (dev);
-  if (dm_mirror_remove (mirror, dev->leg, &error) == 0)
+  if (SIM_COMMAND (volume_leg_remove, "remove", .what = dev->spec))
     sim_count (SIM_REMOVE_LEG);
-  sim_trace ("user: remove leg %u: %s", dev->number, error == NULL ? "done" : error);
-  dev->leaving = false;
-  sim_oracle_leg_left ();
-  g_free (error);
+  end_leaving (dev);
 }
 
 static void
@@ -241,58 +236,83 @@ replace_leg (void)
 
   if (new == NULL)
     return;
-  sim_trace ("user: replace leg %u by leg %u", old->number, new->number);
+  if (sim_beside (old) != NULL)  /* it is removed with the leg */
+    sim_beside (old)->faulty = true;
+  sim_note_stray (old);
   sim_add_leg (new, old);
-  if (new->leg >= 0)
-    sim_count (SIM_REPLACE_LEG);
+  if (new->leg < 0)
+    return;
+  sim_count (SIM_REPLACE_LEG);
+  if (sim_chance (&sim_plan, 80))
+    return;
+  sim_pause ();
+  begin_to_leave (new);
+  if (SIM_COMMAND (volume_leg_replace, "replace --cancel", .what = old->spec))
+    sim_count (SIM_CANCEL_REPLACE);
+  end_leaving (new);
+}
+
+static void
+rename_leg (void)
+{
+  struct sim_device *dev = pick_leg ();
+  char name[] = { 'a' + sim_below (&sim_plan, 3), '\0' };
+
+  if (dev != NULL && SIM_COMMAND (volume_leg_rename, "rename", .what = dev->spec, .to = name))
+    sim_count (SIM_RENAME_LEG);
 }
 
 /*----------------------------------------------------------------------
  * Legs move
  */
 
-/* Copy all of a leg to a new device, at once.  Returns that, or NULL if it cannot be read now. */
-static struct sim_device *
-copy_device (struct sim_device *old)
+static struct sim_device *moving;
+
+/* Copy all of the leg that moves to a new device, at once.  False if it cannot be read now. */
+static bool
+copy_device (struct sim_device *new)
 {
-  struct sim_device *new;
+  struct sim_device *old = moving;
   uint32_t s;
 
-  if (old->num_bad > 0 || old->dead || old->bdev.offline || old->bdev.failed || old->edited ||
-      old->behind || sim_is_busy (old) || sim_late_pending (old))
-    return NULL;
-  new = new_device ();
-  for (s = 0; new != NULL && s < plan.sectors; s++)
+  if (old->leaving)
+    end_leaving (old);
+  if (!old->present || old->num_bad > 0 || old->dead || old->bdev.offline || old->bdev.failed ||
+      old->edited || old->behind || sim_is_busy (old) || sim_late_pending (old))
+    return false;
+  for (s = 0; s < plan.sectors; s++)
     new->stable[s] = new->cached[s] = old->cached[old->start + s];
-  return new;
+  sim_edited_now (new);
+  new->edited = false;
+  return true;
 }
 
-/* If it cannot be moved it is used again where it was. */
+/* The user fails the leg, and copies it.  Or the command has to take it out of use, and the new place has the same
+ * data by then, as another way to the same disk would.
+ */
 static void
 move_leg (void)
 {
-  struct sim_device *old = pick_leg (), *new = NULL;
-  struct dm_mirror_leg to;
-  char *error = NULL;
+  struct sim_device *old = pick_leg (), *new = old != NULL ? new_device () : NULL;
+  bool fail_first = sim_chance (&sim_plan, 50), ready = true;
 
-  if (old == NULL)
+  if (new == NULL)
     return;
-  begin_to_leave (old);
-  if (dm_mirror_set_aside (mirror, old->leg) == 0)
-    new = copy_device (old);
-  old->leaving = false;
-  sim_oracle_leg_left ();
-  if (new != NULL && (new->leg = next_slot ()) < SIM_MAX_SLOTS) {
-    to = describe (new);
-    dm_mirror_move (mirror, old->leg, &to, &error);
-    new->leg = dm_mirror_find_leg (mirror, new->name);
-    sim_trace ("user: leg %u moves to leg %u: %s", old->number, new->number,
-               error == NULL ? "done" : error);
-    g_free (error);
-    if (new->leg >= 0)
-      sim_count (SIM_MOVE_LEG);
+  moving = old;
+  sim_note_stray (old);
+  if (fail_first)
+    ready = fail (old) && copy_device (new);
+  else {
+    begin_to_leave (old);
+    new->before_open = copy_device;
   }
-  if (new == NULL || new->leg < 0)
+  if (ready && expect_leg (new) && SIM_COMMAND (volume_leg_move, "move", .what = old->spec, .to = new->spec))
+    sim_count (SIM_MOVE_LEG);
+  new->before_open = NULL;
+  new->leg = dm_mirror_find_leg (mirror, new->spec);
+  if (old->leaving)
+    end_leaving (old);
+  if (fail_first && new->leg < 0)
     sim_add_leg (old, NULL);
 }
 
@@ -300,47 +320,59 @@ move_leg (void)
  * Copies of the log
  */
 
-static bool
-is_in_log (const struct sim_device *copy)
+/* A place that is beside no leg and has no copy in use, or NULL. */
+static struct sim_device *
+free_place (void)
 {
-  unsigned int i;
+  unsigned int i = sim_pick (SIM_MAX_LEGS, SIM_MAX_COPIES - 1);
 
-  for (i = 0; i < inspect_mirror (mirror).log->num_copies; i++)
-    if (inspect_mirror (mirror).log->copies[i].region.bdev == &copy->bdev)
-      return true;
-  return false;
+  if (copies[i] == NULL)
+    return sim_make_place (i);
+  return copies[i]->is_open ? NULL : copies[i];
 }
 
-/* One that was removed, or was missing at the start. */
 static void
 add_copy (struct sim_device *dev)
 {
-  const struct dm_log_copy copy = {
-    .region = { .bdev = &dev->bdev, .count = dev->sectors }, .name = dev->name, .place = dev->name,
-    .leg = sim_beside (dev) != NULL ? sim_beside (dev)->name : NULL,
-  };
-
-  if (dev->bdev.late > 0 || !dev->present)
+  if (dev == NULL)
     return;
-  dm_log_add_copy (inspect_mirror (mirror).log, &copy);
-  if (dm_log_restore_copy (inspect_mirror (mirror).log, &dev->bdev))
+  if (SIM_COMMAND (volume_log_add, "log add", .what = dev->spec, .dialogue.overwrite = sim_chance (&sim_plan, 20)))
     sim_count (SIM_ADD_COPY);
-  else {
-    dm_log_remove_copy (inspect_mirror (mirror).log, &dev->bdev, NULL, NULL);
-    /* No copy could record that this one is out of use again, and it may be erased in part. */
-    phase.blank = phase.blank || inspect_mirror (mirror).log->dead;
-  }
-  sim_trace ("user: add %s: %s", dev->name, is_in_log (dev) ? "done" : "refused");
+  else
+    note_failed_copy ();
+}
+
+/* To the place TO, if that is not NULL.  If all others fail meanwhile, it cannot be used again before one of them. */
+static bool
+remove_copy (struct sim_device *dev, struct sim_device *to)
+{
+  struct sim_device *meant = sim_names_is_link (dev) ? sim_names_resolve (dev->name) : dev;
+  bool ok;
+
+  if (meant == NULL || meant->spared)
+    return false;
+  meant->faulty = true;
+  if (to != NULL)
+    ok = SIM_COMMAND (volume_log_move, "log move", .what = dev->spec, .to = to->spec);
+  else
+    ok = SIM_COMMAND (volume_log_remove, "log remove", .what = dev->spec);
+  if (ok)
+    sim_count (to != NULL ? SIM_MOVE_COPY : SIM_REMOVE_COPY);
+  else if (to != NULL)
+    note_failed_copy ();
+  return ok;
 }
 
 static void
 change_copies (void)
 {
-  struct sim_device *dev = copies[sim_below (&sim_plan, plan.num_copies)];
+  struct sim_device *dev = sim_pick_copy (&sim_plan);
 
-  if (!is_in_log (dev))
+  if (sim_chance (&sim_plan, 25))
+    add_copy (free_place ());
+  else if (!dev->is_open && sim_chance (&sim_plan, 80))
     add_copy (dev);
-  else if (remove_copy (dev) && sim_chance (&sim_plan, 50)) {
+  else if (remove_copy (dev, sim_chance (&sim_plan, 30) ? free_place () : NULL) && sim_chance (&sim_plan, 50)) {
     sim_pause ();
     add_copy (dev);
   }
@@ -349,24 +381,6 @@ change_copies (void)
 /*----------------------------------------------------------------------
  * The volume grows
  */
-
-void
-sim_grow (void)
-{
-  sector_t sizes[DM_IO_MAX_REGIONS] = { 0 };
-  unsigned int i;
-  int r;
-
-  for (i = 0; i < SIM_MAX_LEGS; i++)
-    if (legs[i] != NULL && legs[i]->leg >= 0)
-      sizes[legs[i]->leg] = sim_region_of (legs[i]).count;
-  r = dm_mirror_grow (mirror, plan.larger, sizes);
-  sim_trace ("user: the volume grows from %u to %u: %d", plan.sectors, plan.larger, r);
-  if (r == 0) {
-    plan.sectors = plan.larger;
-    phase.growing = false;
-  }
-}
 
 /* Are all legs there, as the mirror has left them? */
 static bool
@@ -395,22 +409,27 @@ make_larger (void)
     if (legs[i] != NULL)
       lengthen (legs[i], zero);
   sim_pause ();
+  if (!SIM_COMMAND (volume_grow, "grow"))
+    return;
+  if (dm_mirror_sectors (mirror) != plan.larger)
+    sim_fail ("the volume has grown to %u sectors, not %u", (unsigned) dm_mirror_sectors (mirror), plan.larger);
   sim_count (SIM_GROW);
-  sim_grow ();
+  plan.sectors = plan.larger;
+  phase.growing = false;
 }
 
 /*----------------------------------------------------------------------
  * All that the user does
  */
 
-/* Legs that were missing are there again. */
+/* Legs and copies of the log that were missing are there again. */
 static void
 bring_back (void)
 {
   unsigned int i;
 
   for (i = 0; i < sim_num_devices; i++)
-    if (!sim_devices[i]->present && sim_devices[i]->kind == SIM_LEG) {
+    if (!sim_devices[i]->present) {
       sim_devices[i]->present = true;
       sim_devices[i]->faulty = true;
     }
@@ -436,17 +455,18 @@ static void
 change_pace (void)
 {
   bool paused = sim_chance (&sim_plan, 50);
+  uint64_t rate = sim_chance (&sim_plan, 50) ? 0 : (uint64_t) plan.sectors * DM_IO_SECTOR_SIZE / sim_pick (1, 20);
+  g_autofree char *error = NULL;
 
-  sim_trace ("user: recovery %s", paused ? "is paused" : "goes on");
-  dm_mirror_set_paused (mirror, paused);
-  dm_mirror_set_rate (mirror, sim_chance (&sim_plan, 50) ? 0 :
-                      (uint64_t) plan.sectors * DM_IO_SECTOR_SIZE / sim_pick (1, 20));
+  sim_trace ("dmioctl %s", paused ? "pause" : "resume");
+  if (!volume_resync_pause (volume, paused, &error) || !volume_resync_rate (volume, rate, &error))
+    sim_fail ("the pace of recovery cannot be changed: %s", error);
 }
 
 static void
 change_legs (void)
 {
-  switch (sim_below (&sim_plan, 6)) {
+  switch (sim_below (&sim_plan, 8)) {
   case 0:
     add_new_leg ();
     break;
@@ -462,6 +482,9 @@ change_legs (void)
   case 4:
     make_larger ();
     break;
+  case 5:
+    rename_leg ();
+    break;
   default:
     change_copies ();
   }
@@ -471,7 +494,7 @@ void *
 sim_user (void *unused)
 {
   static void (*const wishes[]) (void) = {
-    fail_leg, change_legs, bring_back, look, sim_edit_lost, change_pace,
+    fail_leg, change_legs, change_legs, bring_back, look, sim_edit_lost, change_pace,
   };
   unsigned int i, n = sim_pick (1, 3), wish;
 

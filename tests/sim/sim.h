@@ -5,8 +5,9 @@
 
 /* A deterministic simulator of a mirror with a log: what its parts share.
  *
- * The code under test is the library's own, from dm-mirror down to
- * dm-log.  What is below it (dm_io, the devices) and around it (threads,
+ * The code under test is the library's own, from lib/volume down to dm-log: each start is a
+ * command line, and each act of the user a command of dmioctl.
+ * What is below it (dm_io, the devices, their names) and around it (threads,
  * locks, clocks, random numbers) is replaced: functions of the library are
  * defined here and their files not linked, since link time optimization knows
  * nothing of --wrap for those; calls of others are redirected by --wrap:
@@ -17,11 +18,15 @@
  *   sim-device.c   legs and log copies with volatile caches, and faults
  *   sim-io.c       dm_io, in steps that the scheduler chooses
  *   sim-bdev.c     bdev_*: stamps, extents, reviving a device
+ *   sim-names.c    paths, sidecar files and links, and the system calls on them
+ *   sim-open.c     opening and closing a device by its path or URI
  *   sim-oracle.c   which values may be read from each sector
  *   sim-record.c   what the log copies durably say, for W1, R1 and S1
  *   sim-inspect.c  what oracles see of the inside of the mirror
  *   sim-plan.c     what a history is made of
  *   sim-history.c  one history: starts, power cuts, the end
+ *   sim-start.c    whether a start has to succeed, or to be refused
+ *   sim-command.c  the command line of a start
  *   sim-clients.c  those who read and write in it
  *   sim-faults.c   devices that fail in it
  *   sim-user.c     the user, who changes legs and copies of the log
@@ -44,6 +49,7 @@
 #include <stdint.h>
 
 #include "block-device/block-device.h"
+#include "block-device/file/open-file.h"
 #include "dm-io.h"
 #include "dm-log/dm-log.h"
 #include "dm-mirror/dm-mirror.h"
@@ -125,8 +131,17 @@ enum sim_event {
   SIM_REMOVE_LEG,
   SIM_REPLACE_LEG,
   SIM_MOVE_LEG,
+  SIM_RENAME_LEG,
   SIM_REMOVE_COPY,
   SIM_ADD_COPY,
+  SIM_MOVE_COPY,
+  SIM_CANCEL_REPLACE,
+  SIM_COPY_DELETED,
+  SIM_COPY_BY_LINK,
+  SIM_COPY_BY_RECORD,
+  SIM_COPY_FOUND_LATER,
+  SIM_COPY_STRAYED,
+  SIM_NAME_UNDONE,
   SIM_GROW,
   SIM_GROW_LATER,
   SIM_LIE_ONCE,
@@ -138,6 +153,7 @@ enum sim_event {
   SIM_SUMS_FOREIGN,
   SIM_SUMS_LOST,
   SIM_SUMS_TURNED,
+  SIM_SCRUB_KEPT,
   SIM_EVENTS
 };
 extern void sim_count (unsigned int event);
@@ -184,6 +200,10 @@ extern uint64_t sim_steps;      /* since sim_run was called */
  * True if it returned.  False: the power was cut, and all fibers are gone.
  */
 extern bool sim_run (void (*main) (void), uint64_t cut_at);
+/* Cut the power after so many further steps instead. */
+extern void sim_cut_after (uint64_t steps);
+/* NULL, or says whether it can be cut now; if not, that is put off. */
+extern bool (*sim_may_cut) (void);
 
 extern struct sim_fiber *sim_spawn (void *(*run) (void *), void *arg,
                                     const char *name);
@@ -215,8 +235,9 @@ extern int64_t sim_clock_error; /* that somebody has set the clock wrong by */
 enum sim_kind { SIM_LEG, SIM_COPY, SIM_SUMS };
 
 #define SIM_BLOCK 4096          /* of a log copy */
-#define SIM_MAX_COPIES 3
 #define SIM_MAX_LEGS 7
+#define SIM_MAX_COPIES (SIM_MAX_LEGS + 2) /* one beside each leg, and others that the user adds */
+#define SIM_MAX_NAME 40
 #define SIM_MAX_SLOTS 16        /* of legs in the log: legs that are removed leave theirs */
 #define SIM_MAX_CHUNKS 140      /* more than two words of a bitmap */
 #define SIM_MAX_SECTORS (SIM_MAX_CHUNKS * DM_LOG_MIN_CHUNK) /* of the volume */
@@ -240,12 +261,19 @@ struct sim_device {
   enum sim_kind kind;
   unsigned int number;          /* of its kind */
   int leg;                      /* its slot in the log that is served, or -1: it is no leg */
-  char name[24];
+  char name[SIM_MAX_NAME];      /* its path or URI */
+  char spec[SIM_MAX_NAME + 20]; /* what the user says for it */
   uint32_t sectors;
   uint32_t start;               /* of the region in it */
-  uint32_t room;                /* sectors at its end that it has not got yet: see sim_set_room */
+  uint32_t room;                /* sectors at its end that it has not got yet: its file can grow */
   bool remote;                  /* as an NBD server: it has no stamps */
-  bool present;                 /* it can be opened */
+  bool present;                 /* its disk or server is there */
+  bool exists;                  /* its file has been created, and not removed */
+  bool omitted;                 /* from the command line */
+  bool is_open;
+  bool held;                    /* by the volume of this phase, until that ends */
+  struct open_file file;
+  bool (*before_open) (struct sim_device *dev); /* or NULL.  False: it cannot be opened */
 
   /* Contents.  A leg has values; a copy has blocks of bytes, or NULL for
    * zeroes.  stable survives a power cut.
@@ -261,6 +289,7 @@ struct sim_device {
   uint64_t mtime_set_at;        /* sim_now, when that was written */
   bool mtime_kept;              /* as some data written since is stable */
   uint64_t changed;             /* of a copy: blocks, the stable contents */
+  bool is_decoded;              /* sim-record.c knows what is read from it now */
 
   /* Faults. */
   unsigned int failing;         /* kinds */
@@ -276,7 +305,7 @@ struct sim_device {
   uint64_t slow_until;
   bool faulty;                  /* something was wrong in this phase */
   bool leaving;                 /* the user is about to fail it */
-  bool closed;                  /* in this phase, as the user has failed a leg */
+  bool closed;                  /* in this phase, as the user has failed a leg; or opened late */
   bool awaited;                 /* a fiber waits for the next change */
   bool lost;                    /* its cache, and the mirror goes on with it */
   unsigned int losses;          /* how often */
@@ -309,7 +338,12 @@ extern struct sim_device *sim_device_new (enum sim_kind kind,
                                           unsigned int number,
                                           uint32_t sectors, uint32_t start);
 extern void sim_devices_clear (void);
-extern void sim_set_room (struct sim_device *dev, uint32_t room);
+/* In bytes.  A handle learns of a change only by bdev_grown. */
+extern uint64_t sim_device_size (const struct sim_device *dev);
+/* The device behind a handle, which must be open. */
+extern struct sim_device *sim_device_of (const struct block_device *bdev);
+/* bdev_revive, also of one that is closed. */
+extern int sim_revive (struct sim_device *dev);
 /* No sector is bad any more. */
 extern void sim_device_mend (struct sim_device *dev);
 /* As if just opened, with nothing wrong. */
@@ -369,6 +403,11 @@ extern void sim_encode (void *data, sim_value value, uint32_t sector);
 extern unsigned int sim_io_pending (void);
 /* Is any part of a request that was sent to this leg as well? */
 extern bool sim_is_busy (const struct sim_device *leg);
+/* Is one under way through this handle? */
+extern bool sim_io_uses (const struct block_device *bdev);
+/* Of a history: the volume is about to change a device; or has opened or closed it. */
+extern void sim_note_change (void);
+extern void sim_note_open (struct sim_device *dev);
 /* Make one step; or return the time when one could be made. */
 extern uint64_t sim_io_step (void);
 /* At a power cut, or only the end of the process: all that is in flight gets some way
@@ -376,7 +415,7 @@ extern uint64_t sim_io_step (void);
  */
 extern void sim_io_cut (bool power);
 /* The errno of all requests to a device that has failed or cannot be reached, or 0. */
-extern int sim_connection_error (const struct sim_device *dev);
+extern int sim_connection_error (const struct block_device *bdev);
 /* The device does nothing before UNTIL, also of what is in flight. */
 extern void sim_io_delay (struct sim_device *dev, uint64_t until);
 /* The operations in flight on a device end with an error. */
@@ -451,11 +490,13 @@ struct sim_record {
   uint32_t volume;              /* in sectors */
   unsigned long current;        /* copies, a set */
   unsigned long legs;           /* the devices that are legs, by number; so are those below */
+  int slot[SIM_MAX_LEGS];       /* of each of these */
   unsigned long in_sync;
   uint64_t stamp[SIM_MAX_LEGS]; /* the oldest time that one knows of a leg, or 0 */
   uint64_t latest_stamp[SIM_MAX_LEGS];
   uint64_t until[SIM_MAX_LEGS]; /* it may be written, says one; the latest */
   bool dirty;                   /* a chunk is, says a current copy; if STABLE */
+  bool damaged;                 /* blocks are listed so (H3) */
   bool missing;                 /* not STABLE: copies that were in use, last */
 };
 
@@ -465,6 +506,8 @@ struct sim_record {
 extern void sim_record_read (struct sim_record *record, bool stable,
                              unsigned long copies);
 #define SIM_ALL_COPIES (~0UL)
+/* The copies that the newest of these all have in use and know the place of, but not beside one of their legs. */
+extern unsigned long sim_record_elsewhere (unsigned long copies);
 
 /* Set a copy back.  If it had another number then it counts as one that is gone, as nobody
  * can tell that it is the same.  False if nobody can tell it from one that is late.
@@ -502,13 +545,13 @@ extern void sim_lie_in_write (struct sim_device *dev, uint32_t sector);
 
 struct sim_options {
   uint64_t seed;
-  uint64_t cut_at;              /* 0: as the seed says */
+  uint64_t cut_at;              /* from the first write on; 0: as the seed says */
   bool one_cut;                 /* no other */
 };
 
 /* Run one; returns if nothing was found. */
 extern void sim_history (const struct sim_options *options);
-/* Steps of the first phase of the last history. */
+/* Steps of the first phase of the last history, from its first write on. */
 extern uint64_t sim_first_phase;
 
 #endif /* DMIO_SIM_H */

@@ -81,8 +81,17 @@ static const char *const event_names[SIM_EVENTS] = {
   [SIM_REMOVE_LEG] = "a leg is removed",
   [SIM_REPLACE_LEG] = "a leg is to replace another",
   [SIM_MOVE_LEG] = "a leg moves to another device",
+  [SIM_RENAME_LEG] = "a leg gets a name",
   [SIM_REMOVE_COPY] = "a copy of the log is removed",
   [SIM_ADD_COPY] = "a copy of the log is added",
+  [SIM_MOVE_COPY] = "a copy of the log moves",
+  [SIM_CANCEL_REPLACE] = "a replacement is cancelled",
+  [SIM_COPY_DELETED] = "the file of a copy of the log is deleted",
+  [SIM_COPY_BY_LINK] = "a start finds a link beside a leg",
+  [SIM_COPY_BY_RECORD] = "a start finds a copy of the log that is beside no leg",
+  [SIM_COPY_FOUND_LATER] = "a copy of the log that was missing is opened",
+  [SIM_COPY_STRAYED] = "the log is found only with log=, as legs have left or copies failed",
+  [SIM_NAME_UNDONE] = "a power cut undoes the change of a name",
   [SIM_GROW] = "the volume grows",
   [SIM_GROW_LATER] = "the same at a start, as it could not before",
   [SIM_LIE_ONCE] = "a leg returns wrong data once",
@@ -94,6 +103,7 @@ static const char *const event_names[SIM_EVENTS] = {
   [SIM_SUMS_FOREIGN] = "a copy of the checksums is another mirror's",
   [SIM_SUMS_LOST] = "no copy of the checksums is left",
   [SIM_SUMS_TURNED] = "the user turns checksums off or on",
+  [SIM_SCRUB_KEPT] = "a start finds a scrub that has not ended",
 };
 
 /*----------------------------------------------------------------------

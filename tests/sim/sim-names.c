@@ -1,0 +1,534 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See sim-names.h.  The linker sends the calls of the library here (--wrap).  No fiber reaches a
+ * real file; calls from outside of a fiber, as by a profiler, do.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <glib.h>
+
+#include "block-device/file/open-file.h"
+#include "sim-names.h"
+
+#define SECTOR DM_IO_SECTOR_SIZE
+#define MAX_ENTRIES (SIM_MAX_DEVICES + 2 * SIM_MAX_COPIES)
+/* The descriptor of entries[i] is this plus i. */
+#define FIRST_FD 10000
+
+/* What has a name; all zero: nothing. */
+struct node {
+  enum { NOTHING, DEVICE, LINK, TEXT } type;
+  char *text; /* the target of a link, or the contents of a small file */
+  size_t length;
+};
+
+struct entry {
+  char path[SIM_MAX_NAME];
+  struct sim_device *dev;  /* whose path this is, or NULL */
+  struct sim_device *disk; /* with which it is present, and fails */
+  struct node now, stable;
+  uint64_t inode;
+  size_t position; /* of the one reader of a small file */
+};
+
+static struct entry entries[MAX_ENTRIES];
+static unsigned int num_entries;
+static uint64_t last_inode;
+
+static int
+failure (int error)
+{
+  errno = error;
+  return -1;
+}
+
+static struct entry *
+find (const char *path)
+{
+  for (struct entry *e = entries; e < entries + num_entries; e++)
+    if (strcmp (e->path, path) == 0)
+      return e;
+  return NULL;
+}
+
+static bool
+same_directory (const char *a, const char *b)
+{
+  const char *slash = strrchr (a, '/');
+
+  return slash != NULL && strncmp (a, b, slash + 1 - a) == 0;
+}
+
+/* The copy of the log in the directory of PATH, or NULL. */
+static struct sim_device *
+copy_near (const char *path)
+{
+  for (struct entry *e = entries; e < entries + num_entries; e++)
+    if (e->dev != NULL && e->dev->kind == SIM_COPY && same_directory (e->path, path))
+      return e->dev;
+  return NULL;
+}
+
+static struct entry *
+append (const char *path, struct sim_device *dev, struct sim_device *disk)
+{
+  if (num_entries == MAX_ENTRIES || strlen (path) >= SIM_MAX_NAME)
+    sim_fail ("no room for the name %s", path);
+  struct entry *e = &entries[num_entries++];
+
+  *e = (struct entry){ .dev = dev, .disk = disk, .inode = ++last_inode };
+  g_strlcpy (e->path, path, sizeof e->path);
+  return e;
+}
+
+static void
+set_node (struct entry *e, struct node node)
+{
+  e->now = node;
+  if (e->dev != NULL) {
+    e->dev->exists = node.type == DEVICE;
+    e->dev->changed = ~UINT64_C (0);
+    e->dev->is_decoded = false;
+  }
+}
+
+/* What is at PATH, or NULL with errno. */
+static struct entry *
+look_up (const char *path, bool follow)
+{
+  struct entry *e = find (path);
+
+  for (unsigned int links = 0; e != NULL && e->disk->present && e->now.type != NOTHING; links++) {
+    if (e->now.type != LINK || !follow)
+      return e;
+    if (links == MAX_ENTRIES) {
+      errno = ELOOP;
+      return NULL;
+    }
+    e = find (e->now.text);
+  }
+  errno = ENOENT;
+  return NULL;
+}
+
+/* The entry for PATH if its directory can be changed now, or NULL with errno. */
+static struct entry *
+prepare_change (const char *path)
+{
+  sim_yield ();
+  struct entry *e = find (path);
+
+  if (e == NULL && copy_near (path) != NULL)
+    e = append (path, NULL, copy_near (path));
+  if (e == NULL || !e->disk->present) {
+    errno = ENOENT;
+    return NULL;
+  }
+  if (e->dev != NULL && e->dev->kind == SIM_LEG)
+    sim_fail ("the name of leg %s is changed", path);
+  if (e->disk->dead || e->disk->bdev.offline || e->disk->failing & SIM_FAIL_WRITE) {
+    errno = EIO;
+    return NULL;
+  }
+  return e;
+}
+
+static void
+sync_directory (const char *path)
+{
+  for (struct entry *e = entries; e < entries + num_entries; e++)
+    if (same_directory (path, e->path))
+      e->stable = e->now;
+}
+
+/*----------------------------------------------------------------------
+ * For the simulator
+ */
+
+void
+sim_names_clear (void)
+{
+  num_entries = 0;
+  last_inode = 0;
+}
+
+void
+sim_names_add (struct sim_device *dev, bool beside, bool exists)
+{
+  static const char *const suffixes[] = {
+    [SIM_LEG] = "", [SIM_COPY] = ".dmlog", [SIM_SUMS] = ".dmsum"
+  };
+  const bool on_disk = beside || dev->kind == SIM_LEG;
+
+  if (dev->remote)
+    snprintf (dev->name, sizeof dev->name, "nbd://%s%u/", on_disk ? "disk" : "log", dev->number);
+  else
+    snprintf (dev->name, sizeof dev->name, on_disk ? "/sim/disk%u/leg%s" : "/sim/log%u/copy%s",
+              dev->number, suffixes[dev->kind]);
+  snprintf (dev->spec, sizeof dev->spec, dev->start != 0 ? "%s,sector=%u" : "%s", dev->name,
+            dev->start);
+  struct entry *e = append (dev->name, dev, dev->kind == SIM_SUMS ? copy_near (dev->name) : dev);
+
+  set_node (e, (struct node){ .type = exists ? DEVICE : NOTHING });
+  e->stable = e->now;
+}
+
+struct sim_device *
+sim_names_resolve (const char *name)
+{
+  const struct entry *e = look_up (name, true);
+
+  return e != NULL && e->now.type == DEVICE ? e->dev : NULL;
+}
+
+bool
+sim_names_is_link (const struct sim_device *copy)
+{
+  return find (copy->name)->now.type == LINK;
+}
+
+void
+sim_names_delete (struct sim_device *dev)
+{
+  struct entry *e = find (dev->name);
+
+  set_node (e, (struct node){ .type = NOTHING });
+  e->stable = e->now;
+}
+
+void
+sim_names_renew (struct sim_device *dev)
+{
+  find (dev->name)->inode = ++last_inode;
+}
+
+unsigned int
+sim_names_count (void)
+{
+  unsigned int n = 0;
+
+  for (const struct entry *e = entries; e < entries + num_entries; e++)
+    n += e->now.type != NOTHING;
+  return n;
+}
+
+void
+sim_names_power_cut (void)
+{
+  for (struct entry *e = entries; e < entries + num_entries; e++) {
+    if (e->now.type == e->stable.type && e->now.text == e->stable.text)
+      continue;
+    if (sim_chance (&sim_media, 50)) {
+      sim_trace ("%s: the change of the name is lost", e->path);
+      sim_count (SIM_NAME_UNDONE);
+      set_node (e, e->stable);
+    }
+    e->stable = e->now;
+  }
+}
+
+int
+sim_names_descriptor (const struct sim_device *dev)
+{
+  return FIRST_FD + (int)(find (dev->name) - entries);
+}
+
+/*----------------------------------------------------------------------
+ * Instead of open-file.c
+ */
+
+static int
+resize (struct entry *e, uint64_t size)
+{
+  if (e->now.type != DEVICE || size < sim_device_size (e->dev) || size % SECTOR != 0 ||
+      size / SECTOR > e->dev->sectors)
+    sim_fail ("%s is to get a size of %lu bytes", e->path, (unsigned long)size);
+  e->dev->room = e->dev->sectors - size / SECTOR;
+  return 0;
+}
+
+int
+open_file_create (const char *path, uint64_t size, const struct stat *like)
+{
+  struct entry *e = prepare_change (path);
+
+  if (e == NULL)
+    return -errno;
+  if (e->now.type != NOTHING)
+    return -EEXIST;
+  if (e->dev == NULL || e->dev->is_open)
+    sim_fail ("%s is created, which is no sidecar, or is still open", path);
+  sim_trace ("%s: created", path);
+  sim_device_blank (e->dev);
+  e->dev->room = e->dev->sectors;
+  e->inode = ++last_inode;
+  set_node (e, (struct node){ .type = DEVICE });
+  resize (e, size);
+  sync_directory (path);
+  sim_yield ();
+  return 0;
+}
+
+int
+open_file_sync_directory (const char *path)
+{
+  if (prepare_change (path) == NULL)
+    return -errno;
+  sync_directory (path);
+  return 0;
+}
+
+/*----------------------------------------------------------------------
+ * Calls that look
+ */
+
+#define WRAP(name) extern __typeof__ (name) __wrap_##name, __real_##name
+
+WRAP (access);
+WRAP (close);
+WRAP (fstat);
+WRAP (ftruncate);
+WRAP (g_file_read_link);
+WRAP (g_file_set_contents_full);
+WRAP (g_file_test);
+WRAP (lstat);
+WRAP (open);
+WRAP (pread);
+WRAP (read);
+WRAP (realpath);
+WRAP (rename);
+WRAP (stat);
+WRAP (statx);
+WRAP (symlink);
+WRAP (truncate);
+WRAP (unlink);
+
+static struct entry *
+entry_of (int fd)
+{
+  if (fd < FIRST_FD || fd >= FIRST_FD + (int)num_entries)
+    sim_fail ("descriptor %d is not open", fd);
+  return &entries[fd - FIRST_FD];
+}
+
+static int
+describe (const struct entry *e, struct stat *st)
+{
+  if (e == NULL)
+    return -1;
+  *st = (struct stat){
+    .st_mode = e->now.type == LINK ? S_IFLNK | 0777 : S_IFREG | 0600,
+    .st_ino = e->inode,
+    .st_nlink = e->now.type != NOTHING,
+    .st_size = e->dev != NULL && e->now.type != LINK ? sim_device_size (e->dev) : e->now.length,
+  };
+  return 0;
+}
+
+/* A URI is no path. */
+static struct entry *
+look_up_file (const char *path, bool follow)
+{
+  return look_up (path[0] == '/' ? path : "", follow);
+}
+
+int
+__wrap_stat (const char *path, struct stat *st)
+{
+  return describe (look_up_file (path, true), st);
+}
+
+int
+__wrap_lstat (const char *path, struct stat *st)
+{
+  return describe (look_up_file (path, false), st);
+}
+
+int
+__wrap_fstat (int fd, struct stat *st)
+{
+  return describe (entry_of (fd), st);
+}
+
+int
+__wrap_statx (int fd, const char *path, int flags, unsigned int mask, struct statx *st)
+{
+  const uint64_t inode = entry_of (fd)->inode;
+
+  *st = (struct statx){ .stx_mask = mask, .stx_ino = inode, .stx_btime.tv_sec = inode };
+  return 0;
+}
+
+int
+__wrap_access (const char *path, int mode)
+{
+  if (sim_self () == NULL)
+    return __real_access (path, mode);
+  return look_up_file (path, true) != NULL ? 0 : -1;
+}
+
+gboolean
+__wrap_g_file_test (const char *path, GFileTest test)
+{
+  return test & (G_FILE_TEST_EXISTS | G_FILE_TEST_IS_REGULAR) && look_up_file (path, true) != NULL;
+}
+
+char *
+__wrap_g_file_read_link (const char *path, GError **error)
+{
+  const struct entry *e = look_up_file (path, false);
+
+  return e != NULL && e->now.type == LINK ? g_strdup (e->now.text) : NULL;
+}
+
+/* Directories have no entries, but no links either: callers take them as they are. */
+char *
+__wrap_realpath (const char *path, char *resolved) /* NOLINT(readability-non-const-parameter) */
+{
+  const struct entry *e = look_up_file (path, true);
+
+  g_assert (resolved == NULL);
+  return e != NULL ? g_strdup (e->path) : NULL;
+}
+
+int
+__wrap_open (const char *path, int flags, ...)
+{
+  if (sim_self () == NULL)
+    return __real_open (path, flags, 0666);
+  struct entry *e = look_up_file (path, true);
+
+  if ((flags & O_ACCMODE) != O_RDONLY)
+    sim_fail ("%s is opened for writing, and not as a device", path);
+  if (e == NULL)
+    return -1;
+  e->position = 0;
+  return FIRST_FD + (int)(e - entries);
+}
+
+int
+__wrap_close (int fd)
+{
+  return fd >= FIRST_FD ? 0 : __real_close (fd);
+}
+
+ssize_t
+__wrap_read (int fd, void *data, size_t size)
+{
+  if (sim_self () == NULL)
+    return __real_read (fd, data, size);
+  struct entry *e = entry_of (fd);
+
+  size = MIN (size, e->now.length - e->position);
+  if (size > 0)
+    memcpy (data, e->now.text + e->position, size);
+  e->position += size;
+  return size;
+}
+
+/* At most to the end of the sector. */
+ssize_t
+__wrap_pread (int fd, void *data, size_t size, off_t offset)
+{
+  struct sim_device *dev = entry_of (fd)->dev;
+  unsigned char sector[SECTOR] = { 0 };
+
+  if ((uint64_t)offset >= sim_device_size (dev))
+    return 0;
+  size = MIN (size, (size_t)(SECTOR - offset % SECTOR));
+  sim_read_sectors (dev, offset / SECTOR, 1, sector);
+  memcpy (data, sector + offset % SECTOR, size);
+  return size;
+}
+
+/*----------------------------------------------------------------------
+ * Calls that change
+ */
+
+int
+__wrap_truncate (const char *path, off_t size)
+{
+  struct entry *e = look_up_file (path, true);
+
+  return e != NULL ? resize (e, size) : -1;
+}
+
+int
+__wrap_ftruncate (int fd, off_t size)
+{
+  return resize (entry_of (fd), size);
+}
+
+int
+__wrap_unlink (const char *path)
+{
+  struct entry *e = prepare_change (path);
+
+  if (e == NULL)
+    return -1;
+  if (e->now.type == NOTHING)
+    return failure (ENOENT);
+  sim_trace ("%s: unlinked", path);
+  set_node (e, (struct node){ .type = NOTHING });
+  return 0;
+}
+
+int
+__wrap_symlink (const char *target, const char *path)
+{
+  struct entry *e = prepare_change (path);
+
+  if (e == NULL)
+    return -1;
+  if (e->now.type != NOTHING)
+    return failure (EEXIST);
+  sim_trace ("%s: is a link to %s", path, target);
+  set_node (e, (struct node){ .type = LINK, .text = g_strdup (target), .length = strlen (target) });
+  return 0;
+}
+
+int
+__wrap_rename (const char *old, const char *new)
+{
+  struct entry *to = prepare_change (new), *from = to != NULL ? look_up_file (old, false) : NULL;
+
+  if (from == NULL)
+    return -1;
+  if (from->now.type == DEVICE)
+    sim_fail ("%s is renamed: devices keep their paths here", old);
+  sim_trace ("%s: renamed to %s", old, new);
+  set_node (to, from->now);
+  set_node (from, (struct node){ .type = NOTHING });
+  return 0;
+}
+
+gboolean
+__wrap_g_file_set_contents_full (const char *path, const char *contents, gssize length,
+                                 GFileSetContentsFlags flags, int mode, GError **error)
+{
+  struct entry *e = prepare_change (path);
+  const size_t size = length < 0 ? strlen (contents) : (size_t)length;
+
+  if (e == NULL) {
+    g_set_error_literal (error, G_FILE_ERROR, g_file_error_from_errno (errno), g_strerror (errno));
+    return FALSE;
+  }
+  if (e->dev != NULL)
+    sim_fail ("%s is overwritten with a small file", path);
+  set_node (e, (struct node){ TEXT, memcpy (g_malloc (size + 1), contents, size), size });
+  if (flags & G_FILE_SET_CONTENTS_DURABLE)
+    sync_directory (path);
+  return TRUE;
+}
