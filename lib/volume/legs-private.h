@@ -52,7 +52,7 @@ struct legs {
 };
 
 #define FOR_EACH(row, legs)                                                                        \
-  for (struct leg_row *row = (legs)->rows; (row) < (legs)->rows + (legs)->n; (row)++)              \
+  for (struct leg_row * (row) = (legs)->rows; (row) < (legs)->rows + (legs)->n; (row)++)           \
     if ((row)->dev.spec != NULL)
 
 /* With either lock: the row with this id; and the one with this text of its SPEC, or id. */

@@ -350,13 +350,14 @@ static bool
 remove_sidecar (struct log_files *f, const char *id, char **error)
 {
   AUTO_SPEC *region = f->in_sidecars ? spec_parse_region (id, NULL) : NULL;
-  g_autofree char *link = NULL, *target = NULL;
+  g_autofree char *link = region != NULL ? sidecar_log_path (region) : NULL, *target = NULL;
 
   for (unsigned int i = f->n; i-- > 0;)
     if (g_strcmp0 (f->list[i].leg, id) == 0 && !remove_copy (f, &f->list[i], NULL, true, error))
       return false;
-  if (region != NULL && (target = sidecar_read_link (region)) != NULL)
-    remove_path (f, link = sidecar_log_path (region));
+  target = link != NULL ? sidecar_read_link (region) : NULL;
+  if (target != NULL)
+    remove_path (f, link);
   return true;
 }
 

@@ -129,7 +129,7 @@ copies_check_name (struct log_files *f, const struct spec *spec, char **error)
  * as the region is, also if the region is opened later.
  */
 bool
-copy_begin (struct log_files *f, struct copy *c, enum open_flags flags)
+copy_begin (struct log_files *f, struct copy *c, unsigned int flags)
 {
   g_autoptr (GPtrArray) regions = legs_specs (f->legs);
   const struct spec *region = NULL;
@@ -143,7 +143,7 @@ copy_begin (struct log_files *f, struct copy *c, enum open_flags flags)
 }
 
 int
-copy_open (struct log_files *f, struct copy *c, enum open_flags flags, char **error)
+copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error)
 {
   copy_begin (f, c, flags);
   return device_end (f->devices, &c->dev, flags, NULL, error);

@@ -45,7 +45,7 @@ struct log_files {
   struct copy list[DM_IO_MAX_REGIONS];
 };
 
-#define FOR_EACH_COPY(c, f) for (struct copy *c = (f)->list; (c) < (f)->list + (f)->n; (c)++)
+#define FOR_EACH_COPY(c, f) for (struct copy * (c) = (f)->list; (c) < (f)->list + (f)->n; (c)++)
 #define IS_OPEN(c) ((c)->dev.region.bdev != NULL)
 
 /* Tell the user of something that was not done as asked. */
@@ -69,9 +69,9 @@ extern struct copy *copies_follow_link (struct log_files *f, const struct spec *
 extern bool copies_check_name (struct log_files *f, const struct spec *spec, char **error);
 
 /* As device_begin; true if the copy is on the device of a region. */
-extern bool copy_begin (struct log_files *f, struct copy *c, enum open_flags flags);
+extern bool copy_begin (struct log_files *f, struct copy *c, unsigned int flags);
 /* That, and device_end. */
-extern int copy_open (struct log_files *f, struct copy *c, enum open_flags flags, char **error);
+extern int copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error);
 /* Create its file with SECTORS, durably; and remove that again, unless it is to be KEPT. */
 extern bool copy_create (struct copy *c, sector_t sectors, char **error);
 extern void copy_settle (struct copy *c, bool kept);

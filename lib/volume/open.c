@@ -116,7 +116,7 @@ device_is_raw (const struct device *d, char **error)
 
 /* The region of D is its whole device.  Returns 0 or an errno. */
 static int
-check (const struct device *d, enum open_flags flags, char **error)
+check (const struct device *d, unsigned int flags, char **error)
 {
   const uint64_t size = bdev_size (d->region.bdev);
 
@@ -235,7 +235,7 @@ device_resize (struct devices *all, struct device *d, char **error)
  */
 
 void
-device_begin (struct devices *all, struct device *d, enum open_flags flags)
+device_begin (struct devices *all, struct device *d, unsigned int flags)
 {
   const struct dm_bdev_options options = {
     .flags = d->direct | BDEV_IN_PARTS | (d->spec->is_log ? BDEV_REMAKE : 0),
@@ -247,7 +247,7 @@ device_begin (struct devices *all, struct device *d, enum open_flags flags)
 }
 
 int
-device_end (struct devices *all, struct device *d, enum open_flags flags,
+device_end (struct devices *all, struct device *d, unsigned int flags,
             const struct block_device *instead, char **error)
 {
   struct device new = { .spec = d->spec, .is_sidecar = d->is_sidecar };

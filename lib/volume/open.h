@@ -27,7 +27,8 @@ struct device {
   bool behind_leg;              /* a leg has the first sector of the same device */
 };
 
-enum open_flags {
+/* FLAGS below. */
+enum {
   OPEN_AS_GIVEN = 1 << 0,  /* by the path as it was given: the process is still in that directory */
   OPEN_READ_ONLY = 1 << 1, /* it need not be writable */
 };
@@ -42,8 +43,8 @@ extern void devices_quiesce (struct devices *all);
  * that D is fit for its purpose, and takes its sectors, also if INSTEAD, which may be NULL, has
  * them.  It returns 0, or a positive errno and a message.  A leg server has not heard a term yet.
  */
-extern void device_begin (struct devices *all, struct device *d, enum open_flags flags);
-extern int device_end (struct devices *all, struct device *d, enum open_flags flags,
+extern void device_begin (struct devices *all, struct device *d, unsigned int flags);
+extern int device_end (struct devices *all, struct device *d, unsigned int flags,
                        const struct block_device *instead, char **error);
 
 /* Give back the sectors of D, if it is open.  device_retire leaves it open until devices_free. */
