@@ -97,6 +97,7 @@ unit_tests = \
 	unit/test-syscalls \
 	unit/test-value \
 	unit/test-volume-objects \
+	unit/test-volumes \
 	unit/test-zeroes
 
 # Tests of the plugin, with real servers and clients.
@@ -276,7 +277,8 @@ thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-m
 	unit/test-quiesce \
 	unit/test-range-lock \
 	unit/test-read-balance \
-	unit/test-ring-errors
+	unit/test-ring-errors \
+	unit/test-volumes
 
 # What run.sh runs in each build.  What is not in a short set is in the long one.
 all_tests = $(unit_tests) $(plugin_tests) $(plain_tests) $(vm_tests)
@@ -303,7 +305,9 @@ in_order = $(filter $(lengthy),$(chosen)) \
 
 .PHONY: build-set check-set
 build-set:
-	for dir in lib $(if $(chosen_scripts),plugin examples); do $(MAKE) -C ../$$dir || exit; done
+	for dir in lib $(if $(chosen_scripts)$(filter unit/test-volumes,$(SET)),plugin examples); do \
+	  $(MAKE) -C ../$$dir || exit; \
+	done
 	$(MAKE) $(chosen_programs)
 check-set:
 	$(MAKE) check check_PROGRAMS="$(chosen_programs)" TESTS="$$(echo $(in_order))"
@@ -501,6 +505,11 @@ unit_test_identity_SOURCES = \
 	lib/test-files.h
 unit_test_identity_LDADD = $(spec_libs)
 unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) fstat statx)
+unit_test_volumes_SOURCES = unit/test-volumes.c $(nbdkit_server)
+unit_test_volumes_CPPFLAGS = $(AM_CPPFLAGS) \
+	-DLEG_PLUGIN='"$(abs_top_builddir)/plugin/.libs/nbdkit-dmio-leg-plugin.so"'
+unit_test_volumes_LDADD = $(spec_libs)
+unit_test_volumes_LDFLAGS = $(AM_LDFLAGS) $(call wrap,open close stat realpath)
 unit_test_volume_objects_LDADD = $(spec_libs)
 unit_test_volume_objects_LDFLAGS = $(AM_LDFLAGS) $(call wrap,g_file_set_contents_full)
 

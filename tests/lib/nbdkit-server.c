@@ -85,6 +85,11 @@ command_of (const struct nbdkit_server *server, const char *pidfile)
     add_args (argv, "-i", "127.0.0.1", "-p", port, NULL);
   else
     add_args (argv, "-U", server->socket, NULL);
+  if (server->plugin != NULL) {
+    add_args (argv, server->plugin, server->file, NULL);
+    g_ptr_array_add (argv, NULL);
+    return argv;
+  }
   if (server->write_back)
     add_args (argv, "--filter=cache", NULL);
   add_args (argv, "--filter=error", "--filter=blocksize-policy", "file", file,

@@ -16,6 +16,7 @@
 struct nbdkit_server {
   bool write_back;              /* loses what is not flushed if it is killed */
   bool tcp;                     /* not on a Unix socket */
+  const char *plugin;           /* NULL, or the one to serve the file, without filters */
   /* The rest is set by start. */
   pid_t pid;                    /* 0: none */
   char *file;

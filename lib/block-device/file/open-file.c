@@ -34,7 +34,11 @@
 #define LEASE_NSEC (50 * NSEC_PER_SEC)
 #define LEASE_POLL_USEC 5000
 
+/* Never held over I/O, since a disk that hangs would keep every other from being closed.  A file is
+ * marked busy meanwhile, and only who wants the same file waits for that.
+ */
 static pthread_mutex_t open_files_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_cond_t no_longer_busy = PTHREAD_COND_INITIALIZER;
 static struct open_file *open_files;
 
 static const char *
@@ -137,18 +141,51 @@ open_file_open (const char *path, const struct stat *st, int oflags,
 }
 
 /*----------------------------------------------------------------------
- * Called with open_files_lock held.
+ * Called with open_files_lock held.  They release it for I/O, and while they wait.
  */
 
-static struct open_file *
-find_same (const struct stat *st)
+static void
+await_idle (const struct open_file *f)
 {
-  struct open_file *f;
+  while (f->busy)
+    pthread_cond_wait (&no_longer_busy, &open_files_lock);
+}
 
-  for (f = open_files; f != NULL; f = f->next)
-    if (f->users > 0 && is_same (&f->st, st))
+static void
+end_busy (struct open_file *f)
+{
+  f->busy = false;
+  pthread_cond_broadcast (&no_longer_busy);
+}
+
+/* The open file that ST describes, other than SELF, which may be NULL.  Only without SELF, which is
+ * busy, does it wait until that file is idle.
+ */
+static struct open_file *
+find_same (const struct stat *st, const struct open_file *self)
+{
+  struct open_file *f = open_files;
+
+  while (f != NULL)
+    if (f == self || (f->users == 0 && !f->busy) || !is_same (&f->st, st))
+      f = f->next;
+    else if (!f->busy || self != NULL)
       return f;
+    else {
+      pthread_cond_wait (&no_longer_busy, &open_files_lock);
+      f = open_files;
+    }
   return NULL;
+}
+
+static void
+unlist (struct open_file *file)
+{
+  struct open_file **p = &open_files;
+
+  while (*p != file)
+    p = &(*p)->next;
+  *p = file->next;
 }
 
 /* False if another open file has bytes in the same place.  This is done before a block device
@@ -158,44 +195,60 @@ static bool
 check_storage (struct open_file *f, char **error)
 {
   const struct open_file *other;
-  bool read_only;
+  struct storage storage;
+  bool read_only, found;
   int fd = -1;
 
-  if (S_ISBLK (f->st.st_mode)) {
-    fd = open_file_open (f->name, &f->st, 0, DM_BDEV_READ_ONLY, &read_only,
-                         error);
-    if (fd == -1)
-      return false;
-  }
-  storage_find (fd, &f->st, &f->storage);
+  pthread_mutex_unlock (&open_files_lock);
+  if (S_ISBLK (f->st.st_mode))
+    fd = open_file_open (f->name, &f->st, 0, DM_BDEV_READ_ONLY, &read_only, error);
+  found = fd != -1 || !S_ISBLK (f->st.st_mode);
+  if (found)
+    storage_find (fd, &f->st, &storage);
   if (fd != -1)
     close (fd);
+  pthread_mutex_lock (&open_files_lock);
+  if (!found)
+    return false;
   for (other = open_files; other != NULL; other = other->next)
-    if (other->users > 0 && storage_overlaps (&f->storage, &other->storage)) {
+    if (other->users > 0 && storage_overlaps (&storage, &other->storage)) {
       bdev_open_failed (EBUSY, error, "%s: shares its storage with "
                         "%s, which is already open; name only one of them",
                         f->name, other->name);
       return false;
     }
+  f->storage = storage;
   return true;
 }
 
-static bool
+/* Put F, which is new and busy, on the list, and open and lock it.  Returns 0; or an errno, and then
+ * it is closed.
+ */
+static int
 open_and_lock (struct open_file *f, unsigned int flags, char **error)
 {
   bool read_only;
+  int err = 0;
 
-  f->fd = open_file_open (f->name, &f->st,
-                          S_ISBLK (f->st.st_mode) ? O_EXCL : 0, flags,
-                          &read_only, error);
-  return f->fd != -1 && file_lock (f->fd, f->name, read_only, error) == 0;
+  f->next = open_files;
+  open_files = f;
+  if (!check_storage (f, error))
+    return errno;
+  pthread_mutex_unlock (&open_files_lock);
+  f->fd = open_file_open (f->name, &f->st, S_ISBLK (f->st.st_mode) ? O_EXCL : 0, flags, &read_only,
+                          error);
+  if (f->fd == -1 || file_lock (f->fd, f->name, read_only, error) == -1)
+    err = errno;
+  if (err != 0 && f->fd != -1)
+    close (f->fd);
+  pthread_mutex_lock (&open_files_lock);
+  return err;
 }
 
 static void
 free_file (struct open_file *f)
 {
-  if (f->fd != -1)
-    close (f->fd);
+  unlist (f);
   g_free (f->name);
   g_free (f);
 }
@@ -207,19 +260,17 @@ open_new (const char *path, const struct stat *st, unsigned int flags,
   struct open_file *f = g_new0 (struct open_file, 1);
   int err;
 
-  f->fd = -1;
   f->name = g_strdup (path);
   f->st = *st;
   f->in_parts = flags & BDEV_IN_PARTS;
   f->users = 1;
+  f->busy = true;
   f->direct = flags & DM_BDEV_DIRECT ||
     (S_ISBLK (st->st_mode) && !(flags & DM_BDEV_BUFFERED));
-  if (check_storage (f, error) && open_and_lock (f, flags, error)) {
-    f->next = open_files;
-    open_files = f;
+  err = open_and_lock (f, flags, error);
+  end_busy (f);
+  if (err == 0)
     return f;
-  }
-  err = errno;
   free_file (f);
   errno = err;
   return NULL;
@@ -239,7 +290,7 @@ open_file_get (const char *path, const struct stat *st, unsigned int flags,
   if (S_ISREG (st->st_mode) && (fd = open_file_open (path, st, 0, flags, &read_only, error)) == -1)
     return NULL;
   pthread_mutex_lock (&open_files_lock);
-  f = find_same (st);
+  f = find_same (st, NULL);
   if (f == NULL)
     f = open_new (path, st, flags, error);
   else if (flags & BDEV_IN_PARTS && f->in_parts)
@@ -257,31 +308,36 @@ open_file_get (const char *path, const struct stat *st, unsigned int flags,
   return f;
 }
 
-/* Called with open_files_lock held.  Open and lock PATH, and let FILE refer to that.  Returns 0,
- * or -1 with errno and *ERROR set.
+/* Called with open_files_lock held, which it releases for I/O.  Open and lock PATH, and let FILE,
+ * which is idle, refer to that.  Returns 0, or -1 with errno and *ERROR set.
  */
 static int
 open_another (struct open_file *file, const char *path, const struct stat *st,
               unsigned int flags, char **error)
 {
-  struct open_file new = { .fd = -1, .name = (char *) path, .st = *st };
-  int err = 0;
+  struct open_file new = { .name = (char *) path, .st = *st, .users = 1, .busy = true };
+  int err;
 
-  if (find_same (st) != NULL || file->users > 1)
-    bdev_open_failed (err = EBUSY, error, "%s: is open already", path);
-  else if (!check_storage (&new, error) || !open_and_lock (&new, flags, error))
-    err = errno;
-  else {
+  if (find_same (st, file) != NULL || file->users > 1) {
+    bdev_open_failed (EBUSY, error, "%s: is open already", path);
+    return -1;
+  }
+  file->busy = true;
+  err = open_and_lock (&new, flags, error);
+  if (err == 0) {
+    pthread_mutex_unlock (&open_files_lock);
     file_unlock (file->fd);
     if (dup3 (new.fd, file->fd, O_CLOEXEC) == -1)
       bdev_open_failed (err = errno, error, "%s: %s", path, strerror (errno));
-    else {
-      file->st = new.st;
-      file->storage = new.storage;
-    }
-  }
-  if (new.fd != -1)
     close (new.fd);
+    pthread_mutex_lock (&open_files_lock);
+  }
+  if (err == 0) {
+    file->st = new.st;
+    file->storage = new.storage;
+  }
+  unlist (&new);
+  end_busy (file);
   errno = err;
   return err == 0 ? 0 : -1;
 }
@@ -293,6 +349,7 @@ open_file_renew (struct open_file *file, const char *path,
   int r = 0, err;
 
   pthread_mutex_lock (&open_files_lock);
+  await_idle (file);
   if (!is_same (&file->st, st))
     r = open_another (file, path, st, 0, error);
   err = errno;
@@ -307,13 +364,23 @@ open_file_nothing (void)
   return open ("/", O_PATH | O_CLOEXEC);
 }
 
-/* Called with open_files_lock held, when all devices that have the file have released it. */
+/* Called with open_files_lock held, which it releases for I/O, when no device uses the file.  If some
+ * will again, NOTHING takes the place of its descriptor.
+ */
 static void
-close_for_now (struct open_file *file, int nothing)
+close_fd (struct open_file *file, int nothing)
 {
+  const bool for_good = file->released == 0;
+
+  file->busy = true;
+  pthread_mutex_unlock (&open_files_lock);
   file_unlock (file->fd);
-  if (nothing != -1)
+  if (for_good)
+    close (file->fd);
+  else if (nothing != -1)
     dup3 (nothing, file->fd, O_CLOEXEC);
+  pthread_mutex_lock (&open_files_lock);
+  end_busy (file);
 }
 
 bool
@@ -322,10 +389,11 @@ open_file_release (struct open_file *file, int nothing)
   bool last;
 
   pthread_mutex_lock (&open_files_lock);
+  await_idle (file);
   file->released++;
   last = __atomic_sub_fetch (&file->users, 1, __ATOMIC_RELAXED) == 0;
   if (last)
-    close_for_now (file, nothing);
+    close_fd (file, nothing);
   pthread_mutex_unlock (&open_files_lock);
   return last;
 }
@@ -337,6 +405,7 @@ open_file_reopen (struct open_file *file, const char *path,
   int r = 0, err;
 
   pthread_mutex_lock (&open_files_lock);
+  await_idle (file);
   if (file->users == 0)
     r = open_another (file, path, st, flags, error);
   else if (!is_same (&file->st, st)) {
@@ -415,29 +484,19 @@ open_file_create (const char *path, uint64_t size, const struct stat *like)
 void
 open_file_put (struct open_file *file, bool released)
 {
-  struct open_file **p;
-  int nothing;
-  bool last;
+  const int nothing = open_file_nothing ();
 
   pthread_mutex_lock (&open_files_lock);
+  await_idle (file);
   if (released)
     file->released--;
   else
     __atomic_sub_fetch (&file->users, 1, __ATOMIC_RELAXED);
-  last = file->users + file->released == 0;
-  for (p = &open_files; last && *p != NULL; p = &(*p)->next)
-    if (*p == file) {
-      *p = file->next;
-      break;
-    }
-  if (last) {
-    file_unlock (file->fd);
+  if (file->users == 0)
+    close_fd (file, nothing);
+  if (file->users + file->released == 0)
     free_file (file);
-  }
-  else if (file->users == 0) {
-    nothing = open_file_nothing ();
-    close_for_now (file, nothing);
-    close (nothing);
-  }
   pthread_mutex_unlock (&open_files_lock);
+  if (nothing != -1)
+    close (nothing);
 }

@@ -15,7 +15,7 @@
 
 #include "block-device/file/storage.h"
 
-/* Constant, except users, released, holder and next, and what open_file_renew and open_file_reopen
+/* Constant, except users, released, busy, holder and next, and what open_file_renew and open_file_reopen
  * replace.
  */
 struct open_file {
@@ -33,6 +33,7 @@ struct open_file {
                                  * 0: it is closed */
   unsigned int released;        /* owned by open_files_lock: devices that will use it again after
                                  * open_file_reopen */
+  bool busy;                    /* owned by open_files_lock: a thread is opening or closing it */
   void *holder;                 /* atomic: for who opens it in parts, to mark all as theirs; or NULL */
   struct open_file *next;       /* owned by open_files_lock */
 };

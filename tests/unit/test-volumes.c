@@ -1,0 +1,388 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Volumes in one process, on real files: what happens to one leaves the others alone, and a command
+ * that hangs on a disk holds up no request, status or 'fail'.
+ */
+
+#include <config.h>
+
+#include <fcntl.h>
+
+#include <libnbd.h>
+
+#include "nbdkit-server.h"
+#include "test-files.h"
+#include "volume/events.h"
+#include "volume/stats.h"
+#include "volume/volume.h"
+
+#ifndef LEG_PLUGIN
+#define LEG_PLUGIN "dmio-leg"
+#endif
+
+/* A volume, and what its owner has heard. */
+struct owned {
+  struct volume *v;
+  struct dm_mirror_client client;
+  unsigned int notices, errors, takeovers; /* atomic */
+};
+
+static void
+on_notice (void *context, const struct notice *notice)
+{
+  g_atomic_int_inc (&((struct owned *)context)->notices);
+}
+
+static void
+on_message (void *context, GLogLevelFlags level, const char *text)
+{
+  if (level == G_LOG_LEVEL_CRITICAL)
+    g_atomic_int_inc (&((struct owned *)context)->errors);
+}
+
+static void
+on_takeover (void *context, const char *text)
+{
+  g_assert_nonnull (strstr (text, "host other has taken over the volume, with term 2"));
+  g_atomic_int_inc (&((struct owned *)context)->takeovers);
+}
+
+/* Returns why the start is refused, or NULL. */
+static char *
+try_start (struct owned *o, const char *const *args)
+{
+  const struct volume_owner owner = { { on_notice, o }, on_message, on_takeover, o };
+  char *error = NULL;
+
+  *o = (struct owned){ .v = NULL };
+  o->v = volume_from_args (args, &owner, &error);
+  if (o->v != NULL && volume_start_jobs (o->v, &error))
+    dm_mirror_client_init (volume_mirror (o->v), &o->client);
+  return error;
+}
+
+#define ARGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+#define start(o, ...) g_assert_cmpstr (try_start (o, ARGS (__VA_ARGS__)), ==, NULL)
+
+/* A file of zeroes, whose name lives as long as the test. */
+static char *
+new_file (const struct files *f, const char *name, off_t size)
+{
+  char *path = path_in (f, name);
+
+  g_assert_true (g_file_set_contents (path, "", 0, NULL));
+  g_assert_cmpint (truncate (path, size), ==, 0);
+  g_test_queue_free (path);
+  return path;
+}
+
+static bool
+write_page (struct owned *o, int byte)
+{
+  struct volume_outcome outcome;
+  char page[PAGE];
+
+  memset (page, byte, sizeof page);
+  return volume_io_write (o->v, DM_IO_WRITE, 0, page, 0, PAGE / SECTOR, &outcome);
+}
+
+/* The last byte of that page, or -1. */
+static int
+read_page (struct owned *o)
+{
+  struct volume_outcome outcome;
+  unsigned char page[PAGE];
+
+  return volume_io_read (o->v, page, 0, PAGE / SECTOR, &outcome) ? page[PAGE - 1] : -1;
+}
+
+static bool
+flush (struct owned *o)
+{
+  struct volume_outcome outcome;
+
+  return volume_io_flush (o->v, &o->client, &outcome);
+}
+
+static bool
+run (struct owned *o, volume_command *command, const char *what)
+{
+  g_autofree char *error = NULL;
+
+  return command (o->v, &(struct volume_change){ .what = (char *)what }, &error);
+}
+
+static unsigned int
+legs_in_sync (struct owned *o)
+{
+  struct dm_mirror_status status;
+
+  dm_mirror_get_status (volume_mirror (o->v), &status);
+  dm_mirror_status_clear (&status);
+  return status.in_sync;
+}
+
+static uint64_t
+bytes_written (struct owned *o, unsigned int slot)
+{
+  return stats_total (volume_stats (o->v), slot, STATS_WRITES).bytes;
+}
+
+static void
+test_two (struct files *f, gconstpointer unused)
+{
+  const char *c = new_file (f, "c", SIZE), *d = new_file (f, "d", SIZE);
+  struct owned one, two;
+
+  start (&one, f->path[0], f->path[1], "init=clean");
+  start (&two, c, d, "init=clean");
+  g_assert_true (write_page (&one, 1) && write_page (&two, 2));
+  const uint64_t last = events_last (volume_events (two.v));
+  const unsigned int notices = g_atomic_int_get (&two.notices);
+
+  g_assert_true (run (&one, volume_leg_fail, "1") && write_page (&one, 3));
+  g_assert_cmpuint (legs_in_sync (&one), ==, 1);
+  g_assert_cmpuint (events_count (volume_events (one.v), NOTICE_LEG_FAILED_BY_USER), ==, 1);
+  g_assert_cmpuint (bytes_written (&one, 0), ==, 2 * PAGE);
+  g_assert_cmpuint (bytes_written (&one, 1), ==, PAGE);
+  g_assert_cmpint (read_page (&one), ==, 3);
+
+  g_assert_cmpuint (legs_in_sync (&two), ==, 2);
+  g_assert_cmpuint (events_last (volume_events (two.v)), ==, last);
+  g_assert_cmpuint (g_atomic_int_get (&two.notices), ==, notices);
+  g_assert_cmpuint (bytes_written (&two, 0), ==, PAGE);
+  g_assert_cmpint (read_page (&two), ==, 2);
+
+  volume_free (one.v);
+  g_assert_true (write_page (&two, 4) && flush (&two));
+  g_assert_cmpint (read_page (&two), ==, 4);
+  start (&one, f->path[0], f->path[1]);
+  volume_free (two.v);
+  g_assert_cmpint (read_page (&one), ==, 3);
+  volume_free (one.v);
+  g_assert_cmpuint (one.errors + two.errors, ==, 0);
+}
+
+/* The lock of a file belongs to the process, so it does not tell volumes apart. */
+static void
+test_same_file (struct files *f, gconstpointer unused)
+{
+  g_autofree char *error = NULL;
+  struct owned one, two;
+
+  start (&one, f->path[0], f->path[1], "init=clean");
+  error = try_start (&two, ARGS (f->path[0], f->path[1]));
+  g_assert_nonnull (g_strstr_len (error, -1, "another volume of this process uses it"));
+  g_assert_cmpuint (two.errors, ==, 0); /* it was returned, not logged */
+
+  start (&two, f->path[2], "init=clean");
+  g_assert_false (two.v == NULL || run (&two, volume_leg_add, f->path[1]));
+  g_assert_true (write_page (&one, 1) && flush (&one));
+  g_assert_cmpuint (legs_in_sync (&one), ==, 2);
+  volume_free (one.v);
+  volume_free (two.v);
+}
+
+/*----------------------------------------------------------------------
+ * T3
+ */
+
+/* What another host does to each leg server: it connects with a higher term. */
+static void
+take_over (const struct nbdkit_server *server)
+{
+  struct nbd_handle *nbd = nbd_create ();
+
+  g_assert_cmpint (nbd_set_export_name (nbd, "@2.0123456789abcdef-other.1"), ==, 0);
+  g_assert_cmpint (nbd_connect_unix (nbd, server->socket), ==, 0);
+  nbd_shutdown (nbd, 0);
+  nbd_close (nbd);
+}
+
+static void
+test_takeover (struct files *f, gconstpointer unused)
+{
+  struct nbdkit_server servers[4] = { 0 };
+  g_auto (GStrv) words = g_new0 (char *, 5);
+  struct owned old, other;
+
+  if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") > 0) {
+    g_test_skip ("nbdkit cannot load a leg server that was built with a sanitizer");
+    return;
+  }
+  g_log_set_always_fatal (G_LOG_FATAL_MASK | G_LOG_LEVEL_CRITICAL); /* connections warn */
+  for (unsigned int i = 0; i < 4; i++) {
+    servers[i].plugin = LEG_PLUGIN;
+    nbdkit_server_start (&servers[i], new_file (f, (char[]){ 'a' + i, '\0' }, 8 << 20), SECTOR);
+    words[i] = g_strconcat (i == 0 ? "region=" : "log=", servers[i].uri, NULL);
+  }
+  start (&old, words[0], words[1], words[2], words[3], "log-quorum=majority", "init=clean");
+  start (&other, f->path[0], f->path[1], "init=clean");
+  g_assert_true (write_page (&old, 1) && flush (&old) && write_page (&other, 2));
+
+  for (unsigned int i = 0; i < 4; i++)
+    take_over (&servers[i]);
+  g_assert_false (write_page (&old, 3));
+  g_assert_cmpuint (g_atomic_int_get (&old.takeovers), ==, 1);
+  g_assert_cmpint (read_page (&old), ==, -1);
+  g_assert_false (flush (&old));
+  g_assert_cmpint (volume_io_extents (old.v, 0, 8, &(struct bdev_extent){ 0 }, 1), ==, -EIO);
+  g_assert_false (run (&old, volume_leg_add, f->path[2]));
+  volume_free (old.v);
+  g_assert_cmpuint (old.takeovers, ==, 1);
+
+  g_assert_cmpint (read_page (&other), ==, 2);
+  g_assert_true (write_page (&other, 5) && flush (&other));
+  g_assert_cmpuint (legs_in_sync (&other), ==, 2);
+  volume_free (other.v);
+  g_assert_cmpuint (other.takeovers, ==, 0);
+
+  start (&old, words[0], words[1], words[2], words[3], "log-quorum=majority");
+  g_assert_cmpint (read_page (&old), ==, 1);
+  volume_free (old.v);
+  for (unsigned int i = 0; i < 4; i++)
+    nbdkit_server_stop (&servers[i]);
+}
+
+/*----------------------------------------------------------------------
+ * A disk that hangs
+ */
+
+/* The thread of the command waits at its call number hang_at about a file named "hung...". */
+static __thread unsigned int hang_at;
+static sem_t stopped, resumed;
+
+static void
+maybe_hang (const char *path)
+{
+  if (hang_at == 0 || strstr (path, "/hung") == NULL)
+    return;
+  if (--hang_at == 0) {
+    sem_post (&stopped);
+    test_sem_wait (&resumed);
+  }
+}
+
+static void
+maybe_hang_fd (int fd)
+{
+  g_autofree char *link = g_strdup_printf ("/proc/self/fd/%d", fd);
+  g_autofree char *path = hang_at > 0 ? g_file_read_link (link, NULL) : NULL;
+
+  if (path != NULL)
+    maybe_hang (path);
+}
+
+extern int __real_open (const char *path, int flags, ...);
+extern int __wrap_open (const char *path, int flags, mode_t mode);
+extern typeof (close) __real_close, __wrap_close;
+extern typeof (stat) __real_stat, __wrap_stat;
+extern typeof (realpath) __real_realpath, __wrap_realpath;
+
+int
+__wrap_open (const char *path, int flags, mode_t mode)
+{
+  maybe_hang (path);
+  return __real_open (path, flags, mode);
+}
+
+int
+__wrap_close (int fd)
+{
+  maybe_hang_fd (fd);
+  return __real_close (fd);
+}
+
+int
+__wrap_stat (const char *path, struct stat *st)
+{
+  maybe_hang (path);
+  return __real_stat (path, st);
+}
+
+char *
+__wrap_realpath (const char *path, char *resolved)
+{
+  maybe_hang (path);
+  return __real_realpath (path, resolved);
+}
+
+struct hanging {
+  struct owned *o;
+  volume_command *add, *remove;
+  const char *path;
+  unsigned int at;
+  bool ended; /* it made fewer calls */
+};
+
+static void *
+add_and_remove (void *arg)
+{
+  struct hanging *h = arg;
+
+  hang_at = h->at;
+  g_assert_true (run (h->o, h->add, h->path) && run (h->o, h->remove, h->path));
+  if (hang_at > 0) {
+    h->ended = true;
+    sem_post (&stopped);
+  }
+  return NULL;
+}
+
+/* The disk hangs at each call in turn.  Whatever waits for it here makes test_sem_wait fail. */
+static void
+hang_everywhere (struct files *f, volume_command *add, volume_command *remove)
+{
+  struct owned o;
+  struct hanging h = { &o, add, remove, NULL, 0, false };
+  pthread_t thread;
+
+  while (!h.ended) {
+    g_autofree char *a = g_strdup_printf ("a%u", ++h.at), *b = g_strdup_printf ("b%u", h.at);
+    g_autofree char *hung = g_strdup_printf ("hung%u", h.at);
+
+    g_test_message ("call %u", h.at);
+    start (&o, new_file (f, a, SIZE), new_file (f, b, SIZE), "init=clean");
+    g_assert_true (volume_resync_pause (o.v, true, NULL));
+    h.path = new_file (f, hung, 8 << 20);
+    g_assert_cmpint (pthread_create (&thread, NULL, add_and_remove, &h), ==, 0);
+    test_sem_wait (&stopped);
+    g_assert_cmpuint (legs_in_sync (&o), ==, 2);
+    g_assert_true (write_page (&o, 1) && flush (&o) && run (&o, volume_leg_fail, "1"));
+    g_assert_cmpint (read_page (&o), ==, 1);
+    if (!h.ended)
+      sem_post (&resumed);
+    pthread_join (thread, NULL);
+    volume_free (o.v);
+  }
+  g_assert_cmpuint (h.at, >, 10);
+}
+
+static void
+test_hanging_leg (struct files *f, gconstpointer unused)
+{
+  hang_everywhere (f, volume_leg_add, volume_leg_remove);
+}
+
+static void
+test_hanging_log_copy (struct files *f, gconstpointer unused)
+{
+  hang_everywhere (f, volume_log_add, volume_log_remove);
+}
+
+int
+main (int argc, char *argv[])
+{
+  test_init (&argc, &argv);
+  sem_init (&stopped, 0, 0);
+  sem_init (&resumed, 0, 0);
+  add_files_test ("/volumes/two", test_two);
+  add_files_test ("/volumes/same-file", test_same_file);
+  add_files_test ("/volumes/hanging-log-copy", test_hanging_log_copy);
+  add_files_test ("/volumes/hanging-leg", test_hanging_leg);
+  add_files_test ("/volumes/takeover", test_takeover);
+  return g_test_run ();
+}
