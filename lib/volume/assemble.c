@@ -390,6 +390,7 @@ make_mirror (struct volume *v, char **error)
     .before_recovery = before_recovery,
     .context = v,
     .sink = v->owner.notices,
+    .scheduler = v->scheduler,
   };
 
   if (v->log != NULL) {
