@@ -73,10 +73,11 @@ bool
 volume_start_jobs (struct volume *v, char **error)
 {
   const unsigned int timeout = v->params.timeout != 0 ? v->params.timeout : DM_BDEV_TIMEOUT;
-  int r = scheduler_start (v->scheduler);
+  int r;
 
   v->scrub = scrub_new (v->mirror, v->log, v->scheduler, &v->owner);
   v->health = health_events_new (v->mirror, v->events, v->scrub, timeout);
+  r = scheduler_start (v->scheduler);
   if (r == 0)
     r = dm_mirror_start (v->mirror);
   if (r == 0 && v->params.control != NULL) /* else nobody could stop it */
