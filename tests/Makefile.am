@@ -77,6 +77,7 @@ unit_tests = \
 	unit/test-ordering \
 	unit/test-path \
 	unit/test-range-lock \
+	unit/test-scheduler \
 	unit/test-read-balance \
 	unit/test-release \
 	nbd/test-reconnect \
@@ -276,6 +277,7 @@ thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-m
 	unit/test-ordering \
 	unit/test-quiesce \
 	unit/test-range-lock \
+	unit/test-scheduler \
 	unit/test-read-balance \
 	unit/test-ring-errors \
 	unit/test-volumes

@@ -33,7 +33,7 @@ struct scheduler {
   pthread_cond_t ended;      /* a run of a job, or a thread */
   GSList *jobs;
   unsigned int threads, busy; /* all, and those that run a job */
-  bool has_timer, stop;
+  bool has_timer, stop, has_warned;
   uint64_t timer_until;
   bool has_ended; /* then last_ended is still to be joined */
   pthread_t last_ended;
@@ -84,8 +84,10 @@ run_job (struct scheduler *s, struct job *job)
     if (!s->has_timer)
       pthread_cond_signal (&s->need_timer);
   }
-  else if (add_thread (s) < 0)
-    g_debug ("cannot start a thread: background jobs run one after another");
+  else if (add_thread (s) < 0 && !s->has_warned) {
+    s->has_warned = true;
+    g_warning ("cannot start a thread, so background work may be late; raise the limit of tasks");
+  }
   pthread_mutex_unlock (&s->lock);
   const uint64_t next = job->run (job->context);
   pthread_mutex_lock (&s->lock);

@@ -10,8 +10,8 @@
  * taken under it, and owns the queue (also the links of queued work) and the counters.
  * pool.lock is a leaf, and is not held while work is run.
  *
- * A worker is started when work is queued and none is idle, up to MAX_WORKERS.  It stays until
- * the last workers_put or workers_quiesce.  No other sizing is needed: a synchronous request
+ * A worker is started when work is queued and none is idle, up to MAX_WORKERS.  One that has had
+ * no work for a while ends, unless it is the last.  No other sizing is needed: a synchronous request
  * does not depend on a free worker, as the thread that waits for it runs whatever is still
  * queued of it (worker_cancel): its work is optional.  An asynchronous request waits for a worker.
  * Some workers take no optional work, so that it finds one even if a disk hangs for many clients.
@@ -23,10 +23,12 @@
 #include <config.h>
 
 #include <assert.h>
+#include <errno.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stddef.h>
 
+#include "base/clock.h"
 #include "base/worker.h"
 
 /* All regions of one request can wait for their devices at the same time: optional work for all
@@ -34,6 +36,7 @@
  */
 #define MAX_OPTIONAL 64         /* workers that run optional work */
 #define MAX_WORKERS (MAX_OPTIONAL + 16)
+#define LINGER (3 * NSEC_PER_SEC)
 
 static pthread_mutex_t users_lock = PTHREAD_MUTEX_INITIALIZER;
 static unsigned int users;      /* calls of workers_get without their workers_put */
@@ -48,6 +51,8 @@ static struct {
   unsigned int optional;        /* of these, running optional work */
   bool stop;
   pthread_t threads[MAX_WORKERS];
+  bool has_retired;             /* then that thread is still to be joined */
+  pthread_t retired;
 } pool = {
   .lock = PTHREAD_MUTEX_INITIALIZER,
   .wake = PTHREAD_COND_INITIALIZER,
@@ -108,6 +113,39 @@ next_work (void)
   return work != &pool.queue ? work : NULL;
 }
 
+/* Called with pool.lock held.  False if this worker has waited so long that it should end. */
+static bool
+await_work (void)
+{
+  const struct timespec until = clock_timespec (clock_now () + LINGER);
+  int err;
+
+  pool.idle++;
+  err = pool.workers > 1 ? pthread_cond_clockwait (&pool.wake, &pool.lock, CLOCK_MONOTONIC, &until) :
+    pthread_cond_wait (&pool.wake, &pool.lock);
+  pool.idle--;
+  return err != ETIMEDOUT || pool.workers == 1 || pool.queued > 0 || pool.stop;
+}
+
+/* Called with pool.lock held, which it releases.  Each worker that ends joins the one before. */
+static void *
+retire (void)
+{
+  const bool has_previous = pool.has_retired;
+  const pthread_t previous = pool.retired;
+  unsigned int i = 0;
+
+  pool.retired = pthread_self ();
+  pool.has_retired = true;
+  while (!pthread_equal (pool.threads[i], pool.retired))
+    i++;
+  pool.threads[i] = pool.threads[--pool.workers];
+  pthread_mutex_unlock (&pool.lock);
+  if (has_previous)
+    pthread_join (previous, NULL);
+  return NULL;
+}
+
 static void *
 worker_main (void *unused)
 {
@@ -116,11 +154,9 @@ worker_main (void *unused)
 
   pthread_mutex_lock (&pool.lock);
   for (;;) {
-    while ((work = next_work ()) == NULL && !pool.stop) {
-      pool.idle++;
-      pthread_cond_wait (&pool.wake, &pool.lock);
-      pool.idle--;
-    }
+    while ((work = next_work ()) == NULL && !pool.stop)
+      if (!await_work ())
+        return retire ();
     if (work == NULL)
       break;
     unlink_work (work);
@@ -157,10 +193,12 @@ end_workers (void)
 
   for (i = 0; i < pool.workers; i++)
     pthread_join (pool.threads[i], NULL);
+  if (pool.has_retired)
+    pthread_join (pool.retired, NULL);
 
   pthread_mutex_lock (&pool.lock);
   pool.workers = 0;
-  pool.stop = false;
+  pool.stop = pool.has_retired = false;
   pthread_mutex_unlock (&pool.lock);
 }
 

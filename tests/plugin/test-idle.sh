@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # The threads of a clean mirror sleep while nobody uses it.  It still notices a file that is truncated, and a request
-# wakes all of it.
+# wakes all of it.  Threads that it has no work for end.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -43,5 +43,7 @@ client "write 0 4096 1"
 is '.legs[0].writes.rate > 0' true
 wait_for is '.legs[0].writes.rate == 0' true
 wait_for is_asleep
+threads=(/proc/"$server_pid"/task/*)
+[ ${#threads[@]} -le 6 ] || die "an idle mirror has ${#threads[@]} threads"
 stop_server
 same a.img b.img
