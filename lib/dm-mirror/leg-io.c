@@ -191,6 +191,8 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
     const struct member *leg = members_leg (m, i);
     int r = bdev_touch (leg->region.bdev);
 
+    if (bdev_is_released (leg->region.bdev)) /* the user has failed it meanwhile */
+      continue;
     if (r < 0 &&
         !(__atomic_fetch_or (&m->leg_io->untouchable, 1UL << i, __ATOMIC_RELAXED) & 1UL << i))
       g_warning ("region %u (%s): its time of modification cannot be set: %s; %s",

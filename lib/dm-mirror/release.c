@@ -45,6 +45,7 @@ static const char *const holdups[] = {
 
 struct release {
   pthread_mutex_t lock;                  /* held while a leg is closed or opened */
+  bool suspended;                        /* atomic: it is held for release_suspend */
   enum holdup holdup[DM_IO_MAX_REGIONS]; /* atomic to read */
 };
 
@@ -142,16 +143,17 @@ release_try (struct dm_mirror *m, unsigned int leg)
   if (pthread_mutex_trylock (&m->release->lock) != 0)
     return false;
   const bool done = !is_to_close (m, leg) || close_leg (m, leg);
-  release_resume (m);
+  pthread_mutex_unlock (&m->release->lock);
   return done;
 }
 
+/* Another command may take long; a job closes the leg after it. */
 void
 release_soon (struct dm_mirror *m, unsigned int leg)
 {
   const uint64_t end = clock_now () + SOON_NSEC;
 
-  while (!release_try (m, leg) && clock_now () < end)
+  while (!release_try (m, leg) && !LOAD (m->release->suspended) && clock_now () < end)
     g_usleep (10000);
 }
 
@@ -174,11 +176,13 @@ void
 release_suspend (struct dm_mirror *m)
 {
   pthread_mutex_lock (&m->release->lock);
+  STORE (m->release->suspended, true);
 }
 
 void
 release_resume (struct dm_mirror *m)
 {
+  STORE (m->release->suspended, false);
   pthread_mutex_unlock (&m->release->lock);
 }
 
