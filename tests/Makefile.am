@@ -539,8 +539,8 @@ simulated = pthread_mutex_init pthread_mutex_destroy pthread_mutex_lock \
 	g_malloc g_malloc0 g_malloc_n g_malloc0_n g_try_malloc \
 	g_try_malloc0 g_try_malloc_n g_try_malloc0_n g_strdup g_free \
 	posix_memalign free
-simulated_files = access close fstat ftruncate lstat memfd_create open pread read realpath rename \
-	stat statx symlink truncate unlink g_file_read_link g_file_set_contents_full g_file_test
+simulated_files = access close fstat ftruncate lstat memfd_create open pread read __read_chk realpath \
+	rename stat statx symlink truncate unlink g_file_read_link g_file_set_contents_full g_file_test
 sim_test_sim_SOURCES = \
 	sim/test-sim.c \
 	sim/sim.h \

@@ -438,6 +438,16 @@ __wrap_read (int fd, void *data, size_t size)
   return size;
 }
 
+/* What read becomes with _FORTIFY_SOURCE. */
+extern ssize_t __wrap___read_chk (int fd, void *data, size_t size, size_t room);
+
+ssize_t
+__wrap___read_chk (int fd, void *data, size_t size, size_t room)
+{
+  g_assert (size <= room);
+  return __wrap_read (fd, data, size);
+}
+
 /* At most to the end of the sector. */
 ssize_t
 __wrap_pread (int fd, void *data, size_t size, off_t offset)

@@ -185,7 +185,7 @@ fork_batch (uint64_t seed, uint64_t cut_at, uint64_t n)
   if (status == 0)
     return n;
   report (status);
-  return shared->done + 1;
+  return MIN (shared->done + 1, n);
 }
 
 void
