@@ -281,8 +281,10 @@ dm_log_add_copy (struct dm_log *log, const struct dm_log_copy *copy)
   log_wait_to_lead (log);
   if (log_free_slot (log) < LOG_MAX_COPIES)
     c = log_new_copy (log, copy);
-  if (c != NULL)
+  if (c != NULL) {
     c->doubt_until = log_late_until (log, copy->region.bdev->late);
+    c->unplaced = true;
+  }
   log_end_to_lead (log);
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
@@ -293,6 +295,25 @@ dm_log_add_copy (struct dm_log *log, const struct dm_log_copy *copy)
     g_warning ("log copy %s: it is not used: it has %" PRIu64 " sectors, but "
                "%u are needed", copy->name, copy->region.count,
                c->layout.blocks * LOG_BLOCK_SECTORS);
+}
+
+/* The caller has set restoring.  All copies record the places of all, durably: without log=, the next
+ * start finds a copy that is beside no region by its place.
+ */
+static void
+record_places (struct dm_log *log)
+{
+  struct log_writer writer = { 0 };
+  unsigned long copies;
+
+  pthread_mutex_lock (&log->lock);
+  copies = log->current;
+  pthread_mutex_unlock (&log->lock);
+  if (log_writer_init (&writer)) {
+    log_write_where (log, &writer, copies);
+    log_copies_io (log, &writer, copies, DM_IO_FLUSH, 0, 0, 0);
+  }
+  log_writer_fini (&writer);
 }
 
 /* Returns those of COPIES that are in use now.  The caller has set restoring. */
@@ -310,6 +331,10 @@ restore (struct dm_log *log, unsigned long copies)
       copy->displaced = true;
     if (bdev_revive (copy->region.bdev) < 0 || !may_overwrite (log, copy))
       copies &= ~(1UL << i);
+    else if (copy->unplaced) {
+      record_places (log);
+      copy->unplaced = false;
+    }
   }
   pthread_mutex_lock (&log->lock);
   if (log->dead)
@@ -360,25 +385,10 @@ dm_log_look_after (struct dm_log *log)
     dm_log_restore (log);
 }
 
-/* The caller has set restoring.  All copies record the places of all, durably: without log=, the next
- * start finds a copy that is beside no region by its place.
- */
-static void
-record_places (struct dm_log *log, unsigned long copies)
-{
-  struct log_writer writer = { 0 };
-
-  if (log_writer_init (&writer)) {
-    log_write_where (log, &writer, copies);
-    log_copies_io (log, &writer, copies, DM_IO_FLUSH, 0, 0, 0);
-  }
-  log_writer_fini (&writer);
-}
-
 bool
 dm_log_restore_copy (struct dm_log *log, const struct block_device *bdev)
 {
-  unsigned long copy = 0, others;
+  unsigned long copy = 0;
   unsigned int i;
   bool in_use;
 
@@ -389,10 +399,9 @@ dm_log_restore_copy (struct dm_log *log, const struct block_device *bdev)
       copy = 1UL << i;
   in_use = log->current & copy;
   copy &= log_unused_copies (log);
-  others = log->current;
-  pthread_mutex_unlock (&log->lock);
   if (copy != 0)
-    record_places (log, others);
+    log->copies[__builtin_ctzl (copy)].unplaced = true;
+  pthread_mutex_unlock (&log->lock);
   return restore (log, copy) != 0 || in_use;
 }
 

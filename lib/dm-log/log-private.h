@@ -66,6 +66,7 @@ struct log_copy {
   unsigned int newest;          /* slot of its newer superblock: 0 or 1 */
   bool too_small;               /* it has no room for this log */
   bool superseded;              /* the copies in use have recorded that it is out of use */
+  bool unplaced;                /* the others have to record its place before it comes into use */
   bool set_back;                /* it was restored to an older state: dm_log_is_set_back */
   bool foreign;                 /* it must not be overwritten: warn only once */
   bool displaced;               /* another file may be in its place */

@@ -440,6 +440,22 @@ test_places_durable (void)
   }
 }
 
+/* The others record the place of a new copy, whichever thread brings it into use. */
+static void
+test_restored_first (void)
+{
+  g_autofree char *missing = NULL;
+  struct logs f;
+
+  make_two (&f);
+  dm_log_add_copy (f.log, &f.copies[2]);
+  g_assert_true (dm_log_restore (f.log));
+  logs_load (&f, 3);
+  missing = dm_log_missing_copies (f.log);
+  g_assert_cmpstr (missing, ==, "/c");
+  logs_close (&f);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -447,6 +463,7 @@ main (int argc, char *argv[])
   log_lines_keep ();
   g_test_add_func ("/log-remove/add", test_add);
   g_test_add_func ("/log-remove/places-durable", test_places_durable);
+  g_test_add_func ("/log-remove/restored-first", test_restored_first);
   g_test_add_func ("/log-remove/remove", test_remove);
   g_test_add_data_func ("/log-remove/unnoticed/remove", NULL, test_unnoticed);
   g_test_add_data_func ("/log-remove/unnoticed/release", "", test_unnoticed);
