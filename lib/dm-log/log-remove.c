@@ -32,7 +32,7 @@ copy_on (const struct dm_log *log, const struct block_device *bdev)
 }
 
 /* Locked.  Can the log do without this copy?  If no copy can be written, one of the last that were in
- * use has to come back first.
+ * use has to come back first; and one stays whose leaving they have not recorded.
  */
 static int
 may_go (const struct dm_log *log, unsigned long copy)
@@ -41,7 +41,9 @@ may_go (const struct dm_log *log, unsigned long copy)
 
   if (copy == 0)
     return -ENODEV;
-  return needed & copy && (log->dead || needed == copy) ? -EBUSY : 0;
+  if (needed & copy && (log->dead || needed == copy))
+    return -EBUSY;
+  return log->dead && !log->copies[__builtin_ctzl (copy)].superseded ? -EIO : 0;
 }
 
 /* False if the copy may still have a superblock. */

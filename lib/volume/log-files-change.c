@@ -113,8 +113,11 @@ begin_to_use (struct log_files *f, struct copy *c, char **error)
   if (dm_log_restore_copy (f->log, bdev))
     return true;
   /* The caller closes the device, and the kernel may still be writing there: no bound is safe. */
-  while (dm_log_remove_copy (f->log, bdev, NULL, NULL) == -EAGAIN)
+  int r;
+  while ((r = dm_log_remove_copy (f->log, bdev, NULL, NULL)) == -EAGAIN)
     g_usleep (100000);
+  if (r == -EBUSY || r == -EIO) /* it has come into use meanwhile, and the log keeps it */
+    return true;
   if (bdev->late > 0) /* S5 */
     return spec_refuse (error, spec,
                         "cannot be brought into use now: writes from before the start of this "

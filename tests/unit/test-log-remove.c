@@ -456,6 +456,24 @@ test_restored_first (void)
   logs_close (&f);
 }
 
+/* The other copy fails before it has recorded the removal.  A second try must not erase the copy. */
+static void
+test_unrecorded (void)
+{
+  const struct mock_fault later = { .ops = MOCK_WRITE, .after = 1, .error = EIO };
+  struct logs f;
+
+  make_two (&f);
+  mock_fault (f.where[0].bdev, &later);
+  g_assert_cmpint (remove_copy (&f, 1), ==, -EIO);
+  g_assert_cmpint (remove_copy (&f, 1), ==, -EIO);
+  copy_mend (&f, 0);
+  logs_load (&f, 3);
+  g_assert_null (dm_log_missing_copies (f.log));
+  log_lines_clear ();
+  logs_close (&f);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -469,6 +487,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/log-remove/unnoticed/release", "", test_unnoticed);
   g_test_add_func ("/log-remove/all-fail", test_all_fail);
   g_test_add_func ("/log-remove/not-erased", test_not_erased);
+  g_test_add_func ("/log-remove/unrecorded", test_unrecorded);
   g_test_add_func ("/log-remove/late", test_late);
   g_test_add_func ("/log-remove/released", test_released);
   g_test_add_func ("/log-remove/refused", test_refused);
