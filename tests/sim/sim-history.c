@@ -387,6 +387,7 @@ sim_history (const struct sim_options *options)
   sim_schedule.state = seed * 3 + UINT64_C (0x100000001);
   sim_media.state = seed * 3 + UINT64_C (0x200000002);
   sim_now = NSEC_PER_SEC;
+  sim_steps = 0;
   sim_clock_error = 0;
   memset (&phase, 0, sizeof phase);
   memset (legs, 0, sizeof legs);
