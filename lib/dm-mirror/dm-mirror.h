@@ -108,6 +108,8 @@ enum dm_mirror_read {
  *   the leg is FAILED, and is tried again later.  May be NULL.
  * before_recovery: called by that job just before a recovery begins.  If all of the leg is to be
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
+ * is_superseded: true once another server has taken over (T3).  From then on no job runs, and dm_mirror_free
+ *   writes nothing.  Called by any thread, with locks held.  May be NULL.
  * context: the first argument of these functions.
  * scheduler: on which its jobs run, and which must outlive it; NULL: it has one of its own.
  * sink: where its notices go.  The log has its own: dm_log_set_sink.
@@ -130,6 +132,7 @@ struct dm_mirror_options {
   char *(*how_used) (void *context, const char *id, const struct io_region *region);
   void (*before_recovery) (void *context, const char *id, const struct io_region *region,
                            const struct io_region *source);
+  bool (*is_superseded) (void *context);
   void *context;
   struct scheduler *scheduler;
   struct notice_sink sink;

@@ -94,7 +94,7 @@ jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m))
 bool
 jobs_are_stopping (const struct dm_mirror *m)
 {
-  return LOAD (m->jobs->stopping);
+  return LOAD (m->jobs->stopping) || mirror_is_superseded (m);
 }
 
 void

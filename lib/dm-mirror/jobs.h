@@ -38,6 +38,7 @@ extern void jobs_free (struct jobs *jobs);
 extern int jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsigned int n);
 /* Set the flag for jobs_are_stopping, call INTERRUPT, and wait until no job runs. */
 extern void jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m));
+/* Also after a takeover. */
 extern bool jobs_are_stopping (const struct dm_mirror *m);
 
 /* Run the jobs of these kinds at once. */

@@ -126,7 +126,7 @@ dm_mirror_free (struct dm_mirror *m)
   if (m == NULL)
     return;
   jobs_stop (m, resync_interrupt);
-  if (m->log != NULL)
+  if (m->log != NULL && !mirror_is_superseded (m))
     checkpoint_final (m);
   free_parts (m);
 }

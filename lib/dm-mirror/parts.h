@@ -86,6 +86,12 @@ mirror_half (const struct dm_mirror *m, sector_t count)
   return count <= block ? 0 : (count / block + 1) / 2 * block;
 }
 
+static inline bool
+mirror_is_superseded (const struct dm_mirror *m)
+{
+  return m->options.is_superseded != NULL && m->options.is_superseded (m->options.context);
+}
+
 /* Sets *ERROR to a message for the user, to be freed with g_free, and is false. */
 #define REFUSE(error, ...) (*(error) = g_strdup_printf (__VA_ARGS__), false)
 

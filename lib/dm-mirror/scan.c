@@ -63,7 +63,7 @@ comparable (const struct scan *c)
   const struct dm_mirror *m = c->mirror;
   const unsigned long legs = members_in_sync (m);
 
-  if ((c->scrub != NULL && members_recovering (m) != 0) ||
+  if ((c->scrub != NULL && members_recovering (m) != 0) || mirror_is_superseded (m) ||
       legs & (members_offline (m) | members_unflushed (m) | members_in_doubt (m)))
     return 0;
   return COUNT (legs) > 1 || legs == members_all (m) || dm_sum_is_on (m->sums) ? legs : 0;

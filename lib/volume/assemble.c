@@ -328,6 +328,12 @@ how_used (void *context, const char *id, const struct io_region *region)
   return spec != NULL ? mounted_how (spec, region->count, &idle) : NULL;
 }
 
+static bool
+is_superseded (void *context)
+{
+  return claim_is_lost (((struct volume *)context)->claim);
+}
+
 static void
 before_recovery (void *context, const char *id, const struct io_region *region,
                  const struct io_region *source)
@@ -388,6 +394,7 @@ make_mirror (struct volume *v, char **error)
     .remove = remove_replaced,
     .how_used = how_used,
     .before_recovery = before_recovery,
+    .is_superseded = is_superseded,
     .context = v,
     .sink = v->owner.notices,
     .scheduler = v->scheduler,

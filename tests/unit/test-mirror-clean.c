@@ -109,7 +109,35 @@ test_rouse (struct volume *v, unsigned int by_write)
   }
 }
 
+static bool
+is_set (void *flag)
+{
+  return g_atomic_int_get ((gint *) flag);
+}
+
+/* After a takeover nothing is copied, cleaned or recorded any more, nor at the end (T3). */
+static void
+test_superseded (struct volume *v, unsigned int unused)
+{
+  gint superseded = false;
+
+  v->options.is_superseded = is_set;
+  v->options.context = &superseded;
+  volume_start_quiet (v);
+  g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, 0);
+  g_assert_true (volume_write (v, 1, 0, 1));
+  volume_add_leg (v, 1);
+  g_atomic_int_set (&superseded, true);
+  volume_clear_traces (v);
+  g_assert_cmpint (dm_mirror_start (v->mirror), ==, 0);
+  g_usleep (5 * G_USEC_PER_SEC);
+  volume_stop (v);
+  g_assert_cmpuint (mock_count (v->legs[1], CHANGES), ==, 0);
+  g_assert_cmpuint (volume_count_copies (v, CHANGES), ==, 0);
+}
+
 static const struct volume_test tests[] = {
+  { "t3-superseded", test_superseded, 0, &volume_stamped },
   { "r2-hot-chunk", test_r2_hot, 0, &volume_plain },
   { "idle", test_idle, 0, &volume_plain },
   { "idle/stamped", test_idle, 0, &volume_stamped },

@@ -209,10 +209,6 @@ test_takeover (struct files *f, gconstpointer unused)
   g_auto (GStrv) words = g_new0 (char *, 5);
   struct owned old, other;
 
-  if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") > 0) {
-    g_test_skip ("nbdkit cannot load a leg server that was built with a sanitizer");
-    return;
-  }
   g_log_set_always_fatal (G_LOG_FATAL_MASK | G_LOG_LEVEL_CRITICAL); /* connections warn */
   for (unsigned int i = 0; i < 4; i++) {
     servers[i].plugin = LEG_PLUGIN;
@@ -383,6 +379,7 @@ main (int argc, char *argv[])
   add_files_test ("/volumes/same-file", test_same_file);
   add_files_test ("/volumes/hanging-log-copy", test_hanging_log_copy);
   add_files_test ("/volumes/hanging-leg", test_hanging_leg);
-  add_files_test ("/volumes/takeover", test_takeover);
+  if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") <= 0) /* nbdkit is built without sanitizers */
+    add_files_test ("/volumes/takeover", test_takeover);
   return g_test_run ();
 }
