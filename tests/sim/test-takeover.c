@@ -435,7 +435,7 @@ sim_history (const struct sim_options *options)
   calm = false;
   net_init (machines, num_legs);
   oracle_init ();
-  sim_run (history, 0);
+  sim_run (history, SIM_NEVER);
 }
 
 int
