@@ -388,6 +388,13 @@ sim_start (void)
   phase.over = phase.stale;
   phase.assembling = true;
   sim_set_volume (sim_assemble (&error));
+  /* The first superblock of a server that was killed may arrive while the next one waits for it,
+   * with the term that this has chosen, too.  The user is told to try again.
+   */
+  if (volume == NULL && sim_late_super && strstr (error, "has just started with this log")) {
+    g_clear_pointer (&error, g_free);
+    sim_set_volume (sim_assemble (&error));
+  }
   phase.assembling = false;
   if (volume == NULL) {
     judge_refusal (error, names);
