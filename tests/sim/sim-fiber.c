@@ -77,6 +77,7 @@ struct sim_rng sim_schedule;
 struct sim_style sim_style;
 uint64_t sim_now, sim_steps;
 bool (*sim_may_cut) (void);
+void (*sim_before_wait) (const char *why);
 
 static struct sim_fiber fibers[MAX_FIBERS];
 static unsigned int num_fibers; /* in use: the first so many */
@@ -371,6 +372,8 @@ sim_block (const void *address, uint64_t until, const char *why)
 {
   struct sim_fiber *self = current;
 
+  if (sim_before_wait != NULL)
+    sim_before_wait (why);
   if (until <= sim_now) {
     sim_yield ();
     return false;

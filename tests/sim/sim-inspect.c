@@ -35,6 +35,12 @@ inspect_leg (struct dm_mirror *m, unsigned int slot)
   };
 }
 
+pthread_mutex_t *
+inspect_state_lock (struct dm_mirror *m)
+{
+  return &m->members->lock;
+}
+
 sector_t
 inspect_copy_unit (void)
 {

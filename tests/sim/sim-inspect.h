@@ -10,6 +10,8 @@
 #ifndef DMIO_SIM_INSPECT_H
 #define DMIO_SIM_INSPECT_H
 
+#include <pthread.h>
+
 #include "dm-mirror/dm-mirror.h"
 
 /* The sets have a bit for each slot. */
@@ -33,6 +35,9 @@ struct leg_view {
 
 extern struct mirror_view inspect_mirror (struct dm_mirror *m);
 extern struct leg_view inspect_leg (struct dm_mirror *m, unsigned int slot);
+
+/* The lock that the status, 'fail' and clients need. */
+extern pthread_mutex_t *inspect_state_lock (struct dm_mirror *m);
 
 /* The most sectors that are copied at once. */
 extern sector_t inspect_copy_unit (void);

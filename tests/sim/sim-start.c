@@ -368,9 +368,17 @@ note_start (void)
     phase.in_sync &= believed_legs () | ~(late_legs () | behind);
 }
 
+static void
+check_locks (const char *why)
+{
+  if (mirror != NULL && strcmp (why, "lock") != 0 && sim_holds (inspect_state_lock (mirror)))
+    sim_fail ("the lock of the legs' states is held during a wait for %s", why);
+}
+
 void
 sim_set_volume (struct volume *v)
 {
+  sim_before_wait = check_locks;
   volume = v;
   mirror = v != NULL ? volume_mirror (v) : NULL;
   sim_follow_sums ();

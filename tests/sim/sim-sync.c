@@ -44,6 +44,12 @@ lock_of (pthread_mutex_t *mutex)
   return (struct lock *) mutex;
 }
 
+bool
+sim_holds (pthread_mutex_t *mutex)
+{
+  return lock_of (mutex)->owner == sim_self ();
+}
+
 static void
 acquire (struct lock *lock)
 {

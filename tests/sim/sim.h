@@ -44,6 +44,7 @@
 #ifndef DMIO_SIM_H
 #define DMIO_SIM_H
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -204,6 +205,10 @@ extern bool sim_run (void (*main) (void), uint64_t cut_at);
 extern void sim_cut_after (uint64_t steps);
 /* NULL, or says whether it can be cut now; if not, that is put off. */
 extern bool (*sim_may_cut) (void);
+/* If it is set, sim_block calls it first. */
+extern void (*sim_before_wait) (const char *why);
+/* True if the running fiber has this lock. */
+extern bool sim_holds (pthread_mutex_t *mutex);
 
 extern struct sim_fiber *sim_spawn (void *(*run) (void *), void *arg,
                                     const char *name);
