@@ -594,6 +594,8 @@ members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
     if (volume > before && before % dm_log_chunk (m->log) != 0)
       dm_log_unreconcile (m->log, before, 1);
     members_copy_again (m);
+    FOR_EACH_LEG (i, ms->all) /* a stamp that was taken before has the old size */
+      members_mark_changed (ms, i);
     jobs_wake (m, JOB_RESYNC);
   }
   members_end_admit (m);

@@ -84,7 +84,7 @@ struct member_state {
 extern struct member_state members_get (struct dm_mirror *m, unsigned int leg);
 
 /* Taken before I/O whose result counts only if the legs have stayed as they were.  A leg changes
- * with its state; and if it becomes unflushed, or chunks have to be copied to it again.
+ * with its state; and if it becomes unflushed or larger, or chunks have to be copied to it again.
  */
 struct members_snapshot {
   uint64_t version;

@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include "dm-mirror/members.h"
 #include "log-changes.h"
 #include "volume.h"
 
@@ -212,6 +213,22 @@ test_grow (struct volume *v, unsigned int unused)
   g_assert_cmpint (volume_read (v, SECTORS - 9), ==, 9);
 }
 
+/* A checkpoint has taken stamps before the files became larger.  With these, the next start would take all
+ * legs for changed.
+ */
+static void
+test_grow_stamping (struct volume *v, unsigned int unused)
+{
+  const struct bdev_stamp stamps[DM_IO_MAX_REGIONS] = { 0 };
+  struct members_snapshot before;
+
+  volume_start_quiet (v);
+  before = members_snapshot (v->mirror);
+  g_assert_true (members_record_stamps (v->mirror, &before, stamps));
+  grow (v, SECTORS + ROOM);
+  g_assert_false (members_record_stamps (v->mirror, &before, stamps));
+}
+
 static void *
 grow_thread (void *v)
 {
@@ -304,6 +321,7 @@ static const struct volume_test tests[] = {
   { "grow", test_grow, 0, &volume_plain },
   { "grow/crash", test_grow_crash, 0, &volume_plain },
   { "grow/recovering", test_grow_recovering, 0, &volume_plain },
+  { "grow/stamping", test_grow_stamping, 0, &volume_plain },
   { "grow/reconciling", test_grow_reconciling, 0, &volume_plain },
 };
 
