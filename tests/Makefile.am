@@ -511,7 +511,7 @@ unit_test_volumes_SOURCES = unit/test-volumes.c $(nbdkit_server)
 unit_test_volumes_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DLEG_PLUGIN='"$(abs_top_builddir)/plugin/.libs/nbdkit-dmio-leg-plugin.so"'
 unit_test_volumes_LDADD = $(spec_libs)
-unit_test_volumes_LDFLAGS = $(AM_LDFLAGS) $(call wrap,open close stat realpath)
+unit_test_volumes_LDFLAGS = $(AM_LDFLAGS) $(call wrap,open close stat realpath faccessat)
 unit_test_volume_objects_LDADD = $(spec_libs)
 unit_test_volume_objects_LDFLAGS = $(AM_LDFLAGS) $(call wrap,g_file_set_contents_full)
 

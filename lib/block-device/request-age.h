@@ -19,7 +19,7 @@
 struct request_age {
   unsigned int open;         /* atomic: the generation of new requests, 0 or 1 */
   unsigned int under_way[2]; /* atomic */
-  uint64_t closed_at;        /* the sampler's: when the other generation was closed */
+  uint64_t closed_at;        /* atomic: when the other generation was closed */
 };
 
 /* Returns the generation, for request_age_end. */
@@ -38,17 +38,19 @@ request_age_end (struct request_age *age, unsigned int generation)
   __atomic_sub_fetch (&age->under_way[generation], 1, __ATOMIC_RELAXED);
 }
 
-/* Returns the age at the time NOW, in its unit.  For one thread at a time. */
+/* Returns the age at the time NOW, in its unit. */
 static inline uint64_t
 request_age_sample (struct request_age *age, uint64_t now)
 {
-  const unsigned int closed = !__atomic_load_n (&age->open, __ATOMIC_RELAXED);
+  const unsigned int closed = !__atomic_load_n (&age->open, __ATOMIC_ACQUIRE);
 
   if (__atomic_load_n (&age->under_way[closed], __ATOMIC_RELAXED) == 0) {
-    __atomic_store_n (&age->open, closed, __ATOMIC_RELAXED);
-    age->closed_at = now;
+    __atomic_store_n (&age->closed_at, now, __ATOMIC_RELAXED);
+    __atomic_store_n (&age->open, closed, __ATOMIC_RELEASE);
+    return 0;
   }
-  return now - age->closed_at;
+  const uint64_t closed_at = __atomic_load_n (&age->closed_at, __ATOMIC_RELAXED);
+  return now > closed_at ? now - closed_at : 0;
 }
 
 #endif /* DMIO_REQUEST_AGE_H */

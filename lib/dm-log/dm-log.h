@@ -212,6 +212,7 @@ struct dm_log_copy_status {
   bool in_use;                  /* and not on a file that was deleted or replaced */
   bool on_server;               /* which can go away at any time */
   bool reachable;               /* its device is not away; one that is stays in use until a commit fails */
+  uint64_t oldest_request;      /* nsec for which one has been under way on its device, at least */
   bool cannot_flush;            /* see bdev_cannot_flush */
   bool held_open;               /* dm_log_release has left it open: see bdev_is_locked_out */
 };
@@ -538,7 +539,8 @@ extern uint64_t dm_log_late_until (struct dm_log *log, uint64_t late);
 extern void dm_log_set_away (struct dm_log *log, unsigned int leg, bool away);
 
 /* From now on (OUT) commits leave out the copies beside the leg, which is about to be failed: its disk may hang.  They go
- * out of use with the next commit, if others can be reached.  To be ended with OUT false.  Does not wait.
+ * out of use with the next commit, if others can be reached.  So does any copy that has not answered for seconds when enough
+ * others have: it may be on that disk, too.  To be ended with OUT false.  Does not wait.
  */
 extern void dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out);
 

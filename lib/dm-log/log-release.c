@@ -58,6 +58,7 @@ dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out)
 
   pthread_mutex_lock (&log->lock);
   copies = copies_beside (log, leg);
+  log->leaving = out ? log->leaving | 1UL << leg : log->leaving & ~(1UL << leg);
   if (!out)
     log->unwanted &= ~copies;
   else if (are_reachable (log, log->current & ~copies & ~log->unwanted))

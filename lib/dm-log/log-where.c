@@ -15,6 +15,7 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -165,6 +166,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
       .on_server = bdev_is_on_server (copy->region.bdev),
       .cannot_flush = bdev_cannot_flush (copy->region.bdev),
       .reachable = !bdev_is_away (copy->region.bdev),
+      .oldest_request = request_age_sample (&copy->region.bdev->age, clock_now ()),
     };
   }
   pthread_mutex_unlock (&log->lock);

@@ -74,7 +74,7 @@ admin_readmit (struct dm_mirror *m, unsigned int leg, struct readmission *how, c
 }
 
 /* If a copy of the log cannot be read now there is no message: the retry of the leg waits for it.
- * If a leg that was closed is refused, that job closes it again.
+ * If a leg that was closed is refused, a job closes it again.
  */
 static bool
 add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *given, char **error)

@@ -121,8 +121,9 @@ is_settled (struct dm_mirror *m, unsigned int leg)
     return dm_mirror_is_closed (m, leg);
   if (!(members_in_sync (m) & 1UL << leg) || dm_mirror_find_replacement (m, leg) >= 0)
     return false;
-  const struct block_device *bdev = members_bdev (m, leg);
-  return !bdev_is_away (bdev) && !bdev_is_on_server (bdev) && members_oldest_request (m, leg) == 0;
+  struct block_device *bdev = members_bdev (m, leg);
+  return !bdev_is_away (bdev) && !bdev_is_on_server (bdev) &&
+         request_age_sample (&bdev->age, clock_now ()) == 0;
 }
 
 /* True if no job has anything to do until somebody uses or changes the mirror. */

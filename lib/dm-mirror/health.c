@@ -190,6 +190,10 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
       add (health, HEALTH_LOG_COPY_UNUSED, about, "is not in use");
     else if (!copy->reachable)
       add (health, HEALTH_LOG_COPY_UNREACHABLE, about, "cannot be reached");
+    else if (copy->oldest_request >= MAX (status->timeout, LEAST_HANGING))
+      add (health, HEALTH_LOG_COPY_UNREACHABLE, about,
+           "has not answered a request for %" PRIu64 " seconds",
+           copy->oldest_request / NSEC_PER_SEC);
     else if (copy->cannot_flush)
       add (
         health, HEALTH_NO_FLUSH, about,

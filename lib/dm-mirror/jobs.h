@@ -24,6 +24,7 @@ enum job_kind {
   JOB_LEASE = 1 << 4,
   JOB_FILL_SUMS = 1 << 5,
   JOB_RESYNC = 1 << 6,
+  JOB_RELEASE = 1 << 7,
 };
 
 struct mirror_job {
@@ -38,6 +39,7 @@ extern void jobs_free (struct jobs *jobs);
 extern int jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsigned int n);
 /* Set the flag for jobs_are_stopping, call INTERRUPT, and wait until no job runs. */
 extern void jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m));
+extern bool jobs_are_started (const struct dm_mirror *m);
 /* Also after a takeover. */
 extern bool jobs_are_stopping (const struct dm_mirror *m);
 

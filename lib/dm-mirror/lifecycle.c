@@ -23,6 +23,7 @@ static const struct mirror_job jobs[] = {
   { JOB_WATCH, monitor_watch_job, 0 },
   { JOB_RETRY, monitor_retry_job, 0 },
   { JOB_REOPEN, monitor_reopen_job, 0 },
+  { JOB_RELEASE, release_job, 0 },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
   { JOB_FILL_SUMS, scan_fill_job, 0 },

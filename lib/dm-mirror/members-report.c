@@ -197,7 +197,7 @@ members_report_progress (struct dm_mirror *m)
 }
 
 /*----------------------------------------------------------------------
- * The status
+ * The status.  Called with the lock.
  */
 
 static const char *
@@ -248,16 +248,6 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     s->why_not_replaced = g_strdup (l->why_not_replaced);
   if (l->state == DM_MIRROR_RECOVERING)
     s->to_copy = MAX (mirror_chunk_bytes (m, l->to_copy), s->out_of_sync);
-}
-
-/* The lock makes it one sampler at a time. */
-uint64_t
-members_oldest_request (struct dm_mirror *m, unsigned int leg)
-{
-  members_lock_now (m);
-  const uint64_t age = request_age_sample (&members_bdev (m, leg)->age, clock_now ());
-  members_unlock (m);
-  return age;
 }
 
 void

@@ -71,9 +71,6 @@ members_device_has_failed (const struct dm_mirror *m, unsigned int leg)
   return LOAD (members_bdev (m, leg)->failed);
 }
 
-/* For how long a request to an open leg has been under way, at least. */
-extern uint64_t members_oldest_request (struct dm_mirror *m, unsigned int leg);
-
 struct member_state {
   enum dm_mirror_state state;
   bool is_open;

@@ -12,7 +12,6 @@
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor.h"
-#include "dm-mirror/release.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 /* How long a leg that has only lost its connection gets to be the first back after an outage. */
@@ -301,7 +300,6 @@ monitor_retry_job (struct dm_mirror *m)
 {
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
     members_stamp_left (m, i);
-    release_try (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);
     else if (members_begin_retry (m, i, false))

@@ -18,7 +18,7 @@ extern void monitor_free (struct monitor *monitor);
 /* Drops legs whose device has failed, ends outages (W4) and doubts (S5), and reports the health. */
 extern uint64_t monitor_watch_job (struct dm_mirror *m);
 /* Examines legs that return, and alone starts their recovery.  Stamps those that have left (S4),
- * closes those that the user has failed, and removes those that were replaced.
+ * and removes those that were replaced.
  */
 extern uint64_t monitor_retry_job (struct dm_mirror *m);
 /* Opens legs, and copies of the log, that are missing. */

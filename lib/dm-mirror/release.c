@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "dm-mirror/examine.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/release.h"
 
@@ -44,9 +45,10 @@ static const char *const holdups[] = {
 };
 
 struct release {
-  pthread_mutex_t lock;                  /* held while a leg is closed or opened */
-  bool suspended;                        /* atomic: it is held for release_suspend */
-  enum holdup holdup[DM_IO_MAX_REGIONS]; /* atomic to read */
+  pthread_mutex_t lock;                     /* held while a leg is closed or opened */
+  bool suspended;                           /* atomic: it is held for release_suspend */
+  unsigned int closings[DM_IO_MAX_REGIONS]; /* atomic to read: how often close_leg was done */
+  enum holdup holdup[DM_IO_MAX_REGIONS];    /* atomic to read */
 };
 
 struct release *
@@ -135,26 +137,36 @@ close_leg (struct dm_mirror *m, unsigned int leg)
   return why != BUSY && !leg_io_is_busy (m, leg);
 }
 
-bool
-release_try (struct dm_mirror *m, unsigned int leg)
+uint64_t
+release_job (struct dm_mirror *m)
 {
-  if (!is_to_close (m, leg))
-    return true;
-  if (pthread_mutex_trylock (&m->release->lock) != 0)
-    return false;
-  const bool done = !is_to_close (m, leg) || close_leg (m, leg);
-  pthread_mutex_unlock (&m->release->lock);
-  return done;
+  struct release *r = m->release;
+
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++)
+    if (is_to_close (m, i) && pthread_mutex_trylock (&r->lock) == 0) {
+      if (is_to_close (m, i) && close_leg (m, i))
+        STORE (r->closings[i], r->closings[i] + 1);
+      pthread_mutex_unlock (&r->lock);
+    }
+  return clock_now () + NSEC_PER_SEC;
 }
 
-/* Another command may take long; a job closes the leg after it. */
+/* Another command may take long; the job closes the leg after it. */
 void
 release_soon (struct dm_mirror *m, unsigned int leg)
 {
+  const struct release *r = m->release;
+  const unsigned int before = LOAD (r->closings[leg]);
   const uint64_t end = clock_now () + SOON_NSEC;
 
-  while (!release_try (m, leg) && !LOAD (m->release->suspended) && clock_now () < end)
-    g_usleep (10000);
+  do {
+    if (jobs_are_started (m))
+      jobs_wake (m, JOB_RELEASE);
+    else
+      release_job (m);
+    g_usleep (5000);
+  } while (LOAD (r->closings[leg]) == before && is_to_close (m, leg) && !LOAD (r->suspended) &&
+           clock_now () < end);
 }
 
 const char *

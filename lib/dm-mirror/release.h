@@ -17,10 +17,9 @@
 extern struct release *release_new (void);
 extern void release_free (struct release *r);
 
-/* Close the leg if it has to be.  release_try returns false if that is not possible now, but may be
- * soon; release_soon waits for that, though not for long.
- */
-extern bool release_try (struct dm_mirror *m, unsigned int leg);
+/* A job of its own, since the disk of such a leg may hang. */
+extern uint64_t release_job (struct dm_mirror *m);
+/* Have that job close the leg now, and wait for that, though not for long. */
 extern void release_soon (struct dm_mirror *m, unsigned int leg);
 /* Why something of a leg that the user has failed is still open, or NULL.  Never waits. */
 extern const char *release_why_open (const struct dm_mirror *m, unsigned int leg);

@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include "dm-log/log-format.h"
+#include "dm-mirror/health.h"
 #include "volume.h"
 
 #define HUNG 1  /* the leg whose disk hangs */
@@ -568,7 +569,62 @@ test_fail (struct volume *v, unsigned int unused)
   check_hang (v, &(struct hang){ .leader = fail_other, .writes_wait = true });
 }
 
+/*----------------------------------------------------------------------
+ * Other ways in which a disk hangs
+ */
+
+/* Nothing says that the copy is on the disk of the leg: log= has named it, or it is beside another
+ * leg on that disk.  It is left out all the same.
+ */
+static void
+test_unrelated (struct volume *v, unsigned int apart)
+{
+  if (apart)
+    volume_with_log_apart (v);
+  begin (v);
+  g_assert_true (write_at (v, DIRTYING_AT));
+  volume_hold (v->copies[0], MOCK_WRITE | MOCK_FLUSH, &v->log_gate);
+  start_jobs (v);
+  check_hang (v, &(struct hang){ .leader = write_first });
+}
+
+static bool
+has_hanging_copy (struct volume *v)
+{
+  struct dm_mirror_status status;
+  struct health health;
+  bool found = false;
+
+  dm_mirror_get_status (v->mirror, &status);
+  health_assess (&status, &health);
+  for (unsigned int i = 0; i < health.problems->len; i++)
+    found = found || (health_problem (&health, i)->cause == HEALTH_LOG_COPY_UNREACHABLE &&
+                      health_problem (&health, i)->copy == HUNG);
+  health_clear (&health);
+  dm_mirror_status_clear (&status);
+  return found;
+}
+
+/* No leg has a request, since writes wait for the log.  The health says whose disk it is (H2). */
+static void
+test_health (struct volume *v, unsigned int unused)
+{
+  struct calls write = { 0 };
+
+  begin (v);
+  hang_next_commit (v);
+  g_assert_false (has_hanging_copy (v));
+  calls_start (&write, v, "a write", write_first);
+  AWAIT (has_hanging_copy (v));
+  mock_gate_open (&v->log_gate);
+  calls_join (&write);
+  AWAIT (!has_hanging_copy (v));
+}
+
 static const struct volume_test tests[] = {
+  { "unrelated/apart", test_unrelated, true, &volume_plain },
+  { "unrelated/beside-other", test_unrelated, false, &volume_plain },
+  { "health", test_health, 0, &volume_plain },
   { "first-write", test_first_write, 0, &volume_plain },
   { "drop", test_drop, 0, &volume_plain },
   { "checkpoint", test_checkpoint, 0, &volume_stamped },

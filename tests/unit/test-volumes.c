@@ -251,9 +251,16 @@ test_takeover (struct files *f, gconstpointer unused)
 static __thread unsigned int hang_at;
 static sem_t stopped, resumed;
 
+/* While this is set, each such call of any thread waits. */
+static gint disk_is_dead;
+
 static void
 maybe_hang (const char *path)
 {
+  for (int i = 0; g_atomic_int_get (&disk_is_dead) && strstr (path, "/hung") != NULL; i++) {
+    g_assert_cmpint (i, <, 100 * WAIT_SECONDS / 2);
+    g_usleep (10000);
+  }
   if (hang_at == 0 || strstr (path, "/hung") == NULL)
     return;
   if (--hang_at == 0) {
@@ -276,6 +283,7 @@ extern int __real_open (const char *path, int flags, ...);
 extern int __wrap_open (const char *path, int flags, mode_t mode);
 extern typeof (close) __real_close, __wrap_close;
 extern typeof (stat) __real_stat, __wrap_stat;
+extern typeof (faccessat) __real_faccessat, __wrap_faccessat;
 extern typeof (realpath) __real_realpath, __wrap_realpath;
 
 int
@@ -297,6 +305,13 @@ __wrap_stat (const char *path, struct stat *st)
 {
   maybe_hang (path);
   return __real_stat (path, st);
+}
+
+int
+__wrap_faccessat (int dir, const char *path, int mode, int flags)
+{
+  maybe_hang (path);
+  return __real_faccessat (dir, path, mode, flags);
 }
 
 char *
@@ -369,6 +384,21 @@ test_hanging_log_copy (struct files *f, gconstpointer unused)
   hang_everywhere (f, volume_log_add, volume_log_remove);
 }
 
+/* Closing the leg has to look at its file, so that is not for the thread of the command. */
+static void
+test_dead_disk (struct files *f, gconstpointer unused)
+{
+  struct owned o;
+
+  start (&o, new_file (f, "a", SIZE), new_file (f, "hung", SIZE), "init=clean");
+  g_atomic_int_set (&disk_is_dead, true);
+  g_assert_true (run (&o, volume_leg_fail, "1"));
+  g_assert_cmpuint (legs_in_sync (&o), ==, 1);
+  g_assert_true (write_page (&o, 1) && flush (&o));
+  g_atomic_int_set (&disk_is_dead, false);
+  volume_free (o.v);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -378,6 +408,7 @@ main (int argc, char *argv[])
   add_files_test ("/volumes/two", test_two);
   add_files_test ("/volumes/same-file", test_same_file);
   add_files_test ("/volumes/hanging-log-copy", test_hanging_log_copy);
+  add_files_test ("/volumes/dead-disk", test_dead_disk);
   add_files_test ("/volumes/hanging-leg", test_hanging_leg);
   if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") <= 0) /* nbdkit is built without sanitizers */
     add_files_test ("/volumes/takeover", test_takeover);
