@@ -6,6 +6,7 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/failure-log.h"
 
@@ -42,8 +43,9 @@ failure_log_add (struct ratelimit *log, const struct failure *f)
 {
   g_autofree char *key =
     g_strdup_printf ("region %u (%s): %s", f->number, f->name, failure_log_op_name (f->op));
+  /* g_strerror shares its strings under a lock that ThreadSanitizer does not see. */
   const struct ratelimit_message message = {
-    .key = key, .error = f->error, .text = g_strerror (f->error), .offset = f->offset
+    .key = key, .error = f->error, .text = strerror (f->error), .offset = f->offset
   };
 
   if (!ratelimit_pass (log, &message, clock_now ()))

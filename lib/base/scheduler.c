@@ -98,7 +98,7 @@ run_job (struct scheduler *s, struct job *job)
     pthread_cond_broadcast (&s->ended);
 }
 
-/* Each thread that ends joins the one that ended before it, and scheduler_free joins the last. */
+/* At the end each thread joins the one before it, and scheduler_free joins the last. */
 static void
 end_thread (struct scheduler *s)
 {
@@ -137,8 +137,12 @@ pool_thread (void *scheduler)
     }
     else if (now < end_at)
       clock_wait (&s->need_timer, &s->lock, end_at);
-    else
-      break;
+    else {
+      s->threads--;
+      pthread_mutex_unlock (&s->lock);
+      pthread_detach (pthread_self ());
+      return NULL;
+    }
   }
   end_thread (s);
   return NULL;

@@ -51,8 +51,6 @@ static struct {
   unsigned int optional;        /* of these, running optional work */
   bool stop;
   pthread_t threads[MAX_WORKERS];
-  bool has_retired;             /* then that thread is still to be joined */
-  pthread_t retired;
 } pool = {
   .lock = PTHREAD_MUTEX_INITIALIZER,
   .wake = PTHREAD_COND_INITIALIZER,
@@ -127,22 +125,17 @@ await_work (void)
   return err != ETIMEDOUT || pool.workers == 1 || pool.queued > 0 || pool.stop;
 }
 
-/* Called with pool.lock held, which it releases.  Each worker that ends joins the one before. */
+/* Called with pool.lock held, which it releases. */
 static void *
 retire (void)
 {
-  const bool has_previous = pool.has_retired;
-  const pthread_t previous = pool.retired;
   unsigned int i = 0;
 
-  pool.retired = pthread_self ();
-  pool.has_retired = true;
-  while (!pthread_equal (pool.threads[i], pool.retired))
+  while (!pthread_equal (pool.threads[i], pthread_self ()))
     i++;
   pool.threads[i] = pool.threads[--pool.workers];
   pthread_mutex_unlock (&pool.lock);
-  if (has_previous)
-    pthread_join (previous, NULL);
+  pthread_detach (pthread_self ());
   return NULL;
 }
 
@@ -193,12 +186,10 @@ end_workers (void)
 
   for (i = 0; i < pool.workers; i++)
     pthread_join (pool.threads[i], NULL);
-  if (pool.has_retired)
-    pthread_join (pool.retired, NULL);
 
   pthread_mutex_lock (&pool.lock);
   pool.workers = 0;
-  pool.stop = pool.has_retired = false;
+  pool.stop = false;
   pthread_mutex_unlock (&pool.lock);
 }
 

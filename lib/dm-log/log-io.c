@@ -28,8 +28,6 @@
 
 /* How soon it is noticed that a copy which does not answer goes out of use. */
 #define NOTICE_NSEC (NSEC_PER_SEC / 10)
-/* How long any copy may take while the user is failing a leg. */
-#define PATIENCE_NSEC (3 * NSEC_PER_SEC)
 
 /* The request to one copy. */
 struct part {
@@ -193,7 +191,7 @@ give_up (struct dm_log *log, struct log_writer *writer, uint64_t begun)
 
   pthread_mutex_lock (&log->lock);
   unwanted = (find_left (t) & ~log->unwanted) == 0 ||
-    (log->leaving != 0 && writer == &log->writer && clock_now () - begun >= PATIENCE_NSEC &&
+    (log->leaving != 0 && writer == &log->writer && clock_now () - begun >= log->patience &&
      log_are_enough (log, find_done (t) & log->current & ~log->unwanted));
   pthread_mutex_unlock (&log->lock);
   other = unwanted ? new_transfer () : NULL;

@@ -52,12 +52,13 @@ are_reachable (const struct dm_log *log, unsigned long copies)
 }
 
 void
-dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out)
+dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out, uint64_t patience)
 {
   unsigned long copies;
 
   pthread_mutex_lock (&log->lock);
   copies = copies_beside (log, leg);
+  log->patience = patience;
   log->leaving = out ? log->leaving | 1UL << leg : log->leaving & ~(1UL << leg);
   if (!out)
     log->unwanted &= ~copies;

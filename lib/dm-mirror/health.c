@@ -13,9 +13,6 @@
 #include "base/clock.h"
 #include "dm-mirror/health.h"
 
-/* However short timeout= is, a busy disk does not count as hanging before this. */
-#define LEAST_HANGING (5 * NSEC_PER_SEC)
-
 static const struct {
   const char *name;
   enum health_level level;
@@ -126,7 +123,7 @@ static void
 assess_device (struct health *health, const struct dm_mirror_leg_status *leg, struct subject about,
                uint64_t timeout)
 {
-  if (leg->oldest_request >= MAX (timeout, LEAST_HANGING))
+  if (leg->oldest_request >= health_hanging_after (timeout))
     add (health, HEALTH_LEG_HANGING, about, "has not answered a request for %" PRIu64 " seconds",
          leg->oldest_request / NSEC_PER_SEC);
   if (leg->faults >= HEALTH_FAULTS)
@@ -190,7 +187,7 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
       add (health, HEALTH_LOG_COPY_UNUSED, about, "is not in use");
     else if (!copy->reachable)
       add (health, HEALTH_LOG_COPY_UNREACHABLE, about, "cannot be reached");
-    else if (copy->oldest_request >= MAX (status->timeout, LEAST_HANGING))
+    else if (copy->oldest_request >= health_hanging_after (status->timeout))
       add (health, HEALTH_LOG_COPY_UNREACHABLE, about,
            "has not answered a request for %" PRIu64 " seconds",
            copy->oldest_request / NSEC_PER_SEC);

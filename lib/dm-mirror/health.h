@@ -14,6 +14,7 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "dm-mirror/dm-mirror.h"
 
 /* The numbers are exit codes of 'dmioctl status --check', and values of a metric. */
@@ -45,6 +46,13 @@ enum health_cause {
 
 /* A leg with so many faults in 24 hours is unreliable. */
 #define HEALTH_FAULTS 10
+
+/* A device hangs if a request is so old: as old as TIMEOUT, and at least 5 seconds. */
+static inline uint64_t
+health_hanging_after (uint64_t timeout)
+{
+  return MAX (timeout, 5 * NSEC_PER_SEC);
+}
 
 struct health_problem {
   enum health_cause cause;

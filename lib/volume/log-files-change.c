@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "block-device/file/open-file.h"
 #include "volume/log-files-private.h"
 #include "volume/overwrite.h"
 #include "volume/sidecar.h"
@@ -162,7 +163,9 @@ can_be_linked (const struct removal *r, const struct copy *c)
   return c != NULL && c != r->copy && is_whole_file (c->dev.spec) && status_of (r->files, c).in_use;
 }
 
-/* Put a link to another copy at PATH. */
+/* Put a link to another copy at PATH.  Once it is there the removal goes on: the copy must not come
+ * into use again when no name leads to it.
+ */
 static bool
 make_link (const struct removal *r, const char *path)
 {
@@ -180,9 +183,14 @@ make_link (const struct removal *r, const char *path)
                         "add', or start the server with log=");
   target = spec_canonical_path (heir->dev.spec);
   err = sidecar_make_link (path, target);
-  return err == 0 ||
-         spec_refuse (r->error, r->copy->dev.spec, "%s cannot be made a link to another copy: %s",
-                      path, g_strerror (err));
+  if (err != 0)
+    return spec_refuse (r->error, r->copy->dev.spec, "%s cannot be made a link to another copy: %s",
+                        path, g_strerror (err));
+  err = -open_file_sync_directory (path);
+  if (err != 0)
+    shortfall (r->files, "the link %s may not outlast a power cut: %s; then start with log=%s",
+               path, g_strerror (err), target);
+  return true;
 }
 
 /* For dm_log_remove_copy. */

@@ -108,7 +108,7 @@ sidecar_make_link (const char *path, const char *target)
 
   if ((unlink (new) == -1 && errno != ENOENT) || symlink (target, new) == -1)
     return errno;
-  err = rename (new, path) == -1 ? errno : -open_file_sync_directory (path);
+  err = rename (new, path) == -1 ? errno : 0;
   if (err != 0)
     unlink (new);
   return err;

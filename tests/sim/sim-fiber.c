@@ -70,7 +70,7 @@ struct sim_fiber {
   const void *address;          /* BLOCKED: what it waits for */
   const char *why;
   uint64_t until;
-  bool timed_out;
+  bool timed_out, detached;
 };
 
 struct sim_rng sim_schedule;
@@ -436,7 +436,7 @@ free_fiber (void)
   unsigned int i;
 
   for (i = 0; i < num_fibers; i++)
-    if (fibers[i].state == UNUSED)
+    if (fibers[i].state == UNUSED || (fibers[i].state == ENDED && fibers[i].detached))
       return &fibers[i];
   if (num_fibers == MAX_FIBERS)
     sim_fail ("more than %d threads", MAX_FIBERS);
@@ -451,6 +451,7 @@ sim_spawn (void *(*run) (void *), void *arg, const char *name)
   if (f->context.stack == NULL)
     f->context.stack = new_stack ();
   make_context (&f->context);
+  f->detached = false;
   f->run = run;
   f->arg = arg;
   f->name = name;
@@ -476,6 +477,12 @@ sim_kill (const void *process)
       runnable -= f->state == RUNNABLE;
       f->state = UNUSED;
     }
+}
+
+void
+sim_detach (struct sim_fiber *f)
+{
+  f->detached = true;
 }
 
 void *

@@ -316,6 +316,14 @@ sim_pthread_self (void)
   return (pthread_t) sim_self ();
 }
 
+int sim_pthread_detach (pthread_t) __asm__ ("__wrap_pthread_detach");
+int
+sim_pthread_detach (pthread_t thread)
+{
+  sim_detach ((struct sim_fiber *) thread);
+  return 0;
+}
+
 int sim_pthread_join (pthread_t, void **) __asm__ ("__wrap_pthread_join");
 int
 sim_pthread_join (pthread_t thread, void **result)

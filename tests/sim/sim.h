@@ -213,6 +213,7 @@ extern bool sim_holds (pthread_mutex_t *mutex);
 extern struct sim_fiber *sim_spawn (void *(*run) (void *), void *arg,
                                     const char *name);
 extern void *sim_join (struct sim_fiber *fiber);
+extern void sim_detach (struct sim_fiber *fiber);
 extern struct sim_fiber *sim_self (void);
 /* A fiber belongs to the process of the one that has started it, unless it is given another.  sim_kill ends all fibers
  * of a process at once; if the caller is one, at its next sim_yield.
