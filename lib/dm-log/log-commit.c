@@ -197,6 +197,17 @@ stage_block (struct dm_log *log, unsigned int block, bool clears)
   return differs != 0;
 }
 
+/* Locked.  Whether BLOCK is the description of a leg that has been renamed or removed since the
+ * block was flagged.  It stays as it is: the superblock on the disk may still refer to it.
+ */
+static bool
+is_old_description (const struct dm_log *log, unsigned int block)
+{
+  const struct log_place place = log_place (&log->g, block);
+
+  return place.type == LOG_LEG && log_described_at (log, place.slot) < 0;
+}
+
 /* Locked.  Stage the blocks of FROM, and add those that have to be written to TO. */
 static void
 stage_blocks (struct dm_log *log, uint64_t *from, uint64_t *to, bool clears)
@@ -205,7 +216,7 @@ stage_blocks (struct dm_log *log, uint64_t *from, uint64_t *to, bool clears)
 
   for (block = log_next_bit (from, 0, n); block < n;
        block = log_next_bit (from, block + 1, n)) {
-    if (stage_block (log, block, clears) || log->starting)
+    if (!is_old_description (log, block) && (stage_block (log, block, clears) || log->starting))
       log_flag_block (to, block);
     from[block / 64] &= ~(UINT64_C (1) << block % 64);
   }

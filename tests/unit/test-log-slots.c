@@ -365,6 +365,30 @@ test_rename_before_start (void)
   logs_close (&f);
 }
 
+/* A start that heals the description of a leg and renames the leg ends before its superblock. */
+static void
+test_rename_unfinished_start (void)
+{
+  const struct mock_fault fault = {
+    .ops = MOCK_WRITE, .length = LOG_LABEL_AT * LOG_BLOCK, .error = EIO,
+  };
+  struct logs f;
+
+  logs_make (&f, 2);
+  copy_block (&f, 1, LEG_BLOCK (2))[1000] ^= 1;
+  logs_load (&f, 3);
+  g_assert_cmpint (rename_2 (f.log), ==, 0);
+  for (unsigned int i = 0; i < 2; i++)
+    mock_fault (f.where[i].bdev, &fault);
+  g_assert_cmpint (dm_log_start (f.log, 0, 0), <, 0);
+  for (unsigned int i = 0; i < 2; i++)
+    mock_clear_faults (f.where[i].bdev);
+  logs_load (&f, 3);
+  assert_names (f.log, 2, NULL, "/c.img", NULL);
+  log_lines_clear ();
+  logs_close (&f);
+}
+
 /* Names that are too long, and a log without room for another description, change nothing. */
 static void
 test_rename_refused (void)
@@ -405,6 +429,7 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-slots/move/cut", test_move_cut);
   g_test_add_func ("/log-slots/rename/cut", test_rename_cut);
   g_test_add_func ("/log-slots/rename/before-start", test_rename_before_start);
+  g_test_add_func ("/log-slots/rename/unfinished-start", test_rename_unfinished_start);
   g_test_add_func ("/log-slots/rename/refused", test_rename_refused);
   return g_test_run ();
 }
