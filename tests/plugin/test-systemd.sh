@@ -44,7 +44,7 @@ sed "s,^/srv/one/a.img,$tmp/a b.img,; s,^/srv/two/b.img,$tmp/c.img," "$units/exa
 echo 'init=clean' >> etc/x.conf
 control=$tmp/run/x/control
 uri="nbd+unix:///?socket=$tmp/run/x.sock"
-eval "exec systemd-socket-activate --listen='$tmp/run/x.sock' -E PATH $command" \
+eval "exec systemd-socket-activate --listen='$tmp/run/x.sock' -E PATH -E G_SLICE $command" \
   > server.log 2>&1 < /dev/null 9>&- &
 server_pid=$!
 servers+=("$server_pid")
