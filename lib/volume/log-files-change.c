@@ -327,11 +327,15 @@ change (struct log_files *f, const char *from, const char *to, char **error)
     return false;
   /* The server may have died when the copy was being moved there. */
   new = old != NULL ? copies_find (f, spec) : NULL;
-  if (new != NULL &&new != old && status_of (f, new).in_use)
+  if (new != NULL && new != old && status_of (f, new).in_use)
     return remove_copy (f, old, new, false, error);
   new = add (f, spec, error);
   if (new == NULL || old == NULL || remove_copy (f, old, new, false, error))
     return new != NULL;
+  /* The log would be left with a working copy less, and perhaps depend on a single one. */
+  if (!status_of (f, old).in_use)
+    return refuse (error, "%s; the new copy '%s' stays in use: the same command ends the move",
+                   *error, new->dev.spec->text);
   remove_copy (f, new, NULL, false, &ignored);
   return false;
 }

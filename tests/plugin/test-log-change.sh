@@ -124,6 +124,19 @@ start_mirror "${arguments[@]}"          # as it is not there, it is made
 has_places a/a.img.dmlog b/b.img.dmlog
 stop_server
 
+# A copy that is out of use cannot be removed: the one that was to take its place stays.
+new
+dmioctl fail 0
+rm a/a.img.dmlog
+mkdir a/a.img.dmlog
+! dmioctl log move 0 x1/moved 2> error || die "a link has replaced a directory"
+grep 'cannot be made a link.*x1/moved.* stays in use' error
+dmioctl log list | grep "$tmp/x1/moved  in use"
+rmdir a/a.img.dmlog
+dmioctl log move 0 x1/moved
+has_places x1/moved b/b.img.dmlog
+stop_server
+
 # Removed, and not made again.
 new
 dmioctl log remove b/b.img.dmlog
