@@ -315,7 +315,7 @@ test_quorum_recovered (struct volume *v, unsigned int unused)
 {
   start_with_suspect (v);
   g_assert_cmpint (dm_mirror_start (v->mirror), ==, 0);
-  volume_await_state (v, 1, DM_MIRROR_IN_SYNC);
+  log_lines_await ("*region 1 * is in sync*"); /* the status does not wait for the commit */
   volume_crash (v, 1);
   volume_load (v);
   g_assert_cmpint (log_state (v, 0), !=, DM_LOG_IN_SYNC);
