@@ -311,7 +311,7 @@ find (struct log_files *f, const char *text)
 static bool
 change (struct log_files *f, const char *from, const char *to, char **error)
 {
-  struct copy *old = from != NULL ? find (f, from) : NULL, *new;
+  struct copy *old = from != NULL ? find (f, from) : NULL, *added;
   g_autofree char *ignored = NULL;
   AUTO_SPEC *spec = NULL;
 
@@ -326,17 +326,17 @@ change (struct log_files *f, const char *from, const char *to, char **error)
   if (spec == NULL)
     return false;
   /* The server may have died when the copy was being moved there. */
-  new = old != NULL ? copies_find (f, spec) : NULL;
-  if (new != NULL && new != old && status_of (f, new).in_use)
-    return remove_copy (f, old, new, false, error);
-  new = add (f, spec, error);
-  if (new == NULL || old == NULL || remove_copy (f, old, new, false, error))
-    return new != NULL;
+  added = old != NULL ? copies_find (f, spec) : NULL;
+  if (added != NULL && added != old && status_of (f, added).in_use)
+    return remove_copy (f, old, added, false, error);
+  added = add (f, spec, error);
+  if (added == NULL || old == NULL || remove_copy (f, old, added, false, error))
+    return added != NULL;
   /* The log would be left with a working copy less, and perhaps depend on a single one. */
   if (!status_of (f, old).in_use)
     return refuse (error, "%s; the new copy '%s' stays in use: the same command ends the move",
-                   *error, new->dev.spec->text);
-  remove_copy (f, new, NULL, false, &ignored);
+                   *error, added->dev.spec->text);
+  remove_copy (f, added, NULL, false, &ignored);
   return false;
 }
 

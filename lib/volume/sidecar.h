@@ -39,7 +39,7 @@ extern bool sidecar_is_log_of (const char *place, const char *id);
  * the absolute path to which it leads, also if nothing is there.  Else NULL.
  */
 extern char *sidecar_read_link (const struct spec *region);
-/* Put such a link in the place of the file at PATH, at once but not durably.  Returns 0 or an errno. */
+/* Put such a link in the place of the file at PATH, at once but not durably.  0 or an errno. */
 extern int sidecar_make_link (const char *path, const char *target);
 
 /* The sidecar with SUFFIX of the copy of the log at PLACE; NULL if PLACE is NULL or no file. */
