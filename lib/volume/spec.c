@@ -191,9 +191,10 @@ parse_fields (struct spec *spec, const char *text, char **error)
 static struct spec *
 parse (bool is_log, bool at_start, const char *text, char **error)
 {
-  AUTO_SPEC *spec = g_atomic_rc_box_new0 (struct spec);
+  AUTO_SPEC *spec = g_new0 (struct spec, 1);
   g_autofree char *why = NULL;
 
+  spec->refs = 1;
   spec->what = is_log ? "log copy" : "region";
   spec->is_log = is_log;
   if (parse_fields (spec, text, &why) && find_device (spec, at_start, &why))
@@ -223,26 +224,21 @@ spec_parse_at_start (const char *text, bool is_log, char **error)
 struct spec *
 spec_ref (struct spec *spec)
 {
-  return g_atomic_rc_box_acquire (spec);
-}
-
-static void
-clear (void *arg)
-{
-  struct spec *spec = arg;
-
-  g_free (spec->name);
-  g_free (spec->options);
-  g_free (spec->absolute);
-  g_free (spec->device);
-  g_free (spec->text);
+  g_atomic_int_inc (&spec->refs);
+  return spec;
 }
 
 void
 spec_unref (struct spec *spec)
 {
-  if (spec != NULL)
-    g_atomic_rc_box_release_full (spec, clear);
+  if (spec == NULL || !g_atomic_int_dec_and_test (&spec->refs))
+    return;
+  g_free (spec->name);
+  g_free (spec->options);
+  g_free (spec->absolute);
+  g_free (spec->device);
+  g_free (spec->text);
+  g_free (spec);
 }
 
 static bool

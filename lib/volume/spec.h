@@ -28,6 +28,7 @@ struct spec {
   unsigned int direct;    /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
   bool write_mostly;
   char *name; /* NULL if not given */
+  int refs;   /* not GLib's counted box, whose ordering ThreadSanitizer cannot see */
 };
 
 /* Parse TEXT.  The result is to be released with spec_unref.  Returns NULL if TEXT is
