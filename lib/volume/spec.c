@@ -191,15 +191,16 @@ parse_fields (struct spec *spec, const char *text, char **error)
 static struct spec *
 parse (bool is_log, bool at_start, const char *text, char **error)
 {
-  AUTO_SPEC *spec = g_new0 (struct spec, 1);
+  struct spec *spec = g_new0 (struct spec, 1);
   g_autofree char *why = NULL;
 
   spec->refs = 1;
   spec->what = is_log ? "log copy" : "region";
   spec->is_log = is_log;
   if (parse_fields (spec, text, &why) && find_device (spec, at_start, &why))
-    return g_steal_pointer (&spec);
+    return spec;
   refuse (error, "%s '%s': %s", spec->what, text, why);
+  spec_unref (spec);
   return NULL;
 }
 
