@@ -47,6 +47,9 @@ dm_sum_blocks (sector_t sectors)
  */
 extern uint64_t dm_sum_of (const void *data, sector_t count);
 
+/* The size that a copy needs for a volume of so many sectors. */
+extern sector_t dm_sum_sectors (sector_t volume);
+
 /* Where the copies are.  PLACE is that of a copy of the log.
  *
  * open: open the copy of the checksums that belongs to it, or create it, and set *REGION to all of it.  If it has
@@ -56,8 +59,9 @@ extern uint64_t dm_sum_of (const void *data, sector_t count);
  * close: close such a region.  REMOVE: checksums have been turned off, so it is not needed again.
  */
 struct dm_sum_store {
-  int (*open) (const char *place, sector_t sectors, struct io_region *region, char **error);
-  void (*close) (struct io_region *region, bool remove);
+  int (*open) (void *context, const char *place, sector_t sectors, struct io_region *region, char **error);
+  void (*close) (void *context, struct io_region *region, bool remove);
+  void *context;
 };
 
 /* Make the checksums for the mirror with this log, which must live as long as they do.  They are off, and

@@ -36,6 +36,12 @@ size_for (uint64_t blocks)
   return sum_page_at (sum_pages (blocks));
 }
 
+sector_t
+dm_sum_sectors (sector_t volume)
+{
+  return size_for (dm_sum_blocks (volume));
+}
+
 /* Open a copy if it is not open, and make it large enough for so many blocks.  False if it cannot be used. */
 static bool
 open_copy (struct dm_sum *s, unsigned int i, uint64_t blocks)
@@ -51,7 +57,7 @@ open_copy (struct dm_sum *s, unsigned int i, uint64_t blocks)
   pthread_mutex_unlock (&s->lock);
   if (was_held)                 /* as if it were opened anew: an old error does not count */
     bdev_flush_again (region.bdev);
-  r = s->store.open (c->place, size_for (blocks), &region, &error);
+  r = s->store.open (s->store.context, c->place, size_for (blocks), &region, &error);
   pthread_mutex_lock (&s->lock);
   c->users--;
   c->region = region;
@@ -84,7 +90,7 @@ close_copy (struct dm_sum *s, struct sum_copy *c)
   pthread_mutex_unlock (&s->lock);
   hold = hold && bdev_is_locked_out (region.bdev);
   if (!hold)
-    s->store.close (&region, remove);
+    s->store.close (s->store.context, &region, remove);
   pthread_mutex_lock (&s->lock);
   c->users--;
   c->held_open = hold;

@@ -40,7 +40,7 @@ dm_sum_free (struct dm_sum *s)
     return;
   for (i = 0; i < SUM_MAX_COPIES; i++)
     if (s->copies[i].region.bdev != NULL)
-      s->store.close (&s->copies[i].region, !s->on);
+      s->store.close (s->store.context, &s->copies[i].region, !s->on);
   pthread_cond_destroy (&s->idle);
   pthread_mutex_destroy (&s->lock);
   pthread_mutex_destroy (&s->tending);

@@ -195,7 +195,8 @@ open_locked (const char *path, struct io_region *region, char **error)
  * uses.  One that is open may be in a directory that this process cannot search any more.
  */
 static int
-open_sums (const char *place, sector_t sectors, struct io_region *region, char **error)
+open_sums (void *context, const char *place, sector_t sectors, struct io_region *region,
+           char **error)
 {
   const bool was_open = region->bdev != NULL;
   const uint64_t size = sectors * DM_IO_SECTOR_SIZE;
@@ -225,7 +226,7 @@ open_sums (const char *place, sector_t sectors, struct io_region *region, char *
 }
 
 static void
-close_sums (struct io_region *region, bool remove)
+close_sums (void *context, struct io_region *region, bool remove)
 {
   if (remove && bdev_place (region->bdev) == BDEV_IN_PLACE)
     unlink (dm_bdev_name (region->bdev));
@@ -244,6 +245,6 @@ sidecar_remove_sums (const char *place)
 
   if (path != NULL && g_file_test (path, G_FILE_TEST_IS_REGULAR) &&
       open_locked (path, &region, NULL))
-    close_sums (&region,
+    close_sums (NULL, &region,
                 dm_io_sync_vm (1, &region, READ, header, NULL) == 0 && sum_has_magic (header));
 }

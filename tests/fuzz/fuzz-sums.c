@@ -37,7 +37,8 @@ static struct dm_log *mirror_log; /* is never started, so it does not change */
 static struct sparse_device *devices[COPIES];
 
 static int
-open_copy (const char *place, sector_t sectors, struct io_region *region, char **error)
+open_copy (void *context, const char *place, sector_t sectors, struct io_region *region,
+           char **error)
 {
   struct sparse_device *device = devices[strcmp (place, image.copies[0].place) != 0];
 
@@ -47,7 +48,7 @@ open_copy (const char *place, sector_t sectors, struct io_region *region, char *
 }
 
 static void
-close_copy (struct io_region *region, bool remove)
+close_copy (void *context, struct io_region *region, bool remove)
 {
   g_assert_false (remove);
 }
@@ -55,7 +56,7 @@ close_copy (struct io_region *region, bool remove)
 static struct dm_sum *
 start (const struct sums_input *input)
 {
-  static const struct dm_sum_store store = { open_copy, close_copy };
+  static const struct dm_sum_store store = { .open = open_copy, .close = close_copy };
   struct dm_sum *sums = dm_sum_new (mirror_log, &store, input->cache * SUM_PAGE);
 
   g_assert_cmpint (dm_sum_start (sums, true, true), ==, 0);

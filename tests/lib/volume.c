@@ -231,7 +231,7 @@ volume_with_log_apart (struct volume *v)
 static struct volume *with_sums;
 
 static int
-open_sums (const char *place, sector_t sectors, struct io_region *region, char **error)
+open_sums (void *context, const char *place, sector_t sectors, struct io_region *region, char **error)
 {
   struct block_device *bdev = with_sums->sum_copies[atoi (place + strlen ("copy"))];
 
@@ -243,7 +243,7 @@ open_sums (const char *place, sector_t sectors, struct io_region *region, char *
 }
 
 static void
-close_sums (struct io_region *region, bool remove)
+close_sums (void *context, struct io_region *region, bool remove)
 {
 }
 
@@ -266,7 +266,7 @@ volume_with_sums (struct volume *v, uint64_t cache)
 static struct dm_mirror *
 make_mirror (struct volume *v, char **error)
 {
-  static const struct dm_sum_store store = { open_sums, close_sums };
+  static const struct dm_sum_store store = { .open = open_sums, .close = close_sums };
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
   unsigned int i, leg, n = 0;
 
