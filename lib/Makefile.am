@@ -59,6 +59,7 @@ libdmio_core_la_SOURCES = \
 	block-device/file/known-data.h \
 	block-device/file/open-file.c \
 	block-device/file/open-file.h \
+	block-device/file/page-cache.c \
 	block-device/file/raw-device.c \
 	block-device/file/regular-file.c \
 	block-device/file/ring.c \

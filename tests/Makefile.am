@@ -12,6 +12,7 @@ AM_LDFLAGS = $(SANITIZER_CFLAGS)
 unit_tests = \
 	unit/test-async \
 	unit/test-buffers \
+	unit/test-cache \
 	unit/test-damage \
 	unit/test-control \
 	unit/test-direct \
@@ -366,6 +367,7 @@ unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c \
 unit_test_value_LDADD = $(spec_libs)
 unit_test_recognise_LDADD = $(spec_libs)
 
+unit_test_cache_SOURCES = unit/test-cache.c unit/loop-device.c unit/loop-device.h lib/test-files.h
 unit_test_file_SOURCES = unit/test-file.c lib/test-files.h
 unit_test_kinds_SOURCES = \
 	unit/test-kinds.c \

@@ -131,11 +131,16 @@ bdev_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
   return 0;
 }
 
-void
+bool
 bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
-  if (bdev->ops->uncache != NULL)
-    bdev->ops->uncache (bdev, offset, length);
+  return bdev->ops->uncache != NULL && bdev->ops->uncache (bdev, offset, length);
+}
+
+uint64_t
+bdev_cache_id (struct block_device *bdev)
+{
+  return bdev->ops->cache_id != NULL ? bdev->ops->cache_id (bdev) : 0;
 }
 
 void

@@ -130,8 +130,9 @@ struct bdev_ops {
   /* Optional.  Start to read the range into the cache. */
   int (*prefetch) (struct block_device *bdev, uint64_t offset,
                    uint64_t length);
-  /* Optional.  See bdev_uncache. */
-  void (*uncache) (struct block_device *bdev, uint64_t offset, uint64_t length);
+  /* Optional.  See bdev_uncache and bdev_cache_id. */
+  bool (*uncache) (struct block_device *bdev, uint64_t offset, uint64_t length);
+  uint64_t (*cache_id) (struct block_device *bdev);
 
   void (*close) (struct block_device *bdev);
 };
@@ -450,8 +451,20 @@ extern int bdev_round_extents (struct bdev_extent *extents, int n,
                                uint64_t block_size);
 extern int bdev_prefetch (struct block_device *bdev, uint64_t offset,
                           uint64_t length);
-/* Let the next read of this range come from the disk and not from a cache, as far as that is possible. */
-extern void bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length);
+/* Let the next read of this range come from the disk and not from a cache, as far as that is possible.
+ * True if it will, or if there is no cache apart from the medium.  False if a server has the data, also that
+ * of a network file system; and if a page of the range stays in the cache, because it or a neighbour in its
+ * folio was written since the last flush.  Does not flush.
+ */
+extern bool bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length);
+
+/* Identifies the cache that holds the device's unflushed writes.  If two processes get the same id, the second
+ * sees all that the first wrote: it is the same boot, and the same file in a file system that has stayed
+ * mounted, or a disk that has stayed attached.  0 if nothing can be said, as of a server or a released device.
+ * Ids are hashes, of as many bits as the log has room for.  Waits no longer than fstat.
+ */
+#define BDEV_MAX_CACHE_ID UINT32_MAX
+extern uint64_t bdev_cache_id (struct block_device *bdev);
 
 /* True if the device can discard, and can quickly write zeroes without DM_IO_NO_UNMAP.  The
  * first call may block.

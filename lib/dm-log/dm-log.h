@@ -70,6 +70,8 @@ struct dm_log_leg {
    */
   struct bdev_stamp stamp;      /* not valid: none is known */
   uint64_t until;               /* nsec since 1970; 0: not written since */
+
+  uint64_t cache;               /* see dm_log_set_cache; 0: not known */
 };
 
 /* A copy of the log.  The region needs dm_log_least_sectors; its device stays the caller's, and
@@ -321,6 +323,11 @@ extern void dm_log_stamp (struct dm_log *log, const struct bdev_stamp *stamps);
  */
 extern void dm_log_left (struct dm_log *log, unsigned int leg,
                          const struct bdev_stamp *stamp, uint64_t date);
+
+/* Record the bdev_cache_id of a leg; one above BDEV_MAX_CACHE_ID is recorded as 0.  For dm_log_commit, or
+ * before dm_log_start.  If the log has that id already, there is nothing to commit.  A leg that is added has 0.
+ */
+extern void dm_log_set_cache (struct dm_log *log, unsigned int leg, uint64_t id);
 
 /* Extend the lease if it ends soon.  The lease is the time until which the mirror may write to the
  * legs that are not absent.  After a crash, a leg that was changed later was changed by another

@@ -61,6 +61,7 @@
 #define LEG_STAMP_MTIME 24
 #define LEG_UNTIL 32
 #define LEG_REVISION 40
+#define LEG_CACHE 44
 #define LEG_FLAG_STAMP 1
 
 /* The label, and a block with a string. */
@@ -238,6 +239,7 @@ put_leg (void *block, size_t at, const struct log_super_leg *leg)
   put64 (block, at + LEG_STAMP_SIZE, leg->stamp.size);
   put64 (block, at + LEG_STAMP_MTIME, leg->stamp.mtime);
   put64 (block, at + LEG_UNTIL, leg->until);
+  put32 (block, at + LEG_CACHE, leg->cache);
 }
 
 static void
@@ -257,6 +259,7 @@ get_leg (const void *block, unsigned int slot, struct log_super_leg *leg)
   leg->stamp.size = get64 (block, at + LEG_STAMP_SIZE);
   leg->stamp.mtime = get64 (block, at + LEG_STAMP_MTIME);
   leg->until = get64 (block, at + LEG_UNTIL);
+  leg->cache = get32 (block, at + LEG_CACHE);
 }
 
 /* The second word of an entry has the count in its low 56 bits, then the kind, and in its highest bit "not exact". */

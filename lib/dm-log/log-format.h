@@ -115,6 +115,7 @@ struct log_super_leg {
   sector_t sectors;
   struct bdev_stamp stamp;
   uint64_t until;
+  uint32_t cache;
 };
 
 /* The description of a leg: see struct dm_log_leg. */

@@ -320,7 +320,7 @@ dm_log_get_leg (struct dm_log *log, unsigned int leg,
     .id = l->names.id, .name = l->names.name, .identity = l->names.identity,
     .number = l->info.number, .replaces = l->info.replaces,
     .state = l->info.state, .sectors = l->info.sectors,
-    .stamp = l->info.stamp, .until = l->info.until,
+    .stamp = l->info.stamp, .until = l->info.until, .cache = l->info.cache,
   };
   pthread_mutex_unlock (&log->lock);
 }

@@ -92,6 +92,7 @@ new_legs (struct dm_log *log, unsigned int num_legs,
     log->legs[i].info = (struct log_super_leg) {
       .state = legs[i].state, .sectors = legs[i].sectors,
       .stamp = legs[i].stamp, .until = legs[i].until,
+      .cache = log_cache_id (legs[i].cache),
       .number = i, .described = i, .replaces = -1,
     };
     map = &log->out_of_sync[i];

@@ -254,6 +254,13 @@ log_stamp_time (const struct log_super_leg *leg)
   return leg->stamp.valid ? leg->stamp.mtime : 0;
 }
 
+/* What the log records for a bdev_cache_id. */
+static inline uint32_t
+log_cache_id (uint64_t id)
+{
+  return id <= BDEV_MAX_CACHE_ID ? id : 0;
+}
+
 /* False if the copy was removed: its slot in log->copies is free. */
 static inline bool
 log_is_there (const struct log_copy *copy)

@@ -63,6 +63,17 @@ dm_log_left (struct dm_log *log, unsigned int leg, const struct bdev_stamp *stam
 }
 
 void
+dm_log_set_cache (struct dm_log *log, unsigned int leg, uint64_t id)
+{
+  struct log_super_leg *info = &log->legs[leg].info;
+
+  pthread_mutex_lock (&log->lock);
+  log->super_wanted += info->cache != log_cache_id (id);
+  info->cache = log_cache_id (id);
+  pthread_mutex_unlock (&log->lock);
+}
+
+void
 dm_log_note_late (struct dm_log *log, uint64_t until)
 {
   pthread_mutex_lock (&log->lock);

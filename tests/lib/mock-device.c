@@ -44,6 +44,7 @@ struct mock {
   bool *forgotten;              /* the same: no flush makes it durable */
   uint64_t mtime, durable_mtime;
   uint64_t longer;              /* see mock_lengthen */
+  uint64_t cache_id;
   unsigned int revive_later;    /* see mock_set_revive */
   int revive_error, reopen_error;
   unsigned int revives;
@@ -514,7 +515,36 @@ mock_close (struct block_device *bdev)
   g_free (mock);
 }
 
+static bool
+mock_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  struct mock *mock = to_mock (bdev);
+  uint64_t at;
+
+  if (mock->options.keeps_cache)
+    return false;
+  pthread_mutex_lock (&mock->lock);
+  for (at = offset - offset % DM_IO_SECTOR_SIZE; at < offset + length; at += DM_IO_SECTOR_SIZE)
+    if (mock->forgotten[at / DM_IO_SECTOR_SIZE])
+      memcpy (mock->data + at, mock->durable + at, DM_IO_SECTOR_SIZE);
+  pthread_mutex_unlock (&mock->lock);
+  return true;
+}
+
+static uint64_t
+mock_cache_id (struct block_device *bdev)
+{
+  return __atomic_load_n (&to_mock (bdev)->cache_id, __ATOMIC_RELAXED);
+}
+
+void
+mock_set_cache_id (struct block_device *bdev, uint64_t id)
+{
+  __atomic_store_n (&to_mock (bdev)->cache_id, id, __ATOMIC_RELAXED);
+}
+
 static const struct bdev_ops mock_ops = {
+  .uncache = mock_uncache, .cache_id = mock_cache_id,
   .readv = mock_readv, .writev = mock_writev,
   .flush = mock_flush, .punch = mock_punch, .zero = mock_zero,
   .release = mock_release, .reopen = mock_reopen_released,
@@ -759,6 +789,7 @@ mock_power_cut (struct block_device *bdev, uint64_t seed)
   g_autoptr (GRand) rand = g_rand_new_with_seed (seed);
   uint64_t s, at;
 
+  mock_set_cache_id (bdev, 0);
   pthread_mutex_lock (&mock->lock);
   for (s = 0; s < bdev->size / SECTOR; s++) {
     if (mock->first_write[s] == 0)

@@ -42,6 +42,8 @@ struct mock_options {
   bool has_stamp;               /* its mtime is that of its last change */
   bool forgets;                 /* after a failed flush: that it has to write what it had
                                  * to, and shows it until the power is cut */
+  bool keeps_cache;             /* bdev_uncache says false, as of a server.  Else it says true, and
+                                 * what the device has forgotten shows no longer */
   size_t mem_align;             /* 0 is 1 */
   size_t max_trace;             /* events that are kept; 0 is 1024 */
 };
@@ -71,6 +73,9 @@ extern unsigned int mock_revives (struct block_device *bdev);
 
 /* bdev_reopen fails with ERROR, negative; or no longer, if that is 0. */
 extern void mock_set_reopen (struct block_device *bdev, int error);
+
+/* What bdev_cache_id says: at first 0, and after mock_power_cut. */
+extern void mock_set_cache_id (struct block_device *bdev, uint64_t id);
 
 /* As though it had been closed and opened again. */
 extern void mock_reopen (struct block_device *bdev);

@@ -265,9 +265,16 @@ bdev_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
   return 0;
 }
 
-void
+bool
 bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
+  return false;
+}
+
+uint64_t
+bdev_cache_id (struct block_device *bdev)
+{
+  return 0;
 }
 
 bool

@@ -6,6 +6,7 @@
 /* A regular file or block device, as the files of this room see it:
  *
  * - file-common.c: what both kinds share.
+ * - page-cache.c: the cache between both kinds and their medium.
  * - raw-device.c: the operations of block devices and memory devices.
  * - regular-file.c: the operations of regular files.
  * - file-state.c: finds out how a regular file was changed.
@@ -77,7 +78,6 @@ extern int fd_ring_prepare (struct block_device *bdev, enum dm_io_op op,
 extern int fd_flush (struct block_device *bdev);
 extern int fd_prefetch (struct block_device *bdev, uint64_t offset,
                         uint64_t length);
-extern void fd_uncache (struct block_device *bdev, uint64_t offset, uint64_t length);
 extern void fd_quiesce (struct block_device *bdev);
 extern void fd_close (struct block_device *bdev);
 
@@ -87,6 +87,13 @@ extern void fd_close (struct block_device *bdev);
 extern int fd_allocate (int fd, int mode, uint64_t offset, uint64_t length);
 /* The same translation of errors for the result R of any system call. */
 extern int fd_supported (int r);
+
+/*----------------------------------------------------------------------
+ * page-cache.c: see struct bdev_ops
+ */
+
+extern bool fd_uncache (struct block_device *bdev, uint64_t offset, uint64_t length);
+extern uint64_t fd_cache_id (struct block_device *bdev);
 
 /*----------------------------------------------------------------------
  * file-state.c

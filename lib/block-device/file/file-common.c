@@ -75,20 +75,6 @@ fd_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
   return -posix_fadvise (f->fd, offset, length, POSIX_FADV_WILLNEED);
 }
 
-/* The kernel drops only folios that are all in the range, and these can have this size. */
-#define LARGEST_FOLIO (2 * 1024 * 1024)
-
-/* Pages that are still to be written stay: the disk has only older data. */
-void
-fd_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
-{
-  struct file_bdev *f = (struct file_bdev *) bdev;
-  uint64_t begin = offset - offset % LARGEST_FOLIO;
-  uint64_t end = offset + length + LARGEST_FOLIO - 1;
-
-  posix_fadvise (f->fd, begin, end - end % LARGEST_FOLIO - begin, POSIX_FADV_DONTNEED);
-}
-
 /* The kernel, file systems and devices use several errnos for "not supported". */
 int
 fd_supported (int r)

@@ -73,12 +73,13 @@ cannot (struct block_device *bdev, uint64_t offset, uint64_t length)
   .try_punch = device_try_punch, .punch = device_punch,                 \
   .zero = device_zero,                                                  \
   .grown = file_grown,                                                  \
+  .uncache = fd_uncache, .cache_id = fd_cache_id,                       \
   .locked_out = file_locked_out,                                        \
   .release = file_release, .reopen = file_reopen, .close = fd_close
 
-/* Without the page cache there is nothing to prefetch into, or to drop. */
+/* Without the page cache there is nothing to prefetch into. */
 const struct bdev_ops raw_device_ops[] = {
-  [false] = { DEVICE_OPS, .prefetch = fd_prefetch, .uncache = fd_uncache },
+  [false] = { DEVICE_OPS, .prefetch = fd_prefetch },
   [true] = {
     DEVICE_OPS,
     .ring_prepare = fd_ring_prepare, .ring_result = device_ring_result,

@@ -259,15 +259,16 @@ file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
 #define FILE_OPS                                                        \
   .readv = file_readv, .writev = file_writev, .flush = file_flush,      \
   .try_punch = file_try_punch, .punch = file_punch, .zero = file_zero,  \
+  .uncache = fd_uncache, .cache_id = fd_cache_id,                       \
   .locked_out = file_locked_out,                                        \
   .grown = file_grown, .release = file_release, .reopen = file_reopen,  \
   .revive = file_revive, .stamp = file_stamp, .glance = file_glance,    \
   .touch = file_touch, .touched = file_touched, .place = file_place,    \
   .extents = file_extents, .close = fd_close
 
-/* Without the page cache there is nothing to prefetch into, or to drop. */
+/* Without the page cache there is nothing to prefetch into. */
 const struct bdev_ops regular_file_ops[] = {
-  [false] = { FILE_OPS, .prefetch = fd_prefetch, .uncache = fd_uncache },
+  [false] = { FILE_OPS, .prefetch = fd_prefetch },
   [true] = {
     FILE_OPS,
     .ring_prepare = file_ring_prepare, .ring_result = file_ring_result,
