@@ -161,6 +161,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/members-report.c \
 	dm-mirror/members-return.c \
 	dm-mirror/members-table.c \
+	dm-mirror/members-wrong.c \
 	dm-mirror/members.c \
 	dm-mirror/members.h \
 	dm-mirror/mirror-damage.c \
@@ -184,6 +185,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/scan.c \
 	dm-mirror/scan.h \
 	dm-mirror/status.c \
+	dm-mirror/wrong-places.c \
+	dm-mirror/wrong-places.h \
 	dm-mirror/write.c
 libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 

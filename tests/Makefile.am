@@ -68,6 +68,7 @@ unit_tests = \
 	unit/test-mirror-unnoticed \
 	unit/test-mirror-clean \
 	unit/test-mirror-user \
+	unit/test-mirror-wrong \
 	nbd/test-nbd \
 	nbd/test-nbd-abilities \
 	nbd/test-nbd-extents \
@@ -456,6 +457,7 @@ fast_clock_tests = \
 	unit/test-mirror-start \
 	unit/test-mirror-unnoticed \
 	unit/test-mirror-user \
+	unit/test-mirror-wrong \
 	unit/test-recovery \
 	unit/test-recovery-return \
 	unit/test-log-remove \

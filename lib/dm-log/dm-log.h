@@ -63,6 +63,7 @@ struct dm_log_leg {
   unsigned int number;          /* by which the user knows it */
   int replaces;                 /* the leg whose place it takes, or -1 */
   enum dm_log_state state;
+  bool condemned;               /* FAILED by dm_log_condemn */
   sector_t sectors;             /* size of its region */
 
   /* They show whether another program has changed the leg (S4): the last stamp, and until when the
@@ -518,6 +519,10 @@ extern void dm_log_set_all_out_of_sync (struct dm_log *log, unsigned int leg);
 /* Set the state of an absent leg to FAILED; or of any to OUT_OF_SYNC.  For dm_log_commit. */
 extern void dm_log_set_failed (struct dm_log *log, unsigned int leg,
                                bool failed);
+/* An absent leg has returned wrong data too often (I4): it is FAILED, and all chunks are out of sync on it.  The
+ * log knows that reason as long as the state lasts.  For dm_log_commit.
+ */
+extern void dm_log_condemn (struct dm_log *log, unsigned int leg);
 
 /* The volume gets larger, or has its old size but legs have others.  SECTORS has the size of the region in
  * each slot, and STAMPS what the device is now, which may not be valid.  All that is new is dirty,

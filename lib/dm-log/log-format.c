@@ -63,6 +63,7 @@
 #define LEG_REVISION 40
 #define LEG_CACHE 44
 #define LEG_FLAG_STAMP 1
+#define LEG_FLAG_CONDEMNED 2
 
 /* The label, and a block with a string. */
 #define AT_LABEL_STATE 64
@@ -231,7 +232,7 @@ put_leg (void *block, size_t at, const struct log_super_leg *leg)
   if (leg->state == DM_LOG_VACANT)
     return;
   put32 (block, at + LEG_STATE, leg->state);
-  bytes[at + LEG_FLAGS] = leg->stamp.valid ? LEG_FLAG_STAMP : 0;
+  bytes[at + LEG_FLAGS] = (leg->stamp.valid ? LEG_FLAG_STAMP : 0) | (leg->condemned ? LEG_FLAG_CONDEMNED : 0);
   bytes[at + LEG_NUMBER] = leg->number;
   bytes[at + LEG_DESCRIBED] = leg->described;
   bytes[at + LEG_REPLACES] = leg->replaces + 1;
@@ -255,6 +256,7 @@ get_leg (const void *block, unsigned int slot, struct log_super_leg *leg)
   leg->revision = get32 (block, at + LEG_REVISION);
   leg->replaces = bytes[at + LEG_REPLACES] - 1;
   leg->stamp.valid = bytes[at + LEG_FLAGS] & LEG_FLAG_STAMP;
+  leg->condemned = leg->state == DM_LOG_FAILED && bytes[at + LEG_FLAGS] & LEG_FLAG_CONDEMNED;
   leg->sectors = get64 (block, at + LEG_SECTORS);
   leg->stamp.size = get64 (block, at + LEG_STAMP_SIZE);
   leg->stamp.mtime = get64 (block, at + LEG_STAMP_MTIME);

@@ -116,6 +116,7 @@ struct log_super_leg {
   struct bdev_stamp stamp;
   uint64_t until;
   uint32_t cache;
+  bool condemned;
 };
 
 /* The description of a leg: see struct dm_log_leg. */

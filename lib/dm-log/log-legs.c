@@ -24,6 +24,7 @@ log_set_state (struct dm_log *log, unsigned int leg, enum dm_log_state state)
   if (log->legs[leg].info.state == state)
     return;
   log->legs[leg].info.state = state;
+  log->legs[leg].info.condemned = false;
   log->super_wanted++;
 }
 
@@ -107,6 +108,18 @@ dm_log_set_failed (struct dm_log *log, unsigned int leg, bool failed)
   log->legs_changed = true;
   if (log_all_legs (log) & 1UL << leg) /* it may just be removed */
     log_set_state (log, leg, failed ? DM_LOG_FAILED : DM_LOG_OUT_OF_SYNC);
+  pthread_mutex_unlock (&log->lock);
+}
+
+void
+dm_log_condemn (struct dm_log *log, unsigned int leg)
+{
+  pthread_mutex_lock (&log->lock);
+  log->legs_changed = true;
+  log->super_wanted++;
+  log_set_all_out_of_sync (log, leg);
+  log_set_state (log, leg, DM_LOG_FAILED);
+  log->legs[leg].info.condemned = true;
   pthread_mutex_unlock (&log->lock);
 }
 

@@ -321,6 +321,7 @@ dm_log_get_leg (struct dm_log *log, unsigned int leg,
     .number = l->info.number, .replaces = l->info.replaces,
     .state = l->info.state, .sectors = l->info.sectors,
     .stamp = l->info.stamp, .until = l->info.until, .cache = l->info.cache,
+    .condemned = l->info.condemned,
   };
   pthread_mutex_unlock (&log->lock);
 }

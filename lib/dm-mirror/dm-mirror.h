@@ -271,7 +271,7 @@ struct dm_mirror_leg_status {
   bool unflushed;               /* it is in sync, but a flush of it has failed (F1) */
   bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
   char *why_not_replaced;       /* NULL, or why it stays although its successor is in sync */
-  bool by_user;                 /* FAILED by dm_mirror_fail */
+  bool by_user;                 /* FAILED until dm_mirror_add, as by dm_mirror_fail */
   bool stuck;                   /* it does not come back before the user does something */
   uint64_t out_of_sync;         /* bytes, in whole chunks */
   uint64_t to_copy;             /* RECOVERING: out_of_sync when the recovery began */

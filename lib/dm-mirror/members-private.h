@@ -22,6 +22,9 @@
 #include "base/ratelimit.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members.h"
+#include "dm-mirror/wrong-places.h"
+
+#define REASON_CONDEMNED "it has returned wrong data too often"
 
 struct leg {
   struct member member;
@@ -48,6 +51,7 @@ struct leg {
   unsigned int tenths;      /* of these, copied: what was told last */
   uint64_t repaired, wrong; /* see struct dm_mirror_leg_status */
   struct day_count faults;
+  struct wrong_places *wrong_places; /* or NULL */
 };
 
 struct members {
@@ -167,6 +171,8 @@ members_may_return (const struct leg *l)
 /* Called without the lock. */
 extern void members_log_failure (struct dm_mirror *m, const struct leg_failure *failure,
                                  unsigned int leg, const char *consequence);
+extern void members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector,
+                                 sector_t count);
 extern void members_report_failed (struct dm_mirror *m, unsigned long legs);
 
 #endif /* DMIO_MEMBERS_PRIVATE_H */

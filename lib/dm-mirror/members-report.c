@@ -144,6 +144,7 @@ members_tell_corrected (struct dm_mirror *m, unsigned int leg, sector_t sector, 
                         bool by_sum)
 {
   count_faults (m, leg, dm_sum_blocks (count), 0, count);
+  members_count_wrong (m, leg, sector, count);
   members_tell (m, leg, NOTICE_LEG_WRONG,
                 ": %" PRIu64 " bytes at offset %" PRIu64 " %s, and have been written again",
                 BYTES (count), BYTES (sector),

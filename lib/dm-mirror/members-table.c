@@ -179,7 +179,12 @@ void
 members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
                    const char *reason, bool is_new)
 {
-  members_set_state (m, leg, state, reason);
+  struct dm_log_leg known;
+
+  dm_log_get_leg (m->log, leg, &known);
+  const bool condemned = known.condemned && state == DM_MIRROR_FAILED;
+  members_set_state (m, leg, state, condemned ? REASON_CONDEMNED : reason);
+  m->members->legs[leg].stuck = condemned;
   m->members->legs[leg].is_new = is_new;
 }
 
@@ -214,6 +219,7 @@ members_fini (struct dm_mirror *m)
     g_free (l->label);
     g_free (l->reason);
     g_free (l->why_not_replaced);
+    wrong_places_free (l->wrong_places);
   }
   pthread_cond_destroy (&ms->changed);
   pthread_mutex_destroy (&ms->lock);

@@ -199,6 +199,11 @@ extern bool members_end_rewrite (struct dm_mirror *m, unsigned long legs, unsign
 /* These chunks, which are dirty, may differ between legs in sync from now on. */
 extern void members_unreconcile (struct dm_mirror *m, sector_t sector, sector_t count);
 
+/* members-wrong.c.  Fail the legs of which members_tell_corrected has told too often, as far as the
+ * others can stand in for them (I4).  They wait for the user.
+ */
+extern void members_fail_wrong (struct dm_mirror *m);
+
 /*----------------------------------------------------------------------
  * Legs that return: members-return.c
  */

@@ -11,6 +11,7 @@
 #include "dm-mirror/admin.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
@@ -82,6 +83,16 @@ watch_legs (struct dm_mirror *m)
       members_resume_alone (m, i);
 }
 
+/* A leg stays, however wrong it is, while it may have a block that the others are known to lack. */
+static void
+watch_wrong_data (struct dm_mirror *m)
+{
+  struct damage_range found;
+
+  if (!mirror_damage_find (m, 0, mirror_sectors (m), DAMAGE_ANY & ~(1U << DAMAGE_LOST), &found))
+    members_fail_wrong (m);
+}
+
 void
 monitor_report_health (struct dm_mirror *m)
 {
@@ -93,8 +104,10 @@ monitor_report_health (struct dm_mirror *m)
 uint64_t
 monitor_watch_job (struct dm_mirror *m)
 {
-  if (m->log != NULL)
+  if (m->log != NULL) {
     watch_legs (m);
+    watch_wrong_data (m);
+  }
   monitor_report_health (m);
   return clock_now () + ROUND_NSEC;
 }

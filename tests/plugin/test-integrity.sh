@@ -6,7 +6,8 @@
 # With checksums, two legs are enough: no bit that a disk has changed by itself is served, and each is repaired; a block
 # that is wrong on both gives EIO, and no other; a write that a server has acknowledged and not done is found.
 #
-# DMIO_BITS: how many bits are changed each time.  Each repair waits for the disks several times.
+# DMIO_BITS: how many bits are changed each time; with 128 a leg can be failed.  Each repair waits for the disks
+# several times.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
