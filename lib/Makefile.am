@@ -126,6 +126,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-stamps.c \
 	dm-log/log-sums.c \
 	dm-log/log-term.c \
+	dm-log/log-verify.c \
 	dm-log/log-where.c \
 	dm-log/log-words.c \
 	dm-log/log-write.c \

@@ -42,6 +42,7 @@ unit_tests = \
 	unit/test-log-version-1 \
 	unit/test-log-remove \
 	unit/test-log-term \
+	unit/test-log-verify \
 	unit/test-log-where \
 	unit/test-mirror \
 	unit/test-mirror-crash \
@@ -276,6 +277,7 @@ thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-m
 	unit/test-log \
 	unit/test-log-failures \
 	unit/test-log-remove \
+	unit/test-log-verify \
 	unit/test-ordering \
 	unit/test-quiesce \
 	unit/test-range-lock \

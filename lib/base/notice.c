@@ -46,6 +46,8 @@ static const struct {
     "2f3b6c752b244eaa89b1a99e937e31f2" },
   [NOTICE_LOG_COPY_FAILED] = { "log-copy-failed", G_LOG_LEVEL_WARNING,
     "2d620ccf37ee4c13bbe727617f352b0c" },
+  [NOTICE_LOG_COPY_DAMAGED] = { "log-copy-damaged", G_LOG_LEVEL_WARNING,
+    "2b6c94267e034a5bb9f03b84aaef87f4" },
   [NOTICE_LOG_COPY_USED] = { "log-copy-used", G_LOG_LEVEL_MESSAGE,
     "65bada7fec8043c1957d7431ce84f9d7" },
   [NOTICE_LOG_LOST] = { "log-lost", G_LOG_LEVEL_WARNING,

@@ -575,6 +575,12 @@ extern int dm_log_reopen (struct dm_log *log, unsigned int leg, char **error);
  */
 extern void dm_log_look_after (struct dm_log *log);
 
+/* Read the copies in use back from their media, and write again what is damaged, unreadable or old (E5).  Each
+ * damaged copy gets a notice; one that cannot be written goes out of use.  Commits wait only for the repairs.
+ * Returns the number of damaged copies.
+ */
+extern unsigned int dm_log_verify (struct dm_log *log);
+
 /* Call this before a leg that was absent is used again.  It looks for a copy of the log that is
  * not in use and has recorded changes which this log has not: the leg may have been used with that
  * copy alone (split brain).  It reads the copies that are beside the leg, on its device BDEV, or

@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Each run of the job compares one piece, or saves the record.  A command changes the record and
- * waits until the job has saved it; by then no piece of before the command is under way.
+/* Each run of the job verifies the log, compares one piece, or saves the record.  A command changes
+ * the record and waits until the job has saved it; by then no piece of before the command is under
+ * way.
  */
 
 #include <config.h>
@@ -29,6 +30,7 @@
 
 struct scrub {
   struct dm_mirror *mirror;
+  struct dm_log *log;
   const struct notice_sink *sink;
   struct job *job;
   struct scrub_files *files; /* the job's, as long as that can run */
@@ -41,6 +43,7 @@ struct scrub {
   struct scrub_record record; /* its list of damage is only scratch space */
   bool enabled;               /* by scrub_continue or a command */
   bool waiting;               /* the last try has found nothing that can be compared */
+  bool log_verified;          /* in this scrub, since the server started */
   unsigned int generation;    /* grows when a scrub begins or ends */
   uint64_t compare_at, save_at;
   uint64_t saves_begun, saves_done;
@@ -204,6 +207,18 @@ compare_piece (struct scrub *s)
     count_piece (s, r, count * DM_IO_SECTOR_SIZE, found);
 }
 
+/* Called with the lock, which it drops.  What the log should hold is known, so it is repaired in
+ * any scrub.
+ */
+static void
+verify_log (struct scrub *s)
+{
+  s->log_verified = true;
+  pthread_mutex_unlock (&s->lock);
+  dm_log_verify (s->log);
+  pthread_mutex_lock (&s->lock);
+}
+
 /* Called with the lock, which it drops. */
 static void
 save (struct scrub *s)
@@ -235,7 +250,9 @@ scrub_job (void *context)
   if (clock_now () >= s->save_at)
     save (s);
   else if (clock_now () >= next_piece_at (s)) {
-    if (s->record.now.done < volume_bytes (s))
+    if (!s->log_verified)
+      verify_log (s);
+    else if (s->record.now.done < volume_bytes (s))
       compare_piece (s);
     else
       end_scrub (s, "has ended");
@@ -300,6 +317,7 @@ scrub_start (struct scrub *s, uint64_t rate, bool repair, int from, char **error
     r->n = 0;
     s->generation++;
     s->waiting = false;
+    s->log_verified = false;
     s->compare_at = JOB_NOW;
     notice (s->sink, NOTICE_SCRUB_BEGUN, -1, NULL,
             "scrub has begun: all regions in sync are read and compared%s",
@@ -366,6 +384,7 @@ scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct scheduler *sched
   struct scrub *s = g_new0 (struct scrub, 1);
 
   s->mirror = mirror;
+  s->log = log;
   s->sink = &owner->notices;
   s->job = job_new (scheduler, scrub_job, s);
   s->save_at = JOB_NEVER;

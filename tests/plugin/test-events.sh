@@ -91,6 +91,10 @@ told leg-removed
 # A copy of the log, and the size.
 rm a.img.dmlog
 told log-copy-failed log-copy-used
+printf x | dd of=b.img.dmlog bs=1 seek=$(( 2 * 4096 + 100 )) conv=notrunc status=none
+dmioctl scrub start --wait
+told log-copy-damaged
+holds b.img.dmlog $(( 2 * 4096 + 100 )) 1 0
 truncate -s 48M a.img b.img
 dmioctl grow
 told volume-grown
