@@ -622,6 +622,7 @@ EXTRA_DIST = \
 	bench/bench \
 	bench/callgrind.py \
 	bench/cases.py \
+	bench/comparing.py \
 	bench/count-syncs.c \
 	bench/first_touch.py \
 	bench/floor.c \

@@ -287,6 +287,11 @@ INTEGRITY_DIRECT = integrity(
      for rw in ("randwrite", "randread")],
     direct, on_disk=True)
 
+ON_DISK = [random_4k(rw, 32, Comparison("on", "off", at_least(0.85))) for rw in ("randwrite", "randread")]
+ON_DISK.append(random_4k("randflushedwrite", 1, Comparison("on", "off", at_least(0.7)), longer=4))
+INTEGRITY_DISK = integrity("integrity-disk", ON_DISK, on_disk=True)
+INTEGRITY_UNCACHED = integrity("integrity-uncached-disk", ON_DISK, direct, on_disk=True)
+
 # Each write of each region goes to the same disk.
 DIRECT = Group(
     "direct", 128 * MiB,
@@ -375,4 +380,5 @@ GROUPS = [
     LEG_SERVERS, NBD_SLOW_WRITES, NBD_SLOW_READS, REGIONS,
     memory("files"), memory("direct", direct, on_disk=True),
     memory("nbd", uri, file_server), BEFORE, INTEGRITY, INTEGRITY_DIRECT,
+    INTEGRITY_DISK, INTEGRITY_UNCACHED,
 ]

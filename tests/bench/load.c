@@ -5,11 +5,13 @@
 
 /* Load an NBD server, and print how many requests it has answered, in how many seconds.
  *
- *   load URI read|write|randread|randwrite BYTES DEPTH STRIDE SECONDS REQUESTS
+ *   load URI read|write|randread|randwrite|randflushedwrite BYTES DEPTH STRIDE SECONDS REQUESTS
  *
  * Requests have BYTES and begin at multiples of STRIDE; DEPTH are in flight.  It ends after REQUESTS; if that is 0,
  * after SECONDS or at SIGTERM.  Each place is visited once in a pass.  All writes of a run have the same data: with
  * log=none others could rightly leave the regions different, if they overlap while in flight.
+ *
+ * With randflushedwrite, DEPTH is 1, and each write is followed by a flush.
  *
  * fio can do the same, but needs 0.3 s to begin and end.  On a noisy machine only many rounds of far less than that
  * give a steady figure.
@@ -28,7 +30,7 @@
 #define RAMP_USEC 10000         /* of a load for some SECONDS, not counted: the server is starting its threads */
 
 static struct nbd_handle *nbd;
-static bool is_write, is_random;
+static bool is_write, is_random, is_flushed;
 static uint64_t bytes, depth, stride, places, sent, answered;
 static uint32_t *order;
 static void **buffers;          /* the first depth - (sent - answered) are free */
@@ -92,6 +94,8 @@ run (gint64 until, uint64_t requests)
       send_one ();
     if (sent > answered)
       check (nbd_poll (nbd, -1));
+    if (is_flushed && sent == answered)
+      check (nbd_flush (nbd, 0));
   }
 }
 
@@ -120,11 +124,12 @@ main (int argc, char **argv)
   gint64 usec, begun;
 
   if (argc != 8) {
-    fprintf (stderr, "usage: load URI read|write|randread|randwrite BYTES DEPTH STRIDE SECONDS REQUESTS\n");
+    fprintf (stderr, "usage: load URI read|write|randread|randwrite|randflushedwrite BYTES DEPTH STRIDE SECONDS REQUESTS\n");
     return EXIT_FAILURE;
   }
   is_write = g_str_has_suffix (argv[2], "write");
   is_random = g_str_has_prefix (argv[2], "rand");
+  is_flushed = strstr (argv[2], "flushed") != NULL;
   bytes = atoll (argv[3]);
   depth = atoll (argv[4]);
   stride = atoll (argv[5]);

@@ -12,8 +12,8 @@ from servers import MiB, check_alive, child, peak_memory, server_failure, uri
 
 LOAD_TIMEOUT = 120              # seconds beyond the time it measures
 
-# rw: read, write, randread or randwrite; size: of a request; depth: how many are in flight; requests: how many in all,
-# or 0 for as many as there is time for; stride: they begin at multiples of that, or 0: of size.
+# rw: read, write, randread, randwrite or randflushedwrite; size: of a request; depth: how many are in flight; requests:
+# how many in all, or 0 for as many as there is time for; stride: they begin at multiples of that, or 0: of size.
 Load = namedtuple("Load", "rw size depth requests stride name", defaults=(0, 0, ""))
 
 # requests: how many; iops, bandwidth: of those a second, and of MiB; latency: the mean, in ms; cost: time for each, in
