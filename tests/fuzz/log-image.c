@@ -70,9 +70,13 @@ super_of (enum image_kind kind, unsigned int copy)
   };
 
   for (unsigned int i = 0; i < 4; i++)
-    s.legs[i] = (struct log_super_leg){
-      DM_LOG_IN_SYNC, i, i, 7 + i, -1, 1 << 30, { true, UINT64_C (1) << 39, UINT64_C (1) << 60 }, 0
-    };
+    s.legs[i] = (struct log_super_leg){ DM_LOG_IN_SYNC,
+                                        i,
+                                        i,
+                                        7 + i,
+                                        -1,
+                                        1 << 30,
+                                        .stamp = { true, UINT64_C (1) << 39, UINT64_C (1) << 60 } };
   if (kind == IMAGE_CRASHED) {
     s.legs[1].state = DM_LOG_FAILED;
     s.sequence -= copy;
