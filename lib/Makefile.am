@@ -91,6 +91,8 @@ libdmio_core_la_SOURCES = \
 	dm-io/open-bdev.h \
 	dm-io/samples.c \
 	dm-io/samples.h \
+	dm-io/window.c \
+	dm-io/window.h \
 	dm-log/log-dirty.c \
 	dm-log/dm-log.h \
 	dm-log/log-bits.c \
@@ -222,6 +224,7 @@ libdmio_volume_la_SOURCES = \
 	volume/legs.h \
 	volume/log-files-change.c \
 	volume/log-files-private.h \
+	volume/log-files-room.c \
 	volume/log-files-start.c \
 	volume/log-files-open.c \
 	volume/log-files.h \
@@ -249,6 +252,8 @@ libdmio_volume_la_SOURCES = \
 	volume/spec.h \
 	volume/stats.c \
 	volume/stats.h \
+	volume/sum-store.c \
+	volume/sum-store.h \
 	volume/tag.c \
 	volume/tag.h \
 	volume/volume-private.h \

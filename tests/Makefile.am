@@ -37,7 +37,9 @@ unit_tests = \
 	unit/test-log-load \
 	unit/test-log-new \
 	unit/test-log-power-cuts \
+	unit/test-log-extension \
 	unit/test-log-grow \
+	unit/test-log-window \
 	unit/test-log-slots \
 	unit/test-log-version-1 \
 	unit/test-log-remove \
@@ -141,6 +143,8 @@ plugin_tests = \
 	plugin/test-install.sh \
 	plugin/test-integrity.sh \
 	plugin/test-integrity-files.sh \
+	plugin/test-integrity-disks.sh \
+	plugin/test-integrity-servers.sh \
 	plugin/test-integrity-foreign.sh \
 	plugin/test-log-copies.sh \
 	plugin/test-log-first-start.sh \

@@ -193,6 +193,7 @@ struct block_device {
    */
   bool failed;
   bool released;                /* atomic: see bdev_release */
+  unsigned int losses;          /* atomic: see window_tell_loss */
   bool cannot_flush;            /* atomic: see bdev_cannot_flush */
 
   /* atomic: does punch work?  NOT_TRIED until somebody needs to know, so that a device that is

@@ -44,6 +44,9 @@ struct dm_log;
 #define DM_LOG_DEFAULT_MIN_CHUNK 2048   /* smallest default: 1 MiB */
 #define DM_LOG_MAX_CHUNK (UINT64_C (1) << 31) /* 1 TiB */
 
+/* No copy of any log reaches beyond so many sectors: 68 MiB. */
+#define DM_LOG_MAX_SECTORS (UINT64_C (68) << 11)
+
 /* Longest id of a leg, and longest place of a copy, in bytes; and longest name of a leg. */
 #define DM_LOG_MAX_ID 3800
 #define DM_LOG_MAX_NAME 180
@@ -377,6 +380,11 @@ extern void dm_log_clean_sums (struct dm_log *log, uint64_t token);
  */
 extern void dm_log_current_places (struct dm_log *log, const char **places);
 
+/* Checksums share the device BDEV with a copy, through a window (window.h), and their I/O may have failed there.  If the
+ * device has failed the copy goes out of use, so that dm_log_restore revives it; else flushes can succeed again.
+ */
+extern void dm_log_mend_copy (struct dm_log *log, struct block_device *bdev);
+
 /*----------------------------------------------------------------------
  * After a crash, or a write that has failed on all legs in sync (R2, W4)
  */
@@ -526,13 +534,19 @@ extern void dm_log_condemn (struct dm_log *log, unsigned int leg);
 
 /* The volume gets larger, or has its old size but legs have others.  SECTORS has the size of the region in
  * each slot, and STAMPS what the device is now, which may not be valid.  All that is new is dirty,
- * unreconciled, and out of sync on legs that are not in sync.  Durable when it returns 0.  -EFBIG: the log
- * has no room for that; -EIO: no copy can be written; then nothing has changed.
+ * unreconciled, and out of sync on legs that are not in sync.  Durable when it returns 0.  -EFBIG: a copy
+ * has no room for that; -ENOMEM; -EIO: no copy can be written; then nothing has changed.
  */
 extern int dm_log_grow (struct dm_log *log, sector_t volume, const sector_t *sectors,
                         const struct bdev_stamp *stamps);
-/* The largest volume for which the log has room. */
+/* The largest volume that a log with these chunks can have.  It never changes. */
 extern sector_t dm_log_largest (const struct dm_log *log);
+/* With so many sectors any copy can follow the volume to this size, which is at most dm_log_largest. */
+extern sector_t dm_log_sectors_to_grow (const struct dm_log *log, sector_t volume);
+/* The copy on the device of REGION has that region now, which is not smaller than before.  When the volume grows it may
+ * use up to ROOM sectors of it.  A copy that was too small can come into use if they are enough.
+ */
+extern void dm_log_resize_copy (struct dm_log *log, const struct io_region *region, sector_t room);
 /* The largest volume for which all its copies have room.  If that is less, *SMALLEST is the name of
  * the copy that sets the limit, the log's own string; else NULL.  SMALLEST may be NULL.
  */

@@ -35,12 +35,13 @@ log_name_of_find (const struct log_finds *f, const struct log_find *find)
   return f->copies[find - f->find].name;
 }
 
+/* A current copy has all blocks of the ruling volume, also if it has missed the superblock with that size. */
 struct log_geometry
-log_layout_of_find (const struct log_find *find)
+log_layout_of_find (const struct log_finds *f, const struct log_find *find)
 {
   struct log_geometry layout;
 
-  log_geometry_init (&layout, find->super.volume, find->super.chunk, find->super.map_blocks);
+  log_layout_init (&layout, f->ruling->super.volume, find->super.chunk, find->super.map_blocks);
   return layout;
 }
 
@@ -114,8 +115,8 @@ find_ruling (struct log_finds *f)
   for (find = f->find; find < f->find + f->n; find++) {
     if (find->what == LOG_FIND_UNKNOWN) {
       log_refuse (f->error, "log copy %s: it has format version %" PRIu32 ", but "
-                  "this program knows only version %d; use a newer program",
-                  log_name_of_find (f, find), find->version, LOG_VERSION);
+                  "this program knows only versions up to %d; use a newer program",
+                  log_name_of_find (f, find), find->version, LOG_EXTENDED_VERSION);
       return false;
     }
     if (find->what == LOG_FIND_VALID &&
@@ -141,9 +142,7 @@ check_same_log (struct log_finds *f, const struct log_find *find)
                 log_name_of_find (f, find), log_name_of_find (f, f->ruling), uuid, ruling);
     return false;
   }
-  /* The volume may have grown since an outdated copy was used, beyond the room that it has. */
-  if (a->chunk != b->chunk ||
-      (a->epoch == b->epoch && a->map_blocks < log_least_blocks (b->volume, b->chunk))) {
+  if (a->chunk != b->chunk) {
     log_refuse (f->error, "log copies %s and %s are of one mirror, but say "
                 "different things of the volume: %u and %u blocks of %d chunks, each of "
                 "%" PRIu64 " and %" PRIu64 " sectors; leave out or move away the "

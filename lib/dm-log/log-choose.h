@@ -31,7 +31,7 @@ extern const char *log_name_of_find (const struct log_finds *f,
 extern bool log_look_when_sure (struct log_finds *f);
 
 /* Where a valid copy has its blocks. */
-extern struct log_geometry log_layout_of_find (const struct log_find *find);
+extern struct log_geometry log_layout_of_find (const struct log_finds *f, const struct log_find *find);
 
 /* True if the other superblock of a valid copy is torn. */
 extern bool log_is_torn (const struct log_find *find);

@@ -216,7 +216,7 @@ stage_blocks (struct dm_log *log, uint64_t *from, uint64_t *to, bool clears)
 
   for (block = log_next_bit (from, 0, n); block < n;
        block = log_next_bit (from, block + 1, n)) {
-    if (!is_old_description (log, block) && (stage_block (log, block, clears) || log->starting))
+    if (!is_old_description (log, block) && (stage_block (log, block, clears) || log->starting || log->growing))
       log_flag_block (to, block);
     from[block / 64] &= ~(UINT64_C (1) << block % 64);
   }

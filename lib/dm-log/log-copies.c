@@ -21,6 +21,7 @@
 
 #include "base/clock.h"
 #include "base/notice.h"
+#include "dm-io/window.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -316,6 +317,14 @@ record_places (struct dm_log *log)
   log_writer_fini (&writer);
 }
 
+/* For a copy that is not in use.  The checksums may be on its device, too. */
+static int
+revive (const struct log_copy *copy)
+{
+  window_tell_loss (copy->region.bdev);
+  return bdev_revive (copy->region.bdev);
+}
+
 /* Returns those of COPIES that are in use now.  The caller has set restoring. */
 static unsigned long
 restore (struct dm_log *log, unsigned long copies)
@@ -329,7 +338,7 @@ restore (struct dm_log *log, unsigned long copies)
     copy = &log->copies[i];
     if (bdev_place (copy->region.bdev) != BDEV_IN_PLACE)
       copy->displaced = true;
-    if (bdev_revive (copy->region.bdev) < 0 || !may_overwrite (log, copy))
+    if (revive (copy) < 0 || !may_overwrite (log, copy))
       copies &= ~(1UL << i);
     else if (copy->unplaced) {
       record_places (log);
@@ -442,7 +451,7 @@ has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
   const struct block_device *bdev = copy->region.bdev;
   int unseen = bdev_is_on_server (bdev) && log->voters == 0 ? -EAGAIN : 0;
 
-  if (bdev_revive (copy->region.bdev) < 0)
+  if (revive (copy) < 0)
     return unseen;
   log_find_copy (&copy->region, writer->buffer, writer->checksum, &find);
   if (find.what == LOG_FIND_UNREADABLE || find.what == LOG_FIND_UNKNOWN)

@@ -78,8 +78,8 @@ describe_head (struct describer *r, char **error)
     break;
   case LOG_FIND_UNKNOWN:
     *error = g_strdup_printf ("%s: it has format version %" PRIu32 ", but this "
-                              "program knows only version %d; use a newer "
-                              "program", name, r->find.version, LOG_VERSION);
+                              "program knows only versions up to %d; use a newer "
+                              "program", name, r->find.version, LOG_EXTENDED_VERSION);
     break;
   case LOG_FIND_CORRUPT:
     *error = g_strdup_printf ("%s: it is not a copy of a log, or neither of "
@@ -187,12 +187,11 @@ describe_names (struct describer *r, unsigned int slot)
 }
 
 static void
-describe_blocks (struct describer *r)
+describe_part (struct describer *r, unsigned int first, unsigned int end)
 {
-  unsigned int n = log_used_blocks (&r->g, r->find.super.num_legs), i;
   struct log_place place;
 
-  for (i = LOG_DIRTY_AT; i < n; i++) {
+  for (unsigned int i = first; i < end; i++) {
     place = log_place (&r->g, i);
     if (place.type == LOG_LEG ||
         (place.type == LOG_OUT_OF_SYNC &&
@@ -201,6 +200,15 @@ describe_blocks (struct describer *r)
     read_block (r, i);
     describe_block (r, i, r->writer.buffer);
   }
+}
+
+static void
+describe_blocks (struct describer *r)
+{
+  unsigned int first, end, i;
+
+  for (i = 0; log_used_part (&r->g, r->find.super.num_legs, i, &first, &end); i++)
+    describe_part (r, first, end);
   for (i = 0; i < r->find.super.num_legs; i++)
     if (r->find.super.legs[i].state != DM_LOG_VACANT)
       describe_names (r, i);
@@ -223,7 +231,7 @@ log_describe (const struct io_region *region, struct log_description *d,
     ok = describe_head (&r, error);
   }
   if (ok) {
-    log_geometry_init (&r.g, r.find.super.volume, r.find.super.chunk, r.find.super.map_blocks);
+    log_layout_init (&r.g, r.find.super.volume, r.find.super.chunk, r.find.super.map_blocks);
     describe_super (&r);
     describe_blocks (&r);
     log_read_where (&r.g, r.find.super.uuid, region, &r.writer, d->places);

@@ -193,7 +193,7 @@ check_block (const void *block, enum log_type type, GChecksum *checksum)
     return LOG_BLANK;
   if (!log_has_magic (block))
     return LOG_INVALID;
-  if (log_block_version (block) == 0 || log_block_version (block) > LOG_VERSION)
+  if (log_block_version (block) == 0 || log_block_version (block) > LOG_EXTENDED_VERSION)
     return LOG_UNKNOWN;
   if (!log_checksum_right (block, checksum))
     return LOG_INVALID;
@@ -308,6 +308,8 @@ log_encode_super (void *block, const struct log_super *super,
 
   begin_block (block, super->uuid, super->sequence,
                (struct log_place) { LOG_SUPER, 0, 0 });
+  if (log_least_blocks (super->volume, super->chunk) > super->map_blocks)
+    put32 (block, AT_VERSION, LOG_EXTENDED_VERSION); /* which older programs refuse */
   put64 (block, AT_GENERATION, super->generation);
   put64 (block, AT_EPOCH, super->epoch);
   put64 (block, AT_VOLUME, super->volume);
@@ -361,8 +363,8 @@ is_sane (const struct log_super *super)
 {
   struct log_geometry g;
 
-  if (super->map_blocks == 0 ||
-      !log_geometry_init (&g, super->volume, super->chunk, super->map_blocks))
+  if (!log_layout_init (&g, super->volume, super->chunk, super->map_blocks) ||
+      (g.extension > 0 && super->version < LOG_EXTENDED_VERSION))
     return false;
   if (super->num_legs == 0 || super->num_legs > LOG_MAX_LEGS ||
       super->num_history > LOG_HISTORY ||

@@ -20,6 +20,7 @@
 #define LOG_BLOCK 4096
 #define LOG_BLOCK_SECTORS (LOG_BLOCK / DM_IO_SECTOR_SIZE)
 #define LOG_VERSION 2           /* what is written; version 1 can be read, too */
+#define LOG_EXTENDED_VERSION 3  /* of the superblock of a copy that has an extension */
 #define LOG_MAX_LEGS 64
 #define LOG_MAX_COPIES 64
 #define LOG_HISTORY 64
@@ -52,7 +53,11 @@ struct log_geometry {
   uint64_t chunks;
   unsigned int map_blocks;      /* blocks of each bitmap; some may be room for the volume to grow */
   unsigned int map_words;       /* words of each bitmap in memory: whole blocks */
-  unsigned int blocks;          /* blocks of a copy, without LOG_WHERE */
+  unsigned int blocks;          /* blocks of a copy, without LOG_WHERE and the extension */
+  /* A copy whose volume has outgrown map_blocks has so many more blocks of each bitmap in its
+   * extension, behind LOG_WHERE.  So no block ever moves.  0 for the bitmaps in memory.
+   */
+  unsigned int extension;
 };
 
 /* MAP_BLOCKS: what a superblock says; 0 for a new log, whose volume can then become several times as
@@ -60,6 +65,16 @@ struct log_geometry {
  */
 extern bool log_geometry_init (struct log_geometry *g, sector_t volume,
                                sector_t chunk, unsigned int map_blocks);
+/* The same for a copy, with the extension that VOLUME needs.  MAP_BLOCKS is not 0. */
+extern bool log_layout_init (struct log_geometry *g, sector_t volume, sector_t chunk,
+                             unsigned int map_blocks);
+/* The blocks of each bitmap that the copy has; and those that it can have in so many SECTORS. */
+static inline unsigned int
+log_layout_blocks (const struct log_geometry *g)
+{
+  return g->map_blocks + g->extension;
+}
+extern unsigned int log_layout_limit (const struct log_geometry *g, sector_t sectors);
 /* The blocks that a bitmap needs at least, as in a log of version 1. */
 extern unsigned int log_least_blocks (sector_t volume, sector_t chunk);
 /* The volume gets another size.  False, and no change, if the bitmaps have no room for that. */
@@ -68,12 +83,8 @@ extern bool log_geometry_resize (struct log_geometry *g, sector_t volume);
  * even without any: then *G is the smallest geometry of its volume.
  */
 extern bool log_geometry_fit (struct log_geometry *g, sector_t sectors);
-/* The size of a copy, without LOG_WHERE. */
-static inline sector_t
-log_copy_sectors (const struct log_geometry *g)
-{
-  return (sector_t) g->blocks * LOG_BLOCK_SECTORS;
-}
+/* The size of a copy; without LOG_WHERE, unless it has an extension. */
+extern sector_t log_copy_sectors (const struct log_geometry *g);
 /* The number of blocks that a copy with this many legs uses, without LOG_WHERE. */
 extern unsigned int log_used_blocks (const struct log_geometry *g,
                                      unsigned int num_legs);
@@ -89,12 +100,17 @@ extern struct log_place log_place (const struct log_geometry *g,
                                    unsigned int block);
 /* The reverse, for blocks of bitmaps and descriptions.  G must have that block. */
 extern unsigned int log_block_at (const struct log_geometry *g, struct log_place place);
+/* Set [*FIRST, *END) to part I, from 0, of the bitmaps and descriptions of a copy with so many legs.
+ * False if there are no more.
+ */
+extern bool log_used_part (const struct log_geometry *g, unsigned int num_legs, unsigned int i,
+                           unsigned int *first, unsigned int *end);
 /* The first block of a slot: the description of a leg, not always of the one in this slot. */
 extern unsigned int log_leg_at (const struct log_geometry *g,
                                 unsigned int slot);
 
-/* The block with the place of a copy, by its number.  It is behind all others; a copy of the log
- * may end before it.
+/* The block with the place of a copy, by its number.  It is behind all others but the extension; a
+ * copy of the log may end before it.
  */
 static inline unsigned int
 log_where_at (const struct log_geometry *g, unsigned int copy)

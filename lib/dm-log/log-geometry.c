@@ -13,6 +13,13 @@
 #define GROWTH 4
 #define GROWTH_BLOCKS 64
 
+/* An extension consists of rows, each with one block of the dirty bitmap and of that of each slot. */
+#define ROW (1 + LOG_MAX_LEGS)
+
+/* The longest bitmaps make a copy as large with an extension as without. */
+G_STATIC_ASSERT ((LOG_DIRTY_AT + LOG_MAX_LEGS + LOG_MAX_COPIES + ROW * (DM_LOG_MAX_CHUNKS / LOG_BLOCK_BITS + 1)) *
+                 LOG_BLOCK_SECTORS <= DM_LOG_MAX_SECTORS);
+
 static uint64_t
 count_chunks (sector_t volume, sector_t chunk)
 {
@@ -63,6 +70,41 @@ log_geometry_init (struct log_geometry *g, sector_t volume, sector_t chunk,
   return true;
 }
 
+bool
+log_layout_init (struct log_geometry *g, sector_t volume, sector_t chunk, unsigned int map_blocks)
+{
+  struct log_geometry whole;
+
+  if (map_blocks == 0 || !log_geometry_init (&whole, volume, chunk, 0) ||
+      !log_geometry_init (g, 1, chunk, map_blocks))
+    return false;
+  g->volume = volume;
+  g->chunks = whole.chunks;
+  g->extension = MAX (blocks_for (g->chunks), map_blocks) - map_blocks;
+  return true;
+}
+
+static unsigned int
+row_at (const struct log_geometry *g, unsigned int row)
+{
+  return log_where_at (g, LOG_MAX_COPIES) + row * ROW;
+}
+
+unsigned int
+log_layout_limit (const struct log_geometry *g, sector_t sectors)
+{
+  const uint64_t blocks = sectors / LOG_BLOCK_SECTORS;
+  const uint64_t rows = blocks > row_at (g, 0) ? (blocks - row_at (g, 0)) / ROW : 0;
+
+  return MIN (g->map_blocks + MAX (rows, g->extension), blocks_for (DM_LOG_MAX_CHUNKS));
+}
+
+sector_t
+log_copy_sectors (const struct log_geometry *g)
+{
+  return (sector_t) (g->extension > 0 ? row_at (g, g->extension) : g->blocks) * LOG_BLOCK_SECTORS;
+}
+
 /* The places of the copies count for more than a part of the room to grow. */
 bool
 log_geometry_fit (struct log_geometry *g, sector_t sectors)
@@ -82,6 +124,15 @@ log_used_blocks (const struct log_geometry *g, unsigned int num_legs)
   return LOG_DIRTY_AT + g->map_blocks + num_legs * (1 + g->map_blocks);
 }
 
+bool
+log_used_part (const struct log_geometry *g, unsigned int num_legs, unsigned int i,
+               unsigned int *first, unsigned int *end)
+{
+  *first = i == 0 ? LOG_DIRTY_AT : row_at (g, i - 1);
+  *end = i == 0 ? log_used_blocks (g, num_legs) : *first + 1 + num_legs;
+  return i <= g->extension;
+}
+
 unsigned int
 log_leg_at (const struct log_geometry *g, unsigned int slot)
 {
@@ -91,9 +142,22 @@ log_leg_at (const struct log_geometry *g, unsigned int slot)
 unsigned int
 log_block_at (const struct log_geometry *g, struct log_place place)
 {
+  if (place.type != LOG_LEG && place.index >= g->map_blocks)
+    return row_at (g, place.index - g->map_blocks) + (place.type == LOG_DIRTY ? 0 : 1 + place.slot);
   if (place.type == LOG_DIRTY)
     return LOG_DIRTY_AT + place.index;
   return log_leg_at (g, place.slot) + (place.type == LOG_LEG ? 0 : 1 + place.index);
+}
+
+/* BLOCK is counted from the beginning of the extension. */
+static struct log_place
+place_in_extension (const struct log_geometry *g, unsigned int block)
+{
+  const unsigned int index = g->map_blocks + block / ROW;
+
+  if (block % ROW == 0)
+    return (struct log_place) { LOG_DIRTY, 0, index };
+  return (struct log_place) { LOG_OUT_OF_SYNC, block % ROW - 1, index };
 }
 
 struct log_place
@@ -105,6 +169,8 @@ log_place (const struct log_geometry *g, unsigned int block)
     return (struct log_place) { LOG_SUPER, 0, 0 };
   if (block < LOG_DIRTY_AT)
     return (struct log_place) { LOG_LABEL, 0, 0 };
+  if (block >= row_at (g, 0))
+    return place_in_extension (g, block - row_at (g, 0));
   block -= LOG_DIRTY_AT;
   if (block < g->map_blocks)
     return (struct log_place) { LOG_DIRTY, 0, block };

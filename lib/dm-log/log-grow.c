@@ -3,10 +3,11 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The volume gets larger.  The bitmaps have room for that from the beginning.  A commit first writes
- * the bits of what is new, which a start ignores as long as the superblock has the old size.  So the
- * volume has its old size or, with all its new bits, the new one, whenever the power goes.  The same holds
- * if the copies fail meanwhile, and are written again later.
+/* The volume gets larger.  Where the bitmaps of a copy have no room for that, they go on in its
+ * extension; nothing moves.  A commit first writes the bits of what is new, which a start ignores
+ * as long as the superblock has the old size.  So the volume has its old size or, with all its new bits,
+ * the new one, whenever the power goes.  The same holds if the copies fail meanwhile, and are written
+ * again later.
  */
 
 #include <config.h>
@@ -21,19 +22,43 @@
 sector_t
 dm_log_largest (const struct dm_log *log)
 {
-  return MIN ((uint64_t) log->g.map_blocks * LOG_BLOCK_BITS, DM_LOG_MAX_CHUNKS) * log->g.chunk;
+  return DM_LOG_MAX_CHUNKS * log->g.chunk;
+}
+
+sector_t
+dm_log_sectors_to_grow (const struct dm_log *log, sector_t volume)
+{
+  return dm_log_least_sectors (volume, log->g.chunk) + (sector_t) LOG_MAX_COPIES * LOG_BLOCK_SECTORS;
+}
+
+void
+dm_log_resize_copy (struct dm_log *log, const struct io_region *region, sector_t room)
+{
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  log_wait_to_lead (log);
+  for (struct log_copy *copy = log->copies; copy < log->copies + log->num_copies; copy++)
+    if (copy->region.bdev == region->bdev) {
+      copy->region.count = region->count;
+      copy->room = room;
+      if (copy->too_small)
+        log_lay_out (log, copy);
+    }
+  log_end_to_lead (log);
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
 }
 
 /* Locked.  Copies that are out of use count, too: they could not come back otherwise. */
 static sector_t
 find_largest (const struct dm_log *log, const char **smallest)
 {
-  unsigned int map_blocks = log->g.map_blocks;
+  unsigned int map_blocks = log_least_blocks (dm_log_largest (log), log->g.chunk);
   const struct log_copy *copy;
 
   for (copy = log->copies; copy < log->copies + log->num_copies; copy++)
-    if (log_is_there (copy) && !copy->too_small && copy->layout.map_blocks < map_blocks) {
-      map_blocks = copy->layout.map_blocks;
+    if (log_is_there (copy) && !copy->too_small && log_layout_limit (&copy->layout, copy->room) < map_blocks) {
+      map_blocks = log_layout_limit (&copy->layout, copy->room);
       if (smallest != NULL)
         *smallest = copy->name;
     }
@@ -143,19 +168,45 @@ shrink (struct dm_log *log, const struct log_geometry *old, const struct old_leg
   }
 }
 
-/* Locked, and no commit is under way. */
+/* Locked.  Give the bitmaps room for VOLUME, in memory and on all copies, and have the next commit write all their
+ * blocks that are new: an extension may hold anything.  A copy keeps its extension also if that commit fails.  False:
+ * no memory.
+ */
+static bool
+make_room (struct dm_log *log, sector_t volume)
+{
+  const unsigned int blocks = log_least_blocks (volume, log->g.chunk);
+
+  if (blocks > log->g.map_blocks && !log_enlarge (log, blocks))
+    return false;
+  for (struct log_copy *copy = log->copies; copy < log->copies + log->num_copies; copy++)
+    if (log_is_there (copy) && !copy->too_small && log_layout_blocks (&copy->layout) < blocks)
+      copy->layout.extension = blocks - copy->layout.map_blocks;
+  for (unsigned int i = log_least_blocks (log->g.volume, log->g.chunk); i < blocks; i++) {
+    log_flag_block (log->sets, log_block_at (&log->g, (struct log_place) { LOG_DIRTY, 0, i }));
+    for (unsigned int slot = 0; slot < log->num_legs; slot++)
+      log_flag_block (log->sets, log_block_at (&log->g, (struct log_place) { LOG_OUT_OF_SYNC, slot, i }));
+  }
+  return true;
+}
+
+/* Locked, with restoring and leading set. */
 static int
 grow (struct dm_log *log, sector_t volume, const sector_t *sectors,
       const struct bdev_stamp *stamps)
 {
   const struct log_geometry old = log->g;
-  struct log_geometry g = log->g;
+  struct log_geometry g;
   struct old_leg before[LOG_MAX_LEGS];
   uint64_t chunk;
   unsigned int i;
 
-  if (volume > find_largest (log, NULL) || !log_geometry_resize (&g, volume))
+  if (volume == 0 || volume > find_largest (log, NULL))
     return -EFBIG;
+  if (!make_room (log, volume))
+    return -ENOMEM;
+  g = log->g;
+  log_geometry_resize (&g, volume);
   log->g.volume = log->super.volume = g.volume;
   log->g.chunks = g.chunks;
   chunk = volume > old.volume ? old.volume / old.chunk : g.chunks;
@@ -169,7 +220,9 @@ grow (struct dm_log *log, sector_t volume, const sector_t *sectors,
   }
   excuse_changes (log, stamps);
   log->super_wanted++;
+  log->growing = true;
   log_run_commit (log);
+  log->growing = false;
   if (!log->dead) {
     g_clear_pointer (&log->lost, g_free);
     return 0;
@@ -185,9 +238,11 @@ dm_log_grow (struct dm_log *log, sector_t volume, const sector_t *sectors,
   int r;
 
   pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
   log_wait_to_lead (log);
   r = log->dead ? -EIO : grow (log, volume, sectors, stamps);
   log_end_to_lead (log);
+  log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
   return r;
 }

@@ -94,9 +94,9 @@ warn_too_small (struct log_finds *f, const struct log_copy *c, struct log_find *
 
 /* A current copy keeps its layout, unless its place has shrunk: then it is written anew. */
 static bool
-keep_layout (struct log_copy *c, const struct log_find *find)
+keep_layout (const struct log_finds *f, struct log_copy *c, const struct log_find *find)
 {
-  const struct log_geometry layout = log_layout_of_find (find);
+  const struct log_geometry layout = log_layout_of_find (f, find);
 
   if (c->region.count < log_copy_sectors (&layout))
     return false;
@@ -160,7 +160,7 @@ add_copies (struct log_finds *f, struct dm_log *log)
         c->doubt_until = clock_now () + f->copies[i].region.bdev->late;
       if (c->too_small)
         warn_too_small (f, c, &f->find[i]);
-      else if (f->find[i].current && keep_layout (c, &f->find[i])) {
+      else if (f->find[i].current && keep_layout (f, c, &f->find[i])) {
         c->newest = f->find[i].newest;
         c->superseded = false;
         log->current |= 1UL << (log->num_copies - 1);
@@ -189,7 +189,7 @@ add_copies (struct log_finds *f, struct dm_log *log)
 static void
 load_where (struct log_finds *f, struct dm_log *log)
 {
-  struct log_geometry layout = log_layout_of_find (f->ruling);
+  struct log_geometry layout = log_layout_of_find (f, f->ruling);
   unsigned int i;
 
   log_read_where (&layout, log->uuid,
@@ -197,7 +197,7 @@ load_where (struct log_finds *f, struct dm_log *log)
                   log->places);
   for (i = 0; i < f->n; i++)
     if (f->find[i].current) {
-      layout = log_layout_of_find (&f->find[i]);
+      layout = log_layout_of_find (f, &f->find[i]);
       log_read_where (&layout, log->uuid, &f->copies[i].region, &f->writer,
                       log->places);
     }
@@ -207,7 +207,7 @@ load_where (struct log_finds *f, struct dm_log *log)
 static unsigned int
 most_map_blocks (const struct log_finds *f)
 {
-  unsigned int most = 0, i;
+  unsigned int most = log_least_blocks (f->ruling->super.volume, f->ruling->super.chunk), i;
 
   for (i = 0; i < f->n; i++)
     if (f->find[i].what == LOG_FIND_VALID)
@@ -219,6 +219,7 @@ static struct dm_log *
 load (struct log_finds *f)
 {
   const struct log_super *super = &f->ruling->super;
+  const struct log_geometry layout = log_layout_of_find (f, f->ruling);
   struct log_geometry g;
   struct dm_log *log;
 
@@ -242,10 +243,9 @@ load (struct log_finds *f)
   log->unseen = f->disorderly && log_has_not_seen_all (f);
   add_copies (f, log);
   if (log->current == 0)
-    log_refuse (f->error, "log copy %s: it is smaller than it was: %u sectors are "
+    log_refuse (f->error, "log copy %s: it is smaller than it was: %" PRIu64 " sectors are "
                 "needed; give it back its size or name another copy",
-                log_name_of_find (f, f->ruling),
-                log_layout_of_find (f->ruling).blocks * LOG_BLOCK_SECTORS);
+                log_name_of_find (f, f->ruling), log_copy_sectors (&layout));
   else if (!add_legs (log))
     log_refuse (f->error, "not enough memory for the log");
   else if (log_merge_copies (f, log)) {

@@ -106,6 +106,82 @@ log_alloc (const struct log_geometry *g, const unsigned char *uuid)
   return NULL;
 }
 
+/* An array that there is gets more zeroes at its end.  Without memory it stays as it is, and *OK becomes false. */
+static void *
+lengthen (void *array, size_t old_bytes, size_t bytes, bool *ok)
+{
+  void *longer = array != NULL && *ok ? g_try_malloc0 (bytes) : NULL;
+
+  if (longer == NULL) {
+    *ok = *ok && array == NULL;
+    return array;
+  }
+  memcpy (longer, array, old_bytes);
+  g_free (array);
+  return longer;
+}
+
+static void
+lengthen_map (struct log_map *map, size_t old_bytes, size_t bytes, bool *ok)
+{
+  map->wanted = lengthen (map->wanted, old_bytes, bytes, ok);
+  map->disk = lengthen (map->disk, old_bytes, bytes, ok);
+  map->staged = lengthen (map->staged, old_bytes, bytes, ok);
+  map->doubtful = lengthen (map->doubtful, old_bytes, bytes, ok);
+}
+
+/* All that has a bit or a counter for each chunk. */
+static bool
+lengthen_all (struct dm_log *log, const struct log_geometry *g)
+{
+  const size_t old = log->g.map_words * sizeof (uint64_t), bytes = g->map_words * sizeof (uint64_t);
+  const size_t counters = 8 * sizeof (uint16_t); /* for one byte of a bitmap */
+  bool ok = true;
+
+  lengthen_map (&log->dirty, old, bytes, &ok);
+  for (unsigned int i = 0; i < LOG_MAX_LEGS; i++)
+    lengthen_map (&log->out_of_sync[i], old, bytes, &ok);
+  log->touched = lengthen (log->touched, old, bytes, &ok);
+  log->chosen = lengthen (log->chosen, old, bytes, &ok);
+  log->unreconciled = lengthen (log->unreconciled, old, bytes, &ok);
+  log->lost = lengthen (log->lost, old, bytes, &ok);
+  log->in_flight = lengthen (log->in_flight, old * counters, bytes * counters, &ok);
+  log->differs = lengthen (log->differs, old * counters, bytes * counters, &ok);
+  return ok;
+}
+
+/* Give a set of blocks the numbers that they have in G.  No number gets lower, so the last goes first. */
+static void
+renumber (const struct dm_log *log, const struct log_geometry *g, uint64_t *blocks)
+{
+  for (unsigned int block = log->g.blocks; block-- > LOG_DIRTY_AT;)
+    if (log_test_bit (blocks, block)) {
+      blocks[block / 64] &= ~(UINT64_C (1) << block % 64);
+      log_flag_block (blocks, log_block_at (g, log_place (&log->g, block)));
+    }
+}
+
+bool
+log_enlarge (struct dm_log *log, unsigned int map_blocks)
+{
+  uint64_t **const sets[] = { &log->sets, &log->clears, &log->missed, &log->set_blocks, &log->clear_blocks };
+  struct log_geometry g;
+  bool ok = log_geometry_init (&g, log->g.volume, log->g.chunk, map_blocks) && lengthen_all (log, &g);
+  const unsigned int words = (g.blocks + 63) / 64;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)
+    *sets[i] = lengthen (*sets[i], log->block_words * sizeof (uint64_t), words * sizeof (uint64_t), &ok);
+  if (!ok)
+    return false;
+  for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)
+    renumber (log, &g, *sets[i]);
+  log->block_words = words;
+  log->g.map_blocks = g.map_blocks; /* not the chunk, which is read without the lock */
+  log->g.map_words = g.map_words;
+  log->g.blocks = g.blocks;
+  return true;
+}
+
 void
 dm_log_set_sink (struct dm_log *log, struct notice_sink sink)
 {
@@ -192,6 +268,13 @@ free_number (const struct dm_log *log)
   return __builtin_ctzll (~used);
 }
 
+void
+log_lay_out (const struct dm_log *log, struct log_copy *copy)
+{
+  copy->layout = log->g;
+  copy->too_small = !log_geometry_fit (&copy->layout, copy->room);
+}
+
 struct log_copy *
 log_new_copy (struct dm_log *log, const struct dm_log_copy *copy)
 {
@@ -206,8 +289,8 @@ log_new_copy (struct dm_log *log, const struct dm_log_copy *copy)
   if (copy->place != NULL && strlen (copy->place) <= DM_LOG_MAX_ID)
     c->place = g_strdup (copy->place);
   c->leg = g_strdup (copy->leg);
-  c->layout = log->g;
-  c->too_small = !log_geometry_fit (&c->layout, copy->region.count);
+  c->room = copy->region.count;
+  log_lay_out (log, c);
   c->newest = 1;
   c->superseded = true;
   log->num_copies = MAX (log->num_copies, slot + 1);
@@ -229,11 +312,12 @@ log_released (const struct dm_log *log)
 unsigned long
 log_same_layout (const struct dm_log *log, unsigned long copies)
 {
-  const unsigned int map_blocks = log->copies[__builtin_ctzl (copies)].layout.map_blocks;
+  const struct log_geometry *first = &log->copies[__builtin_ctzl (copies)].layout;
   unsigned long same = 0;
 
   for (; copies != 0; copies &= copies - 1)
-    if (log->copies[__builtin_ctzl (copies)].layout.map_blocks == map_blocks)
+    if (log->copies[__builtin_ctzl (copies)].layout.map_blocks == first->map_blocks &&
+        log->copies[__builtin_ctzl (copies)].layout.extension == first->extension)
       same |= 1UL << __builtin_ctzl (copies);
   return same;
 }
@@ -338,7 +422,12 @@ dm_log_next_dirty (struct dm_log *log, uint64_t first)
 bool
 dm_log_is_dirty (struct dm_log *log)
 {
-  return dm_log_next_dirty (log, 0) < log->g.chunks;
+  bool dirty;
+
+  pthread_mutex_lock (&log->lock);
+  dirty = log_next_bit (log->dirty.wanted, 0, log->g.chunks) < log->g.chunks;
+  pthread_mutex_unlock (&log->lock);
+  return dirty;
 }
 
 uint64_t

@@ -54,25 +54,33 @@ merge_block (struct merge *m, struct log_place place, const void *data)
 }
 
 static void
-merge_copy (struct merge *m, const struct log_find *find, const struct io_region *region,
-            unsigned char *buffer)
+merge_part (struct merge *m, const struct log_geometry *layout, const struct io_region *region,
+            unsigned int first, unsigned int n, unsigned char *buffer)
 {
-  const struct log_geometry layout = log_layout_of_find (find);
-  unsigned int n = log_used_blocks (&layout, m->log->num_legs);
   unsigned int block, i, run;
 
-  for (block = LOG_DIRTY_AT; block < n; block += run) {
+  for (block = first; block < n; block += run) {
     run = MIN (n - block, LOG_BUFFER_BLOCKS);
     if (log_read_blocks (region, block, run, buffer) == 0) {
       for (i = 0; i < run; i++)
-        merge_block (m, log_place (&layout, block + i), buffer + i * LOG_BLOCK);
+        merge_block (m, log_place (layout, block + i), buffer + i * LOG_BLOCK);
       continue;
     }
     for (i = 0; i < run; i++)
-      merge_block (m, log_place (&layout, block + i),
+      merge_block (m, log_place (layout, block + i),
                    log_read_blocks (region, block + i, 1, buffer) == 0 ?
                    buffer : NULL);
   }
+}
+
+static void
+merge_copy (struct merge *m, const struct log_geometry layout, const struct io_region *region,
+            unsigned char *buffer)
+{
+  unsigned int first, end;
+
+  for (unsigned int i = 0; log_used_part (&layout, m->log->num_legs, i, &first, &end); i++)
+    merge_part (m, &layout, region, first, end, buffer);
   m->first = false;
 }
 
@@ -100,10 +108,9 @@ set_unseen (struct merge *m)
  * written there.
  */
 static void
-read_names (struct merge *m, unsigned int leg, const struct log_find *find,
+read_names (struct merge *m, unsigned int leg, const struct log_geometry layout,
             const struct io_region *region, void *buffer)
 {
-  const struct log_geometry layout = log_layout_of_find (find);
   struct log_leg *l = &m->log->legs[leg];
   unsigned int block = log_leg_at (&m->log->g, l->info.described);
   struct log_names names;
@@ -130,7 +137,7 @@ read_all_names (struct log_finds *f, struct merge *m)
     for (i = 0; i < f->n; i++)
       if (f->find[i].current ||
           (f->find[i].what == LOG_FIND_VALID && m->log->legs[leg].names.id == NULL))
-        read_names (m, leg, &f->find[i], &f->copies[i].region, f->writer.buffer);
+        read_names (m, leg, log_layout_of_find (f, &f->find[i]), &f->copies[i].region, f->writer.buffer);
     if (m->log->legs[leg].names.id != NULL)
       continue;
     log_refuse (f->error, "log copy %s: the block with the name of region %u is "
@@ -153,7 +160,7 @@ log_merge_copies (struct log_finds *f, struct dm_log *log)
   m.seen = seen;
   for (i = 0; i < f->n; i++)
     if (f->find[i].current)
-      merge_copy (&m, &f->find[i], &f->copies[i].region, f->writer.buffer);
+      merge_copy (&m, log_layout_of_find (f, &f->find[i]), &f->copies[i].region, f->writer.buffer);
   set_unseen (&m);
   if (m.newest > f->ruling->super.sequence) {
     log_refuse (f->error, "log copy %s: its newest superblock is damaged: number "

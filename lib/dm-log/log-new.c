@@ -61,8 +61,10 @@ dm_log_new_copy_sectors (sector_t volume, sector_t chunk)
 void
 dm_log_copy_sizes (struct dm_log *log, sector_t *least, sector_t *whole)
 {
-  *least = dm_log_least_sectors (dm_log_volume (log), log->g.chunk);
+  pthread_mutex_lock (&log->lock);
+  *least = dm_log_least_sectors (log->g.volume, log->g.chunk);
   *whole = (sector_t) log_where_at (&log->g, LOG_MAX_COPIES) * LOG_BLOCK_SECTORS;
+  pthread_mutex_unlock (&log->lock);
 }
 
 /*----------------------------------------------------------------------

@@ -60,9 +60,11 @@ struct log_copy {
   char *place;                  /* absolute path or URI, for the user; or NULL */
   char *leg;                    /* id of the leg beside which it is; or NULL */
   /* Where it has its blocks.  In a small place the bitmaps are shorter than those of log->g, by
-   * which blocks are numbered in memory.  Constant; its volume is not kept up to date.
+   * which blocks are numbered in memory.  Only its extension changes, under log->lock, by a thread that
+   * has set restoring and leading; its volume is not kept up to date.
    */
   struct log_geometry layout;
+  sector_t room;                /* up to which the extension may reach: see dm_log_resize_copy */
   unsigned int number;          /* its bit in log_super.copies */
   unsigned int newest;          /* slot of its newer superblock: 0 or 1 */
   bool too_small;               /* it has no room for this log */
@@ -94,7 +96,9 @@ struct log_writer {
 };
 
 struct dm_log {
-  /* These do not change once the log is loaded. */
+  /* These do not change once the log is loaded; but g and block_words do in dm_log_grow, under the lock and
+   * with restoring and leading set.
+   */
   struct notice_sink sink;
   struct log_geometry g;
   unsigned char uuid[LOG_UUID];
@@ -206,6 +210,7 @@ struct dm_log {
   bool copy_missing;            /* a copy in use was not found at the start */
   uint64_t unaccounted;         /* by number: see dm_log_missing_copies */
   bool starting;                /* first commit: write blocks even if disk has them already */
+  bool growing;                 /* the same for the commit of dm_log_grow */
 };
 
 /*----------------------------------------------------------------------
@@ -221,6 +226,12 @@ extern struct dm_log *log_alloc (const struct log_geometry *g,
                                  const unsigned char *uuid);
 extern bool log_map_init (struct dm_log *log, struct log_map *map);
 extern void log_map_fini (struct log_map *map);
+/* Locked, with restoring and leading set.  Give the bitmaps in memory so many blocks, more than they have; the
+ * blocks get other numbers.  False: no memory, and they stay as they are.
+ */
+extern bool log_enlarge (struct dm_log *log, unsigned int map_blocks);
+/* Give a copy that is not in use the layout that fits into its region. */
+extern void log_lay_out (const struct dm_log *log, struct log_copy *copy);
 /* Add a copy that is not in use yet. */
 extern struct log_copy *log_new_copy (struct dm_log *log,
                                       const struct dm_log_copy *copy);

@@ -55,3 +55,26 @@ dm_log_current_places (struct dm_log *log, const char **places)
     places[i] = copies & 1UL << i ? log->copies[i].place : NULL;
   pthread_mutex_unlock (&log->lock);
 }
+
+/* While this thread leads, all that the log has written to a copy in use is durable. */
+void
+dm_log_mend_copy (struct dm_log *log, struct block_device *bdev)
+{
+  bool in_use = false;
+
+  pthread_mutex_lock (&log->lock);
+  log_wait_to_lead (log);
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    in_use = in_use || (log->current & 1UL << i && log->copies[i].region.bdev == bdev);
+  if (in_use && !log->starting && __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED)) {
+    log->super_wanted++;
+    log_run_commit (log);
+  }
+  else if (in_use && !log->starting) {
+    pthread_mutex_unlock (&log->lock);
+    bdev_flush_again (bdev);
+    pthread_mutex_lock (&log->lock);
+  }
+  log_end_to_lead (log);
+  pthread_mutex_unlock (&log->lock);
+}

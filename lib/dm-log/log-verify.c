@@ -211,7 +211,7 @@ static void
 judge_run (struct pass *p, unsigned int at, unsigned int n)
 {
   struct dm_log *log = p->log;
-  g_autofree uint64_t *wrong = g_new0 (uint64_t, log->block_words);
+  uint64_t *wrong = g_new0 (uint64_t, log->block_words);
   const unsigned int before = p->damaged;
 
   for (unsigned int i = 0; i < n; i++) {
@@ -229,6 +229,7 @@ judge_run (struct pass *p, unsigned int at, unsigned int n)
     p->failed |= log_write_blocks (log, &log->writer, 1UL << p->copy, wrong, LOG_AS_ON_DISK) != 0;
     pthread_mutex_lock (&log->lock);
   }
+  g_free (wrong);
 }
 
 /* Locked, but for the I/O. */
@@ -261,6 +262,18 @@ next_used (const struct pass *p, unsigned int at, unsigned int end)
   return at;
 }
 
+/* Locked, but for the I/O.  Part 0 of a copy is what comes before its extension. */
+static void
+verify_extension (struct pass *p)
+{
+  unsigned int at, end;
+
+  for (unsigned int i = 1; log_used_part (&copy_of (p)->layout, p->log->num_legs, i, &at, &end);
+       i++)
+    for (; at < end && may_go_on (p); at += LOG_BUFFER_BLOCKS)
+      verify_run (p, at, MIN (end - at, LOG_BUFFER_BLOCKS));
+}
+
 /*----------------------------------------------------------------------
  * Copies
  */
@@ -277,6 +290,7 @@ run_pass (struct pass *p)
   for (unsigned int at = next_used (p, LOG_DIRTY_AT, end); at < end && may_go_on (p);
        at = next_used (p, at + LOG_BUFFER_BLOCKS, end))
     verify_run (p, at, MIN (end - at, LOG_BUFFER_BLOCKS));
+  verify_extension (p);
 }
 
 /* Locked, but for the I/O.  Returns true if the copy was damaged.  One that cannot be written goes

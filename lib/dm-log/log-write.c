@@ -73,7 +73,14 @@ encode_blocks (struct dm_log *log, const struct log_writer *writer,
 static bool
 has_block (const struct dm_log *log, const struct log_geometry *layout, unsigned int block)
 {
-  return log_place (&log->g, block).index < layout->map_blocks;
+  return log_place (&log->g, block).index < log_layout_blocks (layout);
+}
+
+/* Where LAYOUT has this block. */
+static unsigned int
+block_in (const struct dm_log *log, const struct log_geometry *layout, unsigned int block)
+{
+  return log_block_at (layout, log_place (&log->g, block));
 }
 
 /* Find the next run of blocks, after the run *FIRST, *N, that fits into the buffer.  It is a run
@@ -90,7 +97,8 @@ next_run (struct dm_log *log, const struct log_geometry *layout, const uint64_t 
   if (*first == log->g.blocks)
     return false;
   while (*n < LOG_BUFFER_BLOCKS && *first + *n < log->g.blocks &&
-         log_test_bit (blocks, *first + *n) && has_block (log, layout, *first + *n))
+         log_test_bit (blocks, *first + *n) && has_block (log, layout, *first + *n) &&
+         block_in (log, layout, *first + *n) == block_in (log, layout, *first) + *n)
     ++*n;
   return true;
 }
@@ -112,7 +120,7 @@ write_runs (struct dm_log *log, struct log_writer *writer, unsigned long copies,
     encode_blocks (log, writer, first, n, content);
     flags = single ? DM_IO_FUA : 0;
     failed |= log_copies_io (log, writer, copies & ~failed, DM_IO_WRITE, flags,
-                             log_block_at (layout, log_place (&log->g, first)), n);
+                             block_in (log, layout, first), n);
     if (!more && !single)
       failed |= log_copies_io (log, writer, copies & ~failed, DM_IO_FLUSH, 0, 0,
                                0);

@@ -268,6 +268,7 @@ add_copies (struct volume *v, char **error)
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   sector_t least, whole;
 
+  log_files_catch_up (v->files, v->log);
   dm_log_copy_sizes (v->log, &least, &whole);
   if (!log_files_create (v->files, least, whole, error))
     return false;
@@ -285,8 +286,8 @@ open_log (struct volume *v, struct findings *found, char **error)
   if (!log_files_open (v->files, error))
     return false;
   /* A mirror that has checksums already is started also if their files are missing. */
-  if (v->params.integrity == INTEGRITY_ON && !log_files_any_file (v->files))
-    return refuse (error, "integrity=on: " SIDECAR_SUMS_NEED_FILE "; say log=FILE, too");
+  if (v->params.integrity == INTEGRITY_ON && !log_files_check_sums (v->files, error))
+    return refuse (error, "integrity=on: %s, or say log=FILE, too", *error);
   if (!take_term (v, error))
     return false;
   legs_close_unclaimed (v->legs);
@@ -402,8 +403,7 @@ make_mirror (struct volume *v, char **error)
 
   if (v->log != NULL) {
     v->sums = options.sums =
-      dm_sum_new (v->log, &sidecar_sums, p->integrity_cache ? p->integrity_cache : DM_SUM_CACHE);
-    log_files_attach (v->files, v->log, v->sums);
+      log_files_attach (v->files, v->log, p->integrity_cache ? p->integrity_cache : DM_SUM_CACHE);
     options.unopened_copies = log_files_unopened (v->files, false);
     options.integrity = p->integrity == INTEGRITY_ON ||
                         (p->integrity == INTEGRITY_NOT_SAID && dm_log_sums (v->log) != 0);
@@ -469,7 +469,10 @@ finish (struct volume *v, const struct findings *found)
     log_files_remove_orphans (v->files, NULL);
   if (v->params.integrity == INTEGRITY_OFF)
     log_files_remove_sums (v->files);
-  if (v->params.grow && found->loaded && !legs_grow (v->legs, NULL, &why))
+  if (dm_sum_is_on (v->sums))
+    log_files_report_no_sums (v->files, NULL);
+  if (v->params.grow && found->loaded &&
+      !legs_grow (v->legs, log_files_make_room, v->files, NULL, &why))
     owner_error (&v->owner, "grow=yes: %s", why);
   for (unsigned int i = 0; i < legs_count (v->legs); i++) {
     overwrite_report (&v->owner, NULL, legs_device (v->legs, i)->spec, found->lost[i]);

@@ -484,36 +484,15 @@ find_sizes (struct legs *legs, sector_t *sectors, char **error)
   return smallest;
 }
 
-/* Why the volume cannot have WANTED sectors, and the remedy; to be freed with g_free. */
-static char *
-explain_limit (struct dm_log *log, sector_t wanted)
-{
-  const char *smallest;
-  const uint64_t most = dm_log_growth_limit (log, &smallest) * DM_IO_SECTOR_SIZE;
-  sector_t least, whole;
-
-  dm_log_copy_sizes (log, &least, &whole);
-  if (smallest != NULL)
-    return g_strdup_printf ("log copy '%s' has room for a volume of %" PRIu64 " bytes; move it to "
-                            "a place of %" PRIu64 " sectors, with 'dmioctl log move' or another "
-                            "log=",
-                            smallest, most, whole);
-  return g_strdup_printf (
-    "its log has room for %" PRIu64 " bytes; to make a new one, wait until all regions are in "
-    "sync, stop the server, " DM_LOG_SET_ASIDE " and start with init=sync, and with integrity= and "
-    "name= as before; with the default chunk size each needs %" PRIu64 " sectors",
-    most, dm_log_least_sectors (wanted, dm_log_default_chunk (wanted)));
-}
-
 /* The sizes of the regions are recorded also if the volume keeps its own, as the next start
  * compares them.
  */
 static bool
-grow (struct legs *legs, struct dialogue *dialogue, char **error)
+grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialogue *dialogue,
+      char **error)
 {
   const sector_t unit = dm_mirror_block_size (legs->mirror) / DM_IO_SECTOR_SIZE;
   const sector_t before = dm_mirror_sectors (legs->mirror);
-  const sector_t most = dm_log_growth_limit (legs->log, NULL);
   sector_t sectors[DM_IO_MAX_REGIONS] = { 0 }, volume;
   const struct device *smallest = find_sizes (legs, sectors, error);
   g_autofree char *limit = NULL;
@@ -521,12 +500,15 @@ grow (struct legs *legs, struct dialogue *dialogue, char **error)
 
   if (smallest == NULL)
     return false;
-  volume = MAX (MIN (smallest->region.count, most) / unit * unit, before);
+  volume = MAX (smallest->region.count / unit * unit, before);
+  if (volume > before)
+    volume = make_room (context, volume, dialogue, &limit);
   r = dm_mirror_grow (legs->mirror, volume, sectors);
   if (r < 0)
-    return refuse (error, "the volume cannot grow: the log cannot be written: %s", g_strerror (-r));
-  if (smallest->region.count > most)
-    limit = explain_limit (legs->log, smallest->region.count);
+    return refuse (error, "the volume cannot grow: %s: %s",
+                   r == -EIO ? "the log cannot be written" :
+                               "its log or checksums cannot be made larger",
+                   g_strerror (-r));
   if (volume == before && limit != NULL)
     return refuse (error, "the volume cannot grow: %s", limit);
   if (limit != NULL)
@@ -544,12 +526,13 @@ grow (struct legs *legs, struct dialogue *dialogue, char **error)
 }
 
 bool
-legs_grow (struct legs *legs, struct dialogue *dialogue, char **error)
+legs_grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialogue *dialogue,
+           char **error)
 {
   bool ok;
 
   begin_change (legs);
-  ok = grow (legs, dialogue, error);
+  ok = grow (legs, make_room, context, dialogue, error);
   end_change (legs);
   return ok;
 }

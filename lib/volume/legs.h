@@ -88,7 +88,14 @@ extern int legs_add (struct legs *legs, const struct legs_addition *addition, ch
 extern int legs_move (struct legs *legs, unsigned int slot, const char *text, char **error);
 /* Forget a leg, and close it: see dm_mirror_remove. */
 extern bool legs_remove (struct legs *legs, unsigned int slot, char **error);
+/* Make room for the log and the checksums of a volume of WANTED sectors, more than it has.  Returns
+ * WANTED; or the size for which there is room, and then sets *LIMIT to the reason and its remedy,
+ * to be freed with g_free.
+ */
+typedef sector_t legs_make_room (void *context, sector_t wanted, struct dialogue *dialogue,
+                                 char **limit);
 /* Make the volume as large as the smallest region is now.  DIALOGUE may be NULL. */
-extern bool legs_grow (struct legs *legs, struct dialogue *dialogue, char **error);
+extern bool legs_grow (struct legs *legs, legs_make_room *make_room, void *context,
+                       struct dialogue *dialogue, char **error);
 
 #endif /* DMIO_VOLUME_LEGS_H */

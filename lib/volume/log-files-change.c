@@ -142,6 +142,8 @@ add (struct log_files *f, struct spec *spec, char **error)
   copy_settle (c, used);
   if (!used)
     copies_drop (f, c);
+  else if (dm_sum_is_on (f->sums))
+    copy_report_no_sums (f, c);
   return used ? c : NULL;
 }
 
@@ -261,7 +263,7 @@ remove_files (struct log_files *f, const struct copy *c)
 
   while (!dm_sum_close_unused (f->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
-  sidecar_remove_sums (c->place);
+  sum_store_remove (f->store, c->place);
   if (sums != NULL && access (sums, F_OK) == 0)
     shortfall (f, "%s is not used any more, but the server has not removed it", sums);
   if (IS_OPEN (c) && is_whole_file (c->dev.spec) &&
@@ -279,7 +281,9 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
   if (!dm_sum_hand_over (f->sums, c->place) && dm_log_copies (f->log, &all) > 1)
     return spec_refuse (error, c->dev.spec,
                         "has the only checksums that are up to date beside it; make another copy "
-                        "with 'dmioctl log add FILE' first, or say 'dmioctl integrity off'");
+                        "with 'dmioctl log add' first, in a file or a place of %" PRIu64
+                        " sectors, or say 'dmioctl integrity off'",
+                        sum_store_sectors (dm_log_volume (f->log)));
   if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error }))
     return false;
   remove_files (f, c);

@@ -20,20 +20,6 @@
 /* Between two attempts to open copies that log= names. */
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
 
-void
-copies_lock (struct log_files *f, struct dialogue *dialogue)
-{
-  pthread_mutex_lock (&f->lock);
-  f->dialogue = dialogue;
-}
-
-void
-copies_unlock (struct log_files *f)
-{
-  f->dialogue = NULL;
-  pthread_mutex_unlock (&f->lock);
-}
-
 struct copy *
 copies_append (struct log_files *f, struct spec *spec, const char *leg)
 {
@@ -50,6 +36,8 @@ copies_append (struct log_files *f, struct spec *spec, const char *leg)
 void
 copies_drop (struct log_files *f, struct copy *c)
 {
+  if (f->store != NULL && !sum_store_withdraw (f->store, c->place))
+    device_retire (f->devices, &c->dev);
   device_close (f->devices, &c->dev);
   spec_unref (c->dev.spec);
   g_free (c->place);
@@ -183,6 +171,8 @@ copy_open_or_create (struct log_files *f, struct copy *c, char **error)
     g_clear_pointer (error, g_free);
     err = copy_create (c, whole, error) ? copy_open (f, c, OPEN_AS_GIVEN, error) : ENOENT;
   }
+  if (err == 0)
+    copy_catch_up (f, c, f->log);
   return err == 0 && device_has_room (&c->dev, least, error);
 }
 
@@ -193,10 +183,11 @@ copy_describe (const struct copy *c)
 }
 
 void
-copy_give_to_log (struct log_files *f, const struct copy *c)
+copy_give_to_log (struct log_files *f, struct copy *c)
 {
   const struct dm_log_copy copy = copy_describe (c);
 
+  copy_offer_to_sums (f, c);
   dm_log_add_copy (f->log, &copy);
 }
 
@@ -223,9 +214,11 @@ open_late (struct log_files *f, struct copy *c, char **error)
     device_close (f->devices, &c->dev);
     err = EBUSY;
   }
-  if (err == 0)
-    copy_give_to_log (f, c);
-  return err;
+  if (err != 0)
+    return err;
+  copy_catch_up (f, c, f->log);
+  copy_give_to_log (f, c);
+  return 0;
 }
 
 /* The start may not have been able to create its file. */
@@ -371,19 +364,4 @@ log_files_add_sidecar (struct log_files *f, const char *id, struct dialogue *dia
   if (c != NULL && IS_OPEN (c))
     dm_log_restore_copy (f->log, c->dev.region.bdev);
   copies_unlock (f);
-}
-
-bool
-log_files_any_file (struct log_files *f)
-{
-  bool any = false;
-
-  copies_lock (f, NULL);
-  FOR_EACH_COPY (c, f) {
-    g_autofree char *sums = IS_OPEN (c) && !any ? sidecar_path (c->place, SIDECAR_SUMS) : NULL;
-
-    any = any || (IS_OPEN (c) ? sums != NULL : c->mode != 0);
-  }
-  copies_unlock (f);
-  return any;
 }

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The list of copies, for log-files-open.c, and for log-files-start.c and
- * log-files-change.c, which call that.
+/* The list of copies, for log-files-open.c; for log-files-start.c and log-files-change.c, which
+ * call that; and for log-files-room.c, which they all call.
  *
  * After the start the lock owns the list.  It is held while a copy is opened or changed, so that
  * none is opened twice.  Only commands that change something and the return of a leg take it: never
@@ -18,6 +18,7 @@
 #include <sys/types.h>
 
 #include "volume/log-files.h"
+#include "volume/sum-store.h"
 
 struct copy {
   struct device dev;
@@ -25,7 +26,8 @@ struct copy {
   char *leg;    /* id of the leg whose sidecar it is, or NULL */
   mode_t mode;  /* permissions to create it with; 0: do not */
   bool created; /* by the start, or by the change that is under way */
-  char *lost;   /* what the start overwrites there, or NULL */
+  enum { GAP_NOT_KNOWN, IN_GAP, IN_NO_GAP } gap; /* see is_in_gap */
+  char *lost;                                    /* what the start overwrites there, or NULL */
 };
 
 struct log_files {
@@ -36,6 +38,7 @@ struct log_files {
   struct legs *legs;
   struct dm_log *log;
   struct dm_sum *sums;
+  struct sum_store *store;
   bool in_sidecars; /* there was no log= */
 
   pthread_mutex_t lock;
@@ -51,8 +54,19 @@ struct log_files {
 /* Tell the user of something that was not done as asked. */
 #define shortfall(f, ...) remark ((f)->owner, (f)->dialogue, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)
 
-extern void copies_lock (struct log_files *f, struct dialogue *dialogue);
-extern void copies_unlock (struct log_files *f);
+static inline void
+copies_lock (struct log_files *f, struct dialogue *dialogue)
+{
+  pthread_mutex_lock (&f->lock);
+  f->dialogue = dialogue;
+}
+
+static inline void
+copies_unlock (struct log_files *f)
+{
+  f->dialogue = NULL;
+  pthread_mutex_unlock (&f->lock);
+}
 
 /* Append a copy, NULL if the list is full; and close one and take it out. */
 extern struct copy *copies_append (struct log_files *f, struct spec *spec, const char *leg);
@@ -80,8 +94,17 @@ extern void copy_settle (struct copy *c, bool kept);
 extern bool copy_open_or_create (struct log_files *f, struct copy *c, char **error);
 /* An open copy, as the log knows it; and tell the log of it. */
 extern struct dm_log_copy copy_describe (const struct copy *c);
-extern void copy_give_to_log (struct log_files *f, const struct copy *c);
+extern void copy_give_to_log (struct log_files *f, struct copy *c);
 /* For a sidecar: true if a symbolic link in the name of its leg leads to another file now. */
 extern bool copy_is_left_behind (struct log_files *f, const struct copy *c);
+
+/* The volume may have grown without this open copy of LOG: if its file is too small now, make it
+ * larger.  True if it has done so.
+ */
+extern bool copy_catch_up (struct log_files *f, struct copy *c, struct dm_log *log);
+/* Let an open copy have checksums in its region, if it is no file. */
+extern void copy_offer_to_sums (struct log_files *f, struct copy *c);
+/* With checksums: tell the user if it has no room for them. */
+extern void copy_report_no_sums (struct log_files *f, struct copy *c);
 
 #endif /* DMIO_VOLUME_LOG_FILES_PRIVATE_H */

@@ -48,11 +48,19 @@ log_files_new (const struct params *params, const struct volume_owner *owner,
   return f;
 }
 
-void
-log_files_attach (struct log_files *f, struct dm_log *log, struct dm_sum *sums)
+struct dm_sum *
+log_files_attach (struct log_files *f, struct dm_log *log, uint64_t cache)
 {
+  struct dm_sum_store store;
+
   f->log = log;
-  f->sums = sums;
+  f->store = sum_store_new (f->devices, log);
+  FOR_EACH_COPY (c, f)
+    if (IS_OPEN (c))
+      copy_offer_to_sums (f, c);
+  store = sum_store_interface (f->store);
+  f->sums = dm_sum_new (log, &store, cache);
+  return f->sums;
 }
 
 void
@@ -62,6 +70,7 @@ log_files_free (struct log_files *f)
     return;
   while (f->n > 0)
     copies_drop (f, f->list);
+  sum_store_free (f->store);
   pthread_mutex_destroy (&f->lock);
   g_free (f);
 }
@@ -345,5 +354,5 @@ void
 log_files_remove_sums (struct log_files *f)
 {
   FOR_EACH_COPY (c, f)
-    sidecar_remove_sums (c->place);
+    sum_store_remove (f->store, c->place);
 }

@@ -37,15 +37,19 @@ extern bool log_files_check (struct log_files *f, char **error);
 extern char *log_files_names (struct log_files *f);
 /* The sectors of the smallest place that has a size of its own; UINT64_MAX if none has. */
 extern sector_t log_files_least_room (struct log_files *f);
+/* Make those files larger that are copies of LOG from before its volume grew, and tell LOG. */
+extern void log_files_catch_up (struct log_files *f, struct dm_log *log);
 /* Check that the copies that exist have at least LEAST sectors, and create the others with SECTORS,
  * durably.  With degraded=yes, one that log= names may be created later.
  */
 extern bool log_files_create (struct log_files *f, sector_t least, sector_t sectors, char **error);
 /* The start is refused after all: remove those files again. */
 extern void log_files_remove_created (struct log_files *f);
-/* The log and its checksums, before the mirror is made. */
-extern void log_files_attach (struct log_files *f, struct dm_log *log, struct dm_sum *sums);
-/* For integrity=off: remove the files of the checksums. */
+/* Before the mirror is made.  Returns the checksums, with so many bytes of CACHE, which the caller
+ * frees before F.
+ */
+extern struct dm_sum *log_files_attach (struct log_files *f, struct dm_log *log, uint64_t cache);
+/* For integrity=off: remove the checksums. */
 extern void log_files_remove_sums (struct log_files *f);
 
 /* Close all copies, after the log was freed.  F may be NULL. */
@@ -60,8 +64,14 @@ extern void log_files_free (struct log_files *f);
 extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
 /* How many copies that log= names are not open; with RETRY, after another attempt to open them. */
 extern unsigned int log_files_unopened (struct log_files *f, bool retry);
-/* True if a copy is in a regular file, or will be: so it can have checksums as a sidecar. */
-extern bool log_files_any_file (struct log_files *f);
+/* False if no copy can have checksums; the message has the size that one needs.  This can be called
+ * after log_files_open, too.
+ */
+extern bool log_files_check_sums (struct log_files *f, char **error);
+/* Tell the user of each copy that has no room for checksums. */
+extern void log_files_report_no_sums (struct log_files *f, struct dialogue *dialogue);
+/* For legs_grow, with F as CONTEXT: make files larger, and find out what other regions have now. */
+extern legs_make_room log_files_make_room;
 
 /* Without log=: bring the sidecar of a leg into use, and create it if need be.  If that fails it is
  * a remark, and no new file is left.

@@ -160,11 +160,53 @@ is_same_file (const struct device *a, const struct device *b)
   return a->region.bdev->file != NULL && a->region.bdev->file == b->region.bdev->file;
 }
 
+/* An export can have several URIs.  So unless count= says where the copy ends, any other URI counts
+ * as the same if its region would fit.
+ */
+sector_t
+device_room_before (const struct device *d, const struct spec *other, sector_t count)
+{
+  const sector_t end = d->region.sector + d->region.count;
+
+  if (!d->spec->is_uri || !other->is_uri || other->sector <= d->region.sector ||
+      other->sector >= end)
+    return d->region.count;
+  if (strcmp (d->spec->absolute, other->absolute) != 0 &&
+      (d->spec->has_count || count > end - other->sector))
+    return d->region.count;
+  return other->sector - d->region.sector;
+}
+
+bool
+device_reserve (struct devices *all, const struct block_device *bdev, sector_t sectors)
+{
+  struct device *d = NULL;
+  bool ok;
+
+  pthread_mutex_lock (&all->lock);
+  for (unsigned int i = 0; i < all->open->len; i++)
+    if (OPEN (all, i)->region.bdev == bdev)
+      d = OPEN (all, i);
+  ok = d != NULL;
+  for (unsigned int i = 0; ok && d->spec->is_uri && i < all->open->len; i++)
+    ok = device_room_before (d, OPEN (all, i)->spec, OPEN (all, i)->region.count) >= sectors;
+  if (ok)
+    d->reserved = MAX (d->reserved, sectors);
+  pthread_mutex_unlock (&all->lock);
+  return ok;
+}
+
 static bool
 can_share (const struct device *d, const struct device *other, char **error)
 {
   const struct io_region *a = &d->region, *b = &other->region;
 
+  if (device_room_before (other, d->spec, a->count) < other->reserved)
+    return spec_refuse (error, d->spec,
+                        "may lie over the checksums of log copy '%s', which reach to sector "
+                        "%" PRIu64
+                        "; name another place, or give that copy sectors of its own with count=",
+                        other->spec->text, b->sector + other->reserved - 1);
   if (!is_same_file (d, other))
     return true;
   if (!d->spec->is_log && !other->spec->is_log)

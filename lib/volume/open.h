@@ -25,6 +25,7 @@ struct device {
   struct bdev_opening *opening; /* from device_begin to device_end */
   struct io_region region;      /* bdev NULL: it is not open */
   bool behind_leg;              /* a leg has the first sector of the same device */
+  sector_t reserved;            /* for open.c: see device_reserve */
 };
 
 /* FLAGS below. */
@@ -53,6 +54,16 @@ extern void device_retire (struct devices *all, struct device *d);
 
 /* Take all sectors that the spec of D means now, as its device may have grown. */
 extern bool device_resize (struct devices *all, struct device *d, char **error);
+
+/* How many sectors of the open copy of the log D come before a region of at least COUNT sectors at
+ * OTHER.  On an NBD server the two can overlap, as the log uses only the beginning of its region.
+ */
+extern sector_t device_room_before (const struct device *d, const struct spec *other,
+                                    sector_t count);
+/* The copy of the log on BDEV is to write so many SECTORS of its region.  False if another region
+ * may begin there; else none can from now on.
+ */
+extern bool device_reserve (struct devices *all, const struct block_device *bdev, sector_t sectors);
 
 /* False if D, a copy of the log, is open and has fewer SECTORS. */
 extern bool device_has_room (const struct device *d, sector_t sectors, char **error);

@@ -12,7 +12,6 @@
 #include <errno.h>
 
 #include "volume/log-files.h"
-#include "volume/sidecar.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
@@ -186,7 +185,8 @@ volume_leg_rename (struct volume *v, struct volume_change *c, char **error)
 bool
 volume_grow (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) && legs_grow (v->legs, &c->dialogue, error));
+  return end (v, volume_may_change (v, true, error) &&
+                   legs_grow (v->legs, log_files_make_room, v->files, &c->dialogue, error));
 }
 
 /*----------------------------------------------------------------------
@@ -216,12 +216,14 @@ volume_log_move (struct volume *v, struct volume_change *c, char **error)
 }
 
 static bool
-set_integrity (struct volume *v, bool on, char **error)
+set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **error)
 {
   int r;
 
-  if (on && !log_files_any_file (v->files))
-    return refuse (error, SIDECAR_SUMS_NEED_FILE "; make one with 'dmioctl log add FILE'");
+  if (on && !log_files_check_sums (v->files, error))
+    return refuse (error, "%s, or make another copy with 'dmioctl log add FILE'", *error);
+  if (on)
+    log_files_report_no_sums (v->files, dialogue);
   r = dm_mirror_set_integrity (v->mirror, on);
   if (r == -EIO)
     return refuse (error,
@@ -234,13 +236,15 @@ set_integrity (struct volume *v, bool on, char **error)
 bool
 volume_integrity_on (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) && set_integrity (v, true, error));
+  return end (v,
+              volume_may_change (v, true, error) && set_integrity (v, true, &c->dialogue, error));
 }
 
 bool
 volume_integrity_off (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) && set_integrity (v, false, error));
+  return end (v,
+              volume_may_change (v, true, error) && set_integrity (v, false, &c->dialogue, error));
 }
 
 #define NO_RESYNC "this mirror has no log (log=none), so it never copies from one leg to another"

@@ -19,10 +19,6 @@
 #define SIDECAR_LOG ".dmlog"
 #define SIDECAR_SUMS ".dmsum"
 
-/* What a user is told who wants checksums, if no copy of the log is a file. */
-#define SIDECAR_SUMS_NEED_FILE                                                                     \
-  "checksums are kept beside those copies of the log that are files, and there is none"
-
 /*----------------------------------------------------------------------
  * sidecar.c: names and files
  */
@@ -53,7 +49,7 @@ extern bool sidecar_has_name (const struct spec *file, const struct spec *owner)
  */
 extern struct io_region sidecar_open_to_read (const char *path, char **error);
 
-/* For dm_sum_new. */
+/* The store of checksums for copies of the log that are files; it needs no context. */
 extern const struct dm_sum_store sidecar_sums;
 /* Remove the checksums of the copy of the log at PLACE, where a symbolic link may be now. */
 extern void sidecar_remove_sums (const char *place);

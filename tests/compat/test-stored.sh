@@ -86,6 +86,28 @@ close_stored ()
   stop_server
 }
 
+# grow_stored PARAMETER...: the volume outgrows the bitmaps that the release has given its log, and
+# each bit there counts.
+grow_stored ()
+{
+  local larger=$(( 5 << 30 ))
+  start_mirror "$@"
+  truncate -s $larger "$a" "$b"
+  dmioctl grow
+  is ".size == $larger"
+  wait_in_sync
+  stop_server
+  start_mirror "$@"
+  dmioctl fail 1
+  client "write $(( larger - 4096 )) 4096 $new_byte" flush
+  stop_server
+  start_mirror "$@"
+  is ".size == $larger and .legs[1].out_of_sync == $chunk"
+  client "read $update_at $update_size $new_byte" "read $(( larger - 4096 )) 4096 $new_byte"
+  stop_server
+  dmioctl log "$a.dmlog" | grep '^log: .*, version 3$'
+}
+
 # A block of leg b that the log has as in sync gets other data, and keeps that unless it is copied.
 mark ()
 {
@@ -105,6 +127,7 @@ check_clean ()
   is '.mirrored and .log.copies == 2'
   not_logged 'recovered|did not end in order'
   close_stored "$a" "$b"
+  grow_stored "$a" "$b"
 }
 
 # As if the last write had reached only leg a.

@@ -46,3 +46,26 @@ os.utime(name, ns=(times.st_atime_ns, times.st_mtime_ns))
 print(*sorted(blocks), sep="\n")
 PYTHON
 }
+
+# Where the checksums begin behind a copy of the log that is no file, in bytes.
+sums_at=$(( 68 << 20 ))
+
+# has_sums_behind FILE [OFFSET]: behind the log at that byte of what the file holds.
+has_sums_behind ()
+{
+  cmp -s -n 8 -i "$(( ${2:-0} + sums_at )):0" "$1" <(printf 'DMIO SUM')
+}
+
+# needed_sectors FILE: what a message there says that a place needs for the log and the checksums.
+needed_sectors ()
+{
+  sed -En 's/.*no room for checksums.* needs ([0-9]+).*/\1/p' "$1" | grep -m 1 .
+}
+
+# is_healthy_with COPIES: of the checksums, when all is complete.
+is_healthy_with ()
+{
+  wait_in_sync
+  dmioctl status --check
+  [ "$(status .integrity.copies)" = "$1" ]
+}

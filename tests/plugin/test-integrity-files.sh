@@ -132,12 +132,12 @@ start_mirror c.img d.img integrity=off
 stop_server
 cmp -n 1048576 random c.img.dmsum
 
-# No copy of the log is a file.
+# No copy of the log is a file, or has room for them.
 make_regions 1M e.img f.img
 start_remote l nbdkit memory 4M
-refused_mirror 'integrity=on: checksums are kept beside .* say log=FILE' e.img f.img "log=${remote_uri[l]}" init=clean integrity=on
+refused_mirror 'integrity=on: .* no room for checksums.* has 8192 sectors, and needs .* say log=FILE' e.img f.img "log=${remote_uri[l]}" init=clean integrity=on
 start_mirror e.img f.img "log=${remote_uri[l]}" init=clean
-fails "there is none; make one with 'dmioctl log add FILE'" integrity on
+fails "no room for checksums.* 'dmioctl log add FILE'" integrity on
 dmioctl log add "$tmp/only"
 dmioctl integrity on
 wait_in_sync

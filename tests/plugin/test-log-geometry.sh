@@ -125,17 +125,51 @@ refused_mirror 'too small.* 8000 sectors.*at least 9376; give it more room' \
                c.img,sector=8000 log=c.img,count=8000 init=clean chunk=2M
 ! grep remove refused.log || die "the region would be removed with it"
 
-# The volume grows as far as there is room, and the user is told how to go on.
+# The files of the log grow with the volume, also one that was not there meanwhile.
 make_regions 1T c.img d.img
 make_regions 5000192 small.log
-start_mirror c.img d.img log=small.log init=clean
+rm roomy.log
+start_mirror c.img d.img log=small.log log=roomy.log log=away.log init=clean
+stop_server
+start_mirror c.img d.img log=small.log log=roomy.log degraded=yes
+dmioctl pause
+truncate -s 5T c.img d.img
+dmioctl grow
+[ "$(status .size)" -eq $(( 5 << 40 )) ]
+miss_last_chunk
+kill_server
+dmioctl log small.log | grep '^log: .*, version 3$'
+start_mirror c.img d.img log=away.log log=small.log log=roomy.log
+[ "$(status '.log.copies')" -eq 3 ]
+stop_server
+start_mirror c.img d.img log=away.log degraded=yes
+client "read $(( (5 << 40) - 4096 )) 4096 0x65"
+stop_server
+
+# Else the volume grows as far as there is room, and the user is told how to go on.
+make_regions 1T c.img d.img
+make_regions 5000192 small.log
+start_mirror c.img d.img log=small.log,count=9766 init=clean
 truncate -s 2T c.img d.img
 dmioctl grow 2> error.text
-grep 'stays smaller than its regions' error.text
+grep "stays smaller than its regions: log copy 'small\.log,count=9766' has room .* 18208 sectors" error.text
 [ "$(status .size)" -eq $(( 17 * 32000 << 21 )) ]
-logged 'stays smaller than its regions: its log has room for .*init=sync.* 9376 sectors'
 ! dmioctl grow 2> error.text || die "it grows beyond its log"
-grep -E 'cannot grow: its log has room for .*init=sync' error.text
+grep "cannot grow: log copy 'small\.log,count=9766' has room" error.text
+stop_server
+[ "$(stat -c %s small.log)" -eq 5000192 ]
+truncate -s $(( 18208 * 512 )) small.log
+start_mirror c.img d.img log=small.log,count=18208 grow=yes
+[ "$(status .size)" -eq $(( 2 << 40 )) ]
+stop_server
+
+# The number of chunks has a limit.
+make_regions 1M c.img d.img
+start_mirror c.img d.img log=fine.log init=clean chunk=64K
+truncate -s 1T c.img d.img
+dmioctl grow 2> error.text
+grep 'stays smaller than its regions: its log has room for .*init=sync.* 9376 sectors' error.text
+[ "$(status .size)" -eq $(( 512 << 30 )) ]
 stop_server
 
 # Small places for a log that was made with room: at a start, and while the mirror runs.
@@ -156,11 +190,11 @@ recorded_in c.img d.img log=small.log log=added.log
 make_regions 1T c.img d.img
 make_regions 4800512 small.log
 start_mirror c.img d.img log=roomy.log init=clean
-dmioctl log add small.log
+dmioctl log add small.log,count=9376
 truncate -s 2T c.img d.img
 dmioctl grow
 ! dmioctl grow 2> error.text || die "it grows beyond a copy of its log"
-grep -E "cannot grow: log copy '.*small\.log' has room .*log move" error.text
+grep -E "cannot grow: log copy '.*small\.log,count=9376' has room .*log move" error.text
 dmioctl log move small.log moved.log
 dmioctl grow
 [ "$(status .size)" -eq $(( 2 << 40 )) ]

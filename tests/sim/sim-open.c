@@ -21,6 +21,7 @@
 #include "base/worker.h"
 #include "block-device/file/block-device-file.h"
 #include "block-device/nbd/block-device-nbd.h"
+#include "dm-io/window.h"
 #include "sim-names.h"
 #include "sim-plan.h"
 #include "volume/mounted.h"
@@ -177,6 +178,22 @@ sim_close_all (void)
 void
 workers_quiesce (void)
 {
+}
+
+/*----------------------------------------------------------------------
+ * No simulated server has room for checksums behind its log
+ */
+
+struct block_device *
+window_open (const struct io_region *region)
+{
+  g_error ("%s: a window is opened there", region->bdev->name);
+}
+
+void
+window_enlarge (struct block_device *window, sector_t sectors)
+{
+  g_error ("%s: is taken for a window", window->name);
 }
 
 /*----------------------------------------------------------------------

@@ -191,7 +191,7 @@ test_refused (void)
   struct logs f;
 
   make (&f);
-  g_assert_cmpint (grow (&f, dm_log_largest (f.log) + 1), ==, -EFBIG);
+  g_assert_cmpint (grow (&f, dm_log_growth_limit (f.log, NULL) + 1), ==, -EFBIG);
   copy_fail (&f, 0, MOCK_WRITE);
   copy_fail (&f, 1, MOCK_WRITE);
   g_assert_cmpint (grow (&f, LARGER), ==, -EIO);
@@ -205,7 +205,7 @@ test_refused (void)
   g_assert_cmpuint (dm_log_out_of_sync (f.log, 1), <=, 2);
   logs_restart (&f, 3);
   g_assert_cmpuint (dm_log_volume (f.log), ==, VOLUME);
-  g_assert_cmpint (grow (&f, dm_log_largest (f.log)), ==, 0);
+  g_assert_cmpint (grow (&f, dm_log_growth_limit (f.log, NULL)), ==, 0);
   logs_close (&f);
 }
 
@@ -246,10 +246,10 @@ test_room (void)
 {
   const struct {
     sector_t room;
-    unsigned int map_blocks;
+    unsigned int map_blocks, limit;
   } cases[] = {
-    { sectors_for (2, false), 2 }, { sectors_for (3, true) - 1, 2 }, { sectors_for (3, true), 3 },
-    { sectors_for (8, false) - 1, 7 }, { sectors_for (8, false), 8 }, { sectors_for (9, true), 8 },
+    { sectors_for (2, false), 2, 2 }, { sectors_for (3, true) - 1, 2, 2 }, { sectors_for (3, true), 3, 3 },
+    { sectors_for (8, false) - 1, 7, 7 }, { sectors_for (8, false), 8, 8 }, { sectors_for (9, true), 8, 9 },
   };
   struct logs f;
 
@@ -259,7 +259,7 @@ test_room (void)
     logs_restart (&f, 1);
     g_assert_cmpuint (copy_super (&f, 0).map_blocks, ==, cases[i].map_blocks);
     g_assert_cmpuint (dm_log_growth_limit (f.log, NULL), ==,
-                      (sector_t) cases[i].map_blocks * LOG_BLOCK_BITS * CHUNK);
+                      (sector_t) cases[i].limit * LOG_BLOCK_BITS * CHUNK);
     logs_close (&f);
   }
 }

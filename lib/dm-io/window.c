@@ -1,0 +1,182 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Each operation of a window is a synchronous request to its parent.  There are no locks. */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include <glib.h>
+
+#include "dm-io/window.h"
+
+struct window {
+  struct block_device common;
+  struct block_device *parent;
+  uint64_t start;      /* bytes */
+  unsigned int losses; /* atomic: those of the parent that the user knows of */
+  bool told;           /* atomic: a change or flush has failed since bdev_flush_again */
+};
+
+static struct window *
+window_of (struct block_device *bdev)
+{
+  return (struct window *)bdev;
+}
+
+static bool
+is_stale (const struct window *w)
+{
+  return __atomic_load_n (&w->parent->losses, __ATOMIC_SEQ_CST) !=
+         __atomic_load_n (&w->losses, __ATOMIC_SEQ_CST);
+}
+
+/* Returns 0 or a negative errno.  The parent may be revived while the request is under way. */
+static int
+forward (struct block_device *bdev, struct dm_io_request request, uint64_t offset, uint64_t length)
+{
+  struct window *w = window_of (bdev);
+  const struct io_region where = { w->parent, (w->start + offset) / DM_IO_SECTOR_SIZE,
+                                   length / DM_IO_SECTOR_SIZE };
+  struct dm_io_result result = { .error = EIO };
+
+  request.results = &result;
+  if (!is_stale (w))
+    dm_io (&request, 1, &where, NULL);
+  if (result.error == 0 && is_stale (w))
+    result.error = EIO;
+  if (result.error != 0 && request.op != DM_IO_READ)
+    __atomic_store_n (&w->told, true, __ATOMIC_SEQ_CST);
+  return -result.error;
+}
+
+/* Only the first vector: the caller goes on with the others. */
+static ssize_t
+transfer (struct block_device *bdev, enum dm_io_op op, unsigned int flags, const struct iovec *iov,
+          uint64_t offset)
+{
+  const struct dm_io_request request = {
+    .op = op,
+    .flags = flags,
+    .mem = { .type = DM_IO_VM, .length = iov->iov_len, .ptr.vm = iov->iov_base },
+  };
+  const int r = forward (bdev, request, offset, iov->iov_len);
+
+  return r < 0 ? r : (ssize_t)iov->iov_len;
+}
+
+static ssize_t
+window_readv (struct block_device *bdev, const struct iovec *iov, int iovcnt, uint64_t offset)
+{
+  return transfer (bdev, DM_IO_READ, 0, iov, offset);
+}
+
+static ssize_t
+window_writev (struct block_device *bdev, const struct iovec *iov, int iovcnt, uint64_t offset,
+               bool fua)
+{
+  return transfer (bdev, DM_IO_WRITE, fua ? DM_IO_FUA : 0, iov, offset);
+}
+
+static int
+window_flush (struct block_device *bdev)
+{
+  return forward (bdev, (struct dm_io_request){ .op = DM_IO_FLUSH }, 0, 0);
+}
+
+static bool
+window_try_punch (struct block_device *bdev)
+{
+  return bdev_can_punch (window_of (bdev)->parent);
+}
+
+static int
+window_punch (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  return forward (bdev, (struct dm_io_request){ .op = DM_IO_WRITE_ZEROES }, offset, length);
+}
+
+static int
+window_zero (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  const struct dm_io_request request = { .op = DM_IO_WRITE_ZEROES, .flags = DM_IO_NO_UNMAP };
+
+  return forward (bdev, request, offset, length);
+}
+
+static int
+window_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
+                struct bdev_extent *extents, int max)
+{
+  const struct window *w = window_of (bdev);
+  const int n = bdev_extents (w->parent, w->start + offset, length, extents, max);
+
+  return is_stale (w) ? -EIO : n;
+}
+
+static bool
+window_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  return bdev_uncache (window_of (bdev)->parent, window_of (bdev)->start + offset, length);
+}
+
+static void
+window_flush_again (struct block_device *bdev)
+{
+  struct window *w = window_of (bdev);
+
+  if (__atomic_exchange_n (&w->told, false, __ATOMIC_SEQ_CST))
+    __atomic_store_n (&w->losses, __atomic_load_n (&w->parent->losses, __ATOMIC_SEQ_CST),
+                      __ATOMIC_SEQ_CST);
+}
+
+static void
+window_close (struct block_device *bdev)
+{
+  bdev_fini (bdev);
+  g_free (bdev);
+}
+
+static const struct bdev_ops window_ops = {
+  .readv = window_readv,
+  .writev = window_writev,
+  .flush = window_flush,
+  .try_punch = window_try_punch,
+  .punch = window_punch,
+  .zero = window_zero,
+  .flush_again = window_flush_again,
+  .extents = window_extents,
+  .uncache = window_uncache,
+  .close = window_close,
+};
+
+struct block_device *
+window_open (const struct io_region *region)
+{
+  struct block_device *parent = region->bdev;
+  struct window *w = g_new0 (struct window, 1);
+
+  if (bdev_init (&w->common, &window_ops, parent->name, region->count * DM_IO_SECTOR_SIZE) < 0) {
+    g_free (w);
+    return NULL;
+  }
+  w->parent = parent;
+  w->start = region->sector * DM_IO_SECTOR_SIZE;
+  w->losses = __atomic_load_n (&parent->losses, __ATOMIC_SEQ_CST);
+  w->common.block_size = parent->block_size;
+  w->common.read_only = parent->read_only;
+  w->common.always_waits =
+    parent->always_waits || bdev_is_on_server (parent) || parent->mem_align > 1;
+  w->common.can_punch = NOT_TRIED;
+  return &w->common;
+}
+
+void
+window_enlarge (struct block_device *window, sector_t sectors)
+{
+  if (sectors > dm_bdev_sectors (window))
+    __atomic_store_n (&window->size, sectors * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
+}

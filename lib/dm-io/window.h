@@ -1,0 +1,36 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A window is a device that is a range of another one, its parent.  It lets a second user share the
+ * parent, such as one connection to an NBD server, without missing a loss of writes: a device
+ * reports that until it is revived, and the parent's owner may revive it before the second user has
+ * asked.
+ *
+ * After window_tell_loss all I/O of a window fails.  That ends with bdev_flush_again on the window,
+ * but only once a write or flush has failed, so that its user knows.  Any thread can call these
+ * functions.
+ */
+
+#ifndef DMIO_WINDOW_H
+#define DMIO_WINDOW_H
+
+#include "block-device/block-device.h"
+
+/* A window on REGION, whose device must stay open until the window is closed with dm_bdev_close.
+ * NULL: no memory.
+ */
+extern struct block_device *window_open (const struct io_region *region);
+
+/* It has so many sectors of its parent from now on, if that is more. */
+extern void window_enlarge (struct block_device *window, sector_t sectors);
+
+/* For the owner of PARENT, before it revives a device that may have lost writes, or be another. */
+static inline void
+window_tell_loss (struct block_device *parent)
+{
+  __atomic_add_fetch (&parent->losses, 1, __ATOMIC_SEQ_CST);
+}
+
+#endif /* DMIO_WINDOW_H */
