@@ -135,21 +135,32 @@ libdmio_core_la_SOURCES = \
 	dm-sum/dm-sum.h \
 	dm-sum/sum-cache.c \
 	dm-sum/sum-copies.c \
+	dm-sum/sum-directory.c \
 	dm-sum/sum-entries.c \
 	dm-sum/sum-format.c \
 	dm-sum/sum-format.h \
 	dm-sum/sum-io.c \
+	dm-sum/sum-journal.c \
+	dm-sum/sum-load.c \
 	dm-sum/sum-private.h \
 	dm-sum/sum-start.c \
+	dm-sum/sum-sync.c \
+	dm-sum/sum-upgrade.c \
+	dm-sum/sum-verify.c \
+	dm-sum/sum-write.c \
 	dm-mirror/admin.c \
 	dm-mirror/admin.h \
 	dm-mirror/assemble.c \
 	dm-mirror/assemble.h \
+	dm-mirror/audit.c \
+	dm-mirror/audit.h \
 	dm-mirror/checkpoint.c \
 	dm-mirror/checkpoint.h \
 	dm-mirror/compare.c \
 	dm-mirror/compare.h \
 	dm-mirror/dm-mirror.h \
+	dm-mirror/evidence.c \
+	dm-mirror/evidence.h \
 	dm-mirror/examine.c \
 	dm-mirror/examine.h \
 	dm-mirror/health.c \
@@ -188,9 +199,11 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/scan.c \
 	dm-mirror/scan.h \
 	dm-mirror/status.c \
+	dm-mirror/verify.c \
+	dm-mirror/verify.h \
+	dm-mirror/write.c \
 	dm-mirror/wrong-places.c \
-	dm-mirror/wrong-places.h \
-	dm-mirror/write.c
+	dm-mirror/wrong-places.h
 libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 
 # What the leg server needs, too.  It can do without libblkid and libudev.

@@ -98,6 +98,8 @@ static const struct {
     "9ebc5f680c044d799085d125c9348740" },
   [NOTICE_HEALTH_CHANGED] = { "health-changed", G_LOG_LEVEL_MESSAGE,
     "df495ab293934783b59fa9b9a84d3e9c" },
+  [NOTICE_DATA_CHOSEN] = { "data-chosen", G_LOG_LEVEL_MESSAGE,
+    "c00c8218422b461dbf70f8ca7d55585d" },
 };
 
 const char *

@@ -9,12 +9,12 @@
 #include <inttypes.h>
 
 #include "dm-mirror/admin.h"
+#include "dm-mirror/audit.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/release.h"
-#include "dm-mirror/scan.h"
 
 static int
 fail (struct dm_mirror *m, unsigned int leg, bool lasting)
@@ -187,20 +187,22 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
 int
 dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
 {
-  const uint64_t unknown = 0;
   struct range_lock range;
 
   release_suspend (m);
   const sector_t before = mirror_sectors (m), last = before - before % DM_SUM_SECTORS;
   const bool extends_block = m->sums != NULL && last < before && volume > before;
 
-  if (m->sums != NULL)
-    dm_sum_grow (m->sums, volume);
-  if (extends_block) {
+  int r = m->sums != NULL ? dm_sum_grow (m->sums, volume) : 0;
+
+  if (extends_block)
     range_lock (m->ranges, &range, last, DM_SUM_SECTORS);
-    dm_sum_set (m->sums, DM_SUM_NO_TICKET, last / DM_SUM_SECTORS, 1, &unknown);
+  if (r == 0 && extends_block && dm_sum_is_on (m->sums)) {
+    dm_sum_distrust (m->sums, last / DM_SUM_SECTORS, 1);
+    r = dm_sum_flush (m->sums);
   }
-  const int r = members_grow (m, volume, sectors);
+  if (r == 0)
+    r = members_grow (m, volume, sectors);
   if (extends_block)
     range_unlock (m->ranges, &range);
   release_resume (m);
@@ -213,7 +215,7 @@ dm_mirror_set_integrity (struct dm_mirror *m, bool on)
   const int r = dm_sum_turn (m->sums, on);
 
   if (dm_sum_is_on (m->sums))
-    scan_make_sum_copies (m);
+    audit_make_sum_copies (m);
   mirror_damage_follow_sums (m);
   mirror_damage_record (m);
   jobs_wake (m, JOB_FILL_SUMS | JOB_WATCH);

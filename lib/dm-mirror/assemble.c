@@ -15,6 +15,10 @@
  * that nobody has written them since.
  *
  * Neither needs the user's word if a majority of the copies vouches for the log (T4).
+ *
+ * Where stamps or samples would refuse the start, checksums decide if they can: one leg is read,
+ * and the others are compared with it in full.  All that is read is verified, so it does no harm if
+ * the leg is wrong elsewhere.
  */
 
 #include <config.h>
@@ -23,9 +27,9 @@
 #include <inttypes.h>
 
 #include "dm-mirror/assemble.h"
+#include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
 #include "dm-mirror/examine.h"
-#include "dm-mirror/scan.h"
 
 /* After a crash the mtimes of legs differ as much as writes in flight did, and after a power cut
  * also by what file systems had not yet written.  A leg that is older than the newest by more than
@@ -45,10 +49,14 @@ struct findings {
   unsigned long unchanged;  /* stamps show that nobody has written them */
   unsigned long stamped;    /* with a stamp in the log */
   unsigned long distrusted; /* perhaps written without the copies of the log that are there */
-  bool other_history;       /* the source may have been, too */
-  unsigned long in_doubt;   /* writes of the last server may still land there (S5) */
-  uint64_t late;            /* how long after the start they may */
-  unsigned long behind;     /* last written earlier than other legs */
+  enum dm_sum_trust trust;  /* that is left to the checksums if the source may have been, too */
+  bool sums_loaded;
+  unsigned long changed_source;         /* in sync although its time has changed */
+  unsigned long outvoted;               /* of the lost ones: a sample has not had its checksum */
+  unsigned long kept_cache, lost_cache; /* since the last server used them (Q3) */
+  unsigned long in_doubt;               /* writes of the last server may still land there (S5) */
+  uint64_t late;                        /* how long after the start they may */
+  unsigned long behind;                 /* last written earlier than other legs */
   struct bdev_stamp then[DM_IO_MAX_REGIONS], now[DM_IO_MAX_REGIONS];
 };
 
@@ -105,6 +113,9 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     f->recorded |= known.state == DM_LOG_IN_SYNC ? 1UL << i : 0;
     if (!(f->there & 1UL << i))
       continue;
+    const uint64_t cache = bdev_cache_id (l->region.bdev);
+    if (cache != 0 && known.cache != 0)
+      *(cache == known.cache ? &f->kept_cache : &f->lost_cache) |= 1UL << i;
     f->then[i] = known.stamp;
     f->stamped |= known.stamp.valid ? 1UL << i : 0;
     if (!examine_leg (m, i, l->name, &l->region, &change, &f->now[i], error))
@@ -129,12 +140,51 @@ trust_one (struct dm_mirror *m, struct findings *f)
   const unsigned long source = 1UL << members_given_first (m, f->in_sync);
 
   f->distrusted = members_all (m) & ~source;
-  f->other_history = !(f->unchanged & source);
+  if (!(f->unchanged & source)) /* without a stamp, nothing limits how old they are (E3) */
+    f->trust = f->stamped & source ? DM_SUM_EARLIER : DM_SUM_WEAK;
   if (f->stamped & source)
     f->distrusted &= ~f->unchanged;
   else /* nothing shows whether the source has changed */
     f->lost |= f->distrusted;
   f->in_sync &= ~f->distrusted;
+}
+
+static bool
+load_sums (struct dm_mirror *m, struct findings *f, char **error)
+{
+  if (m->sums == NULL || f->sums_loaded)
+    return true;
+  f->sums_loaded = true;
+  return dm_sum_load (m->sums, m->options.integrity, f->trust, m->options.degraded, error);
+}
+
+static bool
+has_sums (const struct dm_mirror *m)
+{
+  return m->sums != NULL && m->options.integrity && dm_log_sums (m->log) != 0;
+}
+
+/* All legs in sync have other times.  If each block has a checksum that is sure, that does not
+ * matter: take one of them.  False if the checksums cannot be loaded.
+ */
+static bool
+take_changed (struct dm_mirror *m, struct findings *f, char **error)
+{
+  const unsigned long legs = f->recorded & f->there & ~f->set_back;
+  struct dm_sum_status status;
+
+  if (legs == 0 || (f->recorded & ~f->there) != 0 || !has_sums (m))
+    return true;
+  if (!load_sums (m, f, error))
+    return false;
+  dm_sum_get_status (m->sums, &status);
+  if (status.filled * DM_SUM_SECTORS < mirror_sectors (m) || status.alone ||
+      !dm_sum_is_exact (m->sums))
+    return true;
+  f->in_sync = 1UL << members_given_first (m, legs);
+  f->lost &= ~f->in_sync;
+  f->changed_source = f->in_sync;
+  return true;
 }
 
 /* No leg can be read.  COPIES: those of the log that are missing, or NULL. */
@@ -169,6 +219,8 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
   g_autofree char *absent = names_of (m, f->recorded & ~f->there);
 
   f->in_sync = f->recorded & f->there & ~f->lost;
+  if (f->in_sync == 0 && copies == NULL && !take_changed (m, f, error))
+    return false;
   if (f->in_sync == 0)
     return refuse_all (m, f, copies, error);
   if (*absent != '\0' && !m->options.degraded && !dm_log_is_vouched (m->log))
@@ -193,7 +245,7 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
  * other.  A bad sector is repaired when it is read.
  */
 static bool
-legs_are_alike (struct dm_mirror *m, const struct findings *f, char **error)
+legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
 {
   const unsigned int source = members_given_first (m, f->in_sync);
   const unsigned long same = f->unchanged & 1UL << source ? f->unchanged : 1UL << source;
@@ -209,6 +261,16 @@ legs_are_alike (struct dm_mirror *m, const struct findings *f, char **error)
                      "regions '%s' and '%s' cannot be compared: %s; make both reachable, or start "
                      "without one and with degraded=yes",
                      first, l->name, g_strerror (-r));
+    if (r > 0 && has_sums (m) && !load_sums (m, f, error))
+      return false;
+    const unsigned long both = 1UL << source | 1UL << i;
+    const unsigned long right = r > 0 ? examine_by_checksum (m, both, at) : 0;
+    if (COUNT (right) == 1) {
+      f->outvoted |= both & ~right;
+      f->lost |= f->outvoted;
+      f->in_sync &= ~f->outvoted;
+      return legs_are_alike (m, f, error);
+    }
     if (r > 0)
       return REFUSE (error,
                      "regions '%s' and '%s' are in sync, says the log, but differ in the block at "
@@ -280,6 +342,8 @@ why_out_of_sync (const struct findings *f, unsigned long leg)
     return "it may have been written without the copies of the log that are there";
   if (f->set_back & leg)
     return "it was set back to an older state, as its copy of the log was";
+  if (f->outvoted & leg)
+    return "a sample of it does not have its checksum";
   if (f->lost & leg)
     return "it changed while it was not served";
   if (f->behind & leg)
@@ -311,19 +375,38 @@ start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
     members_start_leg (m, i, DM_MIRROR_OUT_OF_SYNC, why_out_of_sync (f, leg), is_new);
 }
 
+/* A leg that has lost its cache keeps the old one in the log until the legs are equal, for another
+ * crash.  One that left at an orderly stop, or has never been written, has nothing in its cache
+ * that its medium lacks.
+ */
+static void
+note_caches (struct dm_mirror *m, const struct findings *f)
+{
+  const unsigned long crashed = dm_log_is_dirty (m->log) ? f->in_sync : 0;
+  const unsigned long sound = f->new | (dm_log_is_dirty (m->log) ? 0 : f->recorded);
+
+  FOR_EACH_LEG (i, f->in_sync & ~(f->lost_cache & crashed))
+    dm_log_set_cache (m->log, i, bdev_cache_id (members_bdev (m, i)));
+  members_set_caches (m, members_all (m) & ~sound, f->kept_cache & crashed,
+                      f->lost_cache & crashed);
+}
+
 /* All checks have passed: the checksums and the log are written for the first time. */
 static bool
-start_log (struct dm_mirror *m, const struct findings *f, char **error)
+start_log (struct dm_mirror *m, struct findings *f, char **error)
 {
-  if (m->sums != NULL && dm_sum_start (m->sums, m->options.integrity, !f->other_history) < 0)
-    return REFUSE (error, "not enough memory for the checksums; say integrity-cache= with less");
+  if (!load_sums (m, f, error))
+    return false;
+  if (m->sums != NULL)
+    dm_sum_start (m->sums);
+  note_caches (m, f);
   dm_log_distrust (m->log, f->distrusted & ~f->there);
   const int r = dm_log_start (m->log, ~f->in_sync, f->lost | (f->distrusted & f->there));
   if (r < 0)
     return REFUSE (error, "the log cannot be written: %s", g_strerror (-r));
   if (dm_sum_is_on (m->sums)) {
     dm_sum_confirm (m->sums);
-    scan_make_sum_copies (m);
+    audit_make_sum_copies (m);
   }
   return true;
 }
@@ -332,7 +415,7 @@ bool
 assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_leg *legs,
                  char **error)
 {
-  struct findings *f = &(struct findings){ 0 };
+  struct findings *f = &(struct findings){ .trust = DM_SUM_SURE };
 
   for (unsigned int i = 0; i < num_legs; i++)
     if (!take_given (m, &legs[i], f, error))
@@ -347,7 +430,12 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
   FOR_EACH_LEG (i, members_all (m))
     start_leg (m, f, i);
   members_start (m, f->in_doubt, f->late);
-  if (!dm_log_is_dirty (m->log))
+  FOR_EACH_LEG (i, f->changed_source)
+    members_tell (m, i, NOTICE_LEG_CHANGED,
+                  " changed while it was not served, as all regions in sync did; the checksums "
+                  "decide: blocks that were edited on all of them cannot be read until 'dmioctl "
+                  "scrub start --repair-from LEG' takes them");
+  if (!dm_log_is_dirty (m->log) || f->changed_source != 0)
     checkpoint_stamp (m);
   return true;
 }

@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
@@ -12,7 +13,6 @@
 #include "dm-mirror/monitor.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/resync.h"
-#include "dm-mirror/scan.h"
 
 /* The delay between two rounds while the mirror is idle. */
 #define IDLE_NSEC (10 * NSEC_PER_SEC)
@@ -72,16 +72,16 @@ clean (struct dm_mirror *m, bool thorough)
     return;
   const uint64_t chosen = dm_log_clean_begin (m->log);
   if (dm_sum_is_on (m->sums))
-    scan_retake_sums (m);
+    audit_retake_sums (m);
   if (chosen == 0 || (!thorough && chosen < dm_log_count_dirty (m->log) / WORTHWHILE_PART))
     return;
-  if (leg_io_flush (m, members_snapshot (m).written) < 0 || !checkpoint_stamp (m) ||
+  if (leg_io_flush_with_sums (m, members_snapshot (m).written) < 0 || !checkpoint_stamp (m) ||
       members_unflushed (m) != 0)
     return;
   if (m->sums == NULL)
     dm_log_clean_end (m->log);
-  else if (dm_sum_sync (m->sums, true) && dm_log_clean_end (m->log) == 0)
-    dm_sum_confirm (m->sums);
+  else
+    dm_sum_clean_end (m->sums);
 }
 
 void
@@ -142,7 +142,7 @@ is_quiet (struct dm_mirror *m)
   return (members_unflushed (m) | members_in_doubt (m)) == 0 && !members_may_differ (m) &&
          monitor_unopened_copies (m) == 0 && !dm_log_is_dirty (m->log) &&
          dm_log_voters (m->log) == 0 && dm_log_copies (m->log, &all) == all &&
-         (!dm_sum_is_on (m->sums) || scan_sums_are_complete (m));
+         audit_sectors_to_fill (m) == 0;
 }
 
 uint64_t
@@ -182,12 +182,12 @@ checkpoint_lease_job (struct dm_mirror *m)
 void
 checkpoint_final (struct dm_mirror *m)
 {
-  leg_io_flush (m, members_written (m));
+  leg_io_flush_with_sums (m, members_written (m));
   mirror_damage_record (m);
   checkpoint_clean (m);
   checkpoint_clean (m);
   if (dm_sum_is_on (m->sums))
-    dm_sum_sync (m->sums, false); /* those that were taken of clean chunks */
+    dm_sum_sync (m->sums); /* those that were taken of clean chunks */
   if (!dm_log_is_dirty (m->log))
     checkpoint_stamp (m);
   members_stop_recovering (m);

@@ -3,8 +3,15 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A survey reads some blocks from all legs in sync, and finds out for each which legs are right:
- * those that have its checksum; or, if none is sure, the majority.
+/* The one judge (E2), in this order:
+ *
+ * 1. A leg whose block has its checksum is right, even if the log says that the leg is behind.  A
+ *    checksum from before a crash overrules no legs that all agree, and a weak one none at all
+ * (E3).
+ * 2. Else the majority of the legs that have missed nothing.  Those that may have lost writes from
+ *    their caches have no say if there are others.
+ * 3. Else, where a write may have been in flight, any of them.
+ * 4. Else nobody knows.
  *
  * The range is locked, so no write can be the reason for a difference (I3).  But a leg may have
  * lost unflushed writes without anybody having heard of it yet.  So the legs are flushed before any
@@ -18,180 +25,108 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "dm-mirror/compare.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/verify.h"
 
-/* So many checksums are got or set at once. */
-#define BATCH 256
-/* How often survey_all tries while the legs keep changing. */
-#define TRIES 10
-
-/*----------------------------------------------------------------------
- * Checksums
- */
-
-static unsigned int
-batch_of (sector_t count)
+unsigned int
+survey_choose_source (const struct dm_mirror *m, unsigned long legs)
 {
-  return MIN (dm_sum_blocks (count), BATCH);
-}
-
-void
-compare_whole_blocks (const struct dm_mirror *m, sector_t *sector, sector_t *count)
-{
-  const sector_t end = MIN (dm_sum_blocks (*sector + *count) * DM_SUM_SECTORS, mirror_sectors (m));
-
-  *sector -= *sector % DM_SUM_SECTORS;
-  *count = end - *sector;
+  legs = preferably_not (preferably_not (legs, members_offline (m)), members_unflushed (m));
+  return FIRST (preferably_not (legs, members_write_mostly (m)));
 }
 
 bool
-compare_has_sums (const struct dm_mirror *m, sector_t sector, sector_t count)
+survey_is_dirty (const struct survey *s, const struct finding *f)
 {
-  return dm_sum_is_on (m->sums) && sector % DM_SUM_SECTORS == 0 &&
-         (count % DM_SUM_SECTORS == 0 || sector + count == mirror_sectors (m));
-}
+  struct dm_log *log = s->mirror->log;
+  const sector_t chunk = dm_log_chunk (log);
 
-uint64_t
-compare_ticket (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  const uint64_t ticket = dm_sum_ticket (m->sums);
-
-  FOR_EACH_LEG (i, members_in_doubt (m) & members_in_sync (m))
-    if (dm_log_in_doubt (m->log, 1UL << i, sector, count))
-      return DM_SUM_NO_TICKET;
-  return ticket;
-}
-
-/* How many of COUNT sectors are in blocks that have their checksums in DATA, or have none that is
- * sure.  With DATA NULL, in blocks that have one that is sure.
- */
-static sector_t
-count_good (struct dm_mirror *m, const unsigned char *data, sector_t sector, sector_t count)
-{
-  struct dm_sum_entry entries[BATCH];
-
-  for (sector_t done = 0; done < count; done += DM_SUM_SECTORS) {
-    const struct dm_sum_entry *entry = &entries[done / DM_SUM_SECTORS % BATCH];
-
-    if (entry == entries)
-      dm_sum_get (m->sums, (sector + done) / DM_SUM_SECTORS, batch_of (count - done), entries);
-    if (data == NULL ? !entry->sure :
-                       entry->sure && entry->sum != dm_sum_of (data + BYTES (done), count - done))
-      return done;
-  }
-  return count;
-}
-
-sector_t
-compare_count_right (struct dm_mirror *m, const void *data, sector_t sector, sector_t count)
-{
-  return count_good (m, data, sector, mirror_damage_count_sound (m, sector, count));
+  return dm_log_next_dirty (log, f->sector / chunk) * chunk < f->sector + f->count;
 }
 
 bool
-compare_sums_are_sure (struct dm_mirror *m, sector_t sector, sector_t count)
+survey_may_differ (const struct survey *s, const struct finding *f)
 {
-  return count_good (m, NULL, sector, count) == count;
-}
+  struct dm_mirror *m = s->mirror;
 
-sector_t
-compare_count_zero (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  const uint64_t first = sector / DM_SUM_SECTORS;
-  struct damage_range damage;
-
-  if (mirror_damage_find (m, sector, count, DAMAGE_ANY, &damage))
-    count = MAX (damage.sector - damage.sector % DM_SUM_SECTORS, sector) - sector;
-  if (count == 0 || !dm_sum_is_on (m->sums))
-    return count;
-  const uint64_t n = dm_sum_may_be_zero (m->sums, first, dm_sum_blocks (sector + count) - first);
-  return n == 0 ? 0 : MIN ((first + n) * DM_SUM_SECTORS - sector, count);
-}
-
-void
-compare_set_sums (struct dm_mirror *m, uint64_t ticket, const void *data, sector_t sector,
-                  sector_t count)
-{
-  uint64_t sums[BATCH];
-
-  if (data == NULL) {
-    dm_sum_set_zero (m->sums, ticket, sector / DM_SUM_SECTORS, dm_sum_blocks (count));
-    return;
-  }
-  for (sector_t done = 0; done < count;) {
-    const uint64_t first = (sector + done) / DM_SUM_SECTORS;
-    const unsigned int n = batch_of (count - done);
-
-    for (unsigned int i = 0; i < n; i++, done += DM_SUM_SECTORS)
-      sums[i] = dm_sum_of ((const unsigned char *)data + BYTES (done), count - done);
-    dm_sum_set (m->sums, ticket, first, n, sums);
-  }
+  FOR_EACH_LEG (i, members_in_doubt (m) & s->legs)
+    if (dm_log_in_doubt (m->log, 1UL << i, f->sector, f->count))
+      return true;
+  return members_count_equal (m, f->sector, f->count) < f->count ||
+         (s->unflushed != 0 && survey_is_dirty (s, f));
 }
 
 /*----------------------------------------------------------------------
  * Reading the legs
  */
 
-/* The data that follows that of these legs.  Behind the last is room for rescued blocks. */
+/* The memory that follows that of these legs.  Behind the last is room for rescued blocks. */
 static unsigned char *
-data_behind (const struct survey *s, unsigned long legs, sector_t sector)
+room_behind (const struct survey *s, unsigned long legs, sector_t sector)
 {
-  return s->data + BYTES (COUNT (legs) * s->count + sector - s->sector);
+  return s->data + BYTES (COUNT (legs & (s->legs | s->targets)) * s->count + sector - s->sector);
 }
 
-static unsigned char *
+/* Of an empty leg, only one block. */
+static const unsigned char *
 data_of (const struct survey *s, unsigned int leg, sector_t sector)
 {
-  return data_behind (s, s->legs & ((1UL << leg) - 1), sector);
-}
+  static const unsigned char zeroes[DM_SUM_BYTES];
 
-static unsigned long
-readable (const struct survey *s)
-{
-  return s->legs & ~s->away & ~s->bad;
+  return s->empty & 1UL << leg ? zeroes : room_behind (s, (1UL << leg) - 1, sector);
 }
 
 static bool
 make_room (struct survey *s)
 {
-  const size_t size = BYTES ((COUNT (s->legs) + 1) * s->count);
+  const size_t size = BYTES ((COUNT (s->legs | s->targets) + 1) * s->count);
 
+  if (s->findings == NULL)
+    s->findings = g_try_new (struct finding, SURVEY_BLOCKS);
   if (size > s->size) {
     g_free (s->data);
     s->data = g_try_malloc (size);
     s->size = s->data != NULL ? size : 0;
   }
-  return s->data != NULL;
+  return s->data != NULL && s->findings != NULL;
 }
 
 void
 survey_clear (struct survey *s)
 {
   g_clear_pointer (&s->data, g_free);
+  g_clear_pointer (&s->findings, g_free);
   s->size = 0;
 }
 
 /* A lost connection says nothing about the data. */
 static void
-read_legs (struct survey *s)
+read_legs (struct survey *s, unsigned long legs)
 {
   struct dm_mirror *m = s->mirror;
 
-  s->away = s->bad = 0;
-  s->bad_sector = false;
-  FOR_EACH_LEG (i, s->legs) {
-    const int error = leg_io_read (m, i, data_of (s, i, s->sector), s->sector, s->count, NULL);
+  FOR_EACH_LEG (i, legs & ~(s->read | s->away | s->bad)) {
+    const unsigned long leg = 1UL << i;
 
-    if (error != 0 && (error == ENOTCONN || members_offline (m) & 1UL << i))
-      s->away |= 1UL << i;
-    else if (error != 0) {
+    if (s->targets & ~s->legs & leg && leg_io_count_zero (m, leg, s->sector, s->count) == s->count)
+      s->empty |= leg;
+    const int error = s->empty & leg ? 0 :
+                                       leg_io_read (m, i, room_behind (s, leg - 1, s->sector),
+                                                    s->sector, s->count, NULL);
+    if (error == 0)
+      s->read |= leg;
+    else if (error == ENOTCONN || members_offline (m) & leg)
+      s->away |= leg;
+    else {
       members_log_unread (m, i, s->sector, s->count, error, "its blocks are read one by one");
-      s->bad |= 1UL << i;
-      s->bad_sector = s->bad_sector || error == EIO;
+      s->bad |= leg;
+      s->bad_sector = s->bad_sector || (error == EIO && s->legs & leg);
     }
   }
 }
@@ -200,25 +135,33 @@ read_legs (struct survey *s)
  * Judging a block
  */
 
-/* Those of LEGS that have the same as LEG in F. */
+/* Those of LEGS that have DATA in the block of F. */
 static unsigned long
-alike (const struct survey *s, const struct finding *f, unsigned long legs, unsigned int leg)
+having_data (const struct survey *s, const struct finding *f, unsigned long legs,
+             const unsigned char *data)
 {
-  FOR_EACH_LEG (i, legs & ~(1UL << leg))
-    if (memcmp (data_of (s, i, f->sector), data_of (s, leg, f->sector), BYTES (f->count)) != 0)
+  FOR_EACH_LEG (i, legs) {
+    const unsigned char *other = data_of (s, i, f->sector);
+
+    if (other != data && memcmp (other, data, BYTES (f->count)) != 0)
       legs &= ~(1UL << i);
+  }
   return legs;
 }
 
-/* Those of LEGS whose block has this checksum. */
 static unsigned long
-having (const struct survey *s, const struct finding *f, unsigned long legs, uint64_t sum)
+like_first (const struct survey *s, const struct finding *f, unsigned long legs)
 {
-  for (unsigned long same; legs != 0; legs &= ~same) {
-    same = alike (s, f, legs, FIRST (legs));
+  return having_data (s, f, legs, data_of (s, FIRST (legs), f->sector));
+}
+
+/* The first of LEGS whose block has this checksum, as a set. */
+static unsigned long
+having_sum (const struct survey *s, const struct finding *f, unsigned long legs, uint64_t sum)
+{
+  for (; legs != 0 && sum != 0; legs &= ~like_first (s, f, legs))
     if (dm_sum_of (data_of (s, FIRST (legs), f->sector), f->count) == sum)
-      return same;
-  }
+      return legs & -legs;
   return 0;
 }
 
@@ -227,7 +170,7 @@ static unsigned long
 majority (const struct survey *s, const struct finding *f, unsigned long legs)
 {
   for (unsigned long left = legs, same; left != 0; left &= ~same) {
-    same = alike (s, f, left, FIRST (left));
+    same = like_first (s, f, left);
     if (2 * COUNT (same) > COUNT (legs))
       return same;
   }
@@ -236,61 +179,131 @@ majority (const struct survey *s, const struct finding *f, unsigned long legs)
 
 static void
 conclude (const struct survey *s, struct finding *f, enum verdict verdict, unsigned int source,
-          unsigned long right)
+          const unsigned char *data)
 {
   f->verdict = verdict;
   f->source = source;
-  f->data = data_of (s, source, f->sector);
-  f->wrong = readable (s) & ~right;
+  f->right = having_data (s, f, s->read, data);
+  f->wrong = s->read & s->legs & ~f->right;
+  f->stale = s->targets & ~s->legs & ~f->right;
+  f->data = memory_is_zero (data, BYTES (f->count)) ? NULL : data;
 }
 
-/* Legs that could not be flushed may have lost writes, so they have no say if there are others.
- * Without a majority, a leg that has what the block had last is better than one that may have
- * something which nobody has written.
- */
 static void
-judge_without_sum (const struct survey *s, struct finding *f, uint64_t last)
+conclude_for (const struct survey *s, struct finding *f, enum verdict verdict, unsigned long legs)
 {
-  const unsigned long voters = preferably_not (readable (s), s->unflushed);
-  const unsigned long most = majority (s, f, voters);
-  const unsigned long best = most == 0 && last != 0 ? having (s, f, voters, last) : most;
-  const unsigned int source = FIRST (best != 0 ? best : voters);
+  const unsigned int source = members_given_first (s->mirror, legs);
 
-  conclude (s, f, most != 0 && f->listed != DAMAGE_UNDECIDED ? VERDICT_MAJORITY : VERDICT_UNDECIDED,
-            source, alike (s, f, readable (s), source));
+  conclude (s, f, verdict, source, data_of (s, source, f->sector));
+}
+
+/* What the block had before is better than something that nobody may have written; and data is
+ * better than zeroes, which would take space away from a file that has all of its own.
+ */
+static unsigned long
+choose (const struct survey *s, const struct finding *f, unsigned long legs,
+        const struct dm_sum_entry *entry)
+{
+  const unsigned long kept = legs & members_kept_cache (s->mirror);
+
+  legs = kept != 0 ? kept : legs;
+  const unsigned long known =
+    having_sum (s, f, legs, entry->before != 0 ? entry->before : entry->sum);
+  if (known != 0)
+    return known;
+  FOR_EACH_LEG (i, legs)
+    if (memory_is_zero (data_of (s, i, f->sector), BYTES (f->count)))
+      legs = preferably_not (legs, 1UL << i);
+  return legs;
+}
+
+/* A write that the journal does not know was not in flight. */
+static bool
+may_have_been_in_flight (const struct survey *s, const struct finding *f)
+{
+  return f->listed == DAMAGE_NONE && survey_may_differ (s, f) &&
+         (f->trust != DM_SUM_WEAK || !dm_sum_is_exact (s->mirror->sums));
+}
+
+static void
+judge_by_legs (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
+{
+  const unsigned long legs = s->read & s->legs;
+
+  conclude_for (s, f, VERDICT_AGREED, legs);
   if (f->wrong == 0)
-    f->verdict = VERDICT_AGREED;
+    return;
+  const bool in_flight = may_have_been_in_flight (s, f);
+  const unsigned long voters = preferably_not (preferably_not (legs, s->unflushed),
+                                               in_flight ? members_lost_cache (s->mirror) : 0);
+  const unsigned long most = f->listed != DAMAGE_UNDECIDED ? majority (s, f, voters) : 0;
+
+  if (most != 0)
+    conclude_for (s, f, VERDICT_MAJORITY, most);
+  else if (in_flight)
+    conclude_for (s, f, VERDICT_CHOSEN, choose (s, f, voters, entry));
+  else {
+    conclude_for (s, f, VERDICT_UNDECIDED, voters);
+    FOR_EACH_LEG (i, f->wrong) /* a target that has one of the versions keeps it */
+      f->stale &= ~having_data (s, f, f->stale & s->read, data_of (s, i, f->sector));
+  }
+}
+
+static bool
+is_binding (const struct finding *f)
+{
+  return f->trust == DM_SUM_SURE || f->listed == DAMAGE_LOST;
+}
+
+/* Would a leg that has the checksum be right, though none of those in sync has it? */
+static bool
+is_outranked (const struct finding *f, unsigned long legs)
+{
+  return f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED ||
+         (f->trust == DM_SUM_EARLIER && f->verdict != VERDICT_PROVED &&
+          (f->verdict != VERDICT_AGREED || COUNT (legs) < 2));
 }
 
 static void
 judge (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
 {
-  const unsigned long legs = readable (s);
-  const unsigned long right = entry->sure ? having (s, f, legs, entry->sum) : 0;
+  const unsigned long legs = s->read & s->legs;
+  const bool decides = is_binding (f) || f->trust == DM_SUM_EARLIER;
+  const unsigned long right = decides ? having_sum (s, f, legs, entry->sum) : 0;
 
   if (right != 0)
-    conclude (s, f, VERDICT_PROVED, FIRST (preferably_not (right, s->unflushed)), right);
-  else if (entry->sure)
-    conclude (s, f, legs == s->legs ? VERDICT_LOST : VERDICT_UNPROVED,
-              FIRST (legs != 0 ? legs : s->legs), 0);
-  else if (legs == 0)
-    conclude (s, f, VERDICT_UNREAD, FIRST (s->legs), 0);
+    conclude_for (s, f, VERDICT_PROVED, right);
+  else if (legs == 0) {
+    f->verdict = is_binding (f) ? VERDICT_UNPROVED : VERDICT_UNREAD;
+    f->source = FIRST (s->legs);
+    f->data = NULL;
+    f->right = f->wrong = f->stale = 0;
+  }
+  else if (is_binding (f)) {
+    conclude_for (s, f, legs == s->legs ? VERDICT_LOST : VERDICT_UNPROVED, legs);
+    f->wrong = legs;
+  }
   else
-    judge_without_sum (s, f, entry->sum);
+    judge_by_legs (s, f, entry);
+  f->matches = right != 0 || (f->trust == DM_SUM_WEAK && !decides && legs != 0 &&
+                              having_sum (s, f, 1UL << f->source, entry->sum) != 0);
 }
 
 void
 survey_overrule (const struct survey *s, struct finding *f, unsigned int leg)
 {
-  conclude (s, f, VERDICT_MAJORITY, leg, alike (s, f, readable (s), leg));
+  conclude_for (s, f, VERDICT_MAJORITY, 1UL << leg);
+  f->matches = false;
 }
 
 /*----------------------------------------------------------------------
- * Blocks that no leg has right
+ * Blocks whose checksum no leg in sync has
  */
 
-/* Read the block from a leg.  What cannot be read there is taken from one of OTHERS. */
-static bool
+/* Read the block from a leg.  What cannot be read there is taken from one of OTHERS.  Returns 0 or
+ * an errno, positive.
+ */
+static int
 piece_together (struct dm_mirror *m, const struct finding *f, unsigned int leg,
                 unsigned long others, unsigned char *data)
 {
@@ -298,86 +311,116 @@ piece_together (struct dm_mirror *m, const struct finding *f, unsigned int leg,
   int error = leg_io_read (m, leg, data, f->sector, f->count, NULL);
 
   if (error != EIO || unit >= f->count)
-    return error == 0;
+    return error;
   for (sector_t at = 0; at < f->count; at += unit) {
     error = leg_io_read (m, leg, data + BYTES (at), f->sector + at, unit, NULL);
     for (unsigned long left = others; error != 0 && left != 0; left &= left - 1)
       error = leg_io_read (m, FIRST (left), data + BYTES (at), f->sector + at, unit, NULL);
     if (error != 0)
-      return false;
+      return EIO;
   }
-  return true;
+  return 0;
 }
 
-/* A leg may return the right data the second time; legs may have bad sectors at different places of
- * the block; and one that is recovering may have the block, whatever the log says.  The checksum
- * proves any of that.
+/* One that is recovering may have the block, whatever the log says; a leg may return the right data
+ * the second time; and legs may have bad sectors at different places of the block.  The checksum
+ * proves any of that.  A target that does not answer must not be overwritten.
  */
 static void
 rescue (const struct survey *s, struct finding *f, uint64_t sum)
 {
   struct dm_mirror *m = s->mirror;
   const unsigned long legs = members_written (m) & ~members_offline (m);
-  unsigned char *data = data_behind (s, s->legs, f->sector);
+  unsigned char *data = room_behind (s, ~0UL, f->sector);
 
-  FOR_EACH_LEG (i, legs)
-    if (piece_together (m, f, i, legs & ~(1UL << i), data) && dm_sum_of (data, f->count) == sum) {
-      f->verdict = VERDICT_PROVED;
-      f->source = i;
-      f->data = data;
+  FOR_EACH_LEG (i, sum != 0 ? legs : 0) {
+    const bool is_known = having_sum (s, f, s->read & ~s->legs & 1UL << i, sum) != 0;
+    const int error = is_known ? 0 : piece_together (m, f, i, legs & ~(1UL << i), data);
+
+    if (is_known)
+      memcpy (data, data_of (s, i, f->sector), BYTES (f->count));
+    if (error == 0 && dm_sum_of (data, f->count) == sum) {
+      conclude (s, f, VERDICT_PROVED, i, data);
+      f->matches = true;
+      f->unverified = false;
       return;
     }
-}
-
-static bool
-is_dirty (const struct survey *s, const struct finding *f)
-{
-  const uint64_t chunk = f->sector / dm_log_chunk (s->mirror->log);
-
-  return dm_log_next_dirty (s->mirror->log, chunk) == chunk;
+    f->unverified = f->unverified || (error != 0 && error != EIO && s->targets & 1UL << i);
+  }
 }
 
 /* A leg in sync whose flush has failed can lose what is dirty at any time, until that has been
- * written again (F1).  Then the checksum proves nothing.
+ * written again (F1).  Then the checksum is not sure.
  */
 static void
-judge_again (const struct survey *s, struct finding *f, struct dm_sum_entry *entry)
+judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
 {
-  const uint64_t unknown = 0;
-
-  if (s->unflushed == 0 || f->wrong == 0 || f->listed == DAMAGE_LOST || !is_dirty (s, f)) {
-    rescue (s, f, entry->sum);
-    return;
+  if (f->trust == DM_SUM_SURE && s->unflushed != 0 && f->wrong != 0 && survey_is_dirty (s, f)) {
+    dm_sum_distrust (s->mirror->sums, f->sector / DM_SUM_SECTORS, 1);
+    f->trust = DM_SUM_EARLIER;
+    judge (s, f, entry);
   }
-  dm_sum_set (s->mirror->sums, DM_SUM_NO_TICKET, f->sector / DM_SUM_SECTORS, 1, &unknown);
-  entry->sure = false;
-  judge (s, f, entry);
+  if (is_outranked (f, s->read & s->legs))
+    rescue (s, f, entry->sum);
 }
 
 /*----------------------------------------------------------------------
  * All blocks
  */
 
-static bool
-is_unproved (const struct finding *f)
+static void
+judge_all (struct survey *s, const struct dm_sum_entry *entries, bool verified)
 {
-  return f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED;
+  s->n = dm_sum_blocks (s->count);
+  for (unsigned int i = 0; i < s->n; i++) {
+    struct finding *f = &s->findings[i];
+
+    f->sector = s->sector + (sector_t)i * DM_SUM_SECTORS;
+    f->count = MIN (DM_SUM_SECTORS, s->sector + s->count - f->sector);
+    f->listed = mirror_damage_at (s->mirror, f->sector, f->count);
+    f->listed = f->listed == DAMAGE_LOST && !verified ? DAMAGE_UNDECIDED : f->listed;
+    f->trust = entries[i].trust;
+    f->unverified = entries[i].unread;
+    judge (s, f, &entries[i]);
+  }
 }
 
-/* Would it matter for this finding if a leg had lost writes?  Those that are made equal have been
- * flushed before.
+/* The further legs in sync that have to be heard after one.  Where no checksum vouches for it, the
+ * others are asked before data of a target is overwritten; but no write-mostly leg for that alone.
  */
-static bool
-needs_flush (const struct survey *s, const struct finding *f)
+static unsigned long
+find_witnesses (const struct survey *s)
 {
-  if (f->verdict == VERDICT_UNREAD)
-    return false;
-  if (f->verdict == VERDICT_PROVED || is_unproved (f))
-    return (f->wrong | s->bad) != 0;
-  if (s->bad != 0 || s->purpose == SURVEY_TO_EQUALIZE)
-    return s->bad != 0;
-  return f->wrong != 0 ||
-         (s->purpose == SURVEY_TO_LEARN && s->ticket != DM_SUM_NO_TICKET && is_dirty (s, f));
+  unsigned long legs = 0;
+
+  for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
+    if (f->listed != DAMAGE_NONE || f->unverified || f->verdict == VERDICT_UNREAD ||
+        (f->trust != DM_SUM_UNKNOWN && !f->matches))
+      return s->legs;
+    else if (f->verdict != VERDICT_PROVED && f->stale & s->read & ~s->empty)
+      legs = s->legs & ~members_write_mostly (s->mirror);
+  return legs;
+}
+
+/* Would it matter for a finding if a leg had lost writes? */
+static bool
+needs_flush (const struct survey *s)
+{
+  for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
+    if (f->verdict != VERDICT_UNREAD &&
+        ((f->wrong | (s->bad & s->legs)) != 0 || (f->trust >= DM_SUM_EARLIER && !f->matches)))
+      return true;
+  return false;
+}
+
+static bool
+continues (const struct finding *last, const struct finding *f)
+{
+  return f->verdict == last->verdict && f->source == last->source && f->right == last->right &&
+         f->wrong == last->wrong && f->stale == last->stale && f->listed == last->listed &&
+         f->trust == last->trust && f->matches == last->matches &&
+         f->unverified == last->unverified &&
+         f->data == (last->data != NULL ? last->data + BYTES (last->count) : NULL);
 }
 
 /* Make one finding of neighbours that are alike. */
@@ -387,148 +430,72 @@ join_findings (struct survey *s)
   struct finding *last = s->findings;
 
   for (const struct finding *f = last + 1; f < s->findings + s->n; f++)
-    if (f->verdict == last->verdict && f->source == last->source && f->wrong == last->wrong &&
-        f->listed == last->listed && f->data == last->data + BYTES (last->count))
+    if (continues (last, f) &&
+        (f->wrong == 0 || survey_may_differ (s, f) == survey_may_differ (s, last)))
       last->count += f->count;
     else
       *++last = *f;
   s->n = last + 1 - s->findings;
 }
 
-/* Returns true if the legs have to be flushed. */
-static bool
-judge_all (struct survey *s, struct dm_sum_entry *entries)
+static unsigned long
+find_legs (const struct survey *s)
 {
-  const bool verified = compare_has_sums (s->mirror, s->sector, s->count);
-  bool flush = false;
-
-  s->n = dm_sum_blocks (s->count);
-  if (verified)
-    dm_sum_get (s->mirror->sums, s->sector / DM_SUM_SECTORS, s->n, entries);
-  for (struct finding *f = s->findings; f < s->findings + s->n; f++) {
-    f->sector = s->sector + (f - s->findings) * DM_SUM_SECTORS;
-    f->count = MIN (DM_SUM_SECTORS, s->sector + s->count - f->sector);
-    f->listed = mirror_damage_at (s->mirror, f->sector, f->count);
-    entries->sure = entries->sure || (verified && f->listed == DAMAGE_LOST);
-    judge (s, f, entries++);
-    flush = flush || needs_flush (s, f);
-  }
-  return flush;
+  return members_readable (s->mirror, s->sector, s->in_part ? s->count : 0);
 }
 
 /* True if the legs are those that were read, and none has lost writes since LOSSES was read. */
 static bool
 is_unchanged (const struct survey *s, unsigned int losses)
 {
-  return members_in_sync (s->mirror) == s->legs && members_losses (s->mirror) == losses;
+  return find_legs (s) == s->legs && members_losses (s->mirror) == losses;
+}
+
+static bool
+must_split (const struct survey *s)
+{
+  return s->bad_sector && s->count > DM_SUM_SECTORS;
 }
 
 int
 survey_run (struct survey *s, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = s->mirror;
-  struct dm_sum_entry entries[SURVEY_BLOCKS] = { 0 };
+  struct dm_sum_entry entries[SURVEY_BLOCKS];
   const unsigned int losses = members_losses (m);
+  const bool verified = verify_has_sums (m, sector, count);
 
   s->sector = sector;
   s->count = count;
-  s->n = 0;
-  s->ticket =
-    compare_has_sums (m, sector, count) ? compare_ticket (m, sector, count) : DM_SUM_NO_TICKET;
-  s->legs = members_in_sync (m);
+  s->ticket = verify_ticket (m, sector, count);
+  s->legs = find_legs (s);
   s->unflushed = members_unflushed (m);
+  s->read = s->empty = s->away = s->bad = s->n = 0;
+  s->bad_sector = false;
   if (!make_room (s))
     return -ENOMEM;
-  read_legs (s);
-  if (s->bad_sector && count > DM_SUM_SECTORS)
-    return 0;
-  if (judge_all (s, entries)) {
+  if (verified)
+    dm_sum_get (m->sums, sector / DM_SUM_SECTORS, dm_sum_blocks (count), entries);
+  else
+    memset (entries, 0, dm_sum_blocks (count) * sizeof *entries);
+  unsigned long wanted =
+    (s->sparing ? 1UL << survey_choose_source (m, s->legs) : s->legs) | (s->targets & ~s->forced);
+
+  while ((wanted & ~(s->read | s->away | s->bad)) != 0) {
+    read_legs (s, wanted);
+    s->n = 0;
+    if (must_split (s))
+      return 0;
+    judge_all (s, entries, verified);
+    wanted = s->sparing ? find_witnesses (s) : 0;
+  }
+  if (needs_flush (s) && (COUNT (members_written (m)) > 1 || verified)) {
     leg_io_flush (m, s->legs & members_written (m) & ~s->away & ~members_unflushed (m));
     s->unflushed |= members_snapshot (m).unflushed;
   }
   for (unsigned int i = 0; i < s->n && is_unchanged (s, losses); i++)
-    if (is_unproved (&s->findings[i]))
+    if (is_outranked (&s->findings[i], s->read & s->legs))
       judge_again (s, &s->findings[i], &entries[i]);
   join_findings (s);
   return is_unchanged (s, losses) ? 0 : -EAGAIN;
-}
-
-static int
-survey_part (struct survey *s, sector_t sector, sector_t count, finding_fn *found, void *context)
-{
-  const sector_t half = dm_sum_blocks (count) / 2 * DM_SUM_SECTORS;
-  int r = -EAGAIN;
-
-  for (unsigned int i = 0; i < TRIES && r == -EAGAIN; i++)
-    r = survey_run (s, sector, count);
-  if (r < 0)
-    return r;
-  if (s->n == 0) {
-    r = survey_part (s, sector, half, found, context);
-    return worse_result (r, survey_part (s, sector + half, count - half, found, context));
-  }
-  for (unsigned int i = 0; i < s->n; i++)
-    r = worse_result (r, found (context, s, &s->findings[i]));
-  return r;
-}
-
-int
-survey_all (struct dm_mirror *m, enum survey_purpose purpose, sector_t sector, sector_t count,
-            finding_fn *found, void *context)
-{
-  struct survey s = { .mirror = m, .purpose = purpose };
-  int r = 0;
-
-  for (const sector_t end = sector + count; sector < end; sector += count) {
-    count = MIN (SURVEY_SECTORS, end - sector);
-    r = worse_result (r, survey_part (&s, sector, count, found, context));
-  }
-  survey_clear (&s);
-  return r;
-}
-
-/*----------------------------------------------------------------------
- * What is kept of a finding
- */
-
-void
-survey_learn (const struct survey *s, const struct finding *f)
-{
-  if (s->ticket != DM_SUM_NO_TICKET && f->verdict >= VERDICT_AGREED && f->verdict != VERDICT_UNREAD)
-    compare_set_sums (s->mirror, s->ticket, f->data, f->sector, f->count);
-}
-
-/* Of a finding that is not repaired.  DAMAGE_NONE if it shows none, or nothing: a leg that is away
- * or hangs may have the block.
- */
-static enum damage_kind
-damage_of (const struct survey *s, const struct finding *f)
-{
-  switch (f->verdict) {
-  case VERDICT_LOST:
-    return DAMAGE_LOST;
-  case VERDICT_UNPROVED:
-  case VERDICT_UNREAD:
-    if (s->away != 0 || !s->bad_sector)
-      return DAMAGE_NONE;
-    return f->wrong != 0 ? DAMAGE_LOST : DAMAGE_UNREADABLE;
-  case VERDICT_UNDECIDED:
-    return DAMAGE_UNDECIDED;
-  default:
-    return f->wrong != 0 ? DAMAGE_REPAIRABLE : DAMAGE_NONE;
-  }
-}
-
-/* A difference may be on a leg that was not read, and come back with it. */
-void
-survey_list_damage (const struct survey *s, const struct finding *f, bool repaired)
-{
-  const enum damage_kind kind = repaired ? DAMAGE_NONE : damage_of (s, f);
-  const unsigned long right = repaired ? s->legs & ~s->away : readable (s);
-  const bool all = (members_all (s->mirror) & ~right) == 0;
-
-  if (kind != DAMAGE_NONE)
-    mirror_damage_add (s->mirror, kind, f->sector, f->count);
-  else if (f->verdict != VERDICT_UNPROVED && f->verdict != VERDICT_UNREAD)
-    mirror_damage_remove (s->mirror, all ? DAMAGE_ANY : DAMAGE_FAILS_READS, f->sector, f->count);
 }

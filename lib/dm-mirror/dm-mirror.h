@@ -282,8 +282,9 @@ struct dm_mirror_status {
   unsigned int num_legs, in_sync, quorum;
   uint64_t size, chunk;         /* bytes */
   uint64_t to_reconcile;        /* bytes that may differ after a crash */
-  uint64_t copied;              /* bytes, from leg to leg since the start */
-  uint64_t rate;                /* bytes per second copied, lately */
+  uint64_t compared;            /* bytes that resync and reconcile have gone through since the start */
+  uint64_t copied;              /* bytes that were written from leg to leg since the start */
+  uint64_t rate;                /* bytes per second compared, lately */
   uint64_t rate_limit;          /* see dm_mirror_set_rate */
   unsigned int log_copies, log_copies_all; /* in use, and all; 0, 0: no log */
   struct dm_log_copy_status copies[DM_IO_MAX_REGIONS]; /* all */
@@ -388,7 +389,7 @@ extern int dm_mirror_grow (struct dm_mirror *mirror, sector_t volume,
 /* How fast legs are recovered and made equal; both are only for a mirror with a log, take effect at
  * once, and last until dm_mirror_free.
  *
- * dm_mirror_set_rate: at most RATE bytes per second are copied; 0: no limit.
+ * dm_mirror_set_rate: at most RATE bytes per second are compared; 0: no limit.
  *
  * dm_mirror_set_paused: copy nothing until this is called again with PAUSED false.  What clients
  * need goes on: chunks are made equal before they are read (R2), what was lost is written again
@@ -438,7 +439,7 @@ struct dm_mirror_scrub {
 
 /* Compare the legs in sync with each other, and with the checksums if there are any, from SECTOR on, which is
  * below dm_mirror_sectors.  Checksums that are not known are taken where the legs agree.  Only for a mirror with
- * a log.  Waits for I/O; if clients are active it leaves them half of the time.  Sets *COUNT to how many sectors
+ * a log.  Waits for I/O; if clients are active it leaves them two thirds of the time.  Sets *COUNT to how many sectors
  * were dealt with, and returns
  *   0        they were compared,
  *   1        all legs have zeroes there, and nothing had to be read,

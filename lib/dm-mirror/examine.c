@@ -10,7 +10,9 @@
 
 #include "dm-io/samples.h"
 #include "dm-mirror/examine.h"
+#include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/verify.h"
 
 bool
 examine_geometry (struct dm_mirror *m, const char *name, const struct io_region *region,
@@ -120,6 +122,23 @@ examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
 
   return samples_compare (&members_leg (m, source)->region, region, mirror_sectors (m), &filter,
                           at);
+}
+
+unsigned long
+examine_by_checksum (struct dm_mirror *m, unsigned long legs, sector_t sector)
+{
+  unsigned char block[DM_SUM_BYTES];
+  struct dm_sum_entry entry = { 0 };
+  sector_t count = 1;
+
+  verify_whole_blocks (m, &sector, &count);
+  if (dm_sum_is_on (m->sums))
+    dm_sum_get (m->sums, sector / DM_SUM_SECTORS, 1, &entry);
+  FOR_EACH_LEG (i, legs)
+    if (entry.trust < DM_SUM_EARLIER || leg_io_read (m, i, block, sector, count, NULL) != 0 ||
+        dm_sum_of (block, count) != entry.sum)
+      legs &= ~(1UL << i);
+  return legs;
 }
 
 enum leg_return

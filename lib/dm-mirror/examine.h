@@ -37,6 +37,9 @@ extern bool examine_was_edited (struct dm_mirror *m, unsigned int leg);
 extern int examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
                             const struct io_region *region, sector_t *at);
 
+/* Those of LEGS whose block at SECTOR has its checksum; 0 if that does not decide (E3). */
+extern unsigned long examine_by_checksum (struct dm_mirror *m, unsigned long legs, sector_t sector);
+
 /* May a leg that is not written return?  The copies of the log that belong to it decide, which are
  * opened for that.  SPLIT_BRAIN: one has seen changes that this mirror has not, so the user has to
  * decide.  LATER: one cannot be read now; then *ERROR stays NULL if that may pass soon, as with a

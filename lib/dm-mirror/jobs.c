@@ -158,12 +158,3 @@ jobs_clients_are_active (struct dm_mirror *m)
     STORE (m->jobs->active_until, now + ACTIVE_NSEC);
   return now < LOAD (m->jobs->active_until);
 }
-
-void
-jobs_yield (struct dm_mirror *m, uint64_t begun)
-{
-  const uint64_t taken = clock_now () - begun;
-
-  if (jobs_clients_are_active (m) && !jobs_are_stopping (m))
-    g_usleep (MIN (taken, NSEC_PER_SEC) / 1000);
-}

@@ -7,7 +7,7 @@
  *
  * A mirror that is whole, clean and unused is idle: only its checkpoint is scheduled, so a machine
  * can have hundreds.  Whatever may bring work calls dm_mirror_rouse; work that nobody has announced
- * is found by the next checkpoint.  Only jobs_stop and jobs_yield wait.
+ * is found by the next checkpoint.  Only jobs_stop waits.
  */
 
 #ifndef DMIO_JOBS_H
@@ -57,7 +57,5 @@ extern bool jobs_are_idle (const struct dm_mirror *m);
 /* A client has sent a request: for a while clients count as active, and get most of the time. */
 extern void jobs_note_request (struct dm_mirror *m);
 extern bool jobs_clients_are_active (struct dm_mirror *m);
-/* Background I/O has taken since BEGUN.  If clients are active, leave them as much time. */
-extern void jobs_yield (struct dm_mirror *m, uint64_t begun);
 
 #endif /* DMIO_JOBS_H */

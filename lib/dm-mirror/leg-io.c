@@ -137,14 +137,16 @@ leg_io_count_zero (struct dm_mirror *m, unsigned long legs, sector_t sector, sec
   return count;
 }
 
-void
+unsigned long
 leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
   FOR_EACH_LEG (i, legs) {
     const struct io_region where = on_leg (m, i, sector, count);
 
-    bdev_uncache (where.bdev, BYTES (where.sector), BYTES (count));
+    if (!bdev_uncache (where.bdev, BYTES (where.sector), BYTES (count)))
+      legs &= ~(1UL << i);
   }
+  return legs;
 }
 
 bool
@@ -180,6 +182,20 @@ leg_io_flush (struct dm_mirror *m, unsigned long legs)
   struct leg_failure failure = { .op = DM_IO_FLUSH };
 
   return legs == 0 || run_or_drop (m, &req, legs, &failure) == 0 ? 0 : -EIO;
+}
+
+int
+leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
+{
+  struct dm_sum_flush sums;
+
+  if (!dm_sum_is_on (m->sums))
+    return leg_io_flush (m, legs);
+  dm_sum_begin_flush (m->sums, &sums);
+  const int r = leg_io_flush (m, legs);
+  dm_sum_end_flush (m->sums, &sums,
+                    r == 0 && (members_in_sync (m) & ~legs) == 0 && members_unflushed (m) == 0);
+  return r;
 }
 
 void

@@ -37,9 +37,9 @@ extern int leg_io_extents (struct dm_mirror *m, unsigned int leg, sector_t secto
 /* How many of COUNT sectors, from SECTOR on, are zero on all LEGS according to their extents. */
 extern sector_t leg_io_count_zero (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                    sector_t count);
-/* Let the next read of these sectors come from the disks of LEGS, as far as that is possible. */
-extern void leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
-                            sector_t count);
+/* Let the next read of these sectors come from the media of LEGS.  Returns those where it will. */
+extern unsigned long leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
+                                     sector_t count);
 
 /* True if a request is under way.  One may still begin on a leg that has been dropped just now. */
 extern bool leg_io_is_busy (const struct dm_mirror *m, unsigned int leg);
@@ -52,6 +52,9 @@ extern uint64_t leg_io_copied (const struct dm_mirror *m);
 
 /* Returns 0, or -EIO if any leg has failed. */
 extern int leg_io_flush (struct dm_mirror *m, unsigned long legs);
+/* The same, and the journal of the checksums at the same time, which learns that writes are durable
+ * if these are all legs in sync. */
+extern int leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs);
 /* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the
  * warning if that is not possible.
  */

@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include "dm-mirror/assemble.h"
+#include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
@@ -26,7 +27,7 @@ static const struct mirror_job jobs[] = {
   { JOB_RELEASE, release_job, 0 },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
-  { JOB_FILL_SUMS, scan_fill_job, 0 },
+  { JOB_FILL_SUMS, audit_fill_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
@@ -55,9 +56,11 @@ free_parts (struct dm_mirror *m)
   checkpoint_free (m->checkpoint);
   monitor_free (m->monitor);
   release_free (m->release);
-  scan_fill_free (m->sum_fill);
+  audit_fill_free (m->sum_fill);
   resync_free (m->resync);
   reconcile_free (m->reconcile);
+  scan_throttle_free (m->throttle);
+  repair_counts_free (m->repair_counts);
   mirror_damage_fini (m);
   leg_io_free (m->leg_io);
   members_fini (m);
@@ -77,13 +80,16 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->sums = options->sums;
   m->quorum = MAX (options->quorum, 1);
   set_geometry (m, num_legs, legs);
+  m->sectors_at_start = m->sectors;
   range_locks_init (m->ranges);
   m->jobs = jobs_new ();
   members_init (m, num_legs, legs);
   m->leg_io = leg_io_new ();
   mirror_damage_init (m);
+  m->repair_counts = repair_counts_new ();
+  m->throttle = scan_throttle_new (options->resync_rate);
   m->reconcile = reconcile_new ();
-  m->resync = resync_new (options->resync_rate);
+  m->resync = resync_new ();
   m->release = release_new ();
   m->monitor = monitor_new (options->unopened_copies);
   m->checkpoint = checkpoint_new ();
@@ -91,7 +97,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
     free_parts (m);
     return NULL;
   }
-  m->sum_fill = scan_fill_new (m->sums, m->sectors);
+  m->sum_fill = audit_fill_new (m->sums, m->sectors);
   return m;
 }
 
@@ -126,7 +132,7 @@ dm_mirror_free (struct dm_mirror *m)
 {
   if (m == NULL)
     return;
-  jobs_stop (m, resync_interrupt);
+  jobs_stop (m, scan_interrupt);
   if (m->log != NULL && !mirror_is_superseded (m))
     checkpoint_final (m);
   free_parts (m);

@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include "base/failure-log.h"
 #include "dm-mirror/health.h"
@@ -202,6 +203,8 @@ members_drop (struct dm_mirror *m, const struct leg_failure *f)
   const bool differ = (members_lock (m)->in_sync & f->legs) != 0 && is_change (f->op);
   if (is_change (f->op))
     note_doubt (m, f);
+  if (f->op == DM_IO_FLUSH || f->fua)
+    STORE (m->members->failed_flush, m->members->failed_flush | f->legs);
   const unsigned long dropped = choose_dropped (m, f);
   FOR_EACH_LEG (i, dropped) {
     g_autofree char *reason =
@@ -467,8 +470,10 @@ members_end_rewrite (struct dm_mirror *m, unsigned long legs, unsigned int losse
 
   done = done && ms->losses == losses;
   legs = done ? legs & ms->unflushed : ms->unflushed;
-  if (done)
+  if (done) {
     STORE (ms->unflushed, ms->unflushed & ~legs);
+    STORE (ms->failed_flush, ms->failed_flush & ~legs);
+  }
   else
     members_copy_again (m);
   members_unlock (m);
@@ -482,6 +487,19 @@ members_end_rewrite (struct dm_mirror *m, unsigned long legs, unsigned int losse
       members_report (m, i, NOTICE_WRITES_LOST,
                       "cannot be flushed, and what it may have lost cannot be written again yet");
   return done;
+}
+
+void
+members_note_undone (struct dm_mirror *m, unsigned int leg, sector_t sector)
+{
+  members_lock (m);
+  members_note_loss (m);
+  members_unlock (m);
+  members_tell (
+    m, leg, NOTICE_WRITES_LOST,
+    ": its data at offset %" PRIu64
+    " was overruled after the crash, and may have been a write that was not flushed yet",
+    BYTES (sector));
 }
 
 void

@@ -57,6 +57,7 @@ struct leg {
 struct members {
   /* Atomic to read. */
   unsigned long all, in_sync, recovering, unflushed, in_doubt, write_mostly;
+  unsigned long suspect, failed_flush, kept_cache, lost_cache;
   unsigned long partial; /* recovering legs on which only chunks in doubt are out of sync */
   unsigned int num_legs, partial_changes;
   unsigned int losses, losses_told; /* the last, and the last that any client was told of */

@@ -25,6 +25,7 @@ why_refusing (const struct dm_mirror *m)
 {
   const unsigned long legs =
     (members_in_sync (m) & ~members_unflushed (m)) | LOAD (m->members->partial);
+  struct dm_sum_status sums = { 0 };
   unsigned int all;
 
   if (m->log == NULL) {
@@ -38,6 +39,10 @@ why_refusing (const struct dm_mirror *m)
   if (dm_log_copies (m->log, &all) == 0)
     return dm_log_voters (m->log) == 0 ? "no copy of the log can be written" :
                                          "no majority of the copies of the log can be written";
+  if (dm_sum_is_on (m->sums))
+    dm_sum_get_status (m->sums, &sums);
+  if (sums.refusing)
+    return "no copy of the checksums can be written";
   if (members_is_outage (m))
     return "no region in sync can be reached";
   if (COUNT (legs & ~members_offline (m)) < m->quorum)

@@ -67,6 +67,7 @@ bool
 members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
                  const struct bdev_stamp *stamp, bool paused)
 {
+  const uint64_t cache = bdev_cache_id (members_bdev (m, leg));
   struct leg *l = &members_admit (m)->legs[leg];
   const uint64_t to_copy = dm_log_out_of_sync (m->log, leg);
 
@@ -75,6 +76,7 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
     l->tenths = 0;
     members_set_state (m, leg, DM_MIRROR_RECOVERING, NULL);
     dm_log_recover (m->log, leg, stamp);
+    dm_log_set_cache (m->log, leg, cache);
     if (members_commit (m) < 0 && l->state == DM_MIRROR_RECOVERING)
       members_set_failed (m, 1UL << leg, "the log cannot be written");
   }
@@ -198,21 +200,31 @@ members_end_copy (struct dm_mirror *m, uint64_t version, unsigned long sources,
   const unsigned long changed = members_changed (ms, version);
 
   if ((sources & (changed | ~ms->in_sync)) == 0) {
-    if (run->targets == 0)
-      dm_log_reconciled (m->log, run->first, run->differs);
+    for (uint64_t i = run->first; run->targets == 0 && i < run->end; i++)
+      dm_log_reconciled (m->log, i, run->differs);
     FOR_EACH_LEG (i, run->targets & ms->recovering & ~changed)
       dm_log_copied (m->log, i, run->first, run->end);
   }
   members_end_admit (m);
 }
 
+/* Only then does the log hear of the new cache of a leg that has lost its old one. */
 void
 members_end_reconcile (struct dm_mirror *m)
 {
-  struct members *ms = members_lock (m);
+  const unsigned long lost = members_lost_cache (m) & members_written (m);
+  uint64_t caches[DM_IO_MAX_REGIONS];
 
-  if (dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) == mirror_chunks (m))
+  FOR_EACH_LEG (i, lost)
+    caches[i] = bdev_cache_id (members_bdev (m, i));
+  struct members *ms = members_lock (m);
+  if (dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) == mirror_chunks (m)) {
     STORE (ms->may_differ, false);
+    FOR_EACH_LEG (i, lost)
+      dm_log_set_cache (m->log, i, caches[i]);
+    STORE (ms->lost_cache, 0);
+    STORE (ms->kept_cache, ms->in_sync == ms->all ? 0 : ms->kept_cache);
+  }
   members_unlock (m);
 }
 

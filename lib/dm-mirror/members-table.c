@@ -189,6 +189,15 @@ members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
 }
 
 void
+members_set_caches (struct dm_mirror *m, unsigned long suspect, unsigned long kept,
+                    unsigned long lost)
+{
+  m->members->suspect = suspect;
+  m->members->kept_cache = kept;
+  m->members->lost_cache = lost;
+}
+
+void
 members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late)
 {
   struct members *ms = m->members;

@@ -121,6 +121,9 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   STORE (ms->in_sync, with (ms->in_sync, leg, state == DM_MIRROR_IN_SYNC));
   members_set_partial (ms, with (ms->partial, leg, false));
   STORE (ms->recovering, with (ms->recovering, leg, state == DM_MIRROR_RECOVERING));
+  const unsigned long proved = state == DM_MIRROR_IN_SYNC ? 1UL << leg : 0;
+  STORE (ms->failed_flush, (ms->failed_flush | (ms->unflushed & 1UL << leg)) & ~proved);
+  STORE (ms->suspect, ms->suspect & ~proved);
   STORE (ms->unflushed, with (ms->unflushed, leg, false));
   if (is_written (l->state))
     note_left (l);
@@ -147,6 +150,7 @@ members_set_failed (struct dm_mirror *m, unsigned long legs, const char *reason)
     struct leg *l = &m->members->legs[i];
     const bool was_written = is_written (l->state);
 
+    STORE (m->members->suspect, m->members->suspect | 1UL << i);
     members_set_state (m, i, DM_MIRROR_FAILED, reason);
     l->retry_at = clock_now () + l->delay;
     l->delay = MIN (2 * l->delay, RETRY_LAST_DELAY);
@@ -184,6 +188,10 @@ GETTER (unsigned long, recovering)
 GETTER (unsigned long, unflushed)
 GETTER (unsigned long, in_doubt)
 GETTER (unsigned long, write_mostly)
+GETTER (unsigned long, suspect)
+GETTER (unsigned long, failed_flush)
+GETTER (unsigned long, kept_cache)
+GETTER (unsigned long, lost_cache)
 GETTER (unsigned int, losses)
 GETTER (unsigned int, differences)
 GETTER (bool, may_differ)
@@ -223,6 +231,18 @@ members_offline (const struct dm_mirror *m)
     if (bdev_is_away (members_bdev (m, i)))
       offline |= 1UL << i;
   return offline;
+}
+
+sector_t
+members_count_equal (const struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  if (!members_may_differ (m))
+    return count;
+  const sector_t chunk = dm_log_chunk (m->log);
+  const sector_t next =
+    dm_log_next_unreconciled (m->log, sector / chunk, (sector + count + chunk - 1) / chunk) * chunk;
+
+  return CLAMP (next, sector, sector + count) - sector;
 }
 
 bool

@@ -54,6 +54,14 @@ extern unsigned long members_in_doubt (const struct dm_mirror *m);
 extern unsigned long members_offline (const struct dm_mirror *m);
 extern bool members_is_outage (const struct dm_mirror *m);
 extern unsigned long members_write_mostly (const struct dm_mirror *m);
+/* Legs that are not in sync, and whose caches may show what their media lack, as they left after an
+ * error or a crash; and those of them whose flush has failed (E1). */
+extern unsigned long members_suspect (const struct dm_mirror *m);
+extern unsigned long members_failed_flush (const struct dm_mirror *m);
+/* Until all is equal after a crash: the legs that are known to have kept their caches, and those
+ * that are known to have lost them (E2). */
+extern unsigned long members_kept_cache (const struct dm_mirror *m);
+extern unsigned long members_lost_cache (const struct dm_mirror *m);
 /* The leg of LEGS, a set that is not empty, that the user named first. */
 extern unsigned int members_given_first (const struct dm_mirror *m, unsigned long legs);
 
@@ -130,6 +138,8 @@ extern bool members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *
 /* True if chunks may differ between legs in sync; how many writes all of these have refused. */
 extern bool members_may_differ (const struct dm_mirror *m);
 extern unsigned int members_differences (const struct dm_mirror *m);
+/* How many of these sectors come before the first chunk that may differ. */
+extern sector_t members_count_equal (const struct dm_mirror *m, sector_t sector, sector_t count);
 
 /*----------------------------------------------------------------------
  * Legs that leave: members-drop.c
@@ -196,6 +206,8 @@ extern unsigned long members_begin_rewrite (struct dm_mirror *m);
  */
 extern bool members_end_rewrite (struct dm_mirror *m, unsigned long legs, unsigned int losses,
                                  bool done, const char *except);
+/* Data at SECTOR of a leg that had kept its cache has been replaced: that is a loss (E2). */
+extern void members_note_undone (struct dm_mirror *m, unsigned int leg, sector_t sector);
 /* These chunks, which are dirty, may differ between legs in sync from now on. */
 extern void members_unreconcile (struct dm_mirror *m, sector_t sector, sector_t count);
 
@@ -233,8 +245,8 @@ extern void members_end_doubts (struct dm_mirror *m);
 /* Consecutive chunks that are copied in the same way. */
 struct chunk_run {
   uint64_t first, end;
-  unsigned long targets; /* recovering legs; 0: it is one chunk, which is reconciled */
-  unsigned int differs;  /* then: dm_log_differs before the copy */
+  unsigned long targets; /* recovering legs; 0: they are reconciled */
+  unsigned int differs;  /* then: dm_log_differs of each before the copy */
 };
 /* A version, once the log has recorded all legs that are recovering, so that they may be written.
  */
@@ -270,6 +282,9 @@ extern void members_give (struct dm_mirror *m, unsigned int leg, const struct dm
 extern void members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
                                const char *reason, bool is_new);
 extern void members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late);
+/* Before that: what the questions about caches are to answer. */
+extern void members_set_caches (struct dm_mirror *m, unsigned long suspect, unsigned long kept,
+                                unsigned long lost);
 
 /* Returns the slot or -1.  REPLACED: the leg that the user wants to replace, or -1. */
 extern int members_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, int replaced,

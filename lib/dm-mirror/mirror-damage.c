@@ -138,7 +138,7 @@ mirror_damage_count_sound (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   struct damage_range lost;
 
-  if (!find_exact (m, sector, count, 1U << DAMAGE_LOST, &lost))
+  if (!find_exact (m, sector, count, ~(1U << DAMAGE_UNREADABLE), &lost))
     return count;
   return MAX (lost.sector - lost.sector % DM_SUM_SECTORS, sector) - sector;
 }

@@ -41,7 +41,8 @@ extern bool mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t c
 /* The worst damage that is known for certain to be within these sectors. */
 extern enum damage_kind mirror_damage_at (struct dm_mirror *m, sector_t sector, sector_t count);
 
-/* How many of these sectors come before the first block that is known for certain to be lost. */
+/* How many of these sectors come before the first block that is known for certain to be wrong on a
+ * leg. */
 extern sector_t mirror_damage_count_sound (struct dm_mirror *m, sector_t sector, sector_t count);
 
 /* Set the members about damage. */

@@ -23,13 +23,15 @@ struct dm_mirror {
   struct dm_log *log;  /* or NULL */
   struct dm_sum *sums; /* or NULL */
   unsigned int quorum, block_size;
-  sector_t sectors;
+  sector_t sectors, sectors_at_start;
 
   struct range_locks ranges[1]; /* sectors that are being written or copied (W5, S1) */
   struct jobs *jobs;
   struct members *members;
   struct leg_io *leg_io;
   struct mirror_damage *damage;
+  struct repair_counts *repair_counts;
+  struct throttle *throttle;
   struct reconcile *reconcile;
   struct resync *resync;
   struct sum_fill *sum_fill;

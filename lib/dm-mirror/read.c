@@ -27,9 +27,12 @@
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/resync.h"
+#include "dm-mirror/verify.h"
 
 /* How often a read is tried at most while the set of legs used in part keeps changing. */
 #define READ_TRIES 10
+/* From a block that seems wrong on, so many sectors are surveyed. */
+#define SURVEYED_SECTORS 512
 
 static unsigned int
 choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
@@ -38,7 +41,7 @@ choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t c
   if (m->options.policy == DM_MIRROR_READ_FIRST || (legs & (legs - 1)) == 0)
     return members_given_first (m, legs);
   const bool copying = members_recovering (m) != 0 && resync_rate (m) != 0;
-  return leg_io_balance (m, legs, copying ? (int)repair_choose_source (m, members_in_sync (m)) : -1,
+  return leg_io_balance (m, legs, copying ? (int)survey_choose_source (m, members_in_sync (m)) : -1,
                          sector, count);
 }
 
@@ -115,7 +118,7 @@ read_parts (struct dm_mirror *m, unsigned char *data, sector_t sector, sector_t 
       failed &= ~failed_with (results, failed, ENOTCONN) & ~members_offline (m) & ~repaired;
     if (failed == 0 || m->log == NULL)
       return true;
-    repair_unreadable (m, failed, sector, count);
+    repair_read (m, NULL, sector, count, false);
     range_wait (m->ranges, sector, count);
     repaired |= failed; /* or not: one try for each leg is enough */
   }
@@ -128,23 +131,18 @@ read_parts (struct dm_mirror *m, unsigned char *data, sector_t sector, sector_t 
          read_parts (m, data + BYTES (half), sector + half, count - half, results);
 }
 
-/* DATA has been read for these whole blocks: replace what does not have its checksum.  False if no
- * leg has a block.
+/* DATA has been read for these whole blocks: replace what does not have its checksum, or is known
+ * to differ between the legs.  False if no leg has a block.
  */
 static bool
 verify (struct dm_mirror *m, unsigned char *data, sector_t sector, sector_t count)
 {
-  struct range_lock range;
-
   for (sector_t done = 0, n;; done += n) {
-    done += compare_count_right (m, data + BYTES (done), sector + done, count - done);
+    done += verify_count_right (m, data + BYTES (done), sector + done, count - done);
     if (done == count)
       return true;
-    n = MIN (SURVEY_SECTORS, count - done);
-    range_lock (m->ranges, &range, sector + done, n);
-    const int r = repair_read (m, data + BYTES (done), sector + done, n, NULL);
-    range_unlock (m->ranges, &range);
-    if (r < 0)
+    n = MIN (SURVEYED_SECTORS, count - done);
+    if (repair_read (m, data + BYTES (done), sector + done, n, false) < 0)
       return false;
   }
 }
@@ -203,7 +201,7 @@ read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
 {
   sector_t first = sector, all = count;
 
-  compare_whole_blocks (m, &first, &all);
+  verify_whole_blocks (m, &first, &all);
   if (all == count)
     return read_settled (m, data, sector, count, true, results);
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
@@ -226,13 +224,6 @@ may_be_stale (struct dm_mirror *m)
   return m->log != NULL && dm_log_is_cut_off (m->log);
 }
 
-static int
-list_finding (void *context, const struct survey *s, const struct finding *f)
-{
-  survey_list_damage (s, f, false);
-  return 0;
-}
-
 /* These sectors have been read.  Where the list of damage says that they cannot be, survey the legs
  * again (H3).
  */
@@ -240,16 +231,11 @@ static void
 recheck_damage (struct dm_mirror *m, sector_t sector, sector_t end)
 {
   struct damage_range d;
-  struct range_lock range;
 
   for (; sector < end && mirror_damage_find (m, sector, end - sector, DAMAGE_FAILS_READS, &d);
-       sector = d.sector + d.count) {
-    compare_whole_blocks (m, &d.sector, &d.count);
-    range_lock (m->ranges, &range, d.sector, d.count);
-    if (reconcile_count_equal (m, d.sector, d.count) == d.count)
-      survey_all (m, SURVEY_TO_READ, d.sector, d.count, list_finding, NULL);
-    range_unlock (m->ranges, &range);
-  }
+       sector = d.sector + d.count)
+    if (members_count_equal (m, d.sector, d.count) == d.count)
+      repair_read (m, NULL, d.sector, d.count, false);
 }
 
 bool
@@ -257,8 +243,9 @@ dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count
                 struct dm_io_result *results)
 {
   jobs_note_request (m);
-  const bool ok = dm_sum_is_on (m->sums) ? read_verified (m, data, sector, count, results) :
-                                           read_settled (m, data, sector, count, false, results);
+  const bool ok = dm_sum_is_on (m->sums) || mirror_damage_count_sound (m, sector, count) < count ?
+                    read_verified (m, data, sector, count, results) :
+                    read_settled (m, data, sector, count, false, results);
   if (ok)
     recheck_damage (m, sector, sector + count);
   else
@@ -285,7 +272,7 @@ verify_extents (struct dm_mirror *m, sector_t sector, struct bdev_extent *extent
 {
   for (int i = 0; i < n; i++) {
     const sector_t count = MIN (extents[i].length / DM_IO_SECTOR_SIZE, mirror_sectors (m) - sector);
-    const sector_t zero = extents[i].zero ? compare_count_zero (m, sector, count) : count;
+    const sector_t zero = extents[i].zero ? verify_count_zero (m, sector, count) : count;
 
     if (zero == 0 && count > 0)
       return i + all_data (&extents[i], MIN (DM_SUM_SECTORS - sector % DM_SUM_SECTORS, count));
@@ -309,7 +296,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
   members_await_doubt (m, sector, count);
   if (members_may_differ (m)) {
     const sector_t equal =
-      reconcile_chunks (m, sector, 1) < 0 ? 0 : reconcile_count_equal (m, sector, count);
+      reconcile_chunks (m, sector, 1) < 0 ? 0 : members_count_equal (m, sector, count);
 
     if (equal == 0) /* a part may be readable */
       return all_data (extents, count);

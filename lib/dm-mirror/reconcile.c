@@ -35,16 +35,36 @@ reconcile_free (struct reconcile *r)
   g_free (r);
 }
 
-static int
-copy_range (struct dm_mirror *m, enum copy_kind kind, sector_t sector, sector_t count)
+/* The only leg in sync could not be written again.  Go on reading it, but let flushes fail until it
+ * has been rewritten.  Not if it cannot be reached, or it was the log that could not be written.
+ */
+int
+reconcile_excuse (struct dm_mirror *m, int result)
 {
-  void *buffer = g_try_malloc (BYTES (MIN (count, REPAIR_PIECE)));
-  int r = buffer != NULL ? dm_log_keep_lease (m->log) : -ENOMEM;
+  const unsigned long in_sync = members_in_sync (m);
 
-  if (r == 0)
-    r = repair_copy (m, &(struct copy){ kind, .buffer = buffer }, sector, count);
-  g_free (buffer);
-  return r;
+  if (result != -EIO || COUNT (in_sync) != 1 || members_is_outage (m) ||
+      dm_log_keep_lease (m->log) < 0)
+    return result;
+  members_distrust (m, in_sync);
+  return 0;
+}
+
+/* For a client that waits, so without the throttle. */
+static int
+repair_now (struct dm_mirror *m, enum repair_kind kind, sector_t sector, sector_t count)
+{
+  struct repair r = { m, .kind = kind };
+  int result = dm_log_keep_lease (m->log);
+
+  count = MIN (count, mirror_sectors (m) - sector);
+  const sector_t holes = result == 0 && sector % DM_SUM_SECTORS == 0 && count >= DM_SUM_SECTORS ?
+                           repair_skip_holes (&r, sector, count) :
+                           0;
+  if (result == 0 && holes < count)
+    result = repair_range (&r, sector + holes, count - holes);
+  repair_clear (&r);
+  return kind == REPAIR_RECONCILE ? reconcile_excuse (m, result) : result;
 }
 
 /*----------------------------------------------------------------------
@@ -62,7 +82,7 @@ rewrite_dirty (struct dm_mirror *m)
   bool unread = false;
 
   for (uint64_t i = 0; (i = dm_log_next_dirty (m->log, i)) < end; i++) {
-    const int r = copy_range (m, COPY_REWRITE, i * chunk, chunk);
+    const int r = repair_now (m, REPAIR_REWRITE, i * chunk, chunk);
 
     if (r == -ENODATA)
       members_unreconcile (m, i * chunk, 1);
@@ -70,7 +90,8 @@ rewrite_dirty (struct dm_mirror *m)
       return r;
     unread = unread || r < 0;
   }
-  return leg_io_flush (m, members_in_sync (m)) == 0 ? unread : -EIO;
+  repair_tell_chosen (m);
+  return leg_io_flush_with_sums (m, members_in_sync (m)) == 0 ? unread : -EIO;
 }
 
 /* A leg that recovers has to be copied completely between two tries. */
@@ -150,7 +171,7 @@ reconcile_prepare (struct dm_mirror *m)
 bool
 reconcile_flush (struct dm_mirror *m, unsigned long legs)
 {
-  if (leg_io_flush (m, legs) == 0)
+  if (leg_io_flush_with_sums (m, legs) == 0)
     return true;
   const unsigned long in_sync = members_in_sync (m);
   return COUNT (in_sync) == 1 && in_sync == members_unflushed (m);
@@ -160,11 +181,11 @@ reconcile_flush (struct dm_mirror *m, unsigned long legs)
  * leg must not be the source after another crash.
  */
 static int
-make_equal (struct dm_mirror *m, enum copy_kind kind, sector_t sector, sector_t count)
+make_equal (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   for (;;) {
     const unsigned long legs = members_in_sync (m);
-    const int r = copy_range (m, kind, sector, count);
+    const int r = repair_now (m, REPAIR_RECONCILE, sector, count);
 
     if (r == 0 && reconcile_flush (m, legs))
       return members_await_drops (m);
@@ -184,7 +205,7 @@ reconcile_chunk (struct dm_mirror *m, uint64_t chunk)
     const unsigned int differs = dm_log_differs (m->log, chunk);
 
     reconcile_prepare (m);
-    r = make_equal (m, COPY_RECONCILE, chunk * dm_log_chunk (m->log), dm_log_chunk (m->log));
+    r = make_equal (m, chunk * dm_log_chunk (m->log), dm_log_chunk (m->log));
     if (r == 0)
       dm_log_reconciled (m->log, chunk, differs);
   }
@@ -196,17 +217,7 @@ reconcile_chunk (struct dm_mirror *m, uint64_t chunk)
 int
 reconcile_sectors (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  return make_equal (m, COPY_RECONCILE_PART, sector, count);
-}
-
-sector_t
-reconcile_count_equal (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  const sector_t chunk = dm_log_chunk (m->log);
-  const sector_t next =
-    dm_log_next_unreconciled (m->log, sector / chunk, (sector + count + chunk - 1) / chunk) * chunk;
-
-  return CLAMP (next, sector, sector + count) - sector;
+  return make_equal (m, sector, count);
 }
 
 int
@@ -216,7 +227,7 @@ reconcile_chunks (struct dm_mirror *m, sector_t sector, sector_t count)
   int r = 0;
 
   while (r == 0 && members_may_differ (m) &&
-         (equal = reconcile_count_equal (m, sector, count)) < count)
+         (equal = members_count_equal (m, sector, count)) < count)
     r = reconcile_chunk (m, (sector + equal) / dm_log_chunk (m->log));
   return r;
 }

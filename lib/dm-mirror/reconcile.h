@@ -21,8 +21,9 @@ extern void reconcile_free (struct reconcile *r);
 extern int reconcile_chunks (struct dm_mirror *m, sector_t sector, sector_t count);
 /* If that has failed: only these sectors, since others of their chunks may be unreadable. */
 extern int reconcile_sectors (struct dm_mirror *m, sector_t sector, sector_t count);
-/* How many of these sectors come before the first chunk that may differ.  Does not wait. */
-extern sector_t reconcile_count_equal (struct dm_mirror *m, sector_t sector, sector_t count);
+/* RESULT is that of a REPAIR_RECONCILE.  If the only leg in sync could not be written, it is
+ * distrusted until it has been rewritten, and 0 is returned; else RESULT. */
+extern int reconcile_excuse (struct dm_mirror *m, int result);
 
 /* Write all dirty chunks again to the unflushed legs, from another leg in sync or with what they
  * return themselves, and flush them.  0 also if there are none; -EIO also if it is too early for

@@ -3,18 +3,18 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A piece is copied with its range locked, so no write to it is in flight (S1).  A chunk may have
- * several pieces.  Writes to the chunk between two of them go to the target as well, since a
- * recovering leg is written, so what was copied stays right.  If the target fails meanwhile, the
- * chunk is dirty or has not been recorded as copied; either way it is out of sync on the leg again.
+/* A piece is surveyed and written with its range locked, so no write to it is in flight (S1).  A
+ * chunk may have several pieces.  Writes to the chunk between two of them go to a target as well,
+ * since a recovering leg is written, so what was copied stays right.  If the target fails
+ * meanwhile, the chunk is dirty or has not been recorded as copied; either way it is out of sync on
+ * the leg again.
  *
- * If some sectors cannot be read from any leg, all others are still copied, block by block if need
- * be (R2).  What is zero on the source is made zero on the target, unless it is already: holes stay
- * holes.
+ * Only blocks that differ are written, so holes stay holes and shared extents stay shared.  But
+ * after a crash or an error a cache may show what its medium lacks.  Then the medium is read; and a
+ * leg where that is not possible, or whose flush has failed, is *forced*: it is written anyway.
  *
- * With checksums, what is read is verified before it is written (I4).  If it is wrong, or legs are
- * made equal where no checksum is sure, all legs in sync are surveyed, and the best that they have
- * is copied.  Its checksum counts from then on (I2).
+ * Where a leg cannot read a piece, the blocks are taken one by one; and where no leg can read a
+ * block, its sectors (R2).
  */
 
 #include <config.h>
@@ -23,29 +23,168 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "dm-mirror/evidence.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/repair.h"
+#include "dm-mirror/verify.h"
 
-#define MAX_EXTENTS 16
+/* How often a survey is tried while the legs keep changing. */
+#define TRIES 10
+/* A piece has at most so many sectors on all legs together. */
+#define ALL_SECTORS (8 * SURVEY_SECTORS)
+/* With checksums, so many sectors of holes are passed under one lock. */
+#define HOLE_SECTORS (UINT64_C (1) << 27)
+/* How long a new time of the files counts: see touch_others. */
+#define TOUCH_NSEC (10 * NSEC_PER_SEC)
+
+struct repair_counts {
+  uint64_t compared;    /* atomic */
+  pthread_mutex_t lock; /* owns the rest; a leaf */
+  sector_t chosen, first_chosen;
+  uint64_t touched_at, touched_version;
+};
+
+struct repair_counts *
+repair_counts_new (void)
+{
+  struct repair_counts *counts = g_new0 (struct repair_counts, 1);
+
+  pthread_mutex_init (&counts->lock, NULL);
+  return counts;
+}
+
+void
+repair_counts_free (struct repair_counts *counts)
+{
+  pthread_mutex_destroy (&counts->lock);
+  g_free (counts);
+}
+
+uint64_t
+repair_compared (const struct dm_mirror *m)
+{
+  return LOAD (m->repair_counts->compared);
+}
+
+static void
+count_chosen (struct dm_mirror *m, const struct finding *f)
+{
+  struct repair_counts *counts = m->repair_counts;
+
+  pthread_mutex_lock (&counts->lock);
+  counts->first_chosen = counts->chosen == 0 ? f->sector : MIN (counts->first_chosen, f->sector);
+  counts->chosen += f->count;
+  pthread_mutex_unlock (&counts->lock);
+}
+
+void
+repair_tell_chosen (struct dm_mirror *m)
+{
+  struct repair_counts *counts = m->repair_counts;
+
+  pthread_mutex_lock (&counts->lock);
+  const sector_t chosen = counts->chosen, first = counts->first_chosen;
+  counts->chosen = 0;
+  pthread_mutex_unlock (&counts->lock);
+  if (chosen > 0)
+    notice (&m->options.sink, NOTICE_DATA_CHOSEN, -1, NULL,
+            "%" PRIu64 " bytes, the first at offset %" PRIu64
+            ", differed between the regions where "
+            "writes may have been in flight; no checksum or majority decided, so one region's data "
+            "was written to the others",
+            BYTES (chosen), BYTES (first));
+}
+
+static bool
+equalizes (const struct repair *r)
+{
+  return r->kind == REPAIR_RECONCILE || r->kind == REPAIR_REWRITE;
+}
+
+static bool
+scans (const struct repair *r)
+{
+  return r->kind == REPAIR_SCRUB || r->kind == REPAIR_FILL;
+}
 
 /*----------------------------------------------------------------------
- * Repairs
+ * Writing
  */
 
-/* Read back what has been written to LEGS for F, and compare it if F has data.  A leg that is still
- * wrong, or cannot be read, has failed (I4, R1).  True if none of those stays in use.
+/* Zeroes for LEGS that are not known to have them.  A hole of the source becomes one; otherwise a
+ * leg keeps the space that it has, and gets no more.  A leg in sync that is forced gets the request
+ * in any case, since its extents prove as little as its data.
+ */
+static int
+write_zeroes (const struct survey *s, const struct finding *f, unsigned long legs)
+{
+  struct dm_mirror *m = s->mirror;
+  const unsigned long source = 1UL << f->source;
+  const unsigned long unread = legs & ~s->legs & ~s->read & members_written (m);
+  const unsigned long differing = legs & s->read & ~f->right;
+  int r = 0;
+
+  FOR_EACH_LEG (i, unread)
+    if (leg_io_count_zero (m, 1UL << i, f->sector, f->count) < f->count)
+      r = worse_result (
+        r, leg_io_write_copy (m, 1UL << i, source, BDEV_SPARSE, NULL, f->sector, f->count));
+  legs &= s->legs | s->read;
+  const bool keeps_space =
+    legs != 0 && legs == differing && leg_io_count_zero (m, source, f->sector, f->count) == 0;
+  return worse_result (r, leg_io_write_copy (m, legs, source, keeps_space ? DM_IO_NO_UNMAP : 0,
+                                             NULL, f->sector, f->count));
+}
+
+static int
+write_finding (const struct survey *s, const struct finding *f, unsigned long legs)
+{
+  return f->data == NULL ?
+           write_zeroes (s, f, legs) :
+           leg_io_write_copy (s->mirror, legs, 1UL << f->source, 0, f->data, f->sector, f->count);
+}
+
+/* Before some legs in sync are written alone, all get a new time.  Else a start after a crash would
+ * take the others for old copies, and make all dirty chunks equal to the leg that was wrong.  That
+ * lasts until stamps are recorded, or it is long ago.
+ */
+static void
+touch_others (struct dm_mirror *m, unsigned long legs)
+{
+  struct repair_counts *counts = m->repair_counts;
+  const uint64_t version = members_snapshot (m).version, now = clock_now ();
+
+  pthread_mutex_lock (&counts->lock);
+  const bool lasts = counts->touched_version == version && now - counts->touched_at < TOUCH_NSEC;
+  pthread_mutex_unlock (&counts->lock);
+  if (lasts || (members_in_sync (m) & ~legs) == 0)
+    return;
+  leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
+                "after a crash it may be taken for an old copy");
+  pthread_mutex_lock (&counts->lock);
+  counts->touched_version = version;
+  counts->touched_at = now;
+  pthread_mutex_unlock (&counts->lock);
+}
+
+/* Read back what has been written to LEGS.  A leg that is still wrong, or cannot be read, has
+ * failed (I4, R1).  True if none of those stays in use.
  */
 static bool
-read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs, void *buffer)
+read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
 {
   struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = 1UL << f->source };
+  unsigned char *buffer = g_try_malloc (BYTES (f->count));
 
-  FOR_EACH_LEG (i, legs & members_written (m)) {
+  if (buffer == NULL)
+    return false;
+  leg_io_uncache (m, legs, f->sector, f->count);
+  FOR_EACH_LEG (i, legs) {
     int error = leg_io_read (m, i, buffer, f->sector, f->count, NULL);
 
-    if (error == 0 && f->data != NULL && memcmp (buffer, f->data, BYTES (f->count)) != 0)
+    if (error == 0 && (f->data != NULL ? memcmp (buffer, f->data, BYTES (f->count)) != 0 :
+                                         !memory_is_zero (buffer, BYTES (f->count))))
       error = EBADMSG;
     if (error != 0)
       leg_failure_add (&failure, i, error);
@@ -54,512 +193,408 @@ read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs, voi
     else
       members_tell_rewritten (m, i, f->sector, f->count);
   }
+  g_free (buffer);
   if (failure.legs != 0)
     members_drop (m, &failure);
   return (failure.legs & members_written (m)) == 0;
 }
 
-/* The other legs get a new time first.  Else a start after a crash would take them for old copies,
- * and make all of the chunk equal to the leg that was wrong.
+/* Write the data, durably, to LEGS that should have had it.  The FAULTY ones are blamed, and read
+ * back.  True if none stays in use without it.
  */
-bool
-repair_finding (const struct survey *s, const struct finding *f, unsigned long legs)
+static bool
+repair_legs (const struct survey *s, const struct finding *f, unsigned long legs,
+             unsigned long faulty)
 {
   struct dm_mirror *m = s->mirror;
-  void *buffer = g_try_malloc (BYTES (f->count));
   unsigned long absent;
 
-  if (buffer == NULL || dm_log_begin (m->log, f->sector, f->count, &absent) < 0) {
-    g_free (buffer);
+  if (dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
     return false;
-  }
-  leg_io_touch (m, members_in_sync (m) & ~legs & ~members_offline (m) & ~members_unflushed (m),
-                "after a crash it may be taken for an old copy");
-  bool ok = leg_io_write_copy (m, legs, 1UL << f->source, 0, f->data, f->sector, f->count) == 0;
+  touch_others (m, legs);
+  bool ok = write_finding (s, f, legs) == 0;
   leg_io_flush (m, legs & members_written (m) & ~members_unflushed (m));
-  leg_io_uncache (m, legs & members_written (m), f->sector, f->count);
-  ok = read_back (m, f, legs, buffer) && ok;
-  if (ok && s->purpose == SURVEY_TO_LEARN)
-    survey_learn (s, f);
+  ok = read_back (m, f, faulty & members_written (m)) && ok;
   dm_log_end (m->log, f->sector, f->count);
-  g_free (buffer);
   return ok;
 }
 
-static void
-tell_lost (struct dm_mirror *m, const struct finding *f)
+/*----------------------------------------------------------------------
+ * One finding
+ */
+
+/* The legs in sync that have other data, and are to get that of the finding. */
+static unsigned long
+find_overruled (const struct repair *r, const struct finding *f)
 {
-  mirror_damage_count_hit (m);
-  members_tell (m, f->source, NOTICE_DATA_LOST,
-                ": %" PRIu64 " bytes at offset %" PRIu64 " do not have their checksums, %s, so "
-                "reads of them fail; write them again, in whole blocks of %d bytes, from a backup; "
-                "or take what one region has with 'dmioctl scrub start --repair-from LEG'",
-                BYTES (f->count), BYTES (f->sector),
-                f->verdict == VERDICT_LOST ? "nor have they on any other region in sync" :
-                                             "and other regions in sync cannot be read now",
-                DM_SUM_BYTES);
+  if (f->wrong == 0 || !evidence_is_conclusive (f))
+    return 0;
+  if (r->kind == REPAIR_SCRUB)
+    return r->scrub->repair ? f->wrong : 0;
+  return f->verdict != VERDICT_MAJORITY || survey_may_differ (&r->survey, f) ? f->wrong : 0;
 }
 
-bool
-repair_settle (const struct survey *s, const struct finding *f)
+/* Those of them that cannot have lost a write, and so are at fault. */
+static unsigned long
+find_faulty (const struct repair *r, const struct finding *f, unsigned long overruled)
 {
-  if (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED ||
-      f->verdict == VERDICT_UNREAD) {
-    if (f->wrong != 0)
-      tell_lost (s->mirror, f);
-    survey_list_damage (s, f, false);
-    return false;
+  const bool is_excused = f->trust != DM_SUM_SURE && overruled != 0 && r->kind != REPAIR_SCRUB &&
+                          (f->verdict != VERDICT_PROVED || survey_is_dirty (&r->survey, f));
+
+  return is_excused ? 0 : overruled;
+}
+
+/* Give the legs in sync the data.  Returns true if any needed it, and all have it now. */
+static bool
+make_right (struct repair *r, const struct finding *f, int *result)
+{
+  const struct survey *s = &r->survey;
+  const unsigned long overruled = find_overruled (r, f);
+  const unsigned long bad =
+    evidence_is_conclusive (f) && overruled == f->wrong ? s->bad & s->legs : 0;
+  const unsigned long faulty = find_faulty (r, f, overruled) | bad;
+  const unsigned long at_once = equalizes (r) ? faulty : overruled | bad;
+  const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
+                                (overruled | (s->forced & s->legs)) & ~at_once :
+                                0;
+  bool ok = at_once == 0 || repair_legs (s, f, at_once, faulty);
+
+  if (later != 0) {
+    touch_others (r->mirror, later);
+    ok = write_finding (s, f, later) == 0 && ok;
   }
-  const unsigned long legs = s->bad | (f->verdict == VERDICT_PROVED ? f->wrong : 0);
-  const bool repaired = legs != 0 && repair_finding (s, f, legs);
-
-  if (f->verdict == VERDICT_PROVED) /* without a checksum, legs may differ here since a crash */
-    survey_list_damage (s, f, repaired);
-  return true;
+  if (!ok && (equalizes (r) || (r->kind == REPAIR_READ && overruled & ~faulty)))
+    *result = -EIO;
+  if (f->verdict == VERDICT_CHOSEN)
+    count_chosen (r->mirror, f);
+  if ((overruled & ~faulty) != 0)
+    evidence_note_overruled (s, f);
+  return ok && (overruled | bad) != 0 && overruled == f->wrong;
 }
 
-/* The arguments of repair_read. */
-struct reader {
-  unsigned char *data;
-  sector_t sector, end;
-  struct finding *last;
-};
+static void
+note_difference (struct repair *r, const struct finding *f, unsigned long wrong, bool by_sum,
+                 bool repaired)
+{
+  const struct survey *s = &r->survey;
+  const struct dm_mirror_difference d = { f->sector, f->count, s->legs & ~s->bad,
+                                          wrong,     by_sum,   repaired };
+
+  if (r->differences == NULL)
+    r->differences = g_array_new (FALSE, FALSE, sizeof d);
+  g_array_append_val (r->differences, d);
+}
 
 /* The last block is longer than it was if the volume has grown. */
-static int
-read_finding (void *context, const struct survey *s, const struct finding *f)
-{
-  const struct reader *r = context;
-
-  if (r->last != NULL)
-    *r->last = *f;
-  if (!repair_settle (s, f))
-    return -EIO;
-  memcpy (r->data + BYTES (f->sector - r->sector), f->data,
-          BYTES (MIN (f->count, r->end - f->sector)));
-  return 0;
-}
-
-int
-repair_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count, struct finding *last)
-{
-  struct reader reader = { data, sector, sector + count, last };
-
-  compare_whole_blocks (m, &sector, &count);
-  return survey_all (m, SURVEY_TO_READ, sector, count, read_finding, &reader);
-}
-
-unsigned int
-repair_choose_source (const struct dm_mirror *m, unsigned long legs)
-{
-  legs = preferably_not (legs, members_offline (m));
-  return FIRST (preferably_not (legs, members_unflushed (m)));
-}
-
-/* Flush legs before their data is copied to a leg in sync.  A leg that has lost writes fails this
- * flush and is dropped, so that it cannot be the source.  Called with the range locked.
- */
 static void
-flush_sources (struct dm_mirror *m, unsigned long legs)
+deliver (const struct repair *r, const struct finding *f)
 {
-  if (COUNT (members_written (m)) > 1)
-    leg_io_flush (m, legs & members_written (m) & ~members_unflushed (m));
-}
+  const sector_t from = MAX (f->sector, r->first), to = MIN (f->sector + f->count, r->end);
 
-/* Read from one of LEGS that is in sync, and if that fails from another.  If the leg has left the
- * set when it has been read, it may have lost writes, and another is read.  IN_PART: also read legs
- * that are in sync for these sectors only.  Returns the leg; -EIO if there was a bad sector, so
- * that a part may be readable; or another negative errno.  Sets *BAD to the legs with a bad sector.
- */
-static int
-read_source (struct dm_mirror *m, unsigned long legs, bool in_part, void *buffer, sector_t sector,
-             sector_t count, unsigned long *bad)
-{
-  const sector_t part = in_part ? count : 0;
-
-  *bad = 0;
-  for (legs &= members_readable (m, sector, part); legs != 0;) {
-    const unsigned int leg = repair_choose_source (m, legs);
-    const int error = leg_io_read (m, leg, buffer, sector, count, NULL);
-
-    if (error != 0)
-      members_log_unread (m, leg, sector, count, error,
-                          "reading from the next region in sync, to copy it");
-    else if (members_readable (m, sector, part) & 1UL << leg)
-      return leg;
-    if (error == EIO)
-      *bad |= 1UL << leg & ~members_offline (m);
-    legs &= members_readable (m, sector, part) & ~(1UL << leg);
-  }
-  return *bad != 0 ? -EIO : -ENOTCONN;
-}
-
-/* Flush a leg that was read.  True if it is still in sync for these sectors; if it has lost writes,
- * the flush has failed and the leg was dropped.
- */
-static bool
-is_sound (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
-{
-  flush_sources (m, 1UL << leg);
-  return members_readable (m, sector, count) & 1UL << leg;
-}
-
-/* Called with the range locked: write BUFFER, which was read from SOURCE, to LEGS, which could not
- * be read (R1).  Legs in WRITTEN have it already.  BUFFER is overwritten.
- */
-static void
-rewrite (struct dm_mirror *m, unsigned int source, unsigned long legs, unsigned long written,
-         void *buffer, sector_t sector, sector_t count)
-{
-  unsigned long absent;
-
-  legs &= members_written (m);
-  if (legs == 0 || dm_log_begin (m->log, sector, count, &absent) < 0)
+  if (r->data == NULL || from >= to)
     return;
-  leg_io_write_copy (m, legs & ~written, 1UL << source, 0, buffer, sector, count);
-  read_back (m, &(struct finding){ sector, count, .source = source }, legs, buffer);
-  dm_log_end (m->log, sector, count);
+  if (f->data == NULL)
+    memset (r->data + BYTES (from - r->first), 0, BYTES (to - from));
+  else
+    memcpy (r->data + BYTES (from - r->first), f->data + BYTES (from - f->sector),
+            BYTES (to - from));
 }
 
-/* Legs that could not be read in a locked range. */
-struct unreadable {
-  unsigned long legs;
-  void *buffer;
-};
+static int repair_part (struct repair *r, sector_t sector, sector_t count);
 
-static void
-repair_unverified (struct dm_mirror *m, const struct unreadable *u, sector_t sector, sector_t count)
-{
-  unsigned long bad;
-  int source;
-
-  do
-    source = read_source (m, ~u->legs, true, u->buffer, sector, count, &bad);
-  while (source >= 0 && !is_sound (m, source, sector, count));
-  if (source >= 0)
-    rewrite (m, source, bad | u->legs, 0, u->buffer, sector, count);
-}
-
-/* A survey does not read legs that are used in part, but one of them may have the blocks. */
+/* There is no data.  Each leg may have a bad sector at another place of a block. */
 static int
-repair_verified (void *context, const struct survey *s, const struct finding *f)
+settle_unread (struct repair *r, struct finding f)
 {
-  const struct unreadable *u = context;
-  const unsigned long in_part = u->legs & ~s->legs & members_written (s->mirror);
+  const struct survey *s = &r->survey;
+  const bool is_bad = s->bad_sector && (s->away & s->legs) == 0;
+  const sector_t half = mirror_half (r->mirror, f.count);
 
-  if (f->verdict == VERDICT_UNREAD)
-    repair_unverified (s->mirror, u, f->sector, f->count);
-  else if (repair_settle (s, f) && in_part != 0)
-    repair_finding (s, f, in_part);
-  return 0;
+  if (f.verdict == VERDICT_UNREAD && s->bad_sector && half > 0 && !scans (r)) {
+    const int result = repair_part (r, f.sector, half);
+    return worse_result (result, repair_part (r, f.sector + half, f.count - half));
+  }
+  evidence_list (s, &f, false);
+  if (f.sector >= r->end || f.sector + f.count <= r->first)
+    return 0;
+  return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
 }
 
-void
-repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+/* A block that has its checksum on no leg is copied to targets all the same: it cannot be read
+ * there either, and without it they would never be in sync, which would leave all other blocks with
+ * fewer copies.  But what cannot be verified now overwrites no other data.
+ */
+static int
+settle (struct repair *r, struct finding *f)
 {
-  struct range_lock range;
+  const struct survey *s = &r->survey;
+  const bool by_sum = f->verdict < VERDICT_AGREED;
+  const unsigned long wrong = f->wrong;
+  int result = 0;
 
-  if (dm_sum_is_on (m->sums))
-    compare_whole_blocks (m, &sector, &count);
-  g_autofree void *buffer = g_try_malloc (BYTES (MIN (count, REPAIR_PIECE)));
-  struct unreadable u = { legs, buffer };
+  if (r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 && f->wrong != 0 &&
+      f->verdict != VERDICT_PROVED && f->verdict != VERDICT_UNPROVED &&
+      s->read & 1UL << r->scrub->from)
+    survey_overrule (s, f, r->scrub->from);
+  if (!scans (r) && f->wrong != 0 && (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED))
+    evidence_tell_lost (s, f);
+  if (f->verdict == VERDICT_UNPROVED && r->kind == REPAIR_SCRUB && f->wrong != 0) {
+    note_difference (r, f, f->wrong, true, false);
+    evidence_list (s, f, false);
+    return 0;
+  }
+  if (f->verdict == VERDICT_UNREAD || f->verdict == VERDICT_UNPROVED)
+    return settle_unread (r, *f);
+  if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
+    return scans (r) ? -EAGAIN : -EIO;
+  const bool repaired = make_right (r, f, &result);
 
-  if (buffer == NULL) {
-    g_warning ("no memory to rewrite what could not be read");
-    return;
-  }
-  for (const sector_t end = sector + count; sector < end; sector += count) {
-    count = MIN (REPAIR_PIECE, end - sector);
-    range_lock (m->ranges, &range, sector, count);
-    if (compare_has_sums (m, sector, count))
-      survey_all (m, SURVEY_TO_READ, sector, count, repair_verified, &u);
-    else
-      repair_unverified (m, &u, sector, count);
-    range_unlock (m->ranges, &range);
-  }
+  if (r->kind == REPAIR_SCRUB && wrong != 0)
+    note_difference (r, f,
+                     f->verdict == VERDICT_UNDECIDED ? 0 :
+                     by_sum                          ? wrong :
+                                                       f->wrong,
+                     by_sum, repaired || f->wrong == 0);
+  r->undecided += f->verdict == VERDICT_UNDECIDED ? f->count : 0;
+  evidence_list (s, f, repaired);
+  if (result == 0 && (f->wrong == 0 || repaired || r->kind != REPAIR_SCRUB))
+    evidence_learn (s, f, r->kind == REPAIR_READ);
+  result = worse_result (result, write_finding (s, f, f->stale));
+  if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
+    return -EBADMSG;
+  deliver (r, f);
+  return result;
 }
 
 /*----------------------------------------------------------------------
- * Copies
+ * One piece
  */
 
-/* A part of the volume that is being copied, with its range locked. */
-struct piece {
-  struct dm_mirror *mirror;
-  struct copy *copy;
-  unsigned long targets;   /* legs to write; the leg that was read is left out */
-  unsigned long rewritten; /* targets that are written even if they are the source */
-  bool equalize;           /* legs in sync are made equal */
-  bool verified;           /* there are checksums, and the piece consists of whole blocks */
-  uint64_t ticket;         /* then: from compare_ticket */
-};
-
-/* The targets of data that SOURCE has.  The legs in WRONG have something else. */
-static unsigned long
-targets_of (const struct piece *p, unsigned int source, unsigned long wrong)
+unsigned long
+repair_comparable (const struct dm_mirror *m, enum repair_kind kind)
 {
-  return p->targets & (~(1UL << source) | p->rewritten | wrong);
+  const unsigned long legs = members_in_sync (m);
+
+  if ((kind == REPAIR_SCRUB && members_recovering (m) != 0) || mirror_is_superseded (m) ||
+      legs & (members_offline (m) | members_unflushed (m) | members_in_doubt (m)))
+    return 0;
+  return COUNT (legs) > 1 || legs == members_all (m) || dm_sum_is_on (m->sums) ? legs : 0;
 }
 
-/* Write DATA, or zeroes if it is NULL, to these targets.  Zeroes are not written where extents show
- * them, except to legs in WRONG; but if a leg has to be rewritten, all get the same request.
+/* A difference is no proof where legs may differ since a crash (R2) or an old write may still land
+ * (S5), nor on a leg that recovers.  Other jobs end all that.
  */
-static int
-write_data (const struct piece *p, unsigned int source, unsigned long wrong, const void *data,
-            sector_t sector, sector_t count)
-{
-  struct dm_mirror *m = p->mirror;
-  const unsigned long all = targets_of (p, source, wrong);
-  const unsigned long from = p->rewritten != 0 ? 1UL << source : 0;
-  unsigned long legs = all & (p->rewritten | wrong);
-  const unsigned int flags = legs == 0 ? BDEV_SPARSE : 0;
-
-  if (data != NULL && !memory_is_zero (data, BYTES (count)))
-    return leg_io_write_copy (m, all, from, 0, data, sector, count);
-  FOR_EACH_LEG (i, all & ~legs & members_written (m))
-    if (leg_io_count_zero (m, 1UL << i, sector, count) < count)
-      legs |= 1UL << i;
-  return leg_io_write_copy (m, legs, from, flags, NULL, sector, count);
-}
-
-/* Copy sectors that may be data.  If no leg can read all of them, copy each half by itself, down to
- * a block: the legs may have bad sectors in different places.
- */
-static int
-copy_data (const struct piece *p, sector_t sector, sector_t count)
-{
-  struct dm_mirror *m = p->mirror;
-  unsigned long bad;
-  const int source = read_source (m, ~0UL, false, p->copy->buffer, sector, count, &bad);
-  const sector_t half = mirror_half (m, count);
-
-  if (source == -EIO && half > 0 && !jobs_are_stopping (m)) {
-    const int r = copy_data (p, sector, half);
-    return worse_result (r, copy_data (p, sector + half, count - half));
-  }
-  if (source == -EIO && half == 0) {
-    if (bad == members_in_sync (m))
-      mirror_damage_add (m, DAMAGE_UNREADABLE, sector, count);
-    return -ENODATA;
-  }
-  if (source < 0)
-    return -EIO;
-  p->copy->sources |= 1UL << source;
-  if (bad != 0 && !is_sound (m, source, sector, count))
-    return copy_data (p, sector, count);
-  const int r = write_data (p, source, bad, p->copy->buffer, sector, count);
-  rewrite (m, source, bad, targets_of (p, source, bad), p->copy->buffer, sector, count);
-  return r;
-}
-
-/* A block that has its checksum on no leg is copied to recovering legs all the same: it cannot be
- * read there either, and without it they would never be in sync, which would leave all other blocks
- * with fewer copies.  Legs in sync keep what they have of such a block, and of one whose difference
- * is listed and cannot be decided.
- */
-static int
-copy_finding (void *context, const struct survey *s, const struct finding *f)
-{
-  struct piece p = *(const struct piece *)context;
-  const bool is_undecided = f->verdict == VERDICT_UNDECIDED;
-  const bool is_evidence = f->verdict == VERDICT_LOST || (is_undecided && f->listed != DAMAGE_NONE);
-  const bool one_voice = f->verdict == VERDICT_AGREED && COUNT (s->legs & ~s->away & ~s->bad) == 1;
-
-  if (f->verdict == VERDICT_UNREAD)
-    return copy_data (&p, f->sector, f->count);
-  if (f->verdict == VERDICT_UNPROVED) {
-    survey_list_damage (s, f, false);
-    return s->away == 0 && s->bad_sector ? -ENODATA : -EIO;
-  }
-  if (f->listed == DAMAGE_REPAIRABLE && (is_undecided || one_voice)) /* the copy must not vote */
-    mirror_damage_add (p.mirror, DAMAGE_UNDECIDED, f->sector, f->count);
-  if (is_evidence) {
-    p.targets &= ~s->legs;
-    p.rewritten = 0;
-  }
-  repair_settle (s, f);
-  p.copy->sources |= s->legs & 1UL << f->source;
-  const int r =
-    write_data (&p, f->source, ~s->legs & 1UL << f->source, f->data, f->sector, f->count);
-  if (r == 0 && p.equalize && !is_evidence)
-    survey_learn (s, f);
-  return r;
-}
-
-/* The same as copy_data, for whole blocks, of which all legs in sync are read to find the best. */
-static int
-copy_surveyed (struct piece *p, sector_t sector, sector_t count)
-{
-  const int r = survey_all (p->mirror, p->equalize ? SURVEY_TO_EQUALIZE : SURVEY_TO_READ, sector,
-                            count, copy_finding, p);
-
-  return r == 0 || r == -ENODATA ? r : -EIO;
-}
-
-/* The same as copy_data, for a piece that is verified. */
-static int
-copy_verified (struct piece *p, sector_t sector, sector_t count)
-{
-  struct dm_mirror *m = p->mirror;
-  unsigned long bad;
-
-  if (p->equalize && !compare_sums_are_sure (m, sector, count))
-    return copy_surveyed (p, sector, count);
-  const int source = read_source (m, ~0UL, false, p->copy->buffer, sector, count, &bad);
-  if (source < 0 || bad != 0 || compare_count_right (m, p->copy->buffer, sector, count) < count)
-    return copy_surveyed (p, sector, count);
-  p->copy->sources |= 1UL << source;
-  return write_data (p, source, 0, p->copy->buffer, sector, count);
-}
-
-/* ZERO: the extents of SOURCE say so.  With checksums that alone is not believed. */
-static int
-copy_extent (struct piece *p, unsigned int source, bool zero, sector_t sector, sector_t count)
-{
-  struct dm_mirror *m = p->mirror;
-
-  if (!p->verified)
-    return zero ? write_data (p, source, 0, NULL, sector, count) : copy_data (p, sector, count);
-  if (!zero || compare_count_zero (m, sector, count) < count ||
-      (p->equalize && leg_io_count_zero (m, members_in_sync (m), sector, count) < count))
-    return copy_verified (p, sector, count);
-  const int r = write_data (p, source, 0, NULL, sector, count);
-  if (r == 0 && p->equalize && p->ticket != DM_SUM_NO_TICKET)
-    compare_set_sums (m, p->ticket, NULL, sector, count);
-  return r;
-}
-
-/* Then the first leg may be wrong (H3).  Only whole blocks can be surveyed. */
 static bool
-has_listed_difference (struct dm_mirror *m, sector_t sector, sector_t count)
+may_scan (const struct repair *r, unsigned long legs, sector_t sector, sector_t count)
 {
-  sector_t whole = count;
-  struct damage_range damage;
-
-  compare_whole_blocks (m, &sector, &whole);
-  return whole == count &&
-         mirror_damage_find (m, sector, count, ~(1U << DAMAGE_UNREADABLE), &damage);
+  return legs != 0 && repair_comparable (r->mirror, r->kind) == legs &&
+         members_count_equal (r->mirror, sector, count) == count;
 }
 
-/* Called with the range locked.  What has no extents that can be believed is taken for data. */
+/* Legs that hang, or are in other trouble that may pass, must not leave blocks without checksums.
+ */
+static bool
+must_wait (const struct repair *r)
+{
+  const struct survey *s = &r->survey;
+
+  return s->away != 0 || !may_scan (r, s->legs, s->sector, s->count) ||
+         (r->kind == REPAIR_FILL && s->bad != 0 && !s->bad_sector);
+}
+
+/* A disk may need long for each try of a bad sector, so it gets only one more. */
 static int
-copy_extents (struct piece *p, sector_t at, sector_t end)
+repair_blocks (struct repair *r, sector_t sector, sector_t end)
 {
-  struct dm_mirror *m = p->mirror;
-  struct bdev_extent extents[MAX_EXTENTS];
-  int r = 0;
+  int result = 0;
 
-  p->verified = compare_has_sums (m, at, end - at);
-  if (p->verified)
-    p->ticket = compare_ticket (m, at, end - at);
-  if (has_listed_difference (m, at, end - at))
-    return copy_surveyed (p, at, end - at);
-  while (at < end) {
-    const unsigned int source = repair_choose_source (m, members_in_sync (m));
-    int n = leg_io_extents (m, source, at, end - at, extents, MAX_EXTENTS);
-
-    if (n <= 0 || !(members_in_sync (m) & 1UL << source)) {
-      extents[0] = (struct bdev_extent){ .length = BYTES (end - at) };
-      n = 1;
-    }
-    n = bdev_round_extents (extents, n, p->verified ? DM_SUM_BYTES : m->block_size);
-    p->copy->sources |= 1UL << source;
-    for (int i = 0; i < n && at < end; i++) {
-      const sector_t length = MIN (extents[i].length / DM_IO_SECTOR_SIZE, end - at);
-
-      r = worse_result (r, copy_extent (p, source, extents[i].zero, at, length));
-      at += length;
-    }
-  }
-  return r;
+  for (; sector < end && (result == 0 || !scans (r)); sector += DM_SUM_SECTORS)
+    if (result != 0 && jobs_are_stopping (r->mirror))
+      return -EIO;
+    else
+      result = worse_result (result, repair_part (r, sector, MIN (DM_SUM_SECTORS, end - sector)));
+  return result;
 }
 
-/* Called with the range locked.  Recovering legs are written, too: they may have been copied from a
- * leg that has lost data since.  So are sources whose data may not be durable.  When reconciling
- * these are all: a flush may have failed before the last server ended, and nothing has recorded
- * that.  The sources are flushed first only if this server may have written there: a leg in sync
- * has lost nothing that the last server flushed.
+static int
+repair_part (struct repair *r, sector_t sector, sector_t count)
+{
+  struct survey *s = &r->survey;
+  int result = -EAGAIN;
+
+  r->failed_at = sector;
+  for (unsigned int i = 0; i < TRIES && result == -EAGAIN; i++)
+    result = survey_run (s, sector, count);
+  if (result < 0 || (scans (r) && must_wait (r)))
+    return scans (r) ? -EAGAIN : -EIO;
+  if (s->n == 0)
+    return repair_blocks (r, sector, sector + count);
+  r->sources |= s->read & s->legs;
+  /* A survey of one block may be made again meanwhile, and has no further finding. */
+  for (unsigned int i = 0, n = s->n; i < n && (result == 0 || !scans (r)); i++) {
+    r->failed_at = s->findings[i].sector;
+    result = worse_result (result, settle (r, &s->findings[i]));
+  }
+  return result;
+}
+
+/* True if the mirror has never written there, so that no cache hides anything. */
+static bool
+is_unwritten (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  return sector >= m->sectors_at_start && !dm_log_was_written (m->log, sector, count);
+}
+
+/* Have the media of the legs read whose caches prove nothing, and return those that are forced.  A
+ * leg in sync is flushed if this server has written there, or that may let its cache go.
+ */
+static unsigned long
+expose_media (const struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned long targets = r->survey.targets;
+  unsigned long forced = targets & members_failed_flush (m);
+  const unsigned long suspect = targets & members_suspect (m) & ~forced;
+
+  forced |= suspect & ~leg_io_uncache (m, suspect, sector, count);
+  if (!equalizes (r))
+    return forced;
+  if (r->kind == REPAIR_REWRITE || is_unwritten (m, sector, count))
+    return forced | members_unflushed (m);
+  unsigned long legs = members_in_sync (m) & ~members_unflushed (m);
+  unsigned long cached = legs & ~leg_io_uncache (m, legs, sector, count);
+
+  FOR_EACH_LEG (i, cached)
+    if (!bdev_is_on_server (members_bdev (m, i)) && leg_io_flush (m, 1UL << i) == 0)
+      cached &= ~leg_io_uncache (m, 1UL << i, sector, count);
+  return forced | cached | members_unflushed (m);
+}
+
+static void
+prepare_survey (struct repair *r)
+{
+  struct survey *s = &r->survey;
+
+  s->mirror = r->mirror;
+  s->sparing = r->kind == REPAIR_RESYNC;
+  s->in_part = r->kind == REPAIR_READ;
+  /* Recovering legs may have been copied from a leg that has lost data since. */
+  s->targets = (equalizes (r) ? ~0UL : r->targets) & members_recovering (r->mirror);
+}
+
+/* A leg that has lost writes of this server fails its flush and is dropped, so that it cannot be
+ * the source; a leg in sync has lost nothing that the last server flushed.
  */
 static int
-equalize (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t count)
+repair_piece (struct repair *r, sector_t sector, sector_t count)
 {
-  struct piece p = { m, copy, members_written (m), .equalize = true };
-  const uint64_t chunk = sector / dm_log_chunk (m->log);
+  struct dm_mirror *m = r->mirror;
   unsigned long absent;
 
-  p.rewritten = copy->kind == COPY_REWRITE ? members_unflushed (m) : members_in_sync (m);
-  const bool flush =
-    copy->kind == COPY_RECONCILE_PART || dm_log_was_written (m->log, sector, count);
-  if (copy->kind == COPY_RECONCILE && dm_log_next_unreconciled (m->log, chunk, chunk + 1) > chunk)
-    return 0; /* another thread has done it, and it may be clean */
-  if (dm_log_begin (m->log, sector, count, &absent) < 0)
+  prepare_survey (r);
+  if (r->kind == REPAIR_RESYNC && r->survey.targets == 0)
     return -EIO;
-  if (flush)
-    flush_sources (m, members_in_sync (m));
-  const int r = copy_extents (&p, sector, sector + count);
-  dm_log_end (m->log, sector, count);
-  return r;
+  const bool flush = equalizes (r) && COUNT (members_written (m)) > 1 &&
+                     (r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count));
+  r->survey.forced = expose_media (r, sector, count);
+  if (equalizes (r) && dm_log_begin (m->log, sector, count, &absent) < 0)
+    return -EIO;
+  if (flush && (r->survey.forced | r->survey.targets) != 0)
+    leg_io_flush (m, members_in_sync (m) & ~members_unflushed (m));
+  const int result = repair_part (r, sector, count);
+  if (equalizes (r))
+    dm_log_end (m->log, sector, count);
+  if (r->kind >= REPAIR_RESYNC)
+    __atomic_add_fetch (&m->repair_counts->compared, BYTES (count), __ATOMIC_RELAXED);
+  return result;
 }
 
 static int
-copy_piece (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t count)
+repair_pieces (struct repair *r, sector_t sector, sector_t count, bool is_locked)
 {
+  struct dm_mirror *m = r->mirror;
+  const sector_t most = MIN (SURVEY_SECTORS, ALL_SECTORS >> g_bit_storage (dm_mirror_num_legs (m)));
   struct range_lock range;
-  int r = -EIO;
+  int result = 0;
 
-  range_lock (m->ranges, &range, sector, count);
-  struct piece p = { m, copy, .targets = copy->targets & members_recovering (m) };
-  if (copy->kind != COPY_RESYNC)
-    r = equalize (m, copy, sector, count);
-  else if (p.targets != 0)
-    r = copy_extents (&p, sector, sector + count);
-  range_unlock (m->ranges, &range);
-  return r;
-}
-
-/* The only leg in sync could not be written again.  Go on reading it, but let flushes fail until it
- * has been rewritten.  Not if it cannot be reached, or it was the log that could not be written.
- */
-static int
-distrust_last (struct dm_mirror *m)
-{
-  const unsigned long in_sync = members_in_sync (m);
-
-  if (COUNT (in_sync) != 1 || members_is_outage (m) || dm_log_keep_lease (m->log) < 0)
-    return -EIO;
-  members_distrust (m, in_sync);
-  return 0;
+  r->first = sector;
+  r->end = MIN (sector + count, mirror_sectors (m));
+  sector -= sector % DM_SUM_SECTORS;
+  for (; sector < r->end && (result == 0 || !scans (r)); sector += count) {
+    count = MIN (most, dm_sum_blocks (r->end) * DM_SUM_SECTORS - sector);
+    if (!is_locked)
+      range_lock (m->ranges, &range, sector, count);
+    result =
+      worse_result (result, repair_piece (r, sector, MIN (count, mirror_sectors (m) - sector)));
+    if (!is_locked)
+      range_unlock (m->ranges, &range);
+  }
+  if (m->sums != NULL && dm_sum_wants_tending (m->sums))
+    jobs_wake (m, JOB_FILL_SUMS);
+  return result;
 }
 
 int
-repair_copy (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t count)
+repair_range (struct repair *r, sector_t sector, sector_t count)
 {
-  const bool reconciles = copy->kind == COPY_RECONCILE || copy->kind == COPY_RECONCILE_PART;
-  int r = 0;
-
-  for (const sector_t end = MIN (sector + count, mirror_sectors (m)); sector < end;
-       sector += REPAIR_PIECE)
-    r = worse_result (r, copy_piece (m, copy, sector, MIN (REPAIR_PIECE, end - sector)));
-  return r == -EIO && reconciles ? distrust_last (m) : r;
+  return repair_pieces (r, sector, count, false);
 }
 
-uint64_t
-repair_skip_zeroes (struct dm_mirror *m, struct copy *copy, uint64_t first, uint64_t end)
+void
+repair_clear (struct repair *r)
 {
-  const sector_t chunk = dm_log_chunk (m->log), sector = first * chunk;
-  const sector_t all = MIN (end * chunk, mirror_sectors (m)) - sector;
-  const unsigned long source = 1UL << repair_choose_source (m, members_in_sync (m));
-  const unsigned long legs = (copy->targets & members_recovering (m)) | source;
+  survey_clear (&r->survey);
+  g_clear_pointer (&r->differences, g_array_unref);
+}
+
+int
+repair_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool is_locked)
+{
+  struct repair r = { m, REPAIR_READ, .data = data };
+  const int result = repair_pieces (&r, sector, count, is_locked);
+
+  repair_clear (&r);
+  return result;
+}
+
+/*----------------------------------------------------------------------
+ * Holes
+ */
+
+/* In whole blocks.  A long hole ends where its checksums take no room. */
+static sector_t
+count_holes (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  if (dm_sum_is_on (m->sums) && count > HOLE_SECTORS)
+    count = HOLE_SECTORS - (sector + HOLE_SECTORS) % ((sector_t)DM_SUM_SPAN * DM_SUM_SECTORS);
+  count = verify_count_zero (m, sector, leg_io_count_zero (m, legs, sector, count));
+  return sector + count < mirror_sectors (m) ? count - count % DM_SUM_SECTORS : count;
+}
+
+sector_t
+repair_skip_holes (struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned long in_sync = members_in_sync (m);
+  const unsigned long sources =
+    r->kind == REPAIR_RESYNC ? 1UL << survey_choose_source (m, in_sync) : in_sync;
   struct range_lock range;
 
-  /* Try the first chunk without the lock, so that writes do not have to wait if it has data. */
-  if (leg_io_count_zero (m, source, sector, MIN (chunk, all)) < MIN (chunk, all))
-    return first;
-  range_lock (m->ranges, &range, sector, all);
-  copy->sources |= source;
-  sector_t zero = compare_count_zero (m, sector, leg_io_count_zero (m, legs, sector, all));
-  if (!(members_in_sync (m) & source))
-    zero = 0; /* it was dropped, so it may have lost writes */
+  prepare_survey (r);
+  /* First without the lock, so that writes do not have to wait if there is data. */
+  count = count_holes (m, sources | r->survey.targets, sector, count);
+  if (count == 0)
+    return 0;
+  range_lock (m->ranges, &range, sector, count);
+  const uint64_t ticket = verify_ticket (m, sector, count);
+  if (equalizes (r) && (expose_media (r, sector, count) & in_sync) != 0)
+    count = 0;
+  count = count_holes (m, sources | r->survey.targets, sector, count);
+  if ((sources & ~members_in_sync (m)) != 0 || (scans (r) && !may_scan (r, sources, sector, count)))
+    count = 0; /* one that was dropped may have lost writes */
+  if (count > 0 && r->kind != REPAIR_RESYNC)
+    count = evidence_learn_holes (m, ticket, sources, sector, count, scans (r));
   range_unlock (m->ranges, &range);
-  return zero == all ? end : first + zero / chunk;
+  r->sources |= sources;
+  return count;
 }

@@ -3,65 +3,76 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Writes the data of one leg to others: repairs what is wrong or cannot be read (I3, R1), and
- * copies ranges (S1, R2, F1).  Has no state.
+/* The one operation on a range of the volume (E1): survey the legs, write the blocks that differ,
+ * and keep what was found in the checksums and the list of damage.  Owns the counts of that work.
  */
 
 #ifndef DMIO_REPAIR_H
 #define DMIO_REPAIR_H
 
+#include <errno.h>
+
 #include "dm-mirror/compare.h"
 
-/* How many sectors are copied at once, under one range lock. */
-#define REPAIR_PIECE 2048
+extern struct repair_counts *repair_counts_new (void);
+extern void repair_counts_free (struct repair_counts *counts);
+/* Bytes that resync, reconcile and rewrite have gone through since the start, holes left out. */
+extern uint64_t repair_compared (const struct dm_mirror *m);
+/* Report the blocks for which a leg had to be chosen since the last call (E2). */
+extern void repair_tell_chosen (struct dm_mirror *m);
 
-/* With the range of the survey still locked.  repair_finding writes the data to LEGS and reads it
- * back; true if none stays in use without it.  repair_settle does what needs no word of the user:
- * it repairs the legs that cannot be read or are proved to be wrong, or reports that the blocks are
- * lost; true if the data can be given to a client.
- */
-extern bool repair_finding (const struct survey *s, const struct finding *f, unsigned long legs);
-extern bool repair_settle (const struct survey *s, const struct finding *f);
+/* Who calls.  All have a leg written again that cannot be read, or that a checksum proves wrong. */
+enum repair_kind {
+  REPAIR_READ,      /* a client needs the data */
+  REPAIR_SCRUB,     /* but it repairs wrong legs only if the user says so */
+  REPAIR_FILL,      /* checksums are missing */
+  REPAIR_RESYNC,    /* recovering legs are to get the data (S1) */
+  REPAIR_RECONCILE, /* all written legs are to have the same on their media (R2) */
+  REPAIR_REWRITE,   /* the same for dirty chunks after a failed flush (F1) */
+};
 
-/* With the blocks of these sectors locked, of which the first begins at SECTOR: survey them, settle
- * what is found, and copy the right data to DATA.  Returns 0 or a negative errno.  If LAST is not
- * NULL it is set to the last finding, whose data is gone.
+/* The caller sets the fields up to the results, as far as they apply, and the others to zero. */
+struct repair {
+  struct dm_mirror *mirror;
+  enum repair_kind kind;
+  unsigned long targets;               /* RESYNC */
+  const struct dm_mirror_scrub *scrub; /* SCRUB */
+  unsigned char *data;                 /* READ: NULL, or memory for the sectors of the call */
+
+  unsigned long sources; /* the legs in sync that were read are added */
+  GArray *differences;   /* SCRUB: NULL, or of struct dm_mirror_difference, for scrub->found */
+  sector_t undecided;    /* sectors on which the legs differ without a remedy are added */
+  sector_t failed_at;    /* SCRUB and FILL end with the first block that fails: its sector */
+
+  sector_t first, end; /* of the call */
+  struct survey survey;
+};
+
+/* Do it for the blocks of these sectors, as far as they are in the volume.  They are locked piece
+ * by piece, and what is only copied is not flushed.  Returns 0, also if a target has failed, as
+ * that is dropped; -ENODATA if some cannot be read from any leg; -EBADMSG if a client cannot have
+ * some, as no leg has them right; -EAGAIN if SCRUB or FILL have to wait; -EIO for all other
+ * failures.  repair_clear frees the memory of any number of calls.
  */
+extern int repair_range (struct repair *r, sector_t sector, sector_t count);
+extern void repair_clear (struct repair *r);
+/* Both, for REPAIR_READ.  DATA may be NULL.  IS_LOCKED: the caller has locked the blocks. */
 extern int repair_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
-                        struct finding *last);
+                        bool is_locked);
 
-/* Rewrite on LEGS what could not be read there (R1). */
-extern void repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t sector,
-                               sector_t count);
-
-enum copy_kind {
-  COPY_RESYNC,         /* to recovering legs */
-  COPY_RECONCILE,      /* one chunk to all written legs, the source too, unless it is reconciled */
-  COPY_RECONCILE_PART, /* the same for any sectors, whatever the log says */
-  COPY_REWRITE,        /* the same, but to the source only if its flush has failed */
-};
-
-struct copy {
-  enum copy_kind kind;
-  unsigned long targets; /* of a resync */
-  unsigned long sources; /* the legs that are read are added */
-  void *buffer;          /* for one piece */
-};
-
-/* Copy these sectors, as far as they are in the volume, without a flush.  Returns 0, also if a
- * target has failed, as that is dropped; -ENODATA if some could not be read from any leg in sync;
- * -EIO if others were not copied, or no target is left.  If the only leg in sync cannot be written
- * to reconcile it, that leg is distrusted until it has been rewritten, and the result is 0.
+/* How many of these sectors, from the beginning of a block on, need none of that, in whole blocks:
+ * they are holes on all legs concerned, and nothing says that they should not be.  Locks them.
  */
-extern int repair_copy (struct dm_mirror *m, struct copy *copy, sector_t sector, sector_t count);
+extern sector_t repair_skip_holes (struct repair *r, sector_t sector, sector_t count);
 
-/* For a resync: the first chunk in [FIRST, END) that does not read as zero on both the source and
- * the targets, or END.  Those before it need no copying, so a thin volume is recovered quickly.
- */
-extern uint64_t repair_skip_zeroes (struct dm_mirror *m, struct copy *copy, uint64_t first,
-                                    uint64_t end);
+/* The legs that SCRUB or FILL compare; 0 if that has to wait. */
+extern unsigned long repair_comparable (const struct dm_mirror *m, enum repair_kind kind);
 
-/* The leg of LEGS, which are in sync, that is copied from. */
-extern unsigned int repair_choose_source (const struct dm_mirror *m, unsigned long legs);
+/* Any error is worse than -ENODATA, which says that no leg can read some sectors. */
+static inline int
+worse_result (int a, int b)
+{
+  return a == 0 || (a == -ENODATA && b != 0) ? b : a;
+}
 
 #endif /* DMIO_REPAIR_H */

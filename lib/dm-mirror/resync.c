@@ -16,8 +16,8 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/reconcile.h"
-#include "dm-mirror/repair.h"
 #include "dm-mirror/resync.h"
+#include "dm-mirror/scan.h"
 
 /* How much one job takes at once: so many bytes, or this part of the volume if that is more.
  * Otherwise the holes of a large volume would fill thousands of batches, each with its flushes.
@@ -36,7 +36,7 @@
 
 struct resync {
   pthread_mutex_t lock;   /* owns the rest; never held over I/O; takes only the log's lock */
-  pthread_cond_t changed; /* a pass has ended, or the throttle has changed */
+  pthread_cond_t changed; /* a pass has ended */
   bool in_pass;
   uint64_t cursor;           /* the next chunk to look at in this pass */
   unsigned int busy;         /* jobs at work: what they have copied may not be recorded yet */
@@ -44,30 +44,26 @@ struct resync {
   unsigned long stuck_legs;  /* which are out of sync on these legs; atomic to read */
   uint64_t not_before;       /* the next pass does not begin earlier, */
   unsigned int wakeups;      /* unless jobs_resync_wakeups has changed from this */
-  uint64_t rate_limit;       /* bytes per second; 0: none */
-  uint64_t rate_at;          /* rate_limit allows the next copy then */
   bool paused;               /* atomic */
-  uint64_t rate, last_count; /* atomic: see resync_rate; leg_io_copied when that was measured */
+  uint64_t rate, last_count; /* atomic: see resync_rate; repair_compared when that was measured */
 };
 
 /* What a job has copied, but not yet flushed and recorded in the log. */
 struct batch {
   struct dm_mirror *mirror;
-  void *buffer;
+  struct repair repair;            /* has the sources */
   uint64_t begun, copied, version; /* clock_now, leg_io_copied and members_begin_copy then */
-  unsigned long sources;
   unsigned int n;
   struct chunk_run runs[BATCH_RUNS];
 };
 
 struct resync *
-resync_new (uint64_t rate_limit)
+resync_new (void)
 {
   struct resync *r = g_new0 (struct resync, 1);
 
   pthread_mutex_init (&r->lock, NULL);
   clock_cond_init (&r->changed);
-  r->rate_limit = rate_limit;
   return r;
 }
 
@@ -93,7 +89,7 @@ unlock (struct dm_mirror *m)
 }
 
 /*----------------------------------------------------------------------
- * The throttle
+ * Pause and rate
  */
 
 /* The legs to which may be copied now: all; or, while that is paused, only those for which requests
@@ -113,67 +109,6 @@ may_copy (const struct dm_mirror *m, const struct chunk_run *run)
   return (may_copy_to (m) & (run->targets != 0 ? run->targets : ~0UL)) != 0;
 }
 
-/* UNTIL is when a limit of OLD, which is not 0 if that is still to come, allows the next copy.
- * Returns when a limit of NEW does: what was copied already counts.
- */
-static uint64_t
-convert_rate (uint64_t until, uint64_t old, uint64_t new)
-{
-  const uint64_t now = clock_now ();
-
-  return until <= now || new == 0 ? now : now + (double)(until - now) * old / new;
-}
-
-/* BYTES have been copied since BEGUN.  Wait until the limit allows the next copy and, if clients
- * are active, for twice as long as this one took.
- */
-static void
-pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
-{
-  const uint64_t now = clock_now ();
-  const uint64_t polite =
-    jobs_clients_are_active (m) ? now + MIN (2 * (now - begun), NSEC_PER_SEC) : now;
-  struct resync *r = lock (m);
-  uint64_t limit = r->rate_limit, until = now;
-
-  if (limit != 0)
-    until = r->rate_at = MAX (r->rate_at, now) + (double)bytes * NSEC_PER_SEC / limit;
-  while (may_copy_to (m) != 0 && clock_now () < MAX (until, polite)) {
-    clock_wait (&r->changed, &r->lock, MAX (until, polite));
-    if (r->rate_limit != limit)
-      until = convert_rate (until, limit, r->rate_limit);
-    limit = r->rate_limit;
-  }
-  unlock (m);
-}
-
-void
-resync_interrupt (struct dm_mirror *m)
-{
-  pthread_cond_broadcast (&lock (m)->changed);
-  unlock (m);
-}
-
-void
-dm_mirror_set_rate (struct dm_mirror *m, uint64_t rate)
-{
-  struct resync *r = lock (m);
-
-  r->rate_at = convert_rate (r->rate_at, r->rate_limit, rate);
-  r->rate_limit = rate;
-  pthread_cond_broadcast (&r->changed);
-  unlock (m);
-}
-
-uint64_t
-resync_rate_limit (struct dm_mirror *m)
-{
-  const uint64_t limit = lock (m)->rate_limit;
-
-  unlock (m);
-  return limit;
-}
-
 bool
 dm_mirror_is_paused (const struct dm_mirror *m)
 {
@@ -185,7 +120,7 @@ dm_mirror_set_paused (struct dm_mirror *m, bool paused)
 {
   if (__atomic_exchange_n (&m->resync->paused, paused, __ATOMIC_ACQ_REL) == paused)
     return;
-  resync_interrupt (m);
+  scan_interrupt (m);
   jobs_wake (m, JOB_RESYNC);
   notice (&m->options.sink, paused ? NOTICE_RECOVERY_PAUSED : NOTICE_RECOVERY_RESUMED, -1, NULL,
           "recovery %s", paused ? "is paused until 'dmioctl resume'" : "goes on");
@@ -200,10 +135,10 @@ resync_rate (const struct dm_mirror *m)
 void
 resync_measure_rate (struct dm_mirror *m, uint64_t interval)
 {
-  const uint64_t copied = leg_io_copied (m);
+  const uint64_t compared = repair_compared (m);
 
-  STORE (m->resync->rate, (copied - m->resync->last_count) * NSEC_PER_SEC / interval);
-  m->resync->last_count = copied;
+  STORE (m->resync->rate, (compared - m->resync->last_count) * NSEC_PER_SEC / interval);
+  m->resync->last_count = compared;
 }
 
 /*----------------------------------------------------------------------
@@ -214,6 +149,18 @@ static uint64_t
 chunks_in (const struct dm_mirror *m, uint64_t bytes)
 {
   return MAX (bytes / BYTES (dm_log_chunk (m->log)), 1);
+}
+
+/* The chunks from FIRST on that have to be reconciled, and can be recorded together. */
+static struct chunk_run
+find_differing (struct dm_mirror *m, uint64_t first, uint64_t end)
+{
+  struct chunk_run run = { first, first + 1, 0, dm_log_differs (m->log, first) };
+
+  while (run.end < end && dm_log_next_unreconciled (m->log, run.end, run.end + 1) == run.end &&
+         dm_log_differs (m->log, run.end) == run.differs)
+    run.end++;
+  return run;
 }
 
 /* False if there is none from the cursor on; or if a leg in sync has chunks in doubt (S5), since an
@@ -235,7 +182,7 @@ find_run (struct dm_mirror *m, struct chunk_run *run)
                                &run->end, &run->targets))
     run->end = MIN (run->end, run->first + most);
   else if (differing < end)
-    *run = (struct chunk_run){ differing, differing + 1, 0, dm_log_differs (m->log, differing) };
+    *run = find_differing (m, differing, MIN (differing + most, end));
   else
     return false;
   m->resync->cursor = run->end;
@@ -285,7 +232,7 @@ begin_batch (struct batch *b)
   b->version = members_begin_copy (b->mirror);
   b->begun = clock_now ();
   b->copied = leg_io_copied (b->mirror);
-  b->sources = 0;
+  b->repair.sources = 0;
 }
 
 /* Flush the legs, and record in the log what was copied (S1).  A target whose flush fails is
@@ -298,7 +245,7 @@ static void
 end_batch (struct batch *b)
 {
   struct dm_mirror *m = b->mirror;
-  const unsigned long sources = b->sources & members_in_sync (m) & ~members_unflushed (m);
+  const unsigned long sources = b->repair.sources & members_in_sync (m) & ~members_unflushed (m);
   const bool offline = (sources & members_offline (m)) != 0;
   unsigned long legs = offline ? 0 : sources;
 
@@ -310,18 +257,18 @@ end_batch (struct batch *b)
     reconcile_flush (m, legs & members_written (m)) && members_await_drops (m) == 0;
   for (unsigned int i = 0; i < b->n && !offline; i++)
     if (flushed || b->runs[i].targets != 0)
-      members_end_copy (m, b->version, b->sources, &b->runs[i]);
+      members_end_copy (m, b->version, b->repair.sources, &b->runs[i]);
   dm_log_sync (m->log);
   b->n = 0;
 }
 
 static void
-add_to_batch (struct batch *b, const struct chunk_run *run, unsigned long sources)
+add_to_batch (struct batch *b, const struct chunk_run *run)
 {
   struct chunk_run *last = b->n > 0 ? &b->runs[b->n - 1] : NULL;
 
-  b->sources |= sources;
-  if (last != NULL && last->end == run->first && run->targets != 0 && last->targets == run->targets)
+  if (last != NULL && last->end == run->first && last->targets == run->targets &&
+      last->differs == run->differs)
     last->end = run->end;
   else
     b->runs[b->n++] = *run;
@@ -343,48 +290,58 @@ note_stuck (struct dm_mirror *m, struct chunk_run run)
   unlock (m);
 }
 
-/* Returns what repair_copy does, or -ECANCELED if the job has to end or to pause. */
+/* Scan the chunks of RUN from the first on, until a piece of data is done and a chunk ends.  Sets
+ * run->end to that.  Returns what repair_range does, or -ECANCELED if the job has to end or to
+ * pause.
+ */
 static int
-copy_paced (struct dm_mirror *m, const struct chunk_run *run, struct copy *copy)
+scan_chunks (struct batch *b, struct chunk_run *run)
 {
-  const sector_t end = MIN (run->end * dm_log_chunk (m->log), mirror_sectors (m));
-  int r = 0;
+  struct dm_mirror *m = b->mirror;
+  const sector_t chunk = dm_log_chunk (m->log);
+  sector_t at = run->first * chunk, end = MIN (run->end * chunk, mirror_sectors (m)), count;
+  int r = dm_log_keep_lease (m->log);
 
-  if (dm_log_keep_lease (m->log) < 0)
-    return -EIO;
-  for (sector_t at = run->first * dm_log_chunk (m->log); at < end; at += REPAIR_PIECE) {
-    const sector_t count = MIN (REPAIR_PIECE, end - at);
-    const uint64_t begun = clock_now ();
-
+  b->repair.kind = run->targets != 0 ? REPAIR_RESYNC : REPAIR_RECONCILE;
+  b->repair.targets = run->targets;
+  for (const bool may_write = r == 0; may_write && at < end; at += count) {
     if (!may_copy (m, run))
       return -ECANCELED;
-    r = worse_result (r, repair_copy (m, copy, at, count));
-    pace (m, begun, BYTES (count));
+    count = end - at;
+    const int step = scan_step (&b->repair, at, &count);
+
+    r = worse_result (r, MIN (run->targets != 0 ? step : reconcile_excuse (m, step), 0));
+    run->end = (at + count + chunk - 1) / chunk;
+    end = MIN (end, run->end * chunk);
   }
   return r;
 }
 
-/* If that fails, try each of its chunks; unless all targets have been dropped. */
-static void
-copy_into_batch (struct batch *b, const struct chunk_run *run)
+/* If that fails, try each of its chunks; unless all targets have been dropped.  Returns the chunk
+ * that is next.
+ */
+static uint64_t
+copy_into_batch (struct batch *b, struct chunk_run run)
 {
   struct dm_mirror *m = b->mirror;
-  struct copy copy = { run->targets != 0 ? COPY_RESYNC : COPY_RECONCILE, run->targets, 0,
-                       b->buffer };
 
-  begin_batch (b);
-  if (run->targets == 0)
+  /* What is found or copied must be of the recovery that the batch is for. */
+  if (b->n > 0 && members_changed_since (m, b->version) & run.targets)
+    end_batch (b);
+  if (run.targets == 0)
     reconcile_prepare (m);
-  const int r = copy_paced (m, run, &copy);
+  begin_batch (b);
+  const int r = scan_chunks (b, &run);
   if (r == 0)
-    add_to_batch (b, run, copy.sources);
-  else if (r == -ECANCELED || (run->targets != 0 && (run->targets & members_recovering (m)) == 0))
-    return;
-  else if (run->end - run->first == 1)
-    note_stuck (m, *run);
+    add_to_batch (b, &run);
+  else if (r == -ECANCELED || (run.targets != 0 && (run.targets & members_recovering (m)) == 0))
+    return UINT64_MAX;
+  else if (run.end - run.first == 1)
+    note_stuck (m, run);
   else
-    for (uint64_t i = run->first; i < run->end; i++)
-      copy_into_batch (b, &(struct chunk_run){ i, i + 1, .targets = run->targets });
+    for (uint64_t i = run.first; i < run.end; i++)
+      copy_into_batch (b, (struct chunk_run){ i, i + 1, run.targets, run.differs });
+  return run.end;
 }
 
 static bool
@@ -404,23 +361,13 @@ copy_run (struct batch *b, const struct chunk_run *run)
 {
   struct dm_mirror *m = b->mirror;
 
-  for (struct chunk_run step = *run; step.first < run->end && may_copy (m, run);
-       step.first = step.end) {
-    struct copy zeroes = { COPY_RESYNC, .targets = run->targets };
-
-    if (step.first - run->first >= chunks_in (m, RUN_BYTES) && !is_still_wanted (m))
+  for (struct chunk_run rest = *run; rest.first < run->end;) {
+    if (rest.first - run->first >= chunks_in (m, RUN_BYTES) && !is_still_wanted (m))
       break;
-    /* What is found or copied must be of the recovery that the batch is for. */
-    if (b->n > 0 && members_changed_since (m, b->version) & run->targets)
-      end_batch (b);
-    begin_batch (b);
-    step.end = run->targets != 0 ? repair_skip_zeroes (m, &zeroes, step.first, run->end) : 0;
-    if (step.end > step.first)
-      add_to_batch (b, &step, zeroes.sources);
-    else {
-      step.end = MIN (step.first + chunks_in (m, BYTES (REPAIR_PIECE)), run->end);
-      copy_into_batch (b, &step);
-    }
+    if (run->targets == 0) /* a reader may have done some, and they may be clean */
+      rest.first = dm_log_next_unreconciled (m->log, rest.first, run->end);
+    if (rest.first < run->end)
+      rest.first = copy_into_batch (b, rest);
   }
 }
 
@@ -477,6 +424,7 @@ end_pass (struct dm_mirror *m, bool stuck)
     try_to_join (m, i);
     members_use_in_part (m, i);
   }
+  repair_tell_chosen (m);
   members_end_reconcile (m);
 }
 
@@ -485,7 +433,7 @@ static void
 work (struct dm_mirror *m)
 {
   struct resync *r = m->resync;
-  struct batch batch = { m, .buffer = g_malloc (BYTES (REPAIR_PIECE)) };
+  struct batch batch = { m, .repair.mirror = m };
   struct chunk_run run;
 
   while (r->in_pass && is_wanted (m, r->busy - 1) && (r->in_pass = find_run (m, &run))) {
@@ -495,7 +443,7 @@ work (struct dm_mirror *m)
   }
   unlock (m);
   end_batch (&batch);
-  g_free (batch.buffer);
+  repair_clear (&batch.repair);
   if (lock (m)->busy == 1 && !jobs_are_stopping (m)) {
     const bool stuck = r->stuck;
 

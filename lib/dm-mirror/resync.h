@@ -4,7 +4,7 @@
  */
 
 /* The jobs that copy chunks to recovering legs (S1) and reconcile chunks in the background (R2),
- * and let a leg join when it has everything.  Owns their position and their throttle.
+ * and let a leg join when it has everything.  Owns their position.
  */
 
 #ifndef DMIO_RESYNC_H
@@ -12,13 +12,11 @@
 
 #include "dm-mirror/parts.h"
 
-extern struct resync *resync_new (uint64_t rate_limit);
+extern struct resync *resync_new (void);
 extern void resync_free (struct resync *r);
 
 /* A job.  Several may run at once. */
 extern uint64_t resync_job (struct dm_mirror *m);
-/* End the waits of the throttle: the jobs are stopping. */
-extern void resync_interrupt (struct dm_mirror *m);
 
 /* Called with no range locked, before a write to these sectors or, with COUNT 0, a flush.  If there
  * is no quorum only because chunks in doubt are out of sync on legs that are used in part, wait for
@@ -28,9 +26,8 @@ extern void resync_await_quorum (struct dm_mirror *m, sector_t sector, sector_t 
 /* True if the last pass has failed to copy some chunks. */
 extern bool resync_is_stuck (struct dm_mirror *m);
 
-/* Bytes per second that were copied lately.  One job calls resync_measure_rate every INTERVAL. */
+/* Bytes per second that were compared lately.  One job calls resync_measure_rate every INTERVAL. */
 extern uint64_t resync_rate (const struct dm_mirror *m);
 extern void resync_measure_rate (struct dm_mirror *m, uint64_t interval);
-extern uint64_t resync_rate_limit (struct dm_mirror *m);
 
 #endif /* DMIO_RESYNC_H */

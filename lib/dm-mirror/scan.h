@@ -3,31 +3,27 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Scans the volume: for dm_mirror_scrub, and to take the checksums that are missing.  Owns the
- * progress of the job that fills these in.
+/* Drives repair_range through the volume, for all that works in the background: passes over holes,
+ * and leaves clients their share.  Owns the throttle.
  */
 
 #ifndef DMIO_SCAN_H
 #define DMIO_SCAN_H
 
-#include "dm-mirror/parts.h"
+#include "dm-mirror/repair.h"
 
-extern struct sum_fill *scan_fill_new (struct dm_sum *sums, sector_t sectors);
-extern void scan_fill_free (struct sum_fill *fill);
+extern struct throttle *scan_throttle_new (uint64_t rate_limit);
+extern void scan_throttle_free (struct throttle *throttle);
 
-/* A job.  It sees to it that each copy of the log has a copy of the checksums, and takes the next
- * checksums that have not been filled in yet; after a restart it goes on where it was.
+/* Deal with the first of *COUNT sectors, from the beginning of a block on, and set *COUNT to how
+ * many.  Returns what repair_range does; or 1 if they were holes, and nothing had to be read.  Then
+ * waits: while clients are active, for twice as long as the work took; and in a resync or a
+ * reconcile until the limit of dm_mirror_set_rate allows more.
  */
-extern uint64_t scan_fill_job (struct dm_mirror *m);
-extern bool scan_sums_are_complete (const struct dm_mirror *m);
-/* Checksums are on: make their copies now, so that what clients write gets them at once. */
-extern void scan_make_sum_copies (struct dm_mirror *m);
+extern int scan_step (struct repair *r, sector_t sector, sector_t *count);
 
-/* Call this after dm_log_clean_begin.  Takes the checksums that chunks have lost: by a loss of
- * writes, or by a write to a part of a block whose rest could not be read.  A chunk for which that
- * has to wait stays dirty, so that the next server would take them (I2).  Blocks that differ
- * between legs, or have a bad sector on all, stay without.
- */
-extern void scan_retake_sums (struct dm_mirror *m);
+/* End those waits: the jobs are stopping, or paused. */
+extern void scan_interrupt (struct dm_mirror *m);
+extern uint64_t scan_rate_limit (struct dm_mirror *m);
 
 #endif /* DMIO_SCAN_H */

@@ -10,11 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "dm-mirror/audit.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
 #include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
+#include "dm-mirror/scan.h"
 
 static void
 get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)
@@ -46,7 +48,7 @@ get_sums_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->integrity = sums.on;
   s->sum_copies = sums.copies;
   s->sum_copies_all = sums.wanted;
-  s->to_sum = sums.on ? s->size - MIN (sums.filled * DM_SUM_BYTES, s->size) : 0;
+  s->to_sum = BYTES (audit_sectors_to_fill (m));
 }
 
 static int
@@ -63,9 +65,10 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   memset (s, 0, sizeof *s);
   s->size = BYTES (mirror_sectors (m));
   s->quorum = m->quorum;
+  s->compared = repair_compared (m);
   s->copied = leg_io_copied (m);
   s->rate = resync_rate (m);
-  s->rate_limit = resync_rate_limit (m);
+  s->rate_limit = scan_rate_limit (m);
   s->timeout = m->watcher.timeout;
   s->reconciling = members_may_differ (m);
   mirror_damage_get_status (m, s);

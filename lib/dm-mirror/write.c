@@ -29,88 +29,88 @@
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/resync.h"
+#include "dm-mirror/verify.h"
 
 /*----------------------------------------------------------------------
  * Checksums
  */
 
+/* So many checksums of a write need no memory of their own. */
+#define FEW_SUMS 64
+
 struct write_sums {
   const unsigned char *data; /* NULL: zeroes */
   sector_t sector, end;
-  uint64_t ticket;
-  sector_t whole, whole_end; /* the blocks that the write covers as a whole */
-  uint64_t head, tail;       /* checksums of those before and behind them, if it has a part */
+  struct dm_sum_write write; /* its runs: a part of a block, whole blocks, and a part */
+  uint64_t head, tail, *values, few[FEW_SUMS];
 };
 
-/* Read a block whose checksum is sure.  Returns 0; -ENODATA if it cannot be read, or the checksum
- * is not sure any more; -EIO if what can be read is wrong.
+/* Read a block, and return the trust of its checksum; UNKNOWN also if it cannot be read.  Sets
+ * *IS_LOST if what can be read is wrong.
  */
-static int
-read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count)
+static enum dm_sum_trust
+read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool *is_lost)
 {
-  const unsigned int leg = FIRST (preferably_not (members_in_sync (m), members_offline (m)));
-  struct finding found = { 0 };
+  const unsigned int leg = survey_choose_source (m, members_in_sync (m));
+  struct dm_sum_entry entry;
 
-  if (leg_io_read (m, leg, data, sector, count, NULL) == 0 &&
-      compare_count_right (m, data, sector, count) == count)
-    return 0;
-  const int r = repair_read (m, data, sector, count, &found);
-  if (r == 0)
-    return found.verdict == VERDICT_PROVED ? 0 : -ENODATA;
-  return r == -EIO && found.wrong != 0 ? -EIO : -ENODATA;
+  if (verify_count_trusted (m, sector, count, DM_SUM_SURE) == count &&
+      leg_io_read (m, leg, data, sector, count, NULL) == 0 &&
+      verify_count_right (m, data, sector, count) == count)
+    return DM_SUM_SURE;
+  const int r = repair_read (m, data, sector, count, true);
+  *is_lost = r == -EBADMSG;
+  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, 1, &entry);
+  return r == 0 && entry.sum == dm_sum_of (data, count) ? entry.trust : DM_SUM_UNKNOWN;
 }
 
-/* Set *SUM to the checksum that the block of SECTOR has after the write, which covers only a part
- * of it; 0 if that cannot be known.  False if the rest of the block is wrong: with a new checksum
- * that would seem right.
+/* Set RUN and *SUM to the checksum that the block of SECTOR has after the write, which covers only
+ * a part of it.  False if the rest of the block is wrong: with a new checksum that would seem
+ * right.
  */
 static bool
-merge (struct dm_mirror *m, const struct write_sums *w, sector_t sector, uint64_t *sum)
+merge (struct dm_mirror *m, const struct write_sums *w, sector_t sector, struct dm_sum_run *run,
+       uint64_t *sum)
 {
   unsigned char block[DM_SUM_BYTES];
   sector_t count = 1;
+  bool is_lost = false;
 
-  compare_whole_blocks (m, &sector, &count);
-  const int r =
-    compare_sums_are_sure (m, sector, count) ? read_block (m, block, sector, count) : -ENODATA;
+  verify_whole_blocks (m, &sector, &count);
+  *run = (struct dm_sum_run){ sector / DM_SUM_SECTORS, 1, sum,
+                              read_block (m, block, sector, count, &is_lost) };
   const sector_t from = MAX (w->sector, sector), to = MIN (w->end, sector + count);
 
-  *sum = 0;
-  if (r < 0)
-    return r == -ENODATA;
   if (w->data == NULL)
     memset (block + BYTES (from - sector), 0, BYTES (to - from));
   else
     memcpy (block + BYTES (from - sector), w->data + BYTES (from - w->sector), BYTES (to - from));
-  *sum = dm_sum_of (block, count);
-  return true;
+  *sum = run->trust != DM_SUM_UNKNOWN ? dm_sum_of (block, count) : 0;
+  return !is_lost;
 }
 
-/* Before the write.  False if it must not be done. */
+/* Find the checksums that the blocks will have.  False if the write must not be done. */
 static bool
-begin_sums (struct dm_mirror *m, struct write_sums *w)
+prepare_sums (struct dm_mirror *m, struct write_sums *w)
 {
-  const sector_t end = w->end;
+  struct dm_sum_run *runs = w->write.runs;
+  const sector_t end = w->end, whole = MIN (dm_sum_blocks (w->sector) * DM_SUM_SECTORS, end);
+  const sector_t whole_end =
+    MAX (end == mirror_sectors (m) ? end : end - end % DM_SUM_SECTORS, whole);
+  const uint64_t n = dm_sum_blocks (whole_end - whole);
 
-  w->ticket = dm_sum_ticket (m->sums);
-  w->whole = MIN (dm_sum_blocks (w->sector) * DM_SUM_SECTORS, end);
-  w->whole_end = MAX (end == mirror_sectors (m) ? end : end - end % DM_SUM_SECTORS, w->whole);
-  return (w->whole == w->sector || merge (m, w, w->sector, &w->head)) &&
-         (w->whole_end == end || merge (m, w, end - 1, &w->tail));
-}
-
-/* After it, before dm_log_end.  DONE: all legs in sync have done it. */
-static void
-end_sums (struct dm_mirror *m, const struct write_sums *w, bool done)
-{
-  const uint64_t ticket = done ? w->ticket : DM_SUM_NO_TICKET;
-
-  if (w->whole > w->sector)
-    dm_sum_set (m->sums, ticket, w->sector / DM_SUM_SECTORS, 1, &w->head);
-  compare_set_sums (m, ticket, w->data != NULL ? w->data + BYTES (w->whole - w->sector) : NULL,
-                    w->whole, w->whole_end - w->whole);
-  if (w->whole_end < w->end)
-    dm_sum_set (m->sums, ticket, w->whole_end / DM_SUM_SECTORS, 1, &w->tail);
+  if (w->data != NULL) {
+    w->values = n <= FEW_SUMS ? w->few : g_try_new (uint64_t, n);
+    if (w->values == NULL) {
+      g_warning ("no memory for the checksums of a write");
+      return false;
+    }
+    verify_sum_blocks (w->data + BYTES (whole - w->sector), whole_end - whole, w->values);
+  }
+  runs[0].n = runs[2].n = 0;
+  runs[1] = (struct dm_sum_run){ whole / DM_SUM_SECTORS, n, w->values, DM_SUM_SURE };
+  return (whole == w->sector || merge (m, w, w->sector, &runs[0], &w->head)) &&
+         (whole_end == end || merge (m, w, end - 1, &runs[2], &w->tail));
 }
 
 /*----------------------------------------------------------------------
@@ -173,6 +173,32 @@ excuse (unsigned long *failed, struct dm_io_result *results, int error)
   return *failed != before;
 }
 
+/* Record what is about to be written (W1, E4), and set *ABSENT.  False if it must not be. */
+static bool
+begin_write (struct dm_mirror *m, struct write_sums *sums, sector_t sector, sector_t count,
+             unsigned long *absent)
+{
+  if (!members_have_quorum (m, ~0UL, sector, count) || (sums != NULL && !prepare_sums (m, sums)) ||
+      dm_log_begin (m->log, sector, count, absent) < 0)
+    return false;
+  if (sums == NULL || dm_sum_begin_write (m->sums, &sums->write) == 0)
+    return true;
+  dm_log_end (m->log, sector, count);
+  return false;
+}
+
+/* DONE: the legs that have done the request; REFUSED: none has begun it. */
+static bool
+end_sums (struct dm_mirror *m, struct write_sums *sums, unsigned long done, bool refused, bool fua)
+{
+  const enum dm_sum_outcome outcome = refused                     ? DM_SUM_REFUSED :
+                                      members_in_sync (m) & ~done ? DM_SUM_FAILED :
+                                      fua                         ? DM_SUM_DURABLE :
+                                                                    DM_SUM_DONE;
+
+  return dm_sum_end_write (m->sums, &sums->write, outcome) == 0;
+}
+
 /* Called with the range locked.  SUMS is NULL if there are no checksums. */
 static bool
 write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_sums *sums,
@@ -181,9 +207,7 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_s
   const unsigned int losses = members_losses (m);
   unsigned long absent = 0, legs = members_all (m);
 
-  if (m->log != NULL &&
-      (!members_have_quorum (m, ~0UL, sector, count) || (sums != NULL && !begin_sums (m, sums)) ||
-       dm_log_begin (m->log, sector, count, &absent) < 0)) {
+  if (m->log != NULL && !begin_write (m, sums, sector, count, &absent)) {
     memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
     return false;
   }
@@ -192,10 +216,12 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_s
   unsigned long failed = leg_io_run (m, req, legs, sector, count, results);
   const bool refused = req->flags & BDEV_FAST_ZERO && excuse (&failed, results, BDEV_REFUSED);
   const bool slow = req->flags & BDEV_FAST_ZERO && excuse (&failed, results, BDEV_DONE_SLOWLY);
-  const bool ok = conclude (m, req, sector, count, legs, failed, results);
+  bool ok = conclude (m, req, sector, count, legs, failed, results);
 
-  if (sums != NULL && (!refused || failed != 0))
-    end_sums (m, sums, !refused && (members_in_sync (m) & (~legs | failed)) == 0);
+  if (sums != NULL)
+    ok = end_sums (m, sums, refused ? 0 : legs & ~failed, refused && failed == 0,
+                   req->flags & DM_IO_FUA) &&
+         ok;
   if (ok && !refused)
     mirror_damage_remove (m, DAMAGE_ANY, sector, count);
   if (m->log != NULL)
@@ -229,6 +255,19 @@ lock_range (struct dm_mirror *m, struct range_lock *range, sector_t sector, sect
   }
 }
 
+/* The rest of a block that is written in part is read first, so its chunk has to be equal (R2).  If
+ * that fails, the read finds out what can be known.
+ */
+static void
+reconcile_ends (struct dm_mirror *m, sector_t sector, sector_t end)
+{
+  members_await_doubt (m, sector, end - sector);
+  if (sector % DM_SUM_SECTORS != 0)
+    reconcile_chunks (m, sector, 1);
+  if (end % DM_SUM_SECTORS != 0)
+    reconcile_chunks (m, end - 1, 1);
+}
+
 bool
 dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
                  sector_t sector, sector_t count, struct dm_io_result *results)
@@ -248,11 +287,19 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
     memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
     return true;
   }
+  if (members_may_differ (m) && dm_sum_is_on (m->sums))
+    reconcile_ends (m, sector, sector + count);
   const bool with_sums = lock_range (m, &range, sector, count);
-  if (with_sums)
-    sums = (struct write_sums){ op == DM_IO_WRITE ? data : NULL, sector, .end = sector + count };
+  sums.data = op == DM_IO_WRITE ? data : NULL;
+  sums.sector = sector;
+  sums.end = sector + count;
+  sums.values = NULL;
   const bool ok = write_legs (m, &req, with_sums ? &sums : NULL, sector, count, results);
   range_unlock (m->ranges, &range);
+  if (with_sums && sums.values != sums.few)
+    g_free (sums.values);
+  if (with_sums && dm_sum_wants_tending (m->sums))
+    jobs_wake (m, JOB_FILL_SUMS);
   /* Else a block that this has cured would be lost again after a crash (H3). */
   return ok && mirror_damage_record (m);
 }
@@ -262,15 +309,21 @@ dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm
 {
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
   const unsigned int losses = members_losses (m);
+  struct dm_sum_flush sums;
 
   jobs_note_request (m);
   regain_quorum (m, 0, 0);
+  const bool with_sums = dm_sum_is_on (m->sums);
+  if (with_sums)
+    dm_sum_begin_flush (m->sums, &sums);
   const unsigned long legs = m->log != NULL ? members_written (m) : members_all (m);
   bool ok = conclude (m, &req, 0, 0, legs, leg_io_run (m, &req, legs, 0, 0, results), results);
   if (m->log == NULL)
     return ok;
   /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
   ok = ok && members_await_drops (m) == 0 && losses == members_losses (m);
+  if (with_sums)
+    ok = dm_sum_end_flush (m->sums, &sums, ok && members_unflushed (m) == 0) == 0 && ok;
   return !members_tell_of_loss (m, client) && ok;
 }
 

@@ -3,24 +3,26 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The cache: pages are read when they are needed, and written when a chunk is to become clean or their memory is
- * needed.  They are replaced by the clock algorithm.
+/* The cache: pages are read when they are needed, and replaced by the clock algorithm.  Only a sync
+ * writes them, and one that has changed stays until a sync has succeeded: so a copy that fails for
+ * a while loses nothing (E5).
  *
- * A page that is written early has checksums of chunks that are still dirty.  That does no harm, since these are not
- * believed after a crash.
- *
- * A page is read from all copies that are current, and the newest of each record counts: a disk that loses a write of
- * data without a word can lose that of its checksum, too, and then both would fit.
- *
- * Only one thread at a time reads or writes a page (busy).  Others can use it while it is written.
+ * A page is read from all copies that are current, and the newest of each record counts: a disk
+ * that loses a write of data without a word can lose that of its checksum, too, and then both would
+ * fit.
  */
 
 #include <config.h>
 
-#include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "dm-sum/sum-private.h"
+
+/* So many pages are written at once. */
+#define BATCH 64
+/* Reads that fail for so long, with no longer pause than half of it, are no passing error. */
+#define UNREAD_NSEC (60 * NSEC_PER_SEC)
 
 static struct sum_page *
 find (struct dm_sum *s, uint64_t index)
@@ -28,11 +30,58 @@ find (struct dm_sum *s, uint64_t index)
   return g_hash_table_lookup (s->table, GSIZE_TO_POINTER (index));
 }
 
-static void
-set_idle (struct dm_sum *s, struct sum_page *page)
+void
+sum_set_dirty (struct dm_sum *s, struct sum_page *page)
 {
-  page->busy = SUM_IDLE;
-  pthread_cond_broadcast (&s->idle);
+  s->num_dirty += !page->dirty;
+  page->dirty = true;
+}
+
+static struct sum_page *
+choose_victim (struct dm_sum *s)
+{
+  GPtrArray *pages = s->pages;
+
+  for (unsigned int i = 0; pages->len >= s->max_pages && i < 2 * pages->len; i++) {
+    s->hand = (s->hand + 1) % pages->len;
+    struct sum_page *page = pages->pdata[s->hand];
+
+    if (!page->reading && !page->dirty && !page->unsynced && !(page->cached && page->used))
+      return page;
+    page->used = false;
+  }
+  g_ptr_array_add (pages, g_new0 (struct sum_page, 1));
+  return pages->pdata[pages->len - 1];
+}
+
+/* A page for INDEX, which is not cached, with checksums that are all zero with this trust. */
+static struct sum_page *
+make_page (struct dm_sum *s, uint64_t index, enum dm_sum_trust trust)
+{
+  struct sum_page *page = choose_victim (s);
+  const uint64_t value = trust != DM_SUM_UNKNOWN ? dm_sum_of (NULL, 0) : 0;
+
+  sum_uncache (s, page);
+  g_hash_table_insert (s->table, GSIZE_TO_POINTER (index), page);
+  page->cached = page->used = true;
+  page->index = index;
+  page->sequence = 0;
+  for (size_t i = 0; i < SUM_PER_PAGE; i++)
+    page->values[i] = value;
+  memset (page->trust, trust, sizeof page->trust);
+  return page;
+}
+
+void
+sum_forget_pages (struct dm_sum *s)
+{
+  for (unsigned int i = 0; i < s->pages->len; i++) {
+    struct sum_page *page = s->pages->pdata[i];
+
+    sum_uncache (s, page);
+    page->dirty = page->unsynced = false;
+  }
+  s->num_dirty = 0;
 }
 
 /*----------------------------------------------------------------------
@@ -41,249 +90,226 @@ set_idle (struct dm_sum *s, struct sum_page *page)
 
 /* What the copies have of a page. */
 struct merge {
-  int64_t sequence[SUM_RECORDS]; /* the best of each record, as by sum_check_record */
-  bool differs;                 /* some copy has less than that */
-  bool first;                   /* no copy has been looked at yet */
+  uint64_t sequence[SUM_RECORDS]; /* the best of each record */
+  unsigned long unread, damaged;  /* copies */
+  bool differs;                   /* some copy has an older record */
 };
 
-/* DATA is NULL if the copy could not be read. */
 static void
-merge_copy (struct merge *m, struct sum_page *page, uint64_t id, const unsigned char *data)
+take_record (const struct dm_sum *s, struct sum_page *page, unsigned int record, uint64_t sequence,
+             const uint64_t *words)
 {
-  int64_t sequence;
-  unsigned int i;
+  const uint64_t run = sequence >> SUM_RUN_SHIFT;
+  const enum dm_sum_trust limit = run < s->weak_below    ? DM_SUM_WEAK :
+                                  run < s->earlier_below ? DM_SUM_EARLIER :
+                                                           DM_SUM_SURE;
 
-  for (i = 0; i < SUM_RECORDS; i++) {
-    sequence = data == NULL ? -1 : sum_check_record (data + i * SUM_RECORD, id, page->index * SUM_RECORDS + i);
-    m->differs = m->differs || (!m->first && sequence != m->sequence[i]);
-    if (!m->first && sequence <= m->sequence[i])
-      continue;
-    m->sequence[i] = sequence;
-    if (sequence > 0)
-      sum_decode_record (data + i * SUM_RECORD, page->values + i * SUM_PER_RECORD);
+  for (size_t i = 0, at = record * SUM_PER_RECORD; i < SUM_PER_RECORD; i++, at++) {
+    page->trust[at] = words[i] != 0 ? MIN (sum_get_pair (words + SUM_PER_RECORD, i), limit) : 0;
+    page->values[at] = page->trust[at] != DM_SUM_UNKNOWN ? words[i] : 0;
   }
-  m->first = false;
-}
-
-/* Set the checksums of a page from those of its records that have any. */
-static void
-complete (struct dm_sum *s, struct sum_page *page, const int64_t *sequence)
-{
-  uint64_t block = page->index * SUM_PER_PAGE, zero = dm_sum_of (NULL, 0);
-  unsigned int i;
-
-  for (i = 0; i < SUM_PER_PAGE; i++) {
-    if (sequence[i / SUM_PER_RECORD] <= 0)
-      page->values[i] = sequence[i / SUM_PER_RECORD] == 0 && block + i < s->filled ? zero : 0;
-    page->sure[i] = page->values[i] != 0;
-  }
-  page->filled = s->filled;
+  page->sequence = MAX (page->sequence, sequence);
 }
 
 static void
-take_merged (struct dm_sum *s, struct sum_page *page, const struct merge *m)
+merge_copy (const struct dm_sum *s, struct merge *m, struct sum_page *page, unsigned int copy,
+            const unsigned char *data)
 {
-  unsigned int i;
+  uint64_t words[SUM_WORDS];
 
-  page->sequence = 0;
-  page->damaged = false;
-  for (i = 0; i < SUM_RECORDS; i++) {
-    page->sequence = MAX ((int64_t) page->sequence, m->sequence[i]);
-    page->damaged = page->damaged || m->sequence[i] < 0;
-  }
-  page->dirty = m->differs;
-  page->blank = page->sequence == 0 && !page->damaged && !m->differs;
-  complete (s, page, m->sequence);
-  if (page->damaged)
-    g_warning ("checksums of blocks among the %d bytes at offset %" PRIu64 " of the volume are damaged, or cannot "
-               "be read, in all of their copies: 'dmioctl scrub start' takes them anew",
-               SUM_PER_PAGE * DM_SUM_BYTES, page->index * SUM_PER_PAGE * DM_SUM_BYTES);
-}
+  for (unsigned int i = 0; i < SUM_RECORDS; i++) {
+    const uint64_t sequence = sum_decode_record (
+      data + i * SUM_RECORD, sum_seed (s->id, sum_page_at (page->index), i), words);
 
-/* PAGE is idle, and not dirty. */
-static void
-read_page (struct dm_sum *s, struct sum_page *page, uint64_t index)
-{
-  unsigned char data[SUM_PAGE];
-  struct merge m = { .first = true };
-  unsigned long failed;
-
-  sum_follow_log (s);
-  if (s->current == 0)
-    return;
-  sum_uncache (s, page);
-  g_hash_table_insert (s->table, GSIZE_TO_POINTER (index), page);
-  page->cached = true;
-  page->index = index;
-  page->dirty = false;
-  page->busy = SUM_READING;
-  FOR_EACH_COPY (i, s->current)
-    if (page->cached) {
-      failed = sum_io (s, 1UL << i, DM_IO_READ, 0, sum_page_at (index), SUM_PAGE_SECTORS, data);
-      merge_copy (&m, page, s->id, failed == 0 ? data : NULL);
+    if (sequence == 0)
+      m->damaged |= 1UL << copy;
+    m->differs = m->differs || (m->sequence[i] != 0 && sequence != m->sequence[i]);
+    if (sequence > m->sequence[i]) {
+      m->sequence[i] = sequence;
+      take_record (s, page, i, sequence, words);
     }
-  if (page->cached)
-    take_merged (s, page, &m);
-  set_idle (s, page);
+  }
+}
+
+/* False if a copy that could not be read may have a record that the others have not. */
+static bool
+conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
+{
+  for (unsigned int i = 0; i < SUM_RECORDS; i++)
+    if (m->sequence[i] == 0 && m->unread != 0)
+      return false;
+    else if (m->sequence[i] == 0)
+      sum_tell_lost (s, page->index * SUM_PER_PAGE);
+  FOR_EACH_COPY (i, (m->damaged | m->unread) & sum_usable (s))
+    sum_tell_damage (s, i);
+  if (m->differs || (m->damaged | m->unread) != 0)
+    sum_set_dirty (s, page);
+  return true;
+}
+
+/* False if it cannot be read.  Else it is cached, unless a copy has failed meanwhile. */
+static bool
+read_page (struct dm_sum *s, uint64_t index)
+{
+  struct sum_page *page = make_page (s, index, DM_SUM_UNKNOWN);
+  unsigned char data[SUM_PAGE];
+  struct merge m = { 0 };
+
+  page->reading = true;
+  FOR_EACH_COPY (i, sum_usable (s) != 0 ? sum_usable (s) : s->current)
+    if (!page->cached || !(s->current & 1UL << i) ||
+        sum_io (s, i, DM_IO_READ, sum_page_at (index), 1, data) != 0)
+      m.unread |= 1UL << i;
+    else
+      merge_copy (s, &m, page, i, data);
+  page->reading = false;
+  const bool ok = !page->cached || conclude (s, page, &m);
+  if (!ok)
+    sum_uncache (s, page);
+  pthread_cond_broadcast (&s->idle);
+  return ok;
+}
+
+static struct sum_page *
+give_up (struct dm_sum *s, uint64_t index)
+{
+  struct sum_page *page = make_page (s, index, DM_SUM_UNKNOWN);
+
+  sum_tell_lost (s, index * SUM_PER_PAGE);
+  sum_set_dirty (s, page);
+  return page;
+}
+
+/* A page cannot be read.  A server that is away still has it. */
+static bool
+is_lasting_error (struct dm_sum *s)
+{
+  const uint64_t now = clock_now ();
+
+  if (s->unread_last == 0 || now - s->unread_last > UNREAD_NSEC / 2)
+    s->unread_since = now;
+  s->unread_last = now;
+  FOR_EACH_COPY (i, s->current)
+    if (bdev_is_on_server (s->copies[i].region.bdev) && bdev_is_away (s->copies[i].region.bdev))
+      s->unread_since = now;
+  return now - s->unread_since >= UNREAD_NSEC;
+}
+
+struct sum_page *
+sum_get_page (struct dm_sum *s, uint64_t index)
+{
+  while (s->current != 0 && sum_listed (s, index) == SUM_PAGE_STORED) {
+    struct sum_page *page = find (s, index);
+
+    if (page != NULL && !page->reading) {
+      page->used = true;
+      return page;
+    }
+    if (page != NULL)
+      pthread_cond_wait (&s->idle, &s->lock);
+    else {
+      sum_follow_log (s);
+      if (!read_page (s, index))
+        return is_lasting_error (s) ? give_up (s, index) : NULL;
+    }
+  }
+  return NULL;
+}
+
+struct sum_page *
+sum_store_page (struct dm_sum *s, uint64_t index, bool insist)
+{
+  struct sum_page *page = sum_get_page (s, index);
+
+  if (page != NULL || s->current == 0)
+    return page;
+  const enum sum_listing listing = sum_listed (s, index);
+  if (listing == SUM_PAGE_STORED)
+    return insist ? give_up (s, index) : NULL;
+  page = make_page (s, index, (int)listing);
+  sum_list (s, index, SUM_PAGE_STORED);
+  sum_set_dirty (s, page);
+  return page;
 }
 
 /*----------------------------------------------------------------------
  * Writing
  */
 
-/* True if a blank page says all that this one does. */
-static bool
-is_all_zero (const struct dm_sum *s, const struct sum_page *page)
+void
+sum_encode_page (const struct dm_sum *s, const struct sum_page *page, unsigned char *data)
 {
-  uint64_t zero = dm_sum_of (NULL, 0), block = page->index * SUM_PER_PAGE;
-  unsigned int i;
+  for (unsigned int record = 0; record < SUM_RECORDS; record++) {
+    uint64_t words[SUM_WORDS] = { 0 };
 
-  for (i = 0; i < SUM_PER_PAGE && block + i < s->blocks; i++)
-    if (!page->sure[i] || page->values[i] != zero || block + i >= s->filled)
-      return false;
-  return true;
-}
-
-static void
-encode_page (const struct dm_sum *s, const struct sum_page *page, unsigned char *data)
-{
-  uint64_t values[SUM_PER_RECORD];
-  unsigned int record, i, at = 0;
-
-  for (record = 0; record < SUM_RECORDS; record++) {
-    for (i = 0; i < SUM_PER_RECORD; i++, at++)
-      values[i] = page->sure[at] ? page->values[at] : 0;
-    sum_encode_record (data + record * SUM_RECORD, s->id, page->index * SUM_RECORDS + record,
-                       MAX (page->sequence, 1), values);
+    for (size_t i = 0, at = record * SUM_PER_RECORD; i < SUM_PER_RECORD; i++, at++) {
+      words[i] = page->values[at];
+      words[SUM_PER_RECORD + i / 32] |= (uint64_t)page->trust[at] << 2 * (i % 32);
+    }
+    sum_encode_record (data + record * SUM_RECORD,
+                       sum_seed (s->id, sum_page_at (page->index), record), MAX (page->sequence, 1),
+                       words);
   }
 }
 
-/* Write a page that is idle: to all copies if it is dirty, else to the one that is being filled.  A blank page stays
- * a hole while its blocks are zero.
- */
-static void
-write_page (struct dm_sum *s, struct sum_page *page)
+static int
+by_index (const void *a, const void *b)
 {
-  unsigned char data[SUM_PAGE];
-  bool dirty = page->dirty;
+  const struct sum_page *first = *(struct sum_page *const *)a;
+  const struct sum_page *second = *(struct sum_page *const *)b;
 
-  page->dirty = false;
-  if (page->blank && (!dirty || is_all_zero (s, page)))
-    return;
-  page->blank = false;
-  page->damaged = page->damaged && !dirty;
-  page->sequence += dirty;
-  encode_page (s, page, data);
-  page->busy = SUM_WRITING;
-  sum_follow_log (s);
-  sum_io (s, dirty ? s->written : s->written & ~s->current, DM_IO_WRITE, 0, sum_page_at (page->index),
-          SUM_PAGE_SECTORS, data);
-  set_idle (s, page);
+  return (first->index > second->index) - (first->index < second->index);
+}
+
+/* Neighbours are written by one request. */
+static void
+write_batch (struct dm_sum *s, struct sum_page *const *pages, size_t n)
+{
+  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
+
+  for (size_t i = 0, from = 0; i < n; i++) {
+    struct sum_page *page = pages[i];
+
+    page->sequence = MAX (page->sequence + 1, s->sequence);
+    page->dirty = false;
+    page->unsynced = true;
+    s->num_dirty--;
+    sum_encode_page (s, page, sum_transfer_page (t, i));
+    if (i + 1 < n && sum_page_at (pages[i + 1]->index) == sum_page_at (page->index) + 1)
+      continue;
+    sum_transfer_add (s, t, s->written & ~s->failing, sum_page_at (pages[from]->index), from,
+                      i + 1 - from);
+    from = i + 1;
+  }
+  sum_transfer_run (s, t);
 }
 
 void
 sum_write_dirty (struct dm_sum *s)
 {
-  struct sum_page *page;
+  GPtrArray *dirty = g_ptr_array_sized_new (s->num_dirty);
 
-  for (page = s->pages; page < s->pages + s->num_pages; page++) {
-    while (page->busy == SUM_WRITING)
-      pthread_cond_wait (&s->idle, &s->lock);
-    if (page->cached && page->dirty)
-      write_page (s, page);
-  }
-}
-
-/*----------------------------------------------------------------------
- * Finding pages
- */
-
-/* The page to be replaced next; NULL if all are busy. */
-static struct sum_page *
-choose_victim (struct dm_sum *s)
-{
-  struct sum_page *page;
-  unsigned int i;
-
-  if (s->num_pages < s->max_pages)
-    return &s->pages[s->num_pages++];
-  for (i = 0; i < 2 * s->num_pages; i++) {
-    page = &s->pages[s->hand];
-    if (page->busy == SUM_IDLE && !(page->cached && page->used))
-      return page;
-    page->used = false;
-    s->hand = (s->hand + 1) % s->num_pages;
-  }
-  return NULL;
-}
-
-static struct sum_page *
-use (struct dm_sum *s, struct sum_page *page)
-{
-  static const int64_t blank[SUM_RECORDS];
-
-  page->used = true;
-  if (sum_is_blank (page) && page->filled != s->filled)
-    complete (s, page, blank);  /* a blank record says more now */
-  return page;
-}
-
-struct sum_page *
-sum_get_page (struct dm_sum *s, uint64_t index)
-{
-  struct sum_page *page;
-
-  while (s->current != 0) {
-    page = find (s, index);
-    if (page != NULL && page->busy != SUM_READING)
-      return use (s, page);
-    page = page == NULL ? choose_victim (s) : NULL;
-    if (page == NULL)
-      pthread_cond_wait (&s->idle, &s->lock);
-    else if (page->cached && page->dirty)
-      write_page (s, page);
-    else
-      read_page (s, page, index);
-  }
-  return NULL;
+  for (unsigned int i = 0; s->num_dirty > 0 && i < s->pages->len; i++)
+    if (((struct sum_page *)s->pages->pdata[i])->dirty)
+      g_ptr_array_add (dirty, s->pages->pdata[i]);
+  g_ptr_array_sort (dirty, by_index);
+  for (size_t i = 0; i < dirty->len; i += BATCH)
+    write_batch (s, (struct sum_page **)dirty->pdata + i, MIN (BATCH, dirty->len - i));
+  g_ptr_array_unref (dirty);
 }
 
 void
-sum_copy_page (struct dm_sum *s, uint64_t index)
+sum_end_writing (struct dm_sum *s, bool durable)
 {
-  struct sum_page *page;
+  for (unsigned int i = s->pages->len; i-- > 0;) {
+    struct sum_page *page = s->pages->pdata[i];
 
-  while ((page = sum_get_page (s, index)) != NULL && page->busy != SUM_IDLE)
-    pthread_cond_wait (&s->idle, &s->lock);
-  if (page != NULL)
-    write_page (s, page);
-}
-
-/* How many of N pages from FIRST on are blank as far as the cache knows. */
-static uint64_t
-count_blank_cached (struct dm_sum *s, uint64_t first, uint64_t n)
-{
-  const struct sum_page *page;
-  uint64_t i;
-
-  if (n > s->num_pages) {
-    for (page = s->pages; page < s->pages + s->num_pages; page++)
-      if (page->cached && !sum_is_blank (page) && page->index >= first)
-        n = MIN (n, page->index - first);
-    return n;
+    if (page->unsynced && !durable)
+      sum_set_dirty (s, page);
+    page->unsynced = false;
+    if (s->pages->len > s->max_pages && !page->dirty && !page->reading) {
+      sum_uncache (s, page);
+      g_ptr_array_remove_index_fast (s->pages, i);
+    }
   }
-  for (i = 0; i < n; i++) {
-    page = find (s, first + i);
-    if (page != NULL && !sum_is_blank (page))
-      break;
-  }
-  return i;
-}
-
-/* The cache first: a page that is not there any more has been written. */
-uint64_t
-sum_count_blank (struct dm_sum *s, uint64_t first, uint64_t n)
-{
-  n = count_blank_cached (s, first, n);
-  return n == 0 ? 0 : sum_count_holes (s, first, n);
 }

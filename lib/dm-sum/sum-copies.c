@@ -3,15 +3,14 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The copies of the checksums: which can be believed, and how one comes into use.
+/* Each copy of the log in use gets a copy of the checksums.
  *
- * Before chunks become clean, all pages are written and flushed; then the headers get a new, random token; then the
- * log records that, in the commit that makes the chunks clean (I1).  Until then a header also has the token that
- * the log had before, for a crash in between.  So a copy that has missed a page, is an old one, or was used with
- * another history of the log, has a token that the log has not, once it matters.
+ * One that is not up to date loses its header first.  From then on it gets all pages that are
+ * written, and by and by the others, from the cache.  A sync gives it the directory, the journal
+ * and its header.
  *
- * Any such copy loses its header first, and is wiped.  From then on it gets all pages that are written, and by and by
- * the others, from the cache.  It gets its header last.
+ * The last copies that are up to date are never dropped (E5).  If they fail they are tried again,
+ * and are still read, also to fill another.
  */
 
 #include <config.h>
@@ -20,52 +19,16 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/notice.h"
 #include "dm-sum/sum-private.h"
 
 /* So many pages are copied in one call of dm_sum_tend. */
-#define STEP 256
+#define STEP 64
+/* The delay between tries of the last copies. */
+#define RETRY_NSEC NSEC_PER_SEC
 
 /*----------------------------------------------------------------------
  * Opening and closing
  */
-
-static sector_t
-size_for (uint64_t blocks)
-{
-  return sum_page_at (sum_pages (blocks));
-}
-
-sector_t
-dm_sum_sectors (sector_t volume)
-{
-  return size_for (dm_sum_blocks (volume));
-}
-
-/* Open a copy if it is not open, and make it large enough for so many blocks.  False if it cannot be used. */
-static bool
-open_copy (struct dm_sum *s, unsigned int i, uint64_t blocks)
-{
-  struct sum_copy *c = &s->copies[i];
-  struct io_region region = c->region;
-  const bool was_held = c->held_open;
-  g_autofree char *error = NULL;
-  int r;
-
-  c->held_open = false;
-  c->users++;
-  pthread_mutex_unlock (&s->lock);
-  if (was_held)                 /* as if it were opened anew: an old error does not count */
-    bdev_flush_again (region.bdev);
-  r = s->store.open (s->store.context, c->place, size_for (blocks), &region, &error);
-  pthread_mutex_lock (&s->lock);
-  c->users--;
-  c->region = region;
-  c->impossible = r == -ENOTSUP;
-  if (r < 0)
-    sum_fail_copy (s, i, error);
-  return r == 0;
-}
 
 /* True if the log has a copy at PLACE, one of its own strings, whether in use or not. */
 static bool
@@ -79,12 +42,74 @@ has_place (struct dm_log *log, const char *place)
   return false;
 }
 
+int
+sum_find_copy (struct dm_sum *s, const char *place)
+{
+  for (int i = 0; i < (int)SUM_MAX_COPIES; i++)
+    if (s->copies[i].place == place && !s->copies[i].displaced)
+      return i;
+  for (int i = 0; i < (int)SUM_MAX_COPIES; i++) {
+    struct sum_copy *c = &s->copies[i];
+
+    if (c->region.bdev == NULL && c->users == 0 &&
+        (c->place == NULL || c->displaced || !has_place (s->log, c->place))) {
+      *c = (struct sum_copy){ .place = place };
+      return i;
+    }
+  }
+  return -1;
+}
+
+int
+sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error)
+{
+  struct sum_copy *c = &s->copies[copy];
+  struct io_region region = c->region;
+  /* As if it were opened anew: an old error does not count. */
+  const bool again = region.bdev != NULL && !(sum_usable (s) & 1UL << copy) &&
+                     (c->held_open || s->failing & 1UL << copy);
+
+  c->held_open = false;
+  c->users++;
+  pthread_mutex_unlock (&s->lock);
+  if (again && bdev_revive (region.bdev) == 0)
+    bdev_flush_again (region.bdev);
+  const int r =
+    s->store.open (s->store.context, c->place, pages * SUM_PAGE_SECTORS, &region, error);
+  const uint64_t cache = r == 0 ? bdev_cache_id (region.bdev) : c->cache;
+  pthread_mutex_lock (&s->lock);
+  c->users--;
+  c->region = region;
+  c->cache = cache;
+  c->impossible = r == -ENOTSUP;
+  return r;
+}
+
+/* Open it for the whole volume.  False if it has failed, or old writes may still land there (S5).
+ */
+static bool
+prepare (struct dm_sum *s, unsigned int copy)
+{
+  const struct sum_copy *c = &s->copies[copy];
+  char *error = NULL;
+  const int r = sum_open_copy (s, copy, c->base + sum_end_at (s->blocks), &error);
+
+  if (r < 0 || clock_now () < __atomic_load_n (&c->region.bdev->late_until, __ATOMIC_ACQUIRE)) {
+    sum_fail_copy (s, copy, error);
+    g_free (error);
+    return false;
+  }
+  s->copies[copy].journal_at = s->copies[copy].journal_version = 0;
+  return true;
+}
+
 /* Unless it may be needed again, and could not be opened then. */
 static void
 close_copy (struct dm_sum *s, struct sum_copy *c)
 {
   struct io_region region = c->region;
-  bool remove = !s->on, hold = s->on && has_place (s->log, c->place);
+  const bool remove = !s->on;
+  bool hold = s->on && !c->displaced && has_place (s->log, c->place);
 
   c->users++;
   pthread_mutex_unlock (&s->lock);
@@ -101,252 +126,200 @@ close_copy (struct dm_sum *s, struct sum_copy *c)
 bool
 sum_close_unused (struct dm_sum *s)
 {
-  bool all = true;
-  unsigned int i;
+  bool all = sum_follow_log (s) == 0;
 
-  sum_follow_log (s);
-  for (i = 0; i < SUM_MAX_COPIES; i++)
-    if (s->copies[i].region.bdev == NULL || s->written & 1UL << i)
+  sum_reap (s, false);
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++) {
+    struct sum_copy *c = &s->copies[i];
+
+    if (c->region.bdev == NULL || s->written & 1UL << i || s->opening & 1UL << i)
       continue;
-    else if (s->copies[i].users == 0)
-      close_copy (s, &s->copies[i]);
-    else if (!s->copies[i].held_open || !has_place (s->log, s->copies[i].place))
+    if (c->users == 0)
+      close_copy (s, c);
+    else if (!c->held_open || !has_place (s->log, c->place))
       all = false;
+  }
   return all;
 }
 
-/* The copies that are not open, or only held open, and should be used. */
-static unsigned long
+/* The first copy that is not used and should be, or -1. */
+static int
 find_wanted (struct dm_sum *s)
 {
   const char *places[SUM_MAX_COPIES];
-  unsigned long wanted = 0;
-  struct sum_copy *c;
-  unsigned int i;
 
   dm_log_current_places (s->log, places);
-  for (i = 0; i < SUM_MAX_COPIES; i++) {
-    c = &s->copies[i];
-    if (places[i] == NULL ||
-        (c->region.bdev != NULL && (!c->held_open || c->users > 0 || c->place != places[i])))
+  for (unsigned int n = 0; n < SUM_MAX_COPIES; n++) {
+    const int i = places[n] != NULL ? sum_find_copy (s, places[n]) : -1;
+
+    if (i >= 0 && !(s->written & 1UL << i) && s->copies[i].users == 0 &&
+        (s->copies[i].region.bdev == NULL || s->copies[i].held_open) &&
+        clock_now () >= s->copies[i].retry_at)
+      return i;
+  }
+  return -1;
+}
+
+/* The file can still be read, until another has been filled in its place. */
+static void
+find_displaced (struct dm_sum *s)
+{
+  FOR_EACH_COPY (i, s->written) {
+    struct sum_copy *c = &s->copies[i];
+
+    if (!(s->written & 1UL << i) || c->displaced)
       continue;
-    if (c->place != places[i])
-      *c = (struct sum_copy) { .place = places[i] };
-    if (clock_now () >= c->retry_at)
-      wanted |= 1UL << i;
+    c->users++;
+    pthread_mutex_unlock (&s->lock);
+    const bool in_place = bdev_place (c->region.bdev) == BDEV_IN_PLACE;
+    pthread_mutex_lock (&s->lock);
+    c->users--;
+    if (in_place)
+      continue;
+    sum_fail_copy (s, i, "their file was deleted or replaced while it was in use");
+    c->displaced = true;
+    const int next = sum_find_copy (s, c->place);
+    if (next >= 0)
+      s->copies[next].told = true;
   }
-  return wanted;
-}
-
-void
-dm_sum_grow (struct dm_sum *s, sector_t volume)
-{
-  pthread_mutex_lock (&s->tending);
-  pthread_mutex_lock (&s->lock);
-  s->blocks = MAX (s->blocks, dm_sum_blocks (volume));
-  FOR_EACH_COPY (i, s->written)
-    if (s->written & 1UL << i)
-      open_copy (s, i, s->blocks);
-  pthread_mutex_unlock (&s->lock);
-  pthread_mutex_unlock (&s->tending);
-}
-
-/*----------------------------------------------------------------------
- * Headers
- */
-
-/* Flush COPIES, and then give them the header, durably.  Those that are dropped meanwhile are left out. */
-static void
-write_headers (struct dm_sum *s, unsigned long copies)
-{
-  unsigned char page[SUM_PAGE];
-
-  sum_encode_header (page, dm_log_uuid (s->log), &s->header);
-  sum_io (s, copies & s->written, DM_IO_FLUSH, 0, 0, 0, NULL);
-  sum_follow_log (s);
-  sum_io (s, copies & s->written, DM_IO_WRITE, DM_IO_FUA, 0, SUM_PAGE_SECTORS, page);
-}
-
-/* True if the copy, which is open, has TOKEN, and has not lost its end: made larger, it would say that those blocks are
- * zero.
- */
-static bool
-is_up_to_date (struct dm_sum *s, unsigned int copy, uint64_t token, struct sum_header *header)
-{
-  unsigned char page[SUM_PAGE];
-
-  return sum_io (s, 1UL << copy, DM_IO_READ, 0, 0, SUM_PAGE_SECTORS, page) == 0 &&
-    sum_decode_header (page, dm_log_uuid (s->log), header) &&
-    (header->token == token || header->before == token) &&
-    s->copies[copy].region.count >= size_for (MIN (header->filled, s->blocks));
-}
-
-/* Copies can differ in their ids if the server died just when it had begun to take all checksums anew: either is
- * right.
- */
-void
-sum_load_copies (struct dm_sum *s, uint64_t next)
-{
-  uint64_t token = dm_log_sums (s->log);
-  struct sum_header header;
-
-  FOR_EACH_COPY (i, find_wanted (s))
-    if (open_copy (s, i, 0) && is_up_to_date (s, i, token, &header) && (s->current == 0 || header.id == s->id) &&
-        open_copy (s, i, s->blocks)) {
-      s->id = header.id;
-      s->filled = MIN (header.filled, s->current == 0 ? s->blocks : s->filled);
-      s->written = s->current |= 1UL << i;
-    }
-  s->header = (struct sum_header) { .id = s->id, .token = next, .before = token, .filled = s->filled };
-  write_headers (s, s->current);
-}
-
-/* filled is taken first, so that the pages which are written have all that it says. */
-static void
-sync_copies (struct dm_sum *s, bool cleaning)
-{
-  uint64_t filled = s->filled;
-
-  if (cleaning) {
-    sum_settle_reconciled (s);
-    s->header.before = dm_log_sums (s->log);
-    s->header.token = sum_random ();
-  }
-  sum_write_dirty (s);
-  s->header.filled = filled;
-  write_headers (s, s->current);
-  if (cleaning)
-    dm_log_clean_sums (s->log, s->header.token);
-}
-
-/* While the log cannot be written nobody knows which token it has, so the headers keep theirs. */
-bool
-dm_sum_sync (struct dm_sum *s, bool cleaning)
-{
-  unsigned int all;
-  bool ok = true;
-
-  pthread_mutex_lock (&s->tending);
-  pthread_mutex_lock (&s->lock);
-  if (s->on)
-    ok = dm_log_copies (s->log, &all) > 0;
-  if (s->on && ok)
-    sync_copies (s, cleaning);
-  pthread_mutex_unlock (&s->lock);
-  pthread_mutex_unlock (&s->tending);
-  return ok;
-}
-
-void
-dm_sum_confirm (struct dm_sum *s)
-{
-  pthread_mutex_lock (&s->tending);
-  pthread_mutex_lock (&s->lock);
-  if (s->on && s->header.before != s->header.token && dm_log_sums (s->log) == s->header.token) {
-    s->header.before = s->header.token;
-    write_headers (s, s->current);
-  }
-  pthread_mutex_unlock (&s->lock);
-  pthread_mutex_unlock (&s->tending);
 }
 
 /*----------------------------------------------------------------------
  * New copies
  */
 
-/* The header goes first: with it, wiped pages would say that their blocks are zero. */
-static bool
-wipe (struct dm_sum *s, unsigned int copy)
+/* Old pages do no harm, as the directory does not list them. */
+static void
+erase_header (struct dm_sum *s, unsigned int copy)
 {
-  unsigned char page[SUM_PAGE] = { 0 };
-  struct sum_copy *c = &s->copies[copy];
+  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, 1);
 
-  return sum_io (s, 1UL << copy, DM_IO_WRITE, DM_IO_FUA, 0, SUM_PAGE_SECTORS, page) == 0 &&
-    sum_io (s, 1UL << copy, DM_IO_WRITE_ZEROES, 0, sum_page_at (0), c->region.count - sum_page_at (0), NULL) == 0;
+  memset (sum_transfer_page (t, 0), 0, SUM_PAGE);
+  sum_transfer_add (s, t, 1UL << copy, SUM_HEADER, 0, 1);
+  sum_transfer_run (s, t);
 }
 
 /* If no copy is current, all checksums are taken anew, and this one has all that is known. */
 static void
 begin_copy (struct dm_sum *s, unsigned int copy)
 {
-  if (!open_copy (s, copy, s->blocks) || !wipe (s, copy))
+  s->copies[copy].base = 1;
+  if (!prepare (s, copy))
     return;
   s->written |= 1UL << copy;
+  erase_header (s, copy);
   s->cursor = 0;
   if (s->current != 0)
     return;
-  s->header.id = s->id = sum_random ();
-  s->header.filled = 0;
-  s->cursor = sum_pages (s->blocks);
+  s->id = sum_random ();
+  s->filled = s->weak_below = s->earlier_below = 0;
+  s->journal.overflowed = true; /* what it has is of other checksums */
+  sum_directory_renew (s, true);
 }
 
 static void
 end_copy (struct dm_sum *s, unsigned int copy)
 {
-  struct sum_copy *c = &s->copies[copy];
-
-  write_headers (s, 1UL << copy);
+  sum_transfer_end (s, sum_start_flush (s, 1UL << copy));
   if (!(s->written & 1UL << copy))
     return;
-  if (s->current == 0)          /* what was set until now has not been kept */
-    __atomic_add_fetch (&s->ticket, 1, __ATOMIC_RELEASE);
+  if (s->current == 0) { /* what was set until now has not been kept */
+    sum_void_tickets (s);
+    s->lapses++;
+    s->token_is_stale = true;
+  }
   s->current |= 1UL << copy;
-  if (c->told)
-    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, c->place,
-            "the checksums beside log copy %s: they are in use again", c->place);
-  c->told = false;
+  s->headless = 1UL << copy;
+  sum_directory_renew (s, false);
+  sum_sync (s);
 }
 
-/* Give the next pages to the copy that is being filled. */
-static void
+/* Give the next pages to the copy that is being filled.  False if that has to wait. */
+static bool
 fill_copy (struct dm_sum *s, unsigned int copy)
 {
-  uint64_t end = sum_pages (s->blocks), blank;
-  unsigned int i;
+  const uint64_t end = sum_pages (s->blocks);
+  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, STEP);
+  bool ok = true;
 
-  for (i = 0; i < STEP && s->cursor < end && s->written & 1UL << copy; i++) {
-    blank = sum_count_blank (s, s->cursor, end - s->cursor);
-    if (blank == 0)
-      sum_copy_page (s, s->cursor);
-    s->cursor += MAX (blank, 1);
+  for (size_t i = 0; ok && i < STEP; i++) {
+    s->cursor += sum_count_listed (s, s->cursor, end - s->cursor, ~(1U << SUM_PAGE_STORED));
+    if (s->cursor == end)
+      break;
+    const struct sum_page *page = sum_get_page (s, s->cursor);
+    ok = page != NULL;
+    if (ok) {
+      sum_encode_page (s, page, sum_transfer_page (t, i));
+      sum_transfer_add (s, t, s->written & 1UL << copy, sum_page_at (s->cursor++), i, 1);
+    }
   }
-  if (s->cursor >= end)
+  sum_transfer_run (s, t);
+  if (s->cursor == end && s->written & 1UL << copy)
     end_copy (s, copy);
+  return ok;
 }
 
-static void
-drop_displaced (struct dm_sum *s)
-{
-  struct sum_copy *c;
-  bool in_place;
+/*----------------------------------------------------------------------
+ * Tending
+ */
 
-  FOR_EACH_COPY (i, s->written) {
-    c = &s->copies[i];
-    if (!(s->written & 1UL << i))
-      continue;
-    c->users++;
-    pthread_mutex_unlock (&s->lock);
-    in_place = bdev_place (c->region.bdev) == BDEV_IN_PLACE;
-    pthread_mutex_lock (&s->lock);
-    c->users--;
-    if (!in_place)
-      sum_fail_copy (s, i, "their file was deleted or replaced while it was in use");
-  }
+/* All copies that are up to date have failed: use those again that can be opened. */
+static void
+revive (struct dm_sum *s)
+{
+  unsigned long revived = 0;
+
+  if (clock_now () < s->retry_at)
+    return;
+  s->retry_at = clock_now () + RETRY_NSEC;
+  sum_reap (s, false);
+  FOR_EACH_COPY (i, s->failing & ~sum_follow_log (s))
+    if (s->copies[i].users == 0 && prepare (s, i))
+      revived |= 1UL << i;
+  s->failing &= ~revived;
+}
+
+/* Sync, if that is needed or due.  False if it is neither, or has failed. */
+static bool
+sync_if_needed (struct dm_sum *s)
+{
+  if (s->current != 0 && sum_usable (s) == 0)
+    revive (s);
+  return sum_usable (s) != 0 && (!sum_is_ready (s) || sum_is_crowded (s) || s->repairs) &&
+         sum_sync (s) && sum_is_ready (s);
 }
 
 bool
 sum_tend (struct dm_sum *s)
 {
-  unsigned long filling = s->written & ~s->current, wanted;
-
-  if (filling != 0) {
-    fill_copy (s, __builtin_ctzl (filling));
-    return true;
-  }
-  drop_displaced (s);
+  sum_follow_log (s);
+  sync_if_needed (s);
+  if ((s->written & ~s->current) != 0)
+    return fill_copy (s, __builtin_ctzl (s->written & ~s->current));
+  find_displaced (s);
   sum_close_unused (s);
-  wanted = s->on ? find_wanted (s) : 0;
-  if (wanted != 0)
-    begin_copy (s, __builtin_ctzl (wanted));
-  return wanted != 0;
+  const int wanted = s->on ? find_wanted (s) : -1;
+  if (wanted < 0)
+    return sum_usable (s) != 0 && sum_settle_some (s);
+  s->opening = 1UL << wanted;
+  begin_copy (s, wanted);
+  s->opening = 0;
+  return true;
+}
+
+/* If the last copies have failed, a write waits for another that can be filled. */
+bool
+sum_make_ready (struct dm_sum *s)
+{
+  pthread_mutex_unlock (&s->lock);
+  sum_lock_both (s);
+  for (bool more = true; more && s->current != 0 && (!sum_is_ready (s) || sum_is_crowded (s));) {
+    const uint64_t lapses = s->lapses;
+
+    if (sync_if_needed (s))
+      break;
+    more = sum_usable (s) != 0 ? s->lapses != lapses : sum_tend (s);
+  }
+  pthread_mutex_unlock (&s->tending);
+  return s->current == 0 || sum_is_ready (s);
 }

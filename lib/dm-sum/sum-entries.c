@@ -3,11 +3,11 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Getting and setting checksums, and which of them are sure.
+/* Getting and setting checksums, and how much each is trusted (E3).
  *
- * After a crash or a loss of writes, the checksums of dirty chunks are not sure (I2).  That has to take effect at once,
- * and without I/O: so these chunks are only noted as doubtful.  Whoever needs a checksum of such a chunk first settles
- * it, by marking all of its checksums in their pages.
+ * After a power cut or a loss of writes, the checksums of dirty chunks are not sure.  That has to
+ * take effect at once, and without I/O: so these chunks are only noted as doubtful.  Whoever sets a
+ * checksum of such a chunk first settles it, by marking all of its checksums in their pages.
  */
 
 #include <config.h>
@@ -16,83 +16,208 @@
 
 #include "dm-sum/sum-private.h"
 
-/* How many of N blocks from FIRST on are in the same page. */
-static unsigned int
-in_page (uint64_t first, uint64_t n)
+/* So many blocks are settled at once, or one chunk. */
+#define SETTLED_BLOCKS (256 * SUM_PER_PAGE)
+
+#define LISTED(name) (1U << SUM_PAGE_##name)
+
+static bool
+test_bit (const uint64_t *bits, uint64_t i)
 {
-  return MIN (n, SUM_PER_PAGE - first % SUM_PER_PAGE);
+  return bits[i / 64] >> i % 64 & 1;
+}
+
+/* Returns 1 if that has changed it. */
+static unsigned int
+put_bit (uint64_t *bits, uint64_t i, bool value)
+{
+  const bool changes = test_bit (bits, i) != value;
+
+  bits[i / 64] ^= (uint64_t)changes << i % 64;
+  return changes;
+}
+
+/* The next chunk from FIRST on that has its bit set, or DM_SUM_NONE. */
+static uint64_t
+next_bit (const struct dm_sum *s, const uint64_t *bits, uint64_t first)
+{
+  const uint64_t end = (s->blocks + s->chunk - 1) / s->chunk;
+
+  while (first < end && !test_bit (bits, first))
+    first = bits[first / 64] == 0 ? (first | 63) + 1 : first + 1;
+  return first < end ? first : DM_SUM_NONE;
 }
 
 /*----------------------------------------------------------------------
  * Chunks that lack checksums
  */
 
-/* Locked, as is the next. */
-static bool
-is_lacking (const struct dm_sum *s, uint64_t chunk)
-{
-  return s->lacking[chunk / 64] >> chunk % 64 & 1;
-}
-
 static void
-set_lacking (struct dm_sum *s, uint64_t chunk)
+set_lacking (struct dm_sum *s, uint64_t first, uint64_t n)
 {
   s->lacks++;
-  s->num_lacking += !is_lacking (s, chunk);
-  s->lacking[chunk / 64] |= UINT64_C (1) << chunk % 64;
+  for (uint64_t chunk = first / s->chunk; chunk <= (first + n - 1) / s->chunk; chunk++)
+    s->num_lacking += put_bit (s->lacking, chunk, true);
 }
 
 uint64_t
 dm_sum_next_lacking (struct dm_sum *s, uint64_t first, uint64_t *since)
 {
-  uint64_t end;
-
   pthread_mutex_lock (&s->lock);
-  end = s->on && s->num_lacking > 0 ? (s->blocks + s->chunk - 1) / s->chunk : 0;
-  while (first < end && !is_lacking (s, first))
-    first++;
+  first = s->on && s->num_lacking > 0 ? next_bit (s, s->lacking, first) : DM_SUM_NONE;
   *since = s->lacks;
   pthread_mutex_unlock (&s->lock);
-  return first < end ? first : DM_SUM_NONE;
+  return first;
 }
 
 void
 dm_sum_retaken (struct dm_sum *s, uint64_t chunk, uint64_t since)
 {
   pthread_mutex_lock (&s->lock);
-  if (since == s->lacks && is_lacking (s, chunk)) {
-    s->lacking[chunk / 64] &= ~(UINT64_C (1) << chunk % 64);
-    s->num_lacking--;
-  }
+  if (since == s->lacks)
+    s->num_lacking -= put_bit (s->lacking, chunk, false);
   pthread_mutex_unlock (&s->lock);
 }
 
 /*----------------------------------------------------------------------
- * Doubtful chunks.  Locked.
+ * Changes
  */
 
+/* If the directory alone can take the change of N blocks of one page, do that. */
 static bool
-is_doubtful (const struct dm_sum *s, uint64_t chunk)
+change_listing (struct dm_sum *s, const struct sum_change *change, uint64_t first, unsigned int n,
+                enum dm_sum_trust trust)
 {
-  return s->doubtful[chunk / 64] >> chunk % 64 & 1;
+  const uint64_t index = first / SUM_PER_PAGE;
+  const enum sum_listing listing = sum_listed (s, index);
+
+  if (listing == SUM_PAGE_STORED || change->run.values != NULL)
+    return false;
+  trust = change->limit ? MIN (trust, (enum dm_sum_trust)listing) : trust;
+  const enum sum_listing wanted = trust == DM_SUM_WEAK ? SUM_PAGE_UNKNOWN : (int)trust;
+  if (wanted != listing && (first % SUM_PER_PAGE != 0 || n < MIN (SUM_PER_PAGE, s->blocks - first)))
+    return false;
+  sum_list (s, index, wanted);
+  return true;
 }
 
-static uint64_t
-count_chunks (const struct dm_sum *s)
+static void
+change_page (struct dm_sum *s, struct sum_page *page, const struct sum_change *change,
+             uint64_t first, unsigned int n, enum dm_sum_trust limit)
 {
-  return (dm_sum_blocks (dm_log_volume (s->log)) + s->chunk - 1) / s->chunk;
+  const uint64_t *values = change->run.values;
+
+  for (size_t at = first % SUM_PER_PAGE; n > 0; n--, at++, first++) {
+    uint64_t value = change->limit  ? page->values[at] :
+                     values != NULL ? values[first - change->run.first] :
+                                      dm_sum_of (NULL, 0);
+    const enum dm_sum_trust trust = value == 0    ? DM_SUM_UNKNOWN :
+                                    change->limit ? MIN (limit, page->trust[at]) :
+                                                    limit;
+
+    value = trust != DM_SUM_UNKNOWN ? value : 0;
+    if (page->values[at] != value || page->trust[at] != trust)
+      sum_set_dirty (s, page);
+    page->values[at] = value;
+    page->trust[at] = trust;
+  }
 }
+
+/* A doubt may come during any I/O.  Returns false if one has, or a page cannot be read: then with
+ * INSIST the rest is set, and is not sure.
+ */
+static bool
+apply (struct dm_sum *s, const struct sum_change *change, uint64_t ticket, bool insist)
+{
+  const struct dm_sum_run *run = &change->run;
+
+  for (uint64_t at = run->first, n; at < run->first + run->n && s->current != 0; at += n) {
+    n = sum_in_page (at, run->first + run->n - at);
+    if (ticket != s->ticket && !insist)
+      return false;
+    if (change_listing (s, change, at, n,
+                        MIN (run->trust, ticket == s->ticket ? DM_SUM_SURE : DM_SUM_EARLIER)))
+      continue;
+    struct sum_page *page = sum_store_page (s, at / SUM_PER_PAGE, insist);
+    if (page == NULL || (ticket != s->ticket && !insist))
+      return false;
+    change_page (s, page, change, at, n,
+                 MIN (run->trust, ticket == s->ticket ? DM_SUM_SURE : DM_SUM_EARLIER));
+  }
+  return ticket == s->ticket;
+}
+
+void
+sum_apply (struct dm_sum *s, const struct sum_change *change, uint64_t ticket)
+{
+  if (change->run.n > 0 && (!apply (s, change, ticket, true) || change->run.trust != DM_SUM_SURE))
+    set_lacking (s, change->run.first, change->run.n);
+}
+
+/* The journal comes last: so a sync writes all changes that are before its head. */
+static void
+append (struct dm_sum *s, struct sum_change change, uint64_t ticket)
+{
+  if (ticket != s->ticket)
+    change.run.trust = MIN (change.run.trust, DM_SUM_EARLIER);
+  if (s->current != 0)
+    sum_journal_add (s, &change);
+}
+
+void
+sum_keep_before (struct dm_sum *s, const struct dm_sum_run *run)
+{
+  for (uint64_t block = run->first; block < run->first + run->n; block++) {
+    const struct sum_page *page = sum_get_page (s, block / SUM_PER_PAGE);
+    const size_t at = block % SUM_PER_PAGE;
+
+    if (page != NULL ? page->trust[at] == DM_SUM_SURE :
+                       sum_listed (s, block / SUM_PER_PAGE) == SUM_PAGE_ZERO)
+      g_hash_table_insert (
+        s->before, GSIZE_TO_POINTER (block),
+        GSIZE_TO_POINTER (page != NULL ? page->values[at] : dm_sum_of (NULL, 0)));
+  }
+}
+
+void
+sum_forget_beyond (struct dm_sum *s, uint64_t blocks)
+{
+  const uint64_t end = MIN (sum_pages (blocks) * SUM_PER_PAGE, s->blocks);
+  const struct sum_change change = { { blocks, end - MIN (blocks, end), NULL, DM_SUM_UNKNOWN },
+                                     .limit = true };
+
+  apply (s, &change, s->ticket, true);
+  s->filled = MIN (s->filled, blocks);
+}
+
+/*----------------------------------------------------------------------
+ * Doubtful chunks
+ */
 
 void
 sum_doubt_dirty (struct dm_sum *s)
 {
-  uint64_t end = count_chunks (s), i;
+  const uint64_t end = (dm_sum_blocks (dm_log_volume (s->log)) + s->chunk - 1) / s->chunk;
 
-  __atomic_add_fetch (&s->ticket, 1, __ATOMIC_RELEASE);
-  for (i = dm_log_next_dirty (s->log, 0); i < end; i = dm_log_next_dirty (s->log, i + 1)) {
-    s->num_doubtful += !is_doubtful (s, i);
-    s->doubtful[i / 64] |= UINT64_C (1) << i % 64;
-    set_lacking (s, i);
+  sum_void_tickets (s);
+  for (uint64_t i = 0; (i = dm_log_next_dirty (s->log, i)) < end; i++) {
+    s->num_doubtful += put_bit (s->doubtful, i, true);
+    set_lacking (s, i * s->chunk, 1);
+    s->exact = false;
+  }
+}
+
+void
+sum_weaken_dirty (struct dm_sum *s)
+{
+  for (uint64_t i = 0; (i = dm_log_next_dirty (s->log, i)) * s->chunk < s->blocks; i++) {
+    const uint64_t first = i * s->chunk;
+    const struct sum_change change = {
+      { first, MIN (s->chunk, s->blocks - first), NULL, DM_SUM_WEAK }, .limit = true
+    };
+
+    sum_apply (s, &change, s->ticket);
+    s->exact = false;
   }
 }
 
@@ -105,129 +230,60 @@ dm_sum_doubt (struct dm_sum *s)
   pthread_mutex_unlock (&s->lock);
 }
 
-/* The page is written even if that changes nothing: the copies may show it, and not have kept it. */
-static void
-mark_unsure (struct sum_page *page, unsigned int at, unsigned int n)
+bool
+dm_sum_is_exact (struct dm_sum *s)
 {
-  for (; n > 0; n--, at++) {
-    page->dirty = page->dirty || page->sure[at] || !page->blank;
-    page->sure[at] = false;
-  }
+  pthread_mutex_lock (&s->lock);
+  const bool exact = s->exact;
+  pthread_mutex_unlock (&s->lock);
+  return exact;
 }
 
-/* But for the I/O.  The chunk stays doubtful if there is another doubt meanwhile.  Several threads may do this at once:
- * when one is done the others stop, since checksums may be set from then on.
+/* Settle the doubtful chunks from FIRST on that follow each other.  One thread at a time does that:
+ * a second could mark checksums that have been set since the first was done.
  */
 static void
-settle (struct dm_sum *s, uint64_t chunk)
+settle (struct dm_sum *s, uint64_t first)
 {
-  uint64_t ticket = s->ticket, block = chunk * s->chunk, end = MIN (block + s->chunk, s->blocks);
-  struct sum_page *page;
-  unsigned int n;
+  const uint64_t ticket = s->ticket, last = (s->blocks - 1) / s->chunk;
+  uint64_t end = first + 1;
 
-  for (; block < end; block += n) {
-    n = in_page (block, end - block);
-    page = sum_get_page (s, block / SUM_PER_PAGE);
-    if (!is_doubtful (s, chunk) || ticket != s->ticket)
-      return;
-    if (page != NULL)
-      mark_unsure (page, block % SUM_PER_PAGE, n);
+  if (s->settling) {
+    pthread_cond_wait (&s->idle, &s->lock);
+    return;
   }
-  s->doubtful[chunk / 64] &= ~(UINT64_C (1) << chunk % 64);
-  s->num_doubtful--;
+  while (end <= last && test_bit (s->doubtful, end) && (end - first) * s->chunk < SETTLED_BLOCKS)
+    end++;
+  const struct sum_change change = {
+    { first * s->chunk, MIN (end * s->chunk, s->blocks) - first * s->chunk, NULL, DM_SUM_EARLIER },
+    .limit = true
+  };
+  s->settling = true;
+  apply (s, &change, ticket, true);
+  append (s, change, ticket);
+  for (; first < end; first++)
+    s->num_doubtful -= put_bit (s->doubtful, first, false);
+  s->journal.version += s->num_doubtful == 0;
+  s->settling = false;
+  pthread_cond_broadcast (&s->idle);
 }
 
-/* The others keep their old checksums in the copies, which may tell after another crash which leg is right. */
-void
-sum_settle_reconciled (struct dm_sum *s)
+bool
+sum_settle_some (struct dm_sum *s)
 {
-  uint64_t end = s->num_doubtful > 0 ? count_chunks (s) : 0, i;
+  if (s->num_doubtful == 0)
+    return false;
+  settle (s, next_bit (s, s->doubtful, 0));
+  return true;
+}
 
-  for (i = 0; i < end; i++)
-    while (is_doubtful (s, i) && dm_log_next_unreconciled (s->log, i, i + 1) != i)
+static void
+settle_run (struct dm_sum *s, const struct dm_sum_run *run)
+{
+  for (uint64_t i = run->first / s->chunk;
+       s->num_doubtful > 0 && i * s->chunk < run->first + run->n; i++)
+    while (test_bit (s->doubtful, i))
       settle (s, i);
-}
-
-/* But for the I/O.  The page of N blocks from FIRST on, none of which is in a doubtful chunk; NULL if no copy is
- * current.
- */
-static struct sum_page *
-get_settled (struct dm_sum *s, uint64_t first, unsigned int n)
-{
-  struct sum_page *page;
-  uint64_t chunk, last;
-
-  for (;;) {
-    page = sum_get_page (s, first / SUM_PER_PAGE);
-    if (page == NULL || s->num_doubtful == 0)
-      return page;
-    last = (first + n - 1) / s->chunk;
-    for (chunk = first / s->chunk; chunk <= last && !is_doubtful (s, chunk); chunk++)
-      ;
-    if (chunk > last)
-      return page;
-    settle (s, chunk);
-  }
-}
-
-/* Locked, but for the I/O.  How many of N blocks from FIRST on are in whole pages that are blank. */
-static uint64_t
-count_blank (struct dm_sum *s, uint64_t first, uint64_t n)
-{
-  if (first % SUM_PER_PAGE != 0 || n < SUM_PER_PAGE)
-    return 0;
-  return sum_count_blank (s, first / SUM_PER_PAGE, n / SUM_PER_PAGE) * SUM_PER_PAGE;
-}
-
-/*----------------------------------------------------------------------
- * Getting
- */
-
-void
-dm_sum_get (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
-{
-  const struct sum_page *page;
-  unsigned int part, at, i;
-
-  pthread_mutex_lock (&s->lock);
-  for (; n > 0; first += part, n -= part) {
-    part = in_page (first, n);
-    page = get_settled (s, first, part);
-    for (i = 0, at = first % SUM_PER_PAGE; i < part; i++, at++)
-      *entries++ = page == NULL ? (struct dm_sum_entry) { 0 } :
-        (struct dm_sum_entry) { page->values[at], page->sure[at] };
-  }
-  pthread_mutex_unlock (&s->lock);
-}
-
-/* Locked, but for the I/O.  N blocks of one page. */
-static unsigned int
-count_zero (struct dm_sum *s, uint64_t first, unsigned int n)
-{
-  const struct sum_page *page = get_settled (s, first, n);
-  unsigned int at = first % SUM_PER_PAGE, i;
-
-  for (i = 0; page != NULL && i < n; i++)
-    if (page->sure[at + i] && page->values[at + i] != dm_sum_of (NULL, 0))
-      return i;
-  return n;
-}
-
-uint64_t
-dm_sum_may_be_zero (struct dm_sum *s, uint64_t first, uint64_t n)
-{
-  uint64_t done = 0, part = 0, zero = 0;
-
-  pthread_mutex_lock (&s->lock);
-  for (; done < n && zero == part; done += zero) {
-    zero = part = count_blank (s, first + done, n - done);
-    if (part == 0) {
-      part = in_page (first + done, n - done);
-      zero = count_zero (s, first + done, part);
-    }
-  }
-  pthread_mutex_unlock (&s->lock);
-  return done;
 }
 
 /*----------------------------------------------------------------------
@@ -240,121 +296,188 @@ dm_sum_ticket (const struct dm_sum *s)
   return __atomic_load_n (&s->ticket, __ATOMIC_ACQUIRE);
 }
 
-/* Locked.  N blocks of PAGE, which may be NULL.  VALUES NULL: they are zero.  A page that is blank or damaged has
- * to be written for a checksum that is not sure, though it was not before either: once it is filled, or can be read
- * again, it would have a wrong one.
+void
+sum_change (struct dm_sum *s, const struct sum_change *change, uint64_t ticket)
+{
+  settle_run (s, &change->run);
+  sum_apply (s, change, ticket);
+  append (s, *change, ticket);
+  s->journal.changes++;
+}
+
+/* What is not in the journal is safe to lose, and to be undone by a replay: it has only confirmed a
+ * checksum, or filled one in.
  */
+bool
+dm_sum_learn (struct dm_sum *s, uint64_t ticket, const struct dm_sum_run *run, bool replaces)
+{
+  const struct sum_change change = { .run = *run };
+
+  pthread_mutex_lock (&s->lock);
+  settle_run (s, run);
+  const bool is_valid = ticket == s->ticket && s->current != 0;
+  const bool ok = is_valid && apply (s, &change, ticket, replaces);
+  if (is_valid && replaces) {
+    append (s, change, ticket);
+    s->journal.changes++;
+  }
+  pthread_mutex_unlock (&s->lock);
+  return ok;
+}
+
+void
+dm_sum_distrust (struct dm_sum *s, uint64_t first, uint64_t n)
+{
+  const struct sum_change change = { { first, n, NULL, DM_SUM_EARLIER }, .limit = true };
+
+  pthread_mutex_lock (&s->lock);
+  if (s->on)
+    sum_change (s, &change, s->ticket);
+  pthread_mutex_unlock (&s->lock);
+}
+
+/*----------------------------------------------------------------------
+ * Getting
+ */
+
+/* I/O.  N blocks of one page. */
 static void
-set_in_page (struct dm_sum *s, struct sum_page *page, uint64_t ticket, uint64_t first, unsigned int n,
-             const uint64_t *values)
+get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
 {
-  unsigned int at = first % SUM_PER_PAGE, i;
-  uint64_t value;
-  bool sure;
+  const struct sum_page *page = sum_get_page (s, first / SUM_PER_PAGE);
+  const enum sum_listing listing =
+    s->current != 0 ? sum_listed (s, first / SUM_PER_PAGE) : SUM_PAGE_UNKNOWN;
+  struct dm_sum_entry all = { .unread = listing == SUM_PAGE_STORED };
 
-  if (page == NULL || (values == NULL && sum_is_blank (page)))
-    return;
-  for (i = 0; i < n; i++, at++) {
-    value = values != NULL ? values[i] : dm_sum_of (NULL, 0);
-    sure = value != 0 && ticket == s->ticket;
-    if (sure ? !page->sure[at] || page->values[at] != value : page->sure[at] || page->blank || page->damaged)
-      page->dirty = true;
-    page->sure[at] = sure;
-    if (sure)
-      page->values[at] = value;
-    else
-      set_lacking (s, (first + i) / s->chunk);
+  if (listing > SUM_PAGE_STORED)
+    all = (struct dm_sum_entry){ dm_sum_of (NULL, 0), .trust = (int)listing };
+  for (size_t at = first % SUM_PER_PAGE; n > 0; n--, at++, first++, entries++) {
+    *entries =
+      page != NULL ? (struct dm_sum_entry){ page->values[at], .trust = page->trust[at] } : all;
+    if (s->num_doubtful > 0 && test_bit (s->doubtful, first / s->chunk))
+      entries->trust = MIN (entries->trust, DM_SUM_EARLIER);
+    if (entries->trust == DM_SUM_EARLIER)
+      entries->before =
+        GPOINTER_TO_SIZE (g_hash_table_lookup (s->before, GSIZE_TO_POINTER (first)));
   }
 }
 
 void
-dm_sum_set (struct dm_sum *s, uint64_t ticket, uint64_t first, unsigned int n, const uint64_t *values)
+dm_sum_get (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
 {
-  unsigned int part;
-
   pthread_mutex_lock (&s->lock);
-  for (; n > 0; first += part, values += part, n -= part) {
-    part = in_page (first, n);
-    set_in_page (s, get_settled (s, first, part), ticket, first, part, values);
+  for (unsigned int part; n > 0; first += part, entries += part, n -= part) {
+    part = sum_in_page (first, n);
+    get_in_page (s, first, part, entries);
   }
   pthread_mutex_unlock (&s->lock);
 }
 
-/* Blank pages stay so: they say that their blocks are zero, or will when they are filled. */
-void
-dm_sum_set_zero (struct dm_sum *s, uint64_t ticket, uint64_t first, uint64_t n)
+/* How many of N blocks from FIRST on are in pages with these LISTINGS, or pass the TEST. */
+static uint64_t
+count_blocks (struct dm_sum *s, uint64_t first, uint64_t n, unsigned int listings,
+              bool (*test) (const struct dm_sum_entry *entry))
 {
-  uint64_t part;
+  struct dm_sum_entry entries[SUM_PER_PAGE];
+  const uint64_t end = first + n;
+  uint64_t at = first;
 
-  pthread_mutex_lock (&s->lock);
-  for (; n > 0; first += part, n -= part) {
-    part = count_blank (s, first, n);
-    if (part == 0) {
-      part = in_page (first, n);
-      set_in_page (s, get_settled (s, first, part), ticket, first, part, NULL);
+  while (at < end && s->current != 0) {
+    const uint64_t page = at / SUM_PER_PAGE;
+    const uint64_t listed = sum_count_listed (s, page, sum_pages (end) - page, listings);
+    const unsigned int part = sum_in_page (at, end - at);
+
+    if (listed > 0) {
+      at = MIN ((page + listed) * SUM_PER_PAGE, end);
+      continue;
     }
+    get_in_page (s, at, part, entries);
+    for (unsigned int i = 0; i < part; i++, at++)
+      if (!test (&entries[i]))
+        return at - first;
   }
-  pthread_mutex_unlock (&s->lock);
+  return listings & LISTED (UNKNOWN) ? n : at - first;
 }
+
+static bool
+may_be_zero (const struct dm_sum_entry *entry)
+{
+  return entry->trust == DM_SUM_UNKNOWN ? !entry->unread : entry->sum == dm_sum_of (NULL, 0);
+}
+
+uint64_t
+dm_sum_may_be_zero (struct dm_sum *s, uint64_t first, uint64_t n)
+{
+  pthread_mutex_lock (&s->lock);
+  n = count_blocks (s, first, n, ~LISTED (STORED), may_be_zero);
+  pthread_mutex_unlock (&s->lock);
+  return n;
+}
+
+static bool
+is_sure (const struct dm_sum_entry *entry)
+{
+  return entry->trust == DM_SUM_SURE;
+}
+
+static bool
+decides (const struct dm_sum_entry *entry)
+{
+  return entry->trust >= DM_SUM_EARLIER;
+}
+
+uint64_t
+dm_sum_count_trusted (struct dm_sum *s, uint64_t first, uint64_t n, enum dm_sum_trust least)
+{
+  const bool sure = least == DM_SUM_SURE;
+
+  pthread_mutex_lock (&s->lock);
+  n = count_blocks (s, first, n, LISTED (ZERO) | (sure ? 0 : LISTED (ZERO_EARLIER)),
+                    sure ? is_sure : decides);
+  for (uint64_t i = first / s->chunk; sure && s->num_doubtful > 0 && i * s->chunk < first + n; i++)
+    if (test_bit (s->doubtful, i))
+      n = MAX (i * s->chunk, first) - first;
+  pthread_mutex_unlock (&s->lock);
+  return n;
+}
+
+/*----------------------------------------------------------------------
+ * Filling in
+ */
 
 uint64_t
 dm_sum_filled (struct dm_sum *s)
 {
-  uint64_t filled;
-
   pthread_mutex_lock (&s->lock);
-  filled = s->filled;
+  const uint64_t filled = s->filled;
   pthread_mutex_unlock (&s->lock);
   return filled;
 }
 
-/* Locked, but for the I/O.  Fill N blocks of one page.  It has to be written unless they are zero: from now on a record
- * that is blank, or that a copy shows but has not kept, would say that they are.
- */
-static void
-fill_in_page (struct dm_sum *s, uint64_t ticket, unsigned int n)
-{
-  uint64_t first = s->filled;
-  struct sum_page *page = get_settled (s, first, n);
-
-  if (page == NULL || ticket != s->ticket)
-    return;
-  if (!page->blank || memchr (page->sure + first % SUM_PER_PAGE, false, n) != NULL)
-    page->dirty = true;
-  s->filled += n;
-}
-
 void
-dm_sum_fill (struct dm_sum *s, uint64_t ticket, uint64_t end)
+dm_sum_fill (struct dm_sum *s, uint64_t ticket, uint64_t first, uint64_t end)
 {
   pthread_mutex_lock (&s->lock);
-  while (s->filled < end && ticket == s->ticket && s->current != 0)
-    fill_in_page (s, ticket, in_page (s->filled, end - s->filled));
+  if (ticket == s->ticket && first == s->filled && s->current != 0)
+    s->filled = end;
+  s->told_lost = s->told_lost && s->filled < s->blocks;
   pthread_mutex_unlock (&s->lock);
 }
 
-/* The ticket is looked at after the I/O, and blocks are set and filled in one step.  Else a doubt in between would
- * leave blocks of clean chunks without checksums, and nothing takes those anew.
- */
 void
-dm_sum_found_zero (struct dm_sum *s, uint64_t ticket, uint64_t first, uint64_t n, bool fill)
+dm_sum_note_alone (struct dm_sum *s)
 {
-  struct sum_page *page;
-  uint64_t part;
-
   pthread_mutex_lock (&s->lock);
-  for (; n > 0; first += part, n -= part) {
-    part = count_blank (s, first, n);
-    page = NULL;
-    if (part == 0) {
-      part = in_page (first, n);
-      page = get_settled (s, first, part);
-    }
-    if (ticket != s->ticket || s->current == 0)
-      break;
-    set_in_page (s, page, ticket, first, part, NULL);
-    if (fill)
-      s->filled = first + part;
-  }
+  s->alone = true;
+  pthread_mutex_unlock (&s->lock);
+}
+
+void
+dm_sum_fill_again (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  if (s->alone)
+    s->filled = 0;
+  s->alone = false;
   pthread_mutex_unlock (&s->lock);
 }

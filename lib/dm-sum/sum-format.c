@@ -3,33 +3,46 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Checksums of blocks; and encoding and decoding the header and the records.  All numbers are little endian. */
+/* Checksums of blocks; and encoding and decoding the header and the records.  All numbers are
+ * little endian.
+ */
 
 #include <config.h>
 
+#include <stddef.h>
 #include <string.h>
 
 #include <glib.h>
 #include <xxhash.h>
 #ifdef HAVE_XXH3_64BITS_DISPATCH
-#include <xxh_x86dispatch.h>    /* the same functions, with the vector instructions that the processor has */
+#include <xxh_x86dispatch.h> /* the same functions, with the processor's vector instructions */
 #endif
 
-#include "base/memory.h"
 #include "dm-sum/sum-format.h"
 
-#define MAGIC "DMIO SUM"
-#define VERSION_1 1
-
 /* A header and a record are one sector each, of numbers of 64 bits.  These are their places. */
-#define WORDS (SUM_RECORD / 8)
-#define AT_CHECKSUM (WORDS - 1)
-#define AT_SEQUENCE (WORDS - 2) /* of a record */
-enum { AT_MAGIC, AT_VERSION, AT_ID, AT_TOKEN, AT_BEFORE, AT_FILLED, AT_UUID };
+enum { AT_MAGIC = 0, AT_UUID = 6, AT_SEQUENCE = SUM_WORDS, AT_CHECKSUM };
 
+static const struct {
+  size_t at, offset;
+} header_fields[] = {
+#define FIELD(at, name) { at, offsetof (struct sum_header, name) }
+  FIELD (1, version),        FIELD (2, id),
+  FIELD (3, token),          FIELD (4, before),
+  FIELD (5, filled),         FIELD (11, blocks),
+  FIELD (12, base),          FIELD (13, run),
+  FIELD (14, weak_below),    FIELD (15, earlier_below),
+  FIELD (16, journal_pages), FIELD (17, tail),
+  FIELD (18, cache),         FIELD (19, alone),
+  FIELD (20, journal_seed),
+};
+
+static const char magic[8] = { 'D', 'M', 'I', 'O', ' ', 'S', 'U', 'M' };
 #define UUID_LENGTH 36
+/* No size or position is that large, so sums and products of them do not overflow. */
+#define HUGE (UINT64_C (1) << 53)
 
-G_STATIC_ASSERT (AT_SEQUENCE == SUM_PER_RECORD);
+G_STATIC_ASSERT (SUM_PER_PAGE == DM_SUM_SPAN);
 
 /* XXH3 of a block of zeroes. */
 #define SUM_OF_ZEROES UINT64_C (0x93d76fe148c689ba)
@@ -38,7 +51,6 @@ uint64_t
 dm_sum_of (const void *data, sector_t count)
 {
   unsigned char padded[DM_SUM_BYTES];
-  uint64_t sum;
 
   if (data == NULL)
     return SUM_OF_ZEROES;
@@ -46,91 +58,89 @@ dm_sum_of (const void *data, sector_t count)
     memset (padded, 0, sizeof padded);
     data = memcpy (padded, data, count * DM_IO_SECTOR_SIZE);
   }
-  sum = XXH3_64bits (data, DM_SUM_BYTES);
+  const uint64_t sum = XXH3_64bits (data, DM_SUM_BYTES);
   return sum != 0 ? sum : 1;
 }
 
+sector_t
+dm_sum_sectors (sector_t volume)
+{
+  return (1 + sum_end_at (dm_sum_blocks (volume))) * SUM_PAGE_SECTORS;
+}
+
 static void
-put (void *sector, unsigned int at, uint64_t value)
+put (void *sector, size_t at, uint64_t value)
 {
   value = GUINT64_TO_LE (value);
-  memcpy ((char *) sector + 8 * at, &value, sizeof value);
+  memcpy ((char *)sector + at * sizeof value, &value, sizeof value);
 }
 
 static uint64_t
-get (const void *sector, unsigned int at)
+get (const void *sector, size_t at)
 {
   uint64_t value;
 
-  memcpy (&value, (const char *) sector + 8 * at, sizeof value);
+  memcpy (&value, (const char *)sector + at * sizeof value, sizeof value);
   return GUINT64_FROM_LE (value);
 }
 
 static uint64_t
 checksum (const void *sector, uint64_t seed)
 {
-  return XXH3_64bits_withSeed (sector, 8 * AT_CHECKSUM, seed);
+  return XXH3_64bits_withSeed (sector, AT_CHECKSUM * sizeof seed, seed);
 }
 
 void
 sum_encode_header (void *page, const char *uuid, const struct sum_header *header)
 {
   memset (page, 0, SUM_PAGE);
-  memcpy (page, MAGIC, 8);
-  put (page, AT_VERSION, VERSION_1);
-  put (page, AT_ID, header->id);
-  put (page, AT_TOKEN, header->token);
-  put (page, AT_BEFORE, header->before);
-  put (page, AT_FILLED, header->filled);
-  memcpy ((char *) page + 8 * AT_UUID, uuid, UUID_LENGTH);
+  memcpy (page, magic, sizeof magic);
+  for (size_t i = 0; i < G_N_ELEMENTS (header_fields); i++)
+    put (page, header_fields[i].at, G_STRUCT_MEMBER (uint64_t, header, header_fields[i].offset));
+  memcpy ((uint64_t *)page + AT_UUID, uuid, UUID_LENGTH);
   put (page, AT_CHECKSUM, checksum (page, 0));
 }
 
 bool
 sum_has_magic (const void *sector)
 {
-  return memcmp (sector, MAGIC, 8) == 0;
+  return memcmp (sector, magic, sizeof magic) == 0;
+}
+
+static bool
+is_plausible (const struct sum_header *h)
+{
+  return h->version == 1 ||
+         (h->version == SUM_VERSION && h->base > 0 && (h->base | h->blocks | h->tail) < HUGE &&
+          h->run < INT32_MAX && h->journal_pages > 0 && h->journal_pages <= SUM_JOURNAL_PAGES);
 }
 
 bool
 sum_decode_header (const void *page, const char *uuid, struct sum_header *header)
 {
-  *header = (struct sum_header) {
-    .id = get (page, AT_ID), .token = get (page, AT_TOKEN), .before = get (page, AT_BEFORE),
-    .filled = get (page, AT_FILLED),
-  };
-  return sum_has_magic (page) && get (page, AT_VERSION) == VERSION_1 &&
-    get (page, AT_CHECKSUM) == checksum (page, 0) &&
-    memcmp ((const char *) page + 8 * AT_UUID, uuid, UUID_LENGTH) == 0;
+  for (size_t i = 0; i < G_N_ELEMENTS (header_fields); i++)
+    G_STRUCT_MEMBER (uint64_t, header, header_fields[i].offset) = get (page, header_fields[i].at);
+  return sum_has_magic (page) && get (page, AT_CHECKSUM) == checksum (page, 0) &&
+         memcmp ((const uint64_t *)page + AT_UUID, uuid, UUID_LENGTH) == 0 && is_plausible (header);
 }
 
-/* The seed makes a record invalid in any other place, and among any other checksums. */
 void
-sum_encode_record (void *record, uint64_t id, uint64_t number, uint64_t sequence, const uint64_t *values)
+sum_encode_record (void *record, uint64_t seed, uint64_t sequence, const uint64_t *words)
 {
-  unsigned int i;
-
-  for (i = 0; i < SUM_PER_RECORD; i++)
-    put (record, i, values[i]);
+  for (size_t i = 0; i < SUM_WORDS; i++)
+    put (record, i, words[i]);
   put (record, AT_SEQUENCE, sequence);
-  put (record, AT_CHECKSUM, checksum (record, id + number));
+  put (record, AT_CHECKSUM, checksum (record, seed));
 }
 
-int64_t
-sum_check_record (const void *record, uint64_t id, uint64_t number)
+uint64_t
+sum_decode_record (const void *record, uint64_t seed, uint64_t *words)
 {
-  int64_t sequence = get (record, AT_SEQUENCE);
+  const uint64_t sequence = get (record, AT_SEQUENCE);
 
-  if (memory_is_zero (record, SUM_RECORD))
+  if (sequence == 0 || sequence > INT64_MAX || get (record, AT_CHECKSUM) != checksum (record, seed))
     return 0;
-  return sequence > 0 && get (record, AT_CHECKSUM) == checksum (record, id + number) ? sequence : -1;
-}
-
-void
-sum_decode_record (const void *record, uint64_t *values)
-{
-  unsigned int i;
-
-  for (i = 0; i < SUM_PER_RECORD; i++)
-    values[i] = get (record, i);
+  for (size_t i = 0; words != NULL && i < SUM_WORDS; i++)
+    words[i] = get (record, i);
+  return sequence;
 }

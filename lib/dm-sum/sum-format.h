@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The format of a copy of the checksums: a header, and then pages.  A page consists of records, each of one
- * sector and with a checksum of its own: so a write that is torn by a power cut damages none.  dmio-sum(5) has
- * the byte table.  The functions of sum-format.c do no I/O and take no locks.
+/* The format of a copy of the checksums: a header, a journal, and then pages of the directory and
+ * of the table.  All of them consist of records, each of one sector and with a checksum of its own:
+ * so a write that is torn by a power cut damages none.  dmio-sum(5) has the byte tables.  The
+ * functions of sum-format.c do no I/O and take no locks.
  */
 
 #ifndef DMIO_SUM_FORMAT_H
@@ -13,20 +14,30 @@
 
 #include "dm-sum/dm-sum.h"
 
-#define SUM_PAGE 4096           /* bytes; the header takes as many */
-#define SUM_PAGE_SECTORS (SUM_PAGE / DM_IO_SECTOR_SIZE)
-#define SUM_RECORD DM_IO_SECTOR_SIZE
-#define SUM_RECORDS (SUM_PAGE / SUM_RECORD)
-/* For how many blocks a record, and a page, has checksums. */
-#define SUM_PER_RECORD 62
-#define SUM_PER_PAGE (SUM_RECORDS * SUM_PER_RECORD)
+#define SUM_VERSION 2
 
-/* The sector at which a page is in a copy. */
-static inline sector_t
-sum_page_at (uint64_t page)
-{
-  return (1 + page) * SUM_PAGE_SECTORS;
-}
+#define SUM_PAGE ((size_t)4096) /* bytes; the header takes as many */
+#define SUM_PAGE_SECTORS (SUM_PAGE / DM_IO_SECTOR_SIZE)
+#define SUM_RECORD ((size_t)DM_IO_SECTOR_SIZE)
+#define SUM_RECORDS (SUM_PAGE / SUM_RECORD)
+/* The numbers of 64 bits in a record, without its sequence and its own checksum. */
+#define SUM_WORDS ((size_t)62)
+
+/* For how many blocks a record, and a page, of the table has checksums. */
+#define SUM_PER_RECORD ((size_t)60)
+#define SUM_PER_PAGE (SUM_RECORDS * SUM_PER_RECORD)
+/* A page of the directory has two bits for each page of its group, which follows it. */
+#define SUM_GROUP (SUM_RECORDS * SUM_WORDS * 32)
+/* The room for the journal. */
+#define SUM_JOURNAL_PAGES 1024
+
+/* What the directory says of a page of the table. */
+enum sum_listing {
+  SUM_PAGE_UNKNOWN = DM_SUM_UNKNOWN,
+  SUM_PAGE_STORED,                        /* only then does it count what is in its place */
+  SUM_PAGE_ZERO_EARLIER = DM_SUM_EARLIER, /* all its blocks are zero, with this trust */
+  SUM_PAGE_ZERO = DM_SUM_SURE,
+};
 
 static inline uint64_t
 sum_pages (uint64_t blocks)
@@ -34,14 +45,53 @@ sum_pages (uint64_t blocks)
   return (blocks + SUM_PER_PAGE - 1) / SUM_PER_PAGE;
 }
 
+static inline uint64_t
+sum_groups (uint64_t blocks)
+{
+  return (sum_pages (blocks) + SUM_GROUP - 1) / SUM_GROUP;
+}
+
+/* Where things are in a copy, in pages from its base on.  The journal is at 0. */
+static inline uint64_t
+sum_directory_at (uint64_t group)
+{
+  return SUM_JOURNAL_PAGES + group * (1 + SUM_GROUP);
+}
+
+static inline uint64_t
+sum_page_at (uint64_t page)
+{
+  return sum_directory_at (page / SUM_GROUP) + 1 + page % SUM_GROUP;
+}
+
+static inline uint64_t
+sum_end_at (uint64_t blocks)
+{
+  return SUM_JOURNAL_PAGES + sum_groups (blocks) + sum_pages (blocks);
+}
+
+/* Each server has a run, above that of the last.  The sequences of its records begin with that. */
+#define SUM_RUN_SHIFT 32
+
 struct sum_header {
-  uint64_t id;                  /* random; new whenever all checksums are taken anew */
-  uint64_t token, before;       /* the copy is up to date if dm_log_sums is one of them */
-  uint64_t filled;              /* blocks: up to there, a blank record says that its blocks are zero */
+  uint64_t version;
+  uint64_t id;            /* random; new whenever all checksums are taken anew */
+  uint64_t token, before; /* the copy is up to date if dm_log_sums is one of them */
+  uint64_t filled;        /* see dm_sum_filled */
+  /* Not in version 1: */
+  uint64_t blocks;                    /* of the volume */
+  uint64_t base;                      /* pages before the journal */
+  uint64_t run;                       /* of the server that wrote it */
+  uint64_t weak_below, earlier_below; /* records of runs below these have at most that trust */
+  uint64_t journal_pages;             /* how much of its room this run uses */
+  uint64_t tail;                      /* the position from which on it has to be replayed */
+  uint64_t cache;                     /* bdev_cache_id, if each write enters this journal first */
+  uint64_t journal_seed;              /* of its records: random for each run */
+  uint64_t alone;                     /* see dm_sum_note_alone */
 };
 
-/* PAGE has SUM_PAGE bytes.  UUID is that of the log.  Decoding returns false if it is no header, or one of
- * another mirror.
+/* PAGE has SUM_PAGE bytes.  UUID is that of the log.  Decoding returns false if it is no header, or
+ * one of another mirror.
  */
 extern void sum_encode_header (void *page, const char *uuid, const struct sum_header *header);
 extern bool sum_decode_header (const void *page, const char *uuid, struct sum_header *header);
@@ -49,14 +99,33 @@ extern bool sum_decode_header (const void *page, const char *uuid, struct sum_he
 /* True if a sector begins like a header. */
 extern bool sum_has_magic (const void *sector);
 
-/* The record with this NUMBER, which counts through all pages, for the checksums with this ID.  VALUES has
- * SUM_PER_RECORD elements.  SEQUENCE is at least 1, and grows whenever the record changes.
+/* The seeds of the checksums of records make each invalid in any other place, and among any other
+ * checksums.  PAGE is where it is, from the base on.
  */
-extern void sum_encode_record (void *record, uint64_t id, uint64_t number, uint64_t sequence,
-                               const uint64_t *values);
+static inline uint64_t
+sum_seed (uint64_t id, uint64_t page, unsigned int record)
+{
+  return id + page * SUM_RECORDS + record;
+}
 
-/* Returns the sequence of a record; 0 if it is blank (all zero); -1 if it is damaged. */
-extern int64_t sum_check_record (const void *record, uint64_t id, uint64_t number);
-extern void sum_decode_record (const void *record, uint64_t *values);
+/* WORDS has SUM_WORDS elements.  SEQUENCE is at least 1.  Decoding returns that; or 0 if the record
+ * is not valid, and then WORDS stays as it was.  WORDS may be NULL for it.
+ */
+extern void sum_encode_record (void *record, uint64_t seed, uint64_t sequence,
+                               const uint64_t *words);
+extern uint64_t sum_decode_record (const void *record, uint64_t seed, uint64_t *words);
+
+/* Fields of two bits in an array of words. */
+static inline unsigned int
+sum_get_pair (const uint64_t *words, uint64_t i)
+{
+  return words[i / 32] >> 2 * (i % 32) & 3;
+}
+
+static inline void
+sum_set_pair (uint64_t *words, uint64_t i, unsigned int value)
+{
+  words[i / 32] ^= (uint64_t)(sum_get_pair (words, i) ^ value) << 2 * (i % 32);
+}
 
 #endif /* DMIO_SUM_FORMAT_H */

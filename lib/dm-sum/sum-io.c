@@ -3,22 +3,26 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* I/O to the copies of the checksums.  A copy that misses a write is dropped, and filled anew later; its header keeps
- * a token that the log does not have for long.  A thread counts among the users of a copy while it does I/O there, so
- * that nobody closes it.
+/* I/O to the copies of the checksums, and what follows if it fails.  Each request counts among the
+ * users of its copy, so that nobody closes that, or fills it again, while the request may still
+ * land.
  */
 
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
+#include <semaphore.h>
 #include <sys/random.h>
 
 #include "base/clock.h"
 #include "base/notice.h"
 #include "dm-sum/sum-private.h"
 
-/* The delay before a copy that has failed is tried again. */
+/* The delay before a copy that was dropped is tried again. */
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
+/* How soon it is noticed that a copy which does not answer is no longer used. */
+#define NOTICE_NSEC (NSEC_PER_SEC / 10)
 
 uint64_t
 sum_random (void)
@@ -32,7 +36,7 @@ sum_random (void)
 }
 
 /*----------------------------------------------------------------------
- * Dropping copies
+ * Copies that fail
  */
 
 void
@@ -43,37 +47,35 @@ sum_uncache (struct dm_sum *s, struct sum_page *page)
   page->cached = false;
 }
 
-void
-sum_forget_all (struct dm_sum *s)
+/* The disks of these copies may hang: so nobody is to wait for a page that is being read. */
+static void
+set_failing (struct dm_sum *s, unsigned long copies)
 {
-  unsigned int i;
+  copies &= sum_usable (s);
+  if (copies == 0)
+    return;
+  s->failing |= copies;
+  s->lapses++;
+  s->token_is_stale = true;
+  __atomic_store_n (&s->crowded, true, __ATOMIC_RELAXED);
+  for (unsigned int i = 0; i < s->pages->len; i++) {
+    struct sum_page *page = s->pages->pdata[i];
 
-  s->written = s->current = 0;
-  s->filled = 0;
-  __atomic_add_fetch (&s->ticket, 1, __ATOMIC_RELEASE);
-  for (i = 0; i < s->num_pages; i++)
-    sum_uncache (s, &s->pages[i]);
+    if (page->reading)
+      sum_uncache (s, page);
+  }
+  pthread_cond_broadcast (&s->idle);
 }
 
-/* The disk of the copy may hang: so nobody is to wait for a page that is being read. */
-static void
-drop_copy (struct dm_sum *s, unsigned int copy)
+void
+sum_drop_copies (struct dm_sum *s, unsigned long copies)
 {
-  bool last = s->current == 1UL << copy;
-  struct sum_page *page;
-
-  s->written &= ~(1UL << copy);
-  s->current &= ~(1UL << copy);
-  for (page = s->pages; page < s->pages + s->num_pages; page++)
-    if (page->busy == SUM_READING)
-      sum_uncache (s, page);
+  set_failing (s, copies);
+  s->written &= ~copies;
+  s->current &= ~copies;
+  s->failing &= ~copies;
+  s->lead &= ~copies;
   pthread_cond_broadcast (&s->idle);
-  if (last) {
-    sum_forget_all (s);
-    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
-            "no copy of the checksums is left: reads are not verified until they "
-            "have been taken anew from the regions");
-  }
 }
 
 void
@@ -83,90 +85,286 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
 
   if (why != NULL && !c->told)
     notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
-            "the checksums beside log copy %s: %s; they are not used "
-            "until they can be written again", c->place, why);
+            "the checksums beside log copy %s: %s; %s", c->place, why,
+            sum_usable (s) == 1UL << copy ?
+              "no other copy of them is up to date, so writes fail until they can be written "
+              "again, or 'dmioctl log add' gives them another place, or 'dmioctl integrity off' "
+              "gives them up" :
+              "they are not used until they can be written again");
   c->told = c->told || why != NULL;
   c->retry_at = clock_now () + RETRY_NSEC;
-  if (s->written & 1UL << copy)
-    drop_copy (s, copy);
+  if (s->current & 1UL << copy)
+    set_failing (s, 1UL << copy);
+  else
+    sum_drop_copies (s, 1UL << copy);
 }
 
 void
+sum_tell_damage (struct dm_sum *s, unsigned int copy)
+{
+  struct sum_copy *c = &s->copies[copy];
+
+  if (!c->told_damage)
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
+            "the checksums beside log copy %s: a part of them is damaged or cannot be read, and is "
+            "written again; check that disk, and look for more with 'dmioctl scrub start'",
+            c->place);
+  c->told_damage = s->repairs = true;
+}
+
+void
+sum_tell_lost (struct dm_sum *s, uint64_t block)
+{
+  if (!s->told_lost)
+    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+            "checksums of blocks from offset %" PRIu64 " of the volume on are damaged in all of "
+            "their copies: reads of those blocks are not verified until the checksums have been "
+            "taken anew from the regions",
+            block * DM_SUM_BYTES);
+  s->told_lost = true;
+  s->filled = MIN (s->filled, block);
+  sum_void_tickets (s);
+}
+
+unsigned long
 sum_follow_log (struct dm_sum *s)
 {
   const char *places[SUM_MAX_COPIES];
+  unsigned long orphans = s->written;
 
   dm_log_current_places (s->log, places);
   FOR_EACH_COPY (i, s->written)
-    if (s->copies[i].place != places[i])
-      drop_copy (s, i);
+    for (unsigned int n = 0; n < SUM_MAX_COPIES && orphans & 1UL << i; n++)
+      if (places[n] == s->copies[i].place && !s->copies[i].displaced)
+        orphans &= ~(1UL << i);
+  if (orphans == 0)
+    return 0;
+  set_failing (s, orphans);
+  sum_drop_copies (s, sum_usable (s) != 0 ? orphans : orphans & ~s->current);
+  return orphans & s->current;
 }
 
 /*----------------------------------------------------------------------
  * Requests
  */
 
-/* Release the lock for I/O on COPIES, and set WHERE to these sectors of each.  Returns how many they are. */
-static unsigned int
-begin_io (struct dm_sum *s, unsigned long copies, sector_t sector, sector_t count, struct io_region *where)
+struct io_region
+sum_locate (const struct sum_copy *c, uint64_t at, uint64_t n)
 {
-  unsigned int n = 0;
+  const uint64_t page = at == SUM_HEADER ? 0 : c->base + at;
 
-  FOR_EACH_COPY (i, copies) {
-    s->copies[i].users++;
-    where[n++] = (struct io_region) { s->copies[i].region.bdev, s->copies[i].region.sector + sector, count };
-  }
+  return (struct io_region){ c->region.bdev, c->region.sector + page * SUM_PAGE_SECTORS,
+                             n * SUM_PAGE_SECTORS };
+}
+
+static struct dm_io_request
+make_request (enum dm_io_op op, unsigned int flags, const struct io_region *where, void *data,
+              struct dm_io_result *result)
+{
+  const uint64_t length = data != NULL ? where->count * DM_IO_SECTOR_SIZE : 0;
+
+  return (struct dm_io_request){ .op = op,
+                                 .flags = flags,
+                                 .mem = { .type = DM_IO_VM, .length = length, .ptr.vm = data },
+                                 .results = result };
+}
+
+int
+sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n, void *data)
+{
+  struct sum_copy *c = &s->copies[copy];
+  const struct io_region where = sum_locate (c, at, n);
+  struct dm_io_result result;
+  const struct dm_io_request request = make_request (op, 0, &where, data, &result);
+
+  c->users++;
   pthread_mutex_unlock (&s->lock);
-  return n;
+  const int r = dm_io (&request, 1, &where, NULL);
+  g_assert (r == 0 || r == -EIO);
+  pthread_mutex_lock (&s->lock);
+  c->users--;
+  if (result.error != 0 && op != DM_IO_READ)
+    sum_fail_copy (s, copy, g_strerror (result.error));
+  return result.error;
+}
+
+/* The request to one copy. */
+struct part {
+  struct sum_transfer *transfer;
+  unsigned int copy;
+  struct io_region where;
+  void *data;
+  bool ended;                 /* atomic */
+  bool counted;               /* it is no user of its copy any more */
+  struct dm_io_result result; /* once it has ended */
+};
+
+struct sum_transfer {
+  enum dm_io_op op;
+  unsigned int flags;
+  unsigned char *buffer;
+  GArray *parts;
+  sem_t ended;               /* posted by each part */
+  unsigned int unfinished;   /* posts that are still to come */
+  struct sum_transfer *next; /* in given_up */
+};
+
+#define PART(t, i) (&((struct part *)(void *)(t)->parts->data)[i])
+
+struct sum_transfer *
+sum_transfer_new (enum dm_io_op op, unsigned int flags, size_t pages)
+{
+  struct sum_transfer *t = g_new0 (struct sum_transfer, 1);
+
+  t->op = op;
+  t->flags = flags;
+  t->buffer = g_malloc (pages * SUM_PAGE);
+  t->parts = g_array_new (FALSE, FALSE, sizeof (struct part));
+  sem_init (&t->ended, 0, 0);
+  return t;
 }
 
 static void
-end_io (struct dm_sum *s, unsigned long copies)
+free_transfer (struct sum_transfer *t)
 {
-  pthread_mutex_lock (&s->lock);
-  FOR_EACH_COPY (i, copies)
-    s->copies[i].users--;
+  sem_destroy (&t->ended);
+  g_array_unref (t->parts);
+  g_free (t->buffer);
+  g_free (t);
 }
 
-unsigned long
-sum_io (struct dm_sum *s, unsigned long copies, enum dm_io_op op, unsigned int flags, sector_t sector,
-        sector_t count, void *data)
+unsigned char *
+sum_transfer_page (struct sum_transfer *t, size_t page)
 {
-  struct dm_io_result results[SUM_MAX_COPIES], *result = results;
-  struct io_region where[SUM_MAX_COPIES];
-  const struct dm_io_request request = {
-    .op = op, .flags = flags, .results = results,
-    .mem = { .type = DM_IO_VM, .length = data != NULL ? count * DM_IO_SECTOR_SIZE : 0, .ptr.vm = data },
-  };
-  unsigned long failed = 0;
-  int r;
+  return t->buffer + page * SUM_PAGE;
+}
 
-  if (copies == 0)
-    return 0;
-  r = dm_io (&request, begin_io (s, copies, sector, count, where), where, NULL);
-  g_assert (r == 0 || r == -EIO);
-  end_io (s, copies);
+void
+sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned long copies, uint64_t at,
+                  size_t from, size_t n)
+{
   FOR_EACH_COPY (i, copies) {
-    if (result->error != 0)
-      failed |= 1UL << i;
-    if (result->error != 0 && op != DM_IO_READ)
-      sum_fail_copy (s, i, g_strerror (result->error));
-    result++;
+    const struct part part = { t, i, sum_locate (&s->copies[i], at, n),
+                               .data = n > 0 ? sum_transfer_page (t, from) : NULL };
+
+    s->copies[i].users++;
+    g_array_append_val (t->parts, part);
   }
-  return failed;
 }
 
-uint64_t
-sum_count_holes (struct dm_sum *s, uint64_t first, uint64_t n)
+/* Called by any thread.  The transfer may be gone when sem_post has returned. */
+static void
+part_ended (unsigned long error, void *context)
 {
-  struct io_region where[SUM_MAX_COPIES];
-  unsigned long copies = s->current;
-  unsigned int num_copies = begin_io (s, copies, sum_page_at (first), 0, where), i;
-  struct bdev_extent extent;
+  struct part *part = context;
+  struct sum_transfer *t = part->transfer;
 
-  for (i = 0; i < num_copies && n > 0; i++)
-    n = bdev_extents (where[i].bdev, where[i].sector * DM_IO_SECTOR_SIZE, n * SUM_PAGE, &extent, 1) == 1 &&
-      extent.zero ? MIN (n, extent.length / SUM_PAGE) : 0;
-  end_io (s, copies);
-  return n;
+  __atomic_store_n (&part->ended, true, __ATOMIC_RELEASE);
+  sem_post (&t->ended);
+}
+
+void
+sum_transfer_start (struct dm_sum *s, struct sum_transfer *t)
+{
+  t->unfinished = t->parts->len;
+  pthread_mutex_unlock (&s->lock);
+  for (unsigned int i = 0; i < t->parts->len; i++) {
+    struct part *part = PART (t, i);
+    struct dm_io_request request =
+      make_request (t->op, t->flags, &part->where, part->data, &part->result);
+
+    request.fn = part_ended;
+    request.context = part;
+    const int r = dm_io (&request, 1, &part->where, NULL);
+    g_assert (r == 0);
+  }
+  pthread_mutex_lock (&s->lock);
+}
+
+/* Wait until all parts have ended, or none has for a while.  Called without the lock, unless all
+ * are about to post.
+ */
+static void
+await_parts (struct sum_transfer *t)
+{
+  while (t->unfinished > 0) {
+    const struct timespec until = clock_timespec (clock_now () + NOTICE_NSEC);
+
+    if (sem_clockwait (&t->ended, CLOCK_MONOTONIC, &until) == 0)
+      t->unfinished--;
+    else if (errno != EINTR)
+      return;
+  }
+}
+
+/* Returns the copies with parts that have not ended. */
+static unsigned long
+count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
+{
+  unsigned long left = 0;
+
+  for (unsigned int i = 0; i < t->parts->len; i++) {
+    struct part *part = PART (t, i);
+
+    if (!__atomic_load_n (&part->ended, __ATOMIC_ACQUIRE))
+      left |= 1UL << part->copy;
+    else if (!part->counted) {
+      part->counted = true;
+      s->copies[part->copy].users--;
+      if (part->result.error != 0 && !given_up)
+        sum_fail_copy (s, part->copy, g_strerror (part->result.error));
+    }
+  }
+  return left;
+}
+
+void
+sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
+{
+  for (;;) {
+    pthread_mutex_unlock (&s->lock);
+    await_parts (t);
+    pthread_mutex_lock (&s->lock);
+    const unsigned long left = count_parts (s, t, false);
+    if (t->unfinished == 0)
+      break;
+    const unsigned long orphans = sum_follow_log (s);
+    if (left != 0 && (left & s->written & ~orphans) == 0) {
+      t->next = s->given_up;
+      s->given_up = t;
+      return;
+    }
+  }
+  free_transfer (t);
+}
+
+void
+sum_transfer_run (struct dm_sum *s, struct sum_transfer *t)
+{
+  sum_transfer_start (s, t);
+  sum_transfer_end (s, t);
+}
+
+struct sum_transfer *
+sum_start_flush (struct dm_sum *s, unsigned long copies)
+{
+  struct sum_transfer *t = sum_transfer_new (DM_IO_FLUSH, 0, 0);
+
+  sum_transfer_add (s, t, copies, 0, 0, 0);
+  sum_transfer_start (s, t);
+  return t;
+}
+
+void
+sum_reap (struct dm_sum *s, bool wait)
+{
+  for (struct sum_transfer **p = &s->given_up, *t; (t = *p) != NULL;)
+    if (count_parts (s, t, true) != 0 && !wait)
+      p = &t->next;
+    else {
+      while (t->unfinished > 0)
+        await_parts (t);
+      *p = t->next;
+      free_transfer (t);
+    }
 }

@@ -3,28 +3,44 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Making the checksums of a mirror, their start and their end, and turning them on and off. */
+/* Making the checksums of a mirror, their start and their end, turning them on and off, growth, and
+ * what others ask of their copies.
+ */
 
 #include <config.h>
 
 #include <errno.h>
+#include <string.h>
 
-#include "base/notice.h"
 #include "dm-sum/sum-private.h"
+
+/* The journal has at least so many pages; at most so many times those of the table, and this part
+ * of the cache.
+ */
+#define LEAST_JOURNAL 4
+#define JOURNAL_TIMES 32
+#define JOURNAL_PART 8
 
 struct dm_sum *
 dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache)
 {
   struct dm_sum *s = g_new0 (struct dm_sum, 1);
-  uint64_t most = sum_pages (dm_sum_blocks (dm_log_largest (log)));
 
   s->log = log;
   s->store = *store;
   s->chunk = dm_log_chunk (log) / DM_SUM_SECTORS;
   s->blocks = dm_sum_blocks (dm_log_volume (log));
-  s->max_pages = CLAMP (cache / sizeof *s->pages, 1, MIN (most, G_MAXINT));
+  s->max_pages = CLAMP (cache / sizeof (struct sum_page), 1, G_MAXINT);
+  s->journal.pages = MIN (JOURNAL_TIMES * sum_pages (s->blocks), cache / JOURNAL_PART / SUM_PAGE);
+  s->journal.pages = CLAMP (s->journal.pages, LEAST_JOURNAL, SUM_JOURNAL_PAGES);
+  s->journal.version = 1;
+  s->journal.seed = sum_random ();
   s->ticket = DM_SUM_NO_TICKET + 1;
+  s->run = 1;
+  s->exact = true;
+  s->pages = g_ptr_array_new_with_free_func (g_free);
   s->table = g_hash_table_new (NULL, NULL);
+  s->before = g_hash_table_new (NULL, NULL);
   pthread_mutex_init (&s->tending, NULL);
   pthread_mutex_init (&s->lock, NULL);
   pthread_cond_init (&s->idle, NULL);
@@ -34,36 +50,49 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
 void
 dm_sum_free (struct dm_sum *s)
 {
-  unsigned int i;
-
   if (s == NULL)
     return;
-  for (i = 0; i < SUM_MAX_COPIES; i++)
+  sum_reap (s, true);
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
     if (s->copies[i].region.bdev != NULL)
       s->store.close (s->store.context, &s->copies[i].region, !s->on);
   pthread_cond_destroy (&s->idle);
   pthread_mutex_destroy (&s->lock);
   pthread_mutex_destroy (&s->tending);
+  g_hash_table_destroy (s->before);
   g_hash_table_destroy (s->table);
+  g_ptr_array_unref (s->pages);
+  g_free (s->journal.ring);
+  g_free (s->directory);
+  g_free (s->group_changed);
   g_free (s->doubtful);
   g_free (s->lacking);
-  g_free (s->pages);
   g_free (s);
 }
 
-/* Locked.  The kernel provides the memory only as it is used. */
+/* Give *BITS one for each chunk of so many blocks. */
 static bool
-allocate (struct dm_sum *s)
+resize_bits (const struct dm_sum *s, uint64_t **bits, uint64_t blocks)
 {
-  uint64_t words = dm_log_largest (s->log) / dm_log_chunk (s->log) / 64 + 1;
+  uint64_t *larger = g_try_malloc0_n (blocks / s->chunk / 64 + 1, sizeof *larger);
 
-  if (s->pages == NULL)
-    s->pages = g_try_new0 (struct sum_page, s->max_pages);
-  if (s->doubtful == NULL)
-    s->doubtful = g_try_new0 (uint64_t, words);
-  if (s->lacking == NULL)
-    s->lacking = g_try_new0 (uint64_t, words);
-  return s->pages != NULL && s->doubtful != NULL && s->lacking != NULL;
+  if (larger == NULL)
+    return false;
+  if (*bits != NULL)
+    memcpy (larger, *bits, (s->blocks / s->chunk / 64 + 1) * sizeof *larger);
+  g_free (*bits);
+  *bits = larger;
+  return true;
+}
+
+/* The kernel provides the memory only as it is used. */
+static bool
+allocate (struct dm_sum *s, uint64_t blocks)
+{
+  if (s->journal.ring == NULL)
+    s->journal.ring = g_try_malloc0 (s->journal.pages * SUM_PAGE);
+  return s->journal.ring != NULL && resize_bits (s, &s->doubtful, blocks) &&
+         resize_bits (s, &s->lacking, blocks) && sum_directory_resize (s, blocks);
 }
 
 bool
@@ -72,110 +101,155 @@ dm_sum_is_on (const struct dm_sum *s)
   return s != NULL && __atomic_load_n (&s->on, __ATOMIC_ACQUIRE);
 }
 
-/* Locked, but for the I/O.  Each start takes a new token, so that no copy of another history of the log has it. */
-static void
-load (struct dm_sum *s, uint64_t token, bool believe)
+bool
+dm_sum_load (struct dm_sum *s, bool on, enum dm_sum_trust limit, bool degraded, char **error)
 {
-  bool had_sums = dm_log_sums (s->log) != 0;
-
-  s->header = (struct sum_header) { .token = token, .before = token };
-  if (had_sums && believe)
-    sum_load_copies (s, token);
-  if (s->current != 0)
-    sum_doubt_dirty (s);        /* I2 */
-  else if (had_sums)
-    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
-            "%s: reads are not verified until the checksums have been taken anew from "
-            "the regions", believe ? "no copy of the checksums is up to date" :
-            "the regions may have been written without the copies of the log that are there");
+  sum_lock_both (s);
+  bool ok = !on || allocate (s, s->blocks);
+  if (!ok)
+    *error = g_strdup ("not enough memory for the checksums; say integrity-cache= with less");
+  s->on = on;
+  s->token = s->token_before = on ? sum_random () : 0;
+  if (ok && on && dm_log_sums (s->log) != 0)
+    ok = sum_load (s, limit, degraded, error);
+  sum_unlock_both (s);
+  return ok;
 }
 
-int
-dm_sum_start (struct dm_sum *s, bool on, bool believe)
+/* Each start takes a new token, so that no copy of another history of the log has it. */
+void
+dm_sum_start (struct dm_sum *s)
 {
-  uint64_t token = on ? sum_random () : 0;
-  bool ok;
-
-  pthread_mutex_lock (&s->tending);
-  pthread_mutex_lock (&s->lock);
-  ok = !on || allocate (s);
-  s->on = on && ok;
-  if (s->on)
-    load (s, token, believe);
-  pthread_mutex_unlock (&s->lock);
-  pthread_mutex_unlock (&s->tending);
-  if (ok && token != dm_log_sums (s->log))
-    dm_log_set_sums (s->log, token); /* if the log cannot be written, dm_log_start tells */
-  return ok ? 0 : -ENOMEM;
+  sum_lock_both (s);
+  sum_begin_run (s);
+  sum_unlock_both (s);
+  if (s->token != dm_log_sums (s->log))
+    dm_log_set_sums (s->log, s->token); /* if the log cannot be written, dm_log_start tells */
 }
 
-/* Locked. */
 static void
 retry_now (struct dm_sum *s)
 {
-  unsigned int i;
-
-  for (i = 0; i < SUM_MAX_COPIES; i++)
+  s->retry_at = 0;
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
     s->copies[i].retry_at = 0;
 }
 
-/* Called with tending.  Writes go on meanwhile.  They are dirty until dm_sum_sync has had tending, and the log has the
- * new token before any chunk becomes clean: so a crash finds the old copies true, or does not believe them.
+/* Writes go on meanwhile.  The log has the new token before any chunk becomes clean: so a crash
+ * finds the old copies true, or does not believe them.
  */
 static int
 turn (struct dm_sum *s, bool on)
 {
-  uint64_t token = on ? sum_random () : 0;
-  bool ok;
-
-  pthread_mutex_lock (&s->lock);
-  ok = !on || allocate (s);
-  if (ok) {
-    sum_forget_all (s);
-    __atomic_store_n (&s->on, on, __ATOMIC_RELEASE);
-    retry_now (s);
-    sum_close_unused (s);
-  }
-  pthread_mutex_unlock (&s->lock);
-  if (!ok)
+  if (on && !allocate (s, s->blocks))
     return -ENOMEM;
-  s->header = (struct sum_header) { .token = token, .before = token };
-  return dm_log_set_sums (s->log, token);
+  const uint64_t token = on ? sum_random () : 0;
+
+  if (!on) { /* first: a copy that has the token must miss no write */
+    pthread_mutex_unlock (&s->lock);
+    dm_log_set_sums (s->log, 0);
+    pthread_mutex_lock (&s->lock);
+  }
+  sum_drop_copies (s, s->written);
+  sum_forget_pages (s);
+  sum_void_tickets (s);
+  s->filled = 0;
+  s->alone = false;
+  s->token = s->token_before = token;
+  __atomic_store_n (&s->on, on, __ATOMIC_RELEASE);
+  retry_now (s);
+  sum_close_unused (s);
+  pthread_mutex_unlock (&s->lock);
+  const int r = on ? dm_log_set_sums (s->log, token) : dm_log_commit (s->log);
+  pthread_mutex_lock (&s->lock);
+  return r;
 }
 
 int
 dm_sum_turn (struct dm_sum *s, bool on)
 {
-  int r;
-
-  pthread_mutex_lock (&s->tending);
-  r = on == dm_sum_is_on (s) ? 0 : turn (s, on);
-  pthread_mutex_unlock (&s->tending);
+  sum_lock_both (s);
+  const int r = on == s->on ? 0 : turn (s, on);
+  sum_unlock_both (s);
   return r;
 }
+
+/* Copies that cannot grow are dropped, unless none can. */
+static int
+grow_copies (struct dm_sum *s, uint64_t blocks)
+{
+  char *errors[SUM_MAX_COPIES] = { NULL };
+  unsigned long failed = 0;
+
+  FOR_EACH_COPY (i, s->written & ~s->failing)
+    if (s->written & 1UL << i &&
+        sum_open_copy (s, i, s->copies[i].base + sum_end_at (blocks), &errors[i]) < 0)
+      failed |= 1UL << i;
+  const bool ok = s->current == 0 || (sum_usable (s) & ~failed) != 0;
+  FOR_EACH_COPY (i, failed) {
+    if (ok)
+      sum_fail_copy (s, i, errors[i]);
+    else if (errors[i] != NULL)
+      g_warning ("the checksums beside log copy %s: %s", s->copies[i].place, errors[i]);
+    g_free (errors[i]);
+  }
+  if (ok)
+    sum_drop_copies (s, failed | s->failing);
+  return ok ? 0 : failed != 0 ? -ENOSPC : -EIO;
+}
+
+int
+dm_sum_grow (struct dm_sum *s, sector_t volume)
+{
+  const uint64_t blocks = dm_sum_blocks (volume);
+  int r = 0;
+
+  sum_lock_both (s);
+  const uint64_t before = s->blocks;
+  if (blocks > before && (s->on || s->journal.ring != NULL))
+    r = allocate (s, blocks) ? grow_copies (s, blocks) : -ENOMEM;
+  if (r == 0 && blocks > before) {
+    s->blocks = blocks;
+    sum_forget_beyond (s, before);
+    r = sum_sync (s) ? 0 : -EIO;
+  }
+  sum_unlock_both (s);
+  return r;
+}
+
+/*----------------------------------------------------------------------
+ * The copies
+ */
 
 bool
 dm_sum_tend (struct dm_sum *s)
 {
-  bool more;
-
-  pthread_mutex_lock (&s->tending);
-  pthread_mutex_lock (&s->lock);
-  more = sum_tend (s);
-  pthread_mutex_unlock (&s->lock);
-  pthread_mutex_unlock (&s->tending);
+  sum_lock_both (s);
+  __atomic_store_n (&s->crowded, false, __ATOMIC_RELAXED);
+  const bool more = sum_tend (s);
+  sum_unlock_both (s);
   return more;
+}
+
+bool
+dm_sum_wants_tending (struct dm_sum *s)
+{
+  return __atomic_load_n (&s->crowded, __ATOMIC_RELAXED) &&
+         __atomic_exchange_n (&s->crowded, false, __ATOMIC_RELAXED);
 }
 
 static bool
 is_only_copy (struct dm_sum *s, const char *place)
 {
-  bool only;
+  unsigned long others = sum_usable (s) & ~s->headless;
+  bool is_current = false;
 
-  pthread_mutex_lock (&s->lock);
-  only = __builtin_popcountl (s->current) == 1 && g_strcmp0 (s->copies[__builtin_ctzl (s->current)].place, place) == 0;
-  pthread_mutex_unlock (&s->lock);
-  return only;
+  FOR_EACH_COPY (i, s->current)
+    if (g_strcmp0 (s->copies[i].place, place) == 0) {
+      is_current = true;
+      others &= ~(1UL << i);
+    }
+  return is_current && others == 0;
 }
 
 bool
@@ -183,24 +257,25 @@ dm_sum_hand_over (struct dm_sum *s, const char *place)
 {
   pthread_mutex_lock (&s->lock);
   retry_now (s);
+  for (bool more = true; more && is_only_copy (s, place);) {
+    pthread_mutex_unlock (&s->lock);
+    more = dm_sum_tend (s);
+    pthread_mutex_lock (&s->lock);
+  }
+  const bool ok = !is_only_copy (s, place);
   pthread_mutex_unlock (&s->lock);
-  while (is_only_copy (s, place) && dm_sum_tend (s))
-    ;
-  return !is_only_copy (s, place);
+  return ok;
 }
 
 bool
 dm_sum_close_unused (struct dm_sum *s)
 {
-  bool all;
-
   pthread_mutex_lock (&s->lock);
-  all = sum_close_unused (s);
+  const bool all = sum_close_unused (s);
   pthread_mutex_unlock (&s->lock);
   return all;
 }
 
-/* Locked. */
 static unsigned int
 count_wanted (const struct dm_sum *s)
 {
@@ -208,20 +283,31 @@ count_wanted (const struct dm_sum *s)
   unsigned int n = 0;
 
   dm_log_current_places (s->log, places);
-  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
-    n += s->current & 1UL << i ||
-      (places[i] != NULL && !(s->copies[i].impossible && s->copies[i].place == places[i]));
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++) {
+    bool wanted = places[i] != NULL;
+
+    for (unsigned int copy = 0; wanted && copy < SUM_MAX_COPIES; copy++)
+      wanted = !s->copies[copy].impossible || s->copies[copy].place != places[i];
+    n += wanted;
+  }
   return n;
 }
 
 void
 dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
 {
+  unsigned int copies = 0;
+
   pthread_mutex_lock (&s->lock);
-  *status = (struct dm_sum_status) {
-    .on = s->on, .copies = __builtin_popcountl (s->current), .filled = s->filled,
-    .wanted = s->on ? count_wanted (s) : 0,
-  };
+  FOR_EACH_COPY (i, sum_usable (s) & ~s->headless)
+    copies += !s->copies[i].told;
+  const unsigned int wanted = s->on ? count_wanted (s) : 0;
+  *status = (struct dm_sum_status){ .on = s->on,
+                                    .refusing = s->current != 0 && copies == 0 && s->headless == 0,
+                                    .alone = s->alone,
+                                    .copies = copies,
+                                    .wanted = MAX (wanted, copies),
+                                    .filled = s->filled };
   pthread_mutex_unlock (&s->lock);
 }
 

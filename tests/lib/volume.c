@@ -255,7 +255,7 @@ volume_with_sums (struct volume *v, uint64_t cache)
   for (i = 0; i < v->num_copies; i++) {
     g_autofree char *name = g_strdup_printf ("sum%u", i);
 
-    v->sum_copies[i] = mock_open (name, ((v->sectors + ROOM) / 3968 + 2) * 4096, &volume_thin);
+    v->sum_copies[i] = mock_open (name, dm_sum_sectors (v->sectors + ROOM) * SECTOR, &volume_thin);
   }
   with_sums = v;
   v->sum_cache = cache;

@@ -268,13 +268,18 @@ bdev_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
 bool
 bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
-  return false;
+  struct sim_device *dev = sim_device_of (bdev);
+
+  sim_yield ();
+  return !dev->remote && !bdev->released && sim_uncache (dev, offset / SECTOR, length / SECTOR);
 }
 
 uint64_t
 bdev_cache_id (struct block_device *bdev)
 {
-  return 0;
+  const struct sim_device *dev = sim_device_of (bdev);
+
+  return dev->remote || bdev->released ? 0 : 1 + dev->caches_lost;
 }
 
 bool

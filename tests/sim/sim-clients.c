@@ -81,10 +81,10 @@ sim_must_succeed (void)
     if (dev->kind == SIM_COPY)  /* one that may get old writes, or was closed, may not be in use */
       good_copies += dev->bdev.late == 0 &&
         (!dev->closed || record.current & 1UL << dev->number);
-    else if (counts (&record, dev))
+    else if (dev->kind == SIM_LEG && counts (&record, dev))
       good_legs++;
   }
-  return good_copies > 0 && good_legs >= plan.quorum;
+  return good_copies > 0 && good_legs >= plan.quorum && sim_sums_can_be_written ();
 }
 
 /*----------------------------------------------------------------------

@@ -541,6 +541,28 @@ sim_lose_cache (struct sim_device *dev)
     dev->mtime = dev->stable_mtime;
   dev->stable_mtime = dev->mtime;
   dev->mtime_kept = false;
+  dev->caches_lost++;
+}
+
+bool
+sim_uncache (struct sim_device *dev, uint32_t sector, uint32_t count)
+{
+  uint32_t i, at, n = 0;
+  bool all = true;
+
+  for (i = 0; i < dev->num_dirty; i++) {
+    at = dev->dirty[i];
+    if (at - sector < count && dev->flags[at] & SIM_FORGOTTEN) {
+      sim_trace ("%s: sector %u leaves the cache", dev->name, at - dev->start);
+      forget (dev, at);
+      dev->flags[at] &= ~(SIM_DIRTY | SIM_FORGOTTEN);
+      continue;
+    }
+    all = all && at - sector >= count;
+    dev->dirty[n++] = at;
+  }
+  dev->num_dirty = n;
+  return all;
 }
 
 void

@@ -6,6 +6,7 @@
 #include <config.h>
 
 #include "dm-mirror/repair.h"
+#include "dm-mirror/verify.h"
 #include "dm-mirror/members-private.h"
 #include "sim-inspect.h"
 
@@ -44,11 +45,11 @@ inspect_state_lock (struct dm_mirror *m)
 sector_t
 inspect_copy_unit (void)
 {
-  return REPAIR_PIECE;
+  return SURVEY_SECTORS;
 }
 
 bool
 inspect_sums_known (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  return compare_sums_are_sure (m, sector, count);
+  return verify_count_trusted (m, sector, count, DM_SUM_SURE) == count;
 }

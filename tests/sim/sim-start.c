@@ -15,6 +15,7 @@
 
 #include "sim-names.h"
 #include "sim-plan.h"
+#include "volume/volume-private.h"
 
 struct volume *volume;
 struct dm_mirror *mirror;
@@ -221,6 +222,17 @@ judge_start (const struct sim_record *seen, const char *error)
   const char *because = why_not (seen);
   struct sim_record truth, before = *seen;
 
+  /* Checksums decide between legs that have all changed, or are other disks; and writes that others
+   * have made are then undone or lost, which this oracle does not follow.  A start whose only
+   * checksums cannot be read is refused.
+   */
+  if (started && dm_sum_is_on (volume->sums) &&
+      ((seen->in_sync & there & ~doubtful) == 0 || seen->in_sync & there & sim_other_disks ())) {
+    phase.over = true;
+    return;
+  }
+  if (!started && sim_sums_are_faulty () && strstr (error, "the checksums beside") != NULL)
+    return;
   before.in_sync = in_sync_before;
   if (sim_late_super && started == (because != NULL))
     because = why_not (&before);

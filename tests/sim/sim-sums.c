@@ -40,6 +40,8 @@ static int honest_number;
 static unsigned int misreads, lost_writes; /* of a thousand sectors */
 static bool turned_off;                 /* by the user */
 static struct dm_sum *sums;
+static unsigned long at_start;          /* copies that were in use then */
+static bool all_at_start;               /* and none was failing */
 static bool exempt[SIM_MAX_SECTORS / DM_SUM_SECTORS]; /* for each block: it need not have a checksum */
 
 bool
@@ -78,7 +80,7 @@ sim_make_sums (const struct sim_device *copy, bool beside)
   if (!sim_with_sums)
     return;
   devices[copy->number] = sim_device_new (SIM_SUMS, copy->number,
-                                          sum_page_at (sum_pages (dm_sum_blocks (plan.larger))), 0);
+                                          dm_sum_sectors (plan.larger), 0);
   sim_names_add (devices[copy->number], beside, false);
 }
 
@@ -104,7 +106,42 @@ sim_follow_sums (void)
   if (honest != NULL)
     honest_number = dm_mirror_leg_number (mirror, dm_mirror_find_leg (mirror, honest->spec));
   pages = sim_chance (&rng, 70) ? 1 : 2;
-  sums->max_pages = CLAMP (pages, sums->num_pages, sums->max_pages);
+  sums->max_pages = pages;
+  at_start = 0;
+  FOR_EACH_COPY (i, sum_usable (sums))
+    at_start |= 1UL << sim_device_of (sums->copies[i].region.bdev)->number;
+  all_at_start = sums->failing == 0;
+}
+
+bool
+sim_sums_are_faulty (void)
+{
+  unsigned int i;
+
+  for (i = 0; i < sim_num_devices; i++)
+    if (sim_devices[i]->kind == SIM_SUMS && sim_devices[i]->faulty)
+      return true;
+  return false;
+}
+
+/* While none can, writes fail (E5). */
+bool
+sim_sums_can_be_written (void)
+{
+  bool all = all_at_start;
+  unsigned int i;
+
+  for (i = 0; sim_with_sums && i < SIM_MAX_COPIES; i++)
+    if (copies[i] != NULL && devices[i] != NULL && !copies[i]->remote) {
+      const struct sim_device *leg = sim_beside (copies[i]);
+      const bool good = !copies[i]->faulty && !copies[i]->closed && !devices[i]->faulty &&
+        (leg == NULL || !leg->leaving);
+
+      if (good && at_start & 1UL << i && devices[i]->is_open)
+        return true;
+      all = all && good;
+    }
+  return all || !sim_with_sums;
 }
 
 /* Durably. */
@@ -137,7 +174,8 @@ sim_damage_sums (void)
     sim_count (SIM_SUMS_TORN);
     sim_trace ("%s is damaged", dev->name);
     memset (page, 1 + sim_below (&rng, 255), SECTOR);
-    overwrite (dev, sim_below (&rng, MIN (dev->sectors, SUM_PAGE_SECTORS + 3)), page);
+    overwrite (dev, sim_chance (&rng, 20) ? 0 :
+               (1 + sum_directory_at (0)) * SUM_PAGE_SECTORS + sim_below (&rng, SUM_PAGE_SECTORS + 3), page);
   }
   else {                        /* even its tokens are right */
     sim_count (SIM_SUMS_FOREIGN);
@@ -173,7 +211,7 @@ sim_plan_sums (uint64_t seed)
   memset (exempt, 0, sizeof exempt);
   rng.state = seed * 3 + UINT64_C (0x300000003);
   turned_off = false;
-  if (plan.num_legs == 1 || sim_chance (&rng, 50)) {
+  if (true) {
     turned_off = sim_chance (&rng, 10);
     return;
   }

@@ -291,6 +291,7 @@ struct sim_device {
   uint32_t *dirty;              /* the sectors whose cache is not stable */
   uint32_t num_dirty;
   uint32_t num_bad;
+  uint32_t caches_lost;         /* calls of sim_lose_cache */
   uint64_t mtime, stable_mtime; /* by the clock, also if it was set back */
   uint64_t mtime_set_at;        /* sim_now, when that was written */
   bool mtime_kept;              /* as some data written since is stable */
@@ -386,6 +387,8 @@ extern void sim_stabilize (struct sim_device *dev, uint32_t since);
 extern void sim_forget_dirty (struct sim_device *dev);
 /* The cache is lost: each sector that is dirty is stable or not. */
 extern void sim_lose_cache (struct sim_device *dev);
+/* The same for these sectors only, if no flush would make them stable.  False if others of them stay dirty. */
+extern bool sim_uncache (struct sim_device *dev, uint32_t sector, uint32_t count);
 /* Of a history: that has happened to a leg. */
 extern void sim_cache_lost (struct sim_device *dev);
 /* To be called when a fault begins or ends, and before anything is judged. */
@@ -536,6 +539,9 @@ extern void sim_check_cut (void);
 /* The history has them. */
 extern bool sim_with_sums;
 
+/* A copy of them has been up to date since the start, and nothing is wrong with it. */
+extern bool sim_sums_can_be_written (void);
+extern bool sim_sums_are_faulty (void);
 /* What a leg shows of a sector. */
 extern sim_value sim_shown (struct sim_device *dev, uint32_t sector);
 /* A read of a leg has got DATA: perhaps some of that is wrong. */

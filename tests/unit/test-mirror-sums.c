@@ -11,7 +11,7 @@
 
 #include "dm-mirror/checkpoint.h"
 #include "dm-mirror/jobs.h"
-#include "dm-mirror/scan.h"
+#include "dm-mirror/audit.h"
 #include "dm-sum/sum-format.h"
 #include "volume.h"
 
@@ -23,7 +23,7 @@
 static void
 fill_in (struct volume *v)
 {
-  while (scan_fill_job (v->mirror) == JOB_NOW)
+  while (audit_fill_job (v->mirror) == JOB_NOW)
     ;
 }
 

@@ -1,0 +1,153 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+
+#include "dm-mirror/evidence.h"
+#include "dm-mirror/members.h"
+#include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/verify.h"
+
+/*----------------------------------------------------------------------
+ * Checksums
+ */
+
+/* Sure, if two legs have agreed, or a leg has what a checksum from before a crash says, or no leg
+ * is left that could say otherwise.  A target that was empty is no witness.
+ */
+static bool
+is_proved (const struct survey *s, const struct finding *f)
+{
+  return (f->verdict == VERDICT_PROVED && f->matches) || f->verdict == VERDICT_CHOSEN ||
+         COUNT (f->right & ~s->empty) > 1 ||
+         (members_all (s->mirror) & ~(s->read | s->bad | s->targets)) == 0;
+}
+
+void
+evidence_learn (const struct survey *s, const struct finding *f, bool served)
+{
+  struct dm_mirror *m = s->mirror;
+  const bool replaces = f->trust != DM_SUM_UNKNOWN && !f->matches;
+  uint64_t sums[SURVEY_BLOCKS];
+
+  if (s->ticket == DM_SUM_NO_TICKET || !evidence_is_conclusive (f) || f->unverified ||
+      (f->matches && f->trust == DM_SUM_SURE))
+    return;
+  const bool sure = is_proved (s, f);
+  if (!sure && COUNT (s->legs) == 1)
+    dm_sum_note_alone (m->sums);
+  if (!sure && (f->matches || (replaces && !served)))
+    return;
+  if (f->data != NULL)
+    verify_sum_blocks (f->data, f->count, sums);
+  const struct dm_sum_run run = { f->sector / DM_SUM_SECTORS, dm_sum_blocks (f->count),
+                                  f->data != NULL ? sums : NULL, sure ? DM_SUM_SURE : DM_SUM_WEAK };
+
+  dm_sum_learn (m->sums, s->ticket, &run, replaces || survey_is_dirty (s, f));
+  if (replaces && served)
+    dm_sum_flush (m->sums);
+}
+
+/* The hole of one leg alone gives no checksum: a weak one would only take room. */
+sector_t
+evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
+                      sector_t count, bool all)
+{
+  const bool alone = COUNT (legs) == 1 && legs != members_all (m);
+
+  if (ticket == DM_SUM_NO_TICKET || verify_count_trusted (m, sector, count, DM_SUM_SURE) == count)
+    return count;
+  const sector_t known =
+    all && !alone ? count : verify_count_trusted (m, sector, count, DM_SUM_EARLIER);
+  const struct dm_sum_run run = { sector / DM_SUM_SECTORS, dm_sum_blocks (known), NULL,
+                                  DM_SUM_SURE };
+  const sector_t chunk = dm_log_chunk (m->log);
+
+  if (known == 0) {
+    if (alone)
+      dm_sum_note_alone (m->sums);
+    return count;
+  }
+  dm_sum_learn (m->sums, ticket, &run,
+                dm_log_next_dirty (m->log, sector / chunk) * chunk < sector + known);
+  return known;
+}
+
+/*----------------------------------------------------------------------
+ * Damage
+ */
+
+/* Of a finding that is not repaired.  DAMAGE_NONE if it shows none, or nothing: a leg that is away
+ * or hangs may have the block.
+ */
+static enum damage_kind
+damage_of (const struct survey *s, const struct finding *f)
+{
+  switch (f->verdict) {
+  case VERDICT_LOST:
+    return DAMAGE_LOST;
+  case VERDICT_UNPROVED:
+  case VERDICT_UNREAD:
+    if ((s->away & s->legs) != 0 || !s->bad_sector)
+      return DAMAGE_NONE;
+    return f->wrong != 0 ? DAMAGE_LOST : DAMAGE_UNREADABLE;
+  case VERDICT_UNDECIDED:
+    return DAMAGE_UNDECIDED;
+  case VERDICT_AGREED: /* a copy of one leg must not vote */
+    return f->listed == DAMAGE_REPAIRABLE && f->stale != 0 && COUNT (s->read & s->legs) == 1 ?
+             DAMAGE_UNDECIDED :
+             DAMAGE_NONE;
+  default:
+    return f->wrong != 0 && (f->trust == DM_SUM_SURE || !survey_may_differ (s, f)) ?
+             DAMAGE_REPAIRABLE :
+             DAMAGE_NONE;
+  }
+}
+
+/* A difference may be on a leg that was not read, and come back with it.  Nor is it found right by
+ * a target that has just been written.
+ */
+void
+evidence_list (const struct survey *s, const struct finding *f, bool repaired)
+{
+  const enum damage_kind kind = repaired ? DAMAGE_NONE : damage_of (s, f);
+  const unsigned long right = (repaired ? s->read | s->bad : f->right) & s->legs;
+  const bool all = (members_all (s->mirror) & ~right) == 0;
+
+  if (kind != DAMAGE_NONE)
+    mirror_damage_add (s->mirror, kind, f->sector, f->count);
+  else if (f->verdict != VERDICT_UNPROVED && f->verdict != VERDICT_UNREAD)
+    mirror_damage_remove (s->mirror, all ? DAMAGE_ANY : DAMAGE_FAILS_READS, f->sector, f->count);
+}
+
+void
+evidence_tell_lost (const struct survey *s, const struct finding *f)
+{
+  mirror_damage_count_hit (s->mirror);
+  members_tell (s->mirror, f->source, NOTICE_DATA_LOST,
+                ": %" PRIu64 " bytes at offset %" PRIu64 " do not have their checksums, %s, so "
+                "reads of them fail; write them again, in whole blocks of %d bytes, from a backup; "
+                "or take what one region has with 'dmioctl scrub start --repair-from LEG'",
+                BYTES (f->count), BYTES (f->sector),
+                f->verdict == VERDICT_LOST ? "nor have they on any other region in sync" :
+                                             "and other regions in sync cannot be read now",
+                DM_SUM_BYTES);
+}
+
+/* If only legs that have kept their caches over the crash had the other data, that may have been an
+ * acknowledged write (E2); unless the journal has them all.
+ */
+void
+evidence_note_overruled (const struct survey *s, const struct finding *f)
+{
+  struct dm_mirror *m = s->mirror;
+  const unsigned long kept = members_kept_cache (m);
+
+  if (f->wrong & kept && !(f->right & s->legs & kept) &&
+      !(f->verdict == VERDICT_PROVED && dm_sum_is_exact (m->sums)))
+    members_note_undone (m, FIRST (f->wrong & kept), f->sector);
+}

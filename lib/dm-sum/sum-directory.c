@@ -1,0 +1,180 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The directory says of each page of the table whether it is stored, or all its blocks are zero, or
+ * nothing is known of them.  So a thin volume has a thin table, and yet a page that reads as zeroes
+ * is damage, and no statement about the volume (E5).  All of the directory is in memory.  A page
+ * that is stored stays so, and is durable before the copies list it.
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "dm-sum/sum-private.h"
+
+#define GROUP_WORDS (SUM_RECORDS * SUM_WORDS)
+/* A word in which each pair of bits is 1. */
+#define ONES UINT64_C (0x5555555555555555)
+/* So many pages are written at once. */
+#define BATCH 32
+
+struct image {
+  uint64_t group;
+  unsigned char data[SUM_PAGE];
+};
+
+void
+sum_list (struct dm_sum *s, uint64_t page, enum sum_listing listing)
+{
+  if (sum_listed (s, page) == listing)
+    return;
+  sum_set_pair (s->directory, page, listing);
+  s->group_changed[page / SUM_GROUP] = true;
+}
+
+uint64_t
+sum_count_listed (const struct dm_sum *s, uint64_t first, uint64_t n, unsigned int listings)
+{
+  uint64_t page = first;
+
+  while (page < first + n && listings & 1U << sum_listed (s, page))
+    page = s->directory[page / 32] == ONES * sum_listed (s, page) ? (page | 31) + 1 : page + 1;
+  return MIN (page - first, n);
+}
+
+bool
+sum_directory_resize (struct dm_sum *s, uint64_t blocks)
+{
+  const uint64_t had = s->directory != NULL ? sum_groups (s->blocks) : 0;
+  const uint64_t groups = sum_groups (blocks);
+
+  if (groups <= had)
+    return true;
+  uint64_t *directory = g_try_malloc0_n (groups * GROUP_WORDS, sizeof *directory);
+  if (directory == NULL)
+    return false;
+  if (had > 0)
+    memcpy (directory, s->directory, had * GROUP_WORDS * sizeof *directory);
+  g_free (s->directory);
+  s->directory = directory;
+  s->group_changed = g_realloc (s->group_changed, groups);
+  memset (s->group_changed + had, true, groups - had);
+  return true;
+}
+
+void
+sum_directory_renew (struct dm_sum *s, bool forget)
+{
+  if (forget)
+    memset (s->directory, 0, sum_groups (s->blocks) * GROUP_WORDS * sizeof *s->directory);
+  memset (s->group_changed, true, sum_groups (s->blocks));
+}
+
+/*----------------------------------------------------------------------
+ * Reading
+ */
+
+/* Take the records of a copy that are newer than BEST. */
+static void
+merge_copy (struct dm_sum *s, unsigned int copy, uint64_t group, const unsigned char *data,
+            uint64_t *best)
+{
+  for (unsigned int i = 0; i < SUM_RECORDS; i++) {
+    const uint64_t seed = sum_seed (s->id, sum_directory_at (group), i);
+    const uint64_t sequence = sum_decode_record (data + i * SUM_RECORD, seed, NULL);
+
+    if (sequence == 0)
+      sum_tell_damage (s, copy);
+    if (sequence == 0 || (best[i] != 0 && sequence != best[i]))
+      s->group_changed[group] = true;
+    if (sequence > best[i])
+      best[i] = sum_decode_record (data + i * SUM_RECORD, seed,
+                                   s->directory + group * GROUP_WORDS + i * SUM_WORDS);
+    s->sequence = MAX (s->sequence, sequence);
+  }
+}
+
+/* Where no copy has a record, any page may be stored: reading it shows that. */
+static bool
+load_group (struct dm_sum *s, uint64_t group)
+{
+  uint64_t best[SUM_RECORDS] = { 0 };
+  unsigned char data[SUM_PAGE];
+  bool any = false;
+
+  s->group_changed[group] = false;
+  FOR_EACH_COPY (i, s->current) {
+    if (sum_io (s, i, DM_IO_READ, sum_directory_at (group), 1, data) == 0)
+      any = true;
+    else
+      memset (data, 0, sizeof data);
+    merge_copy (s, i, group, data, best);
+  }
+  for (uint64_t i = 0, page = group * SUM_GROUP; any && i < SUM_GROUP; i++, page++)
+    if (page >= sum_pages (s->blocks))
+      sum_list (s, page, SUM_PAGE_UNKNOWN);
+    else if (best[i / (SUM_GROUP / SUM_RECORDS)] == 0) {
+      sum_list (s, page, SUM_PAGE_STORED);
+      sum_tell_lost (s, page * SUM_PER_PAGE);
+    }
+  return any;
+}
+
+bool
+sum_directory_load (struct dm_sum *s, uint64_t blocks, enum dm_sum_trust limit)
+{
+  blocks = MIN (blocks, s->blocks);
+  for (uint64_t group = 0; group < sum_groups (blocks); group++)
+    if (!load_group (s, group))
+      return false;
+  for (uint64_t page = 0; limit < DM_SUM_SURE && page < sum_pages (blocks); page++)
+    if (sum_listed (s, page) > SUM_PAGE_STORED)
+      sum_list (s, page, limit == DM_SUM_EARLIER ? SUM_PAGE_ZERO_EARLIER : SUM_PAGE_UNKNOWN);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * Writing
+ */
+
+GArray *
+sum_directory_snapshot (struct dm_sum *s)
+{
+  GArray *images = g_array_new (FALSE, FALSE, sizeof (struct image));
+  struct image image;
+
+  for (image.group = 0; image.group < sum_groups (s->blocks); image.group++) {
+    if (!s->group_changed[image.group])
+      continue;
+    s->group_changed[image.group] = false;
+    for (unsigned int i = 0; i < SUM_RECORDS; i++)
+      sum_encode_record (image.data + i * SUM_RECORD,
+                         sum_seed (s->id, sum_directory_at (image.group), i), s->sequence,
+                         s->directory + image.group * GROUP_WORDS + i * SUM_WORDS);
+    g_array_append_val (images, image);
+  }
+  return images;
+}
+
+void
+sum_directory_write (struct dm_sum *s, GArray *snapshot)
+{
+  const struct image *images = (void *)snapshot->data;
+
+  for (size_t done = 0, n; done < snapshot->len; done += n) {
+    n = MIN (BATCH, snapshot->len - done);
+    struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
+
+    for (size_t i = 0; i < n; i++) {
+      memcpy (sum_transfer_page (t, i), images[done + i].data, SUM_PAGE);
+      sum_transfer_add (s, t, sum_usable (s), sum_directory_at (images[done + i].group), i, 1);
+    }
+    sum_transfer_run (s, t);
+  }
+  if (snapshot->len > 0)
+    sum_transfer_end (s, sum_start_flush (s, sum_usable (s)));
+  g_array_unref (snapshot);
+}

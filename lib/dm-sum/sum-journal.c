@@ -1,0 +1,310 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The journal is a ring of records with the changes of checksums, in their order (E4).  A write
+ * enters it twice: before it reaches a leg, with checksums that are not sure, and when it has
+ * ended.  All of the ring is in memory.  The lead copy gets it before each write to the legs, so
+ * that it is whole after a crash of the process alone; the others get it before each flush.
+ *
+ * Each record says up to where the legs had flushed when it was written.  A replay takes no
+ * checksum behind that for sure, as the leg may have lost the write.  It also says whether the
+ * tables and the journal together are certain: then no other checksum is in doubt.
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "dm-sum/sum-private.h"
+
+/* A record: entries, how many words these take, flags, and the position that the legs have flushed.
+ * It is open if more entries may follow in it.
+ */
+enum { ENTRY_WORDS = 59, AT_USED = ENTRY_WORDS, AT_FLAGS, AT_FLUSHED };
+enum { FLAG_OPEN = 1, FLAG_CERTAIN = 2 };
+#define STRIDE 64 /* of positions, for each record */
+
+/* The first word of an entry.  Its N checksums follow; or, if N is 0, the number of its blocks. */
+enum { ENTRY_LIMIT = 1, ENTRY_DURABLE = 2, TRUST_SHIFT = 2, N_SHIFT = 4, FIRST_SHIFT = 10 };
+
+/* So many pages are written at once: in this thread, and otherwise. */
+#define HERE_PAGES 4
+#define MOST_PAGES 256
+
+uint64_t
+sum_journal_size (const struct dm_sum *s)
+{
+  return s->journal.pages * SUM_RECORDS;
+}
+
+uint64_t
+sum_journal_used (const struct dm_sum *s, uint64_t tail)
+{
+  return s->journal.head / STRIDE + 1 - tail / STRIDE / SUM_RECORDS * SUM_RECORDS;
+}
+
+uint64_t
+sum_journal_settled (const struct dm_sum *s)
+{
+  const GList *oldest = s->journal.writes.head;
+
+  return MIN (s->journal.flushed,
+              oldest != NULL ? ((const struct dm_sum_write *)oldest->data)->position : UINT64_MAX);
+}
+
+/*----------------------------------------------------------------------
+ * Appending
+ */
+
+/* Encode the record of the head into the ring. */
+static void
+seal (struct dm_sum *s, bool open)
+{
+  struct sum_journal *j = &s->journal;
+  const uint64_t number = j->head / STRIDE;
+  const bool certain = sum_is_ready (s) && s->num_doubtful == 0 && j->forced == j->forced_flushed &&
+                       sum_journal_settled (s) >= j->forced_at;
+
+  j->open[AT_USED] = j->head % STRIDE;
+  j->open[AT_FLAGS] = (open ? FLAG_OPEN : 0) | (certain ? FLAG_CERTAIN : 0);
+  j->open[AT_FLUSHED] = j->flushed;
+  sum_encode_record (j->ring + number % sum_journal_size (s) * SUM_RECORD, j->seed, number + 1,
+                     j->open);
+}
+
+/* Append the first blocks of CHANGE from DONE on, and return how many. */
+static uint64_t
+append_entry (struct dm_sum *s, const struct sum_change *change, uint64_t done)
+{
+  struct sum_journal *j = &s->journal;
+  const struct dm_sum_run *run = &change->run;
+
+  if (j->head % STRIDE + 2 > ENTRY_WORDS) {
+    seal (s, false);
+    j->head += STRIDE - j->head % STRIDE;
+    memset (j->open, 0, sizeof j->open);
+  }
+  uint64_t *words = j->open + j->head % STRIDE;
+  const uint64_t n =
+    run->values != NULL ? MIN (run->n - done, ENTRY_WORDS - 1 - j->head % STRIDE) : 0;
+
+  words[0] = (change->limit ? ENTRY_LIMIT : 0) | (change->durable ? ENTRY_DURABLE : 0) |
+             (uint64_t)run->trust << TRUST_SHIFT | n << N_SHIFT |
+             (run->first + done) << FIRST_SHIFT;
+  if (n == 0)
+    words[1] = run->n;
+  else
+    memcpy (words + 1, run->values + done, n * sizeof *words);
+  j->head += 1 + MAX (n, 1);
+  return n == 0 ? run->n : n;
+}
+
+bool
+sum_journal_try (struct dm_sum *s, const struct sum_change *change)
+{
+  struct sum_journal *j = &s->journal;
+  const uint64_t records = 1 + (change->run.values != NULL ? change->run.n / (ENTRY_WORDS - 1) : 0);
+
+  if (j->overflowed || sum_journal_used (s, j->tail) + records > sum_journal_size (s))
+    return false;
+  for (uint64_t done = 0; done < change->run.n;)
+    done += append_entry (s, change, done);
+  j->version++;
+  return true;
+}
+
+void
+sum_journal_add (struct dm_sum *s, const struct sum_change *change)
+{
+  if (sum_journal_try (s, change))
+    return;
+  s->journal.overflowed = true;
+  s->lapses++;
+}
+
+/*----------------------------------------------------------------------
+ * Writing
+ */
+
+/* Write the next pages to COPIES, which are not busy; HERE: it is one. */
+static void
+write_once (struct dm_sum *s, unsigned long copies, bool here)
+{
+  struct sum_journal *j = &s->journal;
+  const uint64_t head = j->head / STRIDE, version = j->version;
+  uint64_t first = head;
+
+  FOR_EACH_COPY (i, copies) {
+    first = MIN (first, MAX (s->copies[i].journal_at, j->tail / STRIDE));
+    s->copies[i].journal_busy = true;
+  }
+  first /= SUM_RECORDS;
+  const uint64_t at = first % j->pages, all = head / SUM_RECORDS + 1 - first;
+  const uint64_t n = MIN (MIN (all, j->pages - at), MOST_PAGES);
+
+  seal (s, true);
+  if (here && n <= HERE_PAGES) {
+    unsigned char data[HERE_PAGES * SUM_PAGE];
+
+    memcpy (data, j->ring + at * SUM_PAGE, n * SUM_PAGE);
+    sum_io (s, __builtin_ctzl (copies), DM_IO_WRITE, at, n, data);
+  }
+  else {
+    struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
+
+    memcpy (sum_transfer_page (t, 0), j->ring + at * SUM_PAGE, n * SUM_PAGE);
+    sum_transfer_add (s, t, copies, at, 0, n);
+    sum_transfer_run (s, t);
+  }
+  FOR_EACH_COPY (i, copies) {
+    struct sum_copy *c = &s->copies[i];
+
+    c->journal_busy = false;
+    c->journal_at = MIN ((first + n) * SUM_RECORDS, head);
+    c->journal_version = n == all ? version : c->journal_version;
+  }
+  pthread_cond_broadcast (&s->idle);
+}
+
+void
+sum_journal_write (struct dm_sum *s, unsigned long copies, bool here)
+{
+  const uint64_t version = s->journal.version;
+
+  while (s->journal.live) {
+    unsigned long busy = 0, local = 0;
+
+    copies &= sum_usable (s);
+    FOR_EACH_COPY (i, copies)
+      if (s->copies[i].journal_version >= version)
+        copies &= ~(1UL << i);
+      else if (s->copies[i].journal_busy)
+        busy |= 1UL << i;
+      else if (here && !bdev_is_on_server (s->copies[i].region.bdev))
+        local = 1UL << i;
+    if (copies == 0)
+      return;
+    if (copies == busy)
+      pthread_cond_wait (&s->idle, &s->lock);
+    else
+      write_once (s, local != 0 ? local : copies & ~busy, local != 0);
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Replay
+ */
+
+struct record {
+  uint64_t number; /* plus 1; 0: no copy has it */
+  uint64_t words[SUM_WORDS];
+};
+
+struct replay {
+  const struct sum_header *header;
+  uint64_t size;
+  struct record *records;
+};
+
+static bool
+is_newer (const uint64_t *a, const uint64_t *b)
+{
+  if ((a[AT_FLAGS] ^ b[AT_FLAGS]) & FLAG_OPEN)
+    return b[AT_FLAGS] & FLAG_OPEN;
+  return a[AT_USED] != b[AT_USED] ? a[AT_USED] > b[AT_USED] : a[AT_FLUSHED] > b[AT_FLUSHED];
+}
+
+/* False if a part of the copy cannot be read. */
+static bool
+merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
+{
+  const uint64_t seed = r->header->journal_seed, tail = r->header->tail / STRIDE;
+  unsigned char *data = g_malloc0 (r->size * SUM_RECORD);
+  const bool ok = sum_io (s, copy, DM_IO_READ, 0, r->header->journal_pages, data) == 0;
+  struct record found;
+
+  for (uint64_t i = 0; i < r->size; i++) {
+    struct record *record = &r->records[i];
+
+    found.number = sum_decode_record (data + i * SUM_RECORD, seed, found.words);
+    if (found.number > tail && found.number - tail <= r->size &&
+        (found.number - 1) % r->size == i && found.words[AT_USED] <= ENTRY_WORDS &&
+        (record->number == 0 || is_newer (found.words, record->words)))
+      *record = found;
+  }
+  g_free (data);
+  return ok;
+}
+
+/* The number of the first record that is missing, or follows an open one: then *LAST is that. */
+static uint64_t
+find_end (const struct replay *r, const struct record **last)
+{
+  uint64_t number = r->header->tail / STRIDE;
+
+  for (*last = NULL; *last == NULL && r->records[number % r->size].number == number + 1; number++)
+    if (r->records[number % r->size].words[AT_FLAGS] & FLAG_OPEN)
+      *last = &r->records[number % r->size];
+  return number;
+}
+
+/* False if the record has something that no server can have written. */
+static bool
+replay_record (struct dm_sum *s, const struct record *record, uint64_t from, uint64_t flushed,
+               void (*apply) (struct dm_sum *s, const struct sum_change *change))
+{
+  const uint64_t base = (record->number - 1) * STRIDE, used = record->words[AT_USED];
+
+  for (uint64_t at = 0, n; at < used; at += 1 + MAX (n, 1)) {
+    const uint64_t *words = record->words + at;
+
+    n = words[0] >> N_SHIFT & 63;
+    if (at + 1 + MAX (n, 1) > used)
+      return false;
+    struct sum_change change = { { words[0] >> FIRST_SHIFT, n > 0 ? n : words[1],
+                                   n > 0 ? words + 1 : NULL, words[0] >> TRUST_SHIFT & 3 },
+                                 .limit = words[0] & ENTRY_LIMIT };
+
+    if (base + at < from || change.run.first >= s->blocks)
+      continue;
+    change.run.n = MIN (change.run.n, s->blocks - change.run.first);
+    if (base + at >= flushed && !(words[0] & ENTRY_DURABLE))
+      change.run.trust = MIN (change.run.trust, DM_SUM_EARLIER);
+    apply (s, &change);
+  }
+  return true;
+}
+
+/* A power cut leaves gaps only behind what was flushed.  Any other is damage, and then checksums
+ * may be older than flushed data.
+ */
+enum dm_sum_trust
+sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned long kept,
+                    void (*apply) (struct dm_sum *s, const struct sum_change *change))
+{
+  struct replay r = { header, header->journal_pages * SUM_RECORDS, NULL };
+  const struct record *last;
+  uint64_t flushed = 0;
+  bool whole = false;
+
+  r.records = g_new0 (struct record, r.size);
+  FOR_EACH_COPY (i, kept)
+    whole = merge_copy (s, &r, i);
+  find_end (&r, &last);
+  const bool is_kept = whole && last != NULL;
+  const bool certain = is_kept && last->words[AT_FLAGS] & FLAG_CERTAIN;
+
+  FOR_EACH_COPY (i, s->current & ~kept)
+    whole = merge_copy (s, &r, i) || whole;
+  const uint64_t end = find_end (&r, &last);
+  for (uint64_t i = 0; i < r.size; i++)
+    flushed = MAX (flushed, r.records[i].words[AT_FLUSHED]);
+  whole = whole && flushed <= (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
+                                              MAX (end * STRIDE, header->tail));
+  for (uint64_t i = header->tail / STRIDE; i < end; i++)
+    whole = replay_record (s, &r.records[i % r.size], header->tail, flushed, apply) && whole;
+  g_free (r.records);
+  return !whole ? DM_SUM_WEAK : certain ? DM_SUM_SURE : DM_SUM_EARLIER;
+}

@@ -1,0 +1,267 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What a start believes of the copies of the checksums (E3, E4).
+ *
+ * Those that have the log's token are up to date.  Their journal is replayed; unless the lead has
+ * kept its cache, and was certain, the checksums of dirty chunks are in doubt.  If no copy is up to
+ * date an older one is still evidence, but weak.  Then a new run begins, with a new token.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/notice.h"
+#include "dm-sum/sum-private.h"
+
+struct found {
+  unsigned long valid, unread; /* copies with a header; those that may have one */
+  unsigned long in_use;        /* their copies of the log are */
+  struct sum_header headers[SUM_MAX_COPIES];
+};
+
+static void
+look_at (struct dm_sum *s, struct found *f, unsigned int copy)
+{
+  unsigned char page[SUM_PAGE];
+  char *error = NULL;
+  const int r = sum_open_copy (s, copy, 1, &error);
+
+  s->opening |= 1UL << copy;
+  if (r < 0 && f->in_use & 1UL << copy)
+    sum_fail_copy (s, copy, error);
+  g_free (error);
+  if (r < 0 || sum_io (s, copy, DM_IO_READ, SUM_HEADER, 1, page) != 0)
+    f->unread |= r != -ENOTSUP ? f->in_use & 1UL << copy : 0;
+  else if (sum_decode_header (page, dm_log_uuid (s->log), &f->headers[copy]))
+    f->valid |= 1UL << copy;
+}
+
+/* Look at those whose copies of the log are IN_USE, or at the others. */
+static void
+look_at_all (struct dm_sum *s, struct found *f, bool in_use)
+{
+  struct dm_log_copy_status status;
+
+  for (unsigned int n = 0; dm_log_get_copy (s->log, n, &status); n++) {
+    const bool wanted = status.place != NULL && status.in_use == in_use;
+    const int copy = wanted ? sum_find_copy (s, status.place) : -1;
+
+    if (copy < 0)
+      continue;
+    f->in_use |= in_use ? 1UL << copy : 0;
+    look_at (s, f, copy);
+  }
+}
+
+static unsigned long
+having_token (const struct found *f, uint64_t token)
+{
+  unsigned long copies = 0;
+
+  FOR_EACH_COPY (i, f->valid)
+    if (f->headers[i].token == token || f->headers[i].before == token)
+      copies |= 1UL << i;
+  return copies;
+}
+
+/* All copies had the tables that a header speaks of before any got that header. */
+static unsigned int
+find_newest (const struct found *f, unsigned long copies)
+{
+  unsigned int newest = __builtin_ctzl (copies);
+
+  FOR_EACH_COPY (i, copies) {
+    const struct sum_header *a = &f->headers[i], *b = &f->headers[newest];
+
+    if (a->version != b->version ? a->version > b->version :
+        a->run != b->run         ? a->run > b->run :
+        a->tail != b->tail       ? a->tail > b->tail :
+                                   a->blocks > b->blocks)
+      newest = i;
+  }
+  return newest;
+}
+
+/* Those of COPIES that belong to HEADER.  One of version 1 that has lost its end would say that
+ * those blocks are zero.
+ */
+static unsigned long
+find_alike (const struct dm_sum *s, const struct found *f, unsigned long copies,
+            const struct sum_header *header)
+{
+  FOR_EACH_COPY (i, copies) {
+    const struct sum_header *h = &f->headers[i];
+    const uint64_t sectors = s->copies[i].region.count;
+
+    if (h->id != header->id || h->version != header->version ||
+        (h->version == 1 ? (sectors - SUM_PAGE_SECTORS) * SUM_WORDS < MIN (h->filled, s->blocks) :
+                           h->base > 1 + 2 * sum_pages (s->blocks)))
+      copies &= ~(1UL << i);
+  }
+  return copies;
+}
+
+static void
+replay_change (struct dm_sum *s, const struct sum_change *change)
+{
+  struct sum_change limited = *change;
+
+  if (s->weak_below == s->run || s->earlier_below == s->run)
+    limited.run.trust =
+      MIN (change->run.trust, s->weak_below == s->run ? DM_SUM_WEAK : DM_SUM_EARLIER);
+  if (limited.run.trust == DM_SUM_EARLIER && change->run.values != NULL)
+    sum_keep_before (s, &change->run);
+  sum_apply (s, &limited, s->ticket);
+  if (s->num_dirty > MAX (s->max_pages, 256) && sum_usable (s) != 0)
+    sum_sync_tables (s);
+}
+
+static void
+limit_all (struct dm_sum *s, enum dm_sum_trust limit)
+{
+  if (limit == DM_SUM_SURE)
+    return;
+  *(limit == DM_SUM_EARLIER ? &s->earlier_below : &s->weak_below) = s->run;
+  s->filled = 0;
+  s->exact = false;
+}
+
+/* Returns the lead, if it has kept its cache. */
+static unsigned long
+take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
+             const struct sum_header *header)
+{
+  unsigned long kept = 0;
+
+  FOR_EACH_COPY (i, copies) {
+    struct sum_copy *c = &s->copies[i];
+    const struct sum_header *h = &f->headers[i];
+    const bool is_short =
+      c->region.count / SUM_PAGE_SECTORS < h->base + sum_end_at (MIN (h->blocks, s->blocks));
+    char *error = NULL;
+
+    c->base = h->base;
+    s->written = s->current |= 1UL << i;
+    if (is_short)
+      sum_tell_damage (s, i);
+    if (sum_open_copy (s, i, c->base + sum_end_at (s->blocks), &error) < 0)
+      sum_fail_copy (s, i, error);
+    g_free (error);
+    if (h->cache != 0 && h->cache == c->cache && h->journal_seed == header->journal_seed &&
+        !is_short)
+      kept = 1UL << i;
+  }
+  return kept;
+}
+
+/* False if they cannot be read. */
+static bool
+load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
+             const struct sum_header *header, enum dm_sum_trust limit)
+{
+  const unsigned long kept = take_copies (s, f, copies, header);
+
+  s->id = header->id;
+  s->run = header->run + 1;
+  s->filled = MIN (header->filled, s->blocks);
+  s->weak_below = header->weak_below;
+  s->earlier_below = header->earlier_below;
+  s->alone = header->alone != 0;
+  limit_all (s, limit);
+  if (!sum_directory_load (s, header->blocks, limit))
+    return false;
+  sum_forget_beyond (s, MIN (header->blocks, s->blocks));
+  const enum dm_sum_trust left = sum_journal_replay (s, header, kept, replay_change);
+  if (left == DM_SUM_WEAK && dm_log_is_dirty (s->log)) {
+    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+            "the journal of the checksums is damaged in all copies: those of the chunks that were "
+            "written last are taken anew from the regions");
+    sum_weaken_dirty (s);
+  }
+  else if (left != DM_SUM_SURE)
+    sum_doubt_dirty (s);
+  return true;
+}
+
+static bool
+refuse_unread (struct dm_sum *s, unsigned long unread, char **error)
+{
+  *error = g_strdup_printf (
+    "the checksums beside log copy %s cannot be read, and no other copy of them is up to date; see "
+    "to that disk or file, or say degraded=yes to start without them (they are taken anew from "
+    "the regions), or integrity=off",
+    s->copies[__builtin_ctzl (unread)].place);
+  return false;
+}
+
+/* A start that cannot write the copies keeps their token, so that they stay up to date; but not if
+ * they are to be trusted less from now on.
+ */
+void
+sum_begin_run (struct dm_sum *s)
+{
+  sum_follow_log (s);
+  const uint64_t lapses = s->lapses;
+
+  if (sum_usable (s) != 0 && sum_sync_headers (s, true)) {
+    s->lapses_mended = lapses;
+    s->token_is_stale = !sum_is_ready (s);
+    if (s->upgraded)
+      sum_end_upgrade (s);
+  }
+  else if (s->current != 0 && !s->limited)
+    s->token = s->token_before = dm_log_sums (s->log);
+}
+
+static bool
+load (struct dm_sum *s, struct found *f, enum dm_sum_trust limit, bool degraded, char **error)
+{
+  const uint64_t token = dm_log_sums (s->log);
+
+  look_at_all (s, f, true);
+  if (having_token (f, token) == 0)
+    look_at_all (s, f, false);
+  unsigned long copies = having_token (f, token);
+  const bool is_outdated = copies == 0;
+
+  if (is_outdated && f->unread != 0 && !degraded)
+    return refuse_unread (s, f->unread, error);
+  if (is_outdated && f->valid != 0) {
+    copies = 1UL << find_newest (f, f->valid);
+    limit = DM_SUM_WEAK;
+  }
+  const struct sum_header *header = copies != 0 ? &f->headers[find_newest (f, copies)] : NULL;
+  const bool is_old = header != NULL && header->version == 1;
+
+  copies = is_old && limit != DM_SUM_SURE ? 0 : find_alike (s, f, copies, header);
+  if (is_outdated || copies == 0)
+    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+            "no copy of the checksums is up to date: reads are not verified until the checksums "
+            "have been taken anew from the regions");
+  if (copies == 0)
+    return true;
+  if (is_old && !sum_upgrade (s, copies, header, error))
+    return false;
+  if (!is_old && !load_tables (s, f, copies, header, limit)) {
+    sum_drop_copies (s, s->written);
+    return degraded || refuse_unread (s, copies, error);
+  }
+  s->upgraded = is_old;
+  s->limited = limit != DM_SUM_SURE;
+  return true;
+}
+
+bool
+sum_load (struct dm_sum *s, enum dm_sum_trust limit, bool degraded, char **error)
+{
+  struct found *f = g_new0 (struct found, 1);
+  const bool ok = load (s, f, limit, degraded, error);
+
+  s->opening = 0;
+  g_free (f);
+  return ok;
+}

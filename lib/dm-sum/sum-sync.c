@@ -1,0 +1,255 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A sync makes the tables of the copies durable, so that the journal can begin later: the pages are
+ * written and flushed, then the directory, then the headers.
+ *
+ * The headers get a new, random token before chunks become clean (I1), at each start, and when a
+ * copy has missed something; the log records it afterwards.  Until then a header also has the token
+ * that the log had before, for a crash in between.  So a copy that has missed a write, is an old
+ * one, or was used with another history of the log, has a token that the log has not.
+ */
+
+#include <config.h>
+
+#include "base/clock.h"
+#include "base/notice.h"
+#include "dm-sum/sum-private.h"
+
+bool
+sum_is_crowded (const struct dm_sum *s)
+{
+  return s->current != 0 && (2 * sum_journal_used (s, s->journal.tail) > sum_journal_size (s) ||
+                             2 * (uint64_t)s->num_dirty > s->max_pages);
+}
+
+/* A local one, since writing its page cache costs little, and outlives the process. */
+static void
+choose_lead (struct dm_sum *s)
+{
+  s->lead &= sum_usable (s);
+  FOR_EACH_COPY (i, sum_usable (s))
+    if (s->lead == 0 || (bdev_is_on_server (s->copies[__builtin_ctzl (s->lead)].region.bdev) &&
+                         !bdev_is_on_server (s->copies[i].region.bdev)))
+      s->lead = 1UL << i;
+}
+
+static void
+write_tables (struct dm_sum *s)
+{
+  sum_follow_log (s);
+  s->sequence = MAX (s->sequence + 1, s->run << SUM_RUN_SHIFT);
+  s->repairs = false;
+  GArray *directory = sum_directory_snapshot (s);
+
+  sum_write_dirty (s);
+  sum_journal_write (s, s->current, false);
+  sum_transfer_end (s, sum_start_flush (s, sum_usable (s)));
+  sum_directory_write (s, directory);
+}
+
+/* Copies that have missed something are of no use once the pages may leave the cache. */
+static bool
+conclude (struct dm_sum *s)
+{
+  const bool ok = sum_usable (s) != 0;
+
+  sum_end_writing (s, ok);
+  if (ok)
+    sum_drop_copies (s, s->failing);
+  else
+    sum_directory_renew (s, false);
+  return ok;
+}
+
+bool
+sum_sync_tables (struct dm_sum *s)
+{
+  write_tables (s);
+  return conclude (s);
+}
+
+static void
+write_headers (struct dm_sum *s, struct sum_header header)
+{
+  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, SUM_MAX_COPIES);
+  size_t n = 0;
+
+  sum_follow_log (s);
+  header.token = s->token;
+  header.before = s->token_before;
+  FOR_EACH_COPY (i, sum_usable (s)) {
+    header.base = s->copies[i].base;
+    header.cache = s->lead & 1UL << i && s->journal.live ? s->copies[i].cache : 0;
+    sum_encode_header (sum_transfer_page (t, n), dm_log_uuid (s->log), &header);
+    sum_transfer_add (s, t, 1UL << i, SUM_HEADER, n++, 1);
+  }
+  sum_transfer_run (s, t);
+}
+
+/* Writes that the legs have not flushed stay in the journal, so that a replay knows them; unless it
+ * would be short of room.  Then it is not certain until they are flushed.
+ */
+static uint64_t
+choose_tail (struct dm_sum *s)
+{
+  struct sum_journal *j = &s->journal;
+  const uint64_t tail = MAX (j->tail, sum_journal_settled (s));
+
+  if (!j->overflowed && 4 * (sum_journal_used (s, tail) - 1) <= sum_journal_size (s))
+    return tail;
+  j->forced_at = j->head;
+  j->forced++;
+  j->overflowed = false;
+  j->version++;
+  return j->head;
+}
+
+static void
+tell_in_use (struct dm_sum *s)
+{
+  FOR_EACH_COPY (i, sum_usable (s)) {
+    struct sum_copy *c = &s->copies[i];
+
+    if (c->told)
+      notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, c->place,
+              "the checksums beside log copy %s: they are in use again", c->place);
+    c->told = false;
+    c->told_damage = c->told_damage && s->filled < s->blocks;
+  }
+}
+
+bool
+sum_sync_headers (struct dm_sum *s, bool new_token)
+{
+  struct sum_journal *j = &s->journal;
+  const uint64_t head = j->head, changes = j->changes, token = s->token;
+  const bool overflowed = j->overflowed;
+  const struct sum_header header = { .version = SUM_VERSION,
+                                     .id = s->id,
+                                     .filled = s->filled,
+                                     .blocks = s->blocks,
+                                     .run = s->run,
+                                     .weak_below = s->weak_below,
+                                     .earlier_below = s->earlier_below,
+                                     .journal_pages = j->pages,
+                                     .journal_seed = j->seed,
+                                     .tail = choose_tail (s),
+                                     .alone = s->alone };
+
+  choose_lead (s);
+  write_tables (s);
+  if (new_token) {
+    s->token_before = dm_log_sums (s->log);
+    s->token = sum_random ();
+  }
+  write_headers (s, header);
+  if (!conclude (s)) {
+    s->token = token;
+    j->overflowed = j->overflowed || overflowed;
+    return false;
+  }
+  s->header = header;
+  j->tail = header.tail;
+  j->durable = MAX (j->durable, j->live ? head : 0);
+  j->durable_changes = MAX (j->durable_changes, changes);
+  j->live = true;
+  s->headless = 0;
+  tell_in_use (s);
+  return true;
+}
+
+/* After a start, this also names the lead for the first time: by then it has a journal. */
+void
+sum_confirm (struct dm_sum *s)
+{
+  if (sum_usable (s) == 0 || s->token == s->token_before || dm_log_sums (s->log) != s->token)
+    return;
+  s->token_before = s->token;
+  s->journal.version++;
+  sum_journal_write (s, s->lead, false);
+  write_headers (s, s->header);
+}
+
+/* While the log cannot be written nobody knows which token it has, so the headers keep theirs. */
+static bool
+is_log_alive (struct dm_sum *s)
+{
+  unsigned int all;
+
+  return dm_log_copies (s->log, &all) > 0;
+}
+
+bool
+sum_sync (struct dm_sum *s)
+{
+  sum_follow_log (s);
+  const uint64_t lapses = s->lapses;
+  const bool new_token = s->token_is_stale;
+
+  if (s->current == 0)
+    return true;
+  if (sum_usable (s) == 0 || (new_token && !is_log_alive (s)) || !sum_sync_headers (s, new_token))
+    return false;
+  if (new_token) {
+    pthread_mutex_unlock (&s->lock);
+    const int r = dm_log_set_sums (s->log, s->token);
+    pthread_mutex_lock (&s->lock);
+    if (r < 0)
+      return false;
+  }
+  s->lapses_mended = lapses;
+  s->token_is_stale = s->token_is_stale && !sum_is_ready (s);
+  sum_confirm (s);
+  return true;
+}
+
+void
+dm_sum_confirm (struct dm_sum *s)
+{
+  sum_lock_both (s);
+  sum_confirm (s);
+  sum_unlock_both (s);
+}
+
+static bool
+settle_all (struct dm_sum *s)
+{
+  while (sum_usable (s) != 0 && sum_settle_some (s))
+    if (s->num_dirty > s->max_pages && !sum_sync (s))
+      return false;
+  return true;
+}
+
+bool
+dm_sum_sync (struct dm_sum *s)
+{
+  sum_lock_both (s);
+  const bool ok = settle_all (s) && sum_sync (s);
+  sum_unlock_both (s);
+  return ok;
+}
+
+/* No other sync comes between the headers and the commit of the log.  If there is no copy, the log
+ * gets a token that none has.
+ */
+void
+dm_sum_clean_end (struct dm_sum *s)
+{
+  sum_lock_both (s);
+  bool ok = !s->on || (is_log_alive (s) && settle_all (s) && (sum_is_ready (s) || sum_sync (s)));
+  if (ok && s->current != 0)
+    ok = sum_sync_headers (s, true);
+  else if (ok && s->on)
+    s->token = sum_random ();
+  pthread_mutex_unlock (&s->lock);
+  if (ok && s->on)
+    dm_log_clean_sums (s->log, s->token);
+  ok = ok && dm_log_clean_end (s->log) == 0;
+  pthread_mutex_lock (&s->lock);
+  if (ok)
+    sum_confirm (s);
+  sum_unlock_both (s);
+}

@@ -1,0 +1,171 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Copies of version 1 get the tables of version 2 behind their own, which stay valid until a header
+ * of version 2 replaces theirs.  So a crash loses nothing.
+ *
+ * Version 1 has records of 62 checksums behind its header, with the seed of the id plus their
+ * number.  One that is all zero says that its blocks are zero, as far as they are filled in.  It
+ * has no journal, so the checksums of dirty chunks may be older than flushed data.
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "dm-sum/sum-private.h"
+
+#define OLD_PER_PAGE (SUM_RECORDS * SUM_WORDS)
+/* So many blocks are whole pages in both versions. */
+#define STEP_BLOCKS (31 * SUM_PER_PAGE)
+#define STEP_PAGES (STEP_BLOCKS / OLD_PER_PAGE)
+G_STATIC_ASSERT (STEP_BLOCKS % OLD_PER_PAGE == 0);
+
+struct step {
+  uint64_t best[STEP_PAGES * SUM_RECORDS]; /* of each record: 1 if blank, else 1 + its sequence */
+  uint64_t values[STEP_BLOCKS];
+  unsigned char data[STEP_PAGES * SUM_PAGE];
+};
+
+static uint64_t
+old_pages (uint64_t blocks)
+{
+  return (blocks + OLD_PER_PAGE - 1) / OLD_PER_PAGE;
+}
+
+/* Page N of version 1, as sum_io counts places.  It is before the base, so this wraps around. */
+static uint64_t
+old_page_at (const struct sum_copy *c, uint64_t page)
+{
+  return 1 + page - c->base;
+}
+
+/* How many of N blocks from FIRST on, in whole steps, are in holes of all copies. */
+static uint64_t
+count_holes (struct dm_sum *s, uint64_t first, uint64_t n)
+{
+  FOR_EACH_COPY (i, n >= STEP_BLOCKS ? s->current : 0) {
+    const struct io_region *region = &s->copies[i].region;
+    const uint64_t at = region->sector * DM_IO_SECTOR_SIZE + (1 + first / OLD_PER_PAGE) * SUM_PAGE;
+    struct bdev_extent extent;
+
+    pthread_mutex_unlock (&s->lock);
+    const int r = bdev_extents (region->bdev, at, MAX (old_pages (n), 1) * SUM_PAGE, &extent, 1);
+    pthread_mutex_lock (&s->lock);
+    n = r == 1 && extent.zero ? MIN (n, extent.length / SUM_PAGE * OLD_PER_PAGE) : 0;
+  }
+  return n - n % STEP_BLOCKS;
+}
+
+/* Read N blocks from FIRST on.  False if no copy can be read. */
+static bool
+read_step (struct dm_sum *s, const struct sum_header *old, uint64_t first, uint64_t n,
+           struct step *step)
+{
+  bool any = false;
+
+  memset (step, 0, sizeof *step);
+  FOR_EACH_COPY (i, s->current) {
+    const uint64_t at = old_page_at (&s->copies[i], first / OLD_PER_PAGE);
+
+    if (sum_io (s, i, DM_IO_READ, at, old_pages (n), step->data) != 0)
+      continue;
+    any = true;
+    for (size_t r = 0; r < old_pages (n) * SUM_RECORDS; r++) {
+      const unsigned char *record = step->data + r * SUM_RECORD;
+      const uint64_t seed = old->id + first / SUM_WORDS + r;
+      const uint64_t sequence = sum_decode_record (record, seed, NULL);
+
+      if (sequence > 0 && sequence + 1 > step->best[r])
+        step->best[r] = 1 + sum_decode_record (record, seed, step->values + r * SUM_WORDS);
+      else if (step->best[r] == 0 && memory_is_zero (record, SUM_RECORD))
+        step->best[r] = 1;
+    }
+  }
+  for (uint64_t i = 0; i < n; i++)
+    if (step->best[i / SUM_WORDS] == 1 && first + i < old->filled)
+      step->values[i] = dm_sum_of (NULL, 0);
+  return any;
+}
+
+static void
+store_step (struct dm_sum *s, uint64_t first, uint64_t n, const struct step *step)
+{
+  for (uint64_t done = 0, part; done < n; done += part) {
+    const uint64_t *values = step->values + done;
+    uint64_t same = 0;
+
+    part = MIN (SUM_PER_PAGE, n - done);
+    while (same < part && values[same] == values[0])
+      same++;
+    const bool zero = same == part && values[0] == dm_sum_of (NULL, 0);
+    const struct sum_change change = { .run = { first + done, part, zero ? NULL : values,
+                                                DM_SUM_SURE } };
+
+    if (same < part || values[0] != 0)
+      sum_apply (s, &change, s->ticket);
+  }
+}
+
+static bool
+convert (struct dm_sum *s, const struct sum_header *old)
+{
+  struct step *step = g_new (struct step, 1);
+  bool ok = true;
+
+  for (uint64_t at = 0, n; ok && at < s->blocks; at += n) {
+    n = count_holes (s, at, (at < s->filled ? s->filled : s->blocks) - at);
+    if (n > 0 && at < s->filled)
+      sum_apply (s, &(struct sum_change){ .run = { at, n, NULL, DM_SUM_SURE } }, s->ticket);
+    if (n > 0)
+      continue;
+    n = MIN (STEP_BLOCKS, s->blocks - at);
+    ok = read_step (s, old, at, n, step);
+    if (ok)
+      store_step (s, at, n, step);
+    ok = ok && (s->num_dirty < s->max_pages || sum_sync_tables (s));
+  }
+  g_free (step);
+  return ok;
+}
+
+bool
+sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header, char **error)
+{
+  FOR_EACH_COPY (i, copies) {
+    struct sum_copy *c = &s->copies[i];
+    char *why = NULL;
+
+    c->base = 1 + old_pages (s->blocks);
+    if (sum_open_copy (s, i, c->base + sum_end_at (s->blocks), &why) < 0)
+      sum_fail_copy (s, i, why);
+    else
+      s->written = s->current |= 1UL << i;
+    g_free (why);
+  }
+  s->id = sum_random ();
+  s->filled = MIN (header->filled, s->blocks);
+  if (s->current != 0 && convert (s, header)) {
+    sum_weaken_dirty (s);
+    if (sum_sync_tables (s))
+      return true;
+  }
+  *error =
+    g_strdup ("the checksums cannot be upgraded from format version 1 to 2, which needs room "
+              "for a second copy of them; they are as they were: see to the disk of the log, "
+              "or say integrity=off to give them up");
+  return false;
+}
+
+void
+sum_end_upgrade (struct dm_sum *s)
+{
+  FOR_EACH_COPY (i, sum_usable (s))
+    sum_io (s, i, DM_IO_DISCARD, old_page_at (&s->copies[i], 0), s->copies[i].base - 1, NULL);
+  g_message ("the checksums are upgraded from format version 1 to %d: the older version of dmio "
+             "that wrote them would take them anew",
+             SUM_VERSION);
+}

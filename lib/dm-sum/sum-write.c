@@ -1,0 +1,179 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The checksums follow writes and flushes of the volume (E4).
+ *
+ * A write of data announces its checksums in the journal.  One that writes zeroes only announces
+ * that the old ones are not sure, since it may be refused; so it has to be in the journal again
+ * before it is acknowledged.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "dm-sum/sum-private.h"
+
+#define FOR_EACH_RUN(run, write)                                                                   \
+  for (const struct dm_sum_run *run = (write)->runs; /* NOLINT(bugprone-macro-parentheses) */      \
+       (run) < (write)->runs + G_N_ELEMENTS ((write)->runs); (run)++)
+
+static bool
+is_ready (struct dm_sum *s)
+{
+  return s->current == 0 || sum_is_ready (s) || sum_make_ready (s);
+}
+
+/* The lead gets what has been appended.  If it fails, the sync that follows gives it to the next.
+ */
+static int
+write_lead (struct dm_sum *s)
+{
+  if (sum_is_ready (s))
+    sum_journal_write (s, s->lead, true);
+  return is_ready (s) ? 0 : -EIO;
+}
+
+static void
+announce (struct dm_sum *s, struct dm_sum_write *w)
+{
+  w->announced = true;
+  FOR_EACH_RUN (run, w)
+  {
+    struct sum_change change = { .run = *run };
+
+    change.run.trust = MIN (run->trust, DM_SUM_EARLIER);
+    if (run->n == 0 || (run->values != NULL && sum_journal_try (s, &change)))
+      continue;
+    w->announced = false;
+    change = (struct sum_change){ { run->first, run->n, NULL, DM_SUM_EARLIER }, .limit = true };
+    sum_journal_add (s, &change);
+  }
+}
+
+int
+dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
+{
+  struct sum_journal *j = &s->journal;
+  int r = 0;
+
+  pthread_mutex_lock (&s->lock);
+  sum_follow_log (s);
+  if (s->num_dirty > s->max_pages || 8 * sum_journal_used (s, j->tail) > 7 * sum_journal_size (s))
+    sum_make_ready (s);
+  if (!is_ready (s)) {
+    pthread_mutex_unlock (&s->lock);
+    return -EIO;
+  }
+  w->ticket = s->ticket;
+  w->position = j->head;
+  w->announced = false;
+  w->link = (GList){ .data = w };
+  g_queue_push_tail_link (&j->writes, &w->link);
+  if (s->current != 0) {
+    announce (s, w);
+    r = write_lead (s);
+  }
+  pthread_mutex_unlock (&s->lock);
+  if (r < 0)
+    dm_sum_end_write (s, w, DM_SUM_REFUSED);
+  return r;
+}
+
+/* The journal may have announced other checksums than the blocks keep: it gets theirs again. */
+static void
+take_back (struct dm_sum *s, const struct dm_sum_run *run)
+{
+  for (uint64_t at = run->first; run->values != NULL && at < run->first + run->n; at++) {
+    struct dm_sum_entry entry;
+
+    pthread_mutex_unlock (&s->lock);
+    dm_sum_get (s, at, 1, &entry);
+    pthread_mutex_lock (&s->lock);
+    sum_journal_add (s, &(struct sum_change){ .run = { at, 1, &entry.sum, entry.trust } });
+  }
+}
+
+int
+dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome outcome)
+{
+  struct sum_journal *j = &s->journal;
+  int r = 0;
+
+  pthread_mutex_lock (&s->lock);
+  FOR_EACH_RUN (run, w)
+  {
+    struct sum_change change = { *run, .durable = outcome == DM_SUM_DURABLE };
+
+    if (run->n == 0 || s->current == 0)
+      continue;
+    if (outcome == DM_SUM_FAILED) {
+      change.limit = run->values == NULL;
+      change.run.trust = change.limit ? DM_SUM_EARLIER : MIN (run->trust, DM_SUM_EARLIER);
+    }
+    if (outcome == DM_SUM_REFUSED)
+      take_back (s, run);
+    else
+      sum_change (s, &change, w->ticket);
+  }
+  g_queue_unlink (&j->writes, &w->link);
+  if (outcome == DM_SUM_DONE && (!w->announced || w->position < j->forced_at))
+    r = write_lead (s);
+  if (!sum_is_ready (s) || sum_is_crowded (s))
+    __atomic_store_n (&s->crowded, true, __ATOMIC_RELAXED);
+  pthread_mutex_unlock (&s->lock);
+  return outcome == DM_SUM_DURABLE ? dm_sum_flush (s) : r;
+}
+
+void
+dm_sum_begin_flush (struct dm_sum *s, struct dm_sum_flush *f)
+{
+  const struct sum_journal *j = &s->journal;
+
+  pthread_mutex_lock (&s->lock);
+  *f = (struct dm_sum_flush){ s->ticket, j->head, j->changes, .forced = j->forced };
+  sum_follow_log (s);
+  if (s->current != 0 && sum_is_ready (s) && j->durable < j->head) {
+    sum_journal_write (s, s->current, true);
+    f->transfer = sum_start_flush (s, sum_usable (s));
+  }
+  pthread_mutex_unlock (&s->lock);
+}
+
+/* If a copy has failed, the sync that follows makes everything durable. */
+int
+dm_sum_end_flush (struct dm_sum *s, struct dm_sum_flush *f, bool flushed)
+{
+  struct sum_journal *j = &s->journal;
+
+  pthread_mutex_lock (&s->lock);
+  if (f->transfer != NULL)
+    sum_transfer_end (s, f->transfer);
+  const bool ok = is_ready (s);
+  if (ok && f->transfer != NULL) {
+    j->durable = MAX (j->durable, f->position);
+    j->durable_changes = MAX (j->durable_changes, f->changes);
+  }
+  if (ok && flushed && f->ticket == s->ticket && f->position <= j->durable &&
+      (f->position > j->flushed || f->forced > j->forced_flushed)) {
+    j->flushed = MAX (j->flushed, f->position);
+    j->forced_flushed = MAX (j->forced_flushed, f->forced);
+    j->version++;
+    if (s->lead != 0 && s->copies[__builtin_ctzl (s->lead)].cache != 0)
+      sum_journal_write (s, s->lead, true);
+  }
+  const int r = ok || f->changes <= j->durable_changes ? 0 : -EIO;
+  pthread_mutex_unlock (&s->lock);
+  return r;
+}
+
+int
+dm_sum_flush (struct dm_sum *s)
+{
+  struct dm_sum_flush flush;
+
+  dm_sum_begin_flush (s, &flush);
+  return dm_sum_end_flush (s, &flush, false);
+}
