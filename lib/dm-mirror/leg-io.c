@@ -193,8 +193,10 @@ leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
     return leg_io_flush (m, legs);
   dm_sum_begin_flush (m->sums, &sums);
   const int r = leg_io_flush (m, legs);
-  dm_sum_end_flush (m->sums, &sums,
-                    r == 0 && (members_in_sync (m) & ~legs) == 0 && members_unflushed (m) == 0);
+  /* A leg that has left must be out of sync in the log, or the next start would blame it. */
+  const bool all = r == 0 && (members_in_sync (m) & ~legs) == 0 && members_await_drops (m) == 0;
+
+  dm_sum_end_flush (m->sums, &sums, all && members_unflushed (m) == 0);
   return r;
 }
 

@@ -183,7 +183,7 @@ extern void dm_sum_fill_again (struct dm_sum *sums);
 
 /* The caller sets the runs, which may be empty, and keeps them until the end. */
 struct dm_sum_write {
-  struct dm_sum_run runs[3];
+  struct dm_sum_run runs[3]; /* a block that is written in part; whole ones; another in part */
 
   GList link;
   uint64_t ticket, position;
@@ -192,7 +192,7 @@ struct dm_sum_write {
 
 enum dm_sum_outcome {
   DM_SUM_DONE,    /* by all legs in sync */
-  DM_SUM_DURABLE, /* and with FUA */
+  DM_SUM_DURABLE, /* and with FUA, which does not cover the rest of a block */
   DM_SUM_FAILED,  /* any part of it may have been done */
   DM_SUM_REFUSED, /* nothing was */
 };

@@ -105,7 +105,7 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
   pthread_mutex_lock (&s->lock);
   FOR_EACH_RUN (run, w)
   {
-    struct sum_change change = { *run, .durable = outcome == DM_SUM_DURABLE };
+    struct sum_change change = { *run, .durable = outcome == DM_SUM_DURABLE && run == &w->runs[1] };
 
     if (run->n == 0 || s->current == 0)
       continue;

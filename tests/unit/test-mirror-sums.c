@@ -661,7 +661,7 @@ test_doubt_among_zeroes (struct volume *v, unsigned int unused)
   clean (v);
   ticket = dm_sum_ticket (v->options.sums);
   dm_sum_doubt (v->options.sums);
-  dm_sum_found_zero (v->options.sums, ticket, 0, 1, false);
+  g_assert_false (dm_sum_learn (v->options.sums, ticket, &(struct dm_sum_run) { 0, 1, NULL, DM_SUM_SURE }, false));
   assert_proved (v, 0, 0);
 }
 
