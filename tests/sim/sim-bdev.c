@@ -220,8 +220,6 @@ is_hole (struct sim_device *dev, uint32_t sector)
     block = dev->cached_block[sector / (SIM_BLOCK / SECTOR)];
     return block == NULL || memory_is_zero (block, SIM_BLOCK);
   }
-  if (dev->flags[sector] & SIM_LYING)
-    return sim_shown (dev, sector) == 0;
   return !(dev->flags[sector] & SIM_ALLOCATED) && dev->cached[sector] == 0;
 }
 

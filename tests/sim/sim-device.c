@@ -27,6 +27,7 @@ struct sim_device *sim_devices[SIM_MAX_DEVICES];
 unsigned int sim_num_devices;
 struct sim_rng sim_media;
 uint32_t sim_tick;
+bool sim_whole_sectors;
 
 struct sim_device *
 sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
@@ -110,7 +111,6 @@ sim_devices_clear (void)
     g_free (dev->stable);
     g_free (dev->cached);
     g_free (dev->flags);
-    g_free (dev->lies);
     g_free (dev->done_at);
     g_free (dev->dirty);
     g_free (dev);
@@ -285,7 +285,7 @@ sim_encode (void *data, sim_value value, uint32_t sector)
 {
   uint32_t word[2] = { value, value == 0 ? 0 : sector };
 
-  if (value == 0 || sim_with_sums) /* else the rest does not matter */
+  if (value == 0 || sim_whole_sectors) /* else the rest does not matter */
     memset (data, 0, SECTOR);
   memcpy (data, word, sizeof word);
 }
@@ -347,8 +347,6 @@ static void
 touch (struct sim_device *dev, uint32_t sector, uint64_t begun)
 {
   dev->is_decoded = false;
-  if (dev->lies != NULL)
-    sim_lie_in_write (dev, sector);
   if (dev->flags[sector] & SIM_BAD) {
     dev->flags[sector] &= ~SIM_BAD;
     dev->num_bad--;
@@ -365,13 +363,22 @@ touch (struct sim_device *dev, uint32_t sector, uint64_t begun)
   }
 }
 
+static void
+store (struct sim_device *dev, uint32_t sector, sim_value value)
+{
+  if (dev->store != NULL)
+    dev->store (dev, sector, value);
+  else
+    dev->cached[sector] = value;
+}
+
 void
 sim_write_sector (struct sim_device *dev, uint32_t sector, const void *data,
                   uint64_t begun)
 {
   touch (dev, sector, begun);
   if (dev->kind == SIM_LEG)
-    dev->cached[sector] = decode (dev, sector, data);
+    store (dev, sector, decode (dev, sector, data));
   else
     memcpy (at (dev->cached_block, sector), data, SECTOR);
   dev->flags[sector] |= SIM_ALLOCATED;
@@ -383,7 +390,7 @@ sim_zero_sector (struct sim_device *dev, uint32_t sector, bool unmap,
 {
   touch (dev, sector, begun);
   if (dev->kind == SIM_LEG)
-    dev->cached[sector] = 0;
+    store (dev, sector, 0);
   else
     memset (at (dev->cached_block, sector), 0, SECTOR);
   if (unmap)
@@ -401,7 +408,7 @@ read_values (const struct sim_device *dev, uint32_t sector, uint32_t count,
 
   /* As sim_encode, which takes long to clear one sector at a time. */
   for (i = 0; i < count; i += n + 1) {
-    for (n = 0; i + n < count && (values[i + n] == 0 || sim_with_sums); n++)
+    for (n = 0; i + n < count && (values[i + n] == 0 || sim_whole_sectors); n++)
       ;
     if (n > 0)
       memset (data + i * SECTOR, 0, n * SECTOR);
@@ -441,8 +448,8 @@ sim_read_sectors (struct sim_device *dev, uint32_t sector, uint32_t count,
     read_values (dev, sector, count, data);
   else
     read_bytes (dev, sector, count, data);
-  if (dev->lies != NULL)
-    sim_lie_in_read (dev, sector, count, data);
+  if (dev->after_read != NULL)
+    dev->after_read (dev, sector, count, data);
 }
 
 /*----------------------------------------------------------------------

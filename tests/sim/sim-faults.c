@@ -140,8 +140,6 @@ sim_set_clock (void)
 static void
 strike (struct sim_device *dev, unsigned int kind)
 {
-  if (dev->spared)
-    return;
   dev->faulty = true;
   if (dev->kind == SIM_COPY)
     sim_note_stray (dev);

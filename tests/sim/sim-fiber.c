@@ -76,7 +76,6 @@ struct sim_fiber {
 struct sim_rng sim_schedule;
 struct sim_style sim_style;
 uint64_t sim_now, sim_steps;
-bool (*sim_may_cut) (void);
 void (*sim_before_wait) (const char *why);
 
 static struct sim_fiber fibers[MAX_FIBERS];
@@ -327,7 +326,7 @@ choose (void)
   uint64_t io_at;
 
   for (;;) {
-    if (++sim_steps >= cut_step && (sim_may_cut == NULL || sim_may_cut ()))
+    if (++sim_steps >= cut_step)
       cut_here ();
     if (sim_steps > MAX_STEPS)
       sim_fail ("the history does not end");

@@ -107,7 +107,7 @@ choose_present (void)
   for (i = 0; i < sim_num_devices; i++) {
     dev = sim_devices[i];
     other = sim_beside (dev);
-    if (dev->kind == SIM_SUMS || dev->spared)
+    if (dev->kind == SIM_SUMS)
       continue;
     if (dev->kind == SIM_COPY && other != NULL)
       dev->present = other->present || sim_chance (&sim_plan, 30);
@@ -115,7 +115,7 @@ choose_present (void)
       dev->present = !sim_chance (&sim_plan, 20);
     if (!dev->present && dev->kind == SIM_COPY)
       dev->omitted = sim_chance (&sim_plan, 70);
-    else if (!dev->present && plan.quorum == 1 && (other == NULL || !other->spared))
+    else if (!dev->present && plan.quorum == 1)
       dev->omitted = sim_chance (&sim_plan, 30);
   }
   sim_record_read (&record, false, SIM_ALL_COPIES);
@@ -215,7 +215,7 @@ begin_phase (bool last)
   if (!last && phase.created && sim_chance (&sim_plan, 60))
     choose_present ();
   sim_find_copies ();
-  if (phase.created && !sim_has_liars ())
+  if (phase.created)
     sim_replace_some ();
   if (phase.created && last)
     name_stray_copies ();
@@ -314,8 +314,7 @@ run_phase (bool last)
   phase.number++;
   sim_now += NSEC_PER_SEC * sim_pick (1, 100);
   if (phase.created && !last) {
-    if (!sim_has_liars ())
-      sim_edit_unserved (phase.ended && sim_must_succeed ());
+    sim_edit_unserved (phase.ended && sim_must_succeed ());
     sim_save_some ();
   }
   if (plan.clock_jumps && sim_chance (&sim_plan, 50))

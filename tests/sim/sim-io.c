@@ -208,8 +208,6 @@ read_one (struct op *op, uint32_t i)
     op->error = EIO;
     sim_note_bad (op->request->fiber, op->dev, sector);
   }
-  if (op->error == EIO)
-    sim_sums_bad_sector (op->dev, sector);
   if (bad || op->error != 0)
     memset (data_of (op, i), 0, SECTOR);
   else

@@ -23,7 +23,6 @@
 #include "block-device/nbd/block-device-nbd.h"
 #include "dm-io/window.h"
 #include "sim-names.h"
-#include "sim-plan.h"
 #include "volume/mounted.h"
 
 struct reader {
@@ -85,7 +84,7 @@ refuse_open (const char *name, int err, char **error)
 static bool
 answers (struct sim_device *dev)
 {
-  return (phase.assembling && dev->kind != SIM_SUMS) ||
+  return (sim_is_assembling () && dev->kind != SIM_SUMS) ||
          (sim_revive (dev) == 0 && !dev->bdev.offline);
 }
 

@@ -139,7 +139,7 @@ extern void sim_note_joined (void);
 extern void sim_note_late (unsigned long in_sync, uint64_t killed);
 extern unsigned long sim_as_known (const struct sim_record *seen);
 
-/* sim-sums.c; these do nothing in a history without checksums.  Make their devices, and choose who lies. */
+/* sim-sums.c; these do nothing in a history without checksums.  Choose if they are on at first. */
 extern void sim_plan_sums (uint64_t seed);
 /* Before a start, others damage or replace a copy of the checksums. */
 extern void sim_damage_sums (void);
@@ -151,12 +151,10 @@ extern const char *sim_integrity_param (bool possible);
 extern void sim_follow_sums (void);
 /* Fail if it is a false alarm. */
 extern void sim_judge_notice (const struct notice *notice);
-/* A fiber: legs begin to lie, or the user scrubs and turns checksums off and on. */
+/* A fiber: the user scrubs and turns checksums off and on. */
 extern void *sim_sums_fiber (void *unused);
-/* In the end, when all legs are in sync: a scrub has to find all lies. */
+/* In the end, when all legs are in sync: a scrub has to find nothing, and leave all checksums known. */
 extern void sim_check_sums (void);
-/* True if legs lie in this history: then others leave all devices alone. */
-extern bool sim_has_liars (void);
 
 /* Those in these slots of the mirror. */
 extern unsigned long sim_legs_of (unsigned long slots);

@@ -351,7 +351,6 @@ sim_record_read (struct sim_record *record, bool stable, unsigned long seen)
     return;
   summarize (record, newest);
   record->volume = newest->super.volume;
-  record->damaged = newest->super.damage.n > 0;
   for (i = 0; i < sim_num_devices; i++) {
     dev = sim_devices[i];
     if (dev->kind != SIM_COPY || d[dev->number] == NULL)

@@ -23,6 +23,12 @@ struct dm_mirror *mirror;
 static unsigned long in_sync_before; /* legs, by the log, before late writes arrived */
 static struct sim_record loaded;     /* what the copies that a start sees say, until it writes */
 
+bool
+sim_is_assembling (void)
+{
+  return phase.assembling;
+}
+
 void
 sim_note_change (void)
 {

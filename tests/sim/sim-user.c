@@ -177,8 +177,6 @@ pick_leg (void)
 
   if (dev == NULL)
     dev = legs[sim_below (&sim_plan, plan.num_legs)];
-  if (dev->spared || (sim_beside (dev) != NULL && sim_beside (dev)->spared))
-    return NULL;
   return dev->leg < 0 || sim_has_state (dev, DM_MIRROR_REMOVED) ? NULL : dev;
 }
 
@@ -349,7 +347,7 @@ remove_copy (struct sim_device *dev, struct sim_device *to)
   struct sim_device *meant = sim_names_is_link (dev) ? sim_names_resolve (dev->name) : dev;
   bool ok;
 
-  if (meant == NULL || meant->spared)
+  if (meant == NULL)
     return false;
   meant->faulty = true;
   if (to != NULL)

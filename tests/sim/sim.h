@@ -31,11 +31,12 @@
  *   sim-faults.c   devices that fail in it
  *   sim-user.c     the user, who changes legs and copies of the log
  *   sim-people.c   others, who edit or replace them
- *   sim-sums.c     histories with checksums: their copies, and legs that lie
+ *   sim-sums.c     histories with checksums: their copies, and scrubs
  *   sim-run.c      many histories, and the replay of one
  *   test-sim.c     which ones
  *
  * test-takeover.c has histories of another kind, on the first three and sim-run.c: see takeover.h.
+ * test-evidence.c has those in which disks change data silently: see evidence.h.
  *
  * All of it is one thread, so nothing here has locks.  Everything that
  * happens follows from the seed of the history alone.
@@ -145,10 +146,6 @@ enum sim_event {
   SIM_NAME_UNDONE,
   SIM_GROW,
   SIM_GROW_LATER,
-  SIM_LIE_ONCE,
-  SIM_LIE_LASTING,
-  SIM_LIE_LOST_WRITE,
-  SIM_LIAR_MENDED,
   SIM_SUMS_OLD,
   SIM_SUMS_TORN,
   SIM_SUMS_FOREIGN,
@@ -203,8 +200,6 @@ extern uint64_t sim_steps;      /* since sim_run was called */
 extern bool sim_run (void (*main) (void), uint64_t cut_at);
 /* Cut the power after so many further steps instead. */
 extern void sim_cut_after (uint64_t steps);
-/* NULL, or says whether it can be cut now; if not, that is put off. */
-extern bool (*sim_may_cut) (void);
 /* If it is set, sim_block calls it first. */
 extern void (*sim_before_wait) (const char *why);
 /* True if the running fiber has this lock. */
@@ -321,8 +316,10 @@ struct sim_device {
   bool set_back;                /* a copy, and it has got no superblock since */
   uint64_t set_back_to;         /* the number of the one that it had */
   bool behind;                  /* a leg was set back to what was clean */
-  bool spared;                  /* nothing goes wrong with it, and nobody takes it away: others lie */
-  sim_value *lies;              /* what sectors with SIM_LYING show instead of what they have */
+
+  /* NULL; or, of a leg that may lie: sets cached[sector] or does not, and may change what a read has got. */
+  void (*store) (struct sim_device *dev, uint32_t sector, sim_value value);
+  void (*after_read) (struct sim_device *dev, uint32_t sector, uint32_t count, unsigned char *data);
 
   /* An older state of it: see sim_save. */
   bool saved;
@@ -335,7 +332,6 @@ struct sim_device {
 #define SIM_BAD 2               /* cannot be read until it is written */
 #define SIM_ALLOCATED 4
 #define SIM_FORGOTTEN 8         /* dirty, but no flush makes it stable */
-#define SIM_LYING 16
 
 extern struct sim_device *sim_devices[SIM_MAX_DEVICES];
 extern unsigned int sim_num_devices;
@@ -401,6 +397,8 @@ extern void sim_note_bad (struct sim_fiber *fiber, struct sim_device *dev,
 /* The connection is lost, until some time. */
 extern void sim_disconnect (struct sim_device *dev, uint64_t until);
 
+/* All bytes of a sector follow from its value, as checksums need it; else only the first eight. */
+extern bool sim_whole_sectors;
 extern sim_value sim_value_of (const void *data);
 extern void sim_encode (void *data, sim_value value, uint32_t sector);
 
@@ -417,6 +415,8 @@ extern bool sim_io_uses (const struct block_device *bdev);
 /* Of a history: the volume is about to change a device; or has opened or closed it. */
 extern void sim_note_change (void);
 extern void sim_note_open (struct sim_device *dev);
+/* Of a history: a start is under way, which can open legs and copies of the log that are faulty. */
+extern bool sim_is_assembling (void);
 /* Make one step; or return the time when one could be made. */
 extern uint64_t sim_io_step (void);
 /* At a power cut, or only the end of the process: all that is in flight gets some way
@@ -505,7 +505,6 @@ struct sim_record {
   uint64_t latest_stamp[SIM_MAX_LEGS];
   uint64_t until[SIM_MAX_LEGS]; /* it may be written, says one; the latest */
   bool dirty;                   /* a chunk is, says a current copy; if STABLE */
-  bool damaged;                 /* blocks are listed so (H3) */
   bool missing;                 /* not STABLE: copies that were in use, last */
 };
 
@@ -542,14 +541,6 @@ extern bool sim_with_sums;
 /* A copy of them has been up to date since the start, and nothing is wrong with it. */
 extern bool sim_sums_can_be_written (void);
 extern bool sim_sums_are_faulty (void);
-/* What a leg shows of a sector. */
-extern sim_value sim_shown (struct sim_device *dev, uint32_t sector);
-/* A read of a leg has got DATA: perhaps some of that is wrong. */
-extern void sim_lie_in_read (struct sim_device *dev, uint32_t sector, uint32_t count, unsigned char *data);
-/* A read of this sector has failed with EIO. */
-extern void sim_sums_bad_sector (const struct sim_device *dev, uint32_t sector);
-/* A sector of a leg is about to be changed: perhaps it goes on showing what it had. */
-extern void sim_lie_in_write (struct sim_device *dev, uint32_t sector);
 
 /*----------------------------------------------------------------------
  * Histories
