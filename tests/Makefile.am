@@ -120,6 +120,7 @@ plugin_tests = \
 	crash/test-failover.sh \
 	nbd/test-terms.sh \
 	nbd/test-term-file.sh \
+	crash/test-crash-log-servers.sh \
 	crash/test-crash-remotes.sh \
 	plugin/test-debug.sh \
 	plugin/test-completion.sh \
@@ -262,6 +263,7 @@ long_tests = \
 # and these take long over variants of what it has.
 long_tests += \
 	compat/test-releases.sh \
+	crash/test-crash-log-servers.sh \
 	crash/test-life.sh \
 	nbd/test-nbd-servers.sh \
 	plugin/test-legs-refused.sh \

@@ -110,7 +110,7 @@ room_of (struct log_files *f, struct copy *c, sector_t volume)
 {
   if (c->dev.region.bdev->endless || is_in_gap (c))
     return 0;
-  return c->dev.spec->is_uri ? room_before_others (f, c, volume) : c->dev.region.count;
+  return room_before_others (f, c, volume);
 }
 
 /* What a copy with ROOM lacks, and the remedy; to be freed with g_free. */

@@ -160,16 +160,18 @@ is_same_file (const struct device *a, const struct device *b)
   return a->region.bdev->file != NULL && a->region.bdev->file == b->region.bdev->file;
 }
 
-/* An export can have several URIs.  So unless count= says where the copy ends, any other URI counts
- * as the same if its region would fit.
+/* An export can have several URIs, and can be a disk of this machine.  So unless count= says where
+ * the copy ends, a leg counts as being on its device if one of them is on a server, and it would
+ * fit. Another copy does if both are.
  */
 sector_t
 device_room_before (const struct device *d, const struct spec *other, sector_t count)
 {
   const sector_t end = d->region.sector + d->region.count;
+  const bool are_served =
+    other->is_log ? d->spec->is_uri && other->is_uri : d->spec->is_uri || other->is_uri;
 
-  if (!d->spec->is_uri || !other->is_uri || other->sector <= d->region.sector ||
-      other->sector >= end)
+  if (!are_served || other->sector <= d->region.sector || other->sector >= end)
     return d->region.count;
   if (strcmp (d->spec->absolute, other->absolute) != 0 &&
       (d->spec->has_count || count > end - other->sector))
@@ -188,7 +190,7 @@ device_reserve (struct devices *all, const struct block_device *bdev, sector_t s
     if (OPEN (all, i)->region.bdev == bdev)
       d = OPEN (all, i);
   ok = d != NULL;
-  for (unsigned int i = 0; ok && d->spec->is_uri && i < all->open->len; i++)
+  for (unsigned int i = 0; ok && i < all->open->len; i++)
     ok = device_room_before (d, OPEN (all, i)->spec, OPEN (all, i)->region.count) >= sectors;
   if (ok)
     d->reserved = MAX (d->reserved, sectors);
@@ -251,6 +253,8 @@ take (struct devices *all, struct device *d, const struct block_device *instead,
 
     ok = other->region.bdev == instead || can_share (d, other, error);
     d->behind_leg |= is_behind (d, other);
+    if (other->region.bdev == d->region.bdev)
+      d->reserved = other->reserved;
   }
   if (ok) {
     give_back (all, d->region.bdev);

@@ -56,7 +56,8 @@ extern void device_retire (struct devices *all, struct device *d);
 extern bool device_resize (struct devices *all, struct device *d, char **error);
 
 /* How many sectors of the open copy of the log D come before a region of at least COUNT sectors at
- * OTHER.  On an NBD server the two can overlap, as the log uses only the beginning of its region.
+ * OTHER.  With an NBD server nothing else keeps them apart, and the log uses only the beginning of
+ * its region.
  */
 extern sector_t device_room_before (const struct device *d, const struct spec *other,
                                     sector_t count);

@@ -94,14 +94,16 @@ has_sums_behind l.img && die "they are still there"
 stop_server
 kill_remote l
 
-# An export can have two URIs.  A log without count= ends where a leg there begins, also a missing one.
+# An export can have other names.  A log without count= ends where a leg there begins, also a missing one.
 truncate -s 0 m.img
 truncate -s 80M m.img
 start_remote n nbdkit -t 1 file "$tmp/m.img"
 make_regions 72M c.img
 leg=${remote_uri[n]},sector=16384
-refused_mirror 'no room for checksums.*something else may begin' \
-               c.img "$leg" "log=${remote_uri[m]}" init=clean integrity=on
+for other in m.img,sector=16384 "$leg"; do
+  refused_mirror 'no room for checksums.*something else may begin' \
+                 c.img "$other" "log=${remote_uri[m]}" init=clean integrity=on
+done
 start_mirror c.img "$leg" "log=${remote_uri[m]}" log=file.dmlog init=clean integrity=on
 is_healthy_with 1
 stop_server
