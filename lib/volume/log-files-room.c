@@ -332,7 +332,7 @@ make_room_for_log (struct log_files *f, sector_t volume, sector_t wanted, char *
       smallest, most * DM_IO_SECTOR_SIZE, needed);
   else if (target < wanted)
     *limit = explain_chunks (f->log, wanted);
-  return MIN (most, wanted);
+  return CLAMP (most, volume, wanted);
 }
 
 /* The volume does not outgrow its last copy of the checksums.  Of others the user is told. */
@@ -364,7 +364,7 @@ log_files_make_room (void *context, sector_t wanted, struct dialogue *dialogue, 
 
   copies_lock (f, dialogue);
   measure_all (f);
-  most = MAX (make_room_for_log (f, volume, wanted, limit), volume);
+  most = make_room_for_log (f, volume, wanted, limit);
   if (most > volume && dm_sum_is_on (f->sums) && !have_room_for_sums (f, volume, most, limit))
     most = volume;
   copies_unlock (f);

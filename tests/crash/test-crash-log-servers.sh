@@ -51,8 +51,8 @@ power_cut ()
 # Each copy of the checksums agrees with the legs.
 check ()
 {
-  wait_in_sync
-  check_volume
+  wait_in_sync 120
+  check_volume -c 2
   dmioctl scrub start --wait
   is_healthy_with 2
   [ "$(status '[.legs[].wrong] | add')" -eq 0 ]

@@ -109,7 +109,7 @@ assert_untouched (struct logs *f, unsigned int copy, sector_t from)
 static void
 make_all_clean (struct logs *f)
 {
-  for (uint64_t chunk = 0; chunk < WIDE_CHUNKS; chunk++)
+  for (uint64_t chunk = 0; chunk * CHUNK < dm_log_volume (f->log); chunk++)
     dm_log_reconciled (f->log, chunk, dm_log_differs (f->log, chunk));
   chunks_clean (f->log);
 }
@@ -152,12 +152,19 @@ test_grow (void)
 static void
 test_busy (void)
 {
+  g_autofree char *error = NULL;
+  struct log_description d;
   struct logs f;
 
   make_roomy (&f);
+  g_assert_cmpint (grow (&f, (sector_t)2 * LOG_BLOCK_BITS * CHUNK), ==, 0);
+  make_all_clean (&f);
   chunk_begin (f.log, 7);
   dm_log_drop (f.log, 1 << 2);
-  g_assert_cmpint (grow (&f, WIDE), ==, 0);
+  g_assert_cmpint (grow (&f, WIDE), ==, 0); /* changes nothing in the first block */
+  g_assert_true (log_describe (&f.copies[0].region, &d, &error));
+  g_assert_cmpuint (d.legs[2].out_of_sync, ==, 1 + WIDE_CHUNKS - 2 * LOG_BLOCK_BITS);
+  log_description_clear (&d);
   make_all_clean (&f);
   g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 1);
   dm_log_end (f.log, (sector_t)7 * CHUNK, 1);
