@@ -409,6 +409,8 @@ fuzz_test_fuzz_scrub_LDADD = $(spec_libs)
 fuzz_test_fuzz_sums_SOURCES = \
 	fuzz/test-fuzz-sums.c \
 	fuzz/fuzz-sums.c \
+	fuzz/sums-image.c \
+	fuzz/sums-image.h \
 	fuzz/sums-input.h \
 	$(mutate) \
 	$(log_image)

@@ -17,7 +17,7 @@ LDLIBS := $(shell pkg-config --libs $(packages)) -lm
 # targets share.  A target gets only the members that it uses.
 sources := $(shell cd $(top) && find lib plugin -name '*.c' | sort | \
 	xargs grep -LE '<nbdkit-plugin.h>|^main ') \
-	$(addprefix tests/fuzz/,fuzz.c log-image.c report-error.c sparse-device.c)
+	$(addprefix tests/fuzz/,fuzz.c log-image.c report-error.c sparse-device.c sums-image.c)
 objects = $(sources:%.c=objects/%.o)
 
 .SECONDARY:

@@ -84,6 +84,12 @@ extents (struct block_device *bdev, uint64_t offset, uint64_t length, struct bde
   return 1;
 }
 
+static uint64_t
+cache_id (struct block_device *bdev)
+{
+  return ((struct sparse_device *)bdev)->cache_id;
+}
+
 static void
 close_device (struct block_device *bdev)
 {
@@ -99,7 +105,9 @@ close_device (struct block_device *bdev)
 struct sparse_device *
 sparse_open (const char *name, unsigned int blocks)
 {
-  static const struct bdev_ops ops = { .start = start, .extents = extents, .close = close_device };
+  static const struct bdev_ops ops = {
+    .start = start, .extents = extents, .cache_id = cache_id, .close = close_device
+  };
   struct sparse_device *device = g_new0 (struct sparse_device, 1);
   static bool has_workers;
 

@@ -13,13 +13,14 @@
 #include "block-device/block-device.h"
 
 #define SPARSE_BLOCK 4096
-#define SPARSE_BLOCKS 512
+#define SPARSE_BLOCKS 1056
 
 struct sparse_device {
   struct block_device bdev;             /* its size can be set, up to SPARSE_BLOCKS */
   unsigned char *blocks[SPARSE_BLOCKS]; /* NULL: a hole */
   bool unreadable[SPARSE_BLOCKS];       /* until it is written */
   unsigned int changes;                 /* how many requests have written or zeroed */
+  uint64_t cache_id;                    /* see bdev_cache_id */
 };
 
 /* All holes.  To be closed with dm_bdev_close.  Requests have to be of whole blocks. */

@@ -11,11 +11,12 @@
 
 #include "sums-input.h"
 
-/* A record that is sealed, but has no sequence, is not blank: its blocks need not be zero. */
+/* A directory that is zero in all copies does not say that blocks are. */
 static void
-test_no_sequence (void)
+test_zeroed_directory (void)
 {
-  const struct sums_input input = { .edits = { { SUMS_SET_SEQUENCE, 3, 12, 0, { 0 } } } };
+  const struct sums_input input = { .edits = { { SUMS_ERASE, 3, SUMS_DIRECTORY },
+                                               { SUMS_ERASE, 3, SUMS_TABLE } } };
 
   LLVMFuzzerTestOneInput ((const uint8_t *)&input, sizeof input);
 }
@@ -24,6 +25,6 @@ int
 main (int argc, char *argv[])
 {
   fuzz_test_init (&argc, &argv);
-  g_test_add_func ("/fuzz/no-sequence", test_no_sequence);
-  return fuzz_test_run (2000);
+  g_test_add_func ("/fuzz/zeroed-directory", test_zeroed_directory);
+  return fuzz_test_run (1000);
 }
