@@ -150,11 +150,11 @@ done
 start_mirror "${majority[@]}" grow=yes
 logged "outgrows a copy of its checksums: log copy '.*z\.sock'"
 [ "$(status .size)" -eq $(( 40 << 30 )) ]
-[ "$(status .integrity.copies)" -eq 2 ]
+is_healthy_with 2
 stop_server
 flip a.img 5 1 $(( 10 << 20 )) 1002 > /dev/null
 start_mirror "${majority[@]}"
-[ "$(status .integrity.copies)" -eq 2 ]
+is_healthy_with 2
 bounded "$python" -m nbd -u "$uri" -c 'h.pread(4096, 1002 * 4096)'
 cmp -n 8388608 random a.img
 stop_server
