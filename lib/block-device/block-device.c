@@ -143,6 +143,12 @@ bdev_cache_id (struct block_device *bdev)
   return bdev->ops->cache_id != NULL ? bdev->ops->cache_id (bdev) : 0;
 }
 
+bool
+bdev_is_thick (struct block_device *bdev)
+{
+  return bdev->ops->is_thick != NULL && bdev->ops->is_thick (bdev);
+}
+
 void
 bdev_glance (struct block_device *bdev, struct bdev_stamp *stamp)
 {

@@ -133,6 +133,8 @@ struct bdev_ops {
   /* Optional.  See bdev_uncache and bdev_cache_id. */
   bool (*uncache) (struct block_device *bdev, uint64_t offset, uint64_t length);
   uint64_t (*cache_id) (struct block_device *bdev);
+  /* Optional.  See bdev_is_thick. */
+  bool (*is_thick) (struct block_device *bdev);
 
   void (*close) (struct block_device *bdev);
 };
@@ -466,6 +468,11 @@ extern bool bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t l
  */
 #define BDEV_MAX_CACHE_ID UINT32_MAX
 extern uint64_t bdev_cache_id (struct block_device *bdev);
+
+/* True if it is a file that has space for all its bytes, even where its extents show holes.  Waits no
+ * longer than fstat.
+ */
+extern bool bdev_is_thick (struct block_device *bdev);
 
 /* True if the device can discard, and can quickly write zeroes without DM_IO_NO_UNMAP.  The
  * first call may block.

@@ -118,7 +118,7 @@ read_parts (struct dm_mirror *m, unsigned char *data, sector_t sector, sector_t 
       failed &= ~failed_with (results, failed, ENOTCONN) & ~members_offline (m) & ~repaired;
     if (failed == 0 || m->log == NULL)
       return true;
-    repair_read (m, NULL, sector, count, false);
+    repair_unreadable (m, failed, sector, count);
     range_wait (m->ranges, sector, count);
     repaired |= failed; /* or not: one try for each leg is enough */
   }

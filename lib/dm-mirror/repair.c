@@ -113,28 +113,42 @@ scans (const struct repair *r)
  * Writing
  */
 
-/* Zeroes for LEGS that are not known to have them.  A hole of the source becomes one; otherwise a
- * leg keeps the space that it has, and gets no more.  A leg in sync that is forced gets the request
- * in any case, since its extents prove as little as its data.
+/* A file that has all its space keeps it, unless the source has given up its own there. */
+static bool
+keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
+{
+  return bdev_is_thick (members_bdev (m, leg)) &&
+         (bdev_is_thick (members_bdev (m, f->source)) ||
+          leg_io_count_zero (m, 1UL << f->source, f->sector, f->count) == 0);
+}
+
+/* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
+ * has a hole; but the extents of a leg in sync that is forced prove as little as its data.
  */
 static int
 write_zeroes (const struct survey *s, const struct finding *f, unsigned long legs)
 {
   struct dm_mirror *m = s->mirror;
-  const unsigned long source = 1UL << f->source;
-  const unsigned long unread = legs & ~s->legs & ~s->read & members_written (m);
-  const unsigned long differing = legs & s->read & ~f->right;
+  unsigned long thick = 0, sparse = 0;
+
+  FOR_EACH_LEG (i, legs & members_written (m)) {
+    const bool is_unread = !((s->legs | s->read) & 1UL << i);
+
+    if (is_unread && leg_io_count_zero (m, 1UL << i, f->sector, f->count) == f->count)
+      legs &= ~(1UL << i);
+    else if (keeps_space (m, f, i))
+      thick |= 1UL << i;
+    else if (!(s->legs & 1UL << i))
+      sparse |= 1UL << i;
+  }
+  const unsigned long sets[] = { legs & ~thick & ~sparse, thick, sparse };
+  const unsigned int flags[] = { 0, DM_IO_NO_UNMAP, BDEV_SPARSE };
   int r = 0;
 
-  FOR_EACH_LEG (i, unread)
-    if (leg_io_count_zero (m, 1UL << i, f->sector, f->count) < f->count)
-      r = worse_result (
-        r, leg_io_write_copy (m, 1UL << i, source, BDEV_SPARSE, NULL, f->sector, f->count));
-  legs &= s->legs | s->read;
-  const bool keeps_space =
-    legs != 0 && legs == differing && leg_io_count_zero (m, source, f->sector, f->count) == 0;
-  return worse_result (r, leg_io_write_copy (m, legs, source, keeps_space ? DM_IO_NO_UNMAP : 0,
-                                             NULL, f->sector, f->count));
+  for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)
+    r = worse_result (
+      r, leg_io_write_copy (m, sets[i], 1UL << f->source, flags[i], NULL, f->sector, f->count));
+  return r;
 }
 
 static int
@@ -250,8 +264,9 @@ make_right (struct repair *r, const struct finding *f, int *result)
 {
   const struct survey *s = &r->survey;
   const unsigned long overruled = find_overruled (r, f);
+  const unsigned long unreadable = s->bad | ((f->right & ~r->unreadable) != 0 ? r->unreadable : 0);
   const unsigned long bad =
-    evidence_is_conclusive (f) && overruled == f->wrong ? s->bad & s->legs : 0;
+    evidence_is_conclusive (f) && overruled == f->wrong ? unreadable & s->legs : 0;
   const unsigned long faulty = find_faulty (r, f, overruled) | bad;
   const unsigned long at_once = equalizes (r) ? faulty : overruled | bad;
   const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
@@ -423,10 +438,11 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
   int result = -EAGAIN;
 
   r->failed_at = sector;
-  for (unsigned int i = 0; i < TRIES && result == -EAGAIN; i++)
+  for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++)
     result = survey_run (s, sector, count);
   if (result < 0 || (scans (r) && must_wait (r)))
     return scans (r) ? -EAGAIN : -EIO;
+  r->unreadable &= ~s->bad; /* it shows where */
   if (s->n == 0)
     return repair_blocks (r, sector, sector + count);
   r->sources |= s->read & s->legs;
@@ -464,7 +480,7 @@ expose_media (const struct repair *r, sector_t sector, sector_t count)
   unsigned long legs = members_in_sync (m) & ~members_unflushed (m);
   unsigned long cached = legs & ~leg_io_uncache (m, legs, sector, count);
 
-  FOR_EACH_LEG (i, cached)
+  FOR_EACH_LEG (i, cached & ~members_offline (m))
     if (!bdev_is_on_server (members_bdev (m, i)) && leg_io_flush (m, 1UL << i) == 0)
       cached &= ~leg_io_uncache (m, 1UL << i, sector, count);
   return forced | cached | members_unflushed (m);
@@ -555,6 +571,15 @@ repair_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count, b
 
   repair_clear (&r);
   return result;
+}
+
+void
+repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  struct repair r = { m, REPAIR_READ, .unreadable = legs };
+
+  repair_range (&r, sector, count);
+  repair_clear (&r);
 }
 
 /*----------------------------------------------------------------------

@@ -38,6 +38,7 @@ struct repair {
   unsigned long targets;               /* RESYNC */
   const struct dm_mirror_scrub *scrub; /* SCRUB */
   unsigned char *data;                 /* READ: NULL, or memory for the sectors of the call */
+  unsigned long unreadable;            /* READ: see repair_unreadable */
 
   unsigned long sources; /* the legs in sync that were read are added */
   GArray *differences;   /* SCRUB: NULL, or of struct dm_mirror_difference, for scrub->found */
@@ -59,6 +60,10 @@ extern void repair_clear (struct repair *r);
 /* Both, for REPAIR_READ.  DATA may be NULL.  IS_LOCKED: the caller has locked the blocks. */
 extern int repair_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
                         bool is_locked);
+/* The same after LEGS have failed to read these sectors: they are written again there (R1), even if
+ * the next try succeeds. */
+extern void repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t sector,
+                               sector_t count);
 
 /* How many of these sectors, from the beginning of a block on, need none of that, in whole blocks:
  * they are holes on all legs concerned, and nothing says that they should not be.  Locks them.

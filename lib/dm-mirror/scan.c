@@ -9,7 +9,7 @@
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/scan.h"
 
-/* Data is read in multiples of so many sectors, up to the next hole. */
+/* Data and holes are taken in multiples of so many sectors. */
 #define LEAST_SECTORS 128
 
 struct throttle {
@@ -100,7 +100,7 @@ scan_rate_limit (struct dm_mirror *m)
   return LOAD (m->throttle->limit);
 }
 
-/* How many of COUNT sectors to read: not far into a hole of the source. */
+/* How many of COUNT sectors to take at once: little more than one extent of the source. */
 static sector_t
 count_data (struct dm_mirror *m, sector_t sector, sector_t count)
 {
@@ -108,9 +108,10 @@ count_data (struct dm_mirror *m, sector_t sector, sector_t count)
   const unsigned int source = survey_choose_source (m, members_in_sync (m));
 
   count = MIN (count, SURVEY_SECTORS - sector % SURVEY_SECTORS);
-  if (leg_io_extents (m, source, sector, count, &extent, 1) != 1 || extent.zero)
+  if (leg_io_extents (m, source, sector, count, &extent, 1) != 1)
     return count;
-  return MIN (count, (extent.length / BYTES (LEAST_SECTORS) + 1) * LEAST_SECTORS);
+  const sector_t whole = extent.length / BYTES (LEAST_SECTORS) * LEAST_SECTORS;
+  return MIN (count, extent.zero && whole > 0 ? whole : whole + LEAST_SECTORS);
 }
 
 int

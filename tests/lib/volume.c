@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include "dm-mirror/repair.h"
 #include "volume.h"
 
 /*----------------------------------------------------------------------
@@ -157,6 +158,13 @@ const struct mock_options volume_stamped = {
 const struct mock_options volume_forgets = {
   .fua_by_flush = true, .forgets = true, .max_trace = TRACE,
 };
+const struct mock_options volume_cached = {
+  .fua_by_flush = true, .forgets = true, .keeps_cache = true, .max_trace = TRACE,
+};
+const struct mock_options volume_cached_thin = {
+  .can_punch = true, .can_zero = true, .has_extents = true, .keeps_cache = true,
+  .max_trace = TRACE,
+};
 const struct mock_options volume_thin = {
   .can_punch = true, .can_zero = true, .has_extents = true,
   .max_trace = TRACE,
@@ -282,6 +290,7 @@ make_mirror (struct volume *v, char **error)
     n++;
   }
   v->options.log = v->log;
+  v->compared = 0;
   if (v->sum_copies[0] != NULL)
     v->options.sums = dm_sum_new (v->log, &store, v->sum_cache);
   return dm_mirror_new (n, legs, &v->options, error);
@@ -715,6 +724,7 @@ volume_clear_traces (struct volume *v)
     mock_clear_trace (v->legs[i]);
   for (i = 0; i < v->num_copies; i++)
     mock_clear_trace (v->copies[i]);
+  v->compared = v->mirror != NULL ? repair_compared (v->mirror) : 0;
 }
 
 unsigned int
@@ -759,10 +769,17 @@ volume_await_in_sync (struct volume *v)
   AWAIT (dm_mirror_is_in_sync (v->mirror));
 }
 
+sector_t
+volume_compared (struct volume *v)
+{
+  return (repair_compared (v->mirror) - v->compared) / SECTOR;
+}
+
 void
 volume_await_recovered (struct volume *v, unsigned int leg, sector_t count)
 {
   volume_await_in_sync (v);
   volume_assert_alike (v, v->given);
-  g_assert_cmpuint (mock_changed (v->legs[leg]), ==, count * SECTOR);
+  g_assert_cmpuint (volume_compared (v), ==, count);
+  g_assert_cmpuint (mock_changed (v->legs[leg]), <=, count * SECTOR);
 }

@@ -53,6 +53,7 @@ struct volume {
   unsigned long copies_given;
   sector_t odd_count;           /* if it is not 0: the sectors of leg 1 */
   uint64_t sum_cache;
+  uint64_t compared;            /* see volume_compared */
   struct dm_mirror_options options;
 
   /* Closed gates for a test.  They are not in a test's function because operations may still wait
@@ -115,6 +116,8 @@ extern void volume_add_leg (struct volume *v, unsigned int leg);
  */
 extern const struct mock_options volume_plain, volume_waits, volume_by_flush,
   volume_stamped, volume_thin, volume_forgets;
+/* Like a server, whose cache cannot be bypassed; it forgets, too. */
+extern const struct mock_options volume_cached, volume_cached_thin;
 
 /* A test gets DATA, and a volume of LEGS legs in sync that does not run. */
 struct volume_test {
@@ -251,8 +254,10 @@ extern void volume_await_state (struct volume *v, unsigned int leg,
                                 enum dm_mirror_state state);
 /* Wait until all legs are in sync and nothing has to be reconciled, or give up. */
 extern void volume_await_in_sync (struct volume *v);
-/* Wait for that, and check that COUNT sectors were copied to the leg, which make it like the
- * others.
+/* The sectors that resync and reconcile have compared since the start, or volume_clear_traces. */
+extern sector_t volume_compared (struct volume *v);
+/* Wait for that, and check that COUNT sectors were compared, and no more were written to the
+ * leg, which make it like the others.
  */
 extern void volume_await_recovered (struct volume *v, unsigned int leg, sector_t count);
 

@@ -272,6 +272,12 @@ bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
   return !dev->remote && !bdev->released && sim_uncache (dev, offset / SECTOR, length / SECTOR);
 }
 
+bool
+bdev_is_thick (struct block_device *bdev)
+{
+  return false;
+}
+
 uint64_t
 bdev_cache_id (struct block_device *bdev)
 {

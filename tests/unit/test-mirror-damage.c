@@ -172,7 +172,7 @@ test_reconciled (struct volume *v, unsigned int kind)
   volume_crash (v, 1);
   volume_start (v);
   volume_await_in_sync (v);
-  assert_listed (v, kind);
+  assert_listed (v, kind == DAMAGE_REPAIRABLE ? DAMAGE_NONE : kind); /* by the majority (E2) */
   for (unsigned int leg = 0; leg < LEGS; leg++)
     g_assert_cmpint (leg_byte (v, leg, AT), ==, kind == DAMAGE_REPAIRABLE ? 4 : 5 + (int)leg);
   if (kind == DAMAGE_LOST)

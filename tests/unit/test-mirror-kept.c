@@ -40,7 +40,7 @@ assert_kept (struct volume *v)
 static void
 forget_by_fua (struct volume *v)
 {
-  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_forgets);
+  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_cached);
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 1, 0, 8));
   volume_fail_once (v, BIT (0) | BIT (1), MOCK_FLUSH, EIO);
@@ -63,7 +63,7 @@ test_r2_forgotten_by_one (struct volume *v, unsigned int unused)
   struct client flusher = { .v = v, .what = CLIENT_FLUSH };
   unsigned int i;
 
-  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_forgets);
+  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_cached);
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 1, 0, 8));
   volume_fail_once (v, BIT (0), MOCK_FLUSH, EIO);
@@ -80,15 +80,40 @@ test_r2_forgotten_by_one (struct volume *v, unsigned int unused)
   assert_kept (v);
 }
 
+/* E1: where the media can be read, these are compared, and nothing is written if they are equal. */
+static void
+test_r2_media (struct volume *v, unsigned int forgetful)
+{
+  int seen;
+
+  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_forgets);
+  volume_start_quiet (v);
+  g_assert_true (volume_write (v, 1, 0, 8));
+  volume_fail_once (v, forgetful, MOCK_FLUSH, EIO);
+  for (unsigned int i = 0; i < 2; i++) /* behind the mirror's back */
+    g_assert_cmpint (bdev_flush (v->legs[i]) < 0, ==, forgetful >> i & 1);
+  kill_server (v);
+  volume_clear_traces (v);
+  volume_start (v);
+  seen = volume_read (v, 0);
+  g_assert_cmpint (seen, ==, forgetful == 3 ? 0 : 1);
+  AWAIT (!dm_log_is_dirty (v->log));
+  g_assert_cmpuint (mock_changed (v->legs[0]) + mock_changed (v->legs[1]), ==,
+                    forgetful == 1 || forgetful == 2 ? 8 * SECTOR : 0);
+  volume_crash (v, 1);
+  g_assert_cmpint (leg_byte (v, 0, 0), ==, seen);
+  volume_assert_alike (v, BIT (0) | BIT (1));
+}
+
 /* One leg fails after a crash: the other one, which is left, is written again what it shows before
  * that is read.
  */
 static void
 test_r2_left_alone (struct volume *v, unsigned int unused)
 {
-  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_plain);
+  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_cached);
   volume_start_quiet (v);
-  g_assert_true (volume_write (v, 1, 0, 1));
+  g_assert_true (volume_write_fua (v, 1, 0, 1));
   volume_crash (v, 1);
   volume_start_quiet (v);
   volume_kill (v, 1, MOCK_WRITE, EIO);
@@ -103,9 +128,9 @@ test_r2_left_alone (struct volume *v, unsigned int unused)
 static void
 test_r2_refused (struct volume *v, unsigned int unused)
 {
-  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_plain);
+  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_cached);
   volume_start_quiet (v);
-  g_assert_true (volume_write (v, 1, 0, 1));
+  g_assert_true (volume_write_fua (v, 1, 0, 1));
   volume_crash (v, 1);
   volume_start_quiet (v);
   volume_fail (v, 0, MOCK_WRITE, EIO, 0, 0);
@@ -119,7 +144,7 @@ test_r2_refused (struct volume *v, unsigned int unused)
 static void
 test_r2_refused_unread (struct volume *v, unsigned int unused)
 {
-  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_plain);
+  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_cached);
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 1, 0, 1));
   volume_crash (v, 1);
@@ -226,6 +251,10 @@ test_s5_made_alike_before (struct volume *v, unsigned int unused)
 static const struct volume_test tests[] = {
   { "r2-kept/forgotten", test_r2_forgotten, 0, &volume_plain },
   { "r2-kept/forgotten-by-one", test_r2_forgotten_by_one, 0, &volume_plain },
+  { "r2-kept/media/equal", test_r2_media, 0, &volume_plain },
+  { "r2-kept/media/first", test_r2_media, 1, &volume_plain },
+  { "r2-kept/media/second", test_r2_media, 2, &volume_plain },
+  { "r2-kept/media/both", test_r2_media, 3, &volume_plain },
   { "r2-kept/left-alone", test_r2_left_alone, 0, &volume_plain },
   { "r2-kept/refused", test_r2_refused, 0, &volume_plain },
   { "r2-kept/refused/unread", test_r2_refused_unread, 0, &volume_plain },

@@ -127,7 +127,7 @@ test_quorum_unread (struct volume *v, unsigned int unused)
 {
   sector_t i;
 
-  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_forgets);
+  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_cached);
   volume_start (v);
   g_assert_true (volume_write (v, 1, 0, 16));
   volume_fail (v, 0, MOCK_READ, EIO, 0, 16);
@@ -149,7 +149,7 @@ test_quorum_holes (struct volume *v, unsigned int unused)
 
   volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_thin);
   volume_start_quiet (v);
-  g_assert_true (volume_write (v, 1, 0, 1));
+  g_assert_true (volume_write (v, 1, 0, DM_SUM_SECTORS));
   g_assert_true (volume_write (v, 0, CHUNK, 1));
   before = mock_allocated (v->legs[0]);
   volume_fail_once (v, BIT (0), MOCK_FLUSH, EIO);
@@ -167,7 +167,7 @@ test_quorum_holes (struct volume *v, unsigned int unused)
 static void
 test_quorum_read (struct volume *v, unsigned int ops)
 {
-  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_forgets);
+  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_cached);
   volume_start_quiet (v);
   g_assert_true (volume_write_fua (v, 1, 0, 2));
   g_assert_true (volume_write (v, 2, 0, 2));
@@ -196,7 +196,7 @@ test_quorum_read (struct volume *v, unsigned int ops)
 static void
 test_quorum_heard (struct volume *v, unsigned int unused)
 {
-  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_forgets);
+  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_cached);
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 1, 0, 1));
   volume_crash (v, 1);
@@ -433,7 +433,7 @@ test_quorum_zero (struct volume *v, unsigned int unused)
 {
   unsigned long absent;
 
-  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_thin);
+  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_cached_thin);
   volume_start_quiet (v);
   g_assert_cmpint (dm_log_begin (v->log, 0, CHUNK, &absent), ==, 0);
   volume_crash (v, 1);
@@ -447,7 +447,7 @@ test_quorum_zero (struct volume *v, unsigned int unused)
 static void
 test_quorum_once (struct volume *v, unsigned int ends)
 {
-  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_plain);
+  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_cached);
   volume_start_quiet (v);
   g_assert_true (volume_write (v, 1, 0, SECTORS));
   volume_crash (v, 1);
@@ -469,9 +469,9 @@ test_quorum_once (struct volume *v, unsigned int ends)
 static void
 test_quorum_offline (struct volume *v, unsigned int unused)
 {
-  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_plain);
+  volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_cached);
   volume_start_quiet (v);
-  g_assert_true (volume_write (v, 1, 0, SECTORS));
+  g_assert_true (volume_write_fua (v, 1, 0, SECTORS));
   volume_crash (v, 1);
   volume_start_quiet (v);
   volume_fail (v, 0, MOCK_ANY, ENOTCONN, 0, 0);

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "dm-mirror/leg-io.h"
+#include "dm-mirror/repair.h"
 #include "dm-mirror/resync.h"
 #include "doubt.h"
 
@@ -118,9 +119,11 @@ test_spare_source (struct volume *v, unsigned int unused)
   volume_start_quiet (v);
   g_assert_true (members_recover (v->mirror, 2, members_snapshot (v->mirror).version, NULL, false));
   g_assert_cmpint (leg_state (v, 2), ==, DM_MIRROR_RECOVERING);
+  struct repair resync = { v->mirror, REPAIR_RESYNC, .targets = BIT (2) };
+  g_assert_cmpint (repair_range (&resync, 0, 1), ==, 0); /* as if the job ran */
+  repair_clear (&resync);
   leg_io_free (v->mirror->leg_io); /* it has latencies from the comparison of the legs */
   v->mirror->leg_io = leg_io_new ();
-  leg_io_write_copy (v->mirror, BIT (2), 0, 0, NULL, 0, 1); /* as if the resync ran */
   resync_measure_rate (v->mirror, NSEC_PER_SEC);
   volume_clear_traces (v);
   g_assert_cmpint (volume_read (v, 0), >=, 0);

@@ -49,9 +49,9 @@ test_repaired (struct volume *v, unsigned int unused)
   start (v);
   fail_reads (v, 1);
   g_assert_cmpint (volume_read (v, AT), ==, 4);
-  g_assert_cmpuint (mock_changed (v->legs[0]), ==, SECTOR);
+  g_assert_cmpuint (mock_changed (v->legs[0]), ==, DM_SUM_BYTES);
   g_assert_cmpuint (volume_in_sync (v), ==, LEGS);
-  log_lines_await_count ("*leg0*512 bytes at offset 199168 that could not be read have been "
+  log_lines_await_count ("*leg0*4096 bytes at offset 196608 that could not be read have been "
                          "written again", 1);
   copy = mock_trace (v->copies[0], &n);
   g_assert_cmpuint (n, >=, 1);
@@ -133,8 +133,8 @@ test_two_legs (struct volume *v, unsigned int unused)
   mock_fault (v->legs[0], &once);
   mock_fault (v->legs[1], &once);
   g_assert_cmpint (volume_read (v, AT), ==, 4);
-  g_assert_cmpuint (mock_changed (v->legs[0]), ==, SECTOR);
-  g_assert_cmpuint (mock_changed (v->legs[1]), ==, SECTOR);
+  g_assert_cmpuint (mock_changed (v->legs[0]), ==, DM_SUM_BYTES);
+  g_assert_cmpuint (mock_changed (v->legs[1]), ==, DM_SUM_BYTES);
   g_assert_cmpuint (mock_changed (v->legs[2]), ==, 0);
   g_assert_cmpuint (volume_in_sync (v), ==, LEGS);
   log_lines_await_count ("*could not be read have been written again", 2);
@@ -155,11 +155,11 @@ test_source_has_one (struct volume *v, unsigned int unused)
   fail_reads (v, 1);
   mock_fault (v->legs[1], &second);
   g_assert_cmpint (volume_read (v, AT), ==, 4);
-  g_assert_cmpuint (mock_changed (v->legs[0]), ==, SECTOR);
-  g_assert_cmpuint (mock_changed (v->legs[1]), ==, SECTOR);
+  g_assert_cmpuint (mock_changed (v->legs[0]), ==, DM_SUM_BYTES);
+  g_assert_cmpuint (mock_changed (v->legs[1]), ==, DM_SUM_BYTES);
   g_assert_cmpuint (mock_changed (v->legs[2]), ==, 0);
   g_assert_cmpuint (volume_in_sync (v), ==, LEGS);
-  log_lines_await_count ("*512 bytes at offset 199168 that could not be read have been "
+  log_lines_await_count ("*4096 bytes at offset 196608 that could not be read have been "
                          "written again", 2);
 }
 
@@ -180,7 +180,7 @@ test_again_has_one (struct volume *v, unsigned int unused)
   mock_fault (v->legs[1], &third);
   g_assert_cmpint (volume_read (v, AT), ==, 4);
   g_assert_cmpint (leg_state (v, 0), ==, DM_MIRROR_FAILED);
-  g_assert_cmpuint (mock_changed (v->legs[1]), ==, SECTOR);
+  g_assert_cmpuint (mock_changed (v->legs[1]), ==, DM_SUM_BYTES);
   g_assert_cmpuint (volume_in_sync (v), ==, LEGS - 1);
 }
 

@@ -79,7 +79,8 @@ test_r5_stale (struct volume *v, unsigned int leg)
   g_assert_cmpint (volume_read (v, 0), ==, 0);
   g_assert_cmpuint (mock_count (v->legs[leg], MOCK_READ), ==, 0);
   assert_recovers (v, 2, 3 * CHUNK);
-  g_assert_cmpuint (mock_changed (v->legs[leg]), ==, CHUNK * SECTOR);
+  g_assert_cmpuint (volume_compared (v), ==, CHUNK);
+  g_assert_cmpuint (mock_changed (v->legs[leg]), ==, DM_SUM_BYTES);
   volume_stop (v);
   volume_start_quiet (v);
   g_assert_cmpuint (volume_in_sync (v), ==, LEGS);
@@ -132,7 +133,8 @@ test_degraded (struct volume *v, unsigned int closed)
   assert_dropped (v, 0);
   g_assert_cmpuint (leg_out_of_sync (v, 0), ==, CHUNK * SECTOR);
   assert_recovers (v, 5, 6 * CHUNK);
-  g_assert_cmpuint (mock_changed (v->legs[0]), ==, CHUNK * SECTOR);
+  g_assert_cmpuint (volume_compared (v), ==, CHUNK);
+  g_assert_cmpuint (mock_changed (v->legs[0]), ==, DM_SUM_BYTES);
 }
 
 /* A leg is missing after a crash: what was dirty is out of sync there. */
@@ -173,8 +175,10 @@ test_two_stale (struct volume *v, unsigned int unused)
   volume_clear_traces (v);
   assert_recovers (v, 2, 0);
   g_assert_cmpint (leg_byte (v, 1, CHUNK), ==, 2);
-  g_assert_cmpuint (mock_changed (v->legs[1]), ==, 2 * CHUNK * SECTOR);
-  g_assert_cmpuint (mock_changed (v->legs[2]), ==, CHUNK * SECTOR);
+  g_assert_cmpuint (volume_compared (v), >=, 2 * CHUNK);
+  g_assert_cmpuint (volume_compared (v), <=, 3 * CHUNK);
+  g_assert_cmpuint (mock_changed (v->legs[1]), ==, 2 * DM_SUM_BYTES);
+  g_assert_cmpuint (mock_changed (v->legs[2]), ==, DM_SUM_BYTES);
 }
 
 /*----------------------------------------------------------------------

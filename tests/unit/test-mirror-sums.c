@@ -364,23 +364,25 @@ test_crash_after_repair (struct volume *v, unsigned int unused)
 static void
 test_copy_is_old (struct volume *v, unsigned int how)
 {
+  const size_t page = (1 + sum_page_at (0)) * SUM_PAGE;
   unsigned char old[2 * SUM_PAGE];
 
   begin (v);
-  memcpy (old, mock_data (v->sum_copies[0]), sizeof old);
+  memcpy (old, mock_data (v->sum_copies[0]), SUM_PAGE);
+  memcpy (old + SUM_PAGE, mock_data (v->sum_copies[0]) + page, SUM_PAGE);
   g_assert_true (volume_write (v, 2, 0, BLOCK));
   volume_stop (v);
   if (how == 2)
     old[SUM_PAGE + 9] ^= 1;
   if (how == 1)
     mock_set (v->sum_copies[0], 0, old, SUM_PAGE);
-  mock_set (v->sum_copies[0], SUM_PAGE, old + SUM_PAGE, SUM_PAGE);
+  mock_set (v->sum_copies[0], page, old + SUM_PAGE, SUM_PAGE);
   volume_start_quiet (v);
   g_assert_cmpuint (count_sum_copies (v), ==, how == 1 ? 1 : 2);
   assert_proved (v, 0, 2);
   fill_in (v);
   volume_stop (v);
-  g_assert_cmpmem (mock_data (v->sum_copies[0]), sizeof old, mock_data (v->sum_copies[1]), sizeof old);
+  g_assert_cmpmem (mock_data (v->sum_copies[0]) + page, SUM_PAGE, mock_data (v->sum_copies[1]) + page, SUM_PAGE);
 }
 
 static void
@@ -393,9 +395,13 @@ test_copies_fail (struct volume *v, unsigned int copies)
     mock_fault (v->sum_copies[i], &(struct mock_fault) { .ops = MOCK_FLUSH, .error = ENOSPC });
   g_assert_true (volume_write (v, 2, 0, BLOCK));
   clean (v);
-  g_assert_false (log_is_dirty (v, 0));
+  g_assert_true (dm_log_is_dirty (v->log) == (copies == 2));
+  g_assert_true (volume_flush (v) == (copies == 1));
+  g_assert_true (volume_write (v, 3, BLOCK, BLOCK) == (copies == 1));
+  assert_proved (v, CHUNK, 1);  /* E5 */
   g_assert_cmpuint (log_lines_count ("the checksums beside log copy*No space*"), ==, copies);
-  g_assert_cmpuint (log_lines_count ("no copy of the checksums is left*"), ==, copies == 2);
+  g_assert_cmpuint (log_lines_count ("*writes fail until they can be written*"), ==, copies == 2);
+  log_lines_clear ();
   volume_crash (v, 1);
   for (i = 0; i < copies; i++)
     mock_clear_faults (v->sum_copies[i]);
@@ -507,7 +513,8 @@ test_thin (struct volume *v, unsigned int unused)
   g_assert_true (volume_write (v, 2, COVERED, BLOCK));
   g_assert_true (dm_mirror_write (v->mirror, DM_IO_DISCARD, 0, NULL, 2 * COVERED - 8, 2 * COVERED, v->results));
   restart (v);
-  g_assert_cmpuint (mock_allocated (v->sum_copies[0]), ==, 2 * SUM_PAGE);
+  /* The header; and one page each of the journal, the directory and the table. */
+  g_assert_cmpuint (mock_allocated (v->sum_copies[0]), ==, 4 * SUM_PAGE);
   assert_proved (v, 0, 0);
   assert_proved (v, 3 * COVERED, 0);
 }

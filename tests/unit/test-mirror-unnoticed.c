@@ -92,7 +92,8 @@ test_unnoticed_left (struct volume *v, unsigned int by_error)
   g_assert_true (volume_write (v, 7, ELSEWHERE, 1));
   leg_set (v, 0, 1, ELSEWHERE, 1);
   v->options.policy = DM_MIRROR_READ_FIRST;
-  add_again (v, 2);
+  volume_add_leg (v, 2);        /* it has what leg 0 shows, so leg 1 is not asked */
+  AWAIT (volume_compared (v) > ELSEWHERE);
   if (by_error) {
     volume_kill (v, 0, MOCK_WRITE, EIO);
     g_assert_true (volume_write (v, 8, AT, 1));

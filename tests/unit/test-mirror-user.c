@@ -73,6 +73,7 @@ test_fail_and_add (struct volume *v, unsigned int unused)
     }
   }
   g_assert_true (log_is_out_of_sync (v, 1, 0));
+  volume_clear_traces (v);
   volume_add_leg (v, 1);
   volume_await_recovered (v, 1, 2 * CHUNK);
   g_assert_false (is_by_user (v, 1));
@@ -258,14 +259,17 @@ test_add_meanwhile (struct volume *v, unsigned int unused)
   volume_start (v);
   g_assert_true (volume_write (v, 1, 0, SECTORS / 2));
   volume_crash (v, 1);
-  volume_hold (v->legs[1], MOCK_WRITE, &v->gate);
-  volume_start (v);
-  mock_gate_await (&v->gate, SECTORS / 2 / CHUNK);      /* all copiers */
+  volume_start_quiet (v);
+  volume_hold (v->legs[1], MOCK_READ, &v->gate);
+  g_assert_cmpint (dm_mirror_start (v->mirror), ==, 0);
+  mock_gate_await (&v->gate, 1);
   volume_clear_traces (v);
   volume_add_leg (v, 2);
   volume_await_state (v, 2, DM_MIRROR_RECOVERING);
   mock_gate_open (&v->gate);
-  volume_await_recovered (v, 2, SECTORS);
+  volume_await_in_sync (v);
+  volume_assert_alike (v, ALL_LEGS);
+  g_assert_cmpuint (mock_changed (v->legs[2]), ==, SECTORS / 2 * SECTOR);
 }
 
 /* A leg hangs when it is flushed for its stamp, after AFTER other flushes: the user can fail it
@@ -329,7 +333,7 @@ return_leg_1 (struct volume *v, bool by_user)
 }
 
 /* A leg leaves, because the user fails it or a write does, and another program writes to it if
- * EDITED.  Then all of it is copied, otherwise only what it has missed.
+ * EDITED.  Then all of it is compared, otherwise only what it has missed.
  */
 static void
 check_edited (struct volume *v, bool by_user, bool edited)
@@ -341,8 +345,8 @@ check_edited (struct volume *v, bool by_user, bool edited)
     edit_leg_1 (v);
   return_leg_1 (v, by_user);
   log_lines_await_count ("*leg1*was changed by somebody else*", edited);
-  g_assert_cmpuint (mock_changed (v->legs[1]), ==,
-                    (edited ? SECTORS : CHUNK) * SECTOR);
+  g_assert_cmpuint (volume_compared (v), ==, edited ? SECTORS : CHUNK);
+  g_assert_cmpuint (mock_changed (v->legs[1]), ==, (1 + edited) * DM_SUM_BYTES);
 }
 
 static void
@@ -357,16 +361,15 @@ test_edited_failed (struct volume *v, unsigned int edited)
   check_edited (v, false, edited);
 }
 
-/* All of leg 1 was copied, or what it had missed; and perhaps one chunk more, which was dirty and
- * is written again.
+/* All of leg 1 was compared, or what it had missed; and perhaps what was dirty, to reconcile it.
+ * At most a chunk and a block differed.
  */
 static void
 assert_copied (struct volume *v, bool all)
 {
-  uint64_t changed = mock_changed (v->legs[1]) / SECTOR;
-
-  g_assert_cmpuint (changed, >=, all ? SECTORS : CHUNK);
-  g_assert_cmpuint (changed, <=, (all ? SECTORS : CHUNK) + CHUNK);
+  g_assert_cmpuint (volume_compared (v), >=, all ? SECTORS : CHUNK);
+  g_assert_cmpuint (volume_compared (v), <=, (all ? SECTORS : CHUNK) + 2 * CHUNK);
+  g_assert_cmpuint (mock_changed (v->legs[1]), <=, (CHUNK + DM_SUM_SECTORS) * SECTOR);
 }
 
 /* How a leg leaves, and what happens until the next start: the server ends, or crashes after it
@@ -379,6 +382,7 @@ static void
 recover_most (struct volume *v)
 {
   volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_stamped);
+  volume_fill (v, 1);
   volume_fail (v, 0, MOCK_READ, EIO, 3 * CHUNK, 1);
   volume_start (v);
   volume_add_device (v, &volume_stamped);
@@ -531,8 +535,9 @@ check_other_disk (struct volume *v, bool by_user, enum other other)
     leg_set (v, 1, 0, 3 * CHUNK, CHUNK);
   return_leg_1 (v, by_user);
   log_lines_await_count ("*leg1*is not what it was*", other == BLANK);
+  g_assert_cmpuint (volume_compared (v), ==, other == BLANK ? SECTORS : CHUNK);
   g_assert_cmpuint (mock_changed (v->legs[1]), ==,
-                    (other == BLANK ? SECTORS : CHUNK) * SECTOR);
+                    (other == BLANK ? SECTORS : other == MISSED_MORE ? CHUNK : DM_SUM_SECTORS) * SECTOR);
 }
 
 static void
@@ -608,7 +613,8 @@ test_add_full (struct volume *v, unsigned int unused)
   g_assert_cmpint (dm_mirror_add (v->mirror, &leg, &error), ==, 1);
   volume_await_in_sync (v);
   volume_assert_alike (v, ALL_LEGS);
-  g_assert_cmpuint (mock_changed (v->legs[1]), ==, SECTORS * SECTOR);
+  g_assert_cmpuint (volume_compared (v), ==, SECTORS);
+  g_assert_cmpuint (mock_changed (v->legs[1]), ==, 0);
 }
 
 /* As many legs as there can be, recovered together; and one more, which is refused. */

@@ -165,10 +165,10 @@ test_reader_beside_copiers (struct volume *v, unsigned int unused)
     .ops = MOCK_READ, .gate = &v->gate, .length = 4 * CHUNK * SECTOR,
   };
 
-  crash_dirty (v, 0x3f);
+  crash_dirty (v, 0x2f);
   mock_fault (v->legs[0], &hold);
   volume_start (v);
-  mock_gate_await (&v->gate, 4);
+  mock_gate_await (&v->gate, 1);
   g_assert_false (dm_mirror_is_in_sync (v->mirror));
   g_assert_cmpint (volume_read (v, 5 * CHUNK + 7), ==, 5);
   g_assert_cmpint (leg_byte (v, 2, 5 * CHUNK), ==, 5);
@@ -244,6 +244,7 @@ test_reconcile_write_error (struct volume *v, unsigned int ops)
 static void
 test_reconcile_one_leg (struct volume *v, unsigned int unused)
 {
+  volume_again (v, LEGS, SECTORS, CHUNK, ALL_LEGS, &volume_cached);
   crash_dirty (v, BIT (1));
   v->given = BIT (1);
   v->options.degraded = true;
@@ -282,7 +283,7 @@ test_extents (struct volume *v, unsigned int unused)
   g_assert_cmpint (n, >=, 1);
   for (leg = 0; leg < LEGS; leg++) {
     g_assert_cmpint (leg_byte (v, leg, CHUNK + 8), ==, 0);
-    g_assert_cmpint (leg_byte (v, leg, CHUNK + 16), ==, 8);
+    g_assert_cmpint (leg_byte (v, leg, CHUNK + 16), ==, 0);
   }
   /* The extents end where legs may still differ. */
   while (n-- > 1)
@@ -358,7 +359,7 @@ test_r8_other_source (struct volume *v, unsigned int unused)
   volume_await_in_sync (v);
   g_assert_cmpint (leg_byte (v, 2, 2 * PIECE + 5), ==, 7);
   volume_assert_alike (v, ALL_LEGS);
-  log_lines_await ("*leg0*read*failed*to copy it*");
+  log_lines_await ("*leg0*read*failed*read one by one*");
 }
 
 /* R9: the first leg fails altogether, and the second is the source. */
@@ -442,7 +443,7 @@ test_r6_stopped (struct volume *v, unsigned int crash)
   volume_clear_traces (v);
   volume_start (v);
   volume_await_in_sync (v);
-  g_assert_cmpuint (mock_changed (v->legs[1]), ==, left);
+  g_assert_cmpuint (volume_compared (v) * SECTOR, ==, left);
   assert_leg_0_copied (v);
 }
 
@@ -497,15 +498,15 @@ test_holes (struct volume *v, unsigned int unused)
 {
   volume_again (v, 2, SECTORS, CHUNK, BIT (0), &volume_thin);
   leg_set (v, 0, 7, CHUNK, 8);
-  leg_set (v, 0, 7, 5 * CHUNK - 4, 8);
+  leg_set (v, 0, 7, 5 * CHUNK - 8, 16);
   leg_set (v, 1, 8, 3 * CHUNK + 8, 16); /* old data */
   volume_clear_traces (v);
   volume_start (v);
   volume_await_in_sync (v);
   volume_assert_alike (v, BIT (0) | BIT (1));
-  g_assert_cmpuint (mock_allocated (v->legs[1]), <=, 16 * SECTOR);
+  g_assert_cmpuint (mock_allocated (v->legs[1]), <=, 24 * SECTOR);
   g_assert_cmpuint (mock_changed (v->legs[1]), <=, 6 * CHUNK * SECTOR);
-  g_assert_cmpuint (mock_count (v->legs[0], MOCK_READ), <=, 2);
+  g_assert_cmpuint (mock_count (v->legs[0], MOCK_READ), <=, 3);
 }
 
 /* Holes on both legs: there is no transfer at all, however large they are. */

@@ -256,10 +256,19 @@ file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
   return r < 0 ? r : n;
 }
 
+static bool
+file_is_thick (struct block_device *bdev)
+{
+  struct stat st;
+
+  return fstat (((struct file_bdev *) bdev)->fd, &st) == 0 && st.st_blocks * 512 >= st.st_size;
+}
+
 #define FILE_OPS                                                        \
   .readv = file_readv, .writev = file_writev, .flush = file_flush,      \
   .try_punch = file_try_punch, .punch = file_punch, .zero = file_zero,  \
   .uncache = fd_uncache, .cache_id = fd_cache_id,                       \
+  .is_thick = file_is_thick,                                            \
   .locked_out = file_locked_out,                                        \
   .grown = file_grown, .release = file_release, .reopen = file_reopen,  \
   .revive = file_revive, .stamp = file_stamp, .glance = file_glance,    \
