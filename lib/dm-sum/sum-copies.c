@@ -213,7 +213,7 @@ begin_copy (struct dm_sum *s, unsigned int copy)
     return;
   s->id = sum_random ();
   s->filled = s->weak_below = s->earlier_below = 0;
-  s->journal.overflowed = true; /* what it has is of other checksums */
+  s->journal.tail = s->journal.head; /* what it has is of other checksums */
   sum_directory_renew (s, true);
 }
 
