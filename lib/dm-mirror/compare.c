@@ -9,7 +9,7 @@
  *    checksum from before a crash overrules no legs that all agree, and a weak one none at all
  * (E3).
  * 2. Else the majority of the legs that have missed nothing.  Those that may have lost writes from
- *    their caches have no say if there are others.
+ *    their caches do not outvote one that has kept its cache.
  * 3. Else, where a write may have been in flight, any of them.
  * 4. Else nobody knows.
  *
@@ -225,6 +225,20 @@ may_have_been_in_flight (const struct survey *s, const struct finding *f)
          (f->trust != DM_SUM_WEAK || !dm_sum_is_exact (s->mirror->sums));
 }
 
+/* Legs that have lost their caches have no say where a write may have been in flight; unless they
+ * make a majority with another leg, or against none that is known to have kept its cache.
+ */
+static unsigned long
+find_voters (const struct survey *s, const struct finding *f, unsigned long legs, bool in_flight)
+{
+  const unsigned long lost = in_flight ? members_lost_cache (s->mirror) : 0;
+  const unsigned long most = majority (s, f, legs);
+
+  if (most & ~lost || (most != 0 && !(legs & members_kept_cache (s->mirror))))
+    return legs;
+  return preferably_not (legs, lost);
+}
+
 static void
 judge_by_legs (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
 {
@@ -234,8 +248,7 @@ judge_by_legs (const struct survey *s, struct finding *f, const struct dm_sum_en
   if (f->wrong == 0)
     return;
   const bool in_flight = may_have_been_in_flight (s, f);
-  const unsigned long voters = preferably_not (preferably_not (legs, s->unflushed),
-                                               in_flight ? members_lost_cache (s->mirror) : 0);
+  const unsigned long voters = find_voters (s, f, preferably_not (legs, s->unflushed), in_flight);
   const unsigned long most = f->listed != DAMAGE_UNDECIDED ? majority (s, f, voters) : 0;
 
   if (most != 0)
@@ -322,7 +335,19 @@ piece_together (struct dm_mirror *m, const struct finding *f, unsigned int leg,
   return 0;
 }
 
-/* One that is recovering may have the block, whatever the log says; a leg may return the right data
+/* The legs that are written, and those that wait for their resync. */
+static unsigned long
+find_rescuers (struct dm_mirror *m)
+{
+  unsigned long legs = members_written (m) & ~members_offline (m);
+
+  FOR_EACH_LEG (i, members_all (m) & ~members_written (m))
+    if (members_get (m, i).state == DM_MIRROR_OUT_OF_SYNC && !bdev_is_away (members_bdev (m, i)))
+      legs |= 1UL << i;
+  return legs;
+}
+
+/* One that is behind may have the block, whatever the log says; a leg may return the right data
  * the second time; and legs may have bad sectors at different places of the block.  The checksum
  * proves any of that.  A target that does not answer must not be overwritten.
  */
@@ -330,7 +355,7 @@ static void
 rescue (const struct survey *s, struct finding *f, uint64_t sum)
 {
   struct dm_mirror *m = s->mirror;
-  const unsigned long legs = members_written (m) & ~members_offline (m);
+  const unsigned long legs = find_rescuers (m);
   unsigned char *data = room_behind (s, ~0UL, f->sector);
 
   FOR_EACH_LEG (i, sum != 0 ? legs : 0) {
