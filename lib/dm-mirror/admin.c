@@ -147,7 +147,7 @@ is_same_data (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg 
   const bool same_thing = known.identity != NULL && g_strcmp0 (known.identity, to->identity) == 0;
   if (same_thing ? change != LEG_CHANGED :
                    !known.stamp.valid || !now.valid || now.mtime >= known.stamp.mtime)
-    r = sources != 0 ? examine_samples (m, FIRST (sources), leg, &to->region, &at) : -ENOTCONN;
+    r = sources != 0 ? examine_samples (m, FIRST (sources), leg, &to->region, 0, &at) : -ENOTCONN;
   if (dm_log_out_of_sync (m->log, leg) == mirror_chunks (m) && !same_thing)
     return REFUSE (error,
                    "nothing that region %u (%s) had is known to be good, so nothing shows if it is "

@@ -30,12 +30,16 @@
 #include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
 #include "dm-mirror/examine.h"
+#include "dm-mirror/verify.h"
 
 /* After a crash the mtimes of legs differ as much as writes in flight did, and after a power cut
  * also by what file systems had not yet written.  A leg that is older than the newest by more than
  * this has missed writes.
  */
 #define BEHIND_NSEC (60 * NSEC_PER_SEC)
+
+/* If more samples than this are wrong on both legs, they are taken for other disks. */
+#define DAMAGED_SAMPLES 8
 
 /* What is found out about the legs; mostly sets of them. */
 struct findings {
@@ -240,6 +244,27 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
   return true;
 }
 
+/* SOURCE and LEG differ at *AT.  If both or neither have the checksum there, that is damage which
+ * reads find, and says nothing of the rest: so go on behind it.  Returns what examine_samples does,
+ * and sets *RIGHT if a checksum is for one of them.
+ */
+static int
+find_telling_sample (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t *at,
+                     unsigned long *right)
+{
+  int r = 1;
+
+  for (unsigned int n = 0; r > 0 && n < DAMAGED_SAMPLES; n++) {
+    const unsigned long having = examine_by_checksum (m, 1UL << source | 1UL << leg, *at);
+
+    *right = COUNT (having) == 1 ? having : 0;
+    if (*right != 0 || verify_count_trusted (m, *at, 1, DM_SUM_EARLIER) == 0)
+      break;
+    r = examine_samples (m, source, leg, &members_leg (m, leg)->region, *at + 1, at);
+  }
+  return r;
+}
+
 /* Compare samples of the legs in sync: one may have been restored from a backup, or be another disk
  * in its place.  Legs whose stamps show that nobody has written them are not compared with each
  * other.  A bad sector is repaired when it is read.
@@ -254,19 +279,20 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
 
   FOR_EACH_LEG (i, f->in_sync & ~same) {
     const struct member *l = members_leg (m, i);
-    const int r = examine_samples (m, source, i, &l->region, &at);
+    int r = examine_samples (m, source, i, &l->region, 0, &at);
+    unsigned long right = 0;
 
+    if (r > 0 && has_sums (m) && !load_sums (m, f, error))
+      return false;
+    if (r > 0 && has_sums (m))
+      r = find_telling_sample (m, source, i, &at, &right);
     if (r < 0 && r != -EIO)
       return REFUSE (error,
                      "regions '%s' and '%s' cannot be compared: %s; make both reachable, or start "
                      "without one and with degraded=yes",
                      first, l->name, g_strerror (-r));
-    if (r > 0 && has_sums (m) && !load_sums (m, f, error))
-      return false;
-    const unsigned long both = 1UL << source | 1UL << i;
-    const unsigned long right = r > 0 ? examine_by_checksum (m, both, at) : 0;
-    if (COUNT (right) == 1) {
-      f->outvoted |= both & ~right;
+    if (right != 0) {
+      f->outvoted |= (1UL << source | 1UL << i) & ~right;
       f->lost |= f->outvoted;
       f->in_sync &= ~f->outvoted;
       return legs_are_alike (m, f, error);

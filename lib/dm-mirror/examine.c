@@ -101,6 +101,7 @@ examine_was_edited (struct dm_mirror *m, unsigned int leg)
 struct sampled_leg {
   struct dm_mirror *mirror;
   unsigned int leg;
+  sector_t from;
 };
 
 /* Where damage is listed the legs are known to differ, which says nothing about the rest. */
@@ -110,15 +111,15 @@ is_quiet (void *context, sector_t sector, sector_t count)
   const struct sampled_leg *l = context;
   struct damage_range damage;
 
-  return dm_log_is_quiet (l->mirror->log, l->leg, sector, count) &&
+  return sector >= l->from && dm_log_is_quiet (l->mirror->log, l->leg, sector, count) &&
          !mirror_damage_find (l->mirror, sector, count, DAMAGE_ANY, &damage);
 }
 
 int
 examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
-                 const struct io_region *region, sector_t *at)
+                 const struct io_region *region, sector_t from, sector_t *at)
 {
-  const struct samples_filter filter = { is_quiet, &(struct sampled_leg){ m, leg } };
+  const struct samples_filter filter = { is_quiet, &(struct sampled_leg){ m, leg, from } };
 
   return samples_compare (&members_leg (m, source)->region, region, mirror_sectors (m), &filter,
                           at);

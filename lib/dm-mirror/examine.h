@@ -32,10 +32,11 @@ extern bool examine_leg (struct dm_mirror *m, unsigned int leg, const char *name
 extern bool examine_was_edited (struct dm_mirror *m, unsigned int leg);
 
 /* Compare samples of REGION, which is LEG or may be, with the leg SOURCE, only in chunks that are
- * neither dirty nor out of sync on LEG.  Returns, and sets *AT, as samples_compare does.
+ * neither dirty nor out of sync on LEG, and from sector FROM on.  Returns, and sets *AT, as
+ * samples_compare does.
  */
 extern int examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
-                            const struct io_region *region, sector_t *at);
+                            const struct io_region *region, sector_t from, sector_t *at);
 
 /* Those of LEGS whose block at SECTOR has its checksum; 0 if that does not decide (E3). */
 extern unsigned long examine_by_checksum (struct dm_mirror *m, unsigned long legs, sector_t sector);

@@ -133,7 +133,7 @@ find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
   if (sources == 0)
     return -ENOTCONN;
   const unsigned int source = FIRST (sources), number = dm_mirror_leg_number (m, source);
-  const int r = examine_samples (m, source, leg, &members_leg (m, leg)->region, &at);
+  const int r = examine_samples (m, source, leg, &members_leg (m, leg)->region, 0, &at);
   /* What could not be read of a source that was lost meanwhile was skipped, as bad sectors are. */
   if (bdev_is_away (members_bdev (m, source)) || members_changed_since (m, version) & 1UL << source)
     return -ENOTCONN;
