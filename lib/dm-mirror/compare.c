@@ -339,12 +339,12 @@ piece_together (struct dm_mirror *m, const struct finding *f, unsigned int leg,
 static unsigned long
 find_rescuers (struct dm_mirror *m)
 {
-  unsigned long legs = members_written (m) & ~members_offline (m);
+  unsigned long legs = 0;
 
   FOR_EACH_LEG (i, members_all (m) & ~members_written (m))
     if (members_get (m, i).state == DM_MIRROR_OUT_OF_SYNC && !bdev_is_away (members_bdev (m, i)))
       legs |= 1UL << i;
-  return legs;
+  return legs | (members_written (m) & ~members_offline (m));
 }
 
 /* One that is behind may have the block, whatever the log says; a leg may return the right data
@@ -355,7 +355,7 @@ static void
 rescue (const struct survey *s, struct finding *f, uint64_t sum)
 {
   struct dm_mirror *m = s->mirror;
-  const unsigned long legs = find_rescuers (m);
+  const unsigned long legs = find_rescuers (m) | (s->read & ~s->legs);
   unsigned char *data = room_behind (s, ~0UL, f->sector);
 
   FOR_EACH_LEG (i, sum != 0 ? legs : 0) {

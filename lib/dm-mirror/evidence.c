@@ -22,9 +22,11 @@
 static bool
 is_proved (const struct survey *s, const struct finding *f)
 {
+  const unsigned long targets = s->targets & members_written (s->mirror) & ~s->away;
+
   return (f->verdict == VERDICT_PROVED && f->matches) || f->verdict == VERDICT_CHOSEN ||
          COUNT (f->right & ~s->empty) > 1 ||
-         (members_all (s->mirror) & ~(s->read | s->bad | s->targets)) == 0;
+         (members_all (s->mirror) & ~(s->read | s->bad | targets)) == 0;
 }
 
 void
