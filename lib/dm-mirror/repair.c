@@ -12,6 +12,7 @@
  * Only blocks that differ are written, so holes stay holes and shared extents stay shared.  But
  * after a crash or an error a cache may show what its medium lacks.  Then the medium is read; and a
  * leg where that is not possible, or whose flush has failed, is *forced*: it is written anyway.
+ * So is one that was away when legs are made equal.
  *
  * Where a leg cannot read a piece, the blocks are taken one by one; and where no leg can read a
  * block, its sectors (R2).
@@ -270,7 +271,7 @@ make_right (struct repair *r, const struct finding *f, int *result)
   const unsigned long faulty = find_faulty (r, f, overruled) | bad;
   const unsigned long at_once = equalizes (r) ? faulty : overruled | bad;
   const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
-                                (overruled | (s->forced & s->legs)) & ~at_once :
+                                (overruled | ((s->forced | s->away) & s->legs)) & ~at_once :
                                 0;
   bool ok = at_once == 0 || repair_legs (s, f, at_once, faulty);
 
