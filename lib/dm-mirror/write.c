@@ -298,6 +298,9 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
   range_unlock (m->ranges, &range);
   if (with_sums && sums.values != sums.few)
     g_free (sums.values);
+  /* FUA has not covered the rest of a block, so its checksum would not be sure after a crash. */
+  if (ok && with_sums && flags & DM_IO_FUA && sums.write.runs[0].n + sums.write.runs[2].n > 0)
+    leg_io_flush_with_sums (m, members_written (m));
   if (with_sums && dm_sum_wants_tending (m->sums))
     jobs_wake (m, JOB_FILL_SUMS);
   /* Else a block that this has cured would be lost again after a crash (H3). */
