@@ -182,7 +182,8 @@ fill_next (struct dm_mirror *m, struct sum_fill *fill)
   const int result = count > 0 ? 0 : step (&r, sector, &count);
 
   repair_clear (&r);
-  if (result == -EAGAIN)
+  /* The status does not call them complete before they are durable. */
+  if (result == -EAGAIN || (sector + count >= mirror_sectors (m) && !dm_sum_sync (m->sums)))
     return false;
   dm_sum_fill (m->sums, ticket, status.filled, dm_sum_blocks (sector + count));
   fill->without += r.undecided + (result == -EIO ? count : 0);
