@@ -331,7 +331,7 @@ extern int dm_mirror_find_leg (struct dm_mirror *mirror, const char *text);
 /* Stop using a leg until dm_mirror_add, and release its device; both are only for a mirror with a log.
  * Waits until that is recorded.  Returns 0; -EBUSY if the leg is in sync and no other such leg can be
  * reached; -ENODEV if it is missing; -ENOENT if it was removed; -EIO if the log cannot be written.  If
- * somebody else changes the leg after this, all of it is copied when it is added.
+ * somebody else changes the leg after this, all of it is compared when it is added.
  */
 extern int dm_mirror_fail (struct dm_mirror *mirror, unsigned int leg);
 /* The same, but only for the time until dm_mirror_move or dm_mirror_add: after a restart the leg is used

@@ -94,7 +94,7 @@ examine_was_edited (struct dm_mirror *m, unsigned int leg)
   if (!bdev_touched (bdev, members_get (m, leg).left) || bdev_is_released (bdev))
     return false;
   members_tell (m, leg, NOTICE_LEG_CHANGED,
-                " was changed by somebody else while it was not used: all of it is copied");
+                " was changed by somebody else while it was not used: all of it is compared");
   return true;
 }
 

@@ -86,7 +86,8 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
   members_end_admit (m);
   if (recovers) {
     members_tell (m, leg, NOTICE_LEG_RECOVERING,
-                  " is being recovered: %" PRIu64 " bytes may differ and are copied to it%s",
+                  " is being recovered: %" PRIu64 " bytes may differ and are compared; "
+                  "blocks that differ are copied to it%s",
                   mirror_chunk_bytes (m, to_copy),
                   paused ? " when recovery goes on, which is paused" : "");
     jobs_wake (m, JOB_RESYNC);

@@ -120,7 +120,7 @@ monitor_watch_job (struct dm_mirror *m)
   "it differs from a leg that was away at the same time: see the log of the server"
 
 /* Compare samples of a leg that has no stamps with a leg in sync.  Returns 0 if they are equal; 1
- * if not, or if a block cannot be read: then all of the leg is to be copied; or a negative errno:
+ * if not, or if a block cannot be read: then all of the leg is to be compared; or a negative errno:
  * -ESTALE if nobody knows which of the two is right.  IN_USE: bad sectors are no difference.
  */
 static int
@@ -151,11 +151,11 @@ find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
   }
   if (r == -EIO)
     members_tell (m, leg, NOTICE_LEG_CHANGED,
-                  " has blocks that cannot be read: all of it is copied");
+                  " has blocks that cannot be read: all of it is compared");
   else if (r > 0)
     members_tell (m, leg, NOTICE_LEG_CHANGED,
                   " is not what it was when it was used last: it differs in the block at offset "
-                  "%" PRIu64 ", for one; all of it is copied",
+                  "%" PRIu64 ", for one; all of it is compared",
                   BYTES (at));
   return r == -EIO ? 1 : r;
 }
@@ -202,7 +202,7 @@ check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
            members_reject (m, leg, REJECT_FOR_NOW, "it cannot be compared with what it was"))
     members_report (m, leg, NOTICE_LEG_STUCK,
                     "cannot be compared with what it was (%s), so it is not used until it can, or "
-                    "until 'dmioctl add --full' copies all to it",
+                    "until 'dmioctl add --full' resyncs all of it",
                     g_strerror (-r));
   if (r > 0)
     dm_log_set_all_out_of_sync (m->log, leg);

@@ -299,6 +299,8 @@ status_as_variant (struct volume *volume)
        g_variant_new_boolean (dm_mirror_is_in_sync (mirror)));
   message_put (&object, "writes_refused", string_or_null (status.refusing));
   message_put (&object, "to_reconcile", g_variant_new_uint64 (status.to_reconcile));
+  message_put (&object, "compared", g_variant_new_uint64 (status.compared));
+  message_put (&object, "written", g_variant_new_uint64 (status.copied));
   message_put (&object, "rate", g_variant_new_uint64 (status.rate));
   message_put (&object, "rate_limit", g_variant_new_uint64 (status.rate_limit));
   message_put (&object, "paused", g_variant_new_boolean (dm_mirror_is_paused (mirror)));

@@ -88,7 +88,7 @@ text_time (GVariant *dict, const char *key)
                              "%R" : "%F %R");
 }
 
-/* Returns how long it takes to copy BYTES at RATE bytes per second; empty if nothing is copied. */
+/* Returns how long it takes to compare BYTES at RATE bytes per second; empty if that is 0. */
 static char *
 get_time_left (uint64_t bytes, uint64_t rate)
 {
@@ -111,7 +111,7 @@ explain_state (GVariant *leg, uint64_t rate)
   g_autofree char *since = text_time (leg, "since"), *left = get_time_left (lacks, rate);
 
   if (g_strcmp0 (state, "recovering") == 0)
-    return g_strdup_printf ("%3.0f %%  %s to copy%s", value_get_double (leg, "progress"), size, left);
+    return g_strdup_printf ("%3.0f %%  %s to compare%s", value_get_double (leg, "progress"), size, left);
   return g_strdup_printf ("%s%s%s%s%s%s%s", *since != '\0' ? "since " : "", since, *reason != '\0' ? ": " : "", reason,
                           lacks > 0 ? "; " : "", lacks > 0 ? size : "",
                           lacks > 0 ? " out of sync" : "");
@@ -142,7 +142,7 @@ describe_leg (GVariant *leg, uint64_t rate, int name_width, int state_width)
                                       state, explanation));
 }
 
-/* Bytes that are copied per second.  The server's number is that of the last seconds. */
+/* Bytes that are compared per second.  The server's number is that of the last seconds. */
 static uint64_t
 get_rate (GVariant *status)
 {
@@ -328,6 +328,18 @@ text_print_copies (GVariant *status)
 }
 
 static void
+print_compared (GVariant *status)
+{
+  uint64_t compared = value_get_number (status, "compared");
+  uint64_t written = value_get_number (status, "written");
+  g_autofree char *compared_size = text_size (compared), *written_size = text_size (written);
+
+  if (compared > 0 || written > 0)
+    printf ("since the start: %s compared, %s written from leg to leg\n", compared_size,
+            written_size);
+}
+
+static void
 print_recovery (GVariant *status)
 {
   uint64_t to_reconcile = value_get_number (status, "to_reconcile");
@@ -342,7 +354,8 @@ print_recovery (GVariant *status)
     printf ("%s may differ between the legs, and are made "
             "equal%s\n", bytes, paused ? " only when they are read" : "");
   if (rate > 0)
-    printf ("copying %s/s\n", speed);
+    printf ("comparing %s/s\n", speed);
+  print_compared (status);
   if (limit > 0)
     printf ("recovery is limited to %s/s\n", most);
   if (paused)
@@ -516,7 +529,7 @@ text_draw_bar (struct text_bar *bar, GVariant *status)
     bar->all == 0 ? 0 : 1.0 * (bar->all - left) / bar->all;
   bar->done = MAX (bar->done, done);
   width = bar->done * BAR_WIDTH;
-  printf ("\r[%.*s%*s] %3d %%  %s to copy \033[K", width,
+  printf ("\r[%.*s%*s] %3d %%  %s to compare \033[K", width,
           "########################################", BAR_WIDTH - width, "",
           (int) (bar->done * 100), size);
   fflush (stdout);

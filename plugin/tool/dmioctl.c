@@ -190,7 +190,8 @@ static const struct command {
     "LEG is the number of a leg, or its SPEC, as 'status' shows them." },
   { "add", "LEG|SPEC", command_add, add_options,
     "use a leg again, or a new one, and recover it",
-    "Use a leg again that has failed or was missing: what it lacks is copied to it.\n"
+    "Use a leg again that has failed or was missing: where it may differ it is compared,\n"
+    "and the blocks that differ are written.\n"
     "Or take another region as a new leg: all that it holds is overwritten.\n"
     "SPEC is a region as on the command line of nbdkit." },
   { "remove", "LEG", command_remove, NULL,
@@ -204,7 +205,7 @@ static const struct command {
   { "move", "LEG SPEC", command_move, NULL,
     "a leg is at another place now",
     "The data of a leg is at another place now: its file was moved, or its disk copied.  That is\n"
-    "checked, and only what the leg has missed is copied to it." },
+    "checked, and only what the leg has missed is resynced." },
   { "rename", "LEG NAME", command_rename, NULL,
     "give a leg a name",
     "Give a leg a name, by which commands know it.  At the start ,name=NAME after a region\n"
@@ -214,13 +215,13 @@ static const struct command {
     "Make the volume as large as the smallest leg is now.  Clients see the new size when they\n"
     "connect again." },
   { "rate", "SIZE|none", command_rate, NULL,
-    "how many bytes per second recovery copies at most",
-    "Change how many bytes per second are copied at most between legs, from now on until\n"
+    "how many bytes per second recovery compares at most",
+    "Change how many bytes per second are compared at most between legs, from now on until\n"
     "the server ends.  SIZE is such as 50M, 50MiB/s or 50MB/s.  'none' or 0 is no limit." },
   { "pause", "", command_pause, NULL,
-    "copy nothing for recovery",
-    "Copy nothing between legs until 'resume', or until the server ends, except what\n"
-    "requests of clients need." },
+    "stop recovery for now",
+    "Compare and copy nothing for recovery until 'resume', or until the server ends, except\n"
+    "what requests of clients need." },
   { "resume", "", command_resume, NULL,
     "go on after 'pause'",
     "Let recovery go on after 'pause'." },

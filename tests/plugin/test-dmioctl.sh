@@ -87,6 +87,7 @@ jq -e --arg tmp "$tmp" --argjson idle "$idle" '
   (.uuid | test("^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")) and
   .size == 67108864 and .chunk_size == 1048576 and .quorum == 1 and
   .in_sync == 2 and .degraded == false and .mirrored and .writes_refused == null and .to_reconcile == 0 and
+  .compared == 0 and .written == 0 and
   .rate == 0 and .rate_limit == 0 and .paused == false and .term == 1 and
   .log == {"copies": 2, "all": 2, "majority": false, "places": [
     {"number": 0, "place": "\($tmp)/a.img.dmlog", "in_use": true, "reachable": true},
@@ -126,10 +127,18 @@ start_mirror a.img 'b b.img'
 holds 'b b.img' 0 4096 0x61
 
 # add: by number, by name, by another name of the same file.
+missed=$(status '.legs[1].out_of_sync')
 dmioctl add 1
 wait_in_sync
 [ "$(state 1)" = 'in sync' ]
 holds 'b b.img' 0 4096 0x62
+
+# The chunks that it has missed are compared, and the one block that differs is written.
+[ "$(status .compared)" -eq "$missed" ]
+[ "$(status .written)" -eq 4096 ]
+dmioctl status | grep -x "since the start: $(( missed >> 20 )) MiB compared, 4 KiB written from leg to leg"
+dmioctl metrics | grep -x "dmio_compared_bytes_total $missed"
+dmioctl metrics | grep -x 'dmio_copied_bytes_total 4096'
 dmioctl fail "$PWD/b b.img"
 dmioctl add './b b.img'
 wait_in_sync

@@ -12,6 +12,8 @@
 . "$srcdir/lib/mirror.sh"
 # shellcheck source=lib/remotes.sh
 . "$srcdir/lib/remotes.sh"
+# shellcheck source=lib/scrub.sh
+. "$srcdir/lib/scrub.sh"
 requires_python_nbd
 set -x
 
@@ -63,7 +65,7 @@ client "write 0 4096 0x62 EIO"
 dmioctl rate 2M
 dmioctl add --full b.img
 told leg-progress
-dmioctl status | grep -E '^region 1 .*recovering .* %  .* MiB to copy, about [0-9]+ (seconds|minutes)'
+dmioctl status | grep -E '^region 1 .*recovering .* %  .* MiB to compare, about [0-9]+ (seconds|minutes)'
 dmioctl pause
 told recovery-paused leg-recovering
 dmioctl resume
@@ -171,6 +173,20 @@ if [ $(( SECONDS - begun )) -lt 50 ]; then # after a minute there are more lines
   logged 'g\.img\) is in sync.*and 1 lines before that, which were left out'
   [ "$(grep -c 'g\.img) is in sync' "$server_log")" -eq 5 ]
 fi
+
+# After a crash two legs differ in one block of a dirty chunk, and nothing says which is right.
+make_regions 1M h.img i.img
+start_mirror h.img i.img init=clean
+client "write 0 1048576 0x61" "kill $server_pid"
+kill_server
+block=$(flip i.img 1 1)
+start_mirror h.img i.img
+wait_in_sync
+told data-chosen
+logged "notice: 4096 bytes, the first at offset $(( block * 4096 )), differed"
+[ "$(status '"\(.compared) \(.written)"')" = '1048576 4096' ]
+stop_server
+same h.img i.img
 
 # Without a log.
 make_regions 1M d.img

@@ -18,7 +18,7 @@ set -x
 state_of_all ()
 {
   dmioctl status --json |
-    jq 'del(.rate, .to_reconcile, .mirrored) | .legs[] |=
+    jq 'del(.rate, .compared, .written, .to_reconcile, .mirrored) | .legs[] |=
           del(.since, .progress, .out_of_sync, .reason, .reads, .writes, .flushes)'
   find . -name '*.img*' -type f | sort
   sha256sum other.img text small.img
