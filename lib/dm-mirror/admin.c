@@ -181,6 +181,22 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
  * The volume
  */
 
+/* Files got new times when they were enlarged, and comparing them may write nothing.  A start after
+ * a crash would take one that was enlarged long before the others, or not at all, for an old copy.
+ */
+static void
+touch_after_growth (struct dm_mirror *m)
+{
+  const sector_t last = mirror_sectors (m) - 1;
+  unsigned long absent;
+
+  if (!dm_log_is_dirty (m->log) || dm_log_begin (m->log, last, 1, &absent) < 0)
+    return;
+  leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
+                "after a crash it may be taken for an old copy");
+  dm_log_end (m->log, last, 1);
+}
+
 /* No leg is added meanwhile that has only the old size.  If the last block was short, it gets
  * another checksum when it is made equal.
  */
@@ -205,6 +221,8 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
     r = members_grow (m, volume, sectors);
   if (extends_block)
     range_unlock (m->ranges, &range);
+  if (r == 0)
+    touch_after_growth (m);
   release_resume (m);
   return r;
 }
