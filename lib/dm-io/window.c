@@ -117,6 +117,12 @@ window_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
   return is_stale (w) ? -EIO : n;
 }
 
+static uint64_t
+window_cache_id (struct block_device *bdev)
+{
+  return bdev_cache_id (window_of (bdev)->parent);
+}
+
 static bool
 window_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
@@ -150,6 +156,7 @@ static const struct bdev_ops window_ops = {
   .flush_again = window_flush_again,
   .extents = window_extents,
   .uncache = window_uncache,
+  .cache_id = window_cache_id,
   .close = window_close,
 };
 

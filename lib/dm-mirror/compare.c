@@ -114,7 +114,8 @@ read_legs (struct survey *s, unsigned long legs)
   FOR_EACH_LEG (i, legs & ~(s->read | s->away | s->bad)) {
     const unsigned long leg = 1UL << i;
 
-    if ((s->sparing || !(s->legs & leg)) && leg_io_count_zero (m, leg, s->sector, s->count) == s->count)
+    if ((s->sparing || !(s->legs & leg)) &&
+        leg_io_count_zero (m, leg, s->sector, s->count) == s->count)
       s->empty |= leg;
     const int error = s->empty & leg ? 0 :
                                        leg_io_read (m, i, room_behind (s, leg - 1, s->sector),

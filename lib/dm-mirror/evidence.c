@@ -152,4 +152,10 @@ evidence_note_overruled (const struct survey *s, const struct finding *f)
   if (f->wrong & kept && !(f->right & s->legs & kept) &&
       !(f->verdict == VERDICT_PROVED && dm_sum_is_exact (m->sums)))
     members_note_undone (m, FIRST (f->wrong & kept), f->sector);
+  else if (f->verdict == VERDICT_PROVED && !(f->right & s->legs))
+    members_tell (m, FIRST (f->wrong), NOTICE_DATA_CHOSEN,
+                  ": %" PRIu64 " bytes at offset %" PRIu64
+                  " were damaged, or of a write that was not flushed; "
+                  "they now have the data of region %u, which has their checksums",
+                  BYTES (f->count), BYTES (f->sector), dm_mirror_leg_number (m, f->source));
 }

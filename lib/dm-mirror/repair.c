@@ -254,7 +254,8 @@ static unsigned long
 find_faulty (const struct repair *r, const struct finding *f, unsigned long overruled)
 {
   const bool is_excused = f->trust != DM_SUM_SURE && overruled != 0 && r->kind != REPAIR_SCRUB &&
-                          (f->verdict != VERDICT_PROVED || survey_is_dirty (&r->survey, f));
+                          (f->verdict != VERDICT_PROVED || !(f->right & r->survey.legs) ||
+                           survey_is_dirty (&r->survey, f));
 
   return is_excused ? 0 : overruled;
 }
@@ -455,15 +456,11 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
   return result;
 }
 
-/* True if the mirror has never written there, so that no cache hides anything. */
-static bool
-is_unwritten (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  return sector >= m->sectors_at_start && !dm_log_was_written (m->log, sector, count);
-}
-
-/* Have the media of the legs read whose caches prove nothing, and return those that are forced.  A
- * leg in sync is flushed if this server has written there, or that may let its cache go.
+/* Have the media of the legs read whose caches prove nothing, and return those that are forced.
+ *
+ * Where this server has written, the legs in sync are flushed first.  One that has lost writes
+ * fails that and is dropped, so that it cannot be the source; or it stays, and keeps its cache.  A
+ * leg in sync has lost nothing that the last server flushed.
  */
 static unsigned long
 expose_media (const struct repair *r, sector_t sector, sector_t count)
@@ -476,12 +473,16 @@ expose_media (const struct repair *r, sector_t sector, sector_t count)
   forced |= suspect & ~leg_io_uncache (m, suspect, sector, count);
   if (!equalizes (r))
     return forced;
-  if (r->kind == REPAIR_REWRITE || is_unwritten (m, sector, count))
+  if ((r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count)) &&
+      !members_is_outage (m))
+    leg_io_flush (m, members_in_sync (m) & ~members_unflushed (m));
+  else if (sector >= m->sectors_at_start) /* the mirror has never written there */
     return forced | members_unflushed (m);
-  unsigned long legs = members_in_sync (m) & ~members_unflushed (m);
+  const unsigned long legs =
+    r->kind == REPAIR_REWRITE ? 0 : members_in_sync (m) & ~members_unflushed (m);
   unsigned long cached = legs & ~leg_io_uncache (m, legs, sector, count);
 
-  FOR_EACH_LEG (i, cached & ~members_offline (m))
+  FOR_EACH_LEG (i, cached & ~members_offline (m)) /* the last server's writes may keep it there */
     if (!bdev_is_on_server (members_bdev (m, i)) && leg_io_flush (m, 1UL << i) == 0)
       cached &= ~leg_io_uncache (m, 1UL << i, sector, count);
   return forced | cached | members_unflushed (m);
@@ -499,9 +500,6 @@ prepare_survey (struct repair *r)
   s->targets = (equalizes (r) ? ~0UL : r->targets) & members_recovering (r->mirror);
 }
 
-/* A leg that has lost writes of this server fails its flush and is dropped, so that it cannot be
- * the source; a leg in sync has lost nothing that the last server flushed.
- */
 static int
 repair_piece (struct repair *r, sector_t sector, sector_t count)
 {
@@ -511,13 +509,9 @@ repair_piece (struct repair *r, sector_t sector, sector_t count)
   prepare_survey (r);
   if (r->kind == REPAIR_RESYNC && r->survey.targets == 0)
     return -EIO;
-  const bool flush = equalizes (r) && COUNT (members_written (m)) > 1 &&
-                     (r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count));
   r->survey.forced = expose_media (r, sector, count);
   if (equalizes (r) && dm_log_begin (m->log, sector, count, &absent) < 0)
     return -EIO;
-  if (flush && (r->survey.forced | r->survey.targets) != 0)
-    leg_io_flush (m, members_in_sync (m) & ~members_unflushed (m));
   const int result = repair_part (r, sector, count);
   if (equalizes (r))
     dm_log_end (m->log, sector, count);

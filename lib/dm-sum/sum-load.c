@@ -28,9 +28,11 @@ look_at (struct dm_sum *s, struct found *f, unsigned int copy)
 {
   unsigned char page[SUM_PAGE];
   char *error = NULL;
-  const int r = sum_open_copy (s, copy, 1, &error);
+  const int r = sum_open_copy (s, copy, 0, &error);
 
   s->opening |= 1UL << copy;
+  if (r == -ENOENT || (r == 0 && s->copies[copy].region.count < SUM_PAGE_SECTORS))
+    return;
   if (r < 0 && f->in_use & 1UL << copy)
     sum_fail_copy (s, copy, error);
   g_free (error);

@@ -191,6 +191,15 @@ open_locked (const char *path, struct io_region *region, char **error)
   return region->bdev != NULL;
 }
 
+static bool
+is_absent (const char *path)
+{
+  struct stat st;
+
+  return lstat (path, &st) == -1 ? errno == ENOENT :
+                                   S_ISREG (st.st_mode) && st.st_size < DM_IO_SECTOR_SIZE;
+}
+
 /* The file is changed only when it is open, and so locked: it may be something else that somebody
  * uses.  One that is open may be in a directory that this process cannot search any more.
  */
@@ -206,6 +215,8 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
 
   if (path == NULL)
     return -ENOTSUP;
+  if (!was_open && sectors == 0 && is_absent (path))
+    return -ENOENT;
   if ((!was_open &&
        !(create_sums (path, place, size, error) && open_locked (path, region, error))) ||
       !check_sized (path, bdev_place (region->bdev) == BDEV_IN_PLACE ? 0 : -EEXIST, error))

@@ -568,6 +568,10 @@ sim_uncache (struct sim_device *dev, uint32_t sector, uint32_t count)
     all = all && at - sector >= count;
     dev->dirty[n++] = at;
   }
+  if (n < dev->num_dirty && dev->flush_failed) {
+    dev->num_dirty = n;
+    sim_cache_lost (dev);
+  }
   dev->num_dirty = n;
   return all;
 }
