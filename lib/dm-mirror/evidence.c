@@ -150,7 +150,7 @@ evidence_note_overruled (const struct survey *s, const struct finding *f)
   const unsigned long kept = members_kept_cache (m);
 
   if (f->wrong & kept && !(f->right & s->legs & kept) &&
-      !(f->verdict == VERDICT_PROVED && dm_sum_is_exact (m->sums)))
+      !(f->verdict == VERDICT_PROVED && dm_sum_was_kept (m->sums)))
     members_note_undone (m, FIRST (f->wrong & kept), f->sector);
   else if (f->verdict == VERDICT_PROVED && !(f->right & s->legs))
     members_tell (m, FIRST (f->wrong), NOTICE_DATA_CHOSEN,

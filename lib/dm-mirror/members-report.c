@@ -217,8 +217,9 @@ reason_of (const struct members *ms, const struct dm_mirror_leg_status *s)
     return "a flush of it has failed, so some of its data may not be durable";
   if (ms->partial & ms->in_doubt & 1UL << s->slot)
     return "it is used, except for chunks where older writes may still land";
-  return ms->partial & 1UL << s->slot ? "it is used, except for chunks that are yet to be resynced" :
-                                        NULL;
+  return ms->partial & 1UL << s->slot ?
+           "it is used, except for chunks that are yet to be resynced" :
+           NULL;
 }
 
 static void

@@ -157,7 +157,9 @@ extern void dm_sum_distrust (struct dm_sum *sums, uint64_t first, uint64_t n);
  * not wait.
  */
 extern void dm_sum_doubt (struct dm_sum *sums);
-/* True if the journal has had every write, also across the last crash, and no write was lost. */
+/* True if the start has found a journal with every write of the last server.  SUMS may be NULL. */
+extern bool dm_sum_was_kept (const struct dm_sum *sums);
+/* True if no checksum has had to be doubted since the last server began to write. */
 extern bool dm_sum_is_exact (struct dm_sum *sums);
 
 /* A chunk lacks checksums from the moment that one of them may have stopped being sure.

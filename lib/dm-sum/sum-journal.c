@@ -306,5 +306,6 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
     whole = replay_record (s, &r.records[i % r.size], header->tail, flushed, apply) && whole;
   g_free (r.records);
+  s->was_kept = is_kept && whole;
   return !whole ? DM_SUM_WEAK : certain ? DM_SUM_SURE : DM_SUM_EARLIER;
 }

@@ -102,6 +102,12 @@ dm_sum_is_on (const struct dm_sum *s)
 }
 
 bool
+dm_sum_was_kept (const struct dm_sum *s)
+{
+  return s != NULL && s->was_kept && !s->limited;
+}
+
+bool
 dm_sum_load (struct dm_sum *s, bool on, enum dm_sum_trust limit, bool degraded, char **error)
 {
   sum_lock_both (s);

@@ -31,6 +31,7 @@ static struct sim_device *devices[SIM_MAX_COPIES];
 static bool turned_off;                 /* by the user */
 static struct dm_sum *sums;
 static unsigned long at_start;          /* copies that were in use then */
+static bool overruled;                  /* in this phase: writes under way have failed */
 static bool all_at_start;               /* and none was failing */
 
 /*----------------------------------------------------------------------
@@ -42,6 +43,10 @@ sim_judge_notice (const struct notice *notice)
 {
   if (notice->kind == NOTICE_SUMS_LOST)
     sim_count (SIM_SUMS_LOST);
+  if (notice->kind == NOTICE_WRITES_LOST && strstr (notice->message, "was overruled after the crash") != NULL) {
+    sim_news++;                 /* E2: clients are told */
+    overruled = true;
+  }
   if (notice->kind == NOTICE_DATA_LOST || notice->kind == NOTICE_LEG_WRONG || notice->kind == NOTICE_SCRUB_DIFFERENCE)
     sim_fail ("a false alarm: %s", notice->message);
 }
@@ -75,6 +80,7 @@ sim_follow_sums (void)
 {
   unsigned int pages;
 
+  overruled = false;
   sums = sim_with_sums && volume != NULL ? volume->sums : NULL;
   if (sums == NULL)
     return;
@@ -105,6 +111,8 @@ sim_sums_can_be_written (void)
   bool all = all_at_start;
   unsigned int i;
 
+  if (overruled)
+    return false;
   for (i = 0; sim_with_sums && i < SIM_MAX_COPIES; i++)
     if (copies[i] != NULL && devices[i] != NULL && !copies[i]->remote) {
       const struct sim_device *leg = sim_beside (copies[i]);
