@@ -101,7 +101,7 @@ extern void dm_sum_start (struct dm_sum *sums);
 extern void dm_sum_confirm (struct dm_sum *sums);
 
 /* Turn checksums on, with none known, or off.  Durable when it returns 0; -ENOMEM: nothing has
- * changed; -EIO: the log records it when it can be written again.
+ * changed; -EIO: the log cannot be written, and they are on.
  */
 extern int dm_sum_turn (struct dm_sum *sums, bool on);
 /* Does not wait.  SUMS may be NULL. */

@@ -141,6 +141,15 @@ retry_now (struct dm_sum *s)
     s->copies[i].retry_at = 0;
 }
 
+static int
+record_token (struct dm_sum *s, uint64_t token)
+{
+  pthread_mutex_unlock (&s->lock);
+  const int r = dm_log_set_sums (s->log, token);
+  pthread_mutex_lock (&s->lock);
+  return r;
+}
+
 /* Writes go on meanwhile.  The log has the new token before any chunk becomes clean: so a crash
  * finds the old copies true, or does not believe them.
  */
@@ -149,12 +158,12 @@ turn (struct dm_sum *s, bool on)
 {
   if (on && !allocate (s, s->blocks))
     return -ENOMEM;
-  const uint64_t token = on ? sum_random () : 0;
+  const uint64_t token = on ? sum_random () : 0, before = dm_log_sums (s->log);
 
-  if (!on) { /* first: a copy that has the token must miss no write */
-    pthread_mutex_unlock (&s->lock);
-    dm_log_set_sums (s->log, 0);
-    pthread_mutex_lock (&s->lock);
+  /* First the log: a copy that has its token must miss no write. */
+  if (!on && record_token (s, 0) < 0) {
+    record_token (s, before);
+    return -EIO;
   }
   sum_drop_copies (s, s->written);
   sum_forget_pages (s);
@@ -165,10 +174,7 @@ turn (struct dm_sum *s, bool on)
   __atomic_store_n (&s->on, on, __ATOMIC_RELEASE);
   retry_now (s);
   sum_close_unused (s);
-  pthread_mutex_unlock (&s->lock);
-  const int r = on ? dm_log_set_sums (s->log, token) : dm_log_commit (s->log);
-  pthread_mutex_lock (&s->lock);
-  return r;
+  return on ? record_token (s, token) : 0;
 }
 
 int

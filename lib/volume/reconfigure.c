@@ -226,10 +226,11 @@ set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **erro
     log_files_report_no_sums (v->files, dialogue);
   r = dm_mirror_set_integrity (v->mirror, on);
   if (r == -EIO)
-    return refuse (error,
-                   "checksums are %s, but no copy of the log can be written: that is forgotten if "
-                   "the server ends before one can",
-                   on ? "on" : "off");
+    return refuse (
+      error, "%s",
+      on ? "checksums are on, but no copy of the log can be written: that is forgotten if the "
+           "server ends before one can" :
+           "checksums stay on, since no copy of the log can be written; try again when one can");
   return r == 0 || refuse (error, "checksums cannot be turned on: %s; try again", g_strerror (-r));
 }
 
