@@ -112,7 +112,8 @@ is_plausible (const struct sum_header *h)
 {
   return h->version == 1 ||
          (h->version == SUM_VERSION && h->base > 0 && (h->base | h->blocks | h->tail) < HUGE &&
-          h->run < INT32_MAX && h->journal_pages > 0 && h->journal_pages <= SUM_JOURNAL_PAGES);
+          h->run < INT32_MAX && MAX (h->weak_below, h->earlier_below) <= h->run &&
+          h->journal_pages > 0 && h->journal_pages <= SUM_JOURNAL_PAGES);
 }
 
 bool

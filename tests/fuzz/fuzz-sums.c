@@ -155,7 +155,7 @@ write_some (struct dm_sum *sums, const struct sums_input *input)
     g_assert_true (entries[i].sum == values[i] && entries[i].trust >= DM_SUM_EARLIER);
 }
 
-/* With forged runs and sequences, what is written may be too old or too new to count. */
+/* Where forged runs or sequences are used up, what is written is not valid. */
 static void
 check_life (const struct sums_input *input)
 {
@@ -164,6 +164,11 @@ check_life (const struct sums_input *input)
 
   if (sums == NULL)
     return;
+  if (EITHER (exhausted)) {
+    dm_sum_get (sums, 0, SUMS_BLOCKS, was);
+    dm_sum_free (sums);
+    return;
+  }
   get_all (sums, was);
   for (uint64_t i = 0; !EITHER (forged) && i < SUMS_BLOCKS; i++)
     check_block (input, i, was[i]);
@@ -175,10 +180,7 @@ check_life (const struct sums_input *input)
   g_assert_nonnull (sums);
   get_all (sums, now);
   for (uint64_t i = 0; i < SUMS_BLOCKS; i++)
-    if (!EITHER (renumbered) || now[i].trust > DM_SUM_WEAK)
-      require (now[i].sum == was[i].sum && (EITHER (renumbered) ? now[i].trust <= was[i].trust :
-                                                                  now[i].trust == was[i].trust),
-               i, now[i], was[i]);
+    require (now[i].sum == was[i].sum && now[i].trust == was[i].trust, i, now[i], was[i]);
   dm_sum_free (sums);
 }
 

@@ -28,7 +28,7 @@
 #define IN_FLIGHT 16
 #define OLD_FILLED 1550
 
-enum { SEQUENCE_AT = 62, SEAL_AT };
+enum { RUN_AT = 13, SEQUENCE_AT = 62, SEAL_AT };
 
 static void
 put (unsigned char *sector, size_t word, uint64_t value)
@@ -213,13 +213,18 @@ set_word (struct sums_copy *c, unsigned int sector, unsigned int word, const str
 {
   struct fuzz_input number = { edit->number, FUZZ_NUMBER };
   unsigned char *data = sector_of (c, sector);
+  const uint64_t value = fuzz_take_number (&number, fuzz_get (data + (size_t)8 * word, 8));
 
-  put (data, word, fuzz_take_number (&number, fuzz_get (data + (size_t)8 * word, 8)));
+  put (data, word, value);
   if (edit->action % SUMS_ACTIONS == SUMS_TEAR)
     return;
   seal (c, sector);
   c->forged = true;
-  c->renumbered = c->renumbered || sector == 0 || word == SEQUENCE_AT;
+  const uint64_t limit = word == SEQUENCE_AT           ? INT64_MAX :
+                         sector == 0 && word == RUN_AT ? INT32_MAX :
+                                                         0;
+
+  c->exhausted = c->exhausted || (limit != 0 && limit - value < 100);
 }
 
 static void

@@ -21,12 +21,12 @@
 
 struct sums_copy {
   struct sparse_device *device;
-  bool is_old;     /* of version 1 */
-  bool edited;     /* at all; */
-  bool forged;     /* and sealed again; */
-  bool renumbered; /* and that was the header or a sequence */
-  bool blanked;    /* a sector may have become zero, which version 1 takes for a statement */
-  bool lost_end;   /* the last record of its journal may not be found */
+  bool is_old;    /* of version 1 */
+  bool edited;    /* at all; */
+  bool forged;    /* and sealed again; */
+  bool exhausted; /* and hardly a run or a sequence is left */
+  bool blanked;   /* a sector may have become zero, which version 1 takes for a statement */
+  bool lost_end;  /* the last record of its journal may not be found */
 };
 
 /* Copy 0 is the lead.  The device is to be closed with dm_bdev_close. */
