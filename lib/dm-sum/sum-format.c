@@ -34,7 +34,8 @@ static const struct {
   FIELD (14, weak_below),    FIELD (15, earlier_below),
   FIELD (16, journal_pages), FIELD (17, tail),
   FIELD (18, cache),         FIELD (19, alone),
-  FIELD (20, journal_seed),
+  FIELD (20, journal_seed),  FIELD (21, head),
+  FIELD (22, lapsed),
 };
 
 static const char magic[8] = { 'D', 'M', 'I', 'O', ' ', 'S', 'U', 'M' };

@@ -88,6 +88,8 @@ struct sum_header {
   uint64_t cache;                     /* bdev_cache_id, if each write enters this journal first */
   uint64_t journal_seed;              /* of its records: random for each run */
   uint64_t alone;                     /* see dm_sum_note_alone */
+  uint64_t head;                      /* the journal is durable at least up to here */
+  uint64_t lapsed;                    /* a copy with one of the tokens may lack these tables */
 };
 
 /* PAGE has SUM_PAGE bytes.  UUID is that of the log.  Decoding returns false if it is no header, or

@@ -253,7 +253,7 @@ find_end (const struct replay *r, const struct record **last)
 /* False if the record has something that no server can have written. */
 static bool
 replay_record (struct dm_sum *s, const struct record *record, uint64_t from, uint64_t flushed,
-               void (*apply) (struct dm_sum *s, const struct sum_change *change))
+               bool whole, void (*apply) (struct dm_sum *s, const struct sum_change *change))
 {
   const uint64_t base = (record->number - 1) * STRIDE, used = record->words[AT_USED];
 
@@ -272,6 +272,8 @@ replay_record (struct dm_sum *s, const struct record *record, uint64_t from, uin
     change.run.n = MIN (change.run.n, s->blocks - change.run.first);
     if (base + at >= flushed && !(words[0] & ENTRY_DURABLE))
       change.run.trust = MIN (change.run.trust, DM_SUM_EARLIER);
+    if (!whole) /* a change that is lost may have replaced it, also in a chunk that is clean */
+      change.run.trust = MIN (change.run.trust, DM_SUM_WEAK);
     apply (s, &change);
   }
   return true;
@@ -301,10 +303,11 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   const uint64_t end = find_end (&r, &last);
   for (uint64_t i = 0; i < r.size; i++)
     flushed = MAX (flushed, r.records[i].words[AT_FLUSHED]);
-  whole = whole && flushed <= (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
-                                              MAX (end * STRIDE, header->tail));
+  whole = whole &&
+          MAX (flushed, header->head) <= (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
+                                                         MAX (end * STRIDE, header->tail));
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
-    whole = replay_record (s, &r.records[i % r.size], header->tail, flushed, apply) && whole;
+    whole = replay_record (s, &r.records[i % r.size], header->tail, flushed, whole, apply) && whole;
   g_free (r.records);
   s->was_kept = is_kept && whole;
   return !whole ? DM_SUM_WEAK : certain ? DM_SUM_SURE : DM_SUM_EARLIER;

@@ -70,7 +70,7 @@ having_token (const struct found *f, uint64_t token)
   return copies;
 }
 
-/* All copies had the tables that a header speaks of before any got that header. */
+/* Unless a header says lapsed, all copies had its tables before any got that header. */
 static unsigned int
 find_newest (const struct found *f, unsigned long copies)
 {
@@ -82,6 +82,7 @@ find_newest (const struct found *f, unsigned long copies)
     if (a->version != b->version ? a->version > b->version :
         a->run != b->run         ? a->run > b->run :
         a->tail != b->tail       ? a->tail > b->tail :
+        a->lapsed != b->lapsed   ? a->lapsed > b->lapsed :
                                    a->blocks > b->blocks)
       newest = i;
   }
@@ -100,6 +101,7 @@ find_alike (const struct dm_sum *s, const struct found *f, unsigned long copies,
     const uint64_t sectors = s->copies[i].region.count;
 
     if (h->id != header->id || h->version != header->version ||
+        (header->lapsed != 0 && (h->run != header->run || h->tail != header->tail)) ||
         (h->version == 1 ? (sectors - SUM_PAGE_SECTORS) * SUM_WORDS < MIN (h->filled, s->blocks) :
                            h->base > 1 + 2 * sum_pages (s->blocks)))
       copies &= ~(1UL << i);
@@ -178,7 +180,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
     return false;
   sum_forget_beyond (s, MIN (header->blocks, s->blocks));
   const enum dm_sum_trust left = sum_journal_replay (s, header, kept, replay_change);
-  if (left == DM_SUM_WEAK && dm_log_is_dirty (s->log)) {
+  if (left == DM_SUM_WEAK && (dm_log_is_dirty (s->log) || s->num_lacking > 0)) {
     notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
             "the journal of the checksums is damaged in all copies: those of the chunks that were "
             "written last are taken anew from the regions");

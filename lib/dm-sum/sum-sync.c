@@ -80,6 +80,7 @@ write_headers (struct dm_sum *s, struct sum_header header)
   sum_follow_log (s);
   header.token = s->token;
   header.before = s->token_before;
+  header.lapsed = s->token_is_stale;
   FOR_EACH_COPY (i, sum_usable (s)) {
     header.base = s->copies[i].base;
     header.cache = s->lead & 1UL << i && s->journal.live ? s->copies[i].cache : 0;
@@ -137,6 +138,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
                                      .journal_pages = j->pages,
                                      .journal_seed = j->seed,
                                      .tail = choose_tail (s),
+                                     .head = j->live ? head : 0,
                                      .alone = s->alone };
 
   choose_lead (s);
