@@ -163,18 +163,6 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   return true;
 }
 
-/* After a start, this also names the lead for the first time: by then it has a journal. */
-void
-sum_confirm (struct dm_sum *s)
-{
-  if (sum_usable (s) == 0 || s->token == s->token_before || dm_log_sums (s->log) != s->token)
-    return;
-  s->token_before = s->token;
-  s->journal.version++;
-  sum_journal_write (s, s->lead, false);
-  write_headers (s, s->header);
-}
-
 /* While the log cannot be written nobody knows which token it has, so the headers keep theirs. */
 static bool
 is_log_alive (struct dm_sum *s)
@@ -182,6 +170,19 @@ is_log_alive (struct dm_sum *s)
   unsigned int all;
 
   return dm_log_copies (s->log, &all) > 0;
+}
+
+/* After a start, this also names the lead for the first time: by then it has a journal. */
+void
+sum_confirm (struct dm_sum *s)
+{
+  if (sum_usable (s) == 0 || s->token == s->token_before || dm_log_sums (s->log) != s->token ||
+      !is_log_alive (s))
+    return;
+  s->token_before = s->token;
+  s->journal.version++;
+  sum_journal_write (s, s->lead, false);
+  write_headers (s, s->header);
 }
 
 bool
