@@ -31,8 +31,9 @@ is_ready (struct dm_sum *s)
 static int
 write_lead (struct dm_sum *s)
 {
-  if (sum_is_ready (s))
-    sum_journal_write (s, s->lead, true);
+  if (!is_ready (s))
+    return -EIO;
+  sum_journal_write (s, s->lead, true);
   return is_ready (s) ? 0 : -EIO;
 }
 
@@ -127,6 +128,15 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
   return outcome == DM_SUM_DURABLE ? dm_sum_flush (s) : r;
 }
 
+static void
+start_flush (struct dm_sum *s, struct dm_sum_flush *f)
+{
+  if (s->current != 0 && sum_is_ready (s) && s->journal.durable < f->position) {
+    sum_journal_write (s, s->current, true);
+    f->transfer = sum_start_flush (s, sum_usable (s));
+  }
+}
+
 void
 dm_sum_begin_flush (struct dm_sum *s, struct dm_sum_flush *f)
 {
@@ -135,23 +145,25 @@ dm_sum_begin_flush (struct dm_sum *s, struct dm_sum_flush *f)
   pthread_mutex_lock (&s->lock);
   *f = (struct dm_sum_flush){ s->ticket, j->head, j->changes, .forced = j->forced };
   sum_follow_log (s);
-  if (s->current != 0 && sum_is_ready (s) && j->durable < j->head) {
-    sum_journal_write (s, s->current, true);
-    f->transfer = sum_start_flush (s, sum_usable (s));
-  }
+  start_flush (s, f);
   pthread_mutex_unlock (&s->lock);
 }
 
-/* If a copy has failed, the sync that follows makes everything durable. */
+/* If a copy fails, the sync that follows makes everything durable.  One that was under way when the
+ * flush began may have passed the journal already.
+ */
 int
 dm_sum_end_flush (struct dm_sum *s, struct dm_sum_flush *f, bool flushed)
 {
   struct sum_journal *j = &s->journal;
 
   pthread_mutex_lock (&s->lock);
+  const bool ready = f->transfer != NULL || is_ready (s);
+  if (f->transfer == NULL)
+    start_flush (s, f);
   if (f->transfer != NULL)
     sum_transfer_end (s, f->transfer);
-  const bool ok = is_ready (s);
+  const bool ok = ready && is_ready (s);
   if (ok && f->transfer != NULL) {
     j->durable = MAX (j->durable, f->position);
     j->durable_changes = MAX (j->durable_changes, f->changes);
