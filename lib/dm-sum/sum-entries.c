@@ -120,6 +120,8 @@ change_page (struct dm_sum *s, struct sum_page *page, const struct sum_change *c
       sum_set_dirty (s, page);
     page->values[at] = value;
     page->trust[at] = trust;
+    if (trust == DM_SUM_SURE && g_hash_table_size (s->before) > 0)
+      g_hash_table_remove (s->before, GSIZE_TO_POINTER (first));
   }
 }
 
