@@ -5,7 +5,8 @@
 
 /* The cache: pages are read when they are needed, and replaced by the clock algorithm.  Only a sync
  * writes them, and one that has changed stays until a sync has succeeded: so a copy that fails for
- * a while loses nothing (E5).
+ * a while loses nothing (E5).  For the same reason, changes of a page that cannot be read are kept
+ * apart until it can.
  *
  * A page is read from all copies that are current, and the newest of each record counts: a disk
  * that loses a write of data without a word can lose that of its checksum, too, and then both would
@@ -81,7 +82,43 @@ sum_forget_pages (struct dm_sum *s)
     sum_uncache (s, page);
     page->dirty = page->unsynced = false;
   }
+  g_hash_table_remove_all (s->pending);
   s->num_dirty = 0;
+}
+
+static struct sum_page *
+get_pending (struct dm_sum *s, uint64_t index)
+{
+  struct sum_page *changes = g_hash_table_lookup (s->pending, GSIZE_TO_POINTER (index));
+
+  if (changes == NULL) {
+    changes = g_new0 (struct sum_page, 1);
+    memset (changes->trust, DM_SUM_SURE, sizeof changes->trust);
+    sum_set_dirty (s, changes);
+    g_hash_table_insert (s->pending, GSIZE_TO_POINTER (index), changes);
+    s->repairs = true;
+  }
+  return changes;
+}
+
+/* PAGE has just been cached. */
+static void
+apply_pending (struct dm_sum *s, struct sum_page *page)
+{
+  const struct sum_page *changes = g_hash_table_lookup (s->pending, GSIZE_TO_POINTER (page->index));
+
+  if (changes == NULL)
+    return;
+  for (size_t i = 0; i < SUM_PER_PAGE; i++) {
+    const bool is_set = changes->values[i] != 0;
+
+    page->trust[i] = is_set ? changes->trust[i] : MIN (page->trust[i], changes->trust[i]);
+    if (is_set || page->trust[i] == DM_SUM_UNKNOWN)
+      page->values[i] = changes->values[i];
+  }
+  g_hash_table_remove (s->pending, GSIZE_TO_POINTER (page->index));
+  s->num_dirty--;
+  sum_set_dirty (s, page);
 }
 
 /*----------------------------------------------------------------------
@@ -144,6 +181,7 @@ conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
     sum_tell_damage (s, i);
   if (m->differs || (m->damaged | m->unread) != 0)
     sum_set_dirty (s, page);
+  apply_pending (s, page);
   return true;
 }
 
@@ -177,6 +215,7 @@ give_up (struct dm_sum *s, uint64_t index)
 
   sum_tell_lost (s, index * SUM_PER_PAGE);
   sum_set_dirty (s, page);
+  apply_pending (s, page);
   return page;
 }
 
@@ -225,11 +264,46 @@ sum_store_page (struct dm_sum *s, uint64_t index, bool insist)
     return page;
   const enum sum_listing listing = sum_listed (s, index);
   if (listing == SUM_PAGE_STORED)
-    return insist ? give_up (s, index) : NULL;
+    return insist ? get_pending (s, index) : NULL;
   page = make_page (s, index, (int)listing);
   sum_list (s, index, SUM_PAGE_STORED);
   sum_set_dirty (s, page);
   return page;
+}
+
+/* A copy whose header cannot be read has failed as a whole, perhaps only for a while. */
+static void
+fail_unreadable (struct dm_sum *s)
+{
+  unsigned char data[SUM_PAGE];
+
+  FOR_EACH_COPY (i, sum_usable (s)) {
+    if (!(sum_usable (s) & 1UL << i))
+      continue;
+    sum_drop_cache (s, i, SUM_HEADER, 1);
+    const int error =
+      sum_usable (s) & 1UL << i ? sum_io (s, i, DM_IO_READ, SUM_HEADER, 1, data) : 0;
+    if (error != 0)
+      sum_fail_copy (s, i, g_strerror (error));
+  }
+}
+
+/* A page that cannot be read from copies that otherwise can is lost. */
+void
+sum_end_pending (struct dm_sum *s)
+{
+  GList *indexes = g_hash_table_get_keys (s->pending);
+
+  for (const GList *l = indexes; l != NULL && sum_usable (s) != 0; l = l->next) {
+    const uint64_t index = GPOINTER_TO_SIZE (l->data);
+
+    if (sum_get_page (s, index) != NULL)
+      continue;
+    fail_unreadable (s);
+    if (sum_usable (s) != 0 && sum_get_page (s, index) == NULL)
+      give_up (s, index);
+  }
+  g_list_free (indexes);
 }
 
 /*----------------------------------------------------------------------

@@ -111,8 +111,8 @@ change_page (struct dm_sum *s, struct sum_page *page, const struct sum_change *c
     uint64_t value = change->limit  ? page->values[at] :
                      values != NULL ? values[first - change->run.first] :
                                       dm_sum_of (NULL, 0);
-    const enum dm_sum_trust trust = value == 0    ? DM_SUM_UNKNOWN :
-                                    change->limit ? MIN (limit, page->trust[at]) :
+    const enum dm_sum_trust trust = change->limit ? MIN (limit, page->trust[at]) :
+                                    value == 0    ? DM_SUM_UNKNOWN :
                                                     limit;
 
     value = trust != DM_SUM_UNKNOWN ? value : 0;

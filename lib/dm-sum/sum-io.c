@@ -188,6 +188,19 @@ sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint
   return result.error;
 }
 
+void
+sum_drop_cache (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n)
+{
+  struct sum_copy *c = &s->copies[copy];
+  const struct io_region where = sum_locate (c, at, n);
+
+  c->users++;
+  pthread_mutex_unlock (&s->lock);
+  bdev_uncache (where.bdev, where.sector * DM_IO_SECTOR_SIZE, where.count * DM_IO_SECTOR_SIZE);
+  pthread_mutex_lock (&s->lock);
+  c->users--;
+}
+
 /* The request to one copy. */
 struct part {
   struct sum_transfer *transfer;

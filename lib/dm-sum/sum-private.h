@@ -153,6 +153,10 @@ struct dm_sum {
   uint64_t unread_since, unread_last; /* clock_now: reads of pages have kept failing */
   bool repairs;                       /* some are so since a copy is damaged */
   GHashTable *table;                  /* pages that are cached, by their index */
+  /* Changes of pages that could not be read, as dirty pages, by their index.  Where one has no
+   * value, its trust is the most that the stored checksum keeps.
+   */
+  GHashTable *pending;
 };
 
 static inline unsigned long
@@ -223,6 +227,9 @@ extern struct io_region sum_locate (const struct sum_copy *c, uint64_t at, uint6
 extern int sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n,
                    void *data);
 
+/* I/O.  The next read of these pages comes from the medium. */
+extern void sum_drop_cache (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n);
+
 /* Requests that run at once, in other threads, on a buffer of so many PAGES.  sum_transfer_add
  * makes one for each of COPIES, of N pages from page FROM of the buffer on.  The last two do I/O.
  * sum_transfer_end frees it; by then each request has succeeded or its copy has failed.
@@ -273,14 +280,16 @@ extern void sum_directory_write (struct dm_sum *s, GArray *snapshot);
 /* I/O.  A page that is STORED; NULL if no copy can be read.  If that goes on for a minute, its
  * checksums are given up. */
 extern struct sum_page *sum_get_page (struct dm_sum *s, uint64_t index);
-/* I/O.  Any page, which is STORED from now on.  If it cannot be read: with INSIST its checksums are
- * given up, else the result is NULL.  So it is if no copy is current.
+/* I/O.  Any page, which is STORED from now on.  If it cannot be read: with INSIST the result is
+ * a page of pending, else NULL.  So it is if no copy is current.
  */
 extern struct sum_page *sum_store_page (struct dm_sum *s, uint64_t index, bool insist);
 extern void sum_set_dirty (struct dm_sum *s, struct sum_page *page);
 /* Encode a page for SUM_PAGE bytes at DATA. */
 extern void sum_encode_page (const struct dm_sum *s, const struct sum_page *page,
                              unsigned char *data);
+/* I/O, with tending.  Afterwards no change is pending that was before, unless no copy is usable. */
+extern void sum_end_pending (struct dm_sum *s);
 /* I/O, with tending.  Write all pages that are dirty; and then say whether they are durable. */
 extern void sum_write_dirty (struct dm_sum *s);
 extern void sum_end_writing (struct dm_sum *s, bool durable);

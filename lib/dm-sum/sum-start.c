@@ -40,6 +40,7 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
   s->exact = true;
   s->pages = g_ptr_array_new_with_free_func (g_free);
   s->table = g_hash_table_new (NULL, NULL);
+  s->pending = g_hash_table_new_full (NULL, NULL, NULL, g_free);
   s->before = g_hash_table_new (NULL, NULL);
   pthread_mutex_init (&s->tending, NULL);
   pthread_mutex_init (&s->lock, NULL);
@@ -60,6 +61,7 @@ dm_sum_free (struct dm_sum *s)
   pthread_mutex_destroy (&s->lock);
   pthread_mutex_destroy (&s->tending);
   g_hash_table_destroy (s->before);
+  g_hash_table_destroy (s->pending);
   g_hash_table_destroy (s->table);
   g_ptr_array_unref (s->pages);
   g_free (s->journal.ring);

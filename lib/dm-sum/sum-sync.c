@@ -40,8 +40,9 @@ static void
 write_tables (struct dm_sum *s)
 {
   sum_follow_log (s);
+  sum_end_pending (s);
   s->sequence = MAX (s->sequence + 1, s->run << SUM_RUN_SHIFT);
-  s->repairs = false;
+  s->repairs = g_hash_table_size (s->pending) > 0;
   GArray *directory = sum_directory_snapshot (s);
 
   sum_write_dirty (s);
@@ -128,21 +129,22 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   struct sum_journal *j = &s->journal;
   const uint64_t head = j->head, changes = j->changes, token = s->token;
   const bool overflowed = j->overflowed;
-  const struct sum_header header = { .version = SUM_VERSION,
-                                     .id = s->id,
-                                     .filled = s->filled,
-                                     .blocks = s->blocks,
-                                     .run = s->run,
-                                     .weak_below = s->weak_below,
-                                     .earlier_below = s->earlier_below,
-                                     .journal_pages = j->pages,
-                                     .journal_seed = j->seed,
-                                     .tail = choose_tail (s),
-                                     .head = j->live ? head : 0,
-                                     .alone = s->alone };
+  struct sum_header header = { .version = SUM_VERSION,
+                               .id = s->id,
+                               .filled = s->filled,
+                               .blocks = s->blocks,
+                               .run = s->run,
+                               .weak_below = s->weak_below,
+                               .earlier_below = s->earlier_below,
+                               .journal_pages = j->pages,
+                               .journal_seed = j->seed,
+                               .tail = choose_tail (s),
+                               .head = j->live ? head : 0,
+                               .alone = s->alone };
 
   choose_lead (s);
   write_tables (s);
+  header.filled = MIN (header.filled, s->filled);
   if (new_token) {
     s->token_before = dm_log_sums (s->log);
     s->token = sum_random ();

@@ -18,24 +18,11 @@
 #define STEP 496
 G_STATIC_ASSERT (SUM_GROUP % STEP == 0);
 
-static void
-uncache (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n)
-{
-  struct sum_copy *c = &s->copies[copy];
-  const struct io_region where = sum_locate (c, at, n);
-
-  c->users++;
-  pthread_mutex_unlock (&s->lock);
-  bdev_uncache (where.bdev, where.sector * DM_IO_SECTOR_SIZE, where.count * DM_IO_SECTOR_SIZE);
-  pthread_mutex_lock (&s->lock);
-  c->users--;
-}
-
 /* What cannot be read comes as zeroes. */
 static void
 read_medium (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n, unsigned char *data)
 {
-  uncache (s, copy, at, n);
+  sum_drop_cache (s, copy, at, n);
   if (s->current & 1UL << copy && sum_io (s, copy, DM_IO_READ, at, n, data) == 0)
     return;
   for (uint64_t i = 0; i < n; i++)
