@@ -27,7 +27,6 @@ G_STATIC_ASSERT (STEP_BLOCKS % OLD_PER_PAGE == 0);
 struct step {
   uint64_t best[STEP_PAGES * SUM_RECORDS]; /* of each record: 1 if blank, else 1 + its sequence */
   uint64_t values[STEP_BLOCKS];
-  unsigned char data[STEP_PAGES * SUM_PAGE];
 };
 
 static uint64_t
@@ -60,22 +59,23 @@ count_holes (struct dm_sum *s, uint64_t first, uint64_t n)
   return n - n % STEP_BLOCKS;
 }
 
-/* Read N blocks from FIRST on.  False if no copy can be read. */
+/* Read the page of version 1 that is number PAGE in the step from FIRST on.  False if it can be
+ * read on no copy.
+ */
 static bool
-read_step (struct dm_sum *s, const struct sum_header *old, uint64_t first, uint64_t n,
+read_page (struct dm_sum *s, const struct sum_header *old, uint64_t first, size_t page,
            struct step *step)
 {
+  unsigned char data[SUM_PAGE];
   bool any = false;
 
-  memset (step, 0, sizeof *step);
   FOR_EACH_COPY (i, s->current) {
-    const uint64_t at = old_page_at (&s->copies[i], first / OLD_PER_PAGE);
-
-    if (sum_io (s, i, DM_IO_READ, at, old_pages (n), step->data) != 0)
+    if (sum_io (s, i, DM_IO_READ, old_page_at (&s->copies[i], first / OLD_PER_PAGE + page), 1,
+                data) != 0)
       continue;
     any = true;
-    for (size_t r = 0; r < old_pages (n) * SUM_RECORDS; r++) {
-      const unsigned char *record = step->data + r * SUM_RECORD;
+    for (size_t r = page * SUM_RECORDS; r < (page + 1) * SUM_RECORDS; r++) {
+      const unsigned char *record = data + r % SUM_RECORDS * SUM_RECORD;
       const uint64_t seed = old->id + first / SUM_WORDS + r;
       const uint64_t sequence = sum_decode_record (record, seed, NULL);
 
@@ -85,10 +85,22 @@ read_step (struct dm_sum *s, const struct sum_header *old, uint64_t first, uint6
         step->best[r] = 1;
     }
   }
+  return any;
+}
+
+/* Read N blocks from FIRST on.  False if a part can be read on no copy. */
+static bool
+read_step (struct dm_sum *s, const struct sum_header *old, uint64_t first, uint64_t n,
+           struct step *step)
+{
+  memset (step, 0, sizeof *step);
+  for (size_t page = 0; page < old_pages (n); page++)
+    if (!read_page (s, old, first, page, step))
+      return false;
   for (uint64_t i = 0; i < n; i++)
     if (step->best[i / SUM_WORDS] == 1 && first + i < old->filled)
       step->values[i] = dm_sum_of (NULL, 0);
-  return any;
+  return true;
 }
 
 static void
