@@ -46,6 +46,9 @@ unit_tests = \
 	unit/test-log-term \
 	unit/test-log-verify \
 	unit/test-log-where \
+	unit/test-sums \
+	unit/test-sums-copies \
+	unit/test-sums-upgrade \
 	unit/test-mirror \
 	unit/test-mirror-crash \
 	unit/test-mirror-damage \
@@ -83,6 +86,7 @@ unit_tests = \
 	unit/test-path \
 	unit/test-range-lock \
 	unit/test-scheduler \
+	unit/test-sums-copies \
 	unit/test-read-balance \
 	unit/test-release \
 	nbd/test-reconnect \
@@ -288,6 +292,7 @@ thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-m
 	unit/test-quiesce \
 	unit/test-range-lock \
 	unit/test-scheduler \
+	unit/test-sums-copies \
 	unit/test-read-balance \
 	unit/test-ring-errors \
 	unit/test-volumes
@@ -389,6 +394,11 @@ unit_test_kinds_SOURCES = \
 	$(nbdkit_server)
 unit_test_locks_SOURCES = unit/test-locks.c lib/test-files.h
 
+sums_fixture = unit/sums-fixture.c unit/sums-fixture.h
+unit_test_sums_SOURCES = unit/test-sums.c $(sums_fixture)
+unit_test_sums_copies_SOURCES = unit/test-sums-copies.c $(sums_fixture)
+unit_test_sums_upgrade_SOURCES = unit/test-sums-upgrade.c $(sums_fixture)
+
 # The fuzz targets without libFuzzer: see fuzz/fuzz.h.
 mutate = fuzz/fuzz.c fuzz/fuzz.h fuzz/mutate.c
 log_image = fuzz/log-image.c fuzz/log-image.h fuzz/sparse-device.c fuzz/sparse-device.h
@@ -470,6 +480,7 @@ fast_clock_tests = \
 	unit/test-mirror-wrong \
 	unit/test-recovery \
 	unit/test-recovery-return \
+	unit/test-sums-copies \
 	unit/test-log-remove \
 	unit/test-mirror-read \
 	unit/test-mirror-remove

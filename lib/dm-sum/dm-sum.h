@@ -67,9 +67,10 @@ extern sector_t dm_sum_sectors (sector_t volume);
  * open: open the copy of the checksums that belongs to it, or create it, and set *REGION to all of
  *   it.  If it has less than SECTORS, make it that large.  If REGION->bdev is not NULL the copy is
  *   open already.  Returns 0; -ENOTSUP if there can be none for this place; -ENOENT if SECTORS is 0
- * and it would have to be created; or another negative errno and a message in *ERROR, to be freed
- * with g_free. close: close such a region.  REMOVE: checksums have been turned off, so it is not
- * needed again.
+ *   and it would have to be created; or another negative errno and a message in *ERROR, to be freed
+ *   with g_free.
+ *
+ * close: close such a region.  REMOVE: checksums have been turned off, so it is not needed again.
  */
 struct dm_sum_store {
   int (*open) (void *context, const char *place, sector_t sectors, struct io_region *region,

@@ -150,6 +150,7 @@ write_some (struct dm_sum *sums, const struct sums_input *input)
   g_assert_cmpint (dm_sum_end_write (sums, &write, DM_SUM_DURABLE), ==, 0);
   if (input->flags & SUMS_SYNC)
     g_assert_true (dm_sum_sync (sums));
+  dm_sum_tend (sums); /* gives up a page that cannot be read */
   dm_sum_get (sums, first, WRITTEN, entries);
   for (unsigned int i = 0; i < WRITTEN; i++)
     g_assert_true (entries[i].sum == values[i] && entries[i].trust >= DM_SUM_EARLIER);

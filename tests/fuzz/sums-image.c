@@ -127,7 +127,7 @@ make_header (const struct sums_copy *c, bool is_lead, const char *uuid)
   const uint64_t first[] = { c->is_old ? 1 : 2, ID, SUMS_TOKEN, SUMS_TOKEN,
                              c->is_old ? OLD_FILLED : 3 * 480 };
   const uint64_t rest[] = {
-    SUMS_BLOCKS, 1, RUN, 0, 0, PAGES, 64 * TAIL, is_lead ? CACHE_ID : 0, 0, SEED,
+    SUMS_BLOCKS, 1, RUN, 0, 0, PAGES, 64 * TAIL, is_lead ? CACHE_ID : 0, 0, SEED, 64 * TAIL,
   };
   unsigned char *data = sector_of (c, 0);
 

@@ -1,0 +1,365 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Copies of the checksums that fail, hang, are deleted or are damaged (E5).  The last one loses
+ * nothing by a passing error; one that has missed something is never believed; zeroes in a copy are
+ * damage, and no statement about the volume; a scrub repairs.
+ */
+
+#include <config.h>
+
+#include "sums-fixture.h"
+
+/* With data in each page of the table, of which few are in the cache. */
+static struct sums *
+make_full (unsigned int copies)
+{
+  struct sums *f = sums_make (copies, SMALL_CACHE);
+
+  for (uint64_t at = 0; at < BLOCKS; at += SPAN)
+    g_assert_true (sums_write (f, at, 100));
+  sums_clean (f);
+  sums_restart (f, KILL);
+  return f;
+}
+
+static void
+fail (struct block_device *bdev, unsigned int ops, uint64_t offset, uint64_t length)
+{
+  mock_fault (bdev, &(struct mock_fault){ ops, offset, length, .error = EIO });
+}
+
+static void
+await_copies (struct sums *f, unsigned int copies)
+{
+  for (unsigned int tries = 0; sums_tend (f), sums_status (f).copies < copies; tries++) {
+    g_assert_cmpuint (tries, <, 150);
+    g_usleep (G_USEC_PER_SEC / 10);
+  }
+}
+
+/* That copy alone has all checksums. */
+static void
+check_alone (struct sums *f, unsigned int copy, enum dm_sum_trust least)
+{
+  sums_crash (f, KILL);
+  sums_erase (f, 1 - copy, 0, SUM_PAGE);
+  sums_restart (f, KILL);
+  sums_check (f, least);
+}
+
+/*----------------------------------------------------------------------
+ * Errors
+ */
+
+/* OPS fail while a write is in flight, whose page is not in the cache. */
+static void
+test_last_fails (const void *ops)
+{
+  struct sums *f = make_full (1);
+  struct write w;
+
+  g_assert_true (sums_begin (f, &w, 4 * SPAN + 1, 2, false));
+  fail (f->devices[0], GPOINTER_TO_UINT (ops), 0, 0);
+  sums_end (f, &w, DM_SUM_DONE);
+  g_assert_false (dm_sum_sync (f->sums));
+  g_assert_false (sums_write (f, 0, 1));
+  g_assert_false (sums_flush (f));
+  g_assert_true (sums_status (f).refusing);
+  g_assert_cmpuint (log_lines_count ("*so writes fail until*"), ==, 1);
+
+  mock_clear_faults (f->devices[0]);
+  await_copies (f, 1);
+  g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+  sums_check (f, DM_SUM_SURE);
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 0);
+  sums_clean (f);
+  sums_restart (f, 1);
+  sums_check (f, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/* Neither a scrub nor a doubt gives up checksums that cannot be read for a while. */
+static void
+test_last_unreadable (void)
+{
+  struct sums *f = make_full (1);
+
+  g_assert_true (sums_write (f, 4 * SPAN, 1) && sums_flush (f));
+  sums_restart (f, KILL);
+  g_assert_cmpuint (dm_sum_count_trusted (f->sums, 0, BLOCKS, DM_SUM_SURE), ==, BLOCKS);
+  fail (f->devices[0], MOCK_READ, 0, 0);
+  g_assert_true (sums_entry (f, 0).unread);
+  dm_sum_doubt (f->sums);
+  sums_tend (f);
+  dm_sum_verify (f->sums, 0, BLOCKS);
+  mock_clear_faults (f->devices[0]);
+  await_copies (f, 1);
+  sums_clean (f);
+  sums_restart (f, 1);
+  sums_check (f, DM_SUM_EARLIER);
+  g_assert_cmpint (sums_entry (f, 4 * SPAN).trust, ==, DM_SUM_EARLIER);
+  g_assert_cmpint (sums_entry (f, 0).trust, ==, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/* A bad sector in the only copy costs its page, and stops no write. */
+static void
+test_bad_sector (void)
+{
+  const struct mock_fault bad = { MOCK_READ, PAGE_AT (4), SECTOR, .until_written = true,
+                                  .error = EIO };
+  struct sums *f = make_full (1);
+
+  mock_fault (f->devices[0], &bad);
+  g_assert_true (sums_write (f, 4 * SPAN, 1));
+  sums_clean (f);
+  g_assert_false (dm_log_is_dirty (f->log));
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 1);
+  sums_restart (f, 1);
+  g_assert_cmphex (sums_entry (f, 4 * SPAN).sum, ==, f->model[4 * SPAN].sum);
+  g_assert_cmpint (sums_entry (f, 4 * SPAN + 1).trust, ==, DM_SUM_UNKNOWN);
+  g_assert_cmpuint (sums_status (f).filled, ==, 4 * SPAN);
+  sums_close (f);
+}
+
+static void
+test_last_deleted (void)
+{
+  struct sums *f = make_full (1);
+
+  g_assert_true (sums_write (f, 5, 1));
+  struct block_device *old = sums_delete (f, 0);
+  sums_tend (f);
+  g_assert_cmpuint (log_lines_count ("*deleted or replaced*"), ==, 1);
+  g_assert_true (sums_write (f, 6, 1) && sums_flush (f));
+  sums_restart (f, 1);
+  sums_check (f, DM_SUM_EARLIER);
+  mock_close (old);
+  sums_close (f);
+}
+
+/* Writes go on, and the copy is filled again. */
+static void
+test_one_fails (const void *data)
+{
+  const unsigned int copy = GPOINTER_TO_UINT (data);
+  struct sums *f = make_full (2);
+
+  fail (f->devices[copy], MOCK_ANY, 0, 0);
+  g_assert_true (sums_write (f, SPAN - 1, 2) && sums_flush (f));
+  g_assert_cmpuint (sums_status (f).copies, ==, 1);
+  sums_restart (f, KILL);
+  sums_check (f, DM_SUM_SURE);
+  sums_clean (f);
+  check_alone (f, copy, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/* A copy misses pages in a sync, and the server is killed before the log knows.  Whichever copy is
+ * the only one later has all checksums.
+ */
+static void
+test_missed_pages (const void *data)
+{
+  const unsigned int copy = GPOINTER_TO_UINT (data);
+
+  for (unsigned int steps = 0, ended = false; !ended; steps++) {
+    struct sums *f = sums_make (2, DM_SUM_CACHE);
+
+    g_assert_true (sums_write (f, 0, 1) && dm_sum_sync (f->sums));
+    g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+    fail (f->devices[copy], MOCK_WRITE, PAGE_AT (0), SUM_PAGE);
+    mock_power_off_after (steps);
+    dm_sum_sync (f->sums);
+    dm_sum_tend (f->sums);
+    ended = !mock_power_is_off ();
+    sums_restart (f, KILL);
+    check_alone (f, copy, DM_SUM_EARLIER);
+    sums_close (f);
+  }
+}
+
+/* The log fails as it is to record a new token: the copies must keep the one that it has. */
+static void
+test_log_fails (void)
+{
+  struct sums *f = make_full (1);
+
+  g_assert_true (sums_write (f, 0, 1));
+  fail (f->log_copies[0].region.bdev, MOCK_WRITE, 0, 0);
+  sums_clean (f);
+  dm_sum_sync (f->sums);
+  sums_restart (f, KILL);
+  sums_check (f, DM_SUM_SURE);
+  sums_close (f);
+}
+
+static void *
+sync_in_thread (void *f)
+{
+  g_assert_true (dm_sum_sync (((struct sums *)f)->sums));
+  return NULL;
+}
+
+/* A flush begins while a sync makes up for a copy that has failed.  That sync has passed the pages
+ * and the journal, so it does not cover what has changed since.
+ */
+static void
+test_flush_during_sync (void)
+{
+  const uint64_t value = 12345;
+  const struct dm_sum_run run = { 9, 1, &value, DM_SUM_SURE };
+
+  for (uint64_t seed = 1; seed <= 8; seed++) {
+    struct mock_gate gate = MOCK_GATE_INIT (0);
+    struct sums *f = sums_make (2, DM_SUM_CACHE);
+    struct dm_sum_flush flush;
+
+    fail (f->devices[1], MOCK_ANY, 0, 0);
+    g_assert_true (sums_write (f, 0, 1) && dm_sum_sync (f->sums));
+    mock_fault (f->devices[0], &(struct mock_fault){ MOCK_WRITE, 0, SUM_PAGE, .gate = &gate });
+    GThread *thread = g_thread_new ("sync", sync_in_thread, f);
+    mock_gate_await (&gate, 1);
+    g_assert_true (dm_sum_learn (f->sums, dm_sum_ticket (f->sums), &run, true));
+    dm_sum_begin_flush (f->sums, &flush);
+    mock_gate_open (&gate);
+    g_assert_cmpint (dm_sum_end_flush (f->sums, &flush, true), ==, 0);
+    g_thread_join (thread);
+    sums_restart (f, seed);
+    g_assert_cmphex (sums_entry (f, run.first).sum, ==, value);
+    sums_close (f);
+  }
+}
+
+/* A copy that does not answer holds up a sync only until its copy of the log is out of use. */
+static void
+test_hangs (void)
+{
+  struct mock_gate gate = MOCK_GATE_INIT (0);
+  struct sums *f = make_full (2);
+  unsigned long absent;
+
+  g_assert_true (sums_write (f, 0, 1));
+  mock_fault (f->devices[1], &(struct mock_fault){ MOCK_WRITE, .gate = &gate });
+  GThread *thread = g_thread_new ("sync", sync_in_thread, f);
+  mock_gate_await (&gate, 1);
+  fail (f->log_copies[1].region.bdev, MOCK_ANY, 0, 0);
+  g_assert_cmpint (dm_log_begin (f->log, SPAN * DM_SUM_SECTORS, 1, &absent), ==, 0);
+  dm_log_end (f->log, SPAN * DM_SUM_SECTORS, 1);
+  g_thread_join (thread);
+  g_assert_true (sums_write (f, 0, 2) && sums_flush (f));
+  g_assert_false (dm_sum_close_unused (f->sums));
+  mock_gate_open (&gate);
+  sums_restart (f, KILL);
+  sums_check (f, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/*----------------------------------------------------------------------
+ * Damage
+ */
+
+static void
+test_zeroed_page (void)
+{
+  struct sums *f = make_full (1);
+
+  sums_erase (f, 0, PAGE_AT (4), SUM_PAGE);
+  for (uint64_t i = 4 * SPAN; i < 5 * SPAN; i++)
+    g_assert_cmpint (sums_entry (f, i).trust, ==, DM_SUM_UNKNOWN);
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 1);
+  g_assert_cmpuint (sums_status (f).filled, ==, 4 * SPAN);
+  sums_close (f);
+}
+
+/* Pages that are stored are found without it.  Of those that were zero nothing is known. */
+static void
+test_zeroed_directory (void)
+{
+  struct sums *f = sums_make (1, DM_SUM_CACHE);
+
+  g_assert_true (sums_write (f, SPAN, 5));
+  sums_clean (f);
+  sums_erase (f, 0, DIRECTORY_AT, SUM_RECORD);
+  sums_restart (f, KILL);
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 1);
+  for (uint64_t i = 0; i < BLOCKS; i++)
+    g_assert_cmphex (sums_entry (f, i).sum, ==, i / SPAN == 1 ? f->model[i].sum : 0);
+  g_assert_cmpuint (sums_status (f).filled, ==, 0);
+  sums_close (f);
+}
+
+/* A slow write keeps two of another block in the journal after its chunk is clean.  If the second
+ * is lost there, the first must not become the truth again.
+ */
+static void
+test_journal_loses_end (void)
+{
+  struct sums *f = sums_make (1, DM_SUM_CACHE);
+  struct write slow;
+
+  g_assert_true (sums_begin (f, &slow, 0, 1, false));
+  g_assert_true (sums_write (f, SPAN, 1) && sums_flush (f));
+  g_assert_true (sums_write (f, 2 * SPAN, 60) && sums_write (f, SPAN, 1));
+  sums_clean (f);
+  sums_end (f, &slow, DM_SUM_DONE);
+  sums_erase (f, 0, JOURNAL_AT + 2 * SUM_RECORD, SUM_RECORD);
+  sums_restart (f, KILL);
+  g_assert_cmpint (sums_entry (f, SPAN).trust, ==, DM_SUM_WEAK);
+  g_assert_cmpuint (log_lines_count ("*journal*damaged*"), ==, 1);
+  sums_close (f);
+}
+
+static void
+test_verify (void)
+{
+  const struct mock_fault bad = { MOCK_READ, PAGE_AT (7), SECTOR, .until_written = true,
+                                  .error = EIO };
+  struct sums *f = make_full (2);
+  g_autofree void *old = g_memdup2 (mock_data (f->devices[1]) + PAGE_AT (2), SUM_PAGE);
+
+  g_assert_true (sums_write (f, 2 * SPAN, 1));
+  sums_clean (f);
+  dm_sum_verify (f->sums, 0, BLOCKS);
+  g_assert_cmpuint (log_lines_count ("*damaged*"), ==, 0);
+
+  mock_set (f->devices[1], PAGE_AT (2), old, SUM_PAGE); /* a lost write */
+  sums_erase (f, 1, 0, SUM_PAGE);
+  sums_erase (f, 1, DIRECTORY_AT, SUM_RECORD);
+  sums_erase (f, 1, PAGE_AT (5) + SUM_RECORD, SUM_RECORD);
+  sums_erase (f, 0, PAGE_AT (5), SUM_RECORD);
+  mock_fault (f->devices[1], &bad);
+  dm_sum_verify (f->sums, 0, BLOCKS);
+  g_assert_cmpuint (log_lines_count ("*a part of them is damaged*"), ==, 2);
+  check_alone (f, 1, DM_SUM_SURE);
+  g_assert_cmpuint (log_lines_count ("*damaged*"), ==, 0);
+  sums_close (f);
+}
+
+int
+main (int argc, char *argv[])
+{
+  test_init (&argc, &argv);
+  log_lines_keep ();
+  g_test_add_data_func ("/sums/last-fails/all", GUINT_TO_POINTER (MOCK_ANY), test_last_fails);
+  g_test_add_data_func ("/sums/last-fails/writes", GUINT_TO_POINTER (MOCK_WRITE), test_last_fails);
+  g_test_add_data_func ("/sums/last-fails/flushes", GUINT_TO_POINTER (MOCK_FLUSH), test_last_fails);
+  g_test_add_func ("/sums/last-unreadable", test_last_unreadable);
+  g_test_add_func ("/sums/bad-sector", test_bad_sector);
+  g_test_add_func ("/sums/last-deleted", test_last_deleted);
+  g_test_add_data_func ("/sums/one-fails/lead", GUINT_TO_POINTER (0), test_one_fails);
+  g_test_add_data_func ("/sums/one-fails/other", GUINT_TO_POINTER (1), test_one_fails);
+  g_test_add_data_func ("/sums/missed-pages/lead", GUINT_TO_POINTER (0), test_missed_pages);
+  g_test_add_data_func ("/sums/missed-pages/other", GUINT_TO_POINTER (1), test_missed_pages);
+  g_test_add_func ("/sums/log-fails", test_log_fails);
+  g_test_add_func ("/sums/flush-during-sync", test_flush_during_sync);
+  g_test_add_func ("/sums/hangs", test_hangs);
+  g_test_add_func ("/sums/zeroed-page", test_zeroed_page);
+  g_test_add_func ("/sums/zeroed-directory", test_zeroed_directory);
+  g_test_add_func ("/sums/journal-loses-end", test_journal_loses_end);
+  g_test_add_func ("/sums/verify", test_verify);
+  return g_test_run ();
+}
