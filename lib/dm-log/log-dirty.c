@@ -84,7 +84,7 @@ count_touched_before (const struct dm_log *log, uint64_t chunk)
 /* Locked.  A write to these chunks needs a commit.  If many chunks before them have just been written, those after them
  * will be next, by a stream or by chance: so that commit makes as many of these dirty, too.  They do not count as
  * touched, so a wrong guess is soon clean again and leads to no further one.  There are no guesses while a leg is
- * absent, which would have to get these chunks; nor with checksums, which prove less in a dirty chunk (I2).
+ * absent, which would have to get these chunks; nor with checksums, which prove less in a dirty chunk (E4).
  */
 static void
 mark_ahead (struct dm_log *log, uint64_t first, uint64_t end)
