@@ -225,6 +225,8 @@ merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
   const bool ok = sum_io (s, copy, DM_IO_READ, 0, r->header->journal_pages, data) == 0;
   struct record found;
 
+  for (uint64_t page = 0; !ok && page < r->header->journal_pages; page++)
+    sum_io (s, copy, DM_IO_READ, page, 1, data + page * SUM_PAGE);
   for (uint64_t i = 0; i < r->size; i++) {
     struct record *record = &r->records[i];
 
@@ -295,7 +297,7 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   FOR_EACH_COPY (i, kept)
     whole = merge_copy (s, &r, i);
   find_end (&r, &last);
-  const bool is_kept = whole && last != NULL;
+  const bool is_kept = last != NULL;
   const bool certain = is_kept && last->words[AT_FLAGS] & FLAG_CERTAIN;
 
   FOR_EACH_COPY (i, s->current & ~kept)
@@ -303,7 +305,7 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   const uint64_t end = find_end (&r, &last);
   for (uint64_t i = 0; i < r.size; i++)
     flushed = MAX (flushed, r.records[i].words[AT_FLUSHED]);
-  whole = whole &&
+  whole = (whole || last != NULL) &&
           MAX (flushed, header->head) <= (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
                                                          MAX (end * STRIDE, header->tail));
   for (uint64_t i = header->tail / STRIDE; i < end; i++)

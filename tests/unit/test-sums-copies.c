@@ -314,6 +314,19 @@ test_journal_loses_end (void)
 }
 
 static void
+test_bad_sector_in_journal (void)
+{
+  struct sums *f = sums_make (1, DM_SUM_CACHE);
+
+  g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+  sums_crash (f, KILL);
+  fail (f->devices[0], MOCK_READ, JOURNAL_AT + 9 * SUM_PAGE, SECTOR); /* where it is not used */
+  g_assert_true (sums_try_start (f, DM_SUM_SURE));
+  sums_check (f, DM_SUM_SURE);
+  sums_close (f);
+}
+
+static void
 test_verify (void)
 {
   const struct mock_fault bad = { MOCK_READ, PAGE_AT (7), SECTOR, .until_written = true,
@@ -360,6 +373,7 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/zeroed-page", test_zeroed_page);
   g_test_add_func ("/sums/zeroed-directory", test_zeroed_directory);
   g_test_add_func ("/sums/journal-loses-end", test_journal_loses_end);
+  g_test_add_func ("/sums/bad-sector-in-journal", test_bad_sector_in_journal);
   g_test_add_func ("/sums/verify", test_verify);
   return g_test_run ();
 }
