@@ -41,18 +41,23 @@ upgrades ()
   grep -c 'upgraded from format version 1 to 2' "$server_log" || true
 }
 
+read_all ()
+{
+  client "read 0 $update_at $old_byte" "read $update_at $update_size $new_byte" \
+         "read $update_end $(( size - update_end )) $old_byte"
+}
+
 # open_stored PARAMETER...: it is the same volume, with all its data.  Recovery stands nearly still.
 open_stored ()
 {
   start_mirror "$@" read=first resync-rate=1
   as_stored '[.uuid, .size, .chunk_size]'
-  if [ "$release" = 157d0a5 ]; then
+  if [ "$release" = 157d0a5 ] || [ -e "$a.dmsum" ]; then
     [ "$(upgrades)" -eq 1 ]
   else
     not_logged upgraded
   fi
-  client "read 0 $update_at $old_byte" "read $update_at $update_size $new_byte" \
-         "read $update_end $(( size - update_end )) $old_byte"
+  read_all
 }
 
 recover ()
@@ -187,14 +192,26 @@ check_small_place ()
   [ "$(stat -c %s "$dir/place")" -eq 5000192 ]
 }
 
-# Of two legs, only a checksum from before can tell which is wrong.
+# Of two legs, only a checksum from before can tell which is wrong.  Version 1 has those of 496 blocks
+# in a page: a block of each rots before the upgrade.  Others do after it, one of them in the update.
 check_checksums ()
 {
-  alter "$a" $(( size / 2 + 4096 )) 0xee
+  local block
+  for block in 495 496 1025 1919 2047; do
+    alter "$a" $(( block * 4096 )) 0xee
+  done
   open_stored "$a" "$b"
+  logged 'the checksums are upgraded'
   is '.integrity.copies == 2 and .integrity.to_fill == 0'
-  wait_for is '[.legs[].wrong] == [4096, 0]'
+  wait_for is '[.legs[].wrong] == [5 * 4096, 0]'
   recover
+  close_stored "$a" "$b"
+
+  alter "$a" $update_at 0xee
+  alter "$a" $(( size - 8192 )) 0xee
+  start_mirror "$a" "$b" read=first
+  read_all
+  wait_for is '[.legs[].wrong] == [2 * 4096, 0]'
   close_stored "$a" "$b"
 }
 
