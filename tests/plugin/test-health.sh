@@ -168,9 +168,10 @@ restart
 shows leg-stuck
 stop_server
 
-# After a crash.
+# After a crash.  Each start compares its first MiB before the limit holds it back.
+make_regions 16M a.img b.img
 new_mirror a.img b.img chunk=64K
-client "write 0 1048576 1" "kill $server_pid"
+client "write 0 16777216 1" "kill $server_pid"
 crash_and_restart resync-rate=1
 shows reconciling
 restart resync-rate=1
