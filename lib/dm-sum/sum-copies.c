@@ -199,6 +199,41 @@ erase_header (struct dm_sum *s, unsigned int copy)
   sum_transfer_run (s, t);
 }
 
+/* The pages of the journal's room up to the hole in which it ends; all, if that is not known. */
+static uint64_t
+count_journal_data (struct dm_sum *s, struct sum_copy *c)
+{
+  const struct io_region where = sum_locate (c, 0, SUM_JOURNAL_PAGES);
+  const uint64_t length = where.count * DM_IO_SECTOR_SIZE;
+  struct bdev_extent extents[16];
+  uint64_t at = 0, end = 0;
+
+  c->users++;
+  pthread_mutex_unlock (&s->lock);
+  const int n = bdev_extents (where.bdev, where.sector * DM_IO_SECTOR_SIZE, length, extents,
+                              G_N_ELEMENTS (extents));
+  pthread_mutex_lock (&s->lock);
+  c->users--;
+  for (int i = 0; i < n; i++) {
+    at += extents[i].length;
+    end = extents[i].zero ? end : at;
+  }
+  return at < length ? SUM_JOURNAL_PAGES : (MIN (end, length) + SUM_PAGE - 1) / SUM_PAGE;
+}
+
+/* A scrub would take what the place has held before for damage. */
+static void
+erase_journal (struct dm_sum *s, unsigned int copy)
+{
+  const uint64_t n = s->written & 1UL << copy ? count_journal_data (s, &s->copies[copy]) : 0;
+
+  if (n == 0)
+    return;
+  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE_ZEROES, 0, 0);
+  sum_transfer_add (s, t, s->written & 1UL << copy, 0, 0, n);
+  sum_transfer_run (s, t);
+}
+
 /* If no copy is current, all checksums are taken anew, and this one has all that is known. */
 static void
 begin_copy (struct dm_sum *s, unsigned int copy)
@@ -208,6 +243,7 @@ begin_copy (struct dm_sum *s, unsigned int copy)
     return;
   s->written |= 1UL << copy;
   erase_header (s, copy);
+  erase_journal (s, copy);
   s->cursor = 0;
   if (s->current != 0)
     return;

@@ -86,7 +86,7 @@ struct sum_header {
   uint64_t journal_pages;             /* how much of its room this run uses */
   uint64_t tail;                      /* the position from which on it has to be replayed */
   uint64_t cache;                     /* bdev_cache_id, if each write enters this journal first */
-  uint64_t journal_seed;              /* of its records: random for each run */
+  uint64_t journal_seed;              /* random for each run: added to the sequences there */
   uint64_t alone;                     /* see dm_sum_note_alone */
   uint64_t head;                      /* the journal is durable at least up to here */
   uint64_t lapsed;                    /* a copy with one of the tokens may lack these tables */
@@ -108,6 +108,15 @@ static inline uint64_t
 sum_seed (uint64_t id, uint64_t page, unsigned int record)
 {
   return id + page * SUM_RECORDS + record;
+}
+
+/* A record of the journal is valid in its place whichever run has written it, so that a scrub can
+ * tell an old one from damage.  Its sequence says whether it is of this run.
+ */
+static inline uint64_t
+sum_journal_record_seed (uint64_t record)
+{
+  return record;
 }
 
 /* WORDS has SUM_WORDS elements.  SEQUENCE is at least 1.  Decoding returns that; or 0 if the record

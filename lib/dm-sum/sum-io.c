@@ -256,9 +256,11 @@ void
 sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned long copies, uint64_t at,
                   size_t from, size_t n)
 {
+  const bool has_data = n > 0 && t->op != DM_IO_WRITE_ZEROES;
+
   FOR_EACH_COPY (i, copies) {
     const struct part part = { t, i, sum_locate (&s->copies[i], at, n),
-                               .data = n > 0 ? sum_transfer_page (t, from) : NULL };
+                               .data = has_data ? sum_transfer_page (t, from) : NULL };
 
     s->copies[i].users++;
     g_array_append_val (t->parts, part);

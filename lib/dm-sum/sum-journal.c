@@ -63,14 +63,14 @@ static void
 seal (struct dm_sum *s, bool open)
 {
   struct sum_journal *j = &s->journal;
-  const uint64_t number = j->head / STRIDE;
+  const uint64_t number = j->head / STRIDE, at = number % sum_journal_size (s);
   const bool certain = sum_is_ready (s) && s->num_doubtful == 0 && j->forced == j->forced_flushed &&
                        sum_journal_settled (s) >= j->forced_at;
 
   j->open[AT_USED] = j->head % STRIDE;
   j->open[AT_FLAGS] = (open ? FLAG_OPEN : 0) | (certain ? FLAG_CERTAIN : 0);
   j->open[AT_FLUSHED] = j->flushed;
-  sum_encode_record (j->ring + number % sum_journal_size (s) * SUM_RECORD, j->seed, number + 1,
+  sum_encode_record (j->ring + at * SUM_RECORD, sum_journal_record_seed (at), j->seed + number + 1,
                      j->open);
 }
 
@@ -229,8 +229,10 @@ merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
     sum_io (s, copy, DM_IO_READ, page, 1, data + page * SUM_PAGE);
   for (uint64_t i = 0; i < r->size; i++) {
     struct record *record = &r->records[i];
+    const uint64_t sequence =
+      sum_decode_record (data + i * SUM_RECORD, sum_journal_record_seed (i), found.words);
 
-    found.number = sum_decode_record (data + i * SUM_RECORD, seed, found.words);
+    found.number = sequence != 0 ? sequence - seed : 0;
     if (found.number > tail && found.number - tail <= r->size &&
         (found.number - 1) % r->size == i && found.words[AT_USED] <= ENTRY_WORDS &&
         (record->number == 0 || is_newer (found.words, record->words)))

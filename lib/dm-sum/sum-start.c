@@ -34,7 +34,7 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
   s->journal.pages = MIN (JOURNAL_TIMES * sum_pages (s->blocks), cache / JOURNAL_PART / SUM_PAGE);
   s->journal.pages = CLAMP (s->journal.pages, LEAST_JOURNAL, SUM_JOURNAL_PAGES);
   s->journal.version = 1;
-  s->journal.seed = sum_random ();
+  s->journal.seed = sum_random () >> 2; /* a sequence has 63 bits */
   s->ticket = DM_SUM_NO_TICKET + 1;
   s->run = 1;
   s->exact = true;

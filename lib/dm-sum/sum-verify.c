@@ -12,6 +12,7 @@
 
 #include <string.h>
 
+#include "base/memory.h"
 #include "dm-sum/sum-private.h"
 
 /* So many pages are verified at once. */
@@ -55,6 +56,55 @@ verify_header (struct dm_sum *s, unsigned int copy)
   if (!sum_decode_header (data, dm_log_uuid (s->log), &header) || header.id != s->id ||
       header.tail != s->header.tail)
     sum_tell_damage (s, copy);
+}
+
+/* True if each record is blank, or has been written there by any run. */
+static bool
+is_journal_page (uint64_t page, const unsigned char *data)
+{
+  for (uint64_t i = 0; i < SUM_RECORDS; i++, data += SUM_RECORD)
+    if (!memory_is_zero (data, SUM_RECORD) &&
+        sum_decode_record (data, sum_journal_record_seed (page * SUM_RECORDS + i), NULL) == 0)
+      return false;
+  return true;
+}
+
+/* The page may have been read while it was written, so it is read again while nobody does that. */
+static void
+repair_journal_page (struct dm_sum *s, unsigned int copy, uint64_t page)
+{
+  struct sum_copy *c = &s->copies[copy];
+  unsigned char data[SUM_PAGE];
+
+  while (c->journal_busy && sum_usable (s) & 1UL << copy)
+    pthread_cond_wait (&s->idle, &s->lock);
+  if (!(sum_usable (s) & 1UL << copy))
+    return;
+  c->journal_busy = true;
+  const bool ok = sum_io (s, copy, DM_IO_READ, page, 1, data) == 0 && is_journal_page (page, data);
+  if (!ok && sum_usable (s) & 1UL << copy) {
+    sum_tell_damage (s, copy);
+    memcpy (data, s->journal.ring + page * SUM_PAGE, SUM_PAGE);
+    sum_io (s, copy, DM_IO_WRITE, page, 1, data);
+  }
+  c->journal_busy = false;
+  pthread_cond_broadcast (&s->idle);
+}
+
+/* The part that this run uses.  Damage there has cost nothing yet, but tells of the disk. */
+static void
+verify_journal (struct dm_sum *s, unsigned int copy)
+{
+  const uint64_t n = s->journal.pages;
+  unsigned char *data = g_malloc (n * SUM_PAGE);
+
+  sum_drop_cache (s, copy, 0, n);
+  const bool is_read =
+    sum_usable (s) & 1UL << copy && sum_io (s, copy, DM_IO_READ, 0, n, data) == 0;
+  for (uint64_t i = 0; i < n; i++)
+    if (!is_read || !is_journal_page (i, data + i * SUM_PAGE))
+      repair_journal_page (s, copy, i);
+  g_free (data);
 }
 
 /* Read N pages AT that place of each copy.  Sets WRONG[i] to the copies on which page i is damaged
@@ -131,8 +181,10 @@ dm_sum_verify (struct dm_sum *s, uint64_t first, uint64_t n)
     sum_lock_both (s);
     if (s->current != 0 && sum_is_ready (s) && (at > 0 || sum_sync (s))) {
       FOR_EACH_COPY (i, at == 0 ? s->current : 0)
-        if (sum_usable (s) & 1UL << i)
+        if (sum_usable (s) & 1UL << i) {
           verify_header (s, i);
+          verify_journal (s, i);
+        }
       if (page % SUM_GROUP == 0)
         verify_directory (s, page / SUM_GROUP);
       verify_pages (s, page, MIN (STEP, sum_pages (s->blocks) - page));

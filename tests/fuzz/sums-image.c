@@ -54,7 +54,7 @@ seal (const struct sums_copy *c, unsigned int sector)
 {
   unsigned char *data = sector_of (c, sector);
   const bool is_journal = !c->is_old && sector < SUMS_DIRECTORY;
-  const uint64_t seed = sector == 0 ? 0 : is_journal ? SEED : ID + place_of (sector) - PER_PAGE;
+  const uint64_t seed = sector == 0 ? 0 : (is_journal ? 0 : ID) + place_of (sector) - PER_PAGE;
 
   put (data, SEAL_AT, XXH3_64bits_withSeed (data, SECTOR - 8, seed));
 }
@@ -200,7 +200,7 @@ make_journal (const struct sums_copy *c)
     put (data, 59, used);
     put (data, 60, n < LAST ? 2 : 3);
     put (data, 61, 64 * n);
-    finish_record (c, journal_sector (n), n + 1);
+    finish_record (c, journal_sector (n), SEED + n + 1);
   }
 }
 

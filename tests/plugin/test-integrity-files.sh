@@ -61,6 +61,27 @@ start_mirror a.img b.img read=first
 has_copies 2
 is_proved a.img
 
+# A scrub takes what earlier servers have left in a journal for no damage.  It finds and repairs garbage
+# there, in the table, and in the directory.
+dmioctl scrub start --wait
+not_logged 'is damaged'
+stop_server
+for page in 2 1025 1027; do
+  head -c 4096 random | dd of=a.img.dmsum bs=4096 seek=$page conv=notrunc status=none
+  start_mirror a.img b.img read=first
+  dmioctl scrub start --wait
+  logged 'a\.img\.dmlog: a part of them is damaged'
+  ! cmp -n 4096 -i "0:$(( page * 4096 ))" random a.img.dmsum || die "page $page is not repaired"
+  stop_server
+done
+
+# Nor is it damage what a new copy finds in its place.
+{ head -c 4096 /dev/zero; head -c 65536 random; } > a.img.dmsum
+start_mirror a.img b.img read=first
+wait_for has_copies 2
+dmioctl scrub start --wait
+not_logged 'is damaged'
+
 # A leg that is failed takes its file along, and it is filled again; so is one that is deleted.
 dmioctl fail 1
 is_open b.img.dmsum && die "it is still open"
@@ -153,4 +174,4 @@ start_mirror g.img h.img init=clean integrity=on
 wait_in_sync
 client "write $(( 1 << 39 )) 4096 1" "trim 0 $(( 1 << 31 ))" "zero $(( 1 << 32 )) $(( 1 << 31 ))"
 stop_server
-[ "$(allocated g.img.dmsum)" -le 32768 ]
+[ "$(allocated g.img.dmsum)" -le $(( 32768 + 36 * 4096 )) ] # a page of directory for each 29 GiB
