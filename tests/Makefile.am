@@ -54,6 +54,7 @@ unit_tests = \
 	unit/test-mirror-damage \
 	unit/test-mirror-doubt \
 	unit/test-mirror-flush \
+	unit/test-mirror-hot-chunk \
 	unit/test-mirror-hung-copy \
 	unit/test-mirror-kept \
 	unit/test-mirror-log \
@@ -121,12 +122,14 @@ plugin_tests = \
 	plugin/test-control-limits.sh \
 	crash/test-crash.sh \
 	crash/test-life.sh \
+	crash/test-rot.sh \
 	crash/test-failover.sh \
 	nbd/test-terms.sh \
 	nbd/test-term-file.sh \
 	crash/test-crash-log-servers.sh \
 	crash/test-crash-remotes.sh \
 	plugin/test-debug.sh \
+	plugin/test-compare.sh \
 	plugin/test-completion.sh \
 	plugin/test-device-names.sh \
 	plugin/test-dmioctl.sh \
@@ -135,6 +138,7 @@ plugin_tests = \
 	plugin/test-dmioctl-log.sh \
 	plugin/test-dump-plugin.sh \
 	plugin/test-events.sh \
+	plugin/test-evidence.sh \
 	plugin/test-exports.sh \
 	plugin/test-extents.sh \
 	plugin/test-fail-closes.sh \
@@ -314,7 +318,7 @@ chosen_programs = $(filter-out %.sh,$(chosen)) $(if $(chosen_scripts),$(load_pro
 
 # These begin first, so that no run ends with one of them alone.  The others are mixed, always in
 # the same way, so that some wait while others work.
-lengthy = $(vm_tests) $(sliced_tests) compat/test-releases.sh crash/test-life.sh \
+lengthy = $(vm_tests) $(sliced_tests) compat/test-releases.sh crash/test-life.sh crash/test-rot.sh \
 	nbd/test-late-write.sh nbd/test-reconnect nbd/test-revive plugin/test-displaced.sh \
 	plugin/test-split-brain.sh unit/test-kinds unit/test-log-epochs unit/test-log-power-cuts
 in_order = $(filter $(lengthy),$(chosen)) \
@@ -467,6 +471,7 @@ fast_clock_tests = \
 	unit/test-mirror-clean \
 	unit/test-mirror-doubt \
 	unit/test-mirror-flush \
+	unit/test-mirror-hot-chunk \
 	unit/test-mirror-hung-copy \
 	unit/test-mirror-kept \
 	unit/test-mirror-loss \
@@ -689,6 +694,10 @@ EXTRA_DIST = \
 	lib/own-mounts.sh \
 	lib/preload.c \
 	crash/crash-compare.sh \
+	crash/rot.py \
+	crash/rot_history.py \
+	crash/rot_model.py \
+	crash/rot_server.py \
 	vm/lvm-compare.sh \
 	lib/functions.sh \
 	lib/release.sh \
