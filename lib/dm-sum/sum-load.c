@@ -191,6 +191,27 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   return true;
 }
 
+/* Checksums that are not sure do not stop a start. */
+static bool
+upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header,
+         enum dm_sum_trust limit, char **error)
+{
+  s->upgraded = sum_upgrade (s, copies, header, limit, error);
+  if (limit == DM_SUM_SURE)
+    return s->upgraded;
+  limit_all (s, limit);
+  if (!s->upgraded) {
+    g_clear_pointer (error, g_free);
+    notice (
+      dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+      "the checksums are not sure, and cannot be upgraded from format version 1: reads are not "
+      "verified until the checksums have been taken anew from the regions");
+    sum_drop_copies (s, s->written);
+    sum_forget_pages (s);
+  }
+  return true;
+}
+
 static bool
 refuse_unread (struct dm_sum *s, unsigned long unread, char **error)
 {
@@ -241,20 +262,19 @@ load (struct dm_sum *s, struct found *f, enum dm_sum_trust limit, bool degraded,
   const struct sum_header *header = copies != 0 ? &f->headers[find_newest (f, copies)] : NULL;
   const bool is_old = header != NULL && header->version == 1;
 
-  copies = is_old && limit != DM_SUM_SURE ? 0 : find_alike (s, f, copies, header);
+  copies = find_alike (s, f, copies, header);
   if (is_outdated || copies == 0)
     notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
             "no copy of the checksums is up to date: reads are not verified until the checksums "
             "have been taken anew from the regions");
   if (copies == 0)
     return true;
-  if (is_old && !sum_upgrade (s, copies, header, error))
+  if (is_old && !upgrade (s, copies, header, limit, error))
     return false;
   if (!is_old && !load_tables (s, f, copies, header, limit)) {
     sum_drop_copies (s, s->written);
     return degraded || refuse_unread (s, copies, error);
   }
-  s->upgraded = is_old;
   s->limited = limit != DM_SUM_SURE;
   return true;
 }

@@ -383,10 +383,11 @@ extern bool sum_make_ready (struct dm_sum *s);
  */
 
 /* COPIES, which are open, are up to date and of version 1, with this HEADER: give them tables of
- * this version, for the next sync to make valid.  Then the second function frees the old ones.
+ * this version, with no more trust than LIMIT, for the next sync to make valid.  Then the second
+ * function frees the old ones.
  */
 extern bool sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header,
-                         char **error);
+                         enum dm_sum_trust limit, char **error);
 extern void sum_end_upgrade (struct dm_sum *s);
 /* See dm_sum_load; and dm_sum_start, which cannot fail, and sets s->token for the log. */
 extern bool sum_load (struct dm_sum *s, enum dm_sum_trust limit, bool degraded, char **error);

@@ -104,7 +104,8 @@ read_step (struct dm_sum *s, const struct sum_header *old, uint64_t first, uint6
 }
 
 static void
-store_step (struct dm_sum *s, uint64_t first, uint64_t n, const struct step *step)
+store_step (struct dm_sum *s, uint64_t first, uint64_t n, const struct step *step,
+            enum dm_sum_trust trust)
 {
   for (uint64_t done = 0, part; done < n; done += part) {
     const uint64_t *values = step->values + done;
@@ -114,8 +115,7 @@ store_step (struct dm_sum *s, uint64_t first, uint64_t n, const struct step *ste
     while (same < part && values[same] == values[0])
       same++;
     const bool zero = same == part && values[0] == dm_sum_of (NULL, 0);
-    const struct sum_change change = { .run = { first + done, part, zero ? NULL : values,
-                                                DM_SUM_SURE } };
+    const struct sum_change change = { .run = { first + done, part, zero ? NULL : values, trust } };
 
     if (same < part || values[0] != 0)
       sum_apply (s, &change, s->ticket);
@@ -123,7 +123,7 @@ store_step (struct dm_sum *s, uint64_t first, uint64_t n, const struct step *ste
 }
 
 static bool
-convert (struct dm_sum *s, const struct sum_header *old)
+convert (struct dm_sum *s, const struct sum_header *old, enum dm_sum_trust trust)
 {
   struct step *step = g_new (struct step, 1);
   bool ok = true;
@@ -131,13 +131,13 @@ convert (struct dm_sum *s, const struct sum_header *old)
   for (uint64_t at = 0, n; ok && at < s->blocks; at += n) {
     n = count_holes (s, at, (at < s->filled ? s->filled : s->blocks) - at);
     if (n > 0 && at < s->filled)
-      sum_apply (s, &(struct sum_change){ .run = { at, n, NULL, DM_SUM_SURE } }, s->ticket);
+      sum_apply (s, &(struct sum_change){ .run = { at, n, NULL, trust } }, s->ticket);
     if (n > 0)
       continue;
     n = MIN (STEP_BLOCKS, s->blocks - at);
     ok = read_step (s, old, at, n, step);
     if (ok)
-      store_step (s, at, n, step);
+      store_step (s, at, n, step, trust);
     ok = ok && (s->num_dirty < s->max_pages || sum_sync_tables (s));
   }
   g_free (step);
@@ -145,7 +145,8 @@ convert (struct dm_sum *s, const struct sum_header *old)
 }
 
 bool
-sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header, char **error)
+sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header,
+             enum dm_sum_trust limit, char **error)
 {
   FOR_EACH_COPY (i, copies) {
     struct sum_copy *c = &s->copies[i];
@@ -160,7 +161,7 @@ sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *he
   }
   s->id = sum_random ();
   s->filled = MIN (header->filled, s->blocks);
-  if (s->current != 0 && convert (s, header)) {
+  if (s->current != 0 && convert (s, header, limit)) {
     sum_weaken_dirty (s);
     if (sum_sync_tables (s))
       return true;

@@ -162,6 +162,28 @@ test_bad_sectors (void)
   check_and_close (f);
 }
 
+/* As with degraded=yes, which a full disk does not stop. */
+static void
+test_limited (void)
+{
+  for (unsigned int full = false; full <= true; full++) {
+    struct sums *f = make_old (1);
+
+    if (full)
+      fill_disk (f->devices[0], 0);
+    g_assert_true (sums_try_start (f, DM_SUM_EARLIER));
+    sums_restart (f, 1);
+    for (uint64_t i = CHUNK_BLOCKS; i < FILLED; i += 100) {
+      const struct dm_sum_entry e = sums_entry (f, i);
+
+      g_assert_true (full ? e.trust <= DM_SUM_WEAK :
+                            e.trust == DM_SUM_EARLIER && e.sum == old_sum (i));
+    }
+    g_assert_cmpuint (sums_status (f).filled, ==, 0);
+    sums_close (f);
+  }
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -172,5 +194,6 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/upgrade/full-disk", test_full_disk);
   g_test_add_func ("/sums/upgrade/one-full-disk", test_one_full_disk);
   g_test_add_func ("/sums/upgrade/bad-sectors", test_bad_sectors);
+  g_test_add_func ("/sums/upgrade/limited", test_limited);
   return g_test_run ();
 }
