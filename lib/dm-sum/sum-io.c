@@ -222,7 +222,13 @@ struct sum_transfer {
   struct sum_transfer *next; /* in given_up */
 };
 
-#define PART(t, i) (&((struct part *)(void *)(t)->parts->data)[i])
+static struct part *
+get_part (const struct sum_transfer *t, unsigned int i)
+{
+  struct part *parts = (void *)t->parts->data;
+
+  return &parts[i];
+}
 
 struct sum_transfer *
 sum_transfer_new (enum dm_io_op op, unsigned int flags, size_t pages)
@@ -284,7 +290,7 @@ sum_transfer_start (struct dm_sum *s, struct sum_transfer *t)
   t->unfinished = t->parts->len;
   pthread_mutex_unlock (&s->lock);
   for (unsigned int i = 0; i < t->parts->len; i++) {
-    struct part *part = PART (t, i);
+    struct part *part = get_part (t, i);
     struct dm_io_request request =
       make_request (t->op, t->flags, &part->where, part->data, &part->result);
 
@@ -319,7 +325,7 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
   unsigned long left = 0;
 
   for (unsigned int i = 0; i < t->parts->len; i++) {
-    struct part *part = PART (t, i);
+    struct part *part = get_part (t, i);
 
     if (!__atomic_load_n (&part->ended, __ATOMIC_ACQUIRE))
       left |= 1UL << part->copy;

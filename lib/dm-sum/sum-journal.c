@@ -295,6 +295,7 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   uint64_t flushed = 0;
   bool whole = false;
 
+  g_assert (r.size > 0); /* see sum_decode_header */
   r.records = g_new0 (struct record, r.size);
   FOR_EACH_COPY (i, kept)
     whole = merge_copy (s, &r, i);

@@ -262,7 +262,7 @@ load (struct dm_sum *s, struct found *f, enum dm_sum_trust limit, bool degraded,
   const struct sum_header *header = copies != 0 ? &f->headers[find_newest (f, copies)] : NULL;
   const bool is_old = header != NULL && header->version == 1;
 
-  copies = find_alike (s, f, copies, header);
+  copies = header == NULL ? 0 : find_alike (s, f, copies, header);
   if (is_outdated || copies == 0)
     notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
             "no copy of the checksums is up to date: reads are not verified until the checksums "
