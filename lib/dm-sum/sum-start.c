@@ -281,11 +281,21 @@ dm_sum_hand_over (struct dm_sum *s, const char *place)
   return ok;
 }
 
+/* If the lead leaves, no journal counts as whole after a crash until a sync has named the next. Who
+ * has tending may hang on another copy, and is not waited for.
+ */
 bool
 dm_sum_close_unused (struct dm_sum *s)
 {
+  const bool may_sync = pthread_mutex_trylock (&s->tending) == 0;
+
   pthread_mutex_lock (&s->lock);
-  const bool all = sum_close_unused (s);
+  sum_follow_log (s);
+  if (may_sync && !sum_is_ready (s))
+    sum_sync (s);
+  if (may_sync)
+    pthread_mutex_unlock (&s->tending);
+  const bool all = sum_close_unused (s) && (may_sync || s->current == 0 || sum_is_ready (s));
   pthread_mutex_unlock (&s->lock);
   return all;
 }
