@@ -46,7 +46,7 @@ struct write_sums {
 };
 
 /* Read a block, and return the trust of its checksum; UNKNOWN also if it cannot be read.  Sets
- * *IS_LOST if what can be read is wrong.
+ * *IS_LOST if what can be read is wrong, or cannot be verified now.
  */
 static enum dm_sum_trust
 read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool *is_lost)
@@ -58,7 +58,8 @@ read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bo
       leg_io_read (m, leg, data, sector, count, NULL) == 0 &&
       verify_count_right (m, data, sector, count) == count)
     return DM_SUM_SURE;
-  const int r = repair_read (m, data, sector, count, true);
+  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, 1, &entry);
+  const int r = entry.unread ? -EBADMSG : repair_read (m, data, sector, count, true);
   *is_lost = r == -EBADMSG;
   dm_sum_get (m->sums, sector / DM_SUM_SECTORS, 1, &entry);
   return r == 0 && entry.sum == dm_sum_of (data, count) ? entry.trust : DM_SUM_UNKNOWN;
