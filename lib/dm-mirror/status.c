@@ -74,9 +74,9 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   mirror_damage_get_status (m, s);
   if (m->log != NULL)
     get_log_status (m, s);
-  if (m->sums != NULL)
-    get_sums_status (m, s);
   members_get_status (m, s);
+  if (m->sums != NULL) /* after the legs, as one that joins leaves checksums to be taken */
+    get_sums_status (m, s);
   for (struct dm_mirror_leg_status *l = s->legs; l < s->legs + s->num_legs; l++) {
     const char *why_open = l->by_user ? release_why_open (m, l->slot) : NULL;
     g_autofree char *reason = why_open != NULL ? l->reason : NULL;
