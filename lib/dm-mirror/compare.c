@@ -361,8 +361,10 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
 
   FOR_EACH_LEG (i, sum != 0 ? legs : 0) {
     const bool is_known = having_sum (s, f, s->read & ~s->legs & 1UL << i, sum) != 0;
-    const int error = is_known ? 0 : piece_together (m, f, i, legs & ~(1UL << i), data);
+    int error = is_known ? 0 : piece_together (m, f, i, legs & ~(1UL << i), data);
 
+    if (error == 0 && !(s->read & 1UL << i) && dm_sum_of (data, f->count) != sum)
+      error = piece_together (m, f, i, legs & ~(1UL << i), data);
     if (is_known)
       memcpy (data, data_of (s, i, f->sector), BYTES (f->count));
     if (error == 0 && dm_sum_of (data, f->count) == sum) {

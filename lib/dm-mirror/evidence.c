@@ -39,7 +39,8 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
   if (s->ticket == DM_SUM_NO_TICKET || !evidence_is_conclusive (f) || f->unverified ||
       (f->matches && f->trust == DM_SUM_SURE))
     return;
-  const bool sure = is_proved (s, f);
+  /* What a client has got after a crash is the content of the block, whatever other legs have. */
+  const bool sure = is_proved (s, f) || (served && f->trust == DM_SUM_EARLIER);
   if (!sure && COUNT (s->legs) == 1)
     dm_sum_note_alone (m->sums);
   if (!sure && (f->matches || (replaces && !served)))
