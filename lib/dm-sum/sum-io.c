@@ -183,7 +183,9 @@ sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint
   g_assert (r == 0 || r == -EIO);
   pthread_mutex_lock (&s->lock);
   c->users--;
-  if (result.error != 0 && op != DM_IO_READ)
+  /* A device that has failed stays so until it is revived, and has lost its cache. */
+  if (result.error != 0 &&
+      (op != DM_IO_READ || __atomic_load_n (&where.bdev->failed, __ATOMIC_ACQUIRE)))
     sum_fail_copy (s, copy, g_strerror (result.error));
   return result.error;
 }
