@@ -45,8 +45,9 @@ struct write_sums {
   uint64_t head, tail, *values, few[FEW_SUMS];
 };
 
-/* Read a block, and return the trust of its checksum; UNKNOWN also if it cannot be read.  Sets
- * *IS_LOST if what can be read is wrong, or cannot be verified now.
+/* Read a block, and return the trust of its checksum; UNKNOWN also if it has a bad sector.  Sets
+ * *IS_LOST if what can be read is wrong, or an error may pass: that must not cost the checksum
+ * (E3).
  */
 static enum dm_sum_trust
 read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool *is_lost)
@@ -59,8 +60,8 @@ read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bo
       verify_count_right (m, data, sector, count) == count)
     return DM_SUM_SURE;
   dm_sum_get (m->sums, sector / DM_SUM_SECTORS, 1, &entry);
-  const int r = entry.unread ? -EBADMSG : repair_read (m, data, sector, count, true);
-  *is_lost = r == -EBADMSG;
+  const int r = entry.unread ? -EIO : repair_read (m, data, sector, count, true);
+  *is_lost = r < 0 && r != -ENODATA;
   dm_sum_get (m->sums, sector / DM_SUM_SECTORS, 1, &entry);
   return r == 0 && entry.sum == dm_sum_of (data, count) ? entry.trust : DM_SUM_UNKNOWN;
 }

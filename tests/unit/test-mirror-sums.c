@@ -672,14 +672,26 @@ test_doubt_among_zeroes (struct volume *v, unsigned int unused)
   assert_proved (v, 0, 0);
 }
 
-/* The rest of a block cannot be read when a part is written, nor when its chunk is to become clean. */
+static void
+fail_reads (struct volume *v, int error)
+{
+  volume_heal (v);
+  volume_fail (v, 0, MOCK_READ, error, 0, 0);
+  volume_fail (v, 1, MOCK_READ, error, 0, 0);
+}
+
+/* The rest of a block cannot be read when a part is written, nor when its chunk is to become clean.  Only a bad
+ * sector lets that write succeed: a passing error costs no checksum (E3).
+ */
 static void
 test_retake (struct volume *v, unsigned int unused)
 {
   begin (v);
-  volume_fail (v, 0, MOCK_READ, ETIMEDOUT, 0, 0);
-  volume_fail (v, 1, MOCK_READ, ETIMEDOUT, 0, 0);
+  fail_reads (v, ETIMEDOUT);
+  g_assert_false (volume_write (v, 2, 1, 1));
+  fail_reads (v, EIO);
   g_assert_true (volume_write (v, 2, 1, 1));
+  fail_reads (v, ETIMEDOUT);
   clean (v);
   g_assert_true (dm_log_is_dirty (v->log));
   volume_heal (v);
