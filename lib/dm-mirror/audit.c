@@ -9,6 +9,7 @@
 
 #include "dm-mirror/audit.h"
 #include "dm-mirror/jobs.h"
+#include "dm-mirror/leg-io.h"
 #include "dm-mirror/members.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/reconcile.h"
@@ -162,6 +163,15 @@ tell_complete (struct dm_mirror *m, struct sum_fill *fill, bool alone)
   fill->resumed = false;
 }
 
+/* Those of dirty chunks are sure after a crash only if the legs were flushed. */
+static bool
+make_durable (struct dm_mirror *m)
+{
+  if (dm_log_is_dirty (m->log))
+    leg_io_flush_with_sums (m, members_written (m));
+  return dm_sum_sync (m->sums);
+}
+
 /* Returns true if there may be more to do now.  A resync from the only leg takes them itself. */
 static bool
 fill_next (struct dm_mirror *m, struct sum_fill *fill)
@@ -183,7 +193,7 @@ fill_next (struct dm_mirror *m, struct sum_fill *fill)
 
   repair_clear (&r);
   /* The status does not call them complete before they are durable. */
-  if (result == -EAGAIN || (sector + count >= mirror_sectors (m) && !dm_sum_sync (m->sums)))
+  if (result == -EAGAIN || (sector + count >= mirror_sectors (m) && !make_durable (m)))
     return false;
   dm_sum_fill (m->sums, ticket, status.filled, dm_sum_blocks (sector + count));
   fill->without += r.undecided + (result == -EIO ? count : 0);
