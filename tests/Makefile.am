@@ -102,6 +102,7 @@ unit_tests = \
 	nbd/test-revive \
 	unit/test-ring \
 	unit/test-ring-errors \
+	sim/test-evidence \
 	sim/test-sim \
 	sim/test-takeover \
 	unit/test-spec \
@@ -282,7 +283,8 @@ long_tests += \
 	plugin/test-start-table.sh
 
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
-sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh plugin/test-health.sh sim/test-sim
+sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh plugin/test-health.sh sim/test-sim \
+	sim/test-evidence
 
 # The C tests in which threads meet.
 thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-mirror%,$(unit_tests)) \
@@ -307,7 +309,7 @@ set_short_plain = $(filter-out $(long_tests),$(all_tests))
 set_short_asan = $(unit_tests)
 set_short_tsan = $(thread_tests)
 set_long_plain = $(long_tests) $(sliced_tests) $(fast_clock_tests)
-set_long_asan = $(plugin_tests) sim/test-sim
+set_long_asan = $(plugin_tests) sim/test-evidence sim/test-sim
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
 
@@ -601,6 +603,29 @@ sim_test_sim_SOURCES = \
 	sim/sim-sync.c
 sim_test_sim_LDADD = ../lib/libdmio-volume.la $(sim_test_takeover_LDADD)
 sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files))
+sim_test_evidence_SOURCES = \
+	sim/test-evidence.c \
+	sim/evidence.h \
+	sim/evidence-clients.c \
+	sim/evidence-contents.c \
+	sim/evidence-disks.c \
+	sim/evidence-exceptions.c \
+	sim/evidence-exceptions.h \
+	sim/evidence-history.c \
+	sim/evidence-oracle.c \
+	sim/evidence-status.c \
+	sim/evidence-user.c \
+	sim/sim-bdev.c \
+	sim/sim-device.c \
+	sim/sim-fiber.c \
+	sim/sim-io.c \
+	sim/sim-memory.c \
+	sim/sim-names.c \
+	sim/sim-open.c \
+	sim/sim-run.c \
+	sim/sim-sync.c
+sim_test_evidence_LDADD = $(sim_test_sim_LDADD)
+sim_test_evidence_LDFLAGS = $(sim_test_sim_LDFLAGS)
 sim_test_takeover_SOURCES = \
 	sim/test-takeover.c \
 	sim/sim-fiber.c \
