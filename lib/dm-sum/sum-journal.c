@@ -295,7 +295,6 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   uint64_t flushed = 0;
   bool whole = false;
 
-  g_assert (r.size > 0); /* see sum_decode_header */
   r.records = g_new0 (struct record, r.size);
   FOR_EACH_COPY (i, kept)
     whole = merge_copy (s, &r, i);
@@ -313,6 +312,7 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   whole = (whole || last != NULL) &&
           MAX (flushed, header->head) <= (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
                                                          MAX (end * STRIDE, header->tail));
+  g_assert (r.size > 0); /* see sum_decode_header */
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
     whole = replay_record (s, &r.records[i % r.size], header->tail, flushed, whole, apply) && whole;
   g_free (r.records);
