@@ -137,8 +137,11 @@ try_to_rewrite (struct dm_mirror *m)
     bdev_flush_again (members_bdev (m, i));
   const int result = rewrite_dirty (m);
   if (members_end_rewrite (m, legs, losses, result >= 0,
-                           result > 0 ? ", except what cannot be read" : ""))
+                           result > 0 ? ", except what cannot be read" : "")) {
     r->delay = RETRY_FIRST_DELAY;
+    if (dm_sum_is_on (m->sums)) /* only now a flush makes them sure after a crash, too (E4) */
+      leg_io_flush_with_sums (m, members_in_sync (m));
+  }
   else {
     r->next_try = clock_now () + r->delay;
     r->delay = MIN (2 * r->delay, longest_delay (m));
