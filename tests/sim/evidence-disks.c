@@ -318,7 +318,7 @@ some_time (void)
 static void
 begin_trouble (struct disk *d, uint64_t until)
 {
-  history.troubled = history.was_troubled = true;
+  history.troubled = true;
   d->trouble_until = MAX (d->trouble_until, until);
   FOR_EACH_DISK (other)
     other->must_compare = false;

@@ -27,6 +27,7 @@ static struct oracle {
   uint64_t shaken_at;      /* sim_now: a copy of the checksums was last in trouble, or leaving */
   unsigned int crashed;    /* chunks that were recent at a crash, and are not compared yet */
   uint32_t readable_since; /* tick from which a copy of the checksums can be read; or 0 */
+  bool has_exposed;        /* some crash, since the last status */
   uint32_t kept_since;     /* tick from which writes get checksums, or 0 */
 } oracle;
 
@@ -100,32 +101,26 @@ end_exception (struct block *block, enum evidence_event exception)
   block->exception = NO_EXCEPTION;
 }
 
-/* Without a checksum, may data that was misread be copied over the rest? */
-static bool
-is_at_risk (const struct census *c, uint32_t b)
-{
-  return c->right_in_sync == 0 ||
-         (oracle.crashed & chunk_bit (b) && c->right_complete < 1 + blocks[b].misreads);
-}
-
 void
 review (uint32_t b, const struct disk *misread)
 {
   struct block *block = &blocks[b];
 
-  if (!block->lied || (!block->exposed && !block->bare))
+  if (!block->lied)
     return;
   const struct census c = take_census (b, misread);
 
+  block->was_lost |= c.right_in_sync == 0;
   if (block->bare) {
     block->slipped |= c.right < c.legs;
     if (c.two_agree_wrongly || (c.legs - c.added <= 1 && c.right_in_sync == 0) ||
-        (misread != NULL && is_at_risk (&c, b)))
+        (misread != NULL && c.right_in_sync == 0))
       except (b, EV_EXCEPT_NO_CHECKSUM);
   }
   if (block->exposed && c.right_in_sync == 0) {
     block->slipped = true;
-    if (c.two_agree_wrongly || c.in_sync >= 2 || c.legs - c.added <= 1 || block->requests > 0)
+    if (c.right == 0 || c.two_agree_wrongly || c.in_sync >= 2 || c.legs - c.added <= 1 ||
+        block->requests > 0)
       except (b, EV_EXCEPT_POWER_CUT);
   }
 }
@@ -281,36 +276,56 @@ are_sums_shaken (void)
          (!d->dead && d->sums->is_open && d->sums->bdev.failed) ||
          sim_now < d->trouble_until + SHAKEN_NSEC))
       return true;
-  return history.starting || history.refusing || sim_now < oracle.shaken_at + SHAKEN_NSEC;
+  return oracle.crashed != 0 || history.starting || history.refusing ||
+         sim_now < oracle.shaken_at + SHAKEN_NSEC;
+}
+
+/* If a crash comes while some copy leaves, any one of the others may be all that is up to date. */
+static bool
+is_damaged_copy_favoured (void)
+{
+  bool garbled = false, leaving = false;
+
+  FOR_EACH_DISK (d) {
+    garbled |= d->garbled;
+    leaving |= d->sums != NULL && (d->leaving || (d->retiring && d->named) ||
+                                   sim_now < d->trouble_until + SHAKEN_NSEC);
+  }
+  return garbled && leaving;
 }
 
 void
 oracle_crash (bool power)
 {
+  const bool exposes = power || are_sums_shaken ();
+
   note_new_legs ();
   lose_unflushed (true);
   for (uint32_t b = 0; b < history.blocks; b++)
     if (blocks[b].write_failed)
       except (b, EV_EXCEPT_UNFLUSHED);
-  if (power || are_sums_shaken ())
+  if (exposes)
     expose (oracle.recent);
+  oracle.has_exposed |= exposes;
+  if (is_damaged_copy_favoured ())
+    oracle_drop_sums ();
 }
 
 /* A crash can tear a block of the log's bitmap, and then all chunks count as written (S3). */
 void
 oracle_start (unsigned int dirty)
 {
-  bool exposed = false;
+  const bool exposes = oracle.has_exposed;
 
-  if (oracle.crashed == 0 || dirty <= (unsigned int)__builtin_popcount (oracle.recent))
+  oracle.has_exposed = false;
+  if ((!exposes && oracle.crashed == 0) ||
+      dirty <= (unsigned int)__builtin_popcount (oracle.recent))
     return;
   sim_count (EV_LOG_TORN);
-  for (uint32_t b = 0; b < history.blocks; b++) {
-    exposed |= blocks[b].exposed;
+  for (uint32_t b = 0; b < history.blocks; b++)
     note_recent (b);
-  }
   oracle.crashed = oracle.recent;
-  if (exposed)
+  if (exposes)
     expose (ALL_CHUNKS);
 }
 
@@ -385,5 +400,6 @@ bool
 is_kept_without_sum (const struct disk *d, uint32_t b)
 {
   return !(d->missed & chunk_bit (b)) &&
-         (!(oracle.crashed & chunk_bit (b)) || take_census (b, NULL).right_complete >= 2);
+         (!(oracle.crashed & chunk_bit (b)) ||
+          take_census (b, NULL).right_complete >= 2 + blocks[b].misreads);
 }

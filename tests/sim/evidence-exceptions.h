@@ -12,13 +12,17 @@
  *    request, or because two legs have been compared, or as there is no other leg.  A chunk is
  *    exposed, until it has been compared, if it was written or repaired in the minute before
  *      - a power cut or a reported loss; or
- *      - kill -9 during a start, or while a copy of the checksums fails, is damaged or leaves.
+ *      - kill -9 before the last crash has been dealt with, during a start, or while a copy of the
+ *        checksums fails, is damaged or leaves.
  *    All are after degraded=yes without a copy of the log, or if that crash has torn the log.
  * 3. A *bare* block, which need not have a checksum, is not verified.  A leg that has missed
  * nothing keeps it unless two others agree against it; after a crash, only if another such leg
- * agrees with it.  If samples differ there, a start is refused.
+ * agrees with it.  If samples differ there, a start is refused; if it was lost, it may stay
+ * unreadable. All blocks are bare if one copy of the checksums is damaged, and no other is certain
+ * to be up to date.
  * 4. A leg that is failed, removed or out of reach is not read.
- * 5. While no copy of the checksums can be read, reads are not verified, or fail.
+ * 5. While no copy of the checksums can be read, reads are not verified, or fail; and neither
+ *    is what a resync writes into a hole, or a leg's own data that is written to it again.
  * 6. If the checksums are damaged in all copies while a chunk is exposed, an older one may decide
  *    for a leg that is behind.
  * 7. While no copy of the log can be written, reads may fail.
@@ -36,6 +40,7 @@
 struct block {
   bool lied;
   bool write_failed; /* the last one, as a disk was in trouble */
+  bool was_lost;     /* no leg in sync had it, at some time since it was written */
   bool exposed, bare;
   bool slipped;                  /* it was wrong while exposed or bare, so comparing ends neither */
   enum evidence_event exception; /* by which it may have any content */

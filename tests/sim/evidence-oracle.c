@@ -56,6 +56,7 @@ oracle_misread (const struct disk *d, uint32_t b)
 void
 oracle_leg_write (const struct disk *d, uint32_t sector, sim_value value)
 {
+  static const sim_value zeroes[BLOCK_SECTORS];
   const uint32_t b = sector / BLOCK_SECTORS;
   const struct block *block = &blocks[b];
 
@@ -68,6 +69,9 @@ oracle_leg_write (const struct disk *d, uint32_t sector, sim_value value)
     sim_count (EV_EXCEPT_NO_CHECKSUM);
     except (b, EV_EXCEPT_NO_CHECKSUM);
   }
+  else if (block->lied && !can_read_sums (tick ()) &&
+           (block->misreads > 0 || has_values (d, b, zeroes)))
+    sim_count (EV_EXCEPT_SUMS_UNREAD);
   else
     sim_fail ("%s copy of block %u%s is overwritten, on %s",
               take_census (b, NULL).right == 1 ? "the last right" : "a right", b,
@@ -134,7 +138,7 @@ oracle_write_end (const struct request *write, bool ok, bool fua)
     if (ok && covers (write, b)) {
       end_exception (block, block->bare ? EV_EXCEPT_NO_CHECKSUM : block->exception);
       block->bare = block->bare && !gets_checksum (write->begun);
-      block->slipped = block->write_failed = false;
+      block->slipped = block->was_lost = block->write_failed = false;
     }
     block->write_failed |= !ok && history.troubled;
     if (is_torn)
@@ -181,7 +185,7 @@ static bool
 is_any_in_sync (uint32_t since)
 {
   FOR_EACH_DISK (d)
-    if (d->in_sync && d->used_since < since)
+    if (d->in_sync && d->in_sync_since < since)
       return true;
   return false;
 }
@@ -207,7 +211,7 @@ may_fail (uint32_t b, uint32_t begun)
   }
   if (!contents_is_certain (b, begun) || are_sums_unreadable (begun))
     return true;
-  if (blocks[b].bare && take_census (b, NULL).right_in_sync == 0) {
+  if (blocks[b].bare && blocks[b].was_lost) {
     sim_count (EV_EXCEPT_NO_CHECKSUM);
     return true;
   }

@@ -70,8 +70,6 @@ status_notice (void *context, const struct notice *notice)
   sim_trace ("event %s: %s", notice_name (notice->kind), notice->message);
   switch (notice->kind) {
   case NOTICE_WRITES_LOST:
-    if (!history.was_troubled && !history.lied)
-      sim_fail ("a loss without a cause: %s", notice->message);
     sim_count (EV_LOSS);
     history.troubled = true;
     doubts++;
@@ -135,6 +133,8 @@ learn_leg (const struct dm_mirror_status *status, struct disk *d)
                     !is_in_trouble (d) && !d->leg->bdev.failed && !d->leaving;
 
   d->named = leg != NULL || (d->named && d->joining);
+  if (!d->in_sync || history.starting)
+    d->in_sync_since = tick ();
   d->in_sync = used && leg->state == DM_MIRROR_IN_SYNC;
   if (!used)
     d->used_since = 0;
@@ -170,7 +170,6 @@ learn (const struct dm_mirror_status *status, bool complete)
 
   if (history.starting)
     oracle_start ((status->to_reconcile + status->chunk - 1) / status->chunk);
-  history.starting = false;
   history.refusing = status->refusing != NULL;
   for (unsigned int i = 0; i < status->num_legs; i++)
     calm = calm && !status->legs[i].unflushed;
@@ -188,6 +187,7 @@ learn (const struct dm_mirror_status *status, bool complete)
     history.log_since = tick ();
   if (history.integrity && status->integrity && status->sum_copies > 0)
     oracle_keep_sums (true);
+  history.starting = false;
   oracle_status (calm, status->to_sum == 0, complete);
 }
 

@@ -114,6 +114,7 @@ add_new (struct disk *replaced)
     return;
   d->named = d->joining = d->is_new = true;
   d->log_in_use = d->log != NULL;
+  oracle_review ();
   if (replaced != NULL ?
         COMMAND (volume_leg_replace, .what = replaced->leg->name, .to = d->leg->name) :
         COMMAND (volume_leg_add, .what = d->leg->name))

@@ -97,17 +97,18 @@ struct disk {
   bool loses_write[MAX_SECTORS];
 
   /* What the user knows of it. */
-  bool named;            /* its leg may be one of the volume */
-  bool joining, leaving; /* a command is under way that adds it, or takes it out */
-  bool retiring;         /* another leg is to replace it */
-  bool is_new;           /* added, and not in sync yet */
-  bool touched;          /* and not in sync again yet */
-  bool in_sync;          /* for certain */
-  uint32_t used_since;   /* tick from which its leg is open, reachable and not failed; or 0 */
-  bool current;          /* its copies of the log and of the checksums are, for certain */
-  bool log_in_use;       /* perhaps */
-  bool must_compare;     /* its leg can be read past its cache, and no flush of it is in question */
-  unsigned int missed;   /* chunks in which its leg may be behind */
+  bool named;             /* its leg may be one of the volume */
+  bool joining, leaving;  /* a command is under way that adds it, or takes it out */
+  bool retiring;          /* another leg is to replace it */
+  bool is_new;            /* added, and not in sync yet */
+  bool touched;           /* and not in sync again yet */
+  bool in_sync;           /* for certain */
+  uint32_t in_sync_since; /* tick */
+  uint32_t used_since;    /* tick from which its leg is open, reachable and not failed; or 0 */
+  bool current;           /* its copies of the log and of the checksums are, for certain */
+  bool log_in_use;        /* perhaps */
+  bool must_compare;   /* its leg can be read past its cache, and no flush of it is in question */
+  unsigned int missed; /* chunks in which its leg may be behind */
 };
 
 struct history {
@@ -119,7 +120,6 @@ struct history {
   bool integrity;    /* the user wants them now */
   bool lied;         /* some disk has */
   bool troubled;     /* since the start, a disk was away or full */
-  bool was_troubled; /* the same, ever */
   bool starting;     /* a start may have changed the states of legs, and no status has shown them */
   bool refusing;     /* writes, says the status or an event */
   bool was_degraded; /* some start went without a copy of the log */
