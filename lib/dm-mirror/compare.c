@@ -350,7 +350,7 @@ find_rescuers (struct dm_mirror *m)
 
 /* One that is behind may have the block, whatever the log says; a leg may return the right data
  * the second time; and legs may have bad sectors at different places of the block.  The checksum
- * proves any of that.  A target that does not answer must not be overwritten.
+ * proves any of that.  A target that does not answer must not be overwritten, so it is dropped.
  */
 static void
 rescue (const struct survey *s, struct finding *f, uint64_t sum)
@@ -370,10 +370,14 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
     if (error == 0 && dm_sum_of (data, f->count) == sum) {
       conclude (s, f, VERDICT_PROVED, i, data);
       f->matches = true;
-      f->unverified = false;
       return;
     }
-    f->unverified = f->unverified || (error != 0 && error != EIO && s->targets & 1UL << i);
+    if (error != 0 && error != EIO && s->targets & ~s->legs & 1UL << i) {
+      struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = s->legs };
+
+      leg_failure_add (&failure, i, error);
+      members_drop (m, &failure);
+    }
   }
 }
 
