@@ -79,7 +79,7 @@ dm_mirror_scrub (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, secto
   const int result = step (&r, sector - before, count);
 
   for (unsigned int i = 0; r.differences != NULL && i < r.differences->len; i++)
-    scrub->found (scrub->context, (struct dm_mirror_difference *)(void *)r.differences->data + i);
+    scrub->found (scrub->context, &g_array_index (r.differences, struct dm_mirror_difference, i));
   repair_clear (&r);
   mirror_damage_record (m);
   if (result == -EAGAIN)
