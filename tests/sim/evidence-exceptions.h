@@ -15,11 +15,12 @@
  *      - kill -9 before the last crash has been dealt with, during a start, or while a copy of the
  *        checksums fails, is damaged or leaves.
  *    All are after degraded=yes without a copy of the log, or if that crash has torn the log.
- * 3. A *bare* block, which need not have a checksum, is not verified.  A leg that has missed
- * nothing keeps it unless two others agree against it; after a crash, only if another such leg
- * agrees with it.  If samples differ there, a start is refused; if it was lost, it may stay
- * unreadable. All blocks are bare if one copy of the checksums is damaged, and no other is certain
- * to be up to date.
+ * 3. A *bare* block need not have a checksum, and is not verified.  All are bare if a copy of the
+ *    checksums is damaged, and no other is certain to be up to date.
+ *      - A leg that has missed nothing keeps it, unless two others agree against it; after a crash,
+ *        only if another such leg agrees with it.
+ *      - If samples differ there, a start is refused.
+ *      - If it was lost, it may stay unreadable.
  * 4. A leg that is failed, removed or out of reach is not read.
  * 5. While no copy of the checksums can be read, reads are not verified, or fail; and neither
  *    is what a resync writes into a hole, or a leg's own data that is written to it again.
