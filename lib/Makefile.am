@@ -178,6 +178,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/members-wrong.c \
 	dm-mirror/members.c \
 	dm-mirror/members.h \
+	dm-mirror/mend.c \
+	dm-mirror/mend.h \
 	dm-mirror/mirror-damage.c \
 	dm-mirror/mirror-damage.h \
 	dm-mirror/monitor.c \

@@ -61,6 +61,7 @@ free_parts (struct dm_mirror *m)
   reconcile_free (m->reconcile);
   scan_throttle_free (m->throttle);
   repair_counts_free (m->repair_counts);
+  mend_free (m->mend);
   mirror_damage_fini (m);
   leg_io_free (m->leg_io);
   members_fini (m);
@@ -87,6 +88,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->leg_io = leg_io_new ();
   mirror_damage_init (m);
   m->repair_counts = repair_counts_new ();
+  m->mend = mend_new ();
   m->throttle = scan_throttle_new (options->resync_rate);
   m->reconcile = reconcile_new ();
   m->resync = resync_new ();

@@ -31,6 +31,7 @@ struct dm_mirror {
   struct leg_io *leg_io;
   struct mirror_damage *damage;
   struct repair_counts *repair_counts;
+  struct mend *mend;
   struct throttle *throttle;
   struct reconcile *reconcile;
   struct resync *resync;

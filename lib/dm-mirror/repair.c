@@ -23,7 +23,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "dm-mirror/evidence.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
@@ -37,14 +36,11 @@
 #define ALL_SECTORS (8 * SURVEY_SECTORS)
 /* With checksums, so many sectors of holes are passed under one lock. */
 #define HOLE_SECTORS (UINT64_C (1) << 27)
-/* How long a new time of the files counts: see touch_others. */
-#define TOUCH_NSEC (10 * NSEC_PER_SEC)
 
 struct repair_counts {
   uint64_t compared;    /* atomic */
   pthread_mutex_t lock; /* owns the rest; a leaf */
   sector_t chosen, first_chosen;
-  uint64_t touched_at, touched_version;
 };
 
 struct repair_counts *
@@ -111,130 +107,6 @@ scans (const struct repair *r)
 }
 
 /*----------------------------------------------------------------------
- * Writing
- */
-
-/* A file that has all its space keeps it, unless the source has given up its own there. */
-static bool
-keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
-{
-  return bdev_is_thick (members_bdev (m, leg)) &&
-         (bdev_is_thick (members_bdev (m, f->source)) ||
-          leg_io_count_zero (m, 1UL << f->source, f->sector, f->count) == 0);
-}
-
-/* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
- * has a hole; but the extents of a leg in sync that is forced prove as little as its data.
- */
-static int
-write_zeroes (const struct survey *s, const struct finding *f, unsigned long legs)
-{
-  struct dm_mirror *m = s->mirror;
-  unsigned long thick = 0, sparse = 0;
-
-  FOR_EACH_LEG (i, legs & members_written (m)) {
-    const bool is_unread = !((s->legs | s->read) & 1UL << i);
-
-    if (is_unread && leg_io_count_zero (m, 1UL << i, f->sector, f->count) == f->count)
-      legs &= ~(1UL << i);
-    else if (keeps_space (m, f, i))
-      thick |= 1UL << i;
-    else if (!(s->legs & 1UL << i))
-      sparse |= 1UL << i;
-  }
-  const unsigned long sets[] = { legs & ~thick & ~sparse, thick, sparse };
-  const unsigned int flags[] = { 0, DM_IO_NO_UNMAP, BDEV_SPARSE };
-  int r = 0;
-
-  for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)
-    r = worse_result (
-      r, leg_io_write_copy (m, sets[i], 1UL << f->source, flags[i], NULL, f->sector, f->count));
-  return r;
-}
-
-static int
-write_finding (const struct survey *s, const struct finding *f, unsigned long legs)
-{
-  return f->data == NULL ?
-           write_zeroes (s, f, legs) :
-           leg_io_write_copy (s->mirror, legs, 1UL << f->source, 0, f->data, f->sector, f->count);
-}
-
-/* Before some legs in sync are written alone, all get a new time.  Else a start after a crash would
- * take the others for old copies, and make all dirty chunks equal to the leg that was wrong.  That
- * lasts until stamps are recorded, or it is long ago.
- */
-static void
-touch_others (struct dm_mirror *m, unsigned long legs)
-{
-  struct repair_counts *counts = m->repair_counts;
-  const uint64_t version = members_snapshot (m).version, now = clock_now ();
-
-  pthread_mutex_lock (&counts->lock);
-  const bool lasts = counts->touched_version == version && now - counts->touched_at < TOUCH_NSEC;
-  pthread_mutex_unlock (&counts->lock);
-  if (lasts || (members_in_sync (m) & ~legs) == 0)
-    return;
-  leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
-                "after a crash it may be taken for an old copy");
-  pthread_mutex_lock (&counts->lock);
-  counts->touched_version = version;
-  counts->touched_at = now;
-  pthread_mutex_unlock (&counts->lock);
-}
-
-/* Read back what has been written to LEGS.  A leg that is still wrong, or cannot be read, has
- * failed (I4, R1).  True if none of those stays in use.
- */
-static bool
-read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
-{
-  struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = 1UL << f->source };
-  unsigned char *buffer = g_try_malloc (BYTES (f->count));
-
-  if (buffer == NULL)
-    return false;
-  leg_io_uncache (m, legs, f->sector, f->count);
-  FOR_EACH_LEG (i, legs) {
-    int error = leg_io_read (m, i, buffer, f->sector, f->count, NULL);
-
-    if (error == 0 && (f->data != NULL ? memcmp (buffer, f->data, BYTES (f->count)) != 0 :
-                                         !memory_is_zero (buffer, BYTES (f->count))))
-      error = EBADMSG;
-    if (error != 0)
-      leg_failure_add (&failure, i, error);
-    else if (f->wrong & 1UL << i)
-      members_tell_corrected (m, i, f->sector, f->count, f->verdict == VERDICT_PROVED);
-    else
-      members_tell_rewritten (m, i, f->sector, f->count);
-  }
-  g_free (buffer);
-  if (failure.legs != 0)
-    members_drop (m, &failure);
-  return (failure.legs & members_written (m)) == 0;
-}
-
-/* Write the data, durably, to LEGS that should have had it.  The FAULTY ones are blamed, and read
- * back.  True if none stays in use without it.
- */
-static bool
-repair_legs (const struct survey *s, const struct finding *f, unsigned long legs,
-             unsigned long faulty)
-{
-  struct dm_mirror *m = s->mirror;
-  unsigned long absent;
-
-  if (dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
-    return false;
-  touch_others (m, legs);
-  bool ok = write_finding (s, f, legs) == 0;
-  leg_io_flush (m, legs & members_written (m) & ~members_unflushed (m));
-  ok = read_back (m, f, faulty & members_written (m)) && ok;
-  dm_log_end (m->log, f->sector, f->count);
-  return ok;
-}
-
-/*----------------------------------------------------------------------
  * One finding
  */
 
@@ -274,11 +146,11 @@ make_right (struct repair *r, const struct finding *f, int *result)
   const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
                                 (overruled | ((s->forced | s->away) & s->legs)) & ~at_once :
                                 0;
-  bool ok = at_once == 0 || repair_legs (s, f, at_once, faulty);
+  bool ok = at_once == 0 || mend_durably (s, f, at_once, faulty);
 
   if (later != 0) {
-    touch_others (r->mirror, later);
-    ok = write_finding (s, f, later) == 0 && ok;
+    mend_touch_others (r->mirror, later);
+    ok = mend_write (s, f, later) == 0 && ok;
   }
   if (!ok && (equalizes (r) || (r->kind == REPAIR_READ && overruled & ~faulty)))
     *result = -EIO;
@@ -376,7 +248,7 @@ settle (struct repair *r, struct finding *f)
   evidence_list (s, f, repaired);
   if (result == 0 && (f->wrong == 0 || repaired || r->kind != REPAIR_SCRUB))
     evidence_learn (s, f, r->kind == REPAIR_READ);
-  result = worse_result (result, write_finding (s, f, f->stale));
+  result = worse_result (result, mend_write (s, f, f->stale));
   if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
     return -EBADMSG;
   deliver (r, f);
@@ -473,10 +345,11 @@ expose_media (const struct repair *r, sector_t sector, sector_t count)
   forced |= suspect & ~leg_io_uncache (m, suspect, sector, count);
   if (!equalizes (r))
     return forced;
-  if ((r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count)) &&
-      !members_is_outage (m))
+  const bool was_written = r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count);
+
+  if (was_written && !members_is_outage (m))
     leg_io_flush (m, members_in_sync (m) & ~members_unflushed (m));
-  else if (sector >= m->sectors_at_start) /* the mirror has never written there */
+  if (!was_written && sector >= m->sectors_at_start) /* the mirror has never written there */
     return forced | members_unflushed (m);
   const unsigned long legs =
     r->kind == REPAIR_REWRITE ? 0 : members_in_sync (m) & ~members_unflushed (m);

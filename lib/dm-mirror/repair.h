@@ -10,9 +10,7 @@
 #ifndef DMIO_REPAIR_H
 #define DMIO_REPAIR_H
 
-#include <errno.h>
-
-#include "dm-mirror/compare.h"
+#include "dm-mirror/mend.h"
 
 extern struct repair_counts *repair_counts_new (void);
 extern void repair_counts_free (struct repair_counts *counts);
@@ -72,12 +70,5 @@ extern sector_t repair_skip_holes (struct repair *r, sector_t sector, sector_t c
 
 /* The legs that SCRUB or FILL compare; 0 if that has to wait. */
 extern unsigned long repair_comparable (const struct dm_mirror *m, enum repair_kind kind);
-
-/* Any error is worse than -ENODATA, which says that no leg can read some sectors. */
-static inline int
-worse_result (int a, int b)
-{
-  return a == 0 || (a == -ENODATA && b != 0) ? b : a;
-}
 
 #endif /* DMIO_REPAIR_H */
