@@ -125,6 +125,25 @@ test_bad_sector (void)
   sums_close (f);
 }
 
+/* So does an error that names no sector and does not pass, but only after a minute of tries. */
+static void
+test_lasting_error (void)
+{
+  struct sums *f = make_full (1);
+  unsigned int seconds = 0;
+
+  fail (f->devices[0], MOCK_READ, 0, 0);
+  for (; seconds < 100 && sums_entry (f, 4 * SPAN).unread; seconds += 10)
+    g_usleep (10UL * G_USEC_PER_SEC);
+  g_assert_cmpuint (seconds, >=, 50);
+  g_assert_cmpuint (seconds, <=, 60);
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 1);
+  mock_clear_faults (f->devices[0]);
+  g_assert_cmpint (sums_entry (f, 4 * SPAN).trust, ==, DM_SUM_UNKNOWN);
+  g_assert_cmpint (sums_entry (f, 5 * SPAN).trust, ==, DM_SUM_SURE);
+  sums_close (f);
+}
+
 static void
 test_last_deleted (void)
 {
@@ -362,6 +381,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/sums/last-fails/flushes", GUINT_TO_POINTER (MOCK_FLUSH), test_last_fails);
   g_test_add_func ("/sums/last-unreadable", test_last_unreadable);
   g_test_add_func ("/sums/bad-sector", test_bad_sector);
+  g_test_add_func ("/sums/lasting-error", test_lasting_error);
   g_test_add_func ("/sums/last-deleted", test_last_deleted);
   g_test_add_data_func ("/sums/one-fails/lead", GUINT_TO_POINTER (0), test_one_fails);
   g_test_add_data_func ("/sums/one-fails/other", GUINT_TO_POINTER (1), test_one_fails);
