@@ -12,7 +12,6 @@
  * Only blocks that differ are written, so holes stay holes and shared extents stay shared.  But
  * after a crash or an error a cache may show what its medium lacks.  Then the medium is read; and a
  * leg where that is not possible, or whose flush has failed, is *forced*: it is written anyway.
- * So is one that was away when legs are made equal.
  *
  * Where a leg cannot read a piece, the blocks are taken one by one; and where no leg can read a
  * block, its sectors (R2).
@@ -144,7 +143,7 @@ make_right (struct repair *r, const struct finding *f, int *result)
   const unsigned long faulty = find_faulty (r, f, overruled) | bad;
   const unsigned long at_once = equalizes (r) ? faulty : overruled | bad;
   const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
-                                (overruled | ((s->forced | s->away) & s->legs)) & ~at_once :
+                                (overruled | (s->forced & s->legs)) & ~at_once :
                                 0;
   bool ok = at_once == 0 || mend_durably (s, f, at_once, faulty);
 
@@ -305,6 +304,21 @@ repair_blocks (struct repair *r, sector_t sector, sector_t end)
   return result;
 }
 
+/* A leg in sync that has not answered is not known to be equal, and may have the only right copy of
+ * a block: so it is neither passed over nor written.  Returns -EAGAIN if there is any.
+ */
+static int
+drop_away (const struct survey *s)
+{
+  struct leg_failure failure = { DM_IO_READ, s->sector, s->count, .source = s->read & s->legs };
+
+  if ((s->away & s->legs) == 0 || (s->legs & ~s->away) == 0)
+    return 0;
+  FOR_EACH_LEG (i, s->away & s->legs)
+    leg_failure_add (&failure, i, ENOTCONN);
+  return members_drop (s->mirror, &failure) == 0 ? -EAGAIN : -EIO;
+}
+
 static int
 repair_part (struct repair *r, sector_t sector, sector_t count)
 {
@@ -313,7 +327,8 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
 
   r->failed_at = sector;
   for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++)
-    result = survey_run (s, sector, count);
+    if ((result = survey_run (s, sector, count)) == 0 && equalizes (r))
+      result = drop_away (s);
   if (result < 0 || (scans (r) && must_wait (r)))
     return scans (r) ? -EAGAIN : -EIO;
   r->unreadable &= ~s->bad; /* it shows where */
