@@ -245,7 +245,7 @@ settle (struct repair *r, struct finding *f)
                      by_sum, repaired || f->wrong == 0);
   r->undecided += f->verdict == VERDICT_UNDECIDED ? f->count : 0;
   evidence_list (s, f, repaired);
-  if (result == 0 && (f->wrong == 0 || repaired || r->kind != REPAIR_SCRUB))
+  if (result == 0 && (f->wrong == 0 || repaired || (r->kind != REPAIR_SCRUB && f->right & s->legs)))
     evidence_learn (s, f, r->kind == REPAIR_READ);
   result = worse_result (result, mend_write (s, f, f->stale));
   if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
