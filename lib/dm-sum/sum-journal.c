@@ -305,8 +305,8 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   FOR_EACH_COPY (i, s->current & ~kept)
     whole = merge_copy (s, &r, i) || whole;
   const uint64_t end = find_end (&r, &last);
-  /* The lead has a record before its header names it. */
-  whole = whole && (kept == 0 || end > header->tail / STRIDE);
+  /* The lead has a record before its header names it; other copies get theirs with a flush. */
+  whole = whole && (kept != s->current || end > header->tail / STRIDE);
   for (uint64_t i = 0; i < r.size; i++)
     flushed = MAX (flushed, r.records[i].words[AT_FLUSHED]);
   whole = (whole || last != NULL) &&
