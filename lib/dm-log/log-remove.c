@@ -41,7 +41,7 @@ may_go (const struct dm_log *log, unsigned long copy)
 
   if (copy == 0)
     return -ENODEV;
-  if (needed & copy && (log->dead || needed == copy))
+  if (needed & copy && (log->dead || (needed & ~log->unwanted & ~copy) == 0))
     return -EBUSY;
   return log->dead && !log->copies[__builtin_ctzl (copy)].superseded ? -EIO : 0;
 }
