@@ -199,12 +199,16 @@ disks_suffice (const struct disk *without)
  * Lies
  */
 
-/* A block becomes zero, or one of its sectors gets VALUE.  The time of the file stays. */
+/* A block that should not be zero becomes so, or one of its sectors gets VALUE.  The time of the
+ * file stays. */
 static void
 rot (struct disk *d, uint32_t sector, sim_value value)
 {
+  static const sim_value zeroes[BLOCK_SECTORS];
   const uint32_t b = sector / BLOCK_SECTORS;
 
+  if (value == 0 && contents_match (b, zeroes))
+    return;
   sim_trace ("%s: block %u rots: sector %u is %u", d->leg->name, b, sector, value);
   for (uint32_t s = b * BLOCK_SECTORS; s < (b + 1) * BLOCK_SECTORS; s++)
     if (s == sector || value == 0) {

@@ -189,6 +189,21 @@ choose_disks (void)
   return degraded;
 }
 
+/* A leg may have been failed for a lie just before the crash: then the next start has the dead
+ * disks again.  A start with both halves of a split brain is the user's mistake.
+ */
+static void
+judge_refusal (const char *error, bool degraded)
+{
+  if (degraded && history.lied && strstr (error, "no region that is in sync is there") != NULL)
+    return;
+  if (strstr (error, "but differ in the block") != NULL && oracle_has_undecided ())
+    sim_count (EV_EXCEPT_START);
+  else if (!history.was_degraded || strstr (error, "(split brain)") == NULL)
+    sim_fail ("it does not start: %s", error);
+  course.over = true;
+}
+
 static bool
 start (void)
 {
@@ -202,10 +217,7 @@ start (void)
     history.volume = assemble (degraded, &error);
   } while (history.volume == NULL && forget_stranger (error));
   if (history.volume == NULL) {
-    if (strstr (error, "but differ in the block") == NULL || !oracle_has_undecided ())
-      sim_fail ("it does not start: %s", error);
-    sim_count (EV_EXCEPT_START);
-    course.over = true;
+    judge_refusal (error, degraded);
     return false;
   }
   status_look ();

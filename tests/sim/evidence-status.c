@@ -80,8 +80,12 @@ status_notice (void *context, const struct notice *notice)
       if (is_named (d->leg, notice->name))
         d->missed = ALL_CHUNKS;
     break;
+  case NOTICE_LEG_FAILED: /* after an error its cache proves nothing (E1) */
+    FOR_EACH_DISK (d)
+      d->must_compare = d->must_compare && !is_named (d->leg, notice->name);
+    doubt_named (notice->name);
+    break;
   case NOTICE_LEG_OUT_OF_SYNC:
-  case NOTICE_LEG_FAILED:
   case NOTICE_LEG_FAILED_BY_USER:
   case NOTICE_LEG_REMOVED:
   case NOTICE_LOG_COPY_FAILED:
@@ -178,7 +182,8 @@ learn (const struct dm_mirror_status *status, bool complete)
   FOR_EACH_DISK (d) {
     learn_leg (status, d);
     learn_copies (status, d, complete);
-    d->must_compare = d->named && !d->leg->remote && (d->must_compare || complete);
+    d->must_compare = d->named && !d->leg->remote &&
+                      ((d->must_compare && !(history.starting && status->reconciling)) || complete);
     calm = calm && sim_now > d->trouble_until;
   }
   if (status->log_copies == 0)
