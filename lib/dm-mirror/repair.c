@@ -245,7 +245,9 @@ settle (struct repair *r, struct finding *f)
                      by_sum, repaired || f->wrong == 0);
   r->undecided += f->verdict == VERDICT_UNDECIDED ? f->count : 0;
   evidence_list (s, f, repaired);
-  if (result == 0 && (f->wrong == 0 || repaired || (r->kind != REPAIR_SCRUB && f->right & s->legs)))
+  /* A leg that is behind may have a write that has failed, and may leave with it. */
+  if (result == 0 &&
+      (repaired || (f->right & s->legs && (f->wrong == 0 || r->kind != REPAIR_SCRUB))))
     evidence_learn (s, f, r->kind == REPAIR_READ);
   result = worse_result (result, mend_write (s, f, f->stale));
   if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
