@@ -72,6 +72,8 @@ status_notice (void *context, const struct notice *notice)
   case NOTICE_WRITES_LOST:
     sim_count (EV_LOSS);
     history.troubled = true;
+    FOR_EACH_DISK (d)
+      d->must_compare = false;
     doubts++;
     oracle_loss ();
     break;
