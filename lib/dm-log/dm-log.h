@@ -585,7 +585,7 @@ extern int dm_log_reopen (struct dm_log *log, unsigned int leg, char **error);
 
 /* Call this regularly.  It finds copies in use whose files were deleted or replaced, and makes
  * them anew in their places, unless something is there that is neither blank nor an older state of
- * this log.
+ * this log.  It also finds those whose server has failed while the log had nothing to write.
  */
 extern void dm_log_look_after (struct dm_log *log);
 

@@ -257,6 +257,35 @@ expel_displaced (struct dm_log *log)
 }
 
 void
+log_try_copies (struct dm_log *log)
+{
+  log_wait_to_lead (log);
+  if (!log->dead) {
+    log->super_wanted++;
+    log_run_commit (log);
+  }
+  log_end_to_lead (log);
+}
+
+/* Locked, but for the I/O.  A server that went away with unflushed writes of the checksums has
+ * failed, though the log may have nothing to write there for long.  It is connected to again only
+ * when its copy has gone out of use.  Returns true if there was such a copy.
+ */
+static bool
+expel_disconnected (struct dm_log *log)
+{
+  for (unsigned long left = log->current; left != 0; left &= left - 1) {
+    const struct block_device *bdev = log->copies[__builtin_ctzl (left)].region.bdev;
+
+    if (bdev_is_on_server (bdev) && __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED)) {
+      log_try_copies (log);
+      return true;
+    }
+  }
+  return false;
+}
+
+void
 log_begin_to_look (struct dm_log *log)
 {
   while (log->restoring)
@@ -388,10 +417,27 @@ dm_log_look_after (struct dm_log *log)
     return;
   again = expel_displaced (log);
   pthread_mutex_lock (&log->lock);
+  again = expel_disconnected (log) || again;
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
   if (again)
     dm_log_restore (log);
+}
+
+/* For a copy on BDEV that could not be brought into use: see log_revivers. */
+static void
+tell_if_dead (struct dm_log *log, const struct block_device *bdev)
+{
+  g_autofree char *name = NULL;
+
+  pthread_mutex_lock (&log->lock);
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    if (log->dead && name == NULL && log->copies[i].region.bdev == bdev && !(log->last & 1UL << i))
+      name = g_strdup (log->copies[i].name);
+  pthread_mutex_unlock (&log->lock);
+  if (name != NULL)
+    g_warning ("log copy %s: it cannot come into use, as the log cannot be written until %s is back",
+               name, dm_log_voters (log) != 0 ? "a majority of its copies" : "the copy that was in use last");
 }
 
 bool
@@ -411,7 +457,10 @@ dm_log_restore_copy (struct dm_log *log, const struct block_device *bdev)
   if (copy != 0)
     log->copies[__builtin_ctzl (copy)].unplaced = true;
   pthread_mutex_unlock (&log->lock);
-  return restore (log, copy) != 0 || in_use;
+  if (restore (log, copy) != 0 || in_use)
+    return true;
+  tell_if_dead (log, bdev);
+  return false;
 }
 
 /*----------------------------------------------------------------------

@@ -501,11 +501,6 @@ extern unsigned long log_unused_copies (struct dm_log *log);
 extern void log_begin_to_look (struct dm_log *log);
 /* Locked. */
 extern void log_end_to_look (struct dm_log *log);
-
-/*----------------------------------------------------------------------
- * log-release.c
- */
-
 /* Locked, but for the I/O.  Write to all copies in use, so that one that has failed is known.  To be called
  * before a good one is taken out of use: if the others could not record that, none could be used.
  */

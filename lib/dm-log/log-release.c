@@ -78,17 +78,6 @@ find_needed (const struct dm_log *log, unsigned long copies)
   return (used & ~copies) == 0 ? used : 0;
 }
 
-void
-log_try_copies (struct dm_log *log)
-{
-  log_wait_to_lead (log);
-  if (!log->dead) {
-    log->super_wanted++;
-    log_run_commit (log);
-  }
-  log_end_to_lead (log);
-}
-
 /* Locked, but for the I/O.  Returns the copies that have to stay in use. */
 static unsigned long
 take_out (struct dm_log *log, unsigned long copies)

@@ -82,6 +82,16 @@ logged 'connected again'
 is_healthy_with 1
 is_proved 6
 
+# And again, while a mirror that has only been started is idle.  No write brings it back.
+stop_server
+start_mirror "${mirror[@]}" "log=$l"
+is_healthy_with 1
+kill_remote l
+restart_remote l
+logged 'connected again'
+is_healthy_with 1
+is_proved 7
+
 # A place that is too small has a log alone; that is said, and is no fault.
 dmioctl log add "${remote_uri[m]},count=2048" 2> remark.text
 needed_sectors remark.text

@@ -113,7 +113,45 @@ test_mend_device (void)
   }
 }
 
-/* The same with one flush. */
+/* The connection to a server ends with writes of the window unflushed, and nobody writes again. */
+static void
+test_idle_loss (void)
+{
+  for (unsigned int copies = 1; copies <= 2; copies++) {
+    struct logs f;
+    struct block_device *window = make (&f, copies);
+
+    f.where[0].bdev->late = 1;
+    mock_set_failed (f.where[0].bdev, true);
+    dm_log_look_after (f.log);
+    g_assert_false (bdev_is_away (f.where[0].bdev));
+    g_assert_cmpuint (copies_in_use (f.log), ==, copies);
+    g_assert_cmpint (request (window, DM_IO_FLUSH, 0), ==, -EIO);
+    end (&f, window);
+  }
+}
+
+/* No copy can be added while the last is away, and that is said. */
+static void
+test_add_while_away (void)
+{
+  static const struct mock_options plain = { 0 };
+  struct dm_log_copy added = { .name = "added", .place = "/added" };
+  struct logs f;
+  struct block_device *window = make (&f, 1);
+
+  mock_set_failed (f.where[0].bdev, true);
+  open_mocks (&added.region, 1, AT, &plain);
+  dm_log_add_copy (f.log, &added);
+  for (unsigned int tries = 1; tries <= 2; tries++) { /* the first finds out that it is away */
+    g_assert_false (dm_log_restore_copy (f.log, added.region.bdev));
+    g_assert_cmpuint (log_lines_count ("*added: *until*is back*"), ==, tries);
+  }
+  end (&f, window);
+  mock_close (added.region.bdev);
+}
+
+/* One flush fails, and only the window sees that. */
 static void
 test_mend_flush (void)
 {
@@ -140,6 +178,8 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-window/range", test_range);
   g_test_add_func ("/log-window/loss", test_loss);
   g_test_add_func ("/log-window/mend-device", test_mend_device);
+  g_test_add_func ("/log-window/idle-loss", test_idle_loss);
+  g_test_add_func ("/log-window/add-while-away", test_add_while_away);
   g_test_add_func ("/log-window/mend-flush", test_mend_flush);
   return g_test_run ();
 }
