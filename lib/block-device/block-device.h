@@ -195,6 +195,7 @@ struct block_device {
    */
   bool failed;
   bool released;                /* atomic: see bdev_release */
+  bool shrunk;                  /* atomic: see bdev_is_truncated */
   unsigned int losses;          /* atomic: see window_tell_loss */
   bool cannot_flush;            /* atomic: see bdev_cannot_flush */
 
@@ -398,6 +399,15 @@ static inline bool
 bdev_is_released (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev->released, __ATOMIC_ACQUIRE);
+}
+
+/* True if its file was found truncated while it was open.  It has failed then, and what it held
+ * stays lost, even if the file gets its size back.
+ */
+static inline bool
+bdev_is_truncated (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev->shrunk, __ATOMIC_RELAXED);
 }
 
 /* After a failed flush: let flushes succeed again.  To be called before everything that may

@@ -234,6 +234,28 @@ is_lasting_error (struct dm_sum *s)
   return now - s->unread_since >= UNREAD_NSEC;
 }
 
+static bool
+are_all_truncated (const struct dm_sum *s)
+{
+  FOR_EACH_COPY (i, s->current)
+    if (!bdev_is_truncated (s->copies[i].region.bdev))
+      return false;
+  return true;
+}
+
+/* Like give_up, for any number of pages: it needs no room in the cache unless changes are pending.
+ */
+static void
+unlist (struct dm_sum *s, uint64_t index)
+{
+  if (g_hash_table_contains (s->pending, GSIZE_TO_POINTER (index))) {
+    give_up (s, index);
+    return;
+  }
+  sum_tell_lost (s, index * SUM_PER_PAGE);
+  sum_list (s, index, SUM_PAGE_UNKNOWN);
+}
+
 struct sum_page *
 sum_get_page (struct dm_sum *s, uint64_t index)
 {
@@ -246,6 +268,8 @@ sum_get_page (struct dm_sum *s, uint64_t index)
     }
     if (page != NULL)
       pthread_cond_wait (&s->idle, &s->lock);
+    else if (are_all_truncated (s))
+      unlist (s, index);
     else {
       sum_follow_log (s);
       if (!read_page (s, index))

@@ -160,7 +160,22 @@ find_wanted (struct dm_sum *s)
   return -1;
 }
 
-/* The file can still be read, until another has been filled in its place. */
+/* Why the file on BDEV is of no use any more, or NULL.  One that was deleted or replaced can still
+ * be read, until another has been filled in its place.  One that was truncated cannot, and is let
+ * go, so that it can be opened as a new one.  Called without the lock.
+ */
+static const char *
+why_displaced (struct block_device *bdev)
+{
+  const enum bdev_place place = bdev_place (bdev); /* which also looks at the size */
+
+  if (bdev_is_truncated (bdev)) {
+    bdev_release (bdev);
+    return "their file was truncated while it was in use";
+  }
+  return place != BDEV_IN_PLACE ? "their file was deleted or replaced while it was in use" : NULL;
+}
+
 static void
 find_displaced (struct dm_sum *s)
 {
@@ -171,12 +186,12 @@ find_displaced (struct dm_sum *s)
       continue;
     c->users++;
     pthread_mutex_unlock (&s->lock);
-    const bool in_place = bdev_place (c->region.bdev) == BDEV_IN_PLACE;
+    const char *why = why_displaced (c->region.bdev);
     pthread_mutex_lock (&s->lock);
     c->users--;
-    if (in_place)
+    if (why == NULL)
       continue;
-    sum_fail_copy (s, i, "their file was deleted or replaced while it was in use");
+    sum_fail_copy (s, i, why);
     c->displaced = true;
     const int next = sum_find_copy (s, c->place);
     if (next >= 0)
@@ -283,8 +298,8 @@ fill_copy (struct dm_sum *s, unsigned int copy)
     if (s->cursor == end)
       break;
     const struct sum_page *page = sum_get_page (s, s->cursor);
-    ok = page != NULL;
-    if (ok) {
+    ok = page != NULL || sum_listed (s, s->cursor) != SUM_PAGE_STORED;
+    if (page != NULL) {
       sum_encode_page (s, page, sum_transfer_page (t, i));
       sum_transfer_add (s, t, s->written & 1UL << copy, sum_page_at (s->cursor++), i, 1);
     }
@@ -325,10 +340,27 @@ sync_if_needed (struct dm_sum *s)
          sum_sync (s) && sum_is_ready (s);
 }
 
+/* A server that goes away with writes that are not flushed has failed (W6).  So once the checksums
+ * have stopped changing, nothing is left in a cache of which nothing is known (Q3).
+ */
+static void
+flush_if_idle (struct dm_sum *s)
+{
+  unsigned long copies = 0;
+
+  FOR_EACH_COPY (i, s->idle_head == s->journal.head ? sum_usable (s) : 0)
+    if (s->copies[i].unflushed && s->copies[i].cache == 0)
+      copies |= 1UL << i;
+  s->idle_head = s->journal.head;
+  if (copies != 0)
+    sum_transfer_end (s, sum_start_flush (s, copies));
+}
+
 bool
 sum_tend (struct dm_sum *s)
 {
   sum_follow_log (s);
+  flush_if_idle (s);
   sync_if_needed (s);
   if ((s->written & ~s->current) != 0)
     return fill_copy (s, __builtin_ctzl (s->written & ~s->current));

@@ -169,6 +169,14 @@ make_request (enum dm_io_op op, unsigned int flags, const struct io_region *wher
                                  .results = result };
 }
 
+static void
+end_request (struct sum_copy *c, enum dm_io_op op, unsigned int flags)
+{
+  c->users--;
+  if (op != DM_IO_READ && op != DM_IO_FLUSH && !(flags & DM_IO_FUA))
+    c->unflushed = true;
+}
+
 int
 sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n, void *data)
 {
@@ -182,7 +190,7 @@ sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint
   const int r = dm_io (&request, 1, &where, NULL);
   g_assert (r == 0 || r == -EIO);
   pthread_mutex_lock (&s->lock);
-  c->users--;
+  end_request (c, op, 0);
   /* A device that has failed stays so until it is revived, and has lost its cache. */
   if (result.error != 0 &&
       (op != DM_IO_READ || __atomic_load_n (&where.bdev->failed, __ATOMIC_ACQUIRE)))
@@ -333,7 +341,7 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
       left |= 1UL << part->copy;
     else if (!part->counted) {
       part->counted = true;
-      s->copies[part->copy].users--;
+      end_request (&s->copies[part->copy], t->op, t->flags);
       if (part->result.error != 0 && !given_up)
         sum_fail_copy (s, part->copy, g_strerror (part->result.error));
     }
@@ -373,6 +381,8 @@ sum_start_flush (struct dm_sum *s, unsigned long copies)
 {
   struct sum_transfer *t = sum_transfer_new (DM_IO_FLUSH, 0, 0);
 
+  FOR_EACH_COPY (i, copies)
+    s->copies[i].unflushed = false;
   sum_transfer_add (s, t, copies, 0, 0, 0);
   sum_transfer_start (s, t);
   return t;

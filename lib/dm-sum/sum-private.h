@@ -62,7 +62,8 @@ struct sum_copy {
   uint64_t retry_at;       /* clock_now: it is not opened again before that */
   bool held_open;          /* it is not used, but open: see bdev_is_locked_out */
   bool impossible;         /* the store can have none for this place */
-  bool displaced;          /* its file was deleted or replaced */
+  bool displaced;          /* its file was deleted, replaced or truncated */
+  bool unflushed;          /* a change without FUA has ended since its last flush began */
   bool told;               /* that it has failed; it has not been up to date since */
   bool told_damage;        /* that it is damaged; it has not been repaired since */
 
@@ -96,11 +97,12 @@ struct dm_sum {
   unsigned int max_pages;
 
   /* One thread at a time opens copies, writes their tables or headers, or turns checksums on or
-   * off.  It owns the next four.
+   * off.  It owns the next five.
    */
   pthread_mutex_t tending;
   uint64_t cursor; /* the next page for the copy that is being filled */
   uint64_t token, token_before;
+  uint64_t idle_head;       /* of the journal, at the last sync or sum_tend */
   struct sum_header header; /* of the last sync, but for the tokens */
 
   pthread_mutex_t lock; /* owns the rest; never held over I/O */
@@ -278,7 +280,9 @@ extern void sum_directory_write (struct dm_sum *s, GArray *snapshot);
  */
 
 /* I/O.  A page that is STORED; NULL if no copy can be read.  If that goes on for a minute, its
- * checksums are given up. */
+ * checksums are given up.  If all copies were truncated that is at once, and it may be UNKNOWN
+ * then.
+ */
 extern struct sum_page *sum_get_page (struct dm_sum *s, uint64_t index);
 /* I/O.  Any page, which is STORED from now on.  If it cannot be read: with INSIST the result is
  * a page of pending, else NULL.  So it is if no copy is current.

@@ -156,6 +156,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
     return false;
   }
   s->header = header;
+  s->idle_head = head;
   j->tail = header.tail;
   j->durable = MAX (j->durable, j->live ? head : 0);
   j->durable_changes = MAX (j->durable_changes, changes);

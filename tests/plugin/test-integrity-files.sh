@@ -101,6 +101,13 @@ dmioctl log move 1 "$tmp/elsewhere"
 is_proved a.img
 not_logged 'no copy of the checksums'
 
+# The last copy is truncated: it is made anew, and what was not in memory is taken from the legs.
+truncate -s 0 elsewhere.dmsum
+logged 'elsewhere: their file was truncated'
+logged 'elsewhere: they are in use again'
+wait_in_sync
+is_proved a.img
+
 # The volume grows.
 truncate -s 24M a.img b.img random
 dmioctl grow

@@ -121,6 +121,18 @@ sums_delete (struct sums *f, unsigned int copy)
   return old;
 }
 
+struct block_device *
+sums_truncate (struct sums *f, unsigned int copy)
+{
+  struct block_device *old = f->devices[copy];
+
+  old->shrunk = true;
+  mock_set_failed (old, true);
+  mock_set_revive (old, 0, -EIO);
+  f->devices[copy] = open_blank (old->size);
+  return old;
+}
+
 void
 sums_erase (struct sums *f, unsigned int copy, uint64_t offset, size_t length)
 {

@@ -60,6 +60,8 @@ extern void sums_restart (struct sums *f, uint64_t seed);
 extern void sums_tend (struct sums *f);
 /* Another, blank file is at the place of a copy.  Returns the old one, for mock_close. */
 extern struct block_device *sums_delete (struct sums *f, unsigned int copy);
+/* The same for a file that stays in its place, but has lost all that it had. */
+extern struct block_device *sums_truncate (struct sums *f, unsigned int copy);
 
 struct write {
   struct dm_sum_write write;

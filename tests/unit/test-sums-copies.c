@@ -160,6 +160,87 @@ test_last_deleted (void)
   sums_close (f);
 }
 
+/* What is in memory is kept.  The rest is given up at once, and said to be missing. */
+static void
+test_last_truncated (void)
+{
+  struct sums *f = make_full (1);
+
+  g_assert_true (sums_write (f, 5, 1));
+  struct block_device *old = sums_truncate (f, 0);
+  g_assert_true (sums_write (f, 6, 1) && sums_flush (f));
+  g_assert_true (bdev_is_released (old));
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 1);
+  sums_restart (f, 1);
+  g_assert_cmpuint (sums_status (f).filled, ==, SPAN);
+  for (uint64_t i = 0; i < SPAN; i++)
+    g_assert_cmphex (sums_entry (f, i).sum, ==, f->model[i].sum);
+  g_assert_cmpint (sums_entry (f, 4 * SPAN).trust, ==, DM_SUM_UNKNOWN);
+  mock_close (old);
+  sums_close (f);
+}
+
+/* Nothing is given up while another copy fails only for a while. */
+static void
+test_one_truncated (void)
+{
+  struct sums *f = make_full (2);
+  struct block_device *old = sums_truncate (f, 0);
+
+  fail (f->devices[1], MOCK_ANY, 0, 0);
+  g_assert_false (sums_write (f, 0, 1));
+  sums_tend (f);
+  mock_clear_faults (f->devices[1]);
+  await_copies (f, 2);
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 0);
+  sums_clean (f);
+  check_alone (f, 0, DM_SUM_EARLIER);
+  mock_close (old);
+  sums_close (f);
+}
+
+static bool
+is_flushed (struct block_device *bdev)
+{
+  size_t n;
+  const struct mock_event *events = mock_trace (bdev, &n);
+  bool flushed = true;
+
+  for (size_t i = 0; i < n; i++)
+    if (events[i].op == MOCK_FLUSH)
+      flushed = true;
+    else if (events[i].op == MOCK_WRITE && !events[i].fua)
+      flushed = false;
+  return flushed;
+}
+
+/* A server can be restarted without a loss once the volume is idle. */
+static void
+test_idle_is_flushed (void)
+{
+  struct sums *f = make_full (1);
+  struct block_device *server = f->devices[0];
+
+  mock_set_cache_id (server, 0);
+  mock_clear_trace (server);
+  sums_restart (f, KILL);
+  g_assert_true (is_flushed (server));
+
+  g_assert_true (sums_write (f, 0, 1));
+  sums_tend (f);
+  g_assert_false (is_flushed (server)); /* more writes may follow */
+  sums_tend (f);
+  g_assert_true (is_flushed (server));
+
+  sums_clean (f);
+  sums_tend (f);
+  g_assert_true (is_flushed (server));
+  mock_clear_trace (server);
+  sums_tend (f);
+  g_assert_cmpuint (mock_count (server, MOCK_ANY), ==, 0);
+  sums_close (f);
+}
+
 /* Writes go on, and the copy is filled again. */
 static void
 test_one_fails (const void *data)
@@ -383,6 +464,9 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/bad-sector", test_bad_sector);
   g_test_add_func ("/sums/lasting-error", test_lasting_error);
   g_test_add_func ("/sums/last-deleted", test_last_deleted);
+  g_test_add_func ("/sums/last-truncated", test_last_truncated);
+  g_test_add_func ("/sums/one-truncated", test_one_truncated);
+  g_test_add_func ("/sums/idle-is-flushed", test_idle_is_flushed);
   g_test_add_data_func ("/sums/one-fails/lead", GUINT_TO_POINTER (0), test_one_fails);
   g_test_add_data_func ("/sums/one-fails/other", GUINT_TO_POINTER (1), test_one_fails);
   g_test_add_data_func ("/sums/missed-pages/lead", GUINT_TO_POINTER (0), test_missed_pages);

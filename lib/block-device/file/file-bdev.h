@@ -45,10 +45,6 @@ struct file_bdev {
   bool renewed;                 /* atomic: another file was opened since the last stamp */
   uint64_t unproved;            /* atomic: mtime of the last stamp, or 0 once a later mtime is
                                  * durable; see file-state.c */
-  /* atomic: the file was found shorter than when it was opened.  What was beyond the new end is
-   * lost, so the file is not used any more, even if it grows again.
-   */
-  bool shrunk;
   uint64_t checked;             /* atomic: clock_tick when a write last checked the size */
   struct known_data known;
 };
@@ -112,7 +108,7 @@ file_check_size (struct file_bdev *f)
 {
   off_t size;
 
-  if (__atomic_load_n (&f->shrunk, __ATOMIC_RELAXED))
+  if (bdev_is_truncated (&f->common))
     return -EIO;
   size = lseek (f->fd, 0, SEEK_END);
   if (size == -1 && errno == EBADF)

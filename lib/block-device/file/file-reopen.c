@@ -67,7 +67,7 @@ take_fd (struct file_bdev *f, int fd)
   if (dup3 (fd, f->fd, O_CLOEXEC) == -1)
     return -errno;
   known_data_forget (&f->known, 0, INT64_MAX);
-  __atomic_store_n (&f->shrunk, false, __ATOMIC_RELAXED);
+  __atomic_store_n (&f->common.shrunk, false, __ATOMIC_RELAXED);
   __atomic_store_n (&f->common.failed, false, __ATOMIC_RELAXED);
   return 0;
 }

@@ -29,7 +29,7 @@ int
 file_shrunk (struct file_bdev *f)
 {
   __atomic_store_n (&f->common.failed, true, __ATOMIC_RELAXED);
-  if (!__atomic_exchange_n (&f->shrunk, true, __ATOMIC_RELAXED))
+  if (!__atomic_exchange_n (&f->common.shrunk, true, __ATOMIC_RELAXED))
     g_warning ("%s: was truncated while in use: "
                "it had %" PRIu64 " bytes, now %" PRId64 "; "
                "all I/O to it fails until it is opened again",

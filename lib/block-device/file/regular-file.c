@@ -60,7 +60,7 @@ file_prepare (struct file_bdev *f, enum dm_io_op op, const struct iovec *iov, in
 {
   if (op == DM_IO_WRITE && must_check (f, offset + count_bytes (iov, iovcnt)))
     return file_check_size (f);
-  return __atomic_load_n (&f->shrunk, __ATOMIC_RELAXED) ? -EIO : 0;
+  return bdev_is_truncated (&f->common) ? -EIO : 0;
 }
 
 /* Evaluate the result of a transfer.  Reads are inside the size that the file had when it was
