@@ -390,6 +390,7 @@ extern bool bdev_is_locked_out (struct block_device *bdev);
 /* Open a released device again, under the same name and with its lock; bdev_revive then makes it
  * usable.  If that is not certain to be the file that was released, unchanged, bdev_touched
  * returns true until the next bdev_stamp.  With BDEV_REMAKE, a file that is gone is created again.
+ * A file or disk may have become larger; bdev_size stays as it was.
  * Waits until an NBD server is connected, or its timeout is over.  Returns 0, also if the device
  * is not released; or a negative errno with *ERROR set as by bdev_open_failed.
  */

@@ -226,6 +226,24 @@ again a.img b.img
 not_logged 'changed while it was not served'
 stop_server
 
+# A leg is made larger while it is out.  It is used again, and then the volume can grow.
+start_mirror a.img b.img
+dmioctl fail 1
+client "write 0 4096 0x18" flush
+truncate -s 12M a.img b.img
+dmioctl grow 2> error.text && die "grown, though a leg is out"
+grep "'dmioctl add'" error.text
+dmioctl add 1
+wait_in_sync
+[ "$(status .size)" -eq 8388608 ]
+dmioctl grow
+client "write 11534336 1048576 0x19" flush
+again a.img b.img
+[ "$(status .size)" -eq 12582912 ]
+wait_in_sync
+stop_server
+cmp a.img b.img
+
 # An NBD server tells its new size only to new connections.
 truncate -s 2M r.img
 truncate -s 2M s.img

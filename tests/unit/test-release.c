@@ -170,6 +170,22 @@ test_release_unlike (struct files *f, gconstpointer unused)
   dm_bdev_close (bdev);
 }
 
+/* One that has become larger is used, with its old size until bdev_grown. */
+static void
+test_release_larger (struct files *f, gconstpointer unused)
+{
+  struct block_device *bdev = open_ok (f->path[0], 0);
+
+  g_assert_cmpint (bdev_release (bdev), ==, 0);
+  g_assert_cmpint (truncate (f->path[0], 2 * SIZE), ==, 0);
+  reopen_ok (bdev);
+  g_assert_true (bdev_touched (bdev, clock_date ()));
+  g_assert_cmpuint (bdev_size (bdev), ==, SIZE);
+  bdev_grown (bdev);
+  g_assert_cmpuint (bdev_size (bdev), ==, 2 * SIZE);
+  dm_bdev_close (bdev);
+}
+
 static void
 test_release_remade (struct files *f, gconstpointer unused)
 {
@@ -270,6 +286,7 @@ main (int argc, char *argv[])
   add_files_test ("/release/locked", test_release_locked);
   add_files_test ("/release/changed", test_release_changed);
   add_files_test ("/release/unlike", test_release_unlike);
+  add_files_test ("/release/larger", test_release_larger);
   add_files_test ("/release/remade", test_release_remade);
   add_files_test ("/release/parts", test_release_parts);
   add_files_test ("/release/without-path", test_release_without_path);

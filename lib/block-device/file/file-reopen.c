@@ -39,17 +39,21 @@ remake (struct file_bdev *f, const struct stat *old)
 }
 
 /* Returns NULL if the file that is open as FD can replace the one that was open, and sets O_DIRECT
- * if needed.  Else the reason, to be freed with g_free.
+ * if needed.  Else the reason, to be freed with g_free.  ASKED: the user wants this file, which may
+ * be the old one; then it may be larger, and the rest is not used until bdev_grown.  A larger file
+ * that merely turns up at the path may be anybody's.
  */
 static char *
-why_unlike (struct file_bdev *f, int fd)
+why_unlike (struct file_bdev *f, int fd, bool asked)
 {
   off_t size = lseek (fd, 0, SEEK_END);
+  const off_t needed = bdev_size (&f->common);
   struct direct_alignment align;
 
-  if (size != (off_t) bdev_size (&f->common))
-    return g_strdup_printf ("another file is there now, of %" PRId64 " bytes; it needs "
-                            "%" PRIu64 " to be used", (int64_t) size, bdev_size (&f->common));
+  if (asked ? size < needed : size != needed)
+    return g_strdup_printf ("%s, of %" PRId64 " bytes; it needs %" PRId64 " to be used",
+                            asked ? "is too small now" : "another file is there now",
+                            (int64_t) size, (int64_t) needed);
   if (!f->direct ||
       (direct_find_alignment (fd, &align) &&
        align.block_size == f->common.block_size &&
@@ -80,7 +84,7 @@ take_fd (struct file_bdev *f, int fd)
 static int
 use_another (struct file_bdev *f, int fd, const struct stat *st)
 {
-  g_autofree char *unlike = why_unlike (f, fd);
+  g_autofree char *unlike = why_unlike (f, fd, false);
   char *error = NULL;
 
   if (unlike != NULL) {
@@ -264,7 +268,7 @@ find_again (struct file_bdev *f, struct stat *st, char **error)
 static int
 use_again (struct file_bdev *f, int fd, const struct stat *st, char **error)
 {
-  g_autofree char *unlike = why_unlike (f, fd);
+  g_autofree char *unlike = why_unlike (f, fd, true);
   struct stat locked;
   int r;
 
