@@ -75,10 +75,11 @@ report_difference (const struct scrub *s, const struct scrub_difference *d)
 {
   g_autofree char *all = name_legs (d->legs), *wrong = name_legs (d->wrong);
   const bool several = d->wrong & (d->wrong - 1);
+  g_autofree char *among = d->wrong == d->legs ? g_strdup ("") : g_strdup_printf ("of %s, ", all);
 
   if (d->wrong != 0)
     notice (s->sink, NOTICE_SCRUB_DIFFERENCE, several ? -1 : __builtin_ctzll (d->wrong), NULL,
-            "scrub: of %s, %s differ%s from the %s: %" PRIu64 " bytes at offset %" PRIu64 "%s", all,
+            "scrub: %s%s differ%s from the %s: %" PRIu64 " bytes at offset %" PRIu64 "%s", among,
             wrong, several ? "" : "s", d->by_sum ? "checksums" : "others", d->length, d->offset,
             d->repaired ? "; repaired" : "");
   else

@@ -131,6 +131,7 @@ logged 'bytes at offset [0-9]+ do not have their checksums, nor have they on any
 told data-lost
 dmioctl status --check && die "all is well"
 run_scrub --repair
+logged 'scrub: regions 0, 1 differ from the checksums: [0-9]+ bytes at offset'
 dmioctl scrub status | grep -Ex 'last scrub ended [-0-9: ]+: 40 KiB differ'
 first=$(( $(head -n 1 lost.blocks) * 4096 ))
 client "read $first 512 0 EIO" "write $first 512 7 EIO" "write $first 4096 7" "read $first 512 7"
