@@ -295,6 +295,7 @@ struct dm_mirror_status {
   unsigned int sum_copies;      /* in so many copies, */
   unsigned int sum_copies_all;  /* of so many that there should be, */
   uint64_t to_sum;              /* but not yet of so many bytes */
+  bool sums_refusing;           /* it has copies that are up to date, but can write none */
   uint64_t lost;                /* how often a block was needed that has its checksum on no leg */
   bool reconciling;             /* to_reconcile is not 0, or the last of it is not recorded yet */
   uint64_t damaged[DAMAGE_KINDS]; /* bytes in the list of damage (H3) */

@@ -207,7 +207,11 @@ assess_checksums (struct health *health, const struct dm_mirror_status *status)
 {
   if (status->sum_copies == 0)
     add (health, HEALTH_CHECKSUM_COPY_UNUSED, the_volume,
-         "no copy of the checksums can be written, so nothing is verified");
+         "no copy of the checksums %s: mend the cause, which 'dmioctl events' names, or give them "
+         "another place with 'dmioctl log add FILE', or give them up with 'dmioctl integrity off'",
+         status->sums_refusing ?
+           "can be written, so writes and flushes fail (reads are verified while one can be read)" :
+           "could be made yet, so nothing is verified, and writes go on without them");
   else if (status->sum_copies < status->sum_copies_all)
     add (health, HEALTH_CHECKSUM_COPY_UNUSED, the_volume,
          "%u of %u copies of the checksums are up to date", status->sum_copies,

@@ -48,6 +48,7 @@ get_sums_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->integrity = sums.on;
   s->sum_copies = sums.copies;
   s->sum_copies_all = sums.wanted;
+  s->sums_refusing = sums.refusing;
   s->to_sum = BYTES (audit_sectors_to_fill (m));
 }
 

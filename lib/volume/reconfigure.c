@@ -11,6 +11,7 @@
 
 #include <errno.h>
 
+#include "volume/events.h"
 #include "volume/log-files.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -215,6 +216,34 @@ volume_log_move (struct volume *v, struct volume_change *c, char **error)
                    log_files_change (v->files, c->what, c->to, &c->dialogue, error));
 }
 
+static void
+keep_sums_failure (void *context, const struct event *event)
+{
+  if (event->kind == NOTICE_SUMS_COPY_FAILED)
+    g_string_printf (context, " (last report: %s)", event->message);
+}
+
+/* Checksums that are on protect nothing without a copy.  The mirror keeps trying to make one, and
+ * tells of each place only once, so the cause may be in an event of before this command.
+ */
+static bool
+check_sums_have_copy (struct volume *v, char **error)
+{
+  g_autoptr (GString) cause = g_string_new (NULL);
+  struct dm_sum_status sums;
+  uint64_t last;
+
+  dm_sum_get_status (v->sums, &sums);
+  if (sums.copies > 0)
+    return true;
+  events_visit (v->events, 0, EVENTS_KEPT, keep_sums_failure, cause, &last);
+  return refuse (error,
+                 "checksums are on, but no copy of them is in use%s; %s until one is: mend the "
+                 "cause and wait some seconds, or use 'dmioctl log add FILE' or 'dmioctl integrity "
+                 "off'",
+                 cause->str, sums.refusing ? "writes fail" : "nothing is verified");
+}
+
 static bool
 set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **error)
 {
@@ -231,7 +260,9 @@ set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **erro
       on ? "checksums are on, but no copy of the log can be written: that is forgotten if the "
            "server ends before one can" :
            "checksums stay on, since no copy of the log can be written; try again when one can");
-  return r == 0 || refuse (error, "checksums cannot be turned on: %s; try again", g_strerror (-r));
+  if (r < 0)
+    return refuse (error, "checksums cannot be turned on: %s; try again", g_strerror (-r));
+  return !on || check_sums_have_copy (v, error);
 }
 
 bool

@@ -131,7 +131,7 @@ scrub_print_integrity (GVariant *status, bool also_off)
   lost = value_get_number (integrity, "lost");
   to_fill = text_size (value_get_number (integrity, "to_fill"));
   if (copies == 0)
-    printf ("checksums: on, but no copy of them can be written, so nothing is verified");
+    printf ("checksums: on, but no copy of them can be written");
   else
     printf ("checksums: on, in %" PRIu64 " cop%s", copies, copies == 1 ? "y" : "ies");
   if (copies > 0 && value_get_number (integrity, "to_fill") > 0)

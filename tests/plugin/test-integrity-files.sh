@@ -162,6 +162,34 @@ start_mirror c.img d.img integrity=off
 stop_server
 cmp -n 1048576 random c.img.dmsum
 
+# No copy can be made: the command fails with the cause, and writes go on until there is one.
+make_regions 1M i.img j.img
+mkdir sole.dmsum
+start_mirror i.img j.img log=sole init=clean read=first
+fails 'checksums are on, but no copy of them .*sole\.dmsum' integrity on
+client "write 0 4096 1" flush
+dmioctl status | grep "no copy of the checksums .* nothing is verified, and writes go on.*'dmioctl log add"
+dmioctl integrity off
+rmdir sole.dmsum
+dmioctl integrity on | grep '^checksums: on, in 1 copy'
+wait_in_sync
+
+# The only copy cannot be written: writes fail, and reads are still verified.
+client "write 0 4096 2" flush
+mv sole.dmsum aside
+mkdir sole.dmsum
+wait_for has_copies 0
+client "write 4096 4096 3 EIO"
+dmioctl status > status.text
+grep "no copy of the checksums .* writes and flushes fail.*'dmioctl log add" status.text
+grep 'nothing is verified' status.text && die "reads are verified"
+head -c 4096 random | dd of=i.img conv=notrunc status=none
+client "read 0 4096 2"
+dmioctl log add "$tmp/second"
+wait_for has_copies 1
+client "write 4096 4096 3" flush
+stop_server
+
 # No copy of the log is a file, or has room for them.
 make_regions 1M e.img f.img
 start_remote l nbdkit memory 4M
