@@ -382,17 +382,24 @@ void
 oracle_status (bool calm, bool summed, bool complete)
 {
   const bool filled = complete && gets_checksum (tick ());
+  bool compared = calm && summed;
+  unsigned int in_use = 0;
 
   note_new_legs ();
   let_chunks_age (calm);
   oracle_review ();
+  /* Chunks are compared again some seconds after read errors; and a request may still be at it. */
+  FOR_EACH_DISK (d)
+    compared = compared && sim_now >= d->unreadable_until + SHAKEN_NSEC;
+  for (uint32_t b = 0; b < history.blocks; b++)
+    in_use |= blocks[b].requests > 0 ? chunk_bit (b) : 0;
   if (calm)
-    oracle.crashed = 0;
+    oracle.crashed &= in_use;
   for (struct block *block = blocks; block < blocks + history.blocks; block++) {
     if (block->slipped)
       continue;
-    block->exposed = block->exposed && !(calm && summed);
-    block->bare = block->bare && !(filled && block->exception == NO_EXCEPTION);
+    block->exposed = block->exposed && !compared;
+    block->bare = block->bare && !(filled && !block->was_lost && block->exception == NO_EXCEPTION);
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 /* The exceptions from the promises of evidence-oracle.c, and which of them hold for each block.
- * But for the last two, they hold only for blocks about which some disk has lied.
+ * But for the last three, they hold only for blocks about which some disk has lied.
  *
  * 1. A block that was not flushed at a crash or a reported loss, or whose last write has failed,
  *    may have any leg's contents.

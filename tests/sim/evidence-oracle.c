@@ -204,7 +204,7 @@ static bool
 may_fail (uint32_t b, uint32_t begun)
 {
   if (!blocks[b].lied)
-    return false;
+    return are_sums_unreadable (begun);
   if (exception_for (b, begun) != NO_EXCEPTION) {
     sim_count (exception_for (b, begun));
     return true;
