@@ -144,6 +144,7 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-load.c \
 	dm-sum/sum-private.h \
 	dm-sum/sum-start.c \
+	dm-sum/sum-suspects.c \
 	dm-sum/sum-sync.c \
 	dm-sum/sum-upgrade.c \
 	dm-sum/sum-verify.c \

@@ -381,13 +381,14 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
   }
 }
 
-/* A leg in sync whose flush has failed can lose what is dirty at any time, until that has been
+/* A leg in sync whose flush has failed can lose those writes at any time, until they have been
  * written again (F1).  Then the checksum is not sure.
  */
 static void
 judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
 {
-  if (f->trust == DM_SUM_SURE && s->unflushed != 0 && f->wrong != 0 && survey_is_dirty (s, f)) {
+  if (f->trust == DM_SUM_SURE && s->unflushed != 0 && f->wrong != 0 && survey_is_dirty (s, f) &&
+      dm_sum_was_doubted (s->mirror->sums, f->sector / DM_SUM_SECTORS)) {
     dm_sum_distrust (s->mirror->sums, f->sector / DM_SUM_SECTORS, 1);
     f->trust = DM_SUM_EARLIER;
     judge (s, f, entry);

@@ -50,7 +50,15 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
   const struct dm_sum_run run = { f->sector / DM_SUM_SECTORS, dm_sum_blocks (f->count),
                                   f->data != NULL ? sums : NULL, sure ? DM_SUM_SURE : DM_SUM_WEAK };
 
-  dm_sum_learn (m->sums, s->ticket, &run, replaces || survey_is_dirty (s, f));
+  const bool is_dirty = survey_is_dirty (s, f);
+
+  if (dm_sum_learn (m->sums, s->ticket, &run, replaces || is_dirty) && replaces && !is_dirty &&
+      f->trust == DM_SUM_EARLIER)
+    members_tell (m, f->source, NOTICE_DATA_CHOSEN,
+                  ": %" PRIu64 " bytes at offset %" PRIu64 " differ from what they were before a "
+                  "crash or degraded=yes, and are taken as they are: they were written later, or "
+                  "are damaged; check that data",
+                  BYTES (f->count), BYTES (f->sector));
   if (replaces && served)
     dm_sum_flush (m->sums);
 }

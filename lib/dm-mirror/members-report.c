@@ -84,7 +84,8 @@ count_faults (struct dm_mirror *m, unsigned int leg, uint64_t faults, sector_t r
 void
 members_tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *fmt, ...)
 {
-  const bool of_data = kind == NOTICE_LEG_WRONG || kind == NOTICE_DATA_LOST;
+  const bool of_data =
+    kind == NOTICE_LEG_WRONG || kind == NOTICE_DATA_LOST || kind == NOTICE_DATA_CHOSEN;
   const bool may_flood = of_data || kind == NOTICE_LEG_FAILED || kind == NOTICE_LEG_USED ||
                          kind == NOTICE_LEG_RECOVERING || kind == NOTICE_LEG_IN_SYNC;
   struct notice n = { kind, dm_mirror_leg_number (m, leg), .name = members_leg (m, leg)->name };

@@ -154,10 +154,12 @@ extern bool dm_sum_learn (struct dm_sum *sums, uint64_t ticket, const struct dm_
 /* The checksums of these blocks are not sure any more. */
 extern void dm_sum_distrust (struct dm_sum *sums, uint64_t first, uint64_t n);
 
-/* Writes that were not flushed may be lost: no checksum of a chunk that is dirty now is sure.  Does
- * not wait.
+/* Writes that were not flushed may be lost: their checksums are not sure; nor any of a chunk that
+ * is dirty now, if the journal has had no room for them all.  Does not wait.
  */
 extern void dm_sum_doubt (struct dm_sum *sums);
+/* True if that has concerned this block, which is in a dirty chunk.  Does not wait. */
+extern bool dm_sum_was_doubted (struct dm_sum *sums, uint64_t block);
 /* True if the start has found a journal with every write of the last server.  SUMS may be NULL. */
 extern bool dm_sum_was_kept (const struct dm_sum *sums);
 /* True if no checksum has had to be doubted since the last server began to write. */

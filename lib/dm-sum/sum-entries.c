@@ -5,9 +5,9 @@
 
 /* Getting and setting checksums, and how much each is trusted (E3).
  *
- * After a power cut or a loss of writes, the checksums of dirty chunks are not sure.  That has to
+ * After a power cut or a loss of writes, checksums of dirty chunks are not sure.  That has to
  * take effect at once, and without I/O: so these chunks are only noted as doubtful.  Whoever sets a
- * checksum of such a chunk first settles it, by marking all of its checksums in their pages.
+ * checksum of such a chunk first settles it, by marking those checksums in their pages.
  */
 
 #include <config.h>
@@ -197,11 +197,12 @@ sum_forget_beyond (struct dm_sum *s, uint64_t blocks)
  */
 
 void
-sum_doubt_dirty (struct dm_sum *s)
+sum_doubt_dirty (struct dm_sum *s, bool unflushed_only)
 {
   const uint64_t end = (dm_sum_blocks (dm_log_volume (s->log)) + s->chunk - 1) / s->chunk;
 
   sum_void_tickets (s);
+  sum_suspects_add (s, unflushed_only);
   for (uint64_t i = 0; (i = dm_log_next_dirty (s->log, i)) < end; i++) {
     s->num_doubtful += put_bit (s->doubtful, i, true);
     set_lacking (s, i * s->chunk, 1);
@@ -228,7 +229,7 @@ dm_sum_doubt (struct dm_sum *s)
 {
   pthread_mutex_lock (&s->lock);
   if (s->on)
-    sum_doubt_dirty (s);
+    sum_doubt_dirty (s, true);
   pthread_mutex_unlock (&s->lock);
 }
 
@@ -256,14 +257,16 @@ settle (struct dm_sum *s, uint64_t first)
   }
   while (end <= last && test_bit (s->doubtful, end) && (end - first) * s->chunk < SETTLED_BLOCKS)
     end++;
-  const struct sum_change change = {
-    { first * s->chunk, MIN (end * s->chunk, s->blocks) - first * s->chunk, NULL, DM_SUM_EARLIER },
-    .limit = true
-  };
+  struct sum_change change = { { first * s->chunk, 0, NULL, DM_SUM_EARLIER }, .limit = true };
+  struct dm_sum_run *run = &change.run;
+
   s->settling = true;
-  apply (s, &change, ticket, true);
-  append (s, change, ticket);
-  for (; first < end; first++)
+  for (; sum_suspects_next (s, &run->first, &run->n, MIN (end * s->chunk, s->blocks));
+       run->first += run->n) {
+    apply (s, &change, ticket, true);
+    append (s, change, ticket);
+  }
+  for (; first < end && ticket == s->ticket; first++) /* else there may be more suspects */
     s->num_doubtful -= put_bit (s->doubtful, first, false);
   s->journal.version += s->num_doubtful == 0;
   s->settling = false;
@@ -342,6 +345,15 @@ dm_sum_distrust (struct dm_sum *s, uint64_t first, uint64_t n)
  * Getting
  */
 
+static bool
+is_in_doubt (const struct dm_sum *s, uint64_t block)
+{
+  uint64_t n;
+
+  return s->num_doubtful > 0 && test_bit (s->doubtful, block / s->chunk) &&
+         sum_suspects_next (s, &block, &n, block + 1);
+}
+
 /* I/O.  N blocks of one page. */
 static void
 get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
@@ -356,7 +368,7 @@ get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_ent
   for (size_t at = first % SUM_PER_PAGE; n > 0; n--, at++, first++, entries++) {
     *entries =
       page != NULL ? (struct dm_sum_entry){ page->values[at], .trust = page->trust[at] } : all;
-    if (s->num_doubtful > 0 && test_bit (s->doubtful, first / s->chunk))
+    if (is_in_doubt (s, first))
       entries->trust = MIN (entries->trust, DM_SUM_EARLIER);
     if (entries->trust == DM_SUM_EARLIER)
       entries->before =

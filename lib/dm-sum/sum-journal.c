@@ -58,14 +58,22 @@ sum_journal_settled (const struct dm_sum *s)
  * Appending
  */
 
+/* True if it has every write that the legs have not flushed. */
+static bool
+has_unflushed (const struct dm_sum *s)
+{
+  const struct sum_journal *j = &s->journal;
+
+  return j->forced == j->forced_flushed && sum_journal_settled (s) >= j->forced_at;
+}
+
 /* Encode the record of the head into the ring. */
 static void
 seal (struct dm_sum *s, bool open)
 {
   struct sum_journal *j = &s->journal;
   const uint64_t number = j->head / STRIDE, at = number % sum_journal_size (s);
-  const bool certain = sum_is_ready (s) && s->num_doubtful == 0 && j->forced == j->forced_flushed &&
-                       sum_journal_settled (s) >= j->forced_at;
+  const bool certain = sum_is_ready (s) && s->num_doubtful == 0 && has_unflushed (s);
 
   j->open[AT_USED] = j->head % STRIDE;
   j->open[AT_FLAGS] = (open ? FLAG_OPEN : 0) | (certain ? FLAG_CERTAIN : 0);
@@ -281,6 +289,28 @@ replay_record (struct dm_sum *s, const struct record *record, uint64_t from, uin
     apply (s, &change);
   }
   return true;
+}
+
+bool
+sum_journal_unflushed (struct dm_sum *s,
+                       void (*apply) (struct dm_sum *s, const struct sum_change *change))
+{
+  const struct sum_journal *j = &s->journal;
+  const uint64_t from = sum_journal_settled (s), head = j->head / STRIDE;
+  bool ok = j->live && s->current != 0 && !j->overflowed && has_unflushed (s) && from >= j->tail;
+  struct record record;
+
+  if (ok)
+    seal (s, true);
+  for (uint64_t i = from / STRIDE; ok && i <= head; i++) {
+    const uint64_t at = i % sum_journal_size (s);
+
+    record.number = i + 1;
+    ok = sum_decode_record (j->ring + at * SUM_RECORD, sum_journal_record_seed (at),
+                            record.words) == j->seed + record.number &&
+         replay_record (s, &record, from, from, true, apply);
+  }
+  return ok;
 }
 
 /* A power cut leaves gaps only behind what was flushed.  Any other is damage, and then checksums

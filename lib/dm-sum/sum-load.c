@@ -187,7 +187,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
     sum_weaken_dirty (s);
   }
   else if (left != DM_SUM_SURE)
-    sum_doubt_dirty (s);
+    sum_doubt_dirty (s, false);
   return true;
 }
 

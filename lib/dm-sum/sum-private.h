@@ -140,6 +140,7 @@ struct dm_sum {
    */
   uint64_t *doubtful;
   uint64_t num_doubtful;
+  GArray *suspects;  /* which blocks of them: see sum-suspects.c */
   bool settling;     /* a thread is marking some */
   uint64_t *lacking; /* a bit for each chunk: see dm_sum_next_lacking */
   uint64_t num_lacking;
@@ -320,6 +321,10 @@ extern uint64_t sum_journal_used (const struct dm_sum *s, uint64_t tail);
 extern uint64_t sum_journal_size (const struct dm_sum *s);
 /* The position before which the legs have flushed all writes that had begun. */
 extern uint64_t sum_journal_settled (const struct dm_sum *s);
+/* Call APPLY for the changes from there on.  False if the journal does not have them all. */
+extern bool sum_journal_unflushed (struct dm_sum *s,
+                                   void (*apply) (struct dm_sum *s,
+                                                  const struct sum_change *change));
 /* I/O.  When it returns, COPIES have all that is appended now, not durably, or have failed.  With
  * HERE local ones are written in this thread, which is quicker, and cannot be given up.
  */
@@ -344,12 +349,25 @@ extern void sum_change (struct dm_sum *s, const struct sum_change *change, uint6
 extern void sum_keep_before (struct dm_sum *s, const struct dm_sum_run *run);
 /* I/O, at a start.  The checksums of dirty chunks may be older than flushed data. */
 extern void sum_weaken_dirty (struct dm_sum *s);
-/* See dm_sum_doubt. */
-extern void sum_doubt_dirty (struct dm_sum *s);
+/* See dm_sum_doubt and sum_suspects_add. */
+extern void sum_doubt_dirty (struct dm_sum *s, bool unflushed_only);
 /* I/O.  Mark the checksums of some doubtful chunks.  False if there are none. */
 extern bool sum_settle_some (struct dm_sum *s);
 /* I/O.  The volume had so many blocks, and has s->blocks now. */
 extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
+
+/*----------------------------------------------------------------------
+ * sum-suspects.c: the blocks whose writes the legs may have lost
+ */
+
+/* Before chunks become doubtful: add the blocks that the legs have not flushed; or all, unless
+ * UNFLUSHED_ONLY is set and the journal knows them.
+ */
+extern void sum_suspects_add (struct dm_sum *s, bool unflushed_only);
+/* Set *FIRST and *N to the next of them from *FIRST on and before END.  False if there are none. */
+extern bool sum_suspects_next (const struct dm_sum *s, uint64_t *first, uint64_t *n, uint64_t end);
+extern void sum_suspects_reset (struct dm_sum *s);
+extern void sum_suspects_free (struct dm_sum *s);
 
 /*----------------------------------------------------------------------
  * sum-sync.c.  With tending; I/O.  They return false if no copy has taken it.

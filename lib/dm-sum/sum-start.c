@@ -42,6 +42,7 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
   s->table = g_hash_table_new (NULL, NULL);
   s->pending = g_hash_table_new_full (NULL, NULL, NULL, g_free);
   s->before = g_hash_table_new (NULL, NULL);
+  sum_suspects_reset (s);
   pthread_mutex_init (&s->tending, NULL);
   pthread_mutex_init (&s->lock, NULL);
   pthread_cond_init (&s->idle, NULL);
@@ -68,6 +69,7 @@ dm_sum_free (struct dm_sum *s)
   g_free (s->directory);
   g_free (s->group_changed);
   g_free (s->doubtful);
+  sum_suspects_free (s);
   g_free (s->lacking);
   g_free (s);
 }

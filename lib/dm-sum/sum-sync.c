@@ -257,5 +257,7 @@ dm_sum_clean_end (struct dm_sum *s)
   pthread_mutex_lock (&s->lock);
   if (ok)
     sum_confirm (s);
+  if (ok && s->num_doubtful == 0 && !dm_log_is_dirty (s->log))
+    sum_suspects_reset (s);
   sum_unlock_both (s);
 }

@@ -87,11 +87,10 @@ test_last_unreadable (void)
 {
   struct sums *f = make_full (1);
 
-  g_assert_true (sums_write (f, 4 * SPAN, 1) && sums_flush (f));
-  sums_restart (f, KILL);
+  g_assert_true (sums_write (f, 4 * SPAN, 1) && dm_sum_sync (f->sums));
   g_assert_cmpuint (dm_sum_count_trusted (f->sums, 0, BLOCKS, DM_SUM_SURE), ==, BLOCKS);
   fail (f->devices[0], MOCK_READ, 0, 0);
-  g_assert_true (sums_entry (f, 0).unread);
+  g_assert_true (sums_entry (f, 0).unread && sums_entry (f, 4 * SPAN).unread);
   dm_sum_doubt (f->sums);
   sums_tend (f);
   dm_sum_verify (f->sums, 0, BLOCKS);

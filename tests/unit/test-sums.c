@@ -148,6 +148,30 @@ test_clean_is_sure (void)
   sums_close (f);
 }
 
+/* A loss of writes costs only those that were not flushed their sure checksums; also a second. */
+static void
+test_doubt_spares (void)
+{
+  struct sums *f = sums_make (1, DM_SUM_CACHE);
+
+  sums_write (f, 0, 10);
+  sums_flush (f);
+  sums_write (f, 7, 1);
+  dm_sum_doubt (f->sums);
+  sums_write (f, CHUNK_BLOCKS + 3, 2);
+  dm_sum_doubt (f->sums);
+  for (unsigned int i = 0; i < 2; i++) {
+    for (uint64_t b = 0; b < 2 * CHUNK_BLOCKS; b++) {
+      const bool unflushed = b == 7 || b == CHUNK_BLOCKS + 3 || b == CHUNK_BLOCKS + 4;
+
+      g_assert_cmpint (sums_entry (f, b).trust, ==, unflushed ? DM_SUM_EARLIER : DM_SUM_SURE);
+    }
+    sums_clean (f);
+    sums_restart (f, KILL);
+  }
+  sums_close (f);
+}
+
 /* A later flush, checkpoint or start does not make sure what a loss of writes has put in doubt. */
 static void
 test_doubt_lasts (void)
@@ -299,6 +323,7 @@ main (int argc, char *argv[])
   }
   g_test_add_func ("/sums/clean-is-sure", test_clean_is_sure);
   g_test_add_func ("/sums/doubt-lasts", test_doubt_lasts);
+  g_test_add_func ("/sums/doubt-spares", test_doubt_spares);
   g_test_add_func ("/sums/limit-lasts", test_limit_lasts);
   g_test_add_func ("/sums/before", test_before);
   g_test_add_func ("/sums/off-and-on", test_off_and_on);
