@@ -493,7 +493,7 @@ void
 members_note_undone (struct dm_mirror *m, unsigned int leg, sector_t sector)
 {
   members_lock (m);
-  members_note_loss (m);
+  members_announce_loss (m);
   members_unlock (m);
   members_tell (
     m, leg, NOTICE_WRITES_LOST,

@@ -134,6 +134,8 @@ extern void members_set_partial (struct members *ms, unsigned long legs);
  * way fail, and so does the next flush of each client (F1).
  */
 extern void members_note_loss (struct dm_mirror *m);
+/* The same for a write of the last server: the legs have lost none of this one. */
+extern void members_announce_loss (struct dm_mirror *m);
 /* The source from which recovering legs were copied may have lost data since: all dirty chunks are
  * out of sync on these legs again.
  */

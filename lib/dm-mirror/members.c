@@ -88,19 +88,25 @@ members_set_partial (struct members *ms, unsigned long legs)
   STORE (ms->partial_changes, ms->partial_changes + 1);
 }
 
-/* The checksums are invalidated before the count is published, so no reader trusts a stale one. */
 void
-members_note_loss (struct dm_mirror *m)
+members_announce_loss (struct dm_mirror *m)
 {
   const struct notice lost = {
     NOTICE_WRITES_LOST, .leg = -1, .unlogged = true, /* the cause is logged */
     .message = "writes that were not flushed may be lost: the next flush of each client fails"
   };
 
-  if (m->sums != NULL)
-    dm_sum_doubt (m->sums);
   STORE (m->members->losses, m->members->losses + 1);
   notice_tell (&m->options.sink, &lost);
+}
+
+/* The checksums are invalidated before the count is published, so no reader trusts a stale one. */
+void
+members_note_loss (struct dm_mirror *m)
+{
+  if (m->sums != NULL)
+    dm_sum_doubt (m->sums);
+  members_announce_loss (m);
 }
 
 /* A leg that joins enters in_sync before it leaves partial and recovering, so that who reads these

@@ -202,12 +202,13 @@ sum_doubt_dirty (struct dm_sum *s, bool unflushed_only)
   const uint64_t end = (dm_sum_blocks (dm_log_volume (s->log)) + s->chunk - 1) / s->chunk;
 
   sum_void_tickets (s);
-  sum_suspects_add (s, unflushed_only);
   for (uint64_t i = 0; (i = dm_log_next_dirty (s->log, i)) < end; i++) {
     s->num_doubtful += put_bit (s->doubtful, i, true);
     set_lacking (s, i * s->chunk, 1);
     s->exact = false;
   }
+  if (s->num_doubtful > 0)
+    sum_suspects_add (s, unflushed_only);
 }
 
 void

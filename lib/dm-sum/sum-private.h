@@ -360,7 +360,7 @@ extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
  * sum-suspects.c: the blocks whose writes the legs may have lost
  */
 
-/* Before chunks become doubtful: add the blocks that the legs have not flushed; or all, unless
+/* Chunks have become doubtful: add the blocks that the legs have not flushed; or all, unless
  * UNFLUSHED_ONLY is set and the journal knows them.
  */
 extern void sum_suspects_add (struct dm_sum *s, bool unflushed_only);

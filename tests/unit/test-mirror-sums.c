@@ -263,6 +263,50 @@ test_loss (struct volume *v, unsigned int unused)
   assert_no_alarm ();
 }
 
+/* E4: that excuses no other block of the chunk. */
+static void
+test_loss_beside (struct volume *v, unsigned int unused)
+{
+  begin_with (v, 1, SECTORS, &volume_thin);
+  g_assert_true (volume_write (v, 2, 0, BLOCK));
+  leg_set (v, 0, WRONG, BLOCK, 1);
+  volume_fail_once (v, 1, MOCK_FLUSH, EIO);
+  g_assert_false (volume_flush (v));
+  g_assert_cmpint (volume_read (v, BLOCK), ==, -1);
+}
+
+/* Nor does the loss of a write of the last server excuse those of this one. */
+static void
+test_loss_earlier (struct volume *v, unsigned int unused)
+{
+  begin (v);
+  mock_set_cache_id (v->legs[0], 1);
+  restart (v);
+  g_assert_true (volume_write (v, 2, 0, BLOCK) && volume_flush (v));
+  volume_crash (v, 1);
+  mock_set_cache_id (v->legs[0], 1);
+  leg_set (v, 0, WRONG, 0, 1);
+  volume_start_quiet (v);
+  g_assert_true (volume_write (v, 3, BLOCK, BLOCK));
+  g_assert_cmpint (volume_read (v, 0), ==, 2);
+  g_assert_cmpuint (log_lines_count ("*was overruled after the crash*"), ==, 1);
+  leg_set (v, 0, 1, BLOCK, BLOCK);
+  leg_set (v, 1, 1, BLOCK, BLOCK);
+  g_assert_cmpint (volume_read (v, BLOCK), ==, -1);
+}
+
+/* E3: in a clean chunk, data that replaces a checksum from before a crash is reported. */
+static void
+test_taken_as_it_is (struct volume *v, unsigned int unused)
+{
+  begin (v);
+  dm_sum_distrust (v->options.sums, 1, 1);
+  leg_set (v, 0, WRONG, BLOCK, 1);
+  leg_set (v, 1, WRONG, BLOCK, 1);
+  g_assert_cmpint (volume_read (v, BLOCK), ==, WRONG);
+  g_assert_cmpuint (log_lines_count ("*4096 bytes at offset 4096 differ*taken as they are*"), ==, 1);
+}
+
 /*----------------------------------------------------------------------
  * Crashes and copying
  */
@@ -715,6 +759,9 @@ static const struct volume_test tests[] = {
   { "discard-does-nothing", test_discard_does_nothing, 0, &volume_plain },
   { "failed-write", test_failed_write, 0, &volume_plain },
   { "loss", test_loss, 0, &volume_plain },
+  { "loss-beside", test_loss_beside, 0, &volume_plain },
+  { "loss-earlier", test_loss_earlier, 0, &volume_plain },
+  { "taken-as-it-is", test_taken_as_it_is, 0, &volume_plain },
   { "i1-i2-power-cuts", test_power_cuts, 0, &volume_plain },
   { "i2-reconcile/2", test_reconcile, 2, &volume_plain },
   { "i2-reconcile/3", test_reconcile, 3, &volume_plain },
