@@ -171,6 +171,7 @@ struct block_device {
   uint64_t late;                /* nsec for which a server may still do changes after their
                                  * connection has ended; 0: no server, or a leg server (T2) */
   const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
+  const struct block_device *whole; /* of a window: the device that it is a part of */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
                                  * see sparse-zero.c */
   bool fua_by_flush;            /* FUA is a flush after the write */
@@ -275,9 +276,16 @@ extern enum bdev_way bdev_way (const struct bdev_io *io);
 /* See struct block_device. */
 extern __thread bool bdev_examining;
 
+static inline const struct block_device *
+bdev_whole (const struct block_device *bdev)
+{
+  return bdev->whole != NULL ? bdev->whole : bdev;
+}
+
 static inline bool
 bdev_is_on_server (const struct block_device *bdev)
 {
+  bdev = bdev_whole (bdev);
   return bdev->late != 0 || bdev->leg_server != NULL;
 }
 
@@ -285,6 +293,7 @@ bdev_is_on_server (const struct block_device *bdev)
 static inline bool
 bdev_is_away (const struct block_device *bdev)
 {
+  bdev = bdev_whole (bdev);
   return __atomic_load_n (&bdev->offline, __ATOMIC_RELAXED) || __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED);
 }
 

@@ -170,7 +170,7 @@ window_open (const struct io_region *region)
     g_free (w);
     return NULL;
   }
-  w->parent = parent;
+  w->common.whole = w->parent = parent;
   w->start = region->sector * DM_IO_SECTOR_SIZE;
   w->losses = __atomic_load_n (&parent->losses, __ATOMIC_SEQ_CST);
   w->common.block_size = parent->block_size;

@@ -189,7 +189,7 @@ begin_write (struct dm_mirror *m, struct write_sums *sums, sector_t sector, sect
   return false;
 }
 
-/* DONE: the legs that have done the request; REFUSED: none has begun it. */
+/* DONE: the legs that have done the request, if it has succeeded; REFUSED: none has begun it. */
 static bool
 end_sums (struct dm_mirror *m, struct write_sums *sums, unsigned long done, bool refused, bool fua)
 {
@@ -221,7 +221,7 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_s
   bool ok = conclude (m, req, sector, count, legs, failed, results);
 
   if (sums != NULL)
-    ok = end_sums (m, sums, refused ? 0 : legs & ~failed, refused && failed == 0,
+    ok = end_sums (m, sums, refused || !ok ? 0 : legs & ~failed, refused && failed == 0,
                    req->flags & DM_IO_FUA) &&
          ok;
   if (ok && !refused)

@@ -185,6 +185,8 @@ int
 dm_sum_turn (struct dm_sum *s, bool on)
 {
   sum_lock_both (s);
+  if (on == s->on)
+    retry_now (s);
   const int r = on == s->on ? 0 : turn (s, on);
   sum_unlock_both (s);
   return r;

@@ -660,5 +660,6 @@ bool bdev_can_punch (struct block_device *bdev) { return false; }
 enum bdev_place bdev_place (struct block_device *bdev) { return BDEV_IN_PLACE; }
 int bdev_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length) { return 0; }
 bool bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length) { return false; }
+bool bdev_is_thick (struct block_device *bdev) { return false; }
 uint64_t bdev_cache_id (struct block_device *bdev) { return 0; }
 void bdev_flush_again (struct block_device *bdev) { }

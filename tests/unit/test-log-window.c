@@ -38,6 +38,22 @@ end (struct logs *f, struct block_device *window)
   logs_close (f);
 }
 
+/* E4, E5: the checksums prefer a local copy, and wait for a server that is away. */
+static void
+test_place (void)
+{
+  struct logs f;
+  struct block_device *window = make (&f, 1), *parent = f.where[0].bdev;
+
+  g_assert_false (bdev_is_on_server (window) || bdev_is_away (window));
+  parent->late = 1;
+  parent->offline = true;
+  g_assert_true (bdev_is_on_server (window) && bdev_is_away (window));
+  parent->late = 0;
+  parent->offline = false;
+  end (&f, window);
+}
+
 /* Of one sector. */
 static int
 request (struct block_device *window, enum dm_io_op op, sector_t sector)
@@ -176,6 +192,7 @@ main (int argc, char *argv[])
   test_init (&argc, &argv);
   log_lines_keep ();
   g_test_add_func ("/log-window/range", test_range);
+  g_test_add_func ("/log-window/place", test_place);
   g_test_add_func ("/log-window/loss", test_loss);
   g_test_add_func ("/log-window/mend-device", test_mend_device);
   g_test_add_func ("/log-window/idle-loss", test_idle_loss);
