@@ -27,7 +27,6 @@ struct sim_device *sim_devices[SIM_MAX_DEVICES];
 unsigned int sim_num_devices;
 struct sim_rng sim_media;
 uint32_t sim_tick;
-bool sim_whole_sectors;
 
 struct sim_device *
 sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
@@ -285,8 +284,7 @@ sim_encode (void *data, sim_value value, uint32_t sector)
 {
   uint32_t word[2] = { value, value == 0 ? 0 : sector };
 
-  if (value == 0 || sim_whole_sectors) /* else the rest does not matter */
-    memset (data, 0, SECTOR);
+  memset (data, 0, SECTOR);
   memcpy (data, word, sizeof word);
 }
 
@@ -404,15 +402,10 @@ read_values (const struct sim_device *dev, uint32_t sector, uint32_t count,
              unsigned char *data)
 {
   const sim_value *values = dev->cached + sector;
-  uint32_t i, n, word[2];
+  uint32_t i, word[2];
 
   /* As sim_encode, which takes long to clear one sector at a time. */
-  for (i = 0; i < count; i += n + 1) {
-    for (n = 0; i + n < count && (values[i + n] == 0 || sim_whole_sectors); n++)
-      ;
-    if (n > 0)
-      memset (data + i * SECTOR, 0, n * SECTOR);
-  }
+  memset (data, 0, (size_t)count * SECTOR);
   for (i = 0; i < count; i++)
     if (values[i] != 0) {
       word[0] = values[i];

@@ -173,7 +173,6 @@ void
 sim_plan_sums (uint64_t seed)
 {
   sums = NULL;
-  sim_whole_sectors = true;
   if (!sim_with_sums)
     return;
   rng.state = seed * 3 + UINT64_C (0x300000003);

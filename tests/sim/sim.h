@@ -397,8 +397,6 @@ extern void sim_note_bad (struct sim_fiber *fiber, struct sim_device *dev,
 /* The connection is lost, until some time. */
 extern void sim_disconnect (struct sim_device *dev, uint64_t until);
 
-/* All bytes of a sector follow from its value, as checksums need it; else only the first eight. */
-extern bool sim_whole_sectors;
 extern sim_value sim_value_of (const void *data);
 extern void sim_encode (void *data, sim_value value, uint32_t sector);
 

@@ -113,7 +113,6 @@ main (int argc, char **argv)
     return 2;
   }
   sim_verbose = verbose;
-  sim_whole_sectors = true;
   sim_run_init (evidence_event_names, EVIDENCE_EVENTS);
   if (seed < 0) {
     run_test ();
