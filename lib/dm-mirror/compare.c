@@ -356,7 +356,8 @@ static void
 rescue (const struct survey *s, struct finding *f, uint64_t sum)
 {
   struct dm_mirror *m = s->mirror;
-  const unsigned long legs = find_rescuers (m) | (s->read & ~s->legs);
+  const unsigned long legs =
+    find_rescuers (m) | ((s->read | (s->targets & members_written (m))) & ~s->legs);
   unsigned char *data = room_behind (s, ~0UL, f->sector);
 
   FOR_EACH_LEG (i, sum != 0 ? legs : 0) {

@@ -29,6 +29,8 @@
 
 /* What the short run has of these. */
 #define SLICE (FIXED / 10)
+/* A target that has the only right copy of a block is out of reach just when it is needed. */
+#define TARGET_AWAY_SEED 479864
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 20000
 
@@ -86,6 +88,7 @@ run_test (void)
 
   printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 1 : 2);
   sim_run_histories (1, n);
+  sim_run_histories (TARGET_AWAY_SEED, 1);
   printf ("%s 1 - %d histories\n", sim_findings == 0 ? "ok" : "not ok", n);
   if (n >= ENOUGH_FOR_ALL)
     printf ("%s 2 - each kind of event has happened\n", sim_have_all_happened () ? "ok" : "not ok");
