@@ -94,7 +94,6 @@ struct dm_sum {
   struct dm_log *log;
   struct dm_sum_store store;
   uint64_t chunk; /* blocks */
-  unsigned int max_pages;
 
   /* One thread at a time opens copies, writes their tables or headers, or turns checksums on or
    * off.  It owns the next five.
@@ -107,12 +106,12 @@ struct dm_sum {
 
   pthread_mutex_t lock; /* owns the rest; never held over I/O */
   pthread_cond_t idle;  /* a page or a journal is no longer busy, or a copy has failed */
-  bool on;              /* atomic to read */
   uint64_t ticket;      /* atomic to read: see dm_sum_ticket */
-  bool crowded;         /* atomic: see dm_sum_wants_tending */
   uint64_t blocks;      /* of the volume; changed also under tending */
   uint64_t id, filled, run, weak_below, earlier_below; /* see struct sum_header */
   uint64_t sequence;                                   /* of the records that this sync writes */
+  bool on;                                             /* atomic to read */
+  bool crowded;                                        /* atomic: see dm_sum_wants_tending */
   bool alone, exact;                                   /* see dm_sum_note_alone, dm_sum_is_exact */
   bool upgraded, limited; /* by this start: from version 1; to less trust */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
@@ -151,10 +150,11 @@ struct dm_sum {
   uint8_t *group_changed; /* for each of its pages: it has to be written */
 
   GPtrArray *pages;                   /* more than max_pages only while all have to be written */
+  unsigned int max_pages;             /* does not change */
   unsigned int hand;                  /* where the search for one to replace goes on */
   unsigned int num_dirty;             /* pages that are dirty */
-  uint64_t unread_since, unread_last; /* clock_now: reads of pages have kept failing */
   bool repairs;                       /* some are so since a copy is damaged */
+  uint64_t unread_since, unread_last; /* clock_now: reads of pages have kept failing */
   GHashTable *table;                  /* pages that are cached, by their index */
   /* Changes of pages that could not be read, as dirty pages, by their index.  Where one has no
    * value, its trust is the most that the stored checksum keeps.
