@@ -237,11 +237,12 @@ check_sums_have_copy (struct volume *v, char **error)
   if (sums.copies > 0)
     return true;
   events_visit (v->events, 0, EVENTS_KEPT, keep_sums_failure, cause, &last);
-  return refuse (error,
-                 "checksums are on, but no copy of them is in use%s; %s until one is: mend the "
-                 "cause and give this command again, or use 'dmioctl log add FILE' or 'dmioctl integrity "
-                 "off'",
-                 cause->str, sums.refusing ? "writes fail" : "nothing is verified");
+  return refuse (
+    error,
+    "checksums are on, but no copy of them is in use%s; %s until one is: mend the "
+    "cause and give this command again, or use 'dmioctl log add FILE' or 'dmioctl integrity "
+    "off'",
+    cause->str, sums.refusing ? "writes fail" : "nothing is verified");
 }
 
 static bool
