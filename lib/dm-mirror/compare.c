@@ -218,11 +218,11 @@ choose (const struct survey *s, const struct finding *f, unsigned long legs,
   return legs;
 }
 
-/* A write that the journal does not know was not in flight. */
+/* Not if the legs were known to differ before, or the journal does not know the write. */
 static bool
 may_have_been_in_flight (const struct survey *s, const struct finding *f)
 {
-  return f->listed == DAMAGE_NONE && survey_may_differ (s, f) &&
+  return (f->listed == DAMAGE_NONE || f->listed == DAMAGE_UNREADABLE) && survey_may_differ (s, f) &&
          (f->trust != DM_SUM_WEAK || !dm_sum_is_exact (s->mirror->sums));
 }
 

@@ -150,6 +150,25 @@ test_leg_offline (struct volume *v, unsigned int unused)
   leg_set_offline (v, 2, false);
 }
 
+/* A write was in flight at a crash, and no leg could read the block at first. */
+static void
+test_readable_again (struct volume *v, unsigned int unused)
+{
+  volume_start_quiet (v);
+  g_assert_true (volume_write_fua (v, 4, AT, BLOCK));
+  cut_power (v);
+  for (unsigned int leg = 0; leg < LEGS; leg++) {
+    leg_set (v, leg, 5 + (int)leg, AT, 1);
+    volume_fail (v, leg, MOCK_READ, EIO, AT, 1);
+  }
+  g_assert_cmpint (volume_read (v, AT), ==, -1);
+  assert_listed (v, DAMAGE_UNREADABLE);
+  volume_heal (v);
+  g_assert_cmpint (volume_read (v, AT), >=, 5);
+  volume_assert_alike (v, ALL_LEGS);
+  assert_listed (v, DAMAGE_NONE);
+}
+
 /* What a write has cured does not come back. */
 static void
 test_cured_then_crash (struct volume *v, unsigned int kind)
@@ -264,6 +283,7 @@ static const struct volume_test tests[] = {
   { "read/lost", test_read, DAMAGE_LOST, &volume_plain },
   { "wrong-leg-away", test_wrong_leg_away, 0, &volume_plain },
   { "leg-offline", test_leg_offline, 0, &volume_plain },
+  { "readable-again", test_readable_again, 0, &volume_plain },
   { "cured-then-crash/undecided", test_cured_then_crash, DAMAGE_UNDECIDED, &volume_plain },
   { "cured-then-crash/lost", test_cured_then_crash, DAMAGE_LOST, &volume_plain },
   { "reconciled/repairable", test_reconciled, DAMAGE_REPAIRABLE, &volume_plain },
