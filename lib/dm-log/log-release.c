@@ -51,6 +51,13 @@ are_reachable (const struct dm_log *log, unsigned long copies)
   return false;
 }
 
+/* Locked.  Those of USED that are not among COPIES, and that nobody else is taking out. */
+static unsigned long
+find_staying (const struct dm_log *log, unsigned long used, unsigned long copies)
+{
+  return used & ~copies & ~log->unwanted & ~log_released (log);
+}
+
 void
 dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out, uint64_t patience)
 {
@@ -62,7 +69,7 @@ dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out, uint64_t patie
   log->leaving = out ? log->leaving | 1UL << leg : log->leaving & ~(1UL << leg);
   if (!out)
     log->unwanted &= ~copies;
-  else if (are_reachable (log, log->current & ~copies & ~log->unwanted))
+  else if (are_reachable (log, find_staying (log, log->current, copies)))
     log->unwanted |= copies;
   pthread_mutex_unlock (&log->lock);
 }
@@ -75,7 +82,7 @@ find_needed (const struct dm_log *log, unsigned long copies)
 {
   unsigned long used = log->dead ? log->last : log->current;
 
-  return (used & ~copies) == 0 ? used : 0;
+  return find_staying (log, used, copies) == 0 ? used & copies : 0;
 }
 
 /* Locked, but for the I/O.  Returns the copies that have to stay in use. */

@@ -112,15 +112,30 @@ close_copy (struct dm_sum *s, struct sum_copy *c)
   bool hold = s->on && !c->displaced && has_place (s->log, c->place);
 
   c->users++;
+  c->closing = true;
   pthread_mutex_unlock (&s->lock);
   hold = hold && bdev_is_locked_out (region.bdev);
   if (!hold)
     s->store.close (s->store.context, &region, remove);
   pthread_mutex_lock (&s->lock);
   c->users--;
+  c->closing = false;
   c->held_open = hold;
   if (!hold)
     c->region.bdev = NULL;
+  pthread_cond_broadcast (&s->idle);
+}
+
+/* A copy that another thread is closing can be opened after that.  False if there is none. */
+static bool
+await_closing (struct dm_sum *s)
+{
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
+    if (s->copies[i].closing) {
+      pthread_cond_wait (&s->idle, &s->lock);
+      return true;
+    }
+  return false;
 }
 
 bool
@@ -386,7 +401,7 @@ sum_make_ready (struct dm_sum *s)
 
     if (sync_if_needed (s))
       break;
-    more = sum_usable (s) != 0 ? s->lapses != lapses : sum_tend (s);
+    more = sum_usable (s) != 0 ? s->lapses != lapses : sum_tend (s) || await_closing (s);
   }
   pthread_mutex_unlock (&s->tending);
   return s->current == 0 || sum_is_ready (s);

@@ -60,6 +60,7 @@ struct sum_copy {
   uint64_t base, cache;    /* see struct sum_header */
   unsigned int users;      /* requests to it, and threads that open or close it */
   uint64_t retry_at;       /* clock_now: it is not opened again before that */
+  bool closing;            /* by a thread that need not have tending */
   bool held_open;          /* it is not used, but open: see bdev_is_locked_out */
   bool impossible;         /* the store can have none for this place */
   bool displaced;          /* its file was deleted, replaced or truncated */

@@ -29,10 +29,16 @@
 
 /* What the short run has of these. */
 #define SLICE (FIXED / 10)
-/* A target that has the only right copy of a block is out of reach just when it is needed. */
-#define TARGET_AWAY_SEED 479864
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 20000
+
+/* Histories with events that are too rare for the others. */
+static const uint64_t rare_seeds[] = {
+  479864,         /* a target with the only right copy of a block is away when it is needed */
+  266912, 472481, /* a write needs a copy of the checksums that is just being closed */
+  494936,         /* the user fails a leg while the only other copy of the log is taken out */
+  324318,         /* a flush finds the last leg in sync disconnected */
+};
 
 G_STATIC_ASSERT ((int)EVIDENCE_EVENTS <= (int)SIM_EVENTS);
 
@@ -88,7 +94,8 @@ run_test (void)
 
   printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 1 : 2);
   sim_run_histories (1, n);
-  sim_run_histories (TARGET_AWAY_SEED, 1);
+  for (size_t i = 0; i < G_N_ELEMENTS (rare_seeds); i++)
+    sim_run_histories (rare_seeds[i], 1);
   printf ("%s 1 - %d histories\n", sim_findings == 0 ? "ok" : "not ok", n);
   if (n >= ENOUGH_FOR_ALL)
     printf ("%s 2 - each kind of event has happened\n", sim_have_all_happened () ? "ok" : "not ok");
