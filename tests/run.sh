@@ -39,6 +39,40 @@ test_named ()
   echo "${found%.c}"
 }
 
+# begin_ahead NAME NICENESS COMMAND...: it runs from now on, in the time that the tests leave idle.
+begin_ahead ()
+{
+  set -m
+  (renice -n "$2" -p $BASHPID >/dev/null; "${@:3}") </dev/null >"$work/$1.ahead" 2>&1 &
+  ahead[$1]=$!
+  set +m
+}
+
+# outcome NAME COMMAND...: the output and the status of what was begun ahead, or else of the command.
+outcome ()
+{
+  local status=0
+
+  if [ -z "${ahead[$1]-}" ]; then
+    "${@:2}"
+    return
+  fi
+  wait "${ahead[$1]}" || status=$?
+  unset "ahead[$1]"
+  cat "$work/$1.ahead"
+  return $status
+}
+
+end_ahead ()
+{
+  local group
+
+  for group in "${ahead[@]}"; do
+    kill -- "-$group" 2>/dev/null || true
+    wait "$group" || true
+  done
+}
+
 packages=("${packages_build[@]}")
 short=("${packages_clients[@]}" "${packages_tests[@]}")
 chosen=()
@@ -71,7 +105,8 @@ install_packages "${packages[@]}"
 
 SECONDS=0
 work=$(mktemp -d)
-trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
+declare -A ahead=()             # by name, the process groups of what has been begun ahead
+trap 'end_ahead; chmod -R u+w "$work"; rm -rf "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 chmod 755 "$work"               # for the normal user of distcheck
@@ -170,7 +205,7 @@ build_and_check ()
   local name=$1 set=$2 jobs=$(($3 * $(nproc))) before=$failed status=0
 
   step "$name: build"
-  if ! build "$name" "$set" >"$work/$name.log" 2>&1; then
+  if ! outcome "$name" build "$name" "$set" >"$work/$name.log" 2>&1; then
     echo "FAIL: $name: build" | tee -a "$work/failures"
     tail -n 60 "$work/$name.log"
     failed=$((failed + 1))
@@ -178,6 +213,7 @@ build_and_check ()
   fi
 
   step "$name: tests"
+  cd "$work/$name"
   make -k -j"$jobs" -C tests check-set SET="$set" >check.log 2>&1 || status=$?
   [ $status -eq 0 ] || show_failures "$name" || true
   grep -E '^# (TOTAL|PASS|SKIP|FAIL|ERROR):' check.log | paste -sd' ' || status=1
@@ -253,16 +289,19 @@ other_release ()
 only_lint ()
 {
   step "lint"
-  one_test "$work/lint.log" lint
+  one_test "$work/lint.log" outcome lint lint
 }
 
 short ()
 {
   export DMIO_SHORT=yes
-  only_lint
+  begin_ahead asan 13 build asan short_asan
+  begin_ahead tsan 16 build tsan short_tsan
+  begin_ahead lint 19 lint
   build_and_check plain short_plain 5
   build_and_check asan short_asan 3
   build_and_check tsan short_tsan 3
+  only_lint
 }
 
 long ()
