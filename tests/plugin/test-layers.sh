@@ -8,7 +8,7 @@
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
-requires python3 python3
+requires /usr/bin/python3 python3 # one on PATH may be a wrapper that is slow to start
 requires nm binutils
 
 export CC=${DMIO_CC:-cc}
@@ -16,7 +16,7 @@ read -r -a cc <<< "$CC ${DMIO_SANITIZER_CFLAGS:-}"
 
 check ()
 {
-  bounded python3 "$srcdir/plugin/layers.py" "$@"
+  bounded /usr/bin/python3 "$srcdir/plugin/layers.py" "$@"
 }
 
 # add FILE LINE: append the line to a file of the made-up tree, and compile that.
