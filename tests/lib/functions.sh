@@ -73,11 +73,11 @@ bounded ()
 patience=120
 wait_for ()
 {
-  local - end=$(( SECONDS + patience ))
+  local - end=$(( SECONDS + patience )) eager_until=$(( SECONDS + 2 ))
   set +x
   until "$@"; do
     [ "$SECONDS" -le "$end" ] || return 1
-    sleep 0.05
+    if [ "$SECONDS" -le "$eager_until" ]; then sleep 0.05; else sleep 0.25; fi
   done
 }
 
