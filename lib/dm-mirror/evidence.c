@@ -17,16 +17,17 @@
  */
 
 /* Sure, if two legs have agreed, or a leg has what a checksum from before a crash says, or no leg
- * is left that could say otherwise.  A target that was empty is no witness.
+ * is left that could say otherwise.  A target that was empty is no witness; one that could not be
+ * read may have been lost as a whole, and come back with the block.
  */
 static bool
 is_proved (const struct survey *s, const struct finding *f)
 {
-  const unsigned long targets = s->targets & members_written (s->mirror) & ~s->away;
+  const unsigned long targets = s->targets & members_written (s->mirror) & ~s->away & ~s->bad;
 
   return (f->verdict == VERDICT_PROVED && f->matches) || f->verdict == VERDICT_CHOSEN ||
          COUNT (f->right & ~s->empty) > 1 ||
-         (members_all (s->mirror) & ~(s->read | s->bad | targets)) == 0;
+         (members_all (s->mirror) & ~(s->read | (s->bad & s->legs) | targets)) == 0;
 }
 
 void

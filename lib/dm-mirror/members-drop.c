@@ -203,10 +203,11 @@ members_drop (struct dm_mirror *m, const struct leg_failure *f)
   const bool differ = (members_lock (m)->in_sync & f->legs) != 0 && is_change (f->op);
   if (is_change (f->op))
     note_doubt (m, f);
-  FOR_EACH_LEG (i, f->op == DM_IO_FLUSH || f->fua ? f->legs : 0)
-    if (f->errors[i] != ENOTCONN) /* which says nothing of its disk */
-      STORE (m->members->failed_flush, m->members->failed_flush | 1UL << i);
   const unsigned long dropped = choose_dropped (m, f);
+  /* Of those that stay in sync, choose_dropped has noted what may have lost writes. */
+  if (f->op == DM_IO_FLUSH || f->fua)
+    STORE (m->members->failed_flush,
+           m->members->failed_flush | (f->legs & (dropped | ~members_in_sync (m))));
   FOR_EACH_LEG (i, dropped) {
     g_autofree char *reason =
       f->errors[i] == 0 ?

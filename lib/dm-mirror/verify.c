@@ -56,6 +56,8 @@ verify_count_right (struct dm_mirror *m, const void *data, sector_t sector, sect
     if (entry == entries)
       dm_sum_get (m->sums, (sector + done) / DM_SUM_SECTORS,
                   MIN (dm_sum_blocks (count - done), BATCH), entries);
+    if (entry->trust == DM_SUM_EARLIER) /* a survey makes it sure */
+      return done;
     if (entry->trust == DM_SUM_UNKNOWN ?
           entry->unread :
           entry->sum != dm_sum_of ((const unsigned char *)data + BYTES (done), count - done))

@@ -76,6 +76,7 @@ dm_sum_retaken (struct dm_sum *s, uint64_t chunk, uint64_t since)
   pthread_mutex_lock (&s->lock);
   if (since == s->lacks)
     s->num_lacking -= put_bit (s->lacking, chunk, false);
+  s->weakened = s->weakened && s->num_lacking > 0;
   pthread_mutex_unlock (&s->lock);
 }
 
@@ -222,6 +223,7 @@ sum_weaken_dirty (struct dm_sum *s)
 
     sum_apply (s, &change, s->ticket);
     s->exact = false;
+    s->weakened = true;
   }
 }
 

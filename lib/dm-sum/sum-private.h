@@ -116,6 +116,7 @@ struct dm_sum {
   bool alone, exact;                                   /* see dm_sum_note_alone, dm_sum_is_exact */
   bool upgraded, limited; /* by this start: from version 1; to less trust */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
+  bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
   bool told_lost;         /* since all were last filled in */
 
   struct sum_copy copies[SUM_MAX_COPIES];
