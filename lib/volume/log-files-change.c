@@ -278,7 +278,8 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
 {
   unsigned int all;
 
-  if (!dm_sum_hand_over (f->sums, c->place) && dm_log_copies (f->log, &all) > 1)
+  dm_log_copies (f->log, &all);
+  if (!dm_sum_hand_over (f->sums, c->place) && all > 1)
     return spec_refuse (error, c->dev.spec,
                         "has the only checksums that are up to date beside it; make another copy "
                         "with 'dmioctl log add' first, in a file or a place of %" PRIu64
