@@ -64,6 +64,21 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
     dm_sum_flush (m->sums);
 }
 
+/* Those that are sure already stay out of the journal, whose replay would make them less so. */
+static void
+learn_zeroes (struct dm_mirror *m, uint64_t ticket, uint64_t first, uint64_t end)
+{
+  const uint64_t chunk = dm_log_chunk (m->log) / DM_SUM_SECTORS;
+  struct dm_sum_run run = { first, 0, NULL, DM_SUM_SURE };
+
+  for (bool sure; run.first < end; run.first += run.n) {
+    run.n = dm_sum_count_alike (m->sums, run.first, end - run.first, &sure);
+    if (!sure)
+      dm_sum_learn (m->sums, ticket, &run,
+                    dm_log_next_dirty (m->log, run.first / chunk) * chunk < run.first + run.n);
+  }
+}
+
 /* The hole of one leg alone gives no checksum: a weak one would only take room. */
 sector_t
 evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
@@ -75,17 +90,13 @@ evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, 
     return count;
   const sector_t known =
     all && !alone ? count : verify_count_trusted (m, sector, count, DM_SUM_EARLIER);
-  const struct dm_sum_run run = { sector / DM_SUM_SECTORS, dm_sum_blocks (known), NULL,
-                                  DM_SUM_SURE };
-  const sector_t chunk = dm_log_chunk (m->log);
 
   if (known == 0) {
     if (alone)
       dm_sum_note_alone (m->sums);
     return count;
   }
-  dm_sum_learn (m->sums, ticket, &run,
-                dm_log_next_dirty (m->log, sector / chunk) * chunk < sector + known);
+  learn_zeroes (m, ticket, sector / DM_SUM_SECTORS, dm_sum_blocks (sector + known));
   return known;
 }
 

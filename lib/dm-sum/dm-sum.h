@@ -133,6 +133,9 @@ extern uint64_t dm_sum_may_be_zero (struct dm_sum *sums, uint64_t first, uint64_
 /* How many of them have a checksum with at LEAST that trust, which is EARLIER or SURE. */
 extern uint64_t dm_sum_count_trusted (struct dm_sum *sums, uint64_t first, uint64_t n,
                                       enum dm_sum_trust least);
+/* How many of N blocks from FIRST on, at least one, all have sure checksums (*SURE), or have none.
+ */
+extern uint64_t dm_sum_count_alike (struct dm_sum *sums, uint64_t first, uint64_t n, bool *sure);
 
 /* The checksums of consecutive blocks. */
 struct dm_sum_run {

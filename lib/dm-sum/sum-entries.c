@@ -458,6 +458,25 @@ dm_sum_count_trusted (struct dm_sum *s, uint64_t first, uint64_t n, enum dm_sum_
   return n;
 }
 
+static bool
+is_unsure (const struct dm_sum_entry *entry)
+{
+  return !is_sure (entry);
+}
+
+uint64_t
+dm_sum_count_alike (struct dm_sum *s, uint64_t first, uint64_t n, bool *sure)
+{
+  pthread_mutex_lock (&s->lock);
+  settle_run (s, &(struct dm_sum_run){ .first = first, .n = n });
+  const uint64_t alike = count_blocks (s, first, n, LISTED (ZERO), is_sure);
+  *sure = alike > 0;
+  n =
+    *sure ? alike : count_blocks (s, first, n, LISTED (UNKNOWN) | LISTED (ZERO_EARLIER), is_unsure);
+  pthread_mutex_unlock (&s->lock);
+  return MAX (n, 1);
+}
+
 /*----------------------------------------------------------------------
  * Filling in
  */

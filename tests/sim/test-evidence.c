@@ -34,10 +34,15 @@
 
 /* Histories with events that are too rare for the others. */
 static const uint64_t rare_seeds[] = {
-  479864,         /* a target with the only right copy of a block is away when it is needed */
-  266912, 472481, /* a write needs a copy of the checksums that is just being closed */
-  494936,         /* the user fails a leg while the only other copy of the log is taken out */
-  324318,         /* a flush finds the last leg in sync disconnected */
+  479864,           /* a target with the only right copy of a block is away when it is needed */
+  266912,  472481,  /* a write needs a copy of the checksums that is just being closed */
+  494936,           /* the user fails a leg while the only other copy of the log is taken out */
+  324318,  1032866, /* a flush or FUA write fails on a leg that stays in sync, and loses nothing */
+  1140768,          /* the user removes the only checksums, whose copy of the log is out of use */
+  1171458, 1470564, /* a block rots after a read has confirmed its failed write */
+  1341189,          /* a scrub passes holes in clean and dirty chunks just before a power cut */
+  1399841,          /* a second crash, after the first has destroyed the journal */
+  1444045,          /* the leg with the only right copy of a block dies while it is compared */
 };
 
 G_STATIC_ASSERT ((int)EVIDENCE_EVENTS <= (int)SIM_EVENTS);
