@@ -22,7 +22,8 @@ extern bool verify_has_sums (const struct dm_mirror *m, sector_t sector, sector_
  */
 extern sector_t verify_count_zero (struct dm_mirror *m, sector_t sector, sector_t count);
 /* How many sectors of DATA, which are whole blocks, come before the first block for which the legs
- * have to be compared: it has another checksum, or they are known to differ there.
+ * have to be compared: it has another checksum, or one from before a crash or a failed write; or
+ * they are known to differ there.
  */
 extern sector_t verify_count_right (struct dm_mirror *m, const void *data, sector_t sector,
                                     sector_t count);
