@@ -282,6 +282,9 @@ long_tests += \
 	plugin/test-recovery-last-chunk.sh \
 	plugin/test-start-table.sh
 
+# The short run has these only under sanitizers, where they do the same.
+sanitized_tests = $(filter unit/test-kinds unit/test-log% unit/test-mirror%,$(unit_tests))
+
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
 sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh plugin/test-health.sh sim/test-sim \
 	sim/test-evidence
@@ -305,10 +308,10 @@ thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-m
 
 # What run.sh runs in each build.  What is not in a short set is in the long one.
 all_tests = $(unit_tests) $(plugin_tests) $(plain_tests) $(vm_tests)
-set_short_plain = $(filter-out $(long_tests),$(all_tests))
+set_short_plain = $(filter-out $(long_tests) $(sanitized_tests),$(all_tests))
 set_short_asan = $(unit_tests)
 set_short_tsan = $(thread_tests)
-set_long_plain = $(long_tests) $(sliced_tests) $(fast_clock_tests)
+set_long_plain = $(long_tests) $(sliced_tests) $(sort $(fast_clock_tests) $(sanitized_tests))
 set_long_asan = $(plugin_tests) sim/test-evidence sim/test-sim
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
