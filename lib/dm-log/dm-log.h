@@ -379,6 +379,8 @@ extern void dm_log_clean_sums (struct dm_log *log, uint64_t token);
  * and its string, which is the log's own, has an address that no other ever has.
  */
 extern void dm_log_current_places (struct dm_log *log, const char **places);
+/* True if the copy at one of these places is beside a leg that is FAILED: dm_log_release will take it out. */
+extern bool dm_log_place_is_leaving (struct dm_log *log, const char *place);
 
 /* Checksums share the device BDEV with a copy, through a window (window.h), and their I/O may have failed there.  If the
  * device has failed the copy goes out of use, so that dm_log_restore revives it; else flushes can succeed again.

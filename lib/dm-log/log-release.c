@@ -33,6 +33,22 @@ copies_beside (const struct dm_log *log, unsigned int leg)
   return copies;
 }
 
+bool
+dm_log_place_is_leaving (struct dm_log *log, const char *place)
+{
+  unsigned long copies = 0;
+  bool leaving = false;
+
+  pthread_mutex_lock (&log->lock);
+  for (unsigned int i = 0; i < log->num_legs; i++)
+    if (log->legs[i].info.state == DM_LOG_FAILED)
+      copies |= copies_beside (log, i);
+  for (; copies != 0 && !leaving; copies &= copies - 1)
+    leaving = log->copies[__builtin_ctzl (copies)].place == place;
+  pthread_mutex_unlock (&log->lock);
+  return leaving;
+}
+
 /* Locked. */
 static void
 set_released (struct dm_log *log, unsigned long copies, bool released)

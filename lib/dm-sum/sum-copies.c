@@ -157,7 +157,9 @@ sum_close_unused (struct dm_sum *s)
   return all;
 }
 
-/* The first copy that is not used and should be, or -1. */
+/* The first copy that is not used and should be, or -1.  Not one that is about to leave, unless no
+ * other is usable: until a sync has made up for that, the journal is not certain.
+ */
 static int
 find_wanted (struct dm_sum *s)
 {
@@ -165,7 +167,9 @@ find_wanted (struct dm_sum *s)
 
   dm_log_current_places (s->log, places);
   for (unsigned int n = 0; n < SUM_MAX_COPIES; n++) {
-    const int i = places[n] != NULL ? sum_find_copy (s, places[n]) : -1;
+    if (places[n] == NULL || (sum_usable (s) != 0 && dm_log_place_is_leaving (s->log, places[n])))
+      continue;
+    const int i = sum_find_copy (s, places[n]);
 
     if (i >= 0 && !(s->written & 1UL << i) && s->copies[i].users == 0 &&
         (s->copies[i].region.bdev == NULL || s->copies[i].held_open) &&

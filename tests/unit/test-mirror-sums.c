@@ -745,7 +745,26 @@ test_retake (struct volume *v, unsigned int unused)
   assert_proved (v, 1, 2);
 }
 
+/* E4: a copy beside a leg that the user has failed would be taken out again at once, and a crash
+ * at that moment would leave the checksums of dirty chunks not sure.
+ */
+static void
+test_beside_failed_leg (struct volume *v, unsigned int unused)
+{
+  volume_with_sums (v, DM_SUM_CACHE);
+  volume_start_quiet (v);
+  g_assert_cmpint (dm_mirror_fail (v->mirror, 0), ==, 0);
+  g_assert_true (volume_write_fua (v, 1, 0, 8));
+  volume_stop (v);
+  const uint64_t before = mock_changed (v->sum_copies[0]);
+  volume_start_quiet (v);
+  while (dm_sum_tend (v->options.sums))
+    continue;
+  g_assert_cmpuint (mock_changed (v->sum_copies[0]), ==, before);
+}
+
 static const struct volume_test tests[] = {
+  { "beside-failed-leg", test_beside_failed_leg, 0, &volume_plain },
   { "format", test_format, 0, &volume_plain },
   { "i3-read", test_read, 0, &volume_plain },
   { "i3-lost", test_lost, 0, &volume_plain },
