@@ -66,7 +66,8 @@ start (struct bdev_io *io)
   int error = 0;
 
   g_assert (end <= device->bdev.size && (end == 0 || (io->offset | end) % SPARSE_BLOCK == 0));
-  device->changes += io->op != DM_IO_READ && io->op != DM_IO_FLUSH;
+  if (io->op != DM_IO_READ && io->op != DM_IO_FLUSH) /* several threads may write at once */
+    __atomic_add_fetch (&device->changes, 1, __ATOMIC_RELAXED);
   for (uint64_t at = io->offset; at < end && error == 0; at += SPARSE_BLOCK)
     error = run_block (device, io, at / SPARSE_BLOCK);
   io->done (io, error);
