@@ -5,11 +5,14 @@
 
 /* Load an NBD server, and print how many requests it has answered, in how many seconds.
  *
- *   load URI read|write|randread|randwrite|randflushedwrite BYTES DEPTH STRIDE SECONDS REQUESTS
+ *   load URI read|write|randread|randwrite|randflushedwrite BYTES DEPTH STRIDE SECONDS REQUESTS [FIRST]
  *
  * Requests have BYTES and begin at multiples of STRIDE; DEPTH are in flight.  It ends after REQUESTS; if that is 0,
  * after SECONDS or at SIGTERM.  Each place is visited once in a pass.  All writes of a run have the same data: with
  * log=none others could rightly leave the regions different, if they overlap while in flight.
+ *
+ * The random order is always the same.  A run begins at position FIRST in it, by default anywhere.  The third number
+ * printed is the position after its last request: a run that begins there repeats no place before the pass is over.
  *
  * With randflushedwrite, DEPTH is 1, and each write is followed by a flush.
  *
@@ -31,8 +34,7 @@
 
 static struct nbd_handle *nbd;
 static bool is_write, is_random, is_flushed;
-static uint64_t bytes, depth, stride, places, sent, answered;
-static uint32_t *order;
+static uint64_t bytes, depth, stride, places, first, sent, answered;
 static void **buffers;          /* the first depth - (sent - answered) are free */
 static volatile sig_atomic_t stopped;
 
@@ -51,16 +53,30 @@ check (int64_t r)
   }
 }
 
-/* In the first pass the places are shuffled on the way. */
+/* A permutation of the places that needs no table.  Each step can be undone, so it permutes the numbers of so many
+ * bits; going on until the result is a place makes that a permutation of the places.
+ */
+static uint64_t
+shuffled (uint64_t place)
+{
+  const unsigned bits = g_bit_storage (places - 1);
+  const uint64_t mask = (UINT64_C (1) << bits) - 1;
+
+  do {
+    for (unsigned round = 1; round <= 4; round++) {
+      place = (place + round) * UINT64_C (0x9e3779b97f4a7c15) & mask;
+      place ^= place >> (bits + 1) / 2;
+    }
+  } while (place >= places);
+  return place;
+}
+
 static uint64_t
 next_offset (void)
 {
-  uint32_t i = sent % places, other = is_random && sent < places ? i + random () % (places - i) : i;
-  uint32_t place = order[other];
+  const uint64_t position = (first + sent) % places;
 
-  order[other] = order[i];
-  order[i] = place;
-  return place * stride;
+  return (is_random ? shuffled (position) : position) * stride;
 }
 
 static int
@@ -108,10 +124,6 @@ prepare (const char *uri)
   nbd = nbd_create ();
   check (nbd == NULL ? -1 : nbd_connect_uri (nbd, uri));
   places = nbd_get_size (nbd) / stride;
-  order = g_new (uint32_t, places);
-  for (i = 0; i < places; i++)
-    order[i] = i;
-  srandom (g_random_int ());
   buffers = g_new (void *, depth);
   for (i = 0; i < depth; i++)
     buffers[i] = memset (g_malloc (bytes), byte, bytes);
@@ -123,8 +135,9 @@ main (int argc, char **argv)
   uint64_t requests, before;
   gint64 usec, begun;
 
-  if (argc != 8) {
-    fprintf (stderr, "usage: load URI read|write|randread|randwrite|randflushedwrite BYTES DEPTH STRIDE SECONDS REQUESTS\n");
+  if (argc != 8 && argc != 9) {
+    fprintf (stderr, "usage: load URI read|write|randread|randwrite|randflushedwrite BYTES DEPTH STRIDE SECONDS REQUESTS"
+             " [FIRST]\n");
     return EXIT_FAILURE;
   }
   is_write = g_str_has_suffix (argv[2], "write");
@@ -135,6 +148,7 @@ main (int argc, char **argv)
   stride = atoll (argv[5]);
   usec = atof (argv[6]) * G_USEC_PER_SEC;
   requests = atoll (argv[7]);
+  first = argc == 9 ? atoll (argv[8]) : is_random ? g_random_int () : 0;
   if (requests == 0)
     signal (SIGTERM, on_signal);
   prepare (argv[1]);
@@ -143,7 +157,8 @@ main (int argc, char **argv)
   before = answered;
   begun = g_get_monotonic_time ();
   run (requests == 0 ? begun + usec : G_MAXINT64, requests == 0 ? UINT64_MAX : requests);
-  printf ("%" PRIu64 " %.6f\n", answered - before, (double) (g_get_monotonic_time () - begun) / G_USEC_PER_SEC);
+  printf ("%" PRIu64 " %.6f %" PRIu64 "\n", answered - before,
+          (double) (g_get_monotonic_time () - begun) / G_USEC_PER_SEC, first + sent);
   run (G_MAXINT64, sent);
   check (nbd_shutdown (nbd, 0));
   return EXIT_SUCCESS;
