@@ -4,9 +4,11 @@
  */
 
 /* The floor: an nbdkit plugin that does only what no mirror can do without.  It writes to each of its files and reads
- * the first.  It has no lock and no log, and knows of no failure but that of the request.
+ * the first.  It has no lock and no log, and knows of no failure but that of the request.  A flush is an
+ * fdatasync of each file in turn; zeroing and trimming are an fallocate of each.
  */
 
+#define _GNU_SOURCE
 #define NBDKIT_API_VERSION 2
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
 
@@ -58,6 +60,32 @@ floor_pwrite (void *handle, const void *buf, uint32_t count, uint64_t offset, ui
   return 0;
 }
 
+static int
+floor_flush (void *handle, uint32_t flags)
+{
+  for (int i = 0; i < num_files; i++)
+    if (fdatasync (fds[i]) == -1)
+      return -1;
+  return 0;
+}
+
+static int
+floor_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
+{
+  const int mode = flags & NBDKIT_FLAG_MAY_TRIM ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE;
+
+  for (int i = 0; i < num_files; i++)
+    if (fallocate (fds[i], mode | FALLOC_FL_KEEP_SIZE, offset, count) == -1)
+      return -1;
+  return 0;
+}
+
+static int
+floor_trim (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
+{
+  return floor_zero (handle, count, offset, NBDKIT_FLAG_MAY_TRIM);
+}
+
 static struct nbdkit_plugin plugin = {
   .name = "floor",
   .magic_config_key = "file",
@@ -66,6 +94,9 @@ static struct nbdkit_plugin plugin = {
   .get_size = floor_get_size,
   .pread = floor_pread,
   .pwrite = floor_pwrite,
+  .flush = floor_flush,
+  .zero = floor_zero,
+  .trim = floor_trim,
 };
 
 NBDKIT_REGISTER_PLUGIN (plugin)
