@@ -676,13 +676,16 @@ EXTRA_DIST = \
 	bench/cases.py \
 	bench/comparing.py \
 	bench/count-syncs.c \
+	bench/crash.py \
 	bench/first_touch.py \
 	bench/floor.c \
+	bench/guest.py \
 	bench/helpers.py \
 	bench/large_volume.py \
 	bench/load.c \
 	bench/load.py \
 	bench/lost_leg.py \
+	bench/mounts.py \
 	bench/plot.gp \
 	data/log-version-1-clean \
 	data/log-version-1-dirty \
@@ -691,6 +694,7 @@ EXTRA_DIST = \
 	bench/rounds.py \
 	bench/scale.py \
 	bench/servers.py \
+	bench/sparse.py \
 	lib/client.py \
 	plugin/check-metrics.py \
 	plugin/contract.c \

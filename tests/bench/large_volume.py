@@ -2,70 +2,132 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 
-"""Random writes over a volume so large that most of them find their chunk clean.
+"""Random 4 KiB writes all over a large volume of sparse files on a disk.
 
-Each measurement has new sparse files and a new server, so that nothing which one server has left
-to do (flushing legs, clearing dirty bits, write-back) falls into the time of another.  It lasts for
-seconds, whatever --seconds and --limit say: the mirror looks for idle chunks only every 2 s.
+The short cases warm a new server up until its rate stops rising, and then measure for a second, or
+for --seconds if that is more.  No place is written twice.  Without flushes, little of that reaches
+the disk in so short a time.  The sustained case has no warm-up, and lasts long enough to include
+the kernel's write-back and two of the mirror's checkpoints.
 """
 
 import argparse
 import os
-from contextlib import ExitStack
+import time
+from functools import partial
+from typing import NamedTuple
 
-from cases import IN_FILE, NEW_LOG, Peer, dmio, floor, quorum
+from cases import KiB
 from load import Load, measure
+from recovery import FILES, GiB, TiB, allocated
 from report import Table, progress
-from rounds import Comparison
-from servers import BLOCK, Failure, MiB, check_space, private_directory, serve
+from rounds import Comparison, at_least, fixed_rounds
+from servers import BLOCK, Failure, Server, check_space
+from sparse import CHECKSUMS, DMIO, FLOOR, LEG_AWAY, QUORUM, Contender, new_server
 
-VOLUME = 64 * 1024 * MiB
-SPACE = 8 * 1024 * MiB          # for what one measurement writes
-WARM_UP_SECONDS = 2
-SECONDS = 3
-ROUNDS = 6                      # the fewest whose extremes are a 95 % interval of the median
+WINDOW_SECONDS = 0.25
+FLAT_WINDOWS = 3                # so many without a rise end the warm-up
+RISE = 1.05                     # over the best window before them
+MOST_WINDOWS = 20
+LEAST_SECONDS = 1
+SPACE = 12 * GiB                # for six seconds at 250,000 writes a second
 
-PEERS = [
-    Peer("dmio", 2, dmio(log=NEW_LOG)),
-    Peer("floor", 2, floor),
-    Peer("chunk=128M", 2, dmio(log=NEW_LOG, more=["chunk=128M"])),
-    Peer("quorum", 2, quorum(IN_FILE)),
-]
-COMPARISONS = [Comparison(peer, over)
-               for over in ("floor", "quorum") for peer in ("dmio", "chunk=128M")]
+SUSTAINED_SECONDS = 70
+# Only one block in 32 is ever written, which bounds the space however fast the disk is.
+SUSTAINED = Load("randwrite", BLOCK, 32, stride=128 * KiB)
 
 
-def writes_a_second(peer: Peer, load: Load, options: argparse.Namespace) -> float:
-    with private_directory(options.disk_dir) as directory, ExitStack() as stack:
-        paths = [os.path.join(directory, name) for name in peer.files]
-        for path in paths:
-            with open(path, "wb") as file:
-                file.truncate(VOLUME)
-        os.sync()
-        server = serve(stack, peer.name,
-                       lambda socket: peer.command(options, socket, peer.files), directory)
-        measure(server, load, WARM_UP_SECONDS, directory)
-        figures = measure(server, load, SECONDS, directory)
-        # An orderly end would flush gigabytes that are about to be deleted.
-        server.process.kill()
-        server.process.wait()
-        for path in paths:
-            if os.stat(path).st_blocks * 512 < figures.requests * BLOCK:
-                raise Failure("%s: %s holds less than was written" % (peer.name, path))
-    return float(figures.iops)
+class Result(NamedTuple):
+    iops: float
+    peak: float                 # MiB
+    warm_up: float              # seconds
 
 
-def run(name: str, options: argparse.Namespace, table: Table) -> None:
+def is_rising(rates: list[float]) -> bool:
+    earlier, last = rates[:-FLAT_WINDOWS], rates[-FLAT_WINDOWS:]
+    return not earlier or max(last) > RISE * max(earlier)
+
+
+def warm_up(server: Server, load: Load, directory: str) -> Load:
+    """Returns the load that goes on with places that were not written yet."""
+    rates: list[float] = []
+    load = load._replace(first=0)
+    while is_rising(rates) and len(rates) < MOST_WINDOWS:
+        figures = measure(server, load, WINDOW_SECONDS, directory)
+        rates.append(figures.iops)
+        load = load._replace(first=figures.following)
+    return load
+
+
+def check_written(peer: Contender, blocks: int, directory: str) -> None:
+    for name in peer.written:
+        if allocated(os.path.join(directory, name)) < blocks * BLOCK:
+            raise Failure(f"{peer.name}: {name} holds less than was written")
+
+
+def steady_rate(peer: Contender, size: int, load: Load, name: str,
+                options: argparse.Namespace) -> Result:
+    progress(f"{name} {peer.name}")
+    with new_server(peer, size, options) as (server, directory):
+        begin = time.monotonic()
+        load = warm_up(server, load, directory)
+        warmed = time.monotonic() - begin
+        figures = measure(server, load, max(options.seconds, LEAST_SECONDS), directory)
+        check_written(peer, min(figures.following, size // BLOCK), directory)
+    return Result(figures.iops, figures.peak, warmed)
+
+
+def steady(size: int, load: Load, peers: list[Contender], comparisons: list[Comparison],
+           name: str, options: argparse.Namespace, table: Table) -> None:
+    def column(field: str) -> dict[str, list[float]]:
+        return {peer: [getattr(each, field) for each in rounds] for peer, rounds in results.items()}
+
     check_space(options.disk_dir, SPACE, name)
-    for depth in (1, 32):
-        case = "%s-randwrite-4k-d%d" % (name, depth)
-        values: dict[str, list[float]] = {peer.name: [] for peer in PEERS}
-        for n in range(ROUNDS):
-            for peer in PEERS[::-1] if n % 2 else PEERS:
-                progress("%s %s" % (case, peer.name))
-                values[peer.name].append(
-                    writes_a_second(peer, Load("randwrite", BLOCK, depth), options))
-        table.figures(case, "iops", values, COMPARISONS)
+    results = fixed_rounds({peer.name: partial(steady_rate, peer, size, load, name, options)
+                            for peer in peers}, options.rounds)
+    table.figures(name, "iops", column("iops"), comparisons, fixed=True)
+    table.figures(name + " warm-up", "seconds", column("warm_up"), [Comparison(DMIO.name)])
+    table.figures(name + " memory", "peak", column("peak"), [Comparison(DMIO.name)], exact=True)
 
 
-PARTS = [("disk-64g", run)]
+def sustained(size: int, name: str, options: argparse.Namespace, table: Table) -> None:
+    def rate(peer: Contender) -> float:
+        progress(f"{name} {peer.name}")
+        with new_server(peer, size, options) as (server, directory):
+            figures = measure(server, SUSTAINED, SUSTAINED_SECONDS, directory)
+            check_written(peer, min(figures.requests, places), directory)
+        return float(figures.iops)
+
+    places = size // SUSTAINED.stride
+    check_space(options.disk_dir, len(FILES) * places * BLOCK + GiB, name)
+    rates = fixed_rounds({peer.name: partial(rate, peer) for peer in (DMIO, FLOOR)},
+                         options.long_rounds)
+    table.figures(name, "iops", rates, [Comparison(DMIO.name, FLOOR.name, at_least(0.9))],
+                  fixed=True)
+
+
+def over_64g(load: Load, with_checksums: float) -> partial[None]:
+    return partial(steady, 64 * GiB, load, [CHECKSUMS, FLOOR, DMIO, LEG_AWAY, QUORUM],
+                   [Comparison(DMIO.name, FLOOR.name, at_least(0.9)),
+                    Comparison(CHECKSUMS.name, FLOOR.name, at_least(with_checksums)),
+                    Comparison(LEG_AWAY.name, DMIO.name, at_least(1)),
+                    Comparison(DMIO.name, QUORUM.name),
+                    Comparison(QUORUM.name, FLOOR.name)])
+
+
+def over_1t(load: Load) -> partial[None]:
+    return partial(steady, TiB, load, [FLOOR, DMIO, QUORUM],
+                   [Comparison(DMIO.name, FLOOR.name, at_least(0.8)),
+                    Comparison(DMIO.name, QUORUM.name),
+                    Comparison(QUORUM.name, FLOOR.name)])
+
+
+# Each with the share of the floor that is the aim with checksums.
+LOADS = [(Load("randwrite", BLOCK, 1), 0.8),
+         (Load("randwrite", BLOCK, 32), 0.8),
+         (Load("randflushedwrite", BLOCK, 1), 0.65)]
+
+PARTS = [
+    *((f"disk-64g-{load.rw}-4k-d{load.depth}", over_64g(load, aim)) for load, aim in LOADS),
+    *((f"disk-1t-{load.rw}-4k-d{load.depth}", over_1t(load)) for load, _ in LOADS),
+    ("sustained-64g-disk", partial(sustained, 64 * GiB)),
+]

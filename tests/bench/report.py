@@ -24,6 +24,8 @@ UNITS = {
     "latency": "%.3f ms",
     "cost": "%.2f us",
     "peak": "%.1f MiB",
+    "kib": "%.0f KiB",
+    "mib": "%.0f MiB",
     "seconds": "%.2f s",
     "number": "%.3f",
 }
@@ -96,23 +98,23 @@ class Table:
     def columns(what, median, interval, rounds, aim):
         return ("%-*s  %10s  %-20s  %6s  %s" % (WIDTH, what, median, interval, rounds, aim)).rstrip()
 
-    def figures(self, name, figure, values, comparisons, exact=False):
-        """values: peer name -> one of each round.  exact: they are counted, and not timed."""
+    def figures(self, name, figure, values, comparisons, exact=False, fixed=False):
+        """values: peer name -> one of each round.  exact: they are counted, and not timed.  fixed: see judge."""
         progress("")
         print(name)
         for comparison in comparisons:
-            self.comparison(name, comparison, compare(comparison, values), UNITS[figure], exact)
+            self.comparison(name, comparison, compare(comparison, values), UNITS[figure], exact, fixed)
         print("  " + ", ".join("%s %s" % (peer, UNITS[figure] % statistics.median(rounds))
                                for peer, rounds in values.items()), flush=True)
 
-    def comparison(self, name, comparison, rounds, unit, exact):
+    def comparison(self, name, comparison, rounds, unit, exact, fixed):
         what, median, aim = comparison.peer, statistics.median(rounds), comparison.aim
         if comparison.over is not None:
             what, unit = "%s / %s" % (what, comparison.over), "%.3f"
         ends = (min(rounds), max(rounds)) if exact else spread(rounds)
         verdict = ""
         if aim is not None:
-            verdict = judge(rounds, aim, exact)
+            verdict = judge(rounds, aim, exact, fixed)
             self.aims.append(("%s: %s" % (name, what), verdict))
             verdict = "%s %g  %s" % (aim.sign, aim.bound, verdict)
         print(self.columns("  " + what, unit % median, "..".join(unit % each for each in ends), len(rounds), verdict))

@@ -13,10 +13,13 @@ import math
 import statistics
 import time
 from collections import namedtuple
+from typing import Callable, TypeVar
 
 STEADY = 0.05                   # the widest spread, as a part of the median
 FEWEST = 10                     # rounds, unless the time is over
 FEWEST_LATE = 3                 # and then
+
+Result = TypeVar("Result")
 
 # sign: ">=" or "<=".
 Aim = namedtuple("Aim", "sign bound")
@@ -52,14 +55,16 @@ def is_steady(rounds):
     return len(rounds) >= FEWEST and high - low <= STEADY * statistics.median(rounds)
 
 
-def judge(rounds, aim, exact):
-    """exact: the figures are counted, and not timed; then each of them has to meet the aim."""
+def judge(rounds, aim, exact, fixed=False):
+    """exact: the figures are counted, and not timed; then each of them has to meet the aim.
+    fixed: the number of rounds was given, so they need not be steady.
+    """
     def meets(value):
         return value >= aim.bound if aim.sign == ">=" else value <= aim.bound
 
     if exact:
         return "met" if all(map(meets, rounds)) else "MISSED"
-    if not is_steady(rounds):
+    if not fixed and not is_steady(rounds):
         return "not steady"
     met = meets(statistics.median(rounds))
     close = any(meets(end) != met for end in spread(rounds))
@@ -84,3 +89,12 @@ def in_turn(measures, comparisons, options):
             aimed = [each for each in aimed if not is_steady(compare(each, values))]
             peers = [peer for peer in peers if any(peer in (each.peer, each.over) for each in aimed)]
     return values
+
+
+def fixed_rounds(measures: dict[str, Callable[[], Result]], rounds: int) -> dict[str, list[Result]]:
+    """As in_turn, for measurements that take too long to go on until they are steady."""
+    results: dict[str, list[Result]] = {peer: [] for peer in measures}
+    for n in range(rounds):
+        for peer in reversed(measures) if n % 2 else measures:
+            results[peer].append(measures[peer]())
+    return results
