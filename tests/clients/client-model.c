@@ -78,6 +78,7 @@ static uint64_t next_id = 1;
 static struct sector *sectors;
 static uint64_t hot_spots[HOT_SPOTS], recent_places[RECENT_PLACES];
 static uint64_t done[NR_KINDS];
+#define MOST_EXTRA_ROUNDS 1000
 static uint64_t overlapping;    /* sectors written while being written */
 
 /*----------------------------------------------------------------------
@@ -152,7 +153,7 @@ model_begin (struct request *r)
   for (s = r->first; s < r->first + r->count; s++) {
     for (i = 0; i < sectors[s].count; i++)
       if (sectors[s].list[i].end == NEVER) {
-        overlapping++;
+        __atomic_add_fetch (&overlapping, 1, __ATOMIC_RELAXED);
         break;
       }
     add (&sectors[s],
@@ -477,10 +478,12 @@ static void *
 work (void *arg)
 {
   struct connection *c = arg;
-  unsigned i, busy;
+  unsigned i, busy, extra = 0;
 
   do {
-    bool more = load_goes_on ();
+    /* A slow server may need longer until writes have overlapped. */
+    bool more = load_goes_on () ||
+      (__atomic_load_n (&overlapping, __ATOMIC_RELAXED) == 0 && extra++ < MOST_EXTRA_ROUNDS);
 
     for (i = busy = 0; i < load.depth; i++) {
       struct request *r = &c->requests[i];
