@@ -104,6 +104,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-describe.c \
 	dm-log/log-describe.h \
 	dm-log/log-epochs.c \
+	dm-log/log-exact.c \
+	dm-log/log-exact.h \
 	dm-log/log-format.c \
 	dm-log/log-format.h \
 	dm-log/log-geometry.c \
@@ -130,6 +132,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-term.c \
 	dm-log/log-verify.c \
 	dm-log/log-where.c \
+	dm-log/log-wide.c \
+	dm-log/log-wide.h \
 	dm-log/log-words.c \
 	dm-log/log-write.c \
 	dm-sum/dm-sum.h \

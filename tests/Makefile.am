@@ -46,6 +46,7 @@ unit_tests = \
 	unit/test-log-term \
 	unit/test-log-verify \
 	unit/test-log-where \
+	unit/test-log-wide \
 	unit/test-sums \
 	unit/test-sums-copies \
 	unit/test-sums-upgrade \
@@ -603,9 +604,10 @@ sim_test_sim_SOURCES = \
 	sim/sim-run.h \
 	sim/sim-start.c \
 	sim/sim-sums.c \
-	sim/sim-sync.c
+	sim/sim-sync.c \
+	sim/sim-wide.c
 sim_test_sim_LDADD = ../lib/libdmio-volume.la $(sim_test_takeover_LDADD)
-sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files))
+sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files) dm_log_begin)
 sim_test_evidence_SOURCES = \
 	sim/test-evidence.c \
 	sim/evidence.h \
@@ -621,6 +623,7 @@ sim_test_evidence_SOURCES = \
 	sim/sim-bdev.c \
 	sim/sim-device.c \
 	sim/sim-fiber.c \
+	sim/sim-inspect.c \
 	sim/sim-io.c \
 	sim/sim-memory.c \
 	sim/sim-names.c \
@@ -628,7 +631,7 @@ sim_test_evidence_SOURCES = \
 	sim/sim-run.c \
 	sim/sim-sync.c
 sim_test_evidence_LDADD = $(sim_test_sim_LDADD)
-sim_test_evidence_LDFLAGS = $(sim_test_sim_LDFLAGS)
+sim_test_evidence_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files))
 sim_test_takeover_SOURCES = \
 	sim/test-takeover.c \
 	sim/sim-fiber.c \

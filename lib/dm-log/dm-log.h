@@ -283,8 +283,8 @@ extern bool dm_log_is_cut_off (struct dm_log *log);
 /* Call this before these sectors are written.  Sets *ABSENT to the legs that must not be written.
  * When it returns 0, the log has recorded durably that the chunks are dirty (W1), that they are
  * out of sync on the absent legs, and that none of these legs is in sync (W3).  -EIO: no copy can
- * be written; then no leg may be written.  Calls at the same time share one commit.  Where many chunks
- * have just been written, that makes up to 64 chunks after these dirty, too.
+ * be written; then no leg may be written.  Calls at the same time share one commit.  While many
+ * need one, it marks whole spans of chunks (P4), which only a start after a crash can take for dirty.
  */
 extern int dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
                          unsigned long *absent);
@@ -315,6 +315,13 @@ extern uint64_t dm_log_clean_begin (struct dm_log *log);
  * begun to recover since.
  */
 extern int dm_log_clean_end (struct dm_log *log);
+
+/* True if spans are marked, and many writes have gone to clean or chosen chunks since the last dm_log_narrow. */
+extern bool dm_log_is_busy (struct dm_log *log);
+/* Call this every few seconds.  Makes the marked spans smaller, durably, unless the log is busy; if THOROUGH, a little
+ * even then.
+ */
+extern void dm_log_narrow (struct dm_log *log, bool thorough);
 
 /* Record the stamps of the legs, for dm_log_commit.  STAMPS has one for each leg; those of absent legs do
  * not count.  Call this between dm_log_clean_begin and dm_log_clean_end, or when nothing is dirty.

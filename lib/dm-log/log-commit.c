@@ -190,7 +190,7 @@ stage_block (struct dm_log *log, unsigned int block, bool clears)
     return true;
   for (i = word; i < word + LOG_BLOCK_WORDS; i++) {
     old = clears ? 0 : map->disk[i];
-    map->staged[i] = old | map->wanted[i];
+    map->staged[i] = old | map->wanted[i] | (map == &log->dirty ? log->wide.marks[i] : 0);
     differs |= clears ? map->disk[i] & ~map->staged[i] :
       map->staged[i] & ~map->disk[i];
   }
@@ -248,6 +248,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   if (clears)
     stage_blocks (log, log->clears, log->clear_blocks, true);
 
+  log_exact_check (log);
   log->legs_change = log->legs_changed || is_recovering (log);
   log->legs_changed = false;
   if (log->super.quiet > 0 && is_changing (log)) {
@@ -256,6 +257,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   }
   *super_version = log->super_staged = log->super_wanted;
   log->super.sums = log->sums;
+  log->super.exact = log->exact.token;
   log->super.damage = log->damage;
   log->super.num_legs = log->num_legs;
   for (i = 0; i < log->num_legs; i++) {
@@ -524,4 +526,5 @@ log_expel (struct dm_log *log, unsigned long copies)
   log->super_wanted++;
   log_commit (log, false);
   log->unwanted &= ~copies;
+  log_exact_drain (log);
 }

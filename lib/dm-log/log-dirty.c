@@ -16,10 +16,10 @@
  *    dm_log_clean_begin, then the legs were flushed, and no write has begun since: it would have
  *    set touched.  Nor may the legs differ there since, as when the volume has grown.  As soon as a
  *    commit has begun to clear a bit, the bit does not count as durable for dm_log_begin.
- * W3 dm_log_begin also waits until the log has recorded durably that no absent leg is in sync, and
- *    that the chunks of the write are out of sync on these legs.  It reads the set of absent legs
- *    last, under the lock, and returns it.  dm_log_await_drops waits for the same, but for all
- *    dirty chunks.
+ * W3 dm_log_begin also waits until the log has recorded durably that no absent leg is in sync.  A start
+ *    takes dirty chunks as out of sync on such legs, and their own bits are durable before the chunks
+ *    become clean.  It reads the set of absent legs last, under the lock, and returns it.
+ *    dm_log_await_drops waits for the same, but for all dirty chunks.
  */
 
 #include <config.h>
@@ -33,30 +33,21 @@
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
-/* See mark_ahead. */
-#define AHEAD_FROM 16
-
 /*----------------------------------------------------------------------
  * Writes
  */
 
-/* Locked.  Set the bits that a write needs in one word.  True if all were durable already. */
+/* Locked.  Set the bits that a write needs in one word.  True if the dirty ones were durable already. */
 static bool
 mark_word (struct dm_log *log, uint64_t word, uint64_t bits)
 {
   unsigned long legs = log->absent;
-  struct log_map *map = &log->dirty;
-  bool durable;
 
   log->touched[word] |= bits;
-  log_set_word (log, map, word, bits);
-  durable = log_is_durable (map, word, bits);
-  for (; legs != 0; legs &= legs - 1) {
-    map = &log->out_of_sync[__builtin_ctzl (legs)];
-    log_set_word (log, map, word, bits);
-    durable = durable && log_is_durable (map, word, bits);
-  }
-  return durable;
+  log_set_word (log, &log->dirty, word, bits);
+  for (; legs != 0; legs &= legs - 1)
+    log_set_word (log, &log->out_of_sync[__builtin_ctzl (legs)], word, bits);
+  return log_is_durable (&log->dirty, word, bits);
 }
 
 /* Locked. */
@@ -69,31 +60,6 @@ mark (struct dm_log *log, uint64_t first, uint64_t end, uint64_t now)
     if (!mark_word (log, first / 64, log_bits (first, end)))
       durable = false;
   return log_want_lease (log, now) && durable;
-}
-
-/* Locked.  How many of the 64 chunks before this one have been written since the last dm_log_clean_begin. */
-static unsigned int
-count_touched_before (const struct dm_log *log, uint64_t chunk)
-{
-  uint64_t below = (UINT64_C (1) << chunk % 64) - 1;
-
-  return __builtin_popcountll (log->touched[chunk / 64] & below) +
-    (chunk >= 64 ? __builtin_popcountll (log->touched[chunk / 64 - 1] & ~below) : 0);
-}
-
-/* Locked.  A write to these chunks needs a commit.  If many chunks before them have just been written, those after them
- * will be next, by a stream or by chance: so that commit makes as many of these dirty, too.  They do not count as
- * touched, so a wrong guess is soon clean again and leads to no further one.  There are no guesses while a leg is
- * absent, which would have to get these chunks; nor with checksums, which prove less in a dirty chunk (E4).
- */
-static void
-mark_ahead (struct dm_log *log, uint64_t first, uint64_t end)
-{
-  unsigned int n = first < end && log->absent == 0 && log->sums == 0 ? count_touched_before (log, first) : 0;
-  uint64_t last = MIN (end + n, log->g.chunks);
-
-  for (; n >= AHEAD_FROM && end < last; end = (end | 63) + 1)
-    log_set_word (log, &log->dirty, end / 64, log_bits (end, last));
 }
 
 /* Locked. */
@@ -116,11 +82,14 @@ dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
   log_get_chunks (log, sector, count, &first, &end);
   pthread_mutex_lock (&log->lock);
   count_in_flight (log, first, end, 1);
-  while (!log->dead && !mark (log, first, end, now)) {
-    mark_ahead (log, first, end);
-    log_step (log);
-    now = clock_date ();
-  }
+  log_wide_count (log, first, end);
+  for (; !log->dead; now = clock_date ())
+    if (!mark (log, first, end, now)) {
+      log_wide_mark (log, first, end);
+      log_step (log);
+    }
+    else if (log_exact_note (log, first, end))
+      break;
   if (log->dead) {
     count_in_flight (log, first, end, -1);
     pthread_mutex_unlock (&log->lock);
@@ -208,8 +177,10 @@ dm_log_clean_end (struct dm_log *log)
     log_clear_word (log, &log->dirty, i, bits);
     n += __builtin_popcountll (bits);
   }
-  if (!log_has_dirty (log))
+  if (!log_has_dirty (log)) {
+    log_wide_end (log);
     log_end_lease (log);
+  }
   if (n > 0 && log->sums != 0 && log->next_sums != 0) {
     log->sums = log->next_sums; /* a commit writes the superblock before it clears bits (I1) */
     log->super_wanted++;
@@ -217,6 +188,8 @@ dm_log_clean_end (struct dm_log *log)
   log->next_sums = 0;
   if (n > 0)
     r = log_commit (log, true);
+  if (n > 0 && r == 0)
+    log_exact_cleaned (log);
   pthread_mutex_unlock (&log->lock);
   return r;
 }

@@ -48,6 +48,7 @@
 #define AT_DAMAGE_DIGEST 3840
 #define AT_DAMAGE 3848
 #define DAMAGE_SIZE 16
+#define AT_EXACT 4040
 
 /* Each leg in it. */
 #define LEG_SIZE 48
@@ -85,7 +86,7 @@ G_STATIC_ASSERT (MAGIC_SIZE == AT_VERSION - AT_MAGIC);
 G_STATIC_ASSERT (AT_HISTORY + LOG_HISTORY * 8 == AT_LEGS);
 G_STATIC_ASSERT (AT_LEGS + LOG_MAX_LEGS * LEG_SIZE == AT_SUMS);
 G_STATIC_ASSERT (AT_OWNER + TERM_OWNER == AT_DAMAGE_DIGEST);
-G_STATIC_ASSERT (AT_DAMAGE + DAMAGE_SUMMARY_RANGES * DAMAGE_SIZE <= AT_CHECKSUM);
+G_STATIC_ASSERT (AT_DAMAGE + DAMAGE_SUMMARY_RANGES * DAMAGE_SIZE == AT_EXACT);
 G_STATIC_ASSERT (AT_DATA + LOG_BLOCK_WORDS * 8 == AT_CHECKSUM);
 G_STATIC_ASSERT (AT_STRING + DM_LOG_MAX_ID <= AT_CHECKSUM);
 G_STATIC_ASSERT (AT_NAMES + DM_LOG_MAX_ID + DM_LOG_MAX_NAME <= AT_CHECKSUM);
@@ -321,6 +322,7 @@ log_encode_super (void *block, const struct log_super *super,
   put32 (block, AT_ORDERLY, super->orderly);
   put32 (block, AT_MAP_BLOCKS, super->map_blocks);
   put64 (block, AT_SUMS, super->sums);
+  put64 (block, AT_EXACT, super->exact);
   put64 (block, AT_TERM, super->term.number);
   put64 (block, AT_ERA, super->era);
   put32 (block, AT_VOTERS, super->voters);
@@ -395,6 +397,7 @@ log_decode_super (const void *block, struct log_super *super,
   super->num_history = get32 (block, AT_NUM_HISTORY);
   super->copies = get64 (block, AT_COPIES);
   super->sums = get64 (block, AT_SUMS);
+  super->exact = get64 (block, AT_EXACT);
   super->term.number = get64 (block, AT_TERM);
   super->era = get64 (block, AT_ERA);
   super->voters = get32 (block, AT_VOTERS);

@@ -159,6 +159,7 @@ struct log_super {
   unsigned int num_legs;
   uint64_t copies;              /* those in use: bit i is copy number i */
   uint64_t sums;                /* see dm_log_sums */
+  uint64_t exact;               /* token of the exact record: see log-exact.h */
   struct damage_summary damage; /* see dm_log_get_damage */
   struct term term;             /* of the server that wrote it; the count is 0 */
   unsigned int voters;          /* see struct dm_log_rules */

@@ -156,6 +156,7 @@ shrink (struct dm_log *log, const struct log_geometry *old, const struct old_leg
   unsigned int i;
 
   note_lost (log, old);
+  log_wide_end (log);
   log->g.volume = log->super.volume = old->volume;
   log->g.chunks = old->chunks;
   forget_map (log, &log->dirty, old->chunks);

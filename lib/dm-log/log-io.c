@@ -258,7 +258,7 @@ unsigned long
 log_hanging (struct dm_log *log)
 {
   struct log_transfer **p = &log->given_up, *t;
-  unsigned long copies = 0, left;
+  unsigned long copies = log_exact_hanging (log), left;
 
   while ((t = *p) != NULL) {
     left = find_left (t);

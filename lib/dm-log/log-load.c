@@ -26,7 +26,7 @@ want_leg (struct dm_log *log, unsigned int leg)
 
   for (i = 0; i < log->g.map_words; i++)
     if (log->legs[leg].info.state != DM_LOG_IN_SYNC)
-      map->wanted[i] = map->disk[i] | log->dirty.disk[i];
+      map->wanted[i] = map->disk[i] | log->dirty.wanted[i];
 }
 
 /* Clear the bits beyond the last chunk. */
@@ -43,7 +43,7 @@ mask_map (struct dm_log *log, struct log_map *map)
 
 /* The copies' bitmaps are in disk: set the other images from them. */
 static void
-want (struct dm_log *log)
+want (struct dm_log *log, void *buffer)
 {
   size_t bytes = log->g.map_words * sizeof (uint64_t);
   unsigned int i, n;
@@ -51,12 +51,13 @@ want (struct dm_log *log)
   mask_map (log, &log->dirty);
   memcpy (log->dirty.wanted, log->dirty.disk, bytes);
   memcpy (log->dirty.staged, log->dirty.disk, bytes);
+  log_exact_load (log, buffer);
   for (i = 0; i < log->num_legs; i++) {
     mask_map (log, &log->out_of_sync[i]);
     memcpy (log->out_of_sync[i].staged, log->out_of_sync[i].disk, bytes);
     want_leg (log, i);
   }
-  memcpy (log->unreconciled, log->dirty.disk, bytes);
+  memcpy (log->unreconciled, log->dirty.wanted, bytes);
   n = log_used_blocks (&log->g, log->num_legs);
   for (i = LOG_DIRTY_AT; i < n; i++) {
     if (log_place (&log->g, i).type == LOG_OUT_OF_SYNC)
@@ -249,7 +250,7 @@ load (struct log_finds *f)
   else if (!add_legs (log))
     log_refuse (f->error, "not enough memory for the log");
   else if (log_merge_copies (f, log)) {
-    want (log);
+    want (log, f->writer.buffer);
     load_where (f, log);
     return log;
   }

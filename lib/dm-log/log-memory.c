@@ -86,6 +86,7 @@ log_alloc (const struct log_geometry *g, const unsigned char *uuid)
   log->super.map_blocks = g->map_blocks;
   log_uuid_string (uuid, log->uuid_string);
   log->block_words = (g->blocks + 63) / 64;
+  log->wide.often = LOG_WIDE_OFTEN;
   pthread_mutex_init (&log->lock, NULL);
   pthread_cond_init (&log->progress, NULL);
 
@@ -93,6 +94,9 @@ log_alloc (const struct log_geometry *g, const unsigned char *uuid)
   ok = ok && alloc_words (&log->touched, g->map_words);
   ok = ok && alloc_words (&log->chosen, g->map_words);
   ok = ok && alloc_words (&log->unreconciled, g->map_words);
+  ok = ok && alloc_words (&log->wide.marks, g->map_words);
+  ok = ok && alloc_words (&log->exact.noted, g->map_words);
+  ok = ok && alloc_words (&log->exact.writing, DM_LOG_MAX_CHUNKS / LOG_BLOCK_BITS / 64 + 1);
   ok = ok && alloc_words (&log->sets, log->block_words);
   ok = ok && alloc_words (&log->clears, log->block_words);
   ok = ok && alloc_words (&log->missed, log->block_words);
@@ -144,6 +148,8 @@ lengthen_all (struct dm_log *log, const struct log_geometry *g)
   log->touched = lengthen (log->touched, old, bytes, &ok);
   log->chosen = lengthen (log->chosen, old, bytes, &ok);
   log->unreconciled = lengthen (log->unreconciled, old, bytes, &ok);
+  log->wide.marks = lengthen (log->wide.marks, old, bytes, &ok);
+  log->exact.noted = lengthen (log->exact.noted, old, bytes, &ok);
   log->lost = lengthen (log->lost, old, bytes, &ok);
   log->in_flight = lengthen (log->in_flight, old * counters, bytes * counters, &ok);
   log->differs = lengthen (log->differs, old * counters, bytes * counters, &ok);
@@ -221,6 +227,9 @@ dm_log_free (struct dm_log *log)
   g_free (log->touched);
   g_free (log->chosen);
   g_free (log->unreconciled);
+  g_free (log->wide.marks);
+  g_free (log->exact.noted);
+  g_free (log->exact.writing);
   g_free (log->lost);
   g_free (log->sets);
   g_free (log->clears);

@@ -12,6 +12,8 @@
  * log-write.c      writes blocks to copies
  * log-where.c      records the places of all copies
  * log-commit.c     makes the state in memory durable on all copies in use
+ * log-exact.c      keeps the exact record
+ * log-wide.c       marks spans as dirty while first writes are frequent
  * log-join.c       brings copies into use
  * log-copies.c     looks after copies that are not in use
  * log-look.c       looks at regions before they are overwritten
@@ -37,7 +39,9 @@
 #include <pthread.h>
 
 #include "dm-log/dm-log.h"
+#include "dm-log/log-exact.h"
 #include "dm-log/log-format.h"
+#include "dm-log/log-wide.h"
 
 /* Each bitmap has three images.  wanted: the state now.  disk: what the copies in use have.
  * staged: what they will have after the commit under way.  A bit is durable if it is set in both
@@ -137,6 +141,8 @@ struct dm_log {
   uint64_t *chosen;             /* clean_begin chose it to become clean */
   uint64_t *unreconciled;       /* it may differ between legs in sync */
   uint16_t *differs;            /* how often it has become unreconciled */
+  struct log_wide wide;
+  struct log_exact exact;
 
   /* Blocks of a copy that may have to be written, to set bits (in wanted but not in disk) or to
    * clear them (in disk but not in wanted).

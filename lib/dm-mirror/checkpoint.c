@@ -19,7 +19,8 @@
 /* In every how many rounds failed copies of the log are restored. */
 #define RESTORE_ROUNDS 5
 /* Under random writes a few chunks are idle by chance in each round.  Less than this part of the
- * dirty ones is not worth a flush of all legs, except in every so many rounds.
+ * dirty ones is not worth a flush of all legs, except in every so many rounds; nor is any
+ * number while writes go all over the volume, and soon make as many dirty again.
  */
 #define WORTHWHILE_PART 8
 #define THOROUGH_ROUNDS 15
@@ -59,6 +60,12 @@ checkpoint_stamp (struct dm_mirror *m)
   return ok && members_record_stamps (m, &before, stamps);
 }
 
+static bool
+is_worthwhile (struct dm_mirror *m, uint64_t chosen)
+{
+  return !dm_log_is_busy (m->log) && chosen >= dm_log_count_dirty (m->log) / WORTHWHILE_PART;
+}
+
 /* Stamps are recorded also if chunks stay dirty.  So if a file is older than its stamp after a
  * crash, it is an old copy, which may miss writes to chunks that are clean.
  *
@@ -73,7 +80,7 @@ clean (struct dm_mirror *m, bool thorough)
   const uint64_t chosen = dm_log_clean_begin (m->log);
   if (dm_sum_is_on (m->sums))
     audit_retake_sums (m);
-  if (chosen == 0 || (!thorough && chosen < dm_log_count_dirty (m->log) / WORTHWHILE_PART))
+  if (chosen == 0 || (!thorough && !is_worthwhile (m, chosen)))
     return;
   if (leg_io_flush_with_sums (m, members_snapshot (m).written) < 0 || !checkpoint_stamp (m) ||
       members_unflushed (m) != 0)
@@ -158,6 +165,7 @@ checkpoint_job (struct dm_mirror *m)
   check_files (m); /* first, as a server may have returned that the log needs */
   mirror_damage_record (m);
   clean (m, round % THOROUGH_ROUNDS == 0);
+  dm_log_narrow (m->log, round % THOROUGH_ROUNDS == 0);
   /* With a majority, one more copy that fails stops the volume: so none is kept waiting. */
   if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&
       dm_log_copies (m->log, &all) < all)

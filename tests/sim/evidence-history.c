@@ -16,6 +16,7 @@
 #include <glib.h>
 
 #include "evidence.h"
+#include "sim-inspect.h"
 #include "sim-names.h"
 
 #define MAX_CLIENTS 3
@@ -221,6 +222,8 @@ start (void)
     return false;
   }
   status_look ();
+  if (sim_with_wide)
+    inspect_widen_after (volume_mirror (history.volume), 1);
   if (!volume_start_jobs (history.volume, &error))
     sim_fail ("its jobs do not start: %s", error);
   return true;

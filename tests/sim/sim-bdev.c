@@ -151,6 +151,12 @@ bdev_glance (struct block_device *bdev, struct bdev_stamp *stamp)
   };
 }
 
+void
+bdev_resume (struct block_device *bdev, struct bdev_stamp *stamp)
+{
+  bdev_glance (bdev, stamp);
+}
+
 int
 bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 {

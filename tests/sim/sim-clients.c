@@ -107,7 +107,7 @@ pick_range (uint32_t *sector, uint32_t *count)
   n = sim_chance (&sim_plan, 80) ? sim_pick (1, 8) :
     sim_chance (&sim_plan, 80) ? sim_pick (1, 64) :
     sim_pick (1, MIN (2 * plan.chunk, 256));
-  if (sim_chance (&sim_plan, 70))
+  if (sim_chance (&sim_plan, sim_with_wide ? 25 : 70))
     *sector = plan.hot + sim_pick (0, 20) - 10;
   else if (sim_chance (&sim_plan, 50))
     *sector = sim_pick (0, plan.chunks) * plan.chunk - sim_pick (0, 4);

@@ -72,8 +72,10 @@ serve (void)
   sim_trace ("started");
   if (phase.last)
     sim_await_in_sync ();
-  else
+  else {
     sim_run_clients ();
+    sim_wide_pause ();
+  }
   shut_down ();
   phase.ended = true;
 }
@@ -254,7 +256,7 @@ all_is_kept (void)
 static void
 cut (void)
 {
-  bool power = sim_chance (&sim_plan, 75), kept = !power && all_is_kept ();
+  bool power = sim_chance (&sim_plan, sim_with_wide ? 50 : 75), kept = !power && all_is_kept ();
   unsigned int i;
 
   sim_trace ("**** %s at step %u", power ? "power cut" : "killed",
@@ -264,6 +266,7 @@ cut (void)
   for (i = SIM_MAX_LEGS; phase.assembling && i < SIM_MAX_COPIES; i++)
     if (copies[i] != NULL)      /* the copy that leads to it may be half rewritten */
       sim_note_stray (copies[i]);
+  sim_wide_cut (power);
   sim_io_cut (power);
   if (power) {
     sim_late_forget (NULL);
@@ -400,6 +403,7 @@ sim_history (const struct sim_options *options)
   sim_news = 0;
   sim_make_plan ();
   sim_plan_sums (seed);
+  sim_plan_wide (seed);
   phase.with_log_params = !plan.beside;
   while (phase.number < plan.phases && !phase.over) {
     phase.cut_later = plan_cut ();

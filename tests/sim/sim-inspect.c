@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include "dm-log/log-private.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/verify.h"
 #include "dm-mirror/members-private.h"
@@ -34,6 +35,32 @@ inspect_leg (struct dm_mirror *m, unsigned int slot)
   return (struct leg_view){
     .state = leg->state, .by_user = leg->by_user, .left = leg->left, .bdev = leg->member.region.bdev
   };
+}
+
+struct marks_view
+inspect_marks (struct dm_mirror *m)
+{
+  const struct dm_log *log = m->log;
+
+  return (struct marks_view){
+    .chunks = log->g.chunks,
+    .marked = log_count_bits (log->wide.marks, (log->g.chunks + 63) / 64),
+    .is_recorded = log->exact.token != 0 && log->exact.users == 0 && !log->leading &&
+                   log->exact.copies == log->current && log->super_durable == log->super_wanted,
+    .has_absent = (log->absent & ~log->vacant) != 0,
+  };
+}
+
+bool
+inspect_is_dirty (struct dm_mirror *m, uint32_t chunk)
+{
+  return log_test_bit (m->log->dirty.wanted, chunk);
+}
+
+void
+inspect_widen_after (struct dm_mirror *m, unsigned int commits)
+{
+  m->log->wide.often = commits;
 }
 
 pthread_mutex_t *

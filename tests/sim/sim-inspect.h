@@ -36,6 +36,18 @@ struct leg_view {
 extern struct mirror_view inspect_mirror (struct dm_mirror *m);
 extern struct leg_view inspect_leg (struct dm_mirror *m, unsigned int slot);
 
+/* Wide marks (P4). */
+struct marks_view {
+  uint32_t chunks, marked;
+  bool is_recorded; /* all copies have an exact record, and a superblock that says so */
+  bool has_absent;  /* legs */
+};
+
+extern struct marks_view inspect_marks (struct dm_mirror *m);
+extern bool inspect_is_dirty (struct dm_mirror *m, uint32_t chunk);
+/* So many commits for first writes are enough from now on. */
+extern void inspect_widen_after (struct dm_mirror *m, unsigned int commits);
+
 /* The lock that the status, 'fail' and clients need. */
 extern pthread_mutex_t *inspect_state_lock (struct dm_mirror *m);
 

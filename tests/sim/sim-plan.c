@@ -27,7 +27,9 @@ plan_chunks (void)
 
   plan.chunk = DM_LOG_MIN_CHUNK;
   plan.chunks = sim_pick (1, 8);
-  if (kind < 16)
+  if (sim_with_wide && kind > 30 && kind < 130)
+    plan.chunks = sim_pick (6, 24);
+  else if (kind < 16)
     plan.chunks = sim_pick (9, 64);
   else if (kind == 16) {
     plan.chunks = sim_pick (65, SIM_MAX_CHUNKS);

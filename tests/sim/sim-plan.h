@@ -106,6 +106,15 @@ extern unsigned long sim_existing_copies (void);
 /* The log in these copies, only to look at it; or NULL, with a message in *ERROR unless they are blank. */
 extern struct dm_log *sim_read_log (unsigned long set, char **error);
 
+/* sim-wide.c.  In the order of a history: its plan; a start; any leg is written; the clients have
+ * ended; a crash.
+ */
+extern void sim_plan_wide (uint64_t seed);
+extern void sim_wide_assembled (void);
+extern void sim_wide_look (void);
+extern void sim_wide_pause (void);
+extern void sim_wide_cut (bool power);
+
 /* sim-user.c.  A fiber: the user changes legs and copies of the log. */
 extern void *sim_user (void *unused);
 /* A command of dmioctl, with fields of struct volume_change.  False if it is refused. */

@@ -442,6 +442,7 @@ sim_check_leg_write (struct sim_device *dev, uint32_t sector, uint32_t count)
   unsigned int i;
 
   sim_note_looked (0);
+  sim_wide_look ();
   if (newest == NULL || (newest->slot[dev->number] < 0 && is_in_use (dev)))
     sim_fail ("W1: leg %u is written, but no log knows it", dev->number);
   if (mirror != NULL &&

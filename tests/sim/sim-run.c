@@ -41,7 +41,7 @@ struct shared {
   char finding[2048];
 };
 
-bool sim_verbose, sim_with_sums;
+bool sim_verbose, sim_with_sums, sim_with_wide;
 uint64_t sim_first_phase;
 unsigned int sim_findings;
 int sim_enough = 10;
@@ -159,7 +159,7 @@ report (int status)
   if (WIFSIGNALED (status))
     snprintf (shared->finding, sizeof shared->finding, "killed by %s",
               strsignal (WTERMSIG (status)));
-  printf ("# seed %" PRIu64 "%s", shared->seed, sim_with_sums ? " --sums" : "");
+  printf ("# seed %" PRIu64 "%s%s", shared->seed, sim_with_sums ? " --sums" : "", sim_with_wide ? " --wide" : "");
   if (shared->cut_at != 0)
     printf (" --cut %" PRIu64, shared->cut_at);
   printf (": %s\n", shared->finding);

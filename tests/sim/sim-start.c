@@ -400,6 +400,8 @@ sim_set_volume (struct volume *v)
   volume = v;
   mirror = v != NULL ? volume_mirror (v) : NULL;
   sim_follow_sums ();
+  if (v != NULL)
+    sim_wide_assembled ();
 }
 
 /* If it starts with outdated copies, the others will contradict them from now on. */

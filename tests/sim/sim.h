@@ -32,6 +32,7 @@
  *   sim-user.c     the user, who changes legs and copies of the log
  *   sim-people.c   others, who edit or replace them
  *   sim-sums.c     histories with checksums: their copies, and scrubs
+ *   sim-wide.c     histories in which the dirty set widens and shrinks
  *   sim-run.c      many histories, and the replay of one
  *   test-sim.c     which ones
  *
@@ -152,6 +153,12 @@ enum sim_event {
   SIM_SUMS_LOST,
   SIM_SUMS_TURNED,
   SIM_SCRUB_KEPT,
+  SIM_WIDE_GROWS,
+  SIM_WIDE_SHRINKS,
+  SIM_WIDE_ENDS,
+  SIM_WIDE_ABSENT,
+  SIM_WIDE_POWER_CUT,
+  SIM_WIDE_EXACT,
   SIM_EVENTS
 };
 extern void sim_count (unsigned int event);
@@ -543,6 +550,9 @@ extern bool sim_sums_are_faulty (void);
 /*----------------------------------------------------------------------
  * Histories
  */
+
+/* The dirty set widens in them (P4). */
+extern bool sim_with_wide;
 
 struct sim_options {
   uint64_t seed;

@@ -101,7 +101,9 @@ run_test (void)
   sim_run_histories (1, n);
   for (size_t i = 0; i < G_N_ELEMENTS (rare_seeds); i++)
     sim_run_histories (rare_seeds[i], 1);
-  printf ("%s 1 - %d histories\n", sim_findings == 0 ? "ok" : "not ok", n);
+  sim_with_wide = true;
+  sim_run_histories (n + 1, n / 5);
+  printf ("%s 1 - %d histories\n", sim_findings == 0 ? "ok" : "not ok", n + n / 5);
   if (n >= ENOUGH_FOR_ALL)
     printf ("%s 2 - each kind of event has happened\n", sim_have_all_happened () ? "ok" : "not ok");
 }
@@ -110,12 +112,13 @@ int
 main (int argc, char **argv)
 {
   gint64 histories = 1, seed = -1;
-  gboolean with_counts = FALSE, verbose = FALSE;
+  gboolean with_counts = FALSE, wide = FALSE, verbose = FALSE;
   const GOptionEntry entries[] = {
     { "histories", 0, 0, G_OPTION_ARG_INT64, &histories, "how many", "N" },
     { "seed", 0, 0, G_OPTION_ARG_INT64, &seed, "the first", "N" },
     { "enough", 0, 0, G_OPTION_ARG_INT, &sim_enough, "stop after so many findings (10)", "N" },
     { "counts", 0, 0, G_OPTION_ARG_NONE, &with_counts, "how often each event has happened", NULL },
+    { "wide", 0, 0, G_OPTION_ARG_NONE, &wide, "with wide marks", NULL },
     { "verbose", 0, 0, G_OPTION_ARG_NONE, &verbose, "each step", NULL },
     G_OPTION_ENTRY_NULL
   };
@@ -128,6 +131,7 @@ main (int argc, char **argv)
     return 2;
   }
   sim_verbose = verbose;
+  sim_with_wide = wide;
   sim_run_init (evidence_event_names, EVIDENCE_EVENTS);
   if (seed < 0) {
     run_test ();

@@ -10,7 +10,7 @@
  *   test-sim --seed N [--verbose] [--cut STEP]
  *   test-sim --exhaustive N [--seed FIRST]
  *
- * With --sums, the mirrors have checksums.  The second form is for a long run by hand, which can tell how often each
+ * With --sums, the mirrors have checksums; with --wide, their dirty sets widen.  The second form is for a long run by hand, which can tell how often each
  * kind of event has happened; the third repeats one history, with each step of it; the last cuts the power at each
  * step of the first phase of N histories.
  */
@@ -100,6 +100,12 @@ static const char *const event_names[SIM_EVENTS] = {
   [SIM_SUMS_LOST] = "no copy of the checksums is left",
   [SIM_SUMS_TURNED] = "the user turns checksums off or on",
   [SIM_SCRUB_KEPT] = "a start finds a scrub that has not ended",
+  [SIM_WIDE_GROWS] = "more spans are marked",
+  [SIM_WIDE_SHRINKS] = "fewer spans are marked",
+  [SIM_WIDE_ENDS] = "a pause ends all marks",
+  [SIM_WIDE_ABSENT] = "a write to marked spans while a leg is absent",
+  [SIM_WIDE_POWER_CUT] = "a power cut while spans are marked",
+  [SIM_WIDE_EXACT] = "a start after kill -9 has an exact record",
 };
 
 /*----------------------------------------------------------------------
@@ -110,7 +116,8 @@ static const char *const event_names[SIM_EVENTS] = {
 static void
 run_tests (int first, int n, int cut)
 {
-  const char *with = sim_with_sums ? " with checksums" : "";
+  g_autofree char *with = g_strconcat (sim_with_sums ? ", with checksums" : "", sim_with_wide ? ", with wide marks" : "",
+                                       NULL);
   int i;
 
   sim_findings = 0;
@@ -130,12 +137,16 @@ run_test (void)
   const int n = slice ? SLICE : FIXED;
   const int cut = slice ? SLICE_EXHAUSTIVE : EXHAUSTIVE;
 
-  printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 4 : 5);
+  printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 8 : 9);
   run_tests (1, n, cut);
   sim_with_sums = true;
   run_tests (3, n / 4, cut / 2);
+  sim_with_wide = true;
+  run_tests (5, n / 10, cut / 2);
+  sim_with_sums = false;
+  run_tests (7, n / 4, cut / 2);
   if (n >= ENOUGH_FOR_ALL)
-    printf ("%s 5 - each kind of event has happened\n",
+    printf ("%s 9 - each kind of event has happened\n",
             sim_have_all_happened () ? "ok" : "not ok");
   return 0;
 }
@@ -150,7 +161,7 @@ seconds (void)
 }
 
 static gint64 histories, exhaustive, first_seed = -1, cut_step;
-static gboolean with_counts, with_sums;
+static gboolean with_counts, with_sums, with_wide;
 
 static void
 run_by_hand (uint64_t seed)
@@ -181,6 +192,7 @@ main (int argc, char **argv)
     { "counts", 0, 0, G_OPTION_ARG_NONE, &with_counts,
       "how often each kind of event has happened", NULL },
     { "sums", 0, 0, G_OPTION_ARG_NONE, &with_sums, "with checksums", NULL },
+    { "wide", 0, 0, G_OPTION_ARG_NONE, &with_wide, "with wide marks", NULL },
     { "verbose", 0, 0, G_OPTION_ARG_NONE, &sim_verbose, "each step", NULL },
     G_OPTION_ENTRY_NULL
   };
@@ -197,6 +209,7 @@ main (int argc, char **argv)
   if (first_seed < 0 && histories == 0 && exhaustive == 0)
     return run_test ();
   sim_with_sums = with_sums;
+  sim_with_wide = with_wide;
   run_by_hand (first_seed < 0 ? (uint64_t) time (NULL) << 20 :
                (uint64_t) first_seed);
   if (with_counts)

@@ -61,49 +61,6 @@ test_w1_many_chunks (void)
   logs_close (&f);
 }
 
-/* The commit for the 17th chunk of a stream is also that for the next 16.  The volume ends the last guess. */
-static void
-test_ahead (void)
-{
-  struct logs f;
-  unsigned int i;
-
-  logs_make (&f, 1);
-  for (i = 0; i < 16; i++)
-    chunk_write (f.log, i);
-  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 16);
-  chunk_write (f.log, 16);
-  g_assert_cmphex (copy_word (&f, 0, DIRTY_BLOCK), ==, (UINT64_C (1) << 33) - 1);
-  logs_clear_traces (&f);
-  for (i = 17; i < 33; i++)
-    chunk_write (f.log, i);
-  logs_assert_trace (&f, "");
-  for (; i < 68; i++)
-    chunk_write (f.log, i);
-  logs_assert_trace (&f, "W3 W3 ");
-  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, CHUNKS);
-  dm_log_clean_begin (f.log);   /* what was only guessed is clean first */
-  g_assert_cmpint (dm_log_clean_end (f.log), ==, 0);
-  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 68);
-  logs_close (&f);
-}
-
-/* A leg that is absent has to get only what was written. */
-static void
-test_ahead_absent (void)
-{
-  struct logs f;
-  unsigned int i;
-
-  logs_make (&f, 1);
-  g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
-  for (i = 0; i < 40; i++)
-    chunk_write (f.log, i);
-  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, 40);
-  g_assert_cmpuint (dm_log_out_of_sync (f.log, 1), ==, 40);
-  logs_close (&f);
-}
-
 /* W3, R4: when dm_log_drop returns, the chunk is durably out of sync on the leg, and then the
  * leg's state is.
  */
@@ -435,6 +392,17 @@ bit_is_durable (struct dm_log *log, struct log_map *map, uint64_t chunk)
   return log_test_bit (map->disk, chunk) && log_test_bit (map->staged, chunk);
 }
 
+/* P4: a start takes dirty chunks as out of sync, too. */
+static void
+assert_start_knows_missed (struct dm_log *log, unsigned int leg)
+{
+  const struct log_map *map = &log->out_of_sync[leg];
+
+  for (uint64_t i = 0; i < CHUNKS; i++)
+    if (log_test_bit (map->wanted, i) && log->in_flight[i] == 0)
+      g_assert_true (log_test_bit (map->disk, i) || log_test_bit (log->dirty.disk, i));
+}
+
 static void *
 race_to_write (void *context)
 {
@@ -453,7 +421,8 @@ race_to_write (void *context)
     g_assert_true (bit_is_durable (log, &log->dirty, chunk));
     for (leg = 0; leg < LEGS; leg++)
       if (absent & log->absent & 1UL << leg) {
-        g_assert_true (bit_is_durable (log, &log->out_of_sync[leg], chunk));
+        g_assert_true (log_test_bit (log->out_of_sync[leg].wanted, chunk));
+        assert_start_knows_missed (log, leg);
         g_assert_cmpint (log->legs[leg].info.state, !=, DM_LOG_IN_SYNC);
       }
     pthread_mutex_unlock (&log->lock);
@@ -471,6 +440,7 @@ race_to_clean (void *context)
   while (!__atomic_load_n (&race->stop, __ATOMIC_SEQ_CST)) {
     dm_log_clean_begin (race->logs.log);
     g_assert_cmpint (dm_log_clean_end (race->logs.log), ==, 0);
+    dm_log_narrow (race->logs.log, true);
     g_usleep (500);
   }
   return NULL;
@@ -534,6 +504,9 @@ test_threads (void)
   unsigned int i;
 
   logs_make (&race.logs, 2);
+  race.logs.log->wide.often = 2;
+  for (unsigned int copy = 0; copy < 2; copy++)
+    mock_set_cache_id (race.logs.where[copy].bdev, 1 + copy);
   for (i = 0; i < CHUNKS; i++)
     pthread_mutex_init (&race.chunks[i], NULL);
   for (i = 0; i < RACERS; i++)
@@ -752,8 +725,6 @@ main (int argc, char *argv[])
   log_lines_keep ();
   g_test_add_func ("/log/w1-dirty-is-durable", test_w1_dirty_is_durable);
   g_test_add_func ("/log/w1-many-chunks", test_w1_many_chunks);
-  g_test_add_func ("/log/ahead", test_ahead);
-  g_test_add_func ("/log/ahead-absent", test_ahead_absent);
   g_test_add_func ("/log/w3-drop-is-durable", test_w3_drop_is_durable);
   g_test_add_func ("/log/w3-absent-lacks-what-is-dirty-already",
                    test_w3_absent_lacks_what_is_dirty_already);

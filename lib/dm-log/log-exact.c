@@ -1,0 +1,294 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include <glib.h>
+#include <xxhash.h>
+
+#include "base/clock.h"
+#include "dm-log/log-private.h"
+#include "dm-log/log-read.h"
+
+/* The record is where the last slot would have its bitmap.  It ends one leg before that is needed,
+ * so that no write of it is still under way then.
+ */
+#define SLOT (LOG_MAX_LEGS - 1)
+
+/* A write to a page cache that takes longer than so many hundredths of a second hangs. */
+#define DRAIN_TRIES 100
+
+/* One block. */
+struct block {
+  uint64_t words[LOG_BLOCK_WORDS];
+  uint64_t checksum;
+  unsigned char unused[LOG_BLOCK - (LOG_BLOCK_WORDS + 1) * sizeof (uint64_t)];
+};
+
+static unsigned int
+count_blocks (const struct dm_log *log)
+{
+  return log_least_blocks (log->g.volume, log->g.chunk);
+}
+
+static unsigned int
+block_at (const struct log_copy *copy, unsigned int index)
+{
+  return log_block_at (&copy->layout, (struct log_place){ LOG_OUT_OF_SYNC, SLOT, index });
+}
+
+static uint64_t
+checksum_of (const struct block *b, uint64_t seed, unsigned int index)
+{
+  return GUINT64_TO_LE (XXH3_64bits_withSeed (b->words, sizeof b->words, seed + index));
+}
+
+/* What names the page caches of all COPIES, in any order; 0 if one has none.  Without the lock. */
+static uint64_t
+name_caches (const struct dm_log *log, unsigned long copies)
+{
+  uint64_t name = 0;
+
+  for (; copies != 0; copies &= copies - 1) {
+    struct block_device *bdev = log->copies[__builtin_ctzl (copies)].region.bdev;
+    const uint64_t id = GUINT64_TO_LE (bdev->mem_align == 1 ? bdev_cache_id (bdev) : 0);
+
+    if (id == 0)
+      return 0;
+    name += XXH3_64bits (&id, sizeof id);
+  }
+  return name;
+}
+
+/*----------------------------------------------------------------------
+ * Writing
+ */
+
+static void
+end (struct dm_log *log)
+{
+  log->exact.token = 0;
+  log->exact.ended_at = ++log->super_wanted;
+  pthread_cond_broadcast (&log->progress);
+}
+
+/* The token of the last server stays until the start has cleared what its record lacks. */
+void
+log_exact_check (struct dm_log *log)
+{
+  if (log->exact.token == 0 || (log->starting && !log->growing))
+    return;
+  if (((log->current & ~log->unwanted) | log->joining) != log->exact.copies || log->dead ||
+      log->growing || log->num_legs >= SLOT)
+    end (log);
+}
+
+/* Returns 0 or a positive errno. */
+static int
+put_block (struct dm_log *log, unsigned int index, struct block *b)
+{
+  struct log_exact *e = &log->exact;
+  struct io_region regions[LOG_MAX_COPIES];
+  struct dm_io_result results[LOG_MAX_COPIES];
+  const struct dm_io_request request = {
+    .op = DM_IO_WRITE,
+    .mem = { .type = DM_IO_VM, .length = sizeof *b, .ptr.vm = b },
+    .results = results,
+  };
+  const uint64_t seed = e->seed;
+  unsigned int n = 0;
+
+  for (unsigned long left = e->copies; left != 0; left &= left - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+    const sector_t at = (sector_t)block_at (copy, index) * LOG_BLOCK_SECTORS;
+
+    regions[n++] =
+      (struct io_region){ copy->region.bdev, copy->region.sector + at, LOG_BLOCK_SECTORS };
+  }
+  e->users++;
+  pthread_mutex_unlock (&log->lock);
+  b->checksum = checksum_of (b, seed, index);
+  memset (b->unused, 0, sizeof b->unused);
+  int error = dm_io (&request, n, regions, NULL) == -EINVAL ? EINVAL : 0;
+  while (error == 0 && n > 0)
+    error = results[--n].error;
+  pthread_mutex_lock (&log->lock);
+  e->users--;
+  return error;
+}
+
+/* If another thread is writing the block, only wait for progress, and return false. */
+static bool
+write_block (struct dm_log *log, unsigned int index)
+{
+  struct log_exact *e = &log->exact;
+  const size_t word = (size_t)index * LOG_BLOCK_WORDS;
+  struct block b;
+
+  if (log_test_bit (e->writing, index)) {
+    e->waiters++;
+    pthread_cond_wait (&log->progress, &log->lock);
+    e->waiters--;
+    return false;
+  }
+  for (size_t i = 0; i < LOG_BLOCK_WORDS; i++)
+    b.words[i] = GUINT64_TO_LE (e->noted[word + i] | log->dirty.wanted[word + i]);
+  log_flag_block (e->writing, index);
+  const int error = put_block (log, index, &b);
+  e->writing[index / 64] &= ~(UINT64_C (1) << index % 64);
+  for (size_t i = 0; i < LOG_BLOCK_WORDS; i++)
+    e->noted[word + i] |= GUINT64_FROM_LE (b.words[i]);
+  if (e->waiters > 0)
+    pthread_cond_broadcast (&log->progress);
+  if (error != 0 && e->token != 0) {
+    g_warning ("the log cannot note which chunks are written: %s; if this server is killed, more "
+               "of the volume is compared",
+               g_strerror (error));
+    e->refused = e->copies;
+    end (log);
+  }
+  return true;
+}
+
+static void
+write_all (struct dm_log *log)
+{
+  for (unsigned int i = 0; log->exact.token != 0 && i < count_blocks (log);)
+    i += write_block (log, i);
+}
+
+/* Not while a commit is clearing bits: those chunks are dirty until it has ended. */
+static bool
+may_begin (const struct dm_log *log)
+{
+  const struct log_exact *e = &log->exact;
+
+  return e->token == 0 && e->users == 0 && !log->dead && !log->growing && log->num_legs < SLOT &&
+         log->clear_waiters == 0 && (log->unwanted | log->joining) == 0 &&
+         log->current != e->refused;
+}
+
+bool
+log_exact_begin (struct dm_log *log)
+{
+  struct log_exact *e = &log->exact;
+  const unsigned long copies = log->current;
+
+  if (!may_begin (log))
+    return false;
+  e->copies = copies;
+  e->users++;
+  pthread_mutex_unlock (&log->lock);
+  const uint64_t caches = name_caches (log, copies);
+  pthread_mutex_lock (&log->lock);
+  e->users--;
+  e->refused = caches == 0 ? copies : 0;
+  if (!may_begin (log) || log->current != copies)
+    return false;
+  e->token = log_random () | 1;
+  e->seed = e->token + caches;
+  log->super_wanted++;
+  memcpy (e->noted, log->dirty.wanted, log->g.map_words * sizeof *e->noted);
+  write_all (log);
+  return true;
+}
+
+bool
+log_exact_note (struct dm_log *log, uint64_t first, uint64_t end)
+{
+  const struct log_exact *e = &log->exact;
+
+  log_exact_check (log);
+  if (e->token == 0) {
+    if (log->super_durable >= e->ended_at)
+      return true;
+    log_step (log);
+    return false;
+  }
+  for (; first < end; first = (first | 63) + 1)
+    if ((log_bits (first, end) & ~e->noted[first / 64]) != 0) {
+      write_block (log, first / LOG_BLOCK_BITS);
+      return false;
+    }
+  return true;
+}
+
+/* A chunk leaves the record only after the commit: that also has the bits of absent legs, and the
+ * token of the checksums.
+ */
+void
+log_exact_cleaned (struct dm_log *log)
+{
+  struct log_exact *e = &log->exact;
+
+  log_exact_check (log);
+  if (log->clear_waiters > 0)
+    return;
+  if (log->wide.shift == 0) {
+    e->refused = 0;
+    if (e->token != 0)
+      end (log);
+  }
+  if (e->token == 0)
+    return;
+  for (unsigned int i = 0; i < log->g.map_words; i++)
+    e->noted[i] &= log->dirty.wanted[i];
+  write_all (log);
+}
+
+unsigned long
+log_exact_hanging (const struct dm_log *log)
+{
+  return log->exact.users > 0 ? log->exact.copies & ~log->current : 0;
+}
+
+void
+log_exact_drain (struct dm_log *log)
+{
+  for (unsigned int i = 0; i < DRAIN_TRIES && log_exact_hanging (log) != 0; i++) {
+    pthread_mutex_unlock (&log->lock);
+    g_usleep (G_USEC_PER_SEC / 100);
+    pthread_mutex_lock (&log->lock);
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Reading
+ */
+
+/* Set WORDS to what any copy has.  False if one has no valid block. */
+static bool
+read_block (const struct dm_log *log, uint64_t seed, unsigned int index, struct block *b,
+            uint64_t *words)
+{
+  memset (words, 0, sizeof b->words);
+  for (unsigned long left = log->current; left != 0; left &= left - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+
+    if (index >= log_layout_blocks (&copy->layout) ||
+        log_read_blocks (&copy->region, block_at (copy, index), 1, b) != 0 ||
+        b->checksum != checksum_of (b, seed, index))
+      return false;
+    for (size_t i = 0; i < LOG_BLOCK_WORDS; i++)
+      words[i] |= GUINT64_FROM_LE (b->words[i]);
+  }
+  return true;
+}
+
+void
+log_exact_load (struct dm_log *log, void *buffer)
+{
+  const uint64_t token = log->exact.token = log->super.exact;
+  const uint64_t caches = token != 0 ? name_caches (log, log->current) : 0;
+  uint64_t words[LOG_BLOCK_WORDS];
+
+  for (unsigned int index = 0; caches != 0 && index < count_blocks (log); index++)
+    if (read_block (log, token + caches, index, buffer, words))
+      for (size_t i = 0; i < LOG_BLOCK_WORDS; i++)
+        log_clear_word (log, &log->dirty, (uint64_t)index * LOG_BLOCK_WORDS + i, ~words[i]);
+}

@@ -1,0 +1,150 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <glib.h>
+
+#include "dm-log/log-private.h"
+
+/* Spans become four times as large at a time. */
+#define STEP 2
+
+void
+log_wide_count (struct dm_log *log, uint64_t first, uint64_t end)
+{
+  struct log_wide *w = &log->wide;
+  uint64_t clean = 0;
+
+  if (w->first_writes >= w->often)
+    return;
+  /* Chunks that would be clean by now count, too, since cleaning is put off while this is busy. */
+  for (; first < end; first = (first | 63) + 1) {
+    const uint64_t i = first / 64;
+
+    clean |= log_bits (first, end) & (~log->dirty.wanted[i] | (log->chosen[i] & ~log->touched[i]));
+  }
+  w->first_writes += clean != 0;
+}
+
+static bool
+is_durable (const struct dm_log *log, uint64_t first, uint64_t end)
+{
+  for (; first < end; first = (first | 63) + 1)
+    if (!log_is_durable (&log->dirty, first / 64, log_bits (first, end)))
+      return false;
+  return true;
+}
+
+/* Writes that share a commit count once. */
+static void
+count_commit (struct dm_log *log)
+{
+  struct log_wide *w = &log->wide;
+
+  if (w->counted == log->begun + 1)
+    return;
+  w->counted = log->begun + 1;
+  if (++w->commits >= w->often && UINT64_C (1) << w->shift < log->g.chunks) {
+    w->shift += STEP;
+    w->commits = 0;
+  }
+}
+
+void
+log_wide_mark (struct dm_log *log, uint64_t first, uint64_t end)
+{
+  struct log_wide *w = &log->wide;
+
+  if (is_durable (log, first, end))
+    return;
+  count_commit (log);
+  if (w->shift == 0)
+    return;
+  const uint64_t within = (UINT64_C (1) << w->shift) - 1;
+
+  end = MIN (((end - 1) | within) + 1, log->g.chunks);
+  for (first &= ~within; first < end; first = (first | 63) + 1) {
+    w->marks[first / 64] |= log_bits (first, end);
+    if (!log_is_durable (&log->dirty, first / 64, log_bits (first, end)))
+      log_flag_block (log->sets, log_block_of (log, &log->dirty, first));
+  }
+  log_exact_begin (log);
+}
+
+static void
+unmark (struct dm_log *log, uint64_t first, uint64_t end)
+{
+  for (; first < end; first = (first | 63) + 1)
+    if (log->wide.marks[first / 64] & log_bits (first, end)) {
+      log->wide.marks[first / 64] &= ~log_bits (first, end);
+      log_flag_block (log->clears, log_block_of (log, &log->dirty, first));
+    }
+}
+
+void
+log_wide_end (struct dm_log *log)
+{
+  if (log->wide.shift != 0)
+    unmark (log, 0, log->g.chunks);
+  log->wide.shift = 0;
+}
+
+/* Make the spans smaller by so many halves, and keep those that have a dirty chunk. */
+static void
+shrink_spans (struct dm_log *log, unsigned int halves)
+{
+  struct log_wide *w = &log->wide;
+  const uint64_t n = log->g.chunks;
+
+  if (w->shift <= halves) {
+    log_wide_end (log);
+    return;
+  }
+  w->shift -= halves;
+  const uint64_t span = UINT64_C (1) << w->shift;
+
+  for (uint64_t i = 0; i < n;) {
+    const uint64_t dirty = log_next_bit (log->dirty.wanted, i, n);
+
+    unmark (log, i, dirty < n ? dirty - dirty % span : n);
+    i = dirty - dirty % span + span;
+  }
+}
+
+static bool
+is_busy (const struct log_wide *w)
+{
+  return w->shift != 0 && w->first_writes >= w->often;
+}
+
+bool
+dm_log_is_busy (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const bool busy = is_busy (&log->wide);
+  pthread_mutex_unlock (&log->lock);
+  return busy;
+}
+
+/* The legs need no flush for this: a chunk that only has a mark is clean. */
+void
+dm_log_narrow (struct dm_log *log, bool thorough)
+{
+  struct log_wide *w = &log->wide;
+
+  pthread_mutex_lock (&log->lock);
+  const unsigned int halves = !is_busy (w) ? STEP : thorough ? 1 : 0;
+
+  w->first_writes = w->commits = 0;
+  if (w->shift != 0 && halves != 0) {
+    shrink_spans (log, halves);
+    if (log_commit (log, true) == 0)
+      log_exact_cleaned (log);
+  }
+  if (w->shift != 0 && log_exact_begin (log))
+    log_commit (log, false); /* if that fails, the log tells of it */
+  pthread_mutex_unlock (&log->lock);
+}

@@ -1,0 +1,47 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Wide marks (P4).  The first write to a clean chunk waits for a commit.  While many do, that
+ * commit marks the whole span around the chunk as dirty on the copies, and spans grow until such
+ * commits are rare.  When first writes are rare, too, they shrink again.
+ *
+ * The copies get log->dirty.wanted, the exact set, together with the marks.  All else in a running
+ * mirror sees only the exact set.  There are no marks while that is empty, so a start can tell from
+ * the copies whether legs may have been written since their stamps.
+ *
+ * All functions are called with log->lock, which owns the state.
+ */
+
+#ifndef DMIO_LOG_WIDE_H
+#define DMIO_LOG_WIDE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct dm_log;
+
+/* So many commits for first writes in one round widen the spans, and so many first writes keep
+ * them.
+ */
+#define LOG_WIDE_OFTEN 32
+
+/* A round ends with dm_log_narrow. */
+struct log_wide {
+  uint64_t *marks;           /* for each chunk */
+  unsigned int shift;        /* a span has 2^shift chunks; 0: there are no marks */
+  unsigned int often;        /* LOG_WIDE_OFTEN, but in tests with few chunks */
+  unsigned int first_writes; /* in this round, up to often */
+  unsigned int commits;      /* for them, in this round and with this shift */
+  uint64_t counted;          /* the number of the last of these */
+};
+
+/* A write to the chunks [FIRST, END) begins; they have not been marked for it yet. */
+extern void log_wide_count (struct dm_log *log, uint64_t first, uint64_t end);
+/* That write has to wait for a commit.  If it is for its dirty bits, mark their spans. */
+extern void log_wide_mark (struct dm_log *log, uint64_t first, uint64_t end);
+/* Take all marks away, for the next commit that clears bits. */
+extern void log_wide_end (struct dm_log *log);
+
+#endif /* DMIO_LOG_WIDE_H */
