@@ -157,6 +157,14 @@ bdev_glance (struct block_device *bdev, struct bdev_stamp *stamp)
     bdev->ops->glance (bdev, stamp);
 }
 
+void
+bdev_resume (struct block_device *bdev, struct bdev_stamp *stamp)
+{
+  bdev_glance (bdev, stamp);
+  if (bdev->ops->resume != NULL)
+    bdev->ops->resume (bdev, stamp);
+}
+
 int
 bdev_touch (struct block_device *bdev)
 {

@@ -116,8 +116,9 @@ struct bdev_ops {
   int (*revive) (struct block_device *bdev);
   void (*flush_again) (struct block_device *bdev);
   int (*stamp) (struct block_device *bdev, struct bdev_stamp *stamp);
-  /* Optional.  See bdev_glance, bdev_touch, bdev_touched and bdev_place. */
+  /* Optional.  See bdev_glance, bdev_resume, bdev_touch, bdev_touched and bdev_place. */
   void (*glance) (struct block_device *bdev, struct bdev_stamp *stamp);
+  void (*resume) (struct block_device *bdev, const struct bdev_stamp *stamp);
   int (*touch) (struct block_device *bdev);
   bool (*touched) (struct block_device *bdev, uint64_t date);
   enum bdev_place (*place) (struct block_device *bdev);
@@ -435,6 +436,11 @@ extern int bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp);
  * fstat.
  */
 extern void bdev_glance (struct block_device *bdev, struct bdev_stamp *stamp);
+
+/* The same, in place of the first bdev_stamp, where an earlier process has left writes in the cache: the next flush makes
+ * the time durable, and so do later ones until it has changed.
+ */
+extern void bdev_resume (struct block_device *bdev, struct bdev_stamp *stamp);
 
 /* Give the file a new time, so that it differs from all its older stamps although its data is
  * the same.  The next flush makes that durable.  Returns 0, also for devices without stamps, or

@@ -60,7 +60,8 @@ check_region (struct dm_mirror *m, unsigned int leg, struct readmission *how, ch
 
   how->date = clock_date ();
   if (!members_get (m, leg).is_open && how->region.bdev != NULL &&
-      !examine_leg (m, leg, members_leg (m, leg)->name, &how->region, &change, &stamp, error))
+      !examine_leg (m, leg, members_leg (m, leg)->name, &how->region, false, &change, &stamp,
+                    error))
     return false;
   if (change == LEG_CHANGED)
     how->add = MAX (how->add, DM_MIRROR_ADD_FULL);
@@ -141,7 +142,7 @@ is_same_data (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg 
   sector_t at;
   int r = 1;
 
-  if (!examine_leg (m, leg, to->name, &to->region, &change, &now, error))
+  if (!examine_leg (m, leg, to->name, &to->region, false, &change, &now, error))
     return false;
   dm_log_get_leg (m->log, leg, &known);
   const bool same_thing = known.identity != NULL && g_strcmp0 (known.identity, to->identity) == 0;

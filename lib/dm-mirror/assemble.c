@@ -122,7 +122,8 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
       *(cache == known.cache ? &f->kept_cache : &f->lost_cache) |= 1UL << i;
     f->then[i] = known.stamp;
     f->stamped |= known.stamp.valid ? 1UL << i : 0;
-    if (!examine_leg (m, i, l->name, &l->region, &change, &f->now[i], error))
+    const bool resumes = f->recorded & f->kept_cache & 1UL << i && dm_log_is_dirty (m->log);
+    if (!examine_leg (m, i, l->name, &l->region, resumes, &change, &f->now[i], error))
       return false;
     if (dm_log_is_set_back (m->log, i, l->region.bdev))
       f->set_back |= 1UL << i;

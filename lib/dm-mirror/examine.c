@@ -71,15 +71,17 @@ compare_stamps (struct dm_mirror *m, const struct dm_log_leg *known, const struc
 
 bool
 examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
-             const struct io_region *region, enum leg_change *change, struct bdev_stamp *stamp,
-             char **error)
+             const struct io_region *region, bool resumes, enum leg_change *change,
+             struct bdev_stamp *stamp, char **error)
 {
   struct dm_log_leg known;
 
   dm_log_get_leg (m->log, leg, &known);
   if (!examine_geometry (m, name, region, known.sectors, error))
     return false;
-  const int r = bdev_stamp (region->bdev, stamp);
+  if (resumes)
+    bdev_resume (region->bdev, stamp);
+  const int r = resumes ? 0 : bdev_stamp (region->bdev, stamp);
   if (r < 0)
     return REFUSE (error, "region '%s' cannot be flushed: %s", name, g_strerror (-r));
   *change = compare_stamps (m, &known, stamp);

@@ -20,11 +20,12 @@ extern bool examine_geometry (struct dm_mirror *m, const char *name, const struc
                               sector_t before, char **error);
 
 /* True if the region can be this leg.  *CHANGE says if it was changed while it was not served, and
- * *STAMP is its stamp now.  May flush the region.
+ * *STAMP is its stamp now.  Flushes the region; but not if it RESUMES, with a cache that is full of
+ * the last server's writes.
  */
 enum leg_change { LEG_UNCHANGED, LEG_CHANGED, LEG_NOT_KNOWN };
 extern bool examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
-                         const struct io_region *region, enum leg_change *change,
+                         const struct io_region *region, bool resumes, enum leg_change *change,
                          struct bdev_stamp *stamp, char **error);
 
 /* True if the file of a leg shows that somebody else has written to it since it left; tells that.

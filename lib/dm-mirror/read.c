@@ -11,7 +11,8 @@
  * the same on every leg in sync.  If another write begins during the read, the old and the new
  * value are both right, and a read that begins later waits for that write.  Chunks that may differ
  * since a crash, or since a write that failed on all legs, are made equal and flushed before they
- * are read (R2), so that a second crash does not change them either.
+ * are read (R2), so that a second crash does not change them either.  If only the process has died,
+ * it is enough that the legs agree.
  *
  * A read locks no range unless a block seems wrong.  That may be due to a write that came between,
  * so it then locks the range, and surveys the legs.
@@ -169,7 +170,7 @@ read_reconciled (struct dm_mirror *m, void *data, sector_t sector, sector_t coun
 {
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
   members_await_doubt (m, sector, count);
-  if (reconcile_chunks (m, sector, count) < 0 && reconcile_sectors (m, sector, count) < 0)
+  if (reconcile_for_read (m, sector, count) < 0)
     return false;
   range_wait (m->ranges, sector, count);
   return read_parts (m, data, sector, count, results);

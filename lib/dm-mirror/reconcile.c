@@ -8,6 +8,10 @@
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/repair.h"
+#include "dm-mirror/verify.h"
+
+/* So many sectors are compared at once for a read. */
+#define AGREE_SECTORS 512
 
 struct reconcile {
   struct range_locks chunks; /* those that a reader is making equal; taken before rewriting */
@@ -216,13 +220,6 @@ reconcile_chunk (struct dm_mirror *m, uint64_t chunk)
   return r;
 }
 
-/* The log does not record this, since the rest of the chunk has yet to be reconciled. */
-int
-reconcile_sectors (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  return make_equal (m, sector, count);
-}
-
 int
 reconcile_chunks (struct dm_mirror *m, sector_t sector, sector_t count)
 {
@@ -233,4 +230,70 @@ reconcile_chunks (struct dm_mirror *m, sector_t sector, sector_t count)
          (equal = members_count_equal (m, sector, count)) < count)
     r = reconcile_chunk (m, (sector + equal) / dm_log_chunk (m->log));
   return r;
+}
+
+/*----------------------------------------------------------------------
+ * Reads
+ */
+
+/* True if only the process has died: all legs in sync have what the last server wrote to these
+ * sectors, and nothing has been lost since.
+ */
+static bool
+is_only_unflushed (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  const sector_t chunk = dm_log_chunk (m->log);
+
+  for (uint64_t i = sector / chunk; i * chunk < sector + count; i++)
+    if (dm_log_differs (m->log, i) != 0)
+      return false;
+  return (members_in_sync (m) & ~members_kept_cache (m)) == 0 && members_unflushed (m) == 0;
+}
+
+/* True if no reconcile will change this piece.  What the last server has failed to flush leaves the
+ * caches first; what stays there is still going to be written.
+ */
+static bool
+piece_agrees (struct survey *s, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = s->mirror;
+  struct range_lock range;
+
+  range_lock (m->ranges, &range, sector, count);
+  leg_io_uncache (m, members_in_sync (m), sector, count);
+  bool agrees = survey_run (s, sector, count) == 0 && s->n > 0;
+
+  for (const struct finding *f = s->findings; agrees && f < s->findings + s->n; f++)
+    agrees = (s->legs & ~f->right) == 0 && !f->unverified &&
+             f->verdict == (f->trust == DM_SUM_UNKNOWN ? VERDICT_AGREED : VERDICT_PROVED);
+  range_unlock (m->ranges, &range);
+  return agrees;
+}
+
+/* Where the legs agree after kill -9, a read is served as the last server would have served it.  So
+ * it does not wait until all that they have in their caches is flushed.
+ */
+static bool
+agrees_in_cache (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct survey s = { m };
+  bool agrees = is_only_unflushed (m, sector, count);
+
+  verify_whole_blocks (m, &sector, &count);
+  for (sector_t done = 0; agrees && done < count; done += AGREE_SECTORS)
+    agrees = piece_agrees (&s, sector + done, MIN (AGREE_SECTORS, count - done));
+  survey_clear (&s);
+  return agrees && members_await_drops (m) == 0 && is_only_unflushed (m, sector, count);
+}
+
+/* If the chunks cannot be made equal, other sectors of them may be unreadable.  Then only these
+ * are, which the log does not record.
+ */
+int
+reconcile_for_read (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  if (members_count_equal (m, sector, count) == count || agrees_in_cache (m, sector, count) ||
+      reconcile_chunks (m, sector, count) == 0)
+    return 0;
+  return make_equal (m, sector, count);
 }

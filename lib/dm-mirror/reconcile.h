@@ -19,8 +19,8 @@ extern void reconcile_free (struct reconcile *r);
 
 /* Make those chunks of these sectors equal that may differ. */
 extern int reconcile_chunks (struct dm_mirror *m, sector_t sector, sector_t count);
-/* If that has failed: only these sectors, since others of their chunks may be unreadable. */
-extern int reconcile_sectors (struct dm_mirror *m, sector_t sector, sector_t count);
+/* See to it that these sectors can be read from any leg in sync. */
+extern int reconcile_for_read (struct dm_mirror *m, sector_t sector, sector_t count);
 /* RESULT is that of a REPAIR_RECONCILE.  If the only leg in sync could not be written, it is
  * distrusted until it has been rewritten, and 0 is returned; else RESULT. */
 extern int reconcile_excuse (struct dm_mirror *m, int result);

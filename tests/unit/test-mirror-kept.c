@@ -248,7 +248,44 @@ test_s5_made_alike_before (struct volume *v, unsigned int unused)
   g_assert_cmpuint (dm_log_next_unreconciled (v->log, 0, 1), ==, 0);
 }
 
+/* Stop as by kill -9, with these caches on the legs, after an unflushed write to chunk 0. */
+static void
+kill_with_caches (struct volume *v)
+{
+  volume_again (v, 2, SECTORS, CHUNK, BIT (0) | BIT (1), &volume_stamped);
+  for (unsigned int i = 0; i < 2; i++)
+    mock_set_cache_id (v->legs[i], 1 + i);
+  volume_start_quiet (v);
+  g_assert_true (volume_write (v, 1, 0, 8));
+  kill_server (v);
+  volume_clear_traces (v);
+}
+
+/* Caches may hold gigabytes: neither the start nor a read of what the legs agree on waits for them. */
+static void
+test_kill_needs_no_flush (struct volume *v, unsigned int unused)
+{
+  kill_with_caches (v);
+  volume_start_quiet (v);
+  g_assert_cmpint (volume_read (v, 0), ==, 1);
+  for (unsigned int i = 0; i < 2; i++)
+    g_assert_cmpuint (mock_count (v->legs[i], MOCK_FLUSH | MOCK_WRITE), ==, 0);
+}
+
+/* A write had reached one leg only. */
+static void
+test_kill_and_difference (struct volume *v, unsigned int unused)
+{
+  kill_with_caches (v);
+  mock_data (v->legs[1])[LEG_START (1) * SECTOR] = 2;
+  volume_start_quiet (v);
+  g_assert_cmpint (volume_read (v, 0), ==, 1);
+  volume_assert_alike (v, BIT (0) | BIT (1));
+}
+
 static const struct volume_test tests[] = {
+  { "r2-kept/kill/no-flush", test_kill_needs_no_flush, 0, &volume_plain },
+  { "r2-kept/kill/difference", test_kill_and_difference, 0, &volume_plain },
   { "r2-kept/forgotten", test_r2_forgotten, 0, &volume_plain },
   { "r2-kept/forgotten-by-one", test_r2_forgotten_by_one, 0, &volume_plain },
   { "r2-kept/media/equal", test_r2_media, 0, &volume_plain },

@@ -137,6 +137,7 @@ file_has_path (const struct file_bdev *f)
 extern int file_flush (struct block_device *bdev);
 extern int file_stamp (struct block_device *bdev, struct bdev_stamp *stamp);
 extern void file_glance (struct block_device *bdev, struct bdev_stamp *stamp);
+extern void file_resume (struct block_device *bdev, const struct bdev_stamp *stamp);
 extern int file_touch (struct block_device *bdev);
 extern bool file_touched (struct block_device *bdev, uint64_t date);
 extern enum bdev_place file_place (struct block_device *bdev);

@@ -120,6 +120,12 @@ file_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
   return 0;
 }
 
+void
+file_resume (struct block_device *bdev, const struct bdev_stamp *stamp)
+{
+  __atomic_store_n (&((struct file_bdev *) bdev)->unproved, stamp->mtime, __ATOMIC_RELAXED);
+}
+
 /* Set both times to now: everyone who may write to the file can do that, but only its owner can
  * set one of them alone.
  */
