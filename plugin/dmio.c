@@ -77,7 +77,7 @@
   "integrity=on   Keep a checksum of each block, and verify all that\n" \
   "               is read; until integrity=off.\n"                      \
   "integrity-cache=SIZE\n"                                              \
-  "               Memory for checksums (default 64M).\n"                \
+  "               Memory for checksums (default 64M to 256M).\n"        \
   "control=SOCKET Unix socket for dmioctl(1).\n"                        \
   "read=balance   Read from the region that can be expected to answer\n" \
   "               first (default), or\n"                                \

@@ -36,8 +36,11 @@ struct dm_sum;
 /* It takes no room to record that so many blocks are zero, from a multiple of this on. */
 #define DM_SUM_SPAN 480
 
-/* The memory for the cache, in bytes, if the user says nothing. */
+/* The memory for the cache, in bytes, if the user says nothing: at least this, and more on a
+ * machine that has much.
+ */
 #define DM_SUM_CACHE (UINT64_C (64) * 1024 * 1024)
+extern uint64_t dm_sum_default_cache (void);
 
 /* The number of blocks that cover so many sectors. */
 static inline uint64_t

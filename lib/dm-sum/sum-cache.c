@@ -38,19 +38,25 @@ sum_set_dirty (struct dm_sum *s, struct sum_page *page)
   page->dirty = true;
 }
 
+/* Scattered writes make all pages dirty: then they are not searched again until a sync has ended.
+ */
 static struct sum_page *
 choose_victim (struct dm_sum *s)
 {
   GPtrArray *pages = s->pages;
+  bool all_held = pages->len >= s->max_pages;
 
-  for (unsigned int i = 0; pages->len >= s->max_pages && i < 2 * pages->len; i++) {
-    s->hand = (s->hand + 1) % pages->len;
+  for (unsigned int i = 0; pages->len >= s->max_pages && i < 2 * (pages->len - s->held); i++) {
+    s->hand = MAX (s->held, (s->hand + 1) % pages->len);
     struct sum_page *page = pages->pdata[s->hand];
 
     if (!page->reading && !page->dirty && !page->unsynced && !(page->cached && page->used))
       return page;
+    all_held = all_held && (page->dirty || page->unsynced);
     page->used = false;
   }
+  if (all_held)
+    s->held = pages->len;
   g_ptr_array_add (pages, g_new0 (struct sum_page, 1));
   return pages->pdata[pages->len - 1];
 }
@@ -83,7 +89,7 @@ sum_forget_pages (struct dm_sum *s)
     page->dirty = page->unsynced = false;
   }
   g_hash_table_remove_all (s->pending);
-  s->num_dirty = 0;
+  s->num_dirty = s->held = 0;
 }
 
 static struct sum_page *
@@ -399,6 +405,7 @@ sum_write_dirty (struct dm_sum *s)
 void
 sum_end_writing (struct dm_sum *s, bool durable)
 {
+  s->held = 0;
   for (unsigned int i = s->pages->len; i-- > 0;) {
     struct sum_page *page = s->pages->pdata[i];
 

@@ -154,6 +154,7 @@ struct dm_sum {
   GPtrArray *pages;                   /* more than max_pages only while all have to be written */
   unsigned int max_pages;             /* does not change */
   unsigned int hand;                  /* where the search for one to replace goes on */
+  unsigned int held;                  /* so many, from the first on, are dirty or unsynced */
   unsigned int num_dirty;             /* pages that are dirty */
   bool repairs;                       /* some are so since a copy is damaged */
   uint64_t unread_since, unread_last; /* clock_now: reads of pages have kept failing */

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "dm-sum/sum-private.h"
 
@@ -20,6 +21,16 @@
 #define LEAST_JOURNAL 4
 #define JOURNAL_TIMES 32
 #define JOURNAL_PART 8
+
+/* Scattered writes are twice as fast if their pages fit. */
+uint64_t
+dm_sum_default_cache (void)
+{
+  const long pages = sysconf (_SC_PHYS_PAGES);
+  const uint64_t memory = pages > 0 ? (uint64_t)pages * (uint64_t)sysconf (_SC_PAGESIZE) : 0;
+
+  return CLAMP (memory / 64, DM_SUM_CACHE, 4 * DM_SUM_CACHE);
+}
 
 struct dm_sum *
 dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache)

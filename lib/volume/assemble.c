@@ -402,8 +402,8 @@ make_mirror (struct volume *v, char **error)
   };
 
   if (v->log != NULL) {
-    v->sums = options.sums =
-      log_files_attach (v->files, v->log, p->integrity_cache ? p->integrity_cache : DM_SUM_CACHE);
+    v->sums = options.sums = log_files_attach (
+      v->files, v->log, p->integrity_cache ? p->integrity_cache : dm_sum_default_cache ());
     options.unopened_copies = log_files_unopened (v->files, false);
     options.integrity = p->integrity == INTEGRITY_ON ||
                         (p->integrity == INTEGRITY_NOT_SAID && dm_log_sums (v->log) != 0);
