@@ -84,10 +84,8 @@ dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
   count_in_flight (log, first, end, 1);
   log_wide_count (log, first, end);
   for (; !log->dead; now = clock_date ())
-    if (!mark (log, first, end, now)) {
-      log_wide_mark (log, first, end);
-      log_step (log);
-    }
+    if (!mark (log, first, end, now))
+      log_wide_step (log, first, end);
     else if (log_exact_note (log, first, end))
       break;
   if (log->dead) {

@@ -7,10 +7,14 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "dm-log/log-private.h"
 
 /* Spans become four times as large at a time. */
 #define STEP 2
+/* A commit counts once more for each such time that it takes: few fit into a round on a slow copy.
+ */
+#define SLOW_NSEC (NSEC_PER_SEC / LOG_WIDE_OFTEN)
 
 void
 log_wide_count (struct dm_log *log, uint64_t first, uint64_t end)
@@ -38,31 +42,10 @@ is_durable (const struct dm_log *log, uint64_t first, uint64_t end)
   return true;
 }
 
-/* Writes that share a commit count once. */
 static void
-count_commit (struct dm_log *log)
+mark_spans (struct dm_log *log, uint64_t first, uint64_t end)
 {
   struct log_wide *w = &log->wide;
-
-  if (w->counted == log->begun + 1)
-    return;
-  w->counted = log->begun + 1;
-  if (++w->commits >= w->often && UINT64_C (1) << w->shift < log->g.chunks) {
-    w->shift += STEP;
-    w->commits = 0;
-  }
-}
-
-void
-log_wide_mark (struct dm_log *log, uint64_t first, uint64_t end)
-{
-  struct log_wide *w = &log->wide;
-
-  if (is_durable (log, first, end))
-    return;
-  count_commit (log);
-  if (w->shift == 0)
-    return;
   const uint64_t within = (UINT64_C (1) << w->shift) - 1;
 
   end = MIN (((end - 1) | within) + 1, log->g.chunks);
@@ -72,6 +55,31 @@ log_wide_mark (struct dm_log *log, uint64_t first, uint64_t end)
       log_flag_block (log->sets, log_block_of (log, &log->dirty, first));
   }
   log_exact_begin (log);
+}
+
+/* Writes that share a commit count once.  One that hangs counts for no more than a quarter. */
+void
+log_wide_step (struct dm_log *log, uint64_t first, uint64_t end)
+{
+  struct log_wide *w = &log->wide;
+  const bool needs_bits = !is_durable (log, first, end);
+  const bool counts = needs_bits && w->counted != log->begun + 1;
+  const uint64_t begin = clock_now ();
+
+  if (counts) {
+    w->counted = log->begun + 1;
+    if (++w->commits >= w->often && UINT64_C (1) << w->shift < log->g.chunks) {
+      w->shift += STEP;
+      w->commits = 0;
+    }
+  }
+  if (needs_bits && w->shift != 0)
+    mark_spans (log, first, end);
+  log_step (log);
+  const unsigned int more = counts ? MIN ((clock_now () - begin) / SLOW_NSEC, w->often / 4) : 0;
+
+  w->commits += more;
+  w->first_writes += more;
 }
 
 static void

@@ -32,15 +32,15 @@ struct log_wide {
   uint64_t *marks;           /* for each chunk */
   unsigned int shift;        /* a span has 2^shift chunks; 0: there are no marks */
   unsigned int often;        /* LOG_WIDE_OFTEN, but in tests with few chunks */
-  unsigned int first_writes; /* in this round, up to often */
+  unsigned int first_writes; /* in this round, until there are enough */
   unsigned int commits;      /* for them, in this round and with this shift */
   uint64_t counted;          /* the number of the last of these */
 };
 
 /* A write to the chunks [FIRST, END) begins; they have not been marked for it yet. */
 extern void log_wide_count (struct dm_log *log, uint64_t first, uint64_t end);
-/* That write has to wait for a commit.  If it is for its dirty bits, mark their spans. */
-extern void log_wide_mark (struct dm_log *log, uint64_t first, uint64_t end);
+/* That write has to wait: log_step.  If it is for its dirty bits, their spans are marked first. */
+extern void log_wide_step (struct dm_log *log, uint64_t first, uint64_t end);
 /* Take all marks away, for the next commit that clears bits. */
 extern void log_wide_end (struct dm_log *log);
 

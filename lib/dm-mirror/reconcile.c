@@ -276,7 +276,7 @@ piece_agrees (struct survey *s, sector_t sector, sector_t count)
 static bool
 agrees_in_cache (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  struct survey s = { m };
+  struct survey s = { .mirror = m };
   bool agrees = is_only_unflushed (m, sector, count);
 
   verify_whole_blocks (m, &sector, &count);

@@ -33,8 +33,8 @@ static void
 make (struct logs *f)
 {
   const struct dm_log_leg legs[] = {
-    { .id = "/a.img", .state = DM_LOG_IN_SYNC, .sectors = SIZE, .until = FAR_OFF },
-    { .id = "/b.img", .state = DM_LOG_IN_SYNC, .sectors = SIZE, .until = FAR_OFF },
+    { .id = (char *)"/a.img", .state = DM_LOG_IN_SYNC, .sectors = SIZE, .until = FAR_OFF },
+    { .id = (char *)"/b.img", .state = DM_LOG_IN_SYNC, .sectors = SIZE, .until = FAR_OFF },
   };
   char *error = NULL;
 
@@ -123,6 +123,24 @@ test_light_work_is_exact (void)
   }
   cut_power (&f);
   assert_only_dirty (&f, 160, 200);
+  logs_close (&f);
+}
+
+/* Only six commits fit into a round, and each is worth saving. */
+static void
+test_slow_copy (void)
+{
+  struct logs f;
+
+  make (&f);
+  mock_fault (f.where[1].bdev, &(struct mock_fault){ .ops = MOCK_FLUSH | MOCK_WRITE, .msec = 300 });
+  for (unsigned int i = 0; i < 30; i += 6) {
+    end_round (&f);
+    scatter (&f, i, i + 6);
+  }
+  mock_clear_faults (f.where[1].bdev);
+  cut_power (&f);
+  g_assert_cmpuint (dm_log_count_dirty (f.log), >, 300);
   logs_close (&f);
 }
 
@@ -276,6 +294,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/log-wide/widens", NULL, test_widens);
   g_test_add_data_func ("/log-wide/widens/absent", "", test_widens);
   g_test_add_func ("/log-wide/light-work-is-exact", test_light_work_is_exact);
+  g_test_add_func ("/log-wide/slow-copy", test_slow_copy);
   g_test_add_func ("/log-wide/shrinks", test_shrinks);
   g_test_add_func ("/log-wide/stream", test_stream);
   g_test_add_func ("/log-wide/absent-leg-outlasts-marks", test_absent_leg_outlasts_marks);
