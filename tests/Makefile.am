@@ -141,6 +141,7 @@ plugin_tests = \
 	plugin/test-dump-plugin.sh \
 	plugin/test-events.sh \
 	plugin/test-evidence.sh \
+	plugin/test-scattered.sh \
 	plugin/test-exports.sh \
 	plugin/test-extents.sh \
 	plugin/test-fail-closes.sh \
@@ -474,6 +475,7 @@ fast_clock_tests = \
 	unit/test-log-epochs \
 	unit/test-log-lease \
 	unit/test-log-load \
+	unit/test-log-wide \
 	unit/test-mirror-clean \
 	unit/test-mirror-doubt \
 	unit/test-mirror-flush \

@@ -24,7 +24,7 @@ CHUNK = MiB                     # what the log chooses for such a volume
 FILES = ["first.img", "second.img"]
 FLUSHES = 100                   # in a measurement
 
-# So far apart that the log guesses none of them.
+# So far apart that the first marks of the log cover none of the others.
 SINGLE = Load("randwrite", BLOCK, 1, requests=FLUSHES, stride=8 * CHUNK)
 RANDOM = Load("randwrite", BLOCK, 32, requests=8 * VOLUME // CHUNK)
 STREAM = Load("write", 256 * KiB, 8, requests=2048)

@@ -221,7 +221,7 @@ damaged_checksums ()
   has_warned_of_checksums
 }
 
-# Without checksums.  Writes that stream through the volume make chunks ahead of them dirty.
+# Without checksums.  So many writes have chunks marked dirty that they have not touched (P4).
 majority_after_crash ()
 {
   local at writes=() step=65536
