@@ -311,7 +311,9 @@ oracle_crash (bool power)
     oracle_drop_sums ();
 }
 
-/* A crash can tear a block of the log's bitmap, and then all chunks count as written (S3). */
+/* A crash can tear a block of the log's bitmap, and then all chunks count as written (S3).  So may
+ * those under wide marks, if a copy of the log has lost its cache (P4).
+ */
 void
 oracle_start (unsigned int dirty)
 {
@@ -361,6 +363,7 @@ oracle_sums_shaken (void)
   oracle.calm_since = SIM_NEVER;
   if (history.volume == NULL)
     expose (oracle.recent);
+  oracle.has_exposed |= sim_with_wide && history.volume == NULL;
 }
 
 bool

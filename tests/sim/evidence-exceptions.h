@@ -14,7 +14,8 @@
  *      - a power cut or a reported loss; or
  *      - kill -9 before the last crash has been dealt with, during a start, or while a copy of the
  *        checksums fails, is damaged or leaves.
- *    All are after degraded=yes without a copy of the log, or if that crash has torn the log.
+ *    All are after degraded=yes without a copy of the log, or if that crash has torn the log or
+ *    left wide marks that count.
  * 3. A *bare* block need not have a checksum, and is not verified.  All are bare if a copy of the
  *    checksums is damaged, and no other is certain to be up to date.
  *      - A leg that has missed nothing keeps it, unless two others agree against it; after a crash,
