@@ -116,6 +116,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-legs.c \
 	dm-log/log-load.c \
 	dm-log/log-look.c \
+	dm-log/log-marks.h \
 	dm-log/log-memory.c \
 	dm-log/log-merge.c \
 	dm-log/log-new.c \

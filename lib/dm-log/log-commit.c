@@ -40,6 +40,7 @@
 #include <glib.h>
 
 #include "base/notice.h"
+#include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
 
 /*----------------------------------------------------------------------

@@ -30,8 +30,10 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
+#include "dm-log/log-wide.h"
 
 /*----------------------------------------------------------------------
  * Writes
@@ -86,6 +88,8 @@ dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
   for (; !log->dead; now = clock_date ())
     if (!mark (log, first, end, now))
       log_wide_step (log, first, end);
+    else if (log_exact_needs_commit (log))
+      log_step (log);
     else if (log_exact_note (log, first, end))
       break;
   if (log->dead) {

@@ -12,6 +12,7 @@
 #include <xxhash.h>
 
 #include "base/clock.h"
+#include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -198,19 +199,29 @@ log_exact_begin (struct dm_log *log)
   return true;
 }
 
+/* Also true if it has released the lock, since the write has to look at the log again then. */
+bool
+log_exact_needs_commit (struct dm_log *log)
+{
+  const struct log_exact *e = &log->exact;
+
+  log_exact_check (log);
+  if (e->token != 0)
+    return false;
+  if (log->super_durable < e->ended_at)
+    return true;
+  if (log->wide.shift == 0 || !may_begin (log))
+    return false;
+  log_exact_begin (log);
+  return true;
+}
+
 bool
 log_exact_note (struct dm_log *log, uint64_t first, uint64_t end)
 {
   const struct log_exact *e = &log->exact;
 
-  log_exact_check (log);
-  if (e->token == 0) {
-    if (log->super_durable >= e->ended_at)
-      return true;
-    log_step (log);
-    return false;
-  }
-  for (; first < end; first = (first | 63) + 1)
+  for (; e->token != 0 && first < end; first = (first | 63) + 1)
     if ((log_bits (first, end) & ~e->noted[first / 64]) != 0) {
       write_block (log, first / LOG_BLOCK_BITS);
       return false;
@@ -239,12 +250,6 @@ log_exact_cleaned (struct dm_log *log)
   for (unsigned int i = 0; i < log->g.map_words; i++)
     e->noted[i] &= log->dirty.wanted[i];
   write_all (log);
-}
-
-unsigned long
-log_exact_hanging (const struct dm_log *log)
-{
-  return log->exact.users > 0 ? log->exact.copies & ~log->current : 0;
 }
 
 void

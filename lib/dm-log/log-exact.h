@@ -22,33 +22,21 @@
 
 struct dm_log;
 
-struct log_exact {
-  uint64_t token;        /* for the next superblock; 0: no record is kept */
-  uint64_t seed;         /* of the checksums */
-  uint64_t ended_at;     /* log->super_wanted, when the token last became 0 */
-  uint64_t *noted;       /* chunks that each valid block has */
-  uint64_t *writing;     /* blocks that a thread is writing, by their numbers in the bitmap */
-  unsigned long copies;  /* that have the record; it does not change while there are users */
-  unsigned long refused; /* copies that could not keep one together */
-  unsigned int users;    /* threads that use these copies without the lock */
-  unsigned int waiters;  /* on log->progress, for a block that is being written */
-};
-
 /* Begin a record, if there is none and it is possible.  True if a commit has to record that. */
 extern bool log_exact_begin (struct dm_log *log);
 /* End it, for the next commit, if the copies or the geometry change.  Does no I/O. */
 extern void log_exact_check (struct dm_log *log);
 
-/* True if the record does not hold up a write to the chunks [FIRST, END), which are dirty.  Else it
- * has done or awaited one step towards that.
+/* Before a write.  True if it has to wait for a commit, as a record has ended or begun. */
+extern bool log_exact_needs_commit (struct dm_log *log);
+/* After that.  True if the record does not hold up a write to the chunks [FIRST, END), which are
+ * dirty.  Else it has done or awaited one step towards that.
  */
 extern bool log_exact_note (struct dm_log *log, uint64_t first, uint64_t end);
 /* A commit has made chunks clean, or taken marks away. */
 extern void log_exact_cleaned (struct dm_log *log);
 
-/* Copies that are out of use, but to which a block may still be written.  Does no I/O. */
-extern unsigned long log_exact_hanging (const struct dm_log *log);
-/* Wait until there are none, unless they hang. */
+/* Wait until log_exact_hanging has no copies, unless they hang. */
 extern void log_exact_drain (struct dm_log *log);
 
 /* Without the lock, when the log is loaded: clear what a valid record lacks in log->dirty.wanted.

@@ -18,6 +18,7 @@
 
 #include "base/clock.h"
 #include "dm-log/log-private.h"
+#include "dm-log/log-wide.h"
 
 sector_t
 dm_log_largest (const struct dm_log *log)

@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "dm-log/log-choose.h"
+#include "dm-log/log-exact.h"
 
 /* Set the out-of-sync bitmap in memory from that on the copies.  On a leg that is not in sync,
  * dirty chunks are out of sync, too.

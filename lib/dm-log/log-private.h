@@ -39,9 +39,8 @@
 #include <pthread.h>
 
 #include "dm-log/dm-log.h"
-#include "dm-log/log-exact.h"
 #include "dm-log/log-format.h"
-#include "dm-log/log-wide.h"
+#include "dm-log/log-marks.h"
 
 /* Each bitmap has three images.  wanted: the state now.  disk: what the copies in use have.
  * staged: what they will have after the commit under way.  A bit is durable if it is set in both
@@ -264,6 +263,13 @@ static inline void
 log_flag_block (uint64_t *blocks, unsigned int block)
 {
   blocks[block / 64] |= UINT64_C (1) << block % 64;
+}
+
+/* Locked.  Copies that are out of use, but to which a block of the exact record may still be written. */
+static inline unsigned long
+log_exact_hanging (const struct dm_log *log)
+{
+  return log->exact.users > 0 ? log->exact.copies & ~log->current : 0;
 }
 
 static inline uint64_t

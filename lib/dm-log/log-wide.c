@@ -8,7 +8,9 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
+#include "dm-log/log-wide.h"
 
 /* Spans become four times as large at a time. */
 #define STEP 2

@@ -17,25 +17,9 @@
 #ifndef DMIO_LOG_WIDE_H
 #define DMIO_LOG_WIDE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct dm_log;
-
-/* So many commits for first writes in one round widen the spans, and so many first writes keep
- * them.
- */
-#define LOG_WIDE_OFTEN 32
-
-/* A round ends with dm_log_narrow. */
-struct log_wide {
-  uint64_t *marks;           /* for each chunk */
-  unsigned int shift;        /* a span has 2^shift chunks; 0: there are no marks */
-  unsigned int often;        /* LOG_WIDE_OFTEN, but in tests with few chunks */
-  unsigned int first_writes; /* in this round, until there are enough */
-  unsigned int commits;      /* for them, in this round and with this shift */
-  uint64_t counted;          /* the number of the last of these */
-};
 
 /* A write to the chunks [FIRST, END) begins; they have not been marked for it yet. */
 extern void log_wide_count (struct dm_log *log, uint64_t first, uint64_t end);

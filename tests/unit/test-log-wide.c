@@ -249,9 +249,9 @@ test_one_cache_lost (void)
   logs_close (&f);
 }
 
-/* Writes go on, and the copy that is left gets a record of its own in the next round. */
+/* Writes go on, and the copy that is left gets a record of its own. */
 static void
-test_copy_fails (const void *with_round)
+test_copy_fails (void)
 {
   struct logs f;
 
@@ -260,11 +260,8 @@ test_copy_fails (const void *with_round)
   copy_fail (&f, 1, MOCK_WRITE);
   scatter (&f, WRITES / 2, WRITES);
   g_assert_cmpuint (copies_in_use (f.log), ==, 1);
-  if (with_round != NULL)
-    dm_log_narrow (f.log, false);
   logs_load (&f, 1);
-  assert_dirty (&f, 0, WRITES);
-  g_assert_cmpuint (dm_log_count_dirty (f.log), ==, with_round != NULL ? WRITES : MANY);
+  assert_only_dirty (&f, 0, WRITES);
   logs_close (&f);
 }
 
@@ -301,8 +298,7 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-wide/kill-is-exact", test_kill_is_exact);
   g_test_add_func ("/log-wide/old-record", test_old_record);
   g_test_add_func ("/log-wide/one-cache-lost", test_one_cache_lost);
-  g_test_add_data_func ("/log-wide/copy-fails", NULL, test_copy_fails);
-  g_test_add_data_func ("/log-wide/copy-fails/later", "", test_copy_fails);
+  g_test_add_func ("/log-wide/copy-fails", test_copy_fails);
   g_test_add_func ("/log-wide/grow", test_grow);
   return g_test_run ();
 }
