@@ -224,6 +224,8 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_s
     ok = end_sums (m, sums, refused || !ok ? 0 : legs & ~failed, refused && failed == 0,
                    req->flags & DM_IO_FUA) &&
          ok;
+  if (sums != NULL && losses != members_losses (m)) /* it may have entered the journal since */
+    dm_sum_doubt (m->sums);
   if (ok && !refused)
     mirror_damage_remove (m, DAMAGE_ANY, sector, count);
   if (m->log != NULL)

@@ -186,6 +186,8 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
             "written last are taken anew from the regions");
     sum_weaken_dirty (s);
   }
+  else if (limit == DM_SUM_WEAK) /* so that a start after another crash knows that, too */
+    sum_weaken_dirty (s);
   else if (left != DM_SUM_SURE)
     sum_doubt_dirty (s, false);
   return true;

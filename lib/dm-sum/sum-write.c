@@ -37,6 +37,15 @@ write_lead (struct dm_sum *s)
   return is_ready (s) ? 0 : -EIO;
 }
 
+/* The trust in the checksums of a write that not all legs may have.  A weak one would say that no
+ * write was in flight: see dm_sum_is_exact.
+ */
+static enum dm_sum_trust
+trust_in_flight (const struct dm_sum_run *run)
+{
+  return run->trust == DM_SUM_WEAK ? DM_SUM_UNKNOWN : MIN (run->trust, DM_SUM_EARLIER);
+}
+
 static void
 announce (struct dm_sum *s, struct dm_sum_write *w)
 {
@@ -45,7 +54,7 @@ announce (struct dm_sum *s, struct dm_sum_write *w)
   {
     struct sum_change change = { .run = *run };
 
-    change.run.trust = MIN (run->trust, DM_SUM_EARLIER);
+    change.run.trust = trust_in_flight (run);
     if (run->n == 0 || (run->values != NULL && sum_journal_try (s, &change)))
       continue;
     w->announced = false;
@@ -112,7 +121,7 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
       continue;
     if (outcome == DM_SUM_FAILED) {
       change.limit = run->values == NULL;
-      change.run.trust = change.limit ? DM_SUM_EARLIER : MIN (run->trust, DM_SUM_EARLIER);
+      change.run.trust = change.limit ? DM_SUM_EARLIER : trust_in_flight (run);
     }
     if (outcome == DM_SUM_REFUSED)
       take_back (s, run);

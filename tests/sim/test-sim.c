@@ -130,6 +130,22 @@ run_tests (int first, int n, int cut)
           with);
 }
 
+/* Histories with checksums and wide marks, and events that are too rare for the others. */
+static const uint64_t rare_seeds[] = {
+  125135, 143374,               /* kill -9 in a write to part of a block whose checksum is weak */
+  127263,                       /* kill -9 soon after a start that has found only weak ones */
+  133946,                       /* a write enters the journal after a loss, and is lost by the next */
+};
+
+static void
+run_rare (int number)
+{
+  sim_findings = 0;
+  for (size_t i = 0; i < G_N_ELEMENTS (rare_seeds); i++)
+    sim_run_histories (rare_seeds[i], 1);
+  printf ("%s %d - rare histories\n", sim_findings == 0 ? "ok" : "not ok", number);
+}
+
 static int
 run_test (void)
 {
@@ -137,16 +153,17 @@ run_test (void)
   const int n = slice ? SLICE : FIXED;
   const int cut = slice ? SLICE_EXHAUSTIVE : EXHAUSTIVE;
 
-  printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 8 : 9);
+  printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 9 : 10);
   run_tests (1, n, cut);
   sim_with_sums = true;
   run_tests (3, n / 4, cut / 2);
   sim_with_wide = true;
   run_tests (5, n / 10, cut / 2);
+  run_rare (7);
   sim_with_sums = false;
-  run_tests (7, n / 4, cut / 2);
+  run_tests (8, n / 4, cut / 2);
   if (n >= ENOUGH_FOR_ALL)
-    printf ("%s 9 - each kind of event has happened\n",
+    printf ("%s 10 - each kind of event has happened\n",
             sim_have_all_happened () ? "ok" : "not ok");
   return 0;
 }
