@@ -200,6 +200,7 @@ struct block_device {
   bool shrunk;                  /* atomic: see bdev_is_truncated */
   unsigned int losses;          /* atomic: see window_tell_loss */
   bool cannot_flush;            /* atomic: see bdev_cannot_flush */
+  bool cannot_zero;             /* atomic: see bdev_cannot_zero */
 
   /* atomic: does punch work?  NOT_TRIED until somebody needs to know, so that a device that is
    * opened and then refused is not touched.
@@ -305,6 +306,13 @@ static inline bool
 bdev_cannot_flush (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev->cannot_flush, __ATOMIC_RELAXED);
+}
+
+/* True of a server that gets zeroes only as data.  So no request makes a hole there. */
+static inline bool
+bdev_cannot_zero (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev->cannot_zero, __ATOMIC_RELAXED);
 }
 
 static inline bool

@@ -46,7 +46,8 @@ keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
 }
 
 /* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
- * has a hole; but the extents of a leg in sync that is forced prove as little as its data.
+ * has a hole; but the extents of a leg in sync that is forced prove as little as its data, unless
+ * no request can have made a hole.
  */
 static int
 write_zeroes (const struct survey *s, const struct finding *f, unsigned long legs)
@@ -57,7 +58,8 @@ write_zeroes (const struct survey *s, const struct finding *f, unsigned long leg
   FOR_EACH_LEG (i, legs & members_written (m)) {
     const bool is_unread = !((s->legs | s->read) & 1UL << i);
 
-    if (is_unread && leg_io_count_zero (m, 1UL << i, f->sector, f->count) == f->count)
+    if ((is_unread || bdev_cannot_zero (members_bdev (m, i))) &&
+        leg_io_count_zero (m, 1UL << i, f->sector, f->count) == f->count)
       legs &= ~(1UL << i);
     else if (keeps_space (m, f, i))
       thick |= 1UL << i;

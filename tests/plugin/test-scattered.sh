@@ -10,6 +10,8 @@
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh
 . "$srcdir/lib/mirror.sh"
+# shellcheck source=lib/remotes.sh
+. "$srcdir/lib/remotes.sh"
 requires_python_nbd
 
 MiB=$(( 1 << 20 ))
@@ -31,6 +33,16 @@ new_mirror ()
   wait_in_sync
 }
 
+# lose_cache LOG...: a new file has another page cache, as after a power cut.
+lose_cache ()
+{
+  local log
+  for log; do
+    cp -p "$log" new
+    mv new "$log"
+  done
+}
+
 for integrity in off on; do
   new_mirror integrity=$integrity
   client "${writes[@]}" "kill $server_pid"
@@ -44,14 +56,10 @@ for integrity in off on; do
   stop_server
 done
 
-# Copies of the log in new files have another page cache, as after a power cut.
 new_mirror
 client "${writes[@]}" "kill $server_pid"
 kill_server
-for log in a.img.dmlog b.img.dmlog; do
-  cp -p $log new
-  mv new $log
-done
+lose_cache a.img.dmlog b.img.dmlog
 start_mirror a.img b.img resync-rate=64K
 [ "$(status .to_reconcile)" -gt $(( count * MiB )) ]
 client "${reads[@]}"
@@ -69,3 +77,22 @@ wait_in_sync
 [ "$(status .written)" -eq $(( count * 4096 )) ]
 holds b.img $(( 2531 * MiB )) 4096 8
 stop_server
+
+# A server is written in full under the marks; its holes stay, even if it has no request for zeroes.
+make_regions $(( 128 * MiB )) c.img
+start_remote c nbdkit --filter=nozero file c.img
+thin=("${remote_uri[c]}" log=c.dmlog timeout=1)
+writes=()
+for (( i = 0; i < count; i++ )); do
+  writes+=("write $(( i * 1267 % 2048 * 65536 )) 4096 7")
+done
+start_mirror "${thin[@]}" init=clean chunk=64K
+client "${writes[@]}" flush "kill $server_pid"
+kill_server
+lose_cache c.dmlog
+start_mirror "${thin[@]}"
+wait_in_sync
+[ "$(status .written)" -ge $(( count * 4096 )) ]
+[ "$(allocated c.img)" -lt $(( 4 * MiB )) ]
+stop_server
+end_remote c

@@ -46,6 +46,7 @@ nbdev_take_abilities (struct nbdev *nbd)
   __atomic_store_n (&bdev->can_punch,
                     writable && can->zero && can->fast_zero ? CAN_PUNCH : CANNOT_PUNCH,
                     __ATOMIC_RELAXED);
+  __atomic_store_n (&bdev->cannot_zero, !can->zero, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->has_punched, false, __ATOMIC_RELAXED);
 
   cannot_flush = writable && !can->flush && !can->fua;
