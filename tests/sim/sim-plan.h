@@ -48,6 +48,7 @@ struct phase {
   bool stale;                   /* none of these is up to date */
   bool stale_unseen;            /* ... and one was set back, so nothing shows that */
   bool over;                    /* the history ends here */
+  bool overwritten;             /* ... since others have written all legs in sync: data is really lost */
   bool blank;                   /* a copy has been made so */
   bool lossy;                   /* a leg has lost its cache in it */
   unsigned long in_sync;        /* legs, when it started */

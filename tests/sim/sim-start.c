@@ -235,6 +235,7 @@ judge_start (const struct sim_record *seen, const char *error)
   if (started && dm_sum_is_on (volume->sums) &&
       ((seen->in_sync & there & ~doubtful) == 0 || seen->in_sync & there & sim_other_disks ())) {
     phase.over = true;
+    phase.overwritten = (seen->in_sync & there & ~edited) == 0;
     return;
   }
   if (!started && sim_sums_are_faulty () && strstr (error, "the checksums beside") != NULL)

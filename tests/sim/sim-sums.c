@@ -38,16 +38,6 @@ static bool all_at_start;               /* and none was failing */
  * What the mirror says
  */
 
-/* Then data is really lost, and a start may find that before judge_start ends the history. */
-static bool
-are_all_legs_edited (void)
-{
-  for (unsigned int i = 0; i < SIM_MAX_LEGS; i++)
-    if (legs[i] != NULL && !legs[i]->edited)
-      return false;
-  return true;
-}
-
 void
 sim_judge_notice (const struct notice *notice)
 {
@@ -57,7 +47,7 @@ sim_judge_notice (const struct notice *notice)
     sim_news++;                 /* E2: clients are told */
     overruled = true;
   }
-  if (notice->kind == NOTICE_DATA_LOST && phase.assembling && are_all_legs_edited ())
+  if (notice->kind == NOTICE_DATA_LOST && phase.overwritten)
     return;
   if (notice->kind == NOTICE_DATA_LOST || notice->kind == NOTICE_LEG_WRONG || notice->kind == NOTICE_SCRUB_DIFFERENCE)
     sim_fail ("a false alarm: %s", notice->message);
