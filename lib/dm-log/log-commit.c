@@ -169,7 +169,7 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bo
   log->heard |= copy_numbers (log, left);
   mark_superseded (log, left);
   *copies = left;
-  log->joining = 0;
+  __atomic_store_n (&log->joining, 0, __ATOMIC_RELAXED);
   return true;
 }
 

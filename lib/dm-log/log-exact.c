@@ -70,6 +70,12 @@ name_caches (const struct dm_log *log, unsigned long copies)
  * Writing
  */
 
+static unsigned long
+joining (const struct dm_log *log)
+{
+  return __atomic_load_n (&log->joining, __ATOMIC_RELAXED);
+}
+
 static void
 end (struct dm_log *log)
 {
@@ -84,7 +90,7 @@ log_exact_check (struct dm_log *log)
 {
   if (log->exact.token == 0 || (log->starting && !log->growing))
     return;
-  if (((log->current & ~log->unwanted) | log->joining) != log->exact.copies || log->dead ||
+  if (((log->current & ~log->unwanted) | joining (log)) != log->exact.copies || log->dead ||
       log->growing || log->num_legs >= SLOT)
     end (log);
 }
@@ -170,7 +176,7 @@ may_begin (const struct dm_log *log)
   const struct log_exact *e = &log->exact;
 
   return e->token == 0 && e->users == 0 && !log->dead && !log->growing && log->num_legs < SLOT &&
-         log->clear_waiters == 0 && (log->unwanted | log->joining) == 0 &&
+         log->clear_waiters == 0 && (log->unwanted | joining (log)) == 0 &&
          log->current != e->refused;
 }
 

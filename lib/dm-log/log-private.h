@@ -203,7 +203,7 @@ struct dm_log {
                                  * reading them */
   struct log_super super;       /* the last one written, or the next */
   uint64_t *set_blocks, *clear_blocks; /* blocks that this commit writes */
-  unsigned long joining;        /* copies that this commit brings into use */
+  unsigned long joining;        /* copies that this commit brings into use; atomic for others */
   bool legs_change;             /* this commit records that legs have changed (legs_changed), or a
                                  * leg was recovering when it began */
   /* Copies, by number: those whose superblocks surely have the current epoch and no other; those
