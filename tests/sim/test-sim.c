@@ -134,6 +134,7 @@ run_tests (int first, int n, int cut)
 static const uint64_t rare_seeds[] = {
   125135, 143374,               /* kill -9 in a write to part of a block whose checksum is weak */
   127263,                       /* kill -9 soon after a start that has found only weak ones */
+  410124,                       /* a read overrules the source of a leg that recovers */
   133946,                       /* a write enters the journal after a loss, and is lost by the next */
 };
 
