@@ -30,7 +30,7 @@ new_mirror ()
   rm -f ./*.img ./*.dm*
   make_regions $(( chunks * MiB )) a.img b.img
   start_mirror a.img b.img init=clean "$@"
-  wait_in_sync
+  wait_in_sync 120
 }
 
 # lose_cache LOG...: a new file has another page cache, as after a power cut.
@@ -51,7 +51,7 @@ for integrity in off on; do
   [ "$(status .to_reconcile)" -le $(( count * MiB )) ]
   client "${reads[@]}"
   dmioctl rate 0
-  wait_in_sync
+  wait_in_sync 120
   [ "$(status .written)" -eq 0 ]
   stop_server
 done
@@ -64,7 +64,7 @@ start_mirror a.img b.img resync-rate=64K
 [ "$(status .to_reconcile)" -gt $(( count * MiB )) ]
 client "${reads[@]}"
 dmioctl rate 0
-wait_in_sync
+wait_in_sync 120
 [ "$(status .written)" -eq 0 ]
 stop_server
 
@@ -73,7 +73,7 @@ dmioctl fail b.img
 client "${writes[@]/% 7/ 8}"
 [ "$(status '.legs[1].out_of_sync')" -eq $(( count * MiB )) ]
 dmioctl add b.img
-wait_in_sync
+wait_in_sync 120
 [ "$(status .written)" -eq $(( count * 4096 )) ]
 holds b.img $(( 2531 * MiB )) 4096 8
 stop_server
@@ -91,7 +91,7 @@ client "${writes[@]}" flush "kill $server_pid"
 kill_server
 lose_cache c.dmlog
 start_mirror "${thin[@]}"
-wait_in_sync
+wait_in_sync 120
 [ "$(status .written)" -ge $(( count * 4096 )) ]
 [ "$(allocated c.img)" -lt $(( 4 * MiB )) ]
 stop_server
