@@ -84,7 +84,7 @@ mend_write (const struct survey *s, const struct finding *f, unsigned long legs)
            leg_io_write_copy (s->mirror, legs, 1UL << f->source, 0, f->data, f->sector, f->count);
 }
 
-/* That lasts until stamps are recorded, or it is long ago. */
+/* That lasts until stamps are recorded, or it is long ago.  Like a write, it needs the lease. */
 void
 mend_touch_others (struct dm_mirror *m, unsigned long legs)
 {
@@ -94,7 +94,7 @@ mend_touch_others (struct dm_mirror *m, unsigned long legs)
   pthread_mutex_lock (&mend->lock);
   const bool lasts = mend->touched_version == version && now - mend->touched_at < TOUCH_NSEC;
   pthread_mutex_unlock (&mend->lock);
-  if (lasts || (members_in_sync (m) & ~legs) == 0)
+  if (lasts || (members_in_sync (m) & ~legs) == 0 || dm_log_keep_lease (m->log) < 0)
     return;
   leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
                 "after a crash it may be taken for an old copy");

@@ -144,6 +144,8 @@ run_rare (int number)
   sim_findings = 0;
   for (size_t i = 0; i < G_N_ELEMENTS (rare_seeds); i++)
     sim_run_histories (rare_seeds[i], 1);
+  sim_with_sums = false;
+  sim_run_histories (16270, 1); /* a repair outlasts the lease, which a dead log cannot renew */
   printf ("%s %d - rare histories\n", sim_findings == 0 ? "ok" : "not ok", number);
 }
 
