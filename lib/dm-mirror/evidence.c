@@ -18,13 +18,16 @@
 
 /* Sure, if two legs have agreed, or a leg has what a checksum from before a crash says, or no leg
  * is left that could say otherwise.  A target that was empty is no witness; one that could not be
- * read may have been lost as a whole, and come back with the block.
+ * read may have been lost as a whole, and come back with the block.  So may one that was dropped
+ * before it got what was chosen.
  */
 static bool
 is_proved (const struct survey *s, const struct finding *f)
 {
   const unsigned long targets = s->targets & members_written (s->mirror) & ~s->away & ~s->bad;
 
+  if (f->verdict == VERDICT_CHOSEN && COUNT (f->right) < 2)
+    return (f->wrong & ~members_in_sync (s->mirror)) == 0;
   return (f->verdict == VERDICT_PROVED && f->matches) || f->verdict == VERDICT_CHOSEN ||
          COUNT (f->right & ~s->empty) > 1 ||
          (members_all (s->mirror) & ~(s->read | (s->bad & s->legs) | targets)) == 0;

@@ -42,6 +42,7 @@ static const uint64_t rare_seeds[] = {
   1171458, 1470564, /* a block rots after a read has confirmed its failed write */
   1341189,          /* a scrub passes holes in clean and dirty chunks just before a power cut */
   1399841,          /* a second crash, after the first has destroyed the journal */
+  41058,            /* a misread is chosen after a crash, while the other leg is dropped */
   1444045,          /* the leg with the only right copy of a block dies while it is compared */
 };
 
