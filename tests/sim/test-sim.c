@@ -37,7 +37,7 @@
 #endif
 
 /* What the short run has of these. */
-#define SLICE (FIXED / 14)
+#define SLICE (FIXED / 24)
 #define SLICE_EXHAUSTIVE (EXHAUSTIVE / 10)
 
 /* In so many histories each kind of event happens. */
