@@ -43,17 +43,22 @@ lose_cache ()
   done
 }
 
+recovers_without_writing ()
+{
+  client "${reads[@]}"
+  dmioctl rate 0
+  wait_in_sync 120
+  [ "$(status .written)" -eq 0 ]
+  stop_server
+}
+
 for integrity in off on; do
   new_mirror integrity=$integrity
   client "${writes[@]}" "kill $server_pid"
   kill_server
   start_mirror a.img b.img resync-rate=64K
   [ "$(status .to_reconcile)" -le $(( count * MiB )) ]
-  client "${reads[@]}"
-  dmioctl rate 0
-  wait_in_sync 120
-  [ "$(status .written)" -eq 0 ]
-  stop_server
+  recovers_without_writing
 done
 
 new_mirror
@@ -62,11 +67,7 @@ kill_server
 lose_cache a.img.dmlog b.img.dmlog
 start_mirror a.img b.img resync-rate=64K
 [ "$(status .to_reconcile)" -gt $(( count * MiB )) ]
-client "${reads[@]}"
-dmioctl rate 0
-wait_in_sync 120
-[ "$(status .written)" -eq 0 ]
-stop_server
+recovers_without_writing
 
 start_mirror a.img b.img
 dmioctl fail b.img
