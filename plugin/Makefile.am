@@ -84,6 +84,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-log.h \
 	tool/dmioctl-metrics.c \
 	tool/dmioctl-metrics.h \
+	tool/dmioctl-names.c \
+	tool/dmioctl-names.h \
 	tool/dmioctl-scrub.c \
 	tool/dmioctl-scrub.h \
 	tool/dmioctl-server.c \
