@@ -228,6 +228,8 @@ libdmio_volume_la_SOURCES = \
 	volume/assemble.c \
 	volume/claim.c \
 	volume/claim.h \
+	volume/config-file.c \
+	volume/config-file.h \
 	volume/contents.c \
 	volume/contents.h \
 	volume/events.c \
@@ -255,6 +257,8 @@ libdmio_volume_la_SOURCES = \
 	volume/overwrite.h \
 	volume/owner.c \
 	volume/owner.h \
+	volume/params-source.c \
+	volume/params-source.h \
 	volume/params.c \
 	volume/params.h \
 	volume/recognise.c \

@@ -52,6 +52,7 @@
   "               ,write-mostly        read only if no other can be\n"  \
   "               ,name=NAME           in messages and for dmioctl\n"   \
   "               ',,' stands for a comma in the path or URI.\n"        \
+  "config=FILE    Read parameters from FILE, one in each line.\n"      \
   "init=clean     First start of a mirror: the regions are alike, or\n" \
   "init=sync      copy the first over the others.  (One of them is\n"   \
   "               required then, and refused later.)\n"                 \

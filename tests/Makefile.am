@@ -120,6 +120,7 @@ plugin_tests = \
 	plugin/test-bad-input.sh \
 	plugin/test-block-device.sh \
 	plugin/test-block-size.sh \
+	plugin/test-config.sh \
 	plugin/test-control.sh \
 	plugin/test-control-limits.sh \
 	crash/test-crash.sh \

@@ -507,5 +507,5 @@ volume_assemble (struct volume *v, char **error)
     log_files_remove_created (v->files);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     g_free (found.lost[i]);
-  return ok;
+  return ok || params_source_locate (v->source, error);
 }

@@ -244,7 +244,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
                    "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
                    "chunk=SIZE, degraded=yes, grow=yes, log-quorum=any|majority, takeover=yes, "
                    "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
-                   "control=SOCKET, read=balance|first and timeout=SECONDS (a file with '=' in its "
+                   "control=SOCKET, config=FILE, read=balance|first and timeout=SECONDS (a file with '=' in its "
                    "name needs region= before it)",
                    key);
   if (known[i].is_spec)

@@ -13,11 +13,12 @@
 
 #include "dm-mirror/dm-mirror.h"
 #include "volume/owner.h"
-#include "volume/params.h"
+#include "volume/params-source.h"
 
 struct volume {
   struct volume_owner owner;
   struct params params;
+  struct params_source *source;
   struct scheduler *scheduler;
   struct events *events;
   struct stats *stats;

@@ -22,6 +22,7 @@ volume_new (const struct volume_owner *owner)
 {
   struct volume *v = g_new0 (struct volume, 1);
 
+  v->source = params_source_new (&v->params);
   v->scheduler = scheduler_new ();
   v->events = events_new (owner->notices);
   v->stats = stats_new (v->scheduler);
@@ -34,13 +35,13 @@ volume_new (const struct volume_owner *owner)
 bool
 volume_configure (struct volume *v, const char *key, const char *value, char **error)
 {
-  return params_set (&v->params, key, value, error);
+  return params_source_set (v->source, key, value, error);
 }
 
 bool
 volume_configure_complete (struct volume *v, char **error)
 {
-  return params_check (&v->params, error);
+  return params_source_complete (v->source, error);
 }
 
 struct volume *
@@ -104,6 +105,7 @@ volume_free (struct volume *v)
   scheduler_free (v->scheduler);
   claim_free (v->claim);
   events_free (v->events);
+  params_source_free (v->source);
   params_clear (&v->params);
   g_free (v);
 }
