@@ -172,6 +172,7 @@ struct block_device {
   uint64_t late;                /* nsec for which a server may still do changes after their
                                  * connection has ended; 0: no server, or a leg server (T2) */
   const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
+  uint64_t term_count;          /* atomic: of the term in its last connections to a leg server */
   const struct block_device *whole; /* of a window: the device that it is a part of */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
                                  * see sparse-zero.c */

@@ -39,14 +39,16 @@ struct look {
   unsigned char *buffer;        /* for two runs */
   bool bad_a, bad_b;            /* a block of that region could not be read */
   bool any;                     /* at least one block has been compared */
+  struct samples_tally *tally;  /* or NULL; else a difference does not end the comparison */
 };
 
+/* Is it worth reading?  For a tally any block is: one that is equal says something, quiet or not. */
 static bool
 is_quiet (const struct look *look, sector_t sector)
 {
   sector_t first = sector - sector % look->block;
 
-  return look->filter == NULL ||
+  return look->filter == NULL || look->tally != NULL ||
     look->filter->is_quiet (look->filter->context, first,
                             MIN (look->block, look->count - first));
 }
@@ -118,7 +120,7 @@ compare_block (struct look *look, sector_t sector, sector_t *at)
   unsigned char *a = look->buffer;
   unsigned char *b = a + RUN * DM_IO_SECTOR_SIZE;
   int r = read_block (look->a, first, count, a);
-  bool differs;
+  bool differs, quiet;
 
   if (r == -EIO && look->filter != NULL) {
     look->bad_a = true;
@@ -133,7 +135,18 @@ compare_block (struct look *look, sector_t sector, sector_t *at)
   if (r < 0)
     return r;
   differs = memcmp (a, b, count * DM_IO_SECTOR_SIZE) != 0;
-  if (differs && !is_quiet (look, first))
+  quiet = !differs || look->filter == NULL || look->filter->is_quiet (look->filter->context, first, count);
+  if (look->tally != NULL) {
+    const bool has_data = !memory_is_zero (b, count * DM_IO_SECTOR_SIZE);
+
+    look->tally->with_data += has_data;
+    look->tally->equal += has_data && !differs;
+    look->tally->different += differs && quiet;
+    look->tally->excused += !quiet;
+    look->any = true;
+    return 0;
+  }
+  if (!quiet)
     return 0;
   look->any = true;
   *at = first;
@@ -190,15 +203,14 @@ compare_part (struct look *look, sector_t from, sector_t end,
   return r;
 }
 
-int
-samples_compare (const struct io_region *a, const struct io_region *b,
-                 sector_t count, const struct samples_filter *filter,
-                 sector_t *at)
+static int
+compare (const struct io_region *a, const struct io_region *b, sector_t count,
+         const struct samples_filter *filter, struct samples_tally *tally, sector_t *at)
 {
   unsigned int block = MAX (dm_bdev_block_size (a->bdev),
                             dm_bdev_block_size (b->bdev));
   struct look look = {
-    .a = a, .b = b, .filter = filter, .count = count,
+    .a = a, .b = b, .filter = filter, .count = count, .tally = tally,
     .block = MAX (BLOCK_SECTORS, block / DM_IO_SECTOR_SIZE),
   };
   sector_t part, from;
@@ -217,4 +229,22 @@ samples_compare (const struct io_region *a, const struct io_region *b,
   if (!look.any && (look.bad_a || look.bad_b))
     return -ENXIO;
   return look.bad_b ? -EIO : 0;
+}
+
+int
+samples_compare (const struct io_region *a, const struct io_region *b,
+                 sector_t count, const struct samples_filter *filter,
+                 sector_t *at)
+{
+  return compare (a, b, count, filter, NULL, at);
+}
+
+int
+samples_count (const struct io_region *a, const struct io_region *b, sector_t count,
+               const struct samples_filter *filter, struct samples_tally *tally)
+{
+  sector_t at;
+
+  *tally = (struct samples_tally) { 0 };
+  return compare (a, b, count, filter, tally, &at);
 }

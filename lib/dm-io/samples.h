@@ -34,4 +34,14 @@ extern int samples_compare (const struct io_region *a,
                             const struct samples_filter *filter,
                             sector_t *at);
 
+/* The same, but take all samples, quiet or not, and count them.  Returns 0 or a negative errno. */
+struct samples_tally {
+  unsigned int with_data;       /* not zero in B */
+  unsigned int equal;           /* of these, those that A has, too */
+  unsigned int different;       /* not equal, and quiet */
+  unsigned int excused;         /* not equal, and not quiet */
+};
+extern int samples_count (const struct io_region *a, const struct io_region *b, sector_t count,
+                          const struct samples_filter *filter, struct samples_tally *tally);
+
 #endif /* DMIO_SAMPLES_H */

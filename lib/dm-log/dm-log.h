@@ -514,6 +514,8 @@ extern bool dm_log_join (struct dm_log *log, unsigned int leg,
  */
 extern int dm_log_add_leg (struct dm_log *log, const struct dm_log_leg *leg,
                            int replaces);
+/* Returns 0, or the -ENOSPC or -ENAMETOOLONG that dm_log_add_leg would.  Does not wait. */
+extern int dm_log_may_add_leg (struct dm_log *log, const struct dm_log_leg *leg);
 /* Forget an absent leg: durable when it returns 0.  -EIO: no copy can be written; then nothing has
  * changed.
  */

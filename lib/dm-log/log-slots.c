@@ -108,6 +108,20 @@ take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
 }
 
 int
+dm_log_may_add_leg (struct dm_log *log, const struct dm_log_leg *leg)
+{
+  const struct log_names names = { leg->name, leg->id, leg->identity };
+  bool has_slot;
+
+  if (!log_names_fit (&names))
+    return -ENAMETOOLONG;
+  pthread_mutex_lock (&log->lock);
+  has_slot = log->reusable != 0 || log->num_legs < LOG_MAX_LEGS;
+  pthread_mutex_unlock (&log->lock);
+  return has_slot ? 0 : -ENOSPC;
+}
+
+int
 dm_log_add_leg (struct dm_log *log, const struct dm_log_leg *leg, int replaces)
 {
   const struct log_names names = { leg->name, leg->id, leg->identity };

@@ -94,23 +94,38 @@ add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *gi
   return *error == NULL && members_readmit (m, leg, &how, error);
 }
 
+/* Sets *REPLACED to the leg that the user wants to replace, or -1. */
+static bool
+may_be_new (struct dm_mirror *m, const struct dm_mirror_leg *leg, int *replaced, char **error)
+{
+  *replaced = leg->replaces != NULL ? dm_mirror_find_leg (m, leg->replaces) : -1;
+  if (leg->replaces != NULL && *replaced < 0)
+    return REFUSE (error, "there is no leg '%s' to be replaced", leg->replaces);
+  if (leg->region.count < mirror_sectors (m))
+    return REFUSE (error,
+                   "region '%s' has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
+                   "; make it larger, or name another",
+                   leg->name, BYTES (leg->region.count), BYTES (mirror_sectors (m)));
+  return examine_geometry (m, leg->name, &leg->region, leg->region.count, error);
+}
+
+bool
+dm_mirror_may_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
+{
+  int replaced;
+
+  return may_be_new (m, leg, &replaced, error) && members_may_add (m, leg, replaced, error);
+}
+
 static int
 add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
 {
   const int known = dm_mirror_find_leg (m, members_id_of (leg));
-  const int replaced = leg->replaces != NULL ? dm_mirror_find_leg (m, leg->replaces) : -1;
+  int replaced;
 
-  if (leg->replaces != NULL && replaced < 0)
-    *error = g_strdup_printf ("there is no leg '%s' to be replaced", leg->replaces);
-  else if (known >= 0)
+  if (known >= 0)
     return add_again (m, known, leg, error) ? known : -1;
-  else if (leg->region.count < mirror_sectors (m))
-    *error = g_strdup_printf ("region '%s' has %" PRIu64 " bytes, less than the volume, which has "
-                              "%" PRIu64 "; make it larger, or name another",
-                              leg->name, BYTES (leg->region.count), BYTES (mirror_sectors (m)));
-  else if (examine_geometry (m, leg->name, &leg->region, leg->region.count, error))
-    return members_add (m, leg, replaced, error);
-  return -1;
+  return may_be_new (m, leg, &replaced, error) ? members_add (m, leg, replaced, error) : -1;
 }
 
 int
@@ -126,52 +141,100 @@ dm_mirror_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **erro
  * Moving
  */
 
-/* Does the region hold what the leg had when it was used last?  If the log knows what the leg is, a
- * disk or an inode, and the region is just that, its time must not have changed.  A copy is younger
- * than what it was made from.
- */
+/* True if the log knows what the leg is, an inode, a disk or an export, and TO is just that. */
 static bool
-is_same_data (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
+is_same_thing (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to)
 {
-  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  struct dm_log_leg known;
+
+  dm_log_get_leg (m->log, leg, &known);
+  return known.identity != NULL && g_strcmp0 (known.identity, to->identity) == 0;
+}
+
+/* Samples only keep somebody's data from being overwritten.  They never spare a comparison. */
+static bool
+may_be_leg (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
+{
   const unsigned int number = dm_mirror_leg_number (m, leg);
   const char *name = members_leg (m, leg)->name;
-  struct dm_log_leg known;
+  const int r = examine_likeness (m, leg, &to->region);
+
+  if (r < 0)
+    return REFUSE (error, "region '%s' cannot be compared with the others: %s", to->name,
+                   g_strerror (-r));
+  if (r == REGION_UNTOLD && !is_same_thing (m, leg, to))
+    return REFUSE (error,
+                   "nothing that region %u (%s) had is known to be good and is found at '%s', so "
+                   "nothing shows that it is there now; 'dmioctl replace' copies all to that",
+                   number, name, to->name);
+  return r <= REGION_UNTOLD ||
+         REFUSE (error,
+                 "region '%s' does not hold what region %u (%s) had: %s; 'dmioctl replace' copies "
+                 "all to it",
+                 to->name, number, name,
+                 r == REGION_BLANK ? "it is blank" : "most samples have other data");
+}
+
+/* A leg in use is out of sync after a move; a copy of it for as long as all of it is compared. */
+static bool
+can_be_spared (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
+{
+  const unsigned long bit = 1UL << leg, usable = members_in_sync (m) & ~members_offline (m);
+  const char *name = members_leg (m, leg)->name;
+
+  if (members_written (m) & bit && dm_mirror_is_paused (m))
+    return REFUSE (error,
+                   "region '%s' must be recovered when it has moved, and recovery is paused; use "
+                   "'dmioctl resume' first",
+                   name);
+  return !(usable & bit) || COUNT (usable) != m->quorum || is_same_thing (m, leg, to) ||
+         REFUSE (error,
+                 "region '%s' is needed for quorum=, so writes would fail until all of '%s' has "
+                 "been compared; use 'dmioctl replace', which keeps it in use, or 'dmioctl fail' "
+                 "first",
+                 name, to->name);
+}
+
+/* The requests to a leg in use end when it is set aside, unless they hang. */
+static bool
+stays_busy (struct dm_mirror *m, unsigned int leg)
+{
+  if (!(members_written (m) & 1UL << leg))
+    return leg_io_is_busy (m, leg);
+  return request_age_sample (&members_bdev (m, leg)->age, clock_now ()) > NSEC_PER_SEC;
+}
+
+bool
+dm_mirror_may_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to,
+                    char **error)
+{
+  return examine_geometry (m, to->name, &to->region, to->region.count, error) &&
+         members_may_move (m, leg, stays_busy (m, leg), to, error) &&
+         may_be_leg (m, leg, to, error) && can_be_spared (m, leg, to, error);
+}
+
+/* What has no stamp is sampled before its recovery, as any leg that returns. */
+static bool
+is_vouched (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to)
+{
+  g_autofree char *why = NULL;
   enum leg_change change;
   struct bdev_stamp now;
-  sector_t at;
-  int r = 1;
 
-  if (!examine_leg (m, leg, to->name, &to->region, false, &change, &now, error))
-    return false;
-  dm_log_get_leg (m->log, leg, &known);
-  const bool same_thing = known.identity != NULL && g_strcmp0 (known.identity, to->identity) == 0;
-  if (same_thing ? change != LEG_CHANGED :
-                   !known.stamp.valid || !now.valid || now.mtime >= known.stamp.mtime)
-    r = sources != 0 ? examine_samples (m, FIRST (sources), leg, &to->region, 0, &at) : -ENOTCONN;
-  if (dm_log_out_of_sync (m->log, leg) == mirror_chunks (m) && !same_thing)
-    return REFUSE (error,
-                   "nothing that region %u (%s) had is known to be good, so nothing shows if it is "
-                   "at '%s' now; 'dmioctl replace' copies all to that",
-                   number, name, to->name);
-  if (r > 0)
-    return REFUSE (error,
-                   "region '%s' does not hold what region %u (%s) had when it was used last; "
-                   "'dmioctl replace' copies all to it",
-                   to->name, number, name);
-  return r == 0 || REFUSE (error, "region '%s' cannot be compared with the others: %s", to->name,
-                           g_strerror (-r));
+  return is_same_thing (m, leg, to) &&
+         examine_leg (m, leg, to->name, &to->region, false, &change, &now, &why) &&
+         change != LEG_CHANGED;
 }
 
 int
 dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
 {
-  const uint64_t date = clock_date ();
-  int slot = -1;
+  struct leg_move how = { to, .date = clock_date () };
 
   release_suspend (m);
-  if (members_may_move (m, leg, leg_io_is_busy (m, leg), error) && is_same_data (m, leg, to, error))
-    slot = members_move (m, leg, leg_io_is_busy (m, leg), to, date, error);
+  how.vouched = is_vouched (m, leg, to);
+  how.busy = leg_io_is_busy (m, leg);
+  const int slot = members_move (m, leg, &how, error);
   release_resume (m);
   if (slot >= 0)
     release_soon (m, leg);

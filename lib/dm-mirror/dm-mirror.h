@@ -350,6 +350,9 @@ extern int dm_mirror_set_aside (struct dm_mirror *mirror, unsigned int leg);
 extern int dm_mirror_add (struct dm_mirror *mirror,
                           const struct dm_mirror_leg *leg, char **error);
 
+/* True if dm_mirror_add would try it now, for a leg that is new.  Changes nothing. */
+extern bool dm_mirror_may_add (struct dm_mirror *mirror, const struct dm_mirror_leg *leg, char **error);
+
 /* Forget a leg: it is no longer written, and not known after this.  If another leg was to replace it,
  * that one has its number from now on.  Waits until that is recorded, and its device released.
  * Returns 0, or -1 with a message in *ERROR, to be freed with g_free: the leg is the last in sync, or
@@ -366,11 +369,18 @@ extern bool dm_mirror_may_remove (struct dm_mirror *mirror, unsigned int leg,
  */
 extern bool dm_mirror_is_closed (struct dm_mirror *mirror, unsigned int leg);
 
-/* The data of a leg that is not used is at another place now, TO: a file was moved, or copied by
- * another program.  That is checked by its stamp, and by samples.  The leg is then recovered there: only
- * what it has missed is copied.  Returns a new slot; or -1 with a message in *ERROR, to be freed with
- * g_free, and then nothing has changed.  The leg keeps its number, and its label unless TO has one.
+/* The data of a leg is at another place now, TO: a file was moved, or copied by another program.
+ *
+ * dm_mirror_may_move changes nothing, and the leg may be in use.  It is false if the leg cannot be spared,
+ * or if TO does not fit, is blank, or has other data in most samples.  Waits for I/O.
+ *
+ * dm_mirror_move comes after that, when the leg is not used.  It is then recovered at TO.  Only the very
+ * same file, disk or export, unchanged, lacks just what the leg has missed; any other is compared in full.
+ * Returns a new slot; or -1, and then nothing has changed.  The leg keeps its number, and its label unless TO
+ * has one.  Both set *ERROR to a message, to be freed with g_free, if they fail.
  */
+extern bool dm_mirror_may_move (struct dm_mirror *mirror, unsigned int leg,
+                                const struct dm_mirror_leg *to, char **error);
 extern int dm_mirror_move (struct dm_mirror *mirror, unsigned int leg,
                            const struct dm_mirror_leg *to, char **error);
 

@@ -36,7 +36,7 @@ examine_geometry (struct dm_mirror *m, const char *name, const struct io_region 
                    "volume may become larger, or add ,count=%" PRIu64 " to the region to use only "
                    "what it had",
                    name, BYTES (before), BYTES (region->count), before);
-  if (region->bdev->read_only)
+  if (!bdev_can_be_written (region->bdev))
     return REFUSE (
       error, "region '%s' is read-only, so it could not be kept in sync; give write access to it",
       name);
@@ -125,6 +125,24 @@ examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
 
   return samples_compare (&members_leg (m, source)->region, region, mirror_sectors (m), &filter,
                           at);
+}
+
+int
+examine_likeness (struct dm_mirror *m, unsigned int leg, const struct io_region *region)
+{
+  const struct samples_filter filter = { is_quiet, &(struct sampled_leg){ m, leg, 0 } };
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  struct samples_tally n;
+
+  if (sources == 0)
+    return -ENOTCONN;
+  const int r = samples_count (&members_leg (m, FIRST (sources))->region, region,
+                               mirror_sectors (m), &filter, &n);
+  if (r < 0)
+    return r;
+  if (n.different > n.equal)
+    return n.with_data > 0 ? REGION_UNLIKE : REGION_BLANK;
+  return n.equal == 0 && n.excused > 0 ? REGION_UNTOLD : REGION_ALIKE;
 }
 
 unsigned long

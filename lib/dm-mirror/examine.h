@@ -39,6 +39,13 @@ extern bool examine_was_edited (struct dm_mirror *m, unsigned int leg);
 extern int examine_samples (struct dm_mirror *m, unsigned int source, unsigned int leg,
                             const struct io_region *region, sector_t from, sector_t *at);
 
+/* Is REGION a copy of LEG, old or new?  Samples are compared with a leg in sync.  UNLIKE: most
+ * differ where LEG has missed nothing.  UNTOLD: they differ only where it has, but none with data
+ * is equal.  Returns one of these, or a negative errno.
+ */
+enum likeness { REGION_ALIKE, REGION_UNTOLD, REGION_UNLIKE, REGION_BLANK };
+extern int examine_likeness (struct dm_mirror *m, unsigned int leg, const struct io_region *region);
+
 /* Those of LEGS whose block at SECTOR has its checksum; 0 if that does not decide (E3). */
 extern unsigned long examine_by_checksum (struct dm_mirror *m, unsigned long legs, sector_t sector);
 

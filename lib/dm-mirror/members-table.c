@@ -240,15 +240,51 @@ members_fini (struct dm_mirror *m)
  * Adding
  */
 
-/* Called with both locks.  Sets *REPLACED, if the user has named none, to a leg that is missing and
+/* R is what dm_log_may_add_leg or dm_log_add_leg has returned. */
+static bool
+check_recorded (const struct dm_mirror_leg *leg, int r, char **error)
+{
+  return r >= 0 ||
+         REFUSE (error, "region '%s' cannot be recorded in the log: %s", leg->name,
+                 r != -ENOSPC ? g_strerror (-r) :
+                                "there can be at most 64 legs, and the place of one that was "
+                                "removed is free only when the server has been started again");
+}
+
+static struct dm_log_leg
+for_log (const struct dm_mirror_leg *leg, const char *label)
+{
+  return (struct dm_log_leg){ .id = (char *)members_id_of (leg),
+                              .name = (char *)label,
+                              .identity = (char *)leg->identity,
+                              .sectors = leg->region.count };
+}
+
+/* Called with the lock.  LEG is to take the place of MOVED, unless that is -1. */
+static bool
+may_record (const struct dm_mirror *m, const struct dm_mirror_leg *leg, int moved, char **error)
+{
+  const struct members *ms = m->members;
+  const int same = leg->label != NULL ? find (ms, leg->label) : -1;
+  const struct dm_log_leg names =
+    for_log (leg, leg->label == NULL && moved >= 0 ? ms->legs[moved].label : leg->label);
+
+  if (same >= 0 && same != moved)
+    return REFUSE (error, "region '%s': there is a leg '%s' already; give another name=", leg->name,
+                   leg->label);
+  return check_recorded (leg, dm_log_may_add_leg (m->log, &names), error);
+}
+
+/* Called with the lock.  Sets *REPLACED, if the user has named none, to a leg that is missing and
  * that he has left out at the start, for example as its disk is dead.
  */
 static bool
-may_add (const struct members *ms, const struct dm_mirror_leg *leg, int *replaced, char **error)
+may_add (const struct dm_mirror *m, const struct dm_mirror_leg *leg, int *replaced, char **error)
 {
-  if (leg->label != NULL && find (ms, leg->label) >= 0)
-    return REFUSE (error, "region '%s': there is a leg '%s' already; give another name=", leg->name,
-                   leg->label);
+  const struct members *ms = m->members;
+
+  if (!may_record (m, leg, -1, error))
+    return false;
   if (*replaced >= 0 && !(ms->all & 1UL << *replaced))
     return REFUSE (error, "there is no leg '%s' to be replaced", leg->replaces);
   if (*replaced >= 0 && members_successor (ms, *replaced) >= 0)
@@ -272,21 +308,21 @@ static int
 record_new (struct dm_mirror *m, const struct dm_mirror_leg *leg, const char *label, int replaced,
             char **error)
 {
-  const struct dm_log_leg names = { .id = (char *)members_id_of (leg),
-                                    .name = (char *)label,
-                                    .identity = (char *)leg->identity,
-                                    .sectors = leg->region.count };
+  const struct dm_log_leg names = for_log (leg, label);
 
   members_unlock (m);
   const int slot = dm_log_add_leg (m->log, &names, replaced);
   members_lock (m);
-  if (slot < 0)
-    *error = g_strdup_printf ("region '%s' cannot be recorded in the log: %s", leg->name,
-                              slot != -ENOSPC ?
-                                g_strerror (-slot) :
-                                "there can be at most 64 legs, and the place of one that was "
-                                "removed is free only when the server has been started again");
-  return MAX (slot, -1);
+  return check_recorded (leg, slot, error) ? slot : -1;
+}
+
+bool
+members_may_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, int replaced, char **error)
+{
+  members_lock (m);
+  const bool ok = may_add (m, leg, &replaced, error);
+  members_unlock (m);
+  return ok;
 }
 
 int
@@ -294,7 +330,7 @@ members_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, int replaced,
 {
   const struct members *ms = members_admit (m);
   const int slot =
-    may_add (ms, leg, &replaced, error) ? record_new (m, leg, leg->label, replaced, error) : -1;
+    may_add (m, leg, &replaced, error) ? record_new (m, leg, leg->label, replaced, error) : -1;
 
   if (slot >= 0)
     take_new (m, leg, slot, "it is new");
@@ -495,14 +531,18 @@ members_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *wh
 
 /* Writes to the old place may land at the new one, if that is another way to the same disk (S5). */
 static bool
-may_move (const struct dm_mirror *m, unsigned int leg, bool busy, char **error)
+may_move (const struct dm_mirror *m, unsigned int leg, bool busy, const struct dm_mirror_leg *to,
+          char **error)
 {
   const struct leg *l = &m->members->legs[leg];
 
   if (l->state == DM_MIRROR_REMOVED)
     return REFUSE (error, "region %u (%s) was removed", NAMED (l));
-  if (members_written (m) & 1UL << leg)
-    return REFUSE (error, "region %u (%s) is in use", NAMED (l));
+  if (members_is_last (m, leg))
+    return REFUSE (error,
+                   "region %u (%s) is the last in sync: it holds what no other does; add another "
+                   "first with 'dmioctl add', and wait until that is in sync",
+                   NAMED (l));
   if (l->replaces >= 0 || members_successor (m->members, leg) >= 0)
     return REFUSE (error,
                    "region %u (%s) takes the place of another, or another takes its place: wait "
@@ -513,14 +553,15 @@ may_move (const struct dm_mirror *m, unsigned int leg, bool busy, char **error)
                    "region %u (%s): writes may still reach its old place; try again when the "
                    "timeout= of the server is over",
                    NAMED (l));
-  return true;
+  return may_record (m, to, leg, error);
 }
 
 bool
-members_may_move (struct dm_mirror *m, unsigned int leg, bool busy, char **error)
+members_may_move (struct dm_mirror *m, unsigned int leg, bool busy, const struct dm_mirror_leg *to,
+                  char **error)
 {
   members_lock (m);
-  const bool ok = may_move (m, leg, busy, error);
+  const bool ok = may_move (m, leg, busy, to, error);
   members_unlock (m);
   return ok;
 }
@@ -529,27 +570,32 @@ members_may_move (struct dm_mirror *m, unsigned int leg, bool busy, char **error
  * all is copied to it.
  */
 int
-members_move (struct dm_mirror *m, unsigned int leg, bool busy, const struct dm_mirror_leg *to,
-              uint64_t date, char **error)
+members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how, char **error)
 {
+  const struct dm_mirror_leg *to = how->to;
   struct leg *legs = members_admit (m)->legs;
   g_autofree char *label = g_strdup (to->label != NULL ? to->label : legs[leg].label);
-  const int slot = may_move (m, leg, busy, error) ? record_new (m, to, label, leg, error) : -1;
+  const bool may = members_written (m) & 1UL << leg ?
+                     REFUSE (error, "region %u (%s) is in use", NAMED (&legs[leg])) :
+                     may_move (m, leg, how->busy, to, error);
+  const int slot = may ? record_new (m, to, label, leg, error) : -1;
 
   members_unlock (m);
-  const bool taken_over = slot >= 0 && dm_log_take_over (m->log, slot, leg) == 0;
+  const bool taken_over = slot >= 0 && (how->vouched ? dm_log_take_over (m->log, slot, leg) :
+                                                       dm_log_remove_leg (m->log, leg)) == 0;
   members_lock (m);
   if (taken_over) {
     forget (m, leg);
-    take_new (m, to, slot, "it has moved");
+    take_new (m, to, slot, how->vouched ? "it has moved" : "it has moved, and is not compared yet");
     legs[slot].is_new = legs[leg].is_new;
-    STORE (legs[slot].left, date);
+    STORE (legs[slot].left, how->date);
   }
   else if (slot >= 0)
     take_new (m, to, slot, "it is new");
   members_end_admit (m);
   if (slot >= 0)
-    members_report (m, slot, NOTICE_LEG_MOVED, "has moved there from %s", legs[leg].member.name);
+    members_report (m, slot, NOTICE_LEG_MOVED, "has moved there from %s%s", legs[leg].member.name,
+                    how->vouched ? "" : " (it may be an old copy: all of it is compared)");
   return slot;
 }
 

@@ -289,6 +289,8 @@ extern void members_set_caches (struct dm_mirror *m, unsigned long suspect, unsi
 /* Returns the slot or -1.  REPLACED: the leg that the user wants to replace, or -1. */
 extern int members_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, int replaced,
                         char **error);
+extern bool members_may_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, int replaced,
+                             char **error);
 
 /* Let a leg that is FAILED or MISSING be retried at once. */
 struct readmission {
@@ -306,12 +308,19 @@ extern bool members_remove (struct dm_mirror *m, unsigned int leg, char **error)
 extern unsigned long members_replaced (struct dm_mirror *m);
 extern void members_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *why);
 
-/* BUSY: a request is under way on the leg.  DATE: before the data at TO was checked.  members_move
- * returns the new slot or -1.
+/* BUSY: a request is under way on the leg.  It may be in use for members_may_move, but not for
+ * members_move, which returns the new slot or -1.
  */
-extern bool members_may_move (struct dm_mirror *m, unsigned int leg, bool busy, char **error);
-extern int members_move (struct dm_mirror *m, unsigned int leg, bool busy,
-                         const struct dm_mirror_leg *to, uint64_t date, char **error);
+struct leg_move {
+  const struct dm_mirror_leg *to;
+  bool busy;
+  bool vouched;  /* TO lacks only what the leg has missed; else all chunks are out of sync on it */
+  uint64_t date; /* clock_date before that was checked */
+};
+extern bool members_may_move (struct dm_mirror *m, unsigned int leg, bool busy,
+                              const struct dm_mirror_leg *to, char **error);
+extern int members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how,
+                         char **error);
 /* As dm_mirror_grow, but for the checksums. */
 extern int members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors);
 

@@ -96,8 +96,7 @@ struct slots {
   unsigned long in_sync;
   unsigned long used; /* in sync, or recovering */
   unsigned long missing;
-  unsigned long closed;   /* missing, or failed by the user */
-  unsigned long replaced; /* it takes the place of another leg, or another takes its place */
+  unsigned long closed; /* missing, or failed by the user */
 };
 
 static struct slots
@@ -115,9 +114,6 @@ get_slots (struct legs *legs)
     s.used |= leg->state == DM_MIRROR_IN_SYNC || leg->state == DM_MIRROR_RECOVERING ? bit : 0;
     s.missing |= leg->state == DM_MIRROR_MISSING ? bit : 0;
     s.closed |= leg->state == DM_MIRROR_MISSING || leg->by_user ? bit : 0;
-    for (unsigned int k = 0; k < status->num_legs; k++)
-      if (leg->replaces >= 0 || status->legs[k].replaces == (int)leg->number)
-        s.replaced |= bit;
   }
   dm_mirror_status_clear (status);
   g_free (status);
@@ -238,63 +234,78 @@ identify (struct leg_row *row)
  * Moving
  */
 
-/* Refuse what would leave the leg out of sync for long, whether it moves or not: it is closed to
- * find out, and has to be recovered after that.
- */
+/* True if NEW is the very file or leg server that OLD, which may be NULL, has open. */
 static bool
-set_aside (struct legs *legs, unsigned int slot, const struct slots *s, char **error)
+is_other_way (struct legs *legs, const struct block_device *old, const struct block_device *new)
 {
-  const char *id = dm_mirror_leg_id (legs->mirror, slot);
-  const unsigned long bit = 1UL << slot;
+  const struct term_report *server = new->leg_server;
 
-  if (s->replaced & bit)
-    return refuse (error,
-                   "region '%s' takes the place of another, or another takes its place: wait until "
-                   "that is done, or end it with 'dmioctl replace --cancel'",
-                   id);
-  if (s->used & bit && s->in_sync != bit && dm_mirror_is_paused (legs->mirror))
-    return refuse (error,
-                   "region '%s' must be recovered when it has moved, and recovery is paused; use "
-                   "'dmioctl resume' first",
-                   id);
-  return s->closed & bit ||
-         check_failed (legs, slot, dm_mirror_set_aside (legs->mirror, slot), error);
+  if (old == NULL || server == NULL)
+    return old != NULL && new->file != NULL &&new->file == old->file;
+  return server->in_use && strcmp (server->term.owner, claim_term (legs->claim)->owner) == 0 &&
+         server->term.count == __atomic_load_n (&old->term_count, __ATOMIC_RELAXED);
 }
 
-/* ROW, which is held, is where the leg in SLOT is now.  That is closed first, so that its file can
- * be opened under another name, and its stamp is valid.  The mirror checks that the region holds
- * the leg's own data.  Returns the new slot, or -1.
+/* Open ROW, and check all that can refuse its taking the place of the leg in SLOT, whose device is
+ * OLD or NULL.  Neither the leg nor the region is changed.
+ */
+static bool
+may_move (struct legs *legs, struct leg_row *row, unsigned int slot, const struct block_device *old,
+          char **error)
+{
+  struct dm_mirror_leg leg;
+
+  device_begin (legs->devices, &row->dev, 0);
+  const int err = device_end (legs->devices, &row->dev, 0, old, error);
+  if (err == EBUSY && old != NULL && !bdev_is_released (old))
+    return refuse (error, "%s (if it is the leg itself, use 'dmioctl fail' first)", *error);
+  if (err != 0 || !overwrite_is_unused (&row->dev, error) ||
+      !sidecar_allows (row->dev.spec, legs->log, true, "add", error))
+    return false;
+  identify (row);
+  leg = legs_describe (row);
+  return dm_mirror_may_move (legs->mirror, slot, &leg, error);
+}
+
+/* ROW, which is held, is where the leg in SLOT is now.  If it is another way to what the leg has
+ * open, it is opened anew when that is closed: so the stamp of a file is valid, and a leg server is
+ * free.  Returns the new slot, or -1.
  */
 static int
 move_to (struct legs *legs, struct leg_row *row, unsigned int slot, char **error)
 {
   const struct slots s = get_slots (legs);
+  const bool was_closed = s.closed & 1UL << slot;
   struct leg_row *old = row_of (legs, slot);
-  const bool had_device = old != NULL && !(s.missing & 1UL << slot);
+  const struct block_device *bdev =
+    old != NULL && !(s.missing & 1UL << slot) ? old->dev.region.bdev : NULL;
   g_autofree char *why = NULL;
   struct dm_mirror_leg leg;
-  int new;
+  int new = -1;
 
-  if (!set_aside (legs, slot, &s, error))
+  if (!may_move (legs, row, slot, bdev, error))
     return -1;
-  if (legs_open_row (legs, row, had_device ? old->dev.region.bdev : NULL, error) &&
-      legs_claim_row (legs, row, error) && overwrite_is_unused (&row->dev, error) &&
-      sidecar_allows (row->dev.spec, legs->log, true, "add", error)) {
+  const bool reopens = is_other_way (legs, bdev, row->dev.region.bdev);
+  if (reopens)
+    device_close (legs->devices, &row->dev);
+  else if (!legs_claim_row (legs, row, error))
+    return -1;
+  if (!was_closed && !check_failed (legs, slot, dm_mirror_set_aside (legs->mirror, slot), error))
+    return -1;
+  if (!reopens || (legs_open_row (legs, row, bdev, error) && legs_claim_row (legs, row, error))) {
     identify (row);
     leg = legs_describe (row);
     new = dm_mirror_move (legs->mirror, slot, &leg, error);
-    if (new >= 0) {
-      set_removed (legs, old, slot);
-      return new;
-    }
   }
-  device_close (legs->devices, &row->dev);
-  if (had_device && !(s.closed & 1UL << slot)) { /* as it was */
+  if (new >= 0)
+    set_removed (legs, old, slot);
+  else if (bdev != NULL && !was_closed) { /* something has failed since the checks */
+    device_close (legs->devices, &row->dev);
     leg = legs_describe (old);
     if (dm_mirror_add (legs->mirror, &leg, &why) < 0)
       owner_error (legs->owner, "%s", why);
   }
-  return -1;
+  return new;
 }
 
 int
@@ -396,13 +407,15 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
 
   if ((known && a->add == DM_MIRROR_ADD && !legs_is_same_disk (legs, row, error)) ||
       !legs_open_row (legs, row, NULL, error) ||
-      !may_overwrite (legs, row, was_open, a, &lost, error) ||
-      (!was_open && !legs_claim_row (legs, row, error)))
+      !may_overwrite (legs, row, was_open, a, &lost, error))
     return -1;
   identify (row);
   leg = legs_describe (row);
   leg.add = a->add;
   leg.replaces = a->replaces;
+  if ((!known && !dm_mirror_may_add (legs->mirror, &leg, error)) ||
+      (!was_open && !legs_claim_row (legs, row, error)))
+    return -1;
   legs_set (legs, &row->discarding,
             forced && !(known && sidecar_allows (row->dev.spec, legs->log, true, "add", NULL)));
   legs_set (legs, &row->announced, true);

@@ -99,7 +99,7 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
                                           replaces, &c->dialogue };
   const int slot = legs_find_slot (v->legs, text);
 
-  if (slot >= 0)
+  if (slot >= 0 && replaces == NULL)
     log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->dialogue);
   return follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
 }

@@ -188,6 +188,29 @@ logged "region 'away/last.img': is leg 1 of the mirror, which has moved from .*/
 wait_in_sync
 same a.img away/last.img
 
+# A copy that was made while the leg was in use lacks a write, which no sample sees.
+new 8M a.img b.img
+cp b.img c.img
+client "write 77824 4096 0x18" flush
+stop_server
+start_mirror a.img b.img
+touch c.img
+dmioctl move 1 c.img
+wait_in_sync
+same a.img c.img
+stop_server
+
+# A leg server in use, by another name.
+rm ./*.img*
+make_regions 2M a.img b.img
+start_remote b nbdkit "${DMIO_PLUGIN%/*}/nbdkit-dmio-leg-plugin.so" "$tmp/b.img"
+start_mirror a.img "${remote_uri[b]}" init=clean
+client "write 0 65536 0x19" flush
+dmioctl move 1 "$(sed 's|///?|///other?|' <<< "${remote_uri[b]}")"
+wait_in_sync
+status '.legs[1].spec' | grep other
+same a.img b.img
+
 #-----------------------------------------------------------------------
 # grow
 

@@ -19,7 +19,8 @@ state_of_all ()
 {
   dmioctl status --json |
     jq 'del(.rate, .compared, .written, .to_reconcile, .mirrored) | .legs[] |=
-          del(.since, .progress, .out_of_sync, .reason, .reads, .writes, .flushes)'
+          del(.progress, .out_of_sync, .reason, .reads, .writes, .flushes)'
+  dmioctl metrics | grep 'event="leg-failed'
   find . -name '*.img*' -type f | sort
   sha256sum other.img text small.img
 }
@@ -29,8 +30,7 @@ is_as_before ()
   [ "$(state_of_all)" = "$before" ]
 }
 
-# refuses CAUSE COMMAND...: nothing has changed then.  (A refused move has closed the leg, which is used again
-# within a second.)
+# refuses CAUSE COMMAND...: nothing has changed then, and no leg was out of use meanwhile.
 refuses ()
 {
   local before status=0
@@ -95,6 +95,7 @@ refuses 'grow' grow
 make_regions 2M third.img
 dmioctl pause
 client "write 0 65536 0x11" flush
+cp a.img third.img
 refuses 'recovery is paused.*dmioctl resume' move 0 third.img
 
 # While it is replaced: nothing else happens to either.
@@ -120,6 +121,14 @@ refuses 'last in sync.*add another' remove 0
 refuses 'last in sync.*add another' move 0 third.img
 dmioctl resume
 wait_in_sync
+stop_server
+
+# Writes need both legs: they would fail until the copy has been compared.
+start_mirror a.img b.img quorum=2
+cp a.img third.img
+refuses "needed for quorum=.*'dmioctl replace'" move 0 third.img
+head -c 2M /dev/urandom > third.img
+refuses 'most samples have other data' move 0 third.img
 stop_server
 
 # While the log cannot be written.

@@ -43,9 +43,19 @@ copy_device (struct volume *v)
 static int
 move (struct volume *v, unsigned int new, char **error)
 {
-  const struct dm_mirror_leg to = volume_leg (v, new);
+  struct dm_mirror_leg to = volume_leg (v, new);
 
-  return dm_mirror_move (v->mirror, 1, &to, error);
+  to.identity = "serial:1";
+  return dm_mirror_may_move (v->mirror, 1, &to, error) ? dm_mirror_move (v->mirror, 1, &to, error) : -1;
+}
+
+/* Let the log know the leg as the SAME disk as that to which it moves, or as another. */
+static void
+identify (struct volume *v, bool same)
+{
+  const struct dm_log_leg names = { .identity = (char *) (same ? "serial:1" : "serial:2") };
+
+  g_assert_cmpint (dm_log_rename (v->log, 1, &names), ==, 0);
 }
 
 /* The message has SAYS, and the leg is where it was. */
@@ -61,7 +71,7 @@ assert_refused (struct volume *v, unsigned int new, const char *says)
   g_assert_cmpint (dm_mirror_find_leg (v->mirror, "leg3"), ==, -1);
 }
 
-/* Only what the leg has missed is copied, also if the server ends just then. */
+/* Only what differs is written, also if the server ends just then. */
 static void
 test_move (struct volume *v, unsigned int restart)
 {
@@ -95,10 +105,33 @@ test_other_data (struct volume *v, unsigned int unused)
 {
   unsigned int new = copy_device (v);
 
-  leg_set (v, new, 7, CHUNK, CHUNK);
-  assert_refused (v, new, "does not hold what region 1 (leg1) had");
+  leg_set (v, new, 0, 0, SECTORS);
+  assert_refused (v, new, "does not hold what region 1 (leg1) had: it is blank");
+  leg_set (v, new, 7, CHUNK, SECTORS - CHUNK);
+  leg_set (v, new, 1, 0, CHUNK);
+  assert_refused (v, new, "most samples have other data");
+  leg_set (v, new, 7, 0, CHUNK);
   g_assert_cmpint (commit_set_all_out_of_sync (v->log, 1), ==, 0);
   assert_refused (v, new, "nothing that region 1 (leg1) had is known to be good");
+}
+
+/* A copy that lacks a write, in a sector that no sample sees; or the SAME disk, which lacks only what the log says. */
+static void
+test_compared (struct volume *v, unsigned int same)
+{
+  unsigned int new = copy_device (v);
+  char *error = NULL;
+
+  identify (v, same);
+  if (!same)
+    leg_set (v, new, 7, 2 * CHUNK - 1, 1);
+  dm_mirror_set_paused (v->mirror, true);
+  if (move (v, new, &error) < 0)
+    g_error ("%s", error);
+  g_assert_cmpuint (dm_log_out_of_sync (v->log, new), ==, same ? 1 : SECTORS / CHUNK);
+  dm_mirror_set_paused (v->mirror, false);
+  volume_await_in_sync (v);
+  volume_assert_alike (v, BIT (0) | BIT (2) | BIT (new));
 }
 
 /* Nothing of the leg is known to be good, but the log knows the disk. */
@@ -106,15 +139,14 @@ static void
 test_same_disk (struct volume *v, unsigned int unused)
 {
   unsigned int new = copy_device (v);
-  struct dm_mirror_leg to = volume_leg (v, new);
-  const struct dm_log_leg names = { .identity = (char *) "serial:1" };
   char *error = NULL;
 
+  leg_set (v, new, 7, 0, SECTORS);
   g_assert_cmpint (commit_set_all_out_of_sync (v->log, 1), ==, 0);
-  g_assert_cmpint (dm_log_rename (v->log, 1, &names), ==, 0);
+  identify (v, false);
   assert_refused (v, new, "nothing that region 1 (leg1) had is known to be good");
-  to.identity = "serial:1";
-  if (dm_mirror_move (v->mirror, 1, &to, &error) < 0)
+  identify (v, true);
+  if (move (v, new, &error) < 0)
     g_error ("%s", error);
   volume_await_in_sync (v);
   volume_assert_alike (v, BIT (0) | BIT (2) | BIT (new));
@@ -146,6 +178,7 @@ static void
 test_joins_during_write (struct volume *v, unsigned int unused)
 {
   joins = copy_device (v);
+  identify (v, true);
   joining = v;
   g_assert_true (volume_write (v, 5, 1, 1));
   g_assert_null (joining);
@@ -315,6 +348,8 @@ static const struct volume_test tests[] = {
   { "move", test_move, 0, &volume_plain },
   { "move/restart", test_move, 1, &volume_plain },
   { "move/other-data", test_other_data, 0, &volume_plain },
+  { "move/copy-is-compared", test_compared, 0, &volume_plain },
+  { "move/same-keeps-bitmap", test_compared, 1, &volume_plain },
   { "move/same-disk", test_same_disk, 0, &volume_plain },
   { "move/in-use", test_in_use, 0, &volume_plain },
   { "aside/restart", test_aside_restart, 0, &volume_plain },

@@ -48,6 +48,7 @@ nbdev_take_abilities (struct nbdev *nbd)
                     __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->cannot_zero, !can->zero, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->has_punched, false, __ATOMIC_RELAXED);
+  __atomic_store_n (&bdev->term_count, nbd->connections.export.report.term.count, __ATOMIC_RELAXED);
 
   cannot_flush = writable && !can->flush && !can->fua;
   if (!__atomic_exchange_n (&bdev->cannot_flush, cannot_flush, __ATOMIC_RELAXED) && cannot_flush)
