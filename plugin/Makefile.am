@@ -68,6 +68,18 @@ uninstall-hook:
 
 bin_PROGRAMS = dmioctl
 dmioctl_SOURCES = \
+	tool/dmioctl-attach-fuse.c \
+	tool/dmioctl-attach-fuse.h \
+	tool/dmioctl-attach-keeper.c \
+	tool/dmioctl-attach-keeper.h \
+	tool/dmioctl-attach-kernel.c \
+	tool/dmioctl-attach-kernel.h \
+	tool/dmioctl-attach-relay.c \
+	tool/dmioctl-attach-relay.h \
+	tool/dmioctl-attach-upstream.c \
+	tool/dmioctl-attach-upstream.h \
+	tool/dmioctl-attach.c \
+	tool/dmioctl-attach.h \
 	tool/dmioctl-check.c \
 	tool/dmioctl-check.h \
 	tool/dmioctl-classic.c \
@@ -97,7 +109,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS)
-dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(MICROHTTPD_LIBS)
+dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBNBD_LIBS) \
+	$(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 man_MANS = dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1

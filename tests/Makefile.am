@@ -210,6 +210,7 @@ plugin_tests = \
 	plugin/test-log-change.sh \
 	plugin/test-add-safety.sh \
 	plugin/test-added-log.sh \
+	plugin/test-attach.sh \
 	nbd/test-late-write.sh \
 	nbd/test-leg-server.sh \
 	plugin/test-other-disk.sh \

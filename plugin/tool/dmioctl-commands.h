@@ -15,7 +15,7 @@
 /* The options of the command line. */
 struct dmioctl_options {
   gboolean as_json, full, overwrite, cancel, repair;
-  gboolean watch, check, wait, classic;
+  gboolean watch, check, wait, classic, foreground;
   double timeout;               /* seconds */
   gint64 since;                 /* number of an event */
   char *exec, *listen, *rate, *repair_from;

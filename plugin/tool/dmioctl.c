@@ -19,6 +19,7 @@
 
 #include "base/path.h"
 #include "base/value.h"
+#include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-server.h"
 
@@ -161,6 +162,12 @@ static const GOptionEntry scrub_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry attach_options[] = {
+  { "foreground", 0, 0, G_OPTION_ARG_NONE, &options.foreground,
+    "Stay until SIGTERM, as dmio-attach@.service does", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const struct command {
   const char *name;
   const char *arguments;        /* a word for each; [WORD]: it can be left out */
@@ -266,6 +273,13 @@ static const struct command {
   { "scrub status", "", command_scrub_status, NULL,
     "how far the scrub is, and what it has found",
     "Show how far the scrub is, what the last one has found, and where legs differ." },
+  { "attach", "NAME", command_attach, attach_options,
+    "make the block device /dev/dmio/NAME",
+    "Make the block device /dev/dmio/NAME, with systemd also at each boot.  While the server is\n"
+    "away its requests wait.  A user who is not root gets a file instead." },
+  { "detach", "NAME", command_detach, NULL,
+    "take that device away",
+    "Take the device of a mirror away, and make it no more at boot.  It must not be in use." },
   { "help", "[COMMAND] [WORD]", command_help, NULL,
     "what a command does, and its options",
     "Print a text about a command, like this one." },

@@ -1,0 +1,32 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A file by nbdfuse, and a loop device on it.  Functions that can fail exit with a message. */
+
+#ifndef DMIOCTL_ATTACH_FUSE_H
+#define DMIOCTL_ATTACH_FUSE_H
+
+#include "tool/dmioctl-attach-upstream.h"
+
+/* Exits unless this user can run nbdfuse. */
+extern void fuse_require (void);
+
+/* Returns NBD's greeting for a volume, which nbdfuse has to read from its socket first. */
+extern GBytes *fuse_greeting (const struct export_shape *shape);
+
+/* Starts nbdfuse on SOCKET, and mounts it on DIRECTORY, which is made.  Returns the path of the one
+ * file there, by which udev can tell the mirror's NAME; to be freed with g_free.
+ */
+extern char *fuse_mount_volume (const char *name, int socket, const char *directory);
+
+/* Unmounts DIRECTORY, if it is mounted.  nbdfuse ends when its file's last user closes it. */
+extern void fuse_unmount_volume (const char *directory);
+
+/* Returns an open descriptor of a new loop device on FILE, and its path, to be freed with g_free.
+ * The device lets go of FILE when its last user closes it.  Returns -1 with errno if that fails.
+ */
+extern int loop_open_device (const char *file, const struct export_shape *shape, char **path);
+
+#endif /* DMIOCTL_ATTACH_FUSE_H */

@@ -1,0 +1,36 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The processes behind an attached device, and what others can learn of them. */
+
+#ifndef DMIOCTL_ATTACH_KEEPER_H
+#define DMIOCTL_ATTACH_KEEPER_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "tool/dmioctl-names.h"
+
+/* Attaches MIRROR.  After SIGTERM or SIGINT its link goes at once, and the device when its last
+ * user has closed it and all is flushed; then this returns.  Exits with a message if anything
+ * fails. The process must not have had other threads.
+ */
+extern void keeper_run (const struct mirror *mirror);
+
+/* Returns where the link to the device is while there is one, to be freed with g_free: for root
+ * /dev/dmio/NAME.  The link of another user leads to a file.
+ */
+extern char *keeper_link (const struct mirror *mirror);
+
+/* Whether the device exists, or is being made or ended. */
+extern bool keeper_is_there (const struct mirror *mirror);
+
+/* The process that takes the signal; 0 if there is none, or it is in another PID namespace. */
+extern pid_t keeper_pid (const struct mirror *mirror);
+
+/* Removes what processes that were killed have left. */
+extern void keeper_clean_up (const struct mirror *mirror);
+
+#endif /* DMIOCTL_ATTACH_KEEPER_H */

@@ -1,0 +1,25 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A block device by the kernel's NBD client. */
+
+#ifndef DMIOCTL_ATTACH_KERNEL_H
+#define DMIOCTL_ATTACH_KERNEL_H
+
+#include <stdbool.h>
+
+#include "tool/dmioctl-attach-upstream.h"
+
+/* Whether the kernel has that client; its module is loaded unless it is blacklisted. */
+extern bool kernel_has_nbd (void);
+
+/* Gives SOCKET, in NBD's transmission phase, to a free device, by which udev can tell the mirror's
+ * NAME.  Returns an open descriptor of it, and its path, to be freed with g_free.  The device is
+ * disconnected when its last user closes it.  Exits with a message if that fails.
+ */
+extern int kernel_open_device (const char *name, int socket, const struct export_shape *shape,
+                               char **path);
+
+#endif /* DMIOCTL_ATTACH_KERNEL_H */

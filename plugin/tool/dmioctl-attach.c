@@ -1,0 +1,332 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* 'dmioctl attach' and 'detach'.  They start and end the keeper of the device, which is
+ * 'dmioctl attach --foreground': as dmio-attach@.service, or else in the background.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <mntent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tool/dmioctl-attach-keeper.h"
+#include "tool/dmioctl-attach.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-server.h"
+
+#define PAUSE_USEC (G_USEC_PER_SEC / 50)
+#define KEEPER_SECONDS 120
+#define GLANCE_SECONDS 1 /* udev has a device open for a moment after each change */
+
+static int64_t
+in_seconds (unsigned int seconds)
+{
+  return g_get_monotonic_time () + (int64_t)seconds * G_USEC_PER_SEC;
+}
+
+/* Returns false instead of pausing if it is later than END. */
+static bool
+pause_until (int64_t end)
+{
+  if (g_get_monotonic_time () > end)
+    return false;
+  g_usleep (PAUSE_USEC);
+  return true;
+}
+
+static bool
+is_attached (const struct mirror *mirror)
+{
+  g_autofree char *link = keeper_link (mirror);
+
+  return g_file_test (link, G_FILE_TEST_IS_SYMLINK) && keeper_is_there (mirror);
+}
+
+char *
+attach_find_device (const struct mirror *mirror)
+{
+  return is_attached (mirror) ? keeper_link (mirror) : NULL;
+}
+
+/*----------------------------------------------------------------------
+ * systemd
+ */
+
+/* The error, to be freed with g_free, or NULL. */
+static char *
+try_systemctl (const char *verb, const struct mirror *mirror)
+{
+  g_autofree char *unit = g_strdup_printf ("dmio-attach@%s.service", mirror->name), *said = NULL;
+  const char *const argv[] = { "systemctl", "--quiet", verb, unit, NULL };
+  g_autoptr (GError) error = NULL;
+  int status;
+
+  if (!g_spawn_sync (NULL, (char **)argv, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL, &said,
+                     &status, &error))
+    return g_strdup (error->message);
+  return status == 0 ? NULL : g_strdup (g_strdelimit (g_strstrip (said), "\n", ' '));
+}
+
+static void
+systemctl (const char *verb, const struct mirror *mirror)
+{
+  g_autofree char *error = try_systemctl (verb, mirror);
+
+  if (error != NULL)
+    die ("%s", error);
+}
+
+static bool
+is_remembered (const struct mirror *mirror)
+{
+  g_autofree char *error = try_systemctl ("is-enabled", mirror);
+
+  return error == NULL;
+}
+
+static bool
+is_in_fstab (const struct mirror *mirror)
+{
+  FILE *fstab = setmntent ("/etc/fstab", "re");
+  const struct mntent *entry;
+  bool found = false;
+
+  if (fstab == NULL)
+    return false;
+  while (!found && (entry = getmntent (fstab)) != NULL)
+    found = strcmp (entry->mnt_fsname, mirror->device) == 0;
+  endmntent (fstab);
+  return found;
+}
+
+/*----------------------------------------------------------------------
+ * attach
+ */
+
+static void
+leave_session (void *unused)
+{
+  setsid ();
+}
+
+/* The keeper has failed: its words are ours. */
+static void
+repeat_and_exit (int messages, off_t from)
+{
+  char text[4096];
+  const ssize_t count = pread (messages, text, sizeof text, from);
+
+  if (count <= 0)
+    die ("the process for the device has ended without a word");
+  fwrite (text, 1, count, stderr);
+  exit (EXIT_FAILURE);
+}
+
+static int
+open_messages (const struct mirror *mirror)
+{
+  g_autofree char *directory = g_path_get_dirname (mirror->messages);
+  int fd = -1;
+
+  if (g_mkdir_with_parents (directory, 0755) == 0)
+    fd = open (mirror->messages, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (fd == -1)
+    die ("%s: %m", mirror->messages);
+  return fd;
+}
+
+static void
+start_in_background (const struct mirror *mirror)
+{
+  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
+  const char *const argv[] = { self ?: "dmioctl", "attach", "--foreground", mirror->name, NULL };
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
+  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD;
+  const int messages = open_messages (mirror);
+  const off_t from = lseek (messages, 0, SEEK_END);
+  const int64_t end = in_seconds (KEEPER_SECONDS);
+  g_autoptr (GError) error = NULL;
+  GPid pid;
+
+  if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, flags, leave_session, NULL, &pid, -1,
+                               messages, messages, &error))
+    die ("%s", error->message);
+  while (!is_attached (mirror)) {
+    if (waitpid (pid, NULL, WNOHANG) != 0)
+      repeat_and_exit (messages, from);
+    if (!pause_until (end))
+      die ("%s is not attached yet, as its server does not answer; see %s", mirror->name,
+           mirror->messages);
+  }
+  close (messages);
+}
+
+static void
+start_keeper (const struct mirror *mirror)
+{
+  if (keeper_is_there (mirror))
+    die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
+         mirror->name);
+  keeper_clean_up (mirror);
+  if (mirrors_use_systemd ()) {
+    g_free (try_systemctl ("reset-failed", mirror)); /* fails unless it is loaded */
+    systemctl ("start", mirror);
+  }
+  else
+    start_in_background (mirror);
+}
+
+void
+command_attach (char **arguments)
+{
+  g_autoptr (Mirror) mirror = mirror_find (arguments[0]);
+  g_autofree char *link = keeper_link (mirror);
+
+  if (options.foreground) {
+    keeper_run (mirror);
+    return;
+  }
+  if (!is_attached (mirror))
+    start_keeper (mirror);
+  if (mirrors_use_systemd ())
+    systemctl ("enable", mirror);
+  else if (geteuid () == 0)
+    fprintf (stderr, "dmioctl: without systemd, attach it again after a reboot\n");
+  else
+    fprintf (stderr, "dmioctl: only root gets a block device; this is the volume as a file\n");
+  printf ("%s\n", link);
+}
+
+/*----------------------------------------------------------------------
+ * detach
+ */
+
+/* A partition is a part of its device: /dev/nbd0p1. */
+static bool
+is_part_of (const char *path, const char *device)
+{
+  return g_str_has_prefix (path, device) &&
+         (path[strlen (device)] == '\0' || path[strlen (device)] == 'p');
+}
+
+static bool
+has_open (const char *pid, const char *device)
+{
+  g_autofree char *directory = g_build_filename ("/proc", pid, "fd", NULL);
+  g_autoptr (GDir) fds = g_dir_open (directory, 0, NULL);
+  const char *fd;
+
+  while (fds != NULL && (fd = g_dir_read_name (fds)) != NULL) {
+    g_autofree char *link = g_build_filename (directory, fd, NULL);
+    g_autofree char *path = g_file_read_link (link, NULL);
+
+    if (path != NULL && is_part_of (path, device))
+      return true;
+  }
+  return false;
+}
+
+/* Returns a process other than KEEPER that has DEVICE open, or 0. */
+static pid_t
+find_opener (const char *device, pid_t keeper)
+{
+  g_autoptr (GDir) processes = g_dir_open ("/proc", 0, NULL);
+  const char *name;
+
+  while (processes != NULL && (name = g_dir_read_name (processes)) != NULL) {
+    const pid_t pid = g_ascii_strtoll (name, NULL, 10);
+
+    if (pid > 0 && pid != keeper && has_open (name, device))
+      return pid;
+  }
+  return 0;
+}
+
+static bool
+is_claimed (const char *device)
+{
+  const int fd = open (device, O_RDONLY | O_EXCL | O_CLOEXEC);
+
+  if (fd == -1)
+    return errno == EBUSY;
+  close (fd);
+  return false;
+}
+
+static void
+refuse_if_in_use (const struct mirror *mirror, const char *link)
+{
+  g_autofree char *device = realpath (link, NULL);
+  const int64_t end = in_seconds (GLANCE_SECONDS);
+  pid_t pid;
+
+  if (device == NULL)
+    return;
+  if (is_claimed (device))
+    die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it", link, link);
+  while ((pid = find_opener (device, keeper_pid (mirror))) != 0)
+    if (!pause_until (end))
+      die ("%s is in use: process %d has it open", link, (int)pid);
+}
+
+static void
+stop_keeper (const struct mirror *mirror)
+{
+  const int64_t end = in_seconds (KEEPER_SECONDS);
+  const pid_t pid = keeper_pid (mirror);
+
+  /* Not by 'systemctl stop', which would kill it while its last writes wait for the server. */
+  if (pid != 0 && kill (pid, SIGTERM) == -1 && errno != ESRCH)
+    die ("cannot end process %d: %m", (int)pid);
+  keeper_clean_up (mirror);
+  while (keeper_is_there (mirror))
+    if (!pause_until (end))
+      die ("the device of %s is still in use, or its last writes wait for 'dmioctl start %s'; it "
+           "goes away after that",
+           mirror->name, mirror->name);
+  keeper_clean_up (mirror);
+  /* A start that follows must not find the unit active. */
+  if (pid != 0 && mirrors_use_systemd ())
+    systemctl ("stop", mirror);
+}
+
+void
+attach_suspend (const struct mirror *mirror)
+{
+  g_autofree char *link = attach_find_device (mirror);
+
+  if (link != NULL)
+    refuse_if_in_use (mirror, link);
+  stop_keeper (mirror);
+}
+
+void
+attach_detach (const struct mirror *mirror)
+{
+  attach_suspend (mirror);
+  if (!mirrors_use_systemd () || !is_remembered (mirror))
+    return;
+  systemctl ("disable", mirror);
+  g_free (try_systemctl ("reset-failed", mirror));
+  if (is_in_fstab (mirror))
+    fprintf (stderr, "dmioctl: remove %s from /etc/fstab, or the next boot waits for it\n",
+             mirror->device);
+}
+
+void
+command_detach (char **arguments)
+{
+  g_autoptr (Mirror) mirror = mirror_find (arguments[0]);
+
+  attach_detach (mirror);
+}
