@@ -31,6 +31,7 @@ EXTRA_DIST = \
 	packaging/debian/dmioctl.install \
 	packaging/debian/dmioctl.lintian-overrides \
 	packaging/debian/dmioctl.postrm \
+	packaging/debian/dmioctl.prerm \
 	packaging/debian/libdmio-dev.install \
 	packaging/debian/libdmio-dev.examples \
 	packaging/debian/libdmio0.install \
@@ -45,6 +46,13 @@ EXTRA_DIST = \
 	packaging/debian/source/format \
 	packaging/debian/unlink-absent \
 	quickstart.sh \
+	systemd/69-dmio.rules \
+	systemd/dmio-attach@.service \
+	systemd/dmio-failed@.service \
+	systemd/dmio-generator \
+	systemd/dmio-notify \
+	systemd/dmio-scrub@.service \
+	systemd/dmio-scrub@.timer \
 	systemd/dmio@.service \
 	systemd/dmio@.socket \
 	systemd/dmio-monitor@.service \
