@@ -104,6 +104,7 @@ unit_tests = \
 	unit/test-ring \
 	unit/test-ring-errors \
 	sim/test-evidence \
+	sim/test-operator \
 	sim/test-sim \
 	sim/test-takeover \
 	unit/test-spec \
@@ -581,22 +582,28 @@ simulated = pthread_mutex_init pthread_mutex_destroy pthread_mutex_lock \
 	posix_memalign free
 simulated_files = access close fstat ftruncate lstat memfd_create open pread read __read_chk realpath \
 	rename stat statx symlink truncate unlink g_file_read_link g_file_set_contents_full g_file_test
-sim_test_sim_SOURCES = \
-	sim/test-sim.c \
+sim_parts = \
 	sim/sim.h \
 	sim/sim-bdev.c \
-	sim/sim-clients.c \
-	sim/sim-command.c \
 	sim/sim-device.c \
-	sim/sim-faults.c \
 	sim/sim-fiber.c \
-	sim/sim-history.c \
 	sim/sim-inspect.c \
 	sim/sim-inspect.h \
 	sim/sim-io.c \
+	sim/sim-left-out.c \
 	sim/sim-memory.c \
 	sim/sim-names.c \
 	sim/sim-names.h \
+	sim/sim-run.c \
+	sim/sim-run.h \
+	sim/sim-sync.c
+sim_test_sim_SOURCES = \
+	sim/test-sim.c \
+	$(sim_parts) \
+	sim/sim-clients.c \
+	sim/sim-command.c \
+	sim/sim-faults.c \
+	sim/sim-history.c \
 	sim/sim-open.c \
 	sim/sim-oracle.c \
 	sim/sim-people.c \
@@ -604,11 +611,8 @@ sim_test_sim_SOURCES = \
 	sim/sim-plan.c \
 	sim/sim-plan.h \
 	sim/sim-record.c \
-	sim/sim-run.c \
-	sim/sim-run.h \
 	sim/sim-start.c \
 	sim/sim-sums.c \
-	sim/sim-sync.c \
 	sim/sim-wide.c
 sim_test_sim_LDADD = ../lib/libdmio-volume.la $(sim_test_takeover_LDADD)
 sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files) dm_log_begin)
@@ -624,18 +628,24 @@ sim_test_evidence_SOURCES = \
 	sim/evidence-oracle.c \
 	sim/evidence-status.c \
 	sim/evidence-user.c \
-	sim/sim-bdev.c \
-	sim/sim-device.c \
-	sim/sim-fiber.c \
-	sim/sim-inspect.c \
-	sim/sim-io.c \
-	sim/sim-memory.c \
-	sim/sim-names.c \
 	sim/sim-open.c \
-	sim/sim-run.c \
-	sim/sim-sync.c
+	$(sim_parts)
 sim_test_evidence_LDADD = $(sim_test_sim_LDADD)
 sim_test_evidence_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files))
+sim_test_operator_SOURCES = \
+	sim/test-operator.c \
+	sim/operator.h \
+	sim/operator-acts.c \
+	sim/operator-client.c \
+	sim/operator-files.c \
+	sim/operator-history.c \
+	sim/operator-open.c \
+	sim/operator-oracle.c \
+	sim/operator-status.c \
+	sim/operator-user.c \
+	$(sim_parts)
+sim_test_operator_LDADD = $(sim_test_sim_LDADD)
+sim_test_operator_LDFLAGS = $(sim_test_evidence_LDFLAGS)
 sim_test_takeover_SOURCES = \
 	sim/test-takeover.c \
 	sim/sim-fiber.c \

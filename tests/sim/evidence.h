@@ -136,18 +136,6 @@ extern struct history history;
   for (struct disk *d = history.disks; d < history.disks + history.n_disks; d++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-static inline uint32_t
-pick (uint32_t low, uint32_t high)
-{
-  return low + sim_below (&sim_plan, high - low + 1);
-}
-
-static inline bool
-chance (unsigned int percent)
-{
-  return sim_chance (&sim_plan, percent);
-}
-
 static inline unsigned int
 chunk_bit (uint32_t block)
 {

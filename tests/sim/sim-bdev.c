@@ -4,13 +4,16 @@
  */
 
 /* bdev_* for simulated devices: what the library does with a device, but for the
- * requests, which are in sim-io.c.
+ * requests, which are in sim-io.c, and what concerns its path (sim-open.c).
  */
 
 #include <config.h>
 
 #include <errno.h>
+#include <stdarg.h>
 #include <string.h>
+
+#include <glib.h>
 
 #include "sim.h"
 
@@ -26,6 +29,18 @@ sim_connection_error (const struct block_device *bdev)
   if (dev->bdev.offline)
     return ENOTCONN;
   return bdev->failed ? EIO : 0;
+}
+
+void
+bdev_open_failed (int err, char **error, const char *fmt, ...)
+{
+  va_list args;
+
+  va_start (args, fmt);
+  if (error != NULL)
+    *error = g_strdup_vprintf (fmt, args);
+  va_end (args);
+  errno = err;
 }
 
 sector_t
@@ -84,29 +99,6 @@ bdev_is_locked_out (struct block_device *bdev)
   return false;
 }
 
-int
-bdev_release (struct block_device *bdev)
-{
-  struct sim_device *dev = sim_device_of (bdev);
-
-  sim_yield ();
-  sim_trace ("%s: closed", dev->name);
-  dev->closed = true;
-  __atomic_store_n (&bdev->released, true, __ATOMIC_RELEASE);
-  sim_yield ();
-  return 0;
-}
-
-int
-bdev_reopen (struct block_device *bdev, char **error)
-{
-  sim_yield ();
-  sim_trace ("%s: opened again", sim_device_of (bdev)->name);
-  __atomic_store_n (&bdev->released, false, __ATOMIC_RELEASE);
-  sim_yield ();
-  return 0;
-}
-
 __thread bool bdev_examining;    /* simulated servers return with what they had */
 
 int
@@ -132,13 +124,6 @@ sim_revive (struct sim_device *dev)
   dev->renewals++;
   sim_update_losses ();
   return 0;
-}
-
-int
-bdev_revive (struct block_device *bdev)
-{
-  sim_yield ();
-  return sim_revive (sim_device_of (bdev));
 }
 
 void
@@ -170,6 +155,7 @@ bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
   if (sim_connection_error (bdev) != 0 || dev->flush_failed)
     return -EIO;
   sim_stabilize (dev, since);
+  dev->renewed = false;
   bdev_glance (bdev, stamp);
   sim_yield ();
   return 0;
@@ -184,6 +170,7 @@ bdev_touch (struct block_device *bdev)
     return 0;
   sim_yield ();
   sim_note_change ();
+  sim_check_limits (dev, "touched");
   sim_device_touch (dev);
   return 0;
 }
@@ -203,18 +190,13 @@ bdev_shows_changes (const struct block_device *bdev)
   return !sim_device_of (bdev)->remote;
 }
 
-enum bdev_place
-bdev_place (struct block_device *bdev)
-{
-  return sim_device_of (bdev)->exists ? BDEV_IN_PLACE : BDEV_DELETED;
-}
-
 bool
 bdev_touched (struct block_device *bdev, uint64_t date)
 {
   const struct sim_device *dev = sim_device_of (bdev);
 
-  return !dev->remote && (bdev->released || dev->mtime > date);
+  return !dev->remote &&
+    (bdev->released || dev->renewed || MAX (dev->mtime, dev->ctime) > date);
 }
 
 static bool

@@ -35,6 +35,7 @@ sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
   struct sim_device *dev = g_new0 (struct sim_device, 1);
 
   g_assert (sim_num_devices < SIM_MAX_DEVICES);
+  dev->index = sim_num_devices;
   sim_devices[sim_num_devices++] = dev;
   dev->kind = kind;
   dev->number = number;
@@ -215,6 +216,35 @@ sim_set_back (struct sim_device *dev)
   dev->mtime_kept = false;
 }
 
+void
+sim_device_copy (struct sim_device *to, const struct sim_device *from)
+{
+  uint32_t i, n = from->sectors;
+
+  g_assert (to->kind == from->kind && to->sectors == n);
+  sim_device_blank (to);
+  to->room = from->room;
+  if (to->kind == SIM_LEG) {
+    for (i = 0; i < n; i++)
+      to->flags[i] = from->flags[i] & SIM_ALLOCATED;
+    memcpy (to->stable, from->cached, n * sizeof to->stable[0]);
+    memcpy (to->cached, from->cached, n * sizeof to->cached[0]);
+    return;
+  }
+  for (i = 0; i < n; i += PER_BLOCK)
+    if (from->cached_block[i / PER_BLOCK] != NULL) {
+      memcpy (at (to->stable_block, i), from->cached_block[i / PER_BLOCK], SIM_BLOCK);
+      memcpy (at (to->cached_block, i), from->cached_block[i / PER_BLOCK], SIM_BLOCK);
+    }
+}
+
+void
+sim_check_limits (const struct sim_device *dev, const char *how)
+{
+  if (dev->off_limits != NULL)
+    sim_fail ("%s: %s is %s", dev->off_limits, dev->name, how);
+}
+
 /* Not durably. */
 void
 sim_device_touch (struct sim_device *dev)
@@ -344,6 +374,7 @@ forget (struct sim_device *dev, uint32_t sector)
 static void
 touch (struct sim_device *dev, uint32_t sector, uint64_t begun)
 {
+  sim_check_limits (dev, "written");
   dev->is_decoded = false;
   if (dev->flags[sector] & SIM_BAD) {
     dev->flags[sector] &= ~SIM_BAD;

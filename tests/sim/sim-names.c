@@ -23,29 +23,33 @@
 #include "sim-names.h"
 
 #define SECTOR DM_IO_SECTOR_SIZE
-#define MAX_ENTRIES (SIM_MAX_DEVICES + 2 * SIM_MAX_COPIES)
-/* The descriptor of entries[i] is this plus i. */
+#define MAX_ENTRIES SIM_MAX_DEVICES
+/* The descriptors of entries[i], and of sim_devices[i], are these plus i. */
 #define FIRST_FD 10000
+#define FIRST_DEVICE_FD (FIRST_FD + MAX_ENTRIES)
 
 /* What has a name; all zero: nothing. */
 struct node {
   enum { NOTHING, DEVICE, LINK, TEXT } type;
   char *text; /* the target of a link, or the contents of a small file */
   size_t length;
+  struct sim_device *dev;
 };
 
 struct entry {
   char path[SIM_MAX_NAME];
-  struct sim_device *dev;  /* whose path this is, or NULL */
-  struct sim_device *disk; /* with which it is present, and fails */
+  struct sim_device *dev;  /* whose path this is for good, or NULL */
+  struct sim_device *disk; /* with which it is present, and fails; or NULL */
   struct node now, stable;
-  uint64_t inode;
   size_t position; /* of the one reader of a small file */
 };
 
 static struct entry entries[MAX_ENTRIES];
 static unsigned int num_entries;
 static uint64_t last_inode;
+
+struct sim_device *(*sim_names_new_file) (const char *path);
+const char *sim_names_off_limits, *sim_names_why;
 
 static int
 failure (int error)
@@ -88,7 +92,7 @@ append (const char *path, struct sim_device *dev, struct sim_device *disk)
     sim_fail ("no room for the name %s", path);
   struct entry *e = &entries[num_entries++];
 
-  *e = (struct entry){ .dev = dev, .disk = disk, .inode = ++last_inode };
+  *e = (struct entry){ .dev = dev, .disk = disk };
   g_strlcpy (e->path, path, sizeof e->path);
   return e;
 }
@@ -96,12 +100,35 @@ append (const char *path, struct sim_device *dev, struct sim_device *disk)
 static void
 set_node (struct entry *e, struct node node)
 {
+  if (e->now.type == DEVICE)
+    e->now.dev->exists = false;
   e->now = node;
+  if (node.type == DEVICE) {
+    node.dev->exists = true;
+    memcpy (node.dev->name, e->path, sizeof e->path);
+  }
   if (e->dev != NULL) {
-    e->dev->exists = node.type == DEVICE;
     e->dev->changed = ~UINT64_C (0);
     e->dev->is_decoded = false;
   }
+}
+
+static bool
+is_present (const struct entry *e)
+{
+  return e->disk == NULL || e->disk->present;
+}
+
+/* A directory is there as long as something is in it.  LENGTH: of its path, within PATH. */
+static bool
+is_directory (const char *path, size_t length)
+{
+  length -= length > 0 && path[length - 1] == '/';
+  for (const struct entry *e = entries; e < entries + num_entries; e++)
+    if (e->now.type != NOTHING && is_present (e) && strncmp (e->path, path, length) == 0 &&
+        e->path[length] == '/')
+      return path[0] == '/';
+  return false;
 }
 
 /* What is at PATH, or NULL with errno. */
@@ -110,7 +137,7 @@ look_up (const char *path, bool follow)
 {
   struct entry *e = find (path);
 
-  for (unsigned int links = 0; e != NULL && e->disk->present && e->now.type != NOTHING; links++) {
+  for (unsigned int links = 0; e != NULL && is_present (e) && e->now.type != NOTHING; links++) {
     if (e->now.type != LINK || !follow)
       return e;
     if (links == MAX_ENTRIES) {
@@ -132,17 +159,40 @@ prepare_change (const char *path)
 
   if (e == NULL && copy_near (path) != NULL)
     e = append (path, NULL, copy_near (path));
-  if (e == NULL || !e->disk->present) {
+  if (e == NULL && sim_names_new_file != NULL)
+    e = append (path, NULL, NULL);
+  if (e == NULL ||
+      !(e->disk != NULL ? e->disk->present : is_directory (path, strrchr (path, '/') - path))) {
     errno = ENOENT;
     return NULL;
   }
-  if (e->dev != NULL && e->dev->kind == SIM_LEG)
-    sim_fail ("the name of leg %s is changed", path);
-  if (e->disk->dead || e->disk->bdev.offline || e->disk->failing & SIM_FAIL_WRITE) {
+  if (e->disk != NULL &&
+      (e->disk->dead || e->disk->bdev.offline || e->disk->failing & SIM_FAIL_WRITE)) {
     errno = EIO;
     return NULL;
   }
   return e;
+}
+
+/* By the library. */
+static void
+change (struct entry *e, struct node node)
+{
+  const struct sim_device *dev = e->dev != NULL ? e->dev : e->now.dev;
+
+  if (dev != NULL && dev->kind == SIM_LEG)
+    sim_fail ("the name of leg %s is changed", e->path);
+  if (dev != NULL)
+    sim_check_limits (dev, "removed");
+  if (sim_names_off_limits != NULL && g_str_has_prefix (e->path, sim_names_off_limits))
+    sim_fail ("%s: the name %s is changed", sim_names_why, e->path);
+  set_node (e, node);
+}
+
+static struct node
+node_of (struct sim_device *dev)
+{
+  return (struct node){ .type = dev != NULL ? DEVICE : NOTHING, .dev = dev };
 }
 
 static void
@@ -181,8 +231,38 @@ sim_names_add (struct sim_device *dev, bool beside, bool exists)
             dev->start);
   struct entry *e = append (dev->name, dev, dev->kind == SIM_SUMS ? copy_near (dev->name) : dev);
 
-  set_node (e, (struct node){ .type = exists ? DEVICE : NOTHING });
+  sim_names_renew (dev);
+  set_node (e, node_of (exists ? dev : NULL));
   e->stable = e->now;
+}
+
+static void
+put (const char *path, struct node node)
+{
+  struct entry *e = find (path);
+
+  if (e == NULL && node.type == NOTHING)
+    return;
+  if (e == NULL)
+    e = append (path, NULL, NULL);
+  set_node (e, node);
+  e->stable = node;
+}
+
+void
+sim_names_put (const char *path, struct sim_device *dev)
+{
+  put (path, node_of (dev));
+}
+
+void
+sim_names_move (const char *old, const char *new)
+{
+  const struct entry *e = find (old);
+  const struct node node = e != NULL ? e->now : node_of (NULL);
+
+  put (old, node_of (NULL));
+  put (new, node);
 }
 
 struct sim_device *
@@ -190,7 +270,7 @@ sim_names_resolve (const char *name)
 {
   const struct entry *e = look_up (name, true);
 
-  return e != NULL && e->now.type == DEVICE ? e->dev : NULL;
+  return e != NULL && e->now.type == DEVICE ? e->now.dev : NULL;
 }
 
 bool
@@ -202,16 +282,13 @@ sim_names_is_link (const struct sim_device *copy)
 void
 sim_names_delete (struct sim_device *dev)
 {
-  struct entry *e = find (dev->name);
-
-  set_node (e, (struct node){ .type = NOTHING });
-  e->stable = e->now;
+  sim_names_put (dev->name, NULL);
 }
 
 void
 sim_names_renew (struct sim_device *dev)
 {
-  find (dev->name)->inode = ++last_inode;
+  dev->inode = ++last_inode;
 }
 
 unsigned int
@@ -228,7 +305,8 @@ void
 sim_names_power_cut (void)
 {
   for (struct entry *e = entries; e < entries + num_entries; e++) {
-    if (e->now.type == e->stable.type && e->now.text == e->stable.text)
+    if (e->now.type == e->stable.type && e->now.text == e->stable.text &&
+        e->now.dev == e->stable.dev)
       continue;
     if (sim_chance (&sim_media, 50)) {
       sim_trace ("%s: the change of the name is lost", e->path);
@@ -242,7 +320,7 @@ sim_names_power_cut (void)
 int
 sim_names_descriptor (const struct sim_device *dev)
 {
-  return FIRST_FD + (int)(find (dev->name) - entries);
+  return FIRST_DEVICE_FD + (int)dev->index;
 }
 
 /*----------------------------------------------------------------------
@@ -250,12 +328,14 @@ sim_names_descriptor (const struct sim_device *dev)
  */
 
 static int
-resize (struct entry *e, uint64_t size)
+resize (struct sim_device *dev, uint64_t size)
 {
-  if (e->now.type != DEVICE || size < sim_device_size (e->dev) || size % SECTOR != 0 ||
-      size / SECTOR > e->dev->sectors)
-    sim_fail ("%s is to get a size of %lu bytes", e->path, (unsigned long)size);
-  e->dev->room = e->dev->sectors - size / SECTOR;
+  if (dev == NULL)
+    sim_fail ("a small file is truncated");
+  if (size < sim_device_size (dev) || size % SECTOR != 0 || size / SECTOR > dev->sectors)
+    sim_fail ("%s is to get a size of %lu bytes", dev->name, (unsigned long)size);
+  sim_check_limits (dev, "made larger");
+  dev->room = dev->sectors - size / SECTOR;
   return 0;
 }
 
@@ -268,14 +348,16 @@ open_file_create (const char *path, uint64_t size, const struct stat *like)
     return -errno;
   if (e->now.type != NOTHING)
     return -EEXIST;
-  if (e->dev == NULL || e->dev->is_open)
+  struct sim_device *dev = sim_names_new_file != NULL ? sim_names_new_file (path) : e->dev;
+
+  if (dev == NULL || dev->is_open)
     sim_fail ("%s is created, which is no sidecar, or is still open", path);
   sim_trace ("%s: created", path);
-  sim_device_blank (e->dev);
-  e->dev->room = e->dev->sectors;
-  e->inode = ++last_inode;
-  set_node (e, (struct node){ .type = DEVICE });
-  resize (e, size);
+  sim_device_blank (dev);
+  dev->room = dev->sectors;
+  sim_names_renew (dev);
+  change (e, node_of (dev));
+  resize (dev, size);
   sync_directory (path);
   sim_yield ();
   return 0;
@@ -323,16 +405,46 @@ entry_of (int fd)
   return &entries[fd - FIRST_FD];
 }
 
+/* NULL: it is that of a small file. */
+static struct sim_device *
+device_of (int fd)
+{
+  const unsigned int i = fd - FIRST_DEVICE_FD;
+
+  return i < sim_num_devices ? sim_devices[i] : NULL;
+}
+
+static struct timespec
+time_of (uint64_t nsec)
+{
+  return (struct timespec){ .tv_sec = nsec / 1000000000, .tv_nsec = nsec % 1000000000 };
+}
+
+static int
+describe_device (const struct sim_device *dev, struct stat *st)
+{
+  *st = (struct stat){
+    .st_mode = S_IFREG | 0600,
+    .st_dev = dev->file_system,
+    .st_ino = dev->inode,
+    .st_nlink = dev->exists,
+    .st_size = sim_device_size (dev),
+    .st_mtim = time_of (dev->mtime),
+    .st_ctim = time_of (MAX (dev->mtime, dev->ctime)),
+  };
+  return 0;
+}
+
 static int
 describe (const struct entry *e, struct stat *st)
 {
-  if (e == NULL)
-    return -1;
+  if (e->now.type == DEVICE)
+    return describe_device (e->now.dev, st);
   *st = (struct stat){
     .st_mode = e->now.type == LINK ? S_IFLNK | 0777 : S_IFREG | 0600,
-    .st_ino = e->inode,
+    .st_ino = FIRST_FD + (e - entries),
     .st_nlink = e->now.type != NOTHING,
-    .st_size = e->dev != NULL && e->now.type != LINK ? sim_device_size (e->dev) : e->now.length,
+    .st_size = e->now.length,
   };
   return 0;
 }
@@ -344,30 +456,44 @@ look_up_file (const char *path, bool follow)
   return look_up (path[0] == '/' ? path : "", follow);
 }
 
+static int
+describe_path (const char *path, bool follow, struct stat *st)
+{
+  const struct entry *e = look_up_file (path, follow);
+
+  if (e != NULL)
+    return describe (e, st);
+  *st = (struct stat){ .st_mode = S_IFDIR | 0700, .st_ino = g_str_hash (path), .st_nlink = 2 };
+  return is_directory (path, strlen (path)) ? 0 : -1;
+}
+
 int
 __wrap_stat (const char *path, struct stat *st)
 {
-  return describe (look_up_file (path, true), st);
+  return describe_path (path, true, st);
 }
 
 int
 __wrap_lstat (const char *path, struct stat *st)
 {
-  return describe (look_up_file (path, false), st);
+  return describe_path (path, false, st);
 }
 
 int
 __wrap_fstat (int fd, struct stat *st)
 {
-  return describe (entry_of (fd), st);
+  return device_of (fd) != NULL ? describe_device (device_of (fd), st) :
+ describe (entry_of (fd), st);
 }
 
 int
 __wrap_statx (int fd, const char *path, int flags, unsigned int mask, struct statx *st)
 {
-  const uint64_t inode = entry_of (fd)->inode;
+  struct stat old;
 
-  *st = (struct statx){ .stx_mask = mask, .stx_ino = inode, .stx_btime.tv_sec = inode };
+  if ((path[0] != '\0' ? __wrap_stat (path, &old) : __wrap_fstat (fd, &old)) == -1)
+    return -1;
+  *st = (struct statx){ .stx_mask = mask, .stx_mode = old.st_mode, .stx_ino = old.st_ino, .stx_btime.tv_sec = old.st_ino };
   return 0;
 }
 
@@ -376,13 +502,16 @@ __wrap_access (const char *path, int mode)
 {
   if (sim_self () == NULL)
     return __real_access (path, mode);
-  return look_up_file (path, true) != NULL ? 0 : -1;
+  return describe_path (path, true, &(struct stat){ 0 });
 }
 
 gboolean
 __wrap_g_file_test (const char *path, GFileTest test)
 {
-  return test & (G_FILE_TEST_EXISTS | G_FILE_TEST_IS_REGULAR) && look_up_file (path, true) != NULL;
+  struct stat st;
+
+  return describe_path (path, true, &st) == 0 &&
+    test & (G_FILE_TEST_EXISTS | (S_ISDIR (st.st_mode) ? G_FILE_TEST_IS_DIR : G_FILE_TEST_IS_REGULAR));
 }
 
 char *
@@ -415,7 +544,7 @@ __wrap_open (const char *path, int flags, ...)
   if (e == NULL)
     return -1;
   e->position = 0;
-  return FIRST_FD + (int)(e - entries);
+  return e->now.type == DEVICE ? sim_names_descriptor (e->now.dev) : FIRST_FD + (int)(e - entries);
 }
 
 int
@@ -452,7 +581,7 @@ __wrap___read_chk (int fd, void *data, size_t size, size_t room)
 ssize_t
 __wrap_pread (int fd, void *data, size_t size, off_t offset)
 {
-  struct sim_device *dev = entry_of (fd)->dev;
+  struct sim_device *dev = device_of (fd);
   unsigned char sector[SECTOR] = { 0 };
 
   if ((uint64_t)offset >= sim_device_size (dev))
@@ -472,13 +601,13 @@ __wrap_truncate (const char *path, off_t size)
 {
   struct entry *e = look_up_file (path, true);
 
-  return e != NULL ? resize (e, size) : -1;
+  return e != NULL ? resize (e->now.dev, size) : -1;
 }
 
 int
 __wrap_ftruncate (int fd, off_t size)
 {
-  return resize (entry_of (fd), size);
+  return resize (device_of (fd), size);
 }
 
 int
@@ -491,7 +620,7 @@ __wrap_unlink (const char *path)
   if (e->now.type == NOTHING)
     return failure (ENOENT);
   sim_trace ("%s: unlinked", path);
-  set_node (e, (struct node){ .type = NOTHING });
+  change (e, node_of (NULL));
   return 0;
 }
 
@@ -505,7 +634,7 @@ __wrap_symlink (const char *target, const char *path)
   if (e->now.type != NOTHING)
     return failure (EEXIST);
   sim_trace ("%s: is a link to %s", path, target);
-  set_node (e, (struct node){ .type = LINK, .text = g_strdup (target), .length = strlen (target) });
+  change (e, (struct node){ .type = LINK, .text = g_strdup (target), .length = strlen (target) });
   return 0;
 }
 
@@ -516,11 +645,13 @@ __wrap_rename (const char *old, const char *new)
 
   if (from == NULL)
     return -1;
-  if (from->now.type == DEVICE)
+  const struct node node = from->now;
+
+  if (node.type == DEVICE && from->dev != NULL)
     sim_fail ("%s is renamed: devices keep their paths here", old);
   sim_trace ("%s: renamed to %s", old, new);
-  set_node (to, from->now);
-  set_node (from, (struct node){ .type = NOTHING });
+  change (from, node_of (NULL));
+  change (to, node);
   return 0;
 }
 
@@ -535,9 +666,9 @@ __wrap_g_file_set_contents_full (const char *path, const char *contents, gssize 
     g_set_error_literal (error, G_FILE_ERROR, g_file_error_from_errno (errno), g_strerror (errno));
     return FALSE;
   }
-  if (e->dev != NULL)
+  if (e->dev != NULL || e->now.type == DEVICE)
     sim_fail ("%s is overwritten with a small file", path);
-  set_node (e, (struct node){ TEXT, memcpy (g_malloc (size + 1), contents, size), size });
+  change (e, (struct node){ TEXT, memcpy (g_malloc (size + 1), contents, size), size, NULL });
   if (flags & G_FILE_SET_CONTENTS_DURABLE)
     sync_directory (path);
   return TRUE;

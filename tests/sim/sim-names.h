@@ -11,6 +11,8 @@
  *   nbd://diskN/, //logN/   those on servers
  *
  * The checksums and other sidecars are beside a copy, and are missing whenever that is not present.
+ * In test-operator, files have no path of their own, and are wherever it puts them.
+ *
  * A power cut may undo a change of a name unless its directory was synced.
  */
 
@@ -30,6 +32,16 @@ extern void sim_names_clear (void);
  * Unless it EXISTS, its file has yet to be created.
  */
 extern void sim_names_add (struct sim_device *dev, bool beside, bool exists);
+
+/* Somebody gives DEV this path, durably; NULL: removes what is there.  Or renames whatever it is. */
+extern void sim_names_put (const char *path, struct sim_device *dev);
+extern void sim_names_move (const char *old, const char *new);
+
+/* NULL; or makes the device for a file that the library creates, which it then can in any directory. */
+extern struct sim_device *(*sim_names_new_file) (const char *path);
+
+/* NULL, or the beginning of those paths whose change by the library is a finding; and why. */
+extern const char *sim_names_off_limits, *sim_names_why;
 
 /* The device to which a path or URI leads now, or NULL. */
 extern struct sim_device *sim_names_resolve (const char *name);

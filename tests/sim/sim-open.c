@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Opens and closes simulated devices, instead of the backends for files and NBD; and answers what
- * a volume asks the system about them.
+/* Opens and closes simulated devices, instead of the backends for files and NBD.  Each keeps its
+ * path; operator-open.c is for those that do not.
  *
  * Who opens a device with its lock gets the struct block_device inside it, whose flags show the
  * faults.  Others get a reader.  Use of a device that is closed is a finding.
@@ -13,17 +13,12 @@
 #include <config.h>
 
 #include <errno.h>
-#include <stdarg.h>
-#include <sys/mman.h>
 
 #include <glib.h>
 
-#include "base/worker.h"
 #include "block-device/file/block-device-file.h"
 #include "block-device/nbd/block-device-nbd.h"
-#include "dm-io/window.h"
 #include "sim-names.h"
-#include "volume/mounted.h"
 
 struct reader {
   struct block_device bdev;
@@ -58,18 +53,6 @@ sim_open_to_read (struct sim_device *dev)
   reader->bdev.late = dev->bdev.late;
   reader->bdev.read_only = true;
   return &reader->bdev;
-}
-
-void
-bdev_open_failed (int err, char **error, const char *fmt, ...)
-{
-  va_list args;
-
-  va_start (args, fmt);
-  if (error != NULL)
-    *error = g_strdup_vprintf (fmt, args);
-  va_end (args);
-  errno = err;
 }
 
 static struct block_device *
@@ -165,6 +148,42 @@ dm_bdev_close (struct block_device *bdev)
   sim_yield ();
 }
 
+int
+bdev_release (struct block_device *bdev)
+{
+  struct sim_device *dev = sim_device_of (bdev);
+
+  sim_yield ();
+  sim_trace ("%s: closed", dev->name);
+  dev->closed = true;
+  __atomic_store_n (&bdev->released, true, __ATOMIC_RELEASE);
+  sim_yield ();
+  return 0;
+}
+
+int
+bdev_reopen (struct block_device *bdev, char **error)
+{
+  sim_yield ();
+  sim_trace ("%s: opened again", sim_device_of (bdev)->name);
+  __atomic_store_n (&bdev->released, false, __ATOMIC_RELEASE);
+  sim_yield ();
+  return 0;
+}
+
+int
+bdev_revive (struct block_device *bdev)
+{
+  sim_yield ();
+  return sim_revive (sim_device_of (bdev));
+}
+
+enum bdev_place
+bdev_place (struct block_device *bdev)
+{
+  return sim_device_of (bdev)->exists ? BDEV_IN_PLACE : BDEV_DELETED;
+}
+
 void
 sim_close_all (void)
 {
@@ -172,51 +191,4 @@ sim_close_all (void)
     sim_devices[i]->is_open = sim_devices[i]->bdev.released = false;
     sim_devices[i]->before_open = NULL;
   }
-}
-
-void
-workers_quiesce (void)
-{
-}
-
-/*----------------------------------------------------------------------
- * No simulated server has room for checksums behind its log
- */
-
-struct block_device *
-window_open (const struct io_region *region)
-{
-  g_error ("%s: a window is opened there", region->bdev->name);
-}
-
-void
-window_enlarge (struct block_device *window, sector_t sectors)
-{
-  g_error ("%s: is taken for a window", window->name);
-}
-
-/*----------------------------------------------------------------------
- * Nothing is mounted, and libblkid, which needs a file in memory, is not asked
- */
-
-char *
-mounted_how (const struct spec *spec, sector_t count, char **idle)
-{
-  *idle = NULL;
-  return NULL;
-}
-
-char *
-mounted_backing_file (const struct spec *spec)
-{
-  return NULL;
-}
-
-extern __typeof__ (memfd_create) __wrap_memfd_create;
-
-int
-__wrap_memfd_create (const char *name, unsigned int flags)
-{
-  errno = ENOSYS;
-  return -1;
 }

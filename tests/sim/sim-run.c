@@ -213,3 +213,38 @@ sim_run_exhaustively (uint64_t seed)
   while (cut < end && sim_findings < (unsigned) sim_enough)
     cut += fork_batch (seed, cut, MIN (end - cut, BATCH));
 }
+
+int
+sim_run_main (int argc, char **argv, void (*run_test) (void))
+{
+  gint64 histories = 1, seed = -1;
+  gboolean with_counts = FALSE, wide = FALSE, verbose = FALSE;
+  const GOptionEntry entries[] = {
+    { "histories", 0, 0, G_OPTION_ARG_INT64, &histories, "how many", "N" },
+    { "seed", 0, 0, G_OPTION_ARG_INT64, &seed, "the first", "N" },
+    { "enough", 0, 0, G_OPTION_ARG_INT, &sim_enough, "stop after so many findings (10)", "N" },
+    { "counts", 0, 0, G_OPTION_ARG_NONE, &with_counts, "how often each event has happened", NULL },
+    { "wide", 0, 0, G_OPTION_ARG_NONE, &wide, "with wide marks", NULL },
+    { "verbose", 0, 0, G_OPTION_ARG_NONE, &verbose, "each step", NULL },
+    G_OPTION_ENTRY_NULL
+  };
+  g_autoptr (GOptionContext) context = g_option_context_new (NULL);
+  g_autoptr (GError) error = NULL;
+
+  g_option_context_add_main_entries (context, entries, NULL);
+  if (!g_option_context_parse (context, &argc, &argv, &error)) {
+    fprintf (stderr, "%s\n", error->message);
+    return 2;
+  }
+  sim_verbose = verbose;
+  sim_with_wide = wide;
+  if (seed < 0) {
+    run_test ();
+    return 0;
+  }
+  sim_run_histories (seed, histories);
+  if (with_counts)
+    sim_print_counts ();
+  printf ("# %u findings\n", sim_findings);
+  return sim_findings > 0;
+}

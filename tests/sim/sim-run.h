@@ -21,6 +21,11 @@ extern void sim_run_histories (uint64_t seed, uint64_t n);
 extern void sim_run_one (uint64_t seed, uint64_t cut_at);
 extern void sim_run_exhaustively (uint64_t seed);
 
+/* What the command line says: --seed FIRST [--histories N] [--enough FINDINGS] [--counts] [--wide] [--verbose]; without a
+ * seed, RUN_TEST.  Returns the exit status.
+ */
+extern int sim_run_main (int argc, char **argv, void (*run_test) (void));
+
 extern void sim_print_counts (void);
 /* Has each kind happened?  Says which have not. */
 extern bool sim_have_all_happened (void);

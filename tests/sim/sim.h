@@ -20,6 +20,7 @@
  *   sim-bdev.c     bdev_*: stamps, extents, reviving a device
  *   sim-names.c    paths, sidecar files and links, and the system calls on them
  *   sim-open.c     opening and closing a device by its path or URI
+ *   sim-left-out.c what no history has
  *   sim-oracle.c   which values may be read from each sector
  *   sim-record.c   what the log copies durably say, for W1, R1 and S1
  *   sim-inspect.c  what oracles see of the inside of the mirror
@@ -38,6 +39,7 @@
  *
  * test-takeover.c has histories of another kind, on the first three and sim-run.c: see takeover.h.
  * test-evidence.c has those in which disks change data silently: see evidence.h.
+ * test-operator.c has those in which somebody copies, swaps and restores files: see operator.h.
  *
  * All of it is one thread, so nothing here has locks.  Everything that
  * happens follows from the seed of the history alone.
@@ -92,6 +94,19 @@ sim_chance (struct sim_rng *rng, unsigned int percent)
  * same history up to a cut that is moved.
  */
 extern struct sim_rng sim_schedule, sim_media, sim_plan;
+
+/* Choices of the plan. */
+static inline uint32_t
+pick (uint32_t low, uint32_t high)
+{
+  return low + sim_below (&sim_plan, high - low + 1);
+}
+
+static inline bool
+chance (unsigned int percent)
+{
+  return sim_chance (&sim_plan, percent);
+}
 
 /*----------------------------------------------------------------------
  * Findings and the trace
@@ -249,7 +264,7 @@ enum sim_kind { SIM_LEG, SIM_COPY, SIM_SUMS };
 #define SIM_MAX_SLOTS 16        /* of legs in the log: legs that are removed leave theirs */
 #define SIM_MAX_CHUNKS 140      /* more than two words of a bitmap */
 #define SIM_MAX_SECTORS (SIM_MAX_CHUNKS * DM_LOG_MIN_CHUNK) /* of the volume */
-#define SIM_MAX_DEVICES (2 * SIM_MAX_COPIES + SIM_MAX_LEGS)
+#define SIM_MAX_DEVICES 160     /* with backups, and files that were deleted */
 
 /* What a sector of a leg holds, instead of 512 bytes: 0 if they are zero,
  * else the number of the write that wrote it.
@@ -268,6 +283,7 @@ struct sim_device {
   struct block_device bdev;     /* first: what the library sees */
   enum sim_kind kind;
   unsigned int number;          /* of its kind */
+  unsigned int index;           /* in sim_devices */
   int leg;                      /* its slot in the log that is served, or -1: it is no leg */
   char name[SIM_MAX_NAME];      /* its path or URI */
   char spec[SIM_MAX_NAME + 20]; /* what the user says for it */
@@ -281,6 +297,11 @@ struct sim_device {
   bool is_open;
   bool held;                    /* by the volume of this phase, until that ends */
   struct open_file file;
+  uint64_t inode;               /* and its time of birth */
+  unsigned int file_system;     /* on two of them, files may have the same inode */
+  uint64_t ctime;               /* when others last changed its file or its name */
+  bool renewed;                 /* it was opened in place of another, and not stamped since */
+  const char *off_limits;       /* NULL, or why a change of it is a finding */
   bool (*before_open) (struct sim_device *dev); /* or NULL.  False: it cannot be opened */
 
   /* Contents.  A leg has values; a copy has blocks of bytes, or NULL for
@@ -362,6 +383,10 @@ extern void sim_device_blank (struct sim_device *dev);
 /* Keep what is there now, and have that again. */
 extern void sim_save (struct sim_device *dev);
 extern void sim_set_back (struct sim_device *dev);
+/* TO gets the size and the contents of FROM, durably. */
+extern void sim_device_copy (struct sim_device *to, const struct sim_device *from);
+/* The library is about to change it. */
+extern void sim_check_limits (const struct sim_device *dev, const char *how);
 /* Somebody else has changed a leg, now. */
 extern void sim_device_touch (struct sim_device *dev);
 extern void sim_edited_now (struct sim_device *dev);
