@@ -89,6 +89,8 @@ libdmio_core_la_SOURCES = \
 	dm-io/kernel-api.c \
 	dm-io/open-bdev.c \
 	dm-io/open-bdev.h \
+	dm-io/overlay.c \
+	dm-io/overlay.h \
 	dm-io/samples.c \
 	dm-io/samples.h \
 	dm-io/window.c \
@@ -261,6 +263,8 @@ libdmio_volume_la_SOURCES = \
 	volume/params-source.h \
 	volume/params.c \
 	volume/params.h \
+	volume/reader.c \
+	volume/reader.h \
 	volume/recognise.c \
 	volume/recognise.h \
 	volume/reconfigure.c \

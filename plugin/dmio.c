@@ -69,6 +69,7 @@
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \
   "degraded=yes   Start although a region in sync is missing.\n"        \
+  "readonly=yes   Write nothing: no region, no log, no checksums.\n"   \
   "grow=yes       The volume becomes larger if all regions are.\n"      \
   "quorum=N       So many regions in sync must have a write (default\n" \
   "               1).\n"                                                \

@@ -173,7 +173,7 @@ struct block_device {
                                  * connection has ended; 0: no server, or a leg server (T2) */
   const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
   uint64_t term_count;          /* atomic: of the term in its last connections to a leg server */
-  const struct block_device *whole; /* of a window: the device that it is a part of */
+  struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
                                  * see sparse-zero.c */
   bool fua_by_flush;            /* FUA is a flush after the write */
@@ -279,10 +279,12 @@ extern enum bdev_way bdev_way (const struct bdev_io *io);
 /* See struct block_device. */
 extern __thread bool bdev_examining;
 
-static inline const struct block_device *
+static inline struct block_device *
 bdev_whole (const struct block_device *bdev)
 {
-  return bdev->whole != NULL ? bdev->whole : bdev;
+  while (bdev->whole != NULL)
+    bdev = bdev->whole;
+  return (struct block_device *) bdev;
 }
 
 static inline bool
@@ -319,7 +321,7 @@ bdev_cannot_zero (const struct block_device *bdev)
 static inline bool
 bdev_has_returned (const struct block_device *bdev)
 {
-  return __atomic_load_n (&bdev->returned, __ATOMIC_ACQUIRE);
+  return __atomic_load_n (&bdev_whole (bdev)->returned, __ATOMIC_ACQUIRE);
 }
 
 /* Run an operation whose way is not BDEV_START, and wait until it has ended.

@@ -121,6 +121,7 @@ struct dm_mirror_options {
   bool integrity;
   bool degraded;
   bool larger;
+  bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
   unsigned int quorum;
   uint64_t resync_rate;
   bool (*reopen) (void *context, const char *name, struct io_region *region);

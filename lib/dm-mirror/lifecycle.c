@@ -19,7 +19,7 @@
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
 
-/* A mirror without a log has at most the first. */
+/* A mirror without a log has at most the first, and one that is read-only the first two. */
 static const struct mirror_job jobs[] = {
   { JOB_WATCH, monitor_watch_job, 0 },
   { JOB_RETRY, monitor_retry_job, 0 },
@@ -126,7 +126,7 @@ dm_mirror_start (struct dm_mirror *m)
     return on_server && m->watcher.look != NULL ? jobs_start (m, jobs, 1) : 0;
   mirror_damage_follow_sums (m);
   r = dm_log_watch (m->log);
-  return r < 0 ? r : jobs_start (m, jobs, G_N_ELEMENTS (jobs));
+  return r < 0 ? r : jobs_start (m, jobs, m->options.read_only ? 2 : G_N_ELEMENTS (jobs));
 }
 
 void
@@ -135,7 +135,7 @@ dm_mirror_free (struct dm_mirror *m)
   if (m == NULL)
     return;
   jobs_stop (m, scan_interrupt);
-  if (m->log != NULL && !mirror_is_superseded (m))
+  if (m->log != NULL && !m->options.read_only && !mirror_is_superseded (m))
     checkpoint_final (m);
   free_parts (m);
 }

@@ -168,7 +168,7 @@ check_reconnected (struct dm_mirror *m, unsigned int leg)
 {
   struct block_device *bdev = members_bdev (m, leg);
 
-  STORE (bdev->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
+  STORE (bdev_whole (bdev)->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
   if (!bdev_has_returned (bdev) || members_is_outage (m))
     return;
   bdev_examining = true;
@@ -315,10 +315,10 @@ monitor_retry_job (struct dm_mirror *m)
     members_stamp_left (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);
-    else if (members_begin_retry (m, i, false))
+    else if (!m->options.read_only && members_begin_retry (m, i, false))
       retry (m, i);
   }
-  FOR_EACH_LEG (i, members_replaced (m)) {
+  FOR_EACH_LEG (i, m->options.read_only ? 0 : members_replaced (m)) {
     g_autofree char *error = NULL;
     const int r = m->options.remove != NULL ? m->options.remove (m->options.context, i, &error) :
                                               dm_mirror_remove (m, i, &error);

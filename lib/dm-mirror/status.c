@@ -135,7 +135,7 @@ bool
 dm_mirror_read_only (const struct dm_mirror *m)
 {
   FOR_EACH_LEG (i, members_written (m))
-    if (!members_bdev (m, i)->read_only)
+    if (!members_bdev (m, i)->read_only && !m->options.read_only)
       return false;
   return true;
 }

@@ -22,6 +22,7 @@
 #include "volume/log-files.h"
 #include "volume/mounted.h"
 #include "volume/overwrite.h"
+#include "volume/reader.h"
 #include "volume/sidecar.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -224,6 +225,9 @@ make_log (struct volume *v, struct findings *found, char **error)
   sector_t sectors, chunk;
   unsigned int n;
 
+  if (v->params.readonly)
+    return refuse (error, "readonly=yes: no copy of a log was found; name one with log=, or say "
+                          "log=none to read regions that are known to be alike");
   if (!check_first_start (v, error) || !check_contents (v, found, error))
     return false;
   sectors = smallest_leg (v->legs);
@@ -268,6 +272,8 @@ add_copies (struct volume *v, char **error)
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   sector_t least, whole;
 
+  if (v->params.readonly)
+    return true;
   log_files_catch_up (v->files, v->log);
   dm_log_copy_sizes (v->log, &least, &whole);
   if (!log_files_create (v->files, least, whole, error))
@@ -286,7 +292,8 @@ open_log (struct volume *v, struct findings *found, char **error)
   if (!log_files_open (v->files, error))
     return false;
   /* A mirror that has checksums already is started also if their files are missing. */
-  if (v->params.integrity == INTEGRITY_ON && !log_files_check_sums (v->files, error))
+  if (v->params.integrity == INTEGRITY_ON && !v->params.readonly &&
+      !log_files_check_sums (v->files, error))
     return refuse (error, "integrity=on: %s, or say log=FILE, too", *error);
   if (!take_term (v, error))
     return false;
@@ -294,6 +301,9 @@ open_log (struct volume *v, struct findings *found, char **error)
   if (!log_files_check (v->files, error))
     return false;
   n = log_files_get (v->files, false, copies);
+  if (v->params.readonly &&
+      (v->reader = reader_new (&v->owner, v->claim, n, copies, error)) == NULL)
+    return false;
   v->log = n > 0 ? dm_log_load (n, copies, error) : NULL;
   found->loaded = v->log != NULL;
   if (!found->loaded)
@@ -386,6 +396,7 @@ make_mirror (struct volume *v, char **error)
     .log = v->log,
     .degraded = p->degraded,
     .larger = p->grow,
+    .read_only = p->readonly,
     .quorum = p->quorum,
     .resync_rate = p->resync_rate,
     .reopen = reopen,
@@ -397,7 +408,7 @@ make_mirror (struct volume *v, char **error)
     .before_recovery = before_recovery,
     .is_superseded = is_superseded,
     .context = v,
-    .sink = v->owner.notices,
+    .sink = v->reader != NULL ? reader_sink (v->reader) : v->owner.notices,
     .scheduler = v->scheduler,
   };
 
@@ -405,8 +416,8 @@ make_mirror (struct volume *v, char **error)
     v->sums = options.sums = log_files_attach (
       v->files, v->log, p->integrity_cache ? p->integrity_cache : dm_sum_default_cache ());
     options.unopened_copies = log_files_unopened (v->files, false);
-    options.integrity = p->integrity == INTEGRITY_ON ||
-                        (p->integrity == INTEGRITY_NOT_SAID && dm_log_sums (v->log) != 0);
+    options.integrity = (p->integrity == INTEGRITY_ON && !p->readonly) ||
+                        (p->integrity != INTEGRITY_OFF && dm_log_sums (v->log) != 0);
   }
   for (unsigned int i = 0; i < legs_count (v->legs); i++) {
     legs[i] = legs_get (v->legs, i);
@@ -452,16 +463,16 @@ report_loaded_log (const struct volume *v)
   dm_mirror_get_status (v->mirror, &status);
   if (status.to_reconcile > 0)
     owner_message (&v->owner,
-                   "%s%" PRIu64 " of %" PRIu64
-                   " bytes may differ between the legs and are made equal now",
+                   "%s%" PRIu64 " of %" PRIu64 " bytes may differ between the legs and are %s",
                    dm_log_ended_in_order (v->log) ? "" : "the last server did not end in order: ",
-                   status.to_reconcile, status.size);
+                   status.to_reconcile, status.size,
+                   v->params.readonly ? "compared when they are read" : "made equal now");
   dm_mirror_status_clear (&status);
 }
 
 /* If the volume cannot grow it is served as it is. */
 static void
-finish (struct volume *v, const struct findings *found)
+change_files (struct volume *v, const struct findings *found)
 {
   g_autofree char *why = NULL;
 
@@ -474,6 +485,17 @@ finish (struct volume *v, const struct findings *found)
   if (v->params.grow && found->loaded &&
       !legs_grow (v->legs, log_files_make_room, v->files, NULL, &why))
     owner_error (&v->owner, "grow=yes: %s", why);
+}
+
+static void
+finish (struct volume *v, const struct findings *found)
+{
+  if (!v->params.readonly)
+    change_files (v, found);
+  else if (v->log != NULL)
+    owner_message (&v->owner,
+                   "readonly=yes: nothing is written; upgrades and repairs are made only "
+                   "in memory, and no region is recovered");
   for (unsigned int i = 0; i < legs_count (v->legs); i++) {
     overwrite_report (&v->owner, NULL, legs_device (v->legs, i)->spec, found->lost[i]);
     if (legs_device (v->legs, i)->region.bdev != NULL)
@@ -490,7 +512,7 @@ volume_assemble (struct volume *v, char **error)
   struct findings found = { .loaded = false };
   bool ok;
 
-  v->devices = devices_new (p->timeout);
+  v->devices = devices_new (p->timeout, p->readonly);
   v->legs = legs_new (p, &v->owner, v->devices, v->claim);
   if (p->log_none)
     ok = legs_open (v->legs, error) &&

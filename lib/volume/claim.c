@@ -22,6 +22,15 @@ struct claim {
   bool lost; /* atomic; set under the lock */
 };
 
+void
+claim_lose (struct claim *c, const char *text)
+{
+  pthread_mutex_lock (&c->lock);
+  if (!__atomic_exchange_n (&c->lost, true, __ATOMIC_SEQ_CST))
+    c->owner->taken_over (c->owner->context, text);
+  pthread_mutex_unlock (&c->lock);
+}
+
 static void
 superseded (void *context, const char *name, const struct term *other)
 {
@@ -30,10 +39,7 @@ superseded (void *context, const char *name, const struct term *other)
                                            ", says %s: this server ends",
                                            term_host (other), other->number, name);
 
-  pthread_mutex_lock (&c->lock);
-  if (!__atomic_exchange_n (&c->lost, true, __ATOMIC_SEQ_CST))
-    c->owner->taken_over (c->owner->context, text);
-  pthread_mutex_unlock (&c->lock);
+  claim_lose (c, text);
 }
 
 bool

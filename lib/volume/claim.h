@@ -32,6 +32,9 @@ extern const struct term *claim_term (const struct claim *claim);
 extern bool claim_device (struct claim *claim, const struct spec *spec, struct block_device *bdev,
                           bool is_ours, char **error);
 
+/* Another server has taken over: tell the owner TEXT, unless it has been told. */
+extern void claim_lose (struct claim *claim, const char *text);
+
 /* True if another server has taken over.  Then it waits until the owner has been told. */
 extern bool claim_is_lost (struct claim *claim);
 

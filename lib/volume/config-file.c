@@ -52,17 +52,16 @@ decode_utf16 (GString *bytes, bool big_endian)
 {
   const size_t n = bytes->len / 2;
   const guchar *in = (const guchar *)bytes->str;
-  g_autofree gunichar2 *units = g_new (gunichar2, n);
+  gunichar2 *units = g_new (gunichar2, n);
   g_autofree char *text = NULL;
+  glong taken = 0;
 
-  for (size_t i = 0; i < n; i++) {
+  for (size_t i = 0; i < n; i++)
     units[i] = in[2 * i + !big_endian] << 8 | in[2 * i + big_endian];
-    if (units[i] == 0)
-      return;
-  }
-  text = bytes->len % 2 == 0 ? g_utf16_to_utf8 (units, (glong)n, NULL, NULL, NULL) : NULL;
-  if (text != NULL)
+  text = g_utf16_to_utf8 (units, (glong)n, &taken, NULL, NULL);
+  if (text != NULL && 2 * (size_t)taken == bytes->len)
     g_string_assign (bytes, text);
+  g_free (units);
 }
 
 static char **

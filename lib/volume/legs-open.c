@@ -131,8 +131,8 @@ legs_open (struct legs *legs, char **error)
 
   FOR_EACH (row, legs) {
     g_autofree char *why = NULL;
-    const int err =
-      device_end (legs->devices, &row->dev, p->log_none ? OPEN_READ_ONLY : 0, NULL, &why);
+    const int err = device_end (legs->devices, &row->dev,
+                                p->log_none ? OPEN_READ_ONLY : OPEN_AT_START, NULL, &why);
 
     if (err == 0)
       row->identity = identity_of (row->dev.spec);

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "block-device/file/open-file.h"
 #include "dm-io/open-bdev.h"
+#include "dm-io/overlay.h"
 #include "dm-log/dm-log.h"
 #include "volume/contents.h"
 #include "volume/open.h"
@@ -22,8 +23,12 @@
 /* A larger sidecar is something else: no log needs more than 70 MB. */
 #define MAX_SIDECAR_BYTES (UINT64_C (1) << 30)
 
+/* A read-only volume gives up a leg of which more has to be corrected. */
+#define MAX_CORRECTED_BYTES (UINT64_C (256) << 20)
+
 struct devices {
   unsigned int timeout;
+  bool read_only;
   pthread_mutex_t lock; /* owns the rest; a leaf, never held over I/O */
   GArray *open;         /* a copy of each struct device that is open */
   GSList *retired;      /* devices of removed legs: the mirror may still refer to them */
@@ -32,11 +37,12 @@ struct devices {
 #define OPEN(all, i) (&g_array_index ((all)->open, struct device, (i)))
 
 struct devices *
-devices_new (unsigned int timeout)
+devices_new (unsigned int timeout, bool read_only)
 {
   struct devices *all = g_new0 (struct devices, 1);
 
   all->timeout = timeout;
+  all->read_only = read_only;
   all->open = g_array_new (FALSE, FALSE, sizeof (struct device));
   pthread_mutex_init (&all->lock, NULL);
   return all;
@@ -49,6 +55,12 @@ devices_free (struct devices *all)
   g_array_unref (all->open);
   pthread_mutex_destroy (&all->lock);
   g_free (all);
+}
+
+bool
+devices_are_read_only (const struct devices *all)
+{
+  return all->read_only;
 }
 
 void
@@ -132,8 +144,10 @@ check (const struct device *d, unsigned int flags, char **error)
     return EINVAL;
   if (flags & OPEN_READ_ONLY || bdev_can_be_written (d->region.bdev))
     return 0;
-  spec_refuse (error, d->spec, "cannot be written; make it%s writable for the user of this process",
-               d->spec->is_log ? "" : ", or its file system or server,");
+  spec_refuse (error, d->spec,
+               "cannot be written; make it%s writable for the user of this process%s",
+               d->spec->is_log ? "" : ", or its file system or server,",
+               flags & OPEN_AT_START ? ", or say readonly=yes" : "");
   return d->spec->is_log ? EINVAL : EROFS;
 }
 
@@ -283,8 +297,9 @@ device_resize (struct devices *all, struct device *d, char **error)
 void
 device_begin (struct devices *all, struct device *d, unsigned int flags)
 {
+  const unsigned int to_write = d->spec->is_log ? BDEV_REMAKE : 0;
   const struct dm_bdev_options options = {
-    .flags = d->direct | BDEV_IN_PARTS | (d->spec->is_log ? BDEV_REMAKE : 0),
+    .flags = d->direct | BDEV_IN_PARTS | (all->read_only ? DM_BDEV_READ_ONLY : to_write),
     .timeout = all->timeout,
   };
 
@@ -299,8 +314,10 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   struct device new = { .spec = d->spec, .is_sidecar = d->is_sidecar };
   char *why = NULL;
   struct block_device *bdev = bdev_open_end (g_steal_pointer (&d->opening), &why);
-  int err = errno;
+  int err = bdev == NULL ? errno : ENOMEM;
 
+  if (bdev != NULL && all->read_only)
+    bdev = overlay_open (bdev, d->spec->is_log ? UINT64_MAX : MAX_CORRECTED_BYTES);
   if (bdev == NULL) {
     spec_refuse (error, d->spec, "%s", why != NULL ? why : strerror (err));
     free (why);

@@ -32,10 +32,14 @@ struct device {
 enum {
   OPEN_AS_GIVEN = 1 << 0,  /* by the path as it was given: the process is still in that directory */
   OPEN_READ_ONLY = 1 << 1, /* it need not be writable */
+  OPEN_AT_START = 1 << 2,  /* the user can still change the parameters */
 };
 
-/* TIMEOUT: of NBD servers, in seconds.  devices_free closes those that were retired. */
-extern struct devices *devices_new (unsigned int timeout);
+/* TIMEOUT: of NBD servers, in seconds.  READ_ONLY: each device is opened so, and its user gets an
+ * overlay on it (M4).  devices_free closes those that were retired.
+ */
+extern struct devices *devices_new (unsigned int timeout, bool read_only);
+extern bool devices_are_read_only (const struct devices *all);
 extern void devices_free (struct devices *all);
 /* End the threads of all devices, so that the process can fork. */
 extern void devices_quiesce (struct devices *all);

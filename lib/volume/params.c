@@ -160,6 +160,12 @@ set_grow (struct params *p, const char *value, char **error)
 }
 
 static bool
+set_readonly (struct params *p, const char *value, char **error)
+{
+  return parse_bool (value, &p->readonly, error);
+}
+
+static bool
 set_integrity (struct params *p, const char *value, char **error)
 {
   bool on, ok = parse_bool (value, &on, error);
@@ -225,6 +231,7 @@ static const struct {
   { "integrity-cache", set_integrity_cache, .of_log = true },
   { "control", set_control, .of_log = false },
   { "read", set_read, .of_log = false },
+  { "readonly", set_readonly, .of_log = false },
   { "timeout", set_timeout, .of_log = false },
 };
 
@@ -244,7 +251,8 @@ params_set (struct params *p, const char *key, const char *value, char **error)
                    "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
                    "chunk=SIZE, degraded=yes, grow=yes, log-quorum=any|majority, takeover=yes, "
                    "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
-                   "control=SOCKET, config=FILE, read=balance|first and timeout=SECONDS (a file with '=' in its "
+                   "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
+                   "timeout=SECONDS (a file with '=' in its "
                    "name needs region= before it)",
                    key);
   if (known[i].is_spec)
@@ -273,6 +281,9 @@ params_check (const struct params *p, char **error)
   if (p->quorum > p->num_regions)
     return refuse (error, "quorum=%u: there are only %u regions, so no write could succeed",
                    p->quorum, p->num_regions);
+  if (p->readonly && (p->init != INIT_NOT_SAID || p->takeover))
+    return refuse (error, "%s= has to write, and readonly=yes forbids that; leave out one of them",
+                   p->takeover ? "takeover" : "init");
   /* Only a log can do without a disk, and only one that knows it. */
   if ((p->log_none || p->init != INIT_NOT_SAID) &&
       !(are_present (p->regions, p->num_regions, error) &&

@@ -35,6 +35,7 @@ struct params {
   unsigned int timeout; /* seconds; 0: the default */
   enum params_log_quorum log_quorum;
   bool degraded, takeover, grow;
+  bool readonly;
   char *control;        /* absolute path; NULL: no socket */
   uint64_t resync_rate; /* bytes per second; 0: no limit */
   enum params_integrity integrity;

@@ -16,11 +16,21 @@
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
+static bool
+is_writable (const struct volume *v, char **error)
+{
+  return !v->params.readonly ||
+         refuse (error, "the server was started with readonly=yes, and changes nothing; start it "
+                        "without that first");
+}
+
 bool
 volume_may_change (struct volume *v, bool needs_copy, char **error)
 {
   struct dm_log_copy_status copy;
 
+  if (!is_writable (v, error))
+    return false;
   if (v->log == NULL)
     return refuse (
       error, "this mirror has no log (log=none), so what a leg misses could not be remembered");
@@ -285,6 +295,8 @@ volume_integrity_off (struct volume *v, struct volume_change *c, char **error)
 bool
 volume_resync_rate (struct volume *v, uint64_t rate, char **error)
 {
+  if (!is_writable (v, error))
+    return false;
   if (v->log != NULL)
     dm_mirror_set_rate (v->mirror, rate);
   return v->log != NULL || refuse (error, NO_RESYNC);
@@ -293,6 +305,8 @@ volume_resync_rate (struct volume *v, uint64_t rate, char **error)
 bool
 volume_resync_pause (struct volume *v, bool paused, char **error)
 {
+  if (!is_writable (v, error))
+    return false;
   if (v->log != NULL)
     dm_mirror_set_paused (v->mirror, paused);
   return v->log != NULL || refuse (error, NO_RESYNC);

@@ -57,9 +57,12 @@ read_text (int fd, char *text, size_t *length)
 static void
 load (const struct scrub_files *files, const char *path, struct scrub_record *record)
 {
-  const int fd = open (path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+  const int flags = O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
+  int fd = open (path, flags | O_NOATIME);
   size_t length = 0;
 
+  if (fd == -1 && errno == EPERM)
+    fd = open (path, flags);
   if (fd == -1 && errno == ENOENT)
     return;
   struct scrub_record *found = g_new (struct scrub_record, 1);

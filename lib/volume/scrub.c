@@ -230,7 +230,8 @@ save (struct scrub *s)
   g_autofree struct scrub_record *copy = g_memdup2 (&s->record, sizeof *copy);
   pthread_mutex_unlock (&s->lock);
   dm_mirror_get_damage (s->mirror, &copy->damage);
-  scrub_files_write (s->files, copy);
+  if (!dm_mirror_read_only (s->mirror))
+    scrub_files_write (s->files, copy);
   pthread_mutex_lock (&s->lock);
   s->saves_done++;
   pthread_cond_broadcast (&s->was_saved);

@@ -16,6 +16,7 @@
 
 #include "base/path.h"
 #include "block-device/file/open-file.h"
+#include "dm-io/overlay.h"
 #include "dm-sum/sum-format.h"
 #include "volume/sidecar.h"
 
@@ -179,9 +180,9 @@ create_sums (const char *path, const char *place, uint64_t size, char **error)
 }
 
 static bool
-open_locked (const char *path, struct io_region *region, char **error)
+open_locked (const char *path, unsigned int flags, struct io_region *region, char **error)
 {
-  const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED };
+  const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED | flags };
   char *why = NULL;
 
   region->bdev = dm_bdev_open (path, &options, &why);
@@ -218,7 +219,7 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
   if (!was_open && sectors == 0 && is_absent (path))
     return -ENOENT;
   if ((!was_open &&
-       !(create_sums (path, place, size, error) && open_locked (path, region, error))) ||
+       !(create_sums (path, place, size, error) && open_locked (path, 0, region, error))) ||
       !check_sized (path, bdev_place (region->bdev) == BDEV_IN_PLACE ? 0 : -EEXIST, error))
     return -EIO;
   why = why_not_sums (region->bdev->file->fd, sectors);
@@ -246,6 +247,35 @@ close_sums (void *context, struct io_region *region, bool remove)
 
 const struct dm_sum_store sidecar_sums = { .open = open_sums, .close = close_sums };
 
+static int
+open_sums_to_read (void *context, const char *place, sector_t sectors, struct io_region *region,
+                   char **error)
+{
+  g_autofree char *path = sidecar_path (place, SIDECAR_SUMS);
+
+  if (region->bdev == NULL) {
+    if (path == NULL || is_absent (path))
+      return -ENOTSUP;
+    if (!open_locked (path, DM_BDEV_READ_ONLY, region, error))
+      return -EIO;
+    region->bdev = overlay_open (region->bdev, UINT64_MAX);
+  }
+  if (region->bdev == NULL)
+    return -ENOMEM;
+  overlay_enlarge (region->bdev, sectors);
+  region->count = dm_bdev_sectors (region->bdev);
+  return 0;
+}
+
+static void
+close_sums_to_read (void *context, struct io_region *region, bool remove)
+{
+  dm_bdev_close (region->bdev);
+}
+
+const struct dm_sum_store sidecar_sums_to_read = { .open = open_sums_to_read,
+                                                   .close = close_sums_to_read };
+
 /* Only a file that has checksums, and that nobody uses. */
 void
 sidecar_remove_sums (const char *place)
@@ -255,7 +285,7 @@ sidecar_remove_sums (const char *place)
   unsigned char header[DM_IO_SECTOR_SIZE];
 
   if (path != NULL && g_file_test (path, G_FILE_TEST_IS_REGULAR) &&
-      open_locked (path, &region, NULL))
+      open_locked (path, 0, &region, NULL))
     close_sums (NULL, &region,
                 dm_io_sync_vm (1, &region, READ, header, NULL) == 0 && sum_has_magic (header));
 }

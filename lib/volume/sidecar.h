@@ -51,6 +51,8 @@ extern struct io_region sidecar_open_to_read (const char *path, char **error);
 
 /* The store of checksums for copies of the log that are files; it needs no context. */
 extern const struct dm_sum_store sidecar_sums;
+/* The same with overlays on the files that exist. */
+extern const struct dm_sum_store sidecar_sums_to_read;
 /* Remove the checksums of the copy of the log at PLACE, where a symbolic link may be now. */
 extern void sidecar_remove_sums (const char *place);
 

@@ -198,6 +198,12 @@ open_behind (struct sum_store *s, struct area *a, const struct io_region *log, s
   return 0;
 }
 
+static const struct dm_sum_store *
+files_of (const struct sum_store *s)
+{
+  return devices_are_read_only (s->devices) ? &sidecar_sums_to_read : &sidecar_sums;
+}
+
 static int
 open_sums (void *context, const char *place, sector_t sectors, struct io_region *region,
            char **error)
@@ -206,7 +212,7 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
   int r;
 
   if (a == NULL)
-    return sidecar_sums.open (NULL, place, sectors, region, error);
+    return files_of (context)->open (NULL, place, sectors, region, error);
   r = open_behind (context, a, &now.region, sectors, region, error);
   put (context, a);
   return r;
@@ -232,7 +238,7 @@ close_sums (void *context, struct io_region *region, bool remove)
   struct area now, *a = get (context, NULL, region->bdev, &now);
 
   if (a == NULL) {
-    sidecar_sums.close (NULL, region, remove);
+    files_of (context)->close (NULL, region, remove);
     return;
   }
   if (remove)

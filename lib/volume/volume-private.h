@@ -23,6 +23,7 @@ struct volume {
   struct events *events;
   struct stats *stats;
   struct claim *claim;
+  struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
   struct log_files *files; /* NULL with log=none, as are the next two */

@@ -13,6 +13,7 @@
 #include "base/worker.h"
 #include "volume/health-events.h"
 #include "volume/log-files.h"
+#include "volume/reader.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -81,7 +82,7 @@ volume_start_jobs (struct volume *v, char **error)
   r = scheduler_start (v->scheduler);
   if (r == 0)
     r = dm_mirror_start (v->mirror);
-  if (r == 0 && v->params.control != NULL) /* else nobody could stop it */
+  if (r == 0 && v->params.control != NULL && !v->params.readonly) /* else nobody could stop it */
     scrub_continue (v->scrub);
   return r == 0 || refuse (error, "cannot start a thread: %s", strerror (-r));
 }
@@ -103,6 +104,7 @@ volume_free (struct volume *v)
   g_clear_pointer (&v->scrub, scrub_free);
   stats_free (v->stats);
   scheduler_free (v->scheduler);
+  reader_free (v->reader);
   claim_free (v->claim);
   events_free (v->events);
   params_source_free (v->source);
@@ -131,7 +133,8 @@ volume_log (const struct volume *v)
 uint64_t
 volume_term (const struct volume *v)
 {
-  return claim_term (v->claim)->number;
+  /* No leg and no copy of the log has heard of the term of a reader. */
+  return claim_term (v->claim)->number - v->params.readonly;
 }
 
 struct events *
@@ -182,7 +185,7 @@ volume_io_read (struct volume *v, void *data, sector_t sector, sector_t count,
   const bool ok =
     begin (v, outcome) && dm_mirror_read (v->mirror, data, sector, count, outcome->results);
 
-  return end (v, ok, DM_IO_READ, count, outcome);
+  return end (v, reader_is_alone (v->reader) && ok, DM_IO_READ, count, outcome);
 }
 
 bool
@@ -209,7 +212,7 @@ volume_io_extents (struct volume *v, sector_t sector, sector_t count, struct bde
 {
   const int n = dm_mirror_extents (v->mirror, sector, count, extents, max);
 
-  return claim_is_lost (v->claim) ? -EIO : n;
+  return !reader_is_alone (v->reader) || claim_is_lost (v->claim) ? -EIO : n;
 }
 
 int

@@ -47,9 +47,21 @@ read_all ()
          "read $update_end $(( size - update_end )) $old_byte"
 }
 
+# M4: also where the format has to be upgraded to be read.
+read_stored ()
+{
+  fingerprint "$dir" > before
+  start_mirror "$@" read=first readonly=yes
+  as_stored '[.uuid, .size, .chunk_size]'
+  read_all
+  stop_server
+  fingerprint "$dir" | diff before -
+}
+
 # open_stored PARAMETER...: it is the same volume, with all its data.  Recovery stands nearly still.
 open_stored ()
 {
+  [[ -n $DMIO_SHORT && $dir != *killed ]] || read_stored "$@"
   start_mirror "$@" read=first resync-rate=1
   as_stored '[.uuid, .size, .chunk_size]'
   if [ "$release" = 157d0a5 ] || [ -e "$a.dmsum" ]; then

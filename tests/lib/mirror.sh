@@ -101,6 +101,13 @@ allocated ()
   echo $(( $(stat -c '%b * %B' "$1") ))
 }
 
+# fingerprint DIRECTORY: names, sizes, contents, and times of the last changes of all in it.
+fingerprint ()
+{
+  find "$1" -printf '%p %s %b %i %T@ %C@\n' | sort
+  tar -c --sparse --sort=name --format=gnu --warning=no-file-ignored -C "$1" . | cksum
+}
+
 # log_is_clean FILE: what a copy of the log says when nobody uses it.
 log_is_clean ()
 {

@@ -97,7 +97,7 @@ set_up_direct (struct file_bdev *f, const char *path, char **error)
     open_file_no_direct (path, error);
     return -1;
   }
-  if (fcntl (f->fd, F_SETFL, O_DIRECT) == -1) {
+  if (fcntl (f->fd, F_SETFL, O_DIRECT | (fcntl (f->fd, F_GETFL) & O_NOATIME)) == -1) {
     bdev_open_failed (errno, error, "%s: %s", path, strerror (errno));
     return -1;
   }

@@ -118,7 +118,10 @@ open_for (const char *path, const struct stat *st, int oflags, unsigned int flag
       return -1;
   }
   *read_only = fd == -1;
-  return fd != -1 ? fd : open_bounded (path, oflags | O_RDONLY);
+  if (fd == -1)
+    fd = open_bounded (path, oflags | O_RDONLY | O_NOATIME);
+  /* Only its owner may leave the time of a file alone. */
+  return fd != -1 || errno != EPERM ? fd : open_bounded (path, oflags | O_RDONLY);
 }
 
 int
