@@ -214,8 +214,7 @@ is_tag_key (const char *key)
 {
   g_autofree char *start = g_strconcat (key, "=", NULL);
 
-  /* uuid= is the volume's. */
-  return tag_is_tag (start) && strcmp (key, "uuid") != 0;
+  return tag_is_tag (start);
 }
 
 static bool

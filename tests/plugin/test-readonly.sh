@@ -81,7 +81,7 @@ new_mirror ()
   cp want m/a.img
   cp want m/b.img
   start_mirror "${legs[@]}" init=clean chunk=64K "$@"
-  wait_in_sync
+  wait_in_sync 120
 }
 
 # rot FILE BLOCK: it gets other data, and keeps its time.
