@@ -68,8 +68,8 @@ files_new_slot (void)
  * New files
  */
 
-static struct file *
-new_file (enum sim_kind kind)
+struct file *
+file_new (enum sim_kind kind)
 {
   static const unsigned char write_back[] = { 0, 10, 90 };
   const sector_t sectors = kind == SIM_LEG  ? SECTORS :
@@ -86,7 +86,7 @@ new_file (enum sim_kind kind)
 static struct sim_device *
 new_sidecar (const char *path)
 {
-  return new_file (strstr (path, suffixes[SIM_SUMS]) != NULL ? SIM_SUMS : SIM_COPY)->dev;
+  return file_new (strstr (path, suffixes[SIM_SUMS]) != NULL ? SIM_SUMS : SIM_COPY)->dev;
 }
 
 void
@@ -147,7 +147,7 @@ struct file *
 file_create (struct place place, enum sim_kind kind)
 {
   prepare ("a new blank", place, kind);
-  struct file *f = new_file (kind);
+  struct file *f = file_new (kind);
 
   f->copied = true;
   sim_names_put (path_of (place, kind), f->dev);
@@ -164,7 +164,7 @@ copy_one (struct file *from, struct place place, enum copy_kind how)
 
   /* A file that is served is overwritten by act_overwrite_served alone. */
   if (to == NULL || how > CP_A || to->strange || (to->dev->is_open && !world.may_overwrite))
-    to = new_file (kind);
+    to = file_new (kind);
   sim_device_copy (to->dev, from->dev);
   set_times (to->dev, how == CP || how == RM_CP ? sim_date () : from->dev->mtime);
   if (how == SNAPSHOT) {

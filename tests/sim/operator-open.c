@@ -16,12 +16,14 @@
 
 #include "block-device/file/block-device-file.h"
 #include "block-device/nbd/block-device-nbd.h"
+#include "dm-io/overlay.h"
 #include "operator.h"
 
 struct handle {
   struct block_device bdev;
   struct handle *next;
   struct sim_device *dev;
+  struct sim_device *overlay; /* NULL, or what gets the requests instead */
   struct open_file *file;
   unsigned int flags;
   bool closed;
@@ -38,7 +40,7 @@ sim_device_of (const struct block_device *bdev)
 
   if (h->closed)
     sim_fail ("%s is used although it is closed", bdev->name);
-  return h->dev;
+  return h->overlay != NULL ? h->overlay : h->dev;
 }
 
 static struct handle *
@@ -133,7 +135,7 @@ sim_close_all (void)
 enum bdev_place
 bdev_place (struct block_device *bdev)
 {
-  const struct sim_device *dev = sim_device_of (bdev), *there = sim_names_resolve (bdev->name);
+  const struct sim_device *dev = ((struct handle *)bdev)->dev, *there = sim_names_resolve (bdev->name);
 
   if (there == dev || bdev->released)
     return BDEV_IN_PLACE;
@@ -205,6 +207,35 @@ bdev_reopen (struct block_device *bdev, char **error)
   if (r < 0)
     refuse_open (bdev->name, -r, error);
   return r;
+}
+
+/*----------------------------------------------------------------------
+ * readonly=yes: an overlay is a copy of the whole file
+ */
+
+struct block_device *
+overlay_open (struct block_device *parent, uint64_t limit)
+{
+  struct handle *h = (struct handle *)parent;
+
+  h->overlay = file_new (h->dev->kind)->dev;
+  sim_device_copy (h->overlay, h->dev);
+  h->overlay->is_overlay = true;
+  h->overlay->mtime = h->dev->mtime;
+  h->overlay->ctime = h->dev->ctime;
+  h->overlay->caches_lost = h->dev->caches_lost;
+  parent->read_only = false;
+  return parent;
+}
+
+void
+overlay_enlarge (struct block_device *overlay, sector_t sectors)
+{
+  struct sim_device *dev = sim_device_of (overlay);
+
+  g_assert (dev->is_overlay && sectors <= dev->sectors);
+  dev->room = MIN (dev->room, dev->sectors - sectors);
+  overlay->size = sim_device_size (dev);
 }
 
 /*----------------------------------------------------------------------

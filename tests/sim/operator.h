@@ -152,7 +152,8 @@ extern struct file *file_at (struct place place, enum sim_kind kind);
 /* A slot with nothing in it that no leg has ever had; or -1. */
 extern int files_new_slot (void);
 
-/* A new file, all zero. */
+/* A new file, all zero; without a name, or with one. */
+extern struct file *file_new (enum sim_kind kind);
 extern struct file *file_create (struct place place, enum sim_kind kind);
 /* These do nothing for KINDS that are not there. */
 extern void files_copy (struct place from, struct place to, unsigned int kinds, enum copy_kind how);

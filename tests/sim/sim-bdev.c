@@ -166,7 +166,7 @@ bdev_touch (struct block_device *bdev)
 {
   struct sim_device *dev = sim_device_of (bdev);
 
-  if (dev->remote)
+  if (dev->remote || dev->is_overlay)
     return 0;
   sim_yield ();
   sim_note_change ();

@@ -32,6 +32,7 @@ struct sim_device *
 sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
                 uint32_t start)
 {
+  static const struct bdev_ops no_ops;
   struct sim_device *dev = g_new0 (struct sim_device, 1);
 
   g_assert (sim_num_devices < SIM_MAX_DEVICES);
@@ -43,6 +44,7 @@ sim_device_new (enum sim_kind kind, unsigned int number, uint32_t sectors,
   dev->start = start;
   dev->present = true;
   dev->leg = -1;
+  dev->bdev.ops = &no_ops;
   dev->bdev.name = dev->name;
   dev->bdev.block_size = SECTOR;
   dev->bdev.mem_align = 1;
@@ -386,7 +388,7 @@ touch (struct sim_device *dev, uint32_t sector, uint64_t begun)
     write_back (dev, sector);
   dev->flags[sector] &= ~SIM_FORGOTTEN;
   mark_dirty (dev, sector);
-  if (begun >= dev->mtime_set_at) {
+  if (begun >= dev->mtime_set_at && !dev->is_overlay) {
     dev->mtime = sim_date () - (sim_now - begun);
     dev->mtime_set_at = begun;
   }

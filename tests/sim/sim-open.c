@@ -18,6 +18,7 @@
 
 #include "block-device/file/block-device-file.h"
 #include "block-device/nbd/block-device-nbd.h"
+#include "dm-io/overlay.h"
 #include "sim-names.h"
 
 struct reader {
@@ -191,4 +192,17 @@ sim_close_all (void)
     sim_devices[i]->is_open = sim_devices[i]->bdev.released = false;
     sim_devices[i]->before_open = NULL;
   }
+}
+
+/* Only test-operator says readonly=yes. */
+struct block_device *
+overlay_open (struct block_device *parent, uint64_t limit)
+{
+  sim_fail ("%s gets an overlay", parent->name);
+}
+
+void
+overlay_enlarge (struct block_device *overlay, sector_t sectors)
+{
+  sim_fail ("%s is taken for an overlay", overlay->name);
 }

@@ -264,7 +264,7 @@ enum sim_kind { SIM_LEG, SIM_COPY, SIM_SUMS };
 #define SIM_MAX_SLOTS 16        /* of legs in the log: legs that are removed leave theirs */
 #define SIM_MAX_CHUNKS 140      /* more than two words of a bitmap */
 #define SIM_MAX_SECTORS (SIM_MAX_CHUNKS * DM_LOG_MIN_CHUNK) /* of the volume */
-#define SIM_MAX_DEVICES 160     /* with backups, and files that were deleted */
+#define SIM_MAX_DEVICES 250     /* with backups, overlays, and files that were deleted */
 
 /* What a sector of a leg holds, instead of 512 bytes: 0 if they are zero,
  * else the number of the write that wrote it.
@@ -301,6 +301,7 @@ struct sim_device {
   unsigned int file_system;     /* on two of them, files may have the same inode */
   uint64_t ctime;               /* when others last changed its file or its name */
   bool renewed;                 /* it was opened in place of another, and not stamped since */
+  bool is_overlay;              /* a copy in memory for readonly=yes: its time never changes */
   const char *off_limits;       /* NULL, or why a change of it is a finding */
   bool (*before_open) (struct sim_device *dev); /* or NULL.  False: it cannot be opened */
 
