@@ -293,7 +293,8 @@ sanitized_tests = $(filter unit/test-kinds unit/test-log% unit/test-mirror%,$(un
 
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
 sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh plugin/test-health.sh sim/test-sim \
-	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh
+	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
+	plugin/test-layers.sh
 
 # The C tests in which threads meet.
 thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-mirror%,$(unit_tests)) \
@@ -318,8 +319,10 @@ set_short_plain = $(filter-out $(long_tests) $(sanitized_tests),$(all_tests))
 set_short_asan = $(unit_tests)
 set_short_tsan = $(thread_tests)
 set_long_plain = $(long_tests) $(sliced_tests) $(sort $(fast_clock_tests) $(sanitized_tests))
-set_long_asan = $(plugin_tests) sim/test-evidence sim/test-operator sim/test-sim
-set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
+set_long_asan = $(plugin_tests) sim/test-evidence sim/test-operator sim/test-sim \
+	unit/test-log-power-cuts
+set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests) \
+	unit/test-mirror-crash
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
 
 # 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.

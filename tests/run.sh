@@ -78,7 +78,8 @@ short=("${packages_clients[@]}" "${packages_tests[@]}")
 chosen=()
 case $#:${1-} in
   0:) mode=short packages+=("${short[@]}" "${packages_lint[@]}") ;;
-  1:long) mode=long packages+=("${short[@]}" "${packages_long[@]}" "${packages_machines[@]}")
+  1:long) mode=long packages+=("${short[@]}" "${packages_lint[@]}")
+    packages+=("${packages_long[@]}" "${packages_machines[@]}")
     cat <<EOF
 The long run needs these packages beyond those of the short run, and installs the missing ones:
 $(echo "${packages_long[*]} ${packages_machines[*]}" | fmt -w 90 | sed 's/^/  /')
@@ -306,6 +307,7 @@ short ()
 
 long ()
 {
+  only_lint
   DMIO_REAL_CLOCK=yes build_and_check plain long_plain 2   # virtual machines do not wait
   build_and_check asan long_asan 3
   build_and_check tsan long_tsan 3

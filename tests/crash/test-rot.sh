@@ -17,5 +17,5 @@
 requires_python_nbd
 
 "$python" -B "$srcdir/crash/rot.py" "${DMIO_SEED:-$(random_below 1000000000)}" \
-  "${DMIO_SECONDS:-55}" "$DMIO_PLUGIN" "$(printf '%q ' "${no_aslr[@]}" "$DMIOCTL")" \
+  "${DMIO_SECONDS:-$(( ${#DMIO_SHORT} > 0 ? 15 : 55 ))}" "$DMIO_PLUGIN" "$(printf '%q ' "${no_aslr[@]}" "$DMIOCTL")" \
   "$(printf '%q ' "${nbdkit[@]}")"

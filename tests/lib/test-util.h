@@ -41,6 +41,9 @@
 #endif
 #define WAIT_SECONDS 60
 
+/* The short run has a fifth of these repeats. */
+#define REPEATS(n) (g_getenv ("DMIO_SHORT") != NULL ? (n) / 5U : (n) + 0U)
+
 /* What waits for nothing ends in this time, on a slow machine, too. */
 #define AT_ONCE_US (20 * G_USEC_PER_SEC)
 

@@ -88,8 +88,8 @@ flags=(-xc -std=gnu11 -fno-caret-diagnostics "${flags[@]/#-I/-isystem}" "-I$buil
        -Ilib -Iplugin -Itests/lib)
 # The check that is left out wants memcpy_s and its kin.
 analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
-# In the short run it follows fewer paths through each function, which takes a third of the time.
-[ -z "${DMIO_SHORT:-}" ] || flags+=(-Xclang -analyzer-config -Xclang max-nodes=50000)
+# In the short run it follows fewer paths through each function, which takes a sixth of the time.
+[ -z "${DMIO_SHORT:-}" ] || flags+=(-Xclang -analyzer-config -Xclang max-nodes=8000)
 
 check_list
 lint c "clang-format-$clang" --dry-run -Werror {}

@@ -61,7 +61,9 @@ refused ()
 
 check "$srcdir/.." "$builddir/.."
 
-for options in -O0 '-O2 -g -flto'; do
+variants=(-O0)
+[ -n "$DMIO_SHORT" ] || variants+=('-O2 -g -flto')
+for options in "${variants[@]}"; do
   read -r -a flags <<< "$options"
   make_tree
   refused lib/volume/b.c 'void a (void); void back (void) { a (); }' 'a circle of calls' \

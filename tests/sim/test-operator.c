@@ -28,7 +28,7 @@
 #endif
 
 /* What the short run has of these. */
-#define SLICE (FIXED / 20)
+#define SLICE (FIXED / 25)
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 50000
 

@@ -37,8 +37,8 @@
 #endif
 
 /* What the short run has of these. */
-#define SLICE (FIXED / 24)
-#define SLICE_EXHAUSTIVE (EXHAUSTIVE / 10)
+#define SLICE (FIXED / 60)
+#define SLICE_EXHAUSTIVE (EXHAUSTIVE / 20)
 
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 60000
@@ -112,9 +112,11 @@ static const char *const event_names[SIM_EVENTS] = {
  * As a test, and by hand
  */
 
-/* Two tests, from number FIRST on: N histories, and the power cut at each step of CUT others. */
+static int tests_done;
+
+/* N histories, and the power cut at each step of CUT others. */
 static void
-run_tests (int first, int n, int cut)
+run_tests (int n, int cut)
 {
   g_autofree char *with = g_strconcat (sim_with_sums ? ", with checksums" : "", sim_with_wide ? ", with wide marks" : "",
                                        NULL);
@@ -122,11 +124,13 @@ run_tests (int first, int n, int cut)
 
   sim_findings = 0;
   sim_run_histories (1, n);
-  printf ("%s %d - %d histories%s\n", sim_findings == 0 ? "ok" : "not ok", first, n, with);
+  printf ("%s %d - %d histories%s\n", sim_findings == 0 ? "ok" : "not ok", ++tests_done, n, with);
+  if (cut == 0)
+    return;
   sim_findings = 0;
   for (i = 0; i < cut; i++)
     sim_run_exhaustively (1 + i);
-  printf ("%s %d - power cut at each step of %d histories%s\n", sim_findings == 0 ? "ok" : "not ok", first + 1, cut,
+  printf ("%s %d - power cut at each step of %d histories%s\n", sim_findings == 0 ? "ok" : "not ok", ++tests_done, cut,
           with);
 }
 
@@ -139,14 +143,14 @@ static const uint64_t rare_seeds[] = {
 };
 
 static void
-run_rare (int number)
+run_rare (void)
 {
   sim_findings = 0;
   for (size_t i = 0; i < G_N_ELEMENTS (rare_seeds); i++)
     sim_run_histories (rare_seeds[i], 1);
   sim_with_sums = false;
   sim_run_histories (16270, 1); /* a repair outlasts the lease, which a dead log cannot renew */
-  printf ("%s %d - rare histories\n", sim_findings == 0 ? "ok" : "not ok", number);
+  printf ("%s %d - rare histories\n", sim_findings == 0 ? "ok" : "not ok", ++tests_done);
 }
 
 static int
@@ -156,18 +160,18 @@ run_test (void)
   const int n = slice ? SLICE : FIXED;
   const int cut = slice ? SLICE_EXHAUSTIVE : EXHAUSTIVE;
 
-  printf ("1..%d\n", n < ENOUGH_FOR_ALL ? 9 : 10);
-  run_tests (1, n, cut);
+  run_tests (n, cut);
   sim_with_sums = true;
-  run_tests (3, n / 4, cut / 2);
+  run_tests (n / 4, (cut + 1) / 2);
   sim_with_wide = true;
-  run_tests (5, n / 10, cut / 2);
-  run_rare (7);
+  run_tests (n / 10, cut / 2);
+  run_rare ();
   sim_with_sums = false;
-  run_tests (8, n / 4, cut / 2);
+  run_tests (n / 4, cut / 2);
   if (n >= ENOUGH_FOR_ALL)
-    printf ("%s 10 - each kind of event has happened\n",
-            sim_have_all_happened () ? "ok" : "not ok");
+    printf ("%s %d - each kind of event has happened\n",
+            sim_have_all_happened () ? "ok" : "not ok", ++tests_done);
+  printf ("1..%d\n", tests_done);
   return 0;
 }
 

@@ -243,7 +243,7 @@ check_power_cuts (unsigned int copies)
   uint64_t seed = rng_random ().state;
   unsigned int i, n;
 
-  for (i = 0; i < 5; i++)
+  for (i = 0; i < REPEATS (5); i++)
     for (n = 0; cut_after (n, copies, seed + i); n++)
       ;
 }
@@ -409,7 +409,7 @@ test_s2_set_back (const void *fail)
   unsigned int n, i;
   struct logs f;
 
-  for (n = 0; n < 300; n++) {
+  for (n = 0; n < REPEATS (300); n++) {
     logs_make (&f, 2);
     chunk_write (f.log, 1);
     for (i = 0; i < 8; i++) {

@@ -163,7 +163,7 @@ test_r3 (struct volume *v, unsigned int seed)
  */
 
 #define CLIENTS 6
-#define ROUNDS 300
+#define ROUNDS REPEATS (300)
 
 struct player {
   pthread_t thread;
