@@ -145,6 +145,13 @@ cut_after (struct volume *v, unsigned int n, uint64_t seed)
   return cut;
 }
 
+/* ThreadSanitizer is slow, and the place of the cut makes little difference to it. */
+#ifdef __SANITIZE_THREAD__
+#define STRIDE (5 / REPEATS (5))
+#else
+#define STRIDE 1
+#endif
+
 static void
 test_r3 (struct volume *v, unsigned int seed)
 {
@@ -152,7 +159,7 @@ test_r3 (struct volume *v, unsigned int seed)
   unsigned int n;
 
   rng.state += seed;
-  for (n = 0; cut_after (v, n, rng_next (&rng)); n++)
+  for (n = 0; cut_after (v, n, rng_next (&rng)); n += STRIDE)
     ;
   g_test_message ("%u operations", n);
   g_assert_cmpuint (n, >, 40);
