@@ -88,7 +88,9 @@ static void
 restore_all (void)
 {
   const bool fresh = chance (60);
-  const unsigned int kinds = fresh || chance (50) ? ALL_KINDS : chance (50) ? SIDECARS : BIT (SIM_LEG);
+  const unsigned int kinds = fresh || chance (50) ? ALL_KINDS :
+                             chance (50)          ? SIDECARS :
+                                                    BIT (SIM_LEG);
   const enum copy_kind how = pick (CP, kinds == ALL_KINDS ? SNAPSHOT : RM_CP_A);
 
   if (fresh)
@@ -222,8 +224,7 @@ blank (void)
   sim_count (OP_BLANK);
 }
 
-static void
-delete (void)
+static void delete (void)
 {
   const unsigned int kinds = pick_kinds ();
 
@@ -242,8 +243,9 @@ void
 act_on_files (void)
 {
   static void (*const acts[]) (void) = {
-    restore_some, restore_some, restore_some, restore_all, copy_over, swap,           swap,
-    rename_one,   move_all,     touch,        blank,       delete,    bring_stranger, bring_stranger,
+    restore_some, restore_some, restore_some,   restore_all,    copy_over,
+    swap,         swap,         rename_one,     move_all,       touch,
+    blank,        delete,       bring_stranger, bring_stranger,
   };
 
   acts[pick (0, G_N_ELEMENTS (acts) - 1)]();

@@ -69,8 +69,8 @@ client_check_leg (const struct file *leg)
   for (const struct spot *s = spots; s < spots + SPOTS; s++)
     for (uint32_t i = s->block * BLOCK_SECTORS; i < (s->block + 1) * BLOCK_SECTORS; i++)
       if (!is_right (leg->dev->cached[i], s->flushed))
-        sim_fail ("%s is in sync, but block %u has %u, and %u was flushed", leg->dev->name, s->block,
-                  leg->dev->cached[i], s->flushed);
+        sim_fail ("%s is in sync, but block %u has %u, and %u was flushed", leg->dev->name,
+                  s->block, leg->dev->cached[i], s->flushed);
 }
 
 /*----------------------------------------------------------------------
@@ -91,7 +91,8 @@ read_spot (const struct spot *s)
   sim_trace ("client: block %u has %u", s->block, sim_value_of (data));
   for (unsigned int i = 0; i < BLOCK_SECTORS; i++)
     if (!is_right (sim_value_of (data[i]), flushed)) {
-      g_autofree char *what = g_strdup_printf ("%u, and %u was flushed", sim_value_of (data[i]), flushed);
+      g_autofree char *what =
+        g_strdup_printf ("%u, and %u was flushed", sim_value_of (data[i]), flushed);
 
       oracle_wrong_data (s->block, what);
       return;
@@ -123,8 +124,9 @@ write_spot (struct spot *s, bool flush)
     sim_encode (data[i], value, sector + i);
   dm_mirror_client_init (volume_mirror (world.volume), &client);
   sim_trace ("client: writes %u to block %u", value, s->block);
-  const bool ok = volume_io_write (world.volume, DM_IO_WRITE, 0, data, sector, BLOCK_SECTORS, &outcome) &&
-                  (!flush || volume_io_flush (world.volume, &client, &outcome));
+  const bool ok =
+    volume_io_write (world.volume, DM_IO_WRITE, 0, data, sector, BLOCK_SECTORS, &outcome) &&
+    (!flush || volume_io_flush (world.volume, &client, &outcome));
 
   sim_trace ("client: %u is %s", value, !ok ? "REFUSED" : flush ? "flushed" : "written");
   if (!ok && !world.troubled && !oracle_is_in_doubt ())

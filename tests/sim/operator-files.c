@@ -159,7 +159,8 @@ copy_one (struct file *from, struct place place, enum copy_kind how)
 {
   static const char *const names[] = { "cp", "cp -a", "rm; cp", "rm; cp -a", "snapshot" };
   const enum sim_kind kind = from->dev->kind;
-  g_autofree char *command = sim_verbose ? g_strjoin (" ", names[how], from->dev->name, NULL) : NULL;
+  g_autofree char *command =
+    sim_verbose ? g_strjoin (" ", names[how], from->dev->name, NULL) : NULL;
   struct file *to = prepare (command, place, kind);
 
   /* A file that is served is overwritten by act_overwrite_served alone. */

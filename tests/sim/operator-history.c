@@ -88,7 +88,8 @@ assemble (const struct line *line, bool is_new, char **error)
     slot = pick_slot (left);
     args[n++] = path_of ((struct place){ line->tree, slot }, SIM_LEG);
   }
-  g_autofree char *log = g_strconcat ("log=", path_of ((struct place){ line->tree, LOG_SLOT }, SIM_COPY), NULL);
+  g_autofree char *log =
+    g_strconcat ("log=", path_of ((struct place){ line->tree, LOG_SLOT }, SIM_COPY), NULL);
   const struct {
     bool is_said;
     const char *text;

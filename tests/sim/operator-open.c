@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <glib.h>
 
@@ -135,7 +136,8 @@ sim_close_all (void)
 enum bdev_place
 bdev_place (struct block_device *bdev)
 {
-  const struct sim_device *dev = ((struct handle *)bdev)->dev, *there = sim_names_resolve (bdev->name);
+  const struct sim_device *dev = ((struct handle *)bdev)->dev,
+                          *there = sim_names_resolve (bdev->name);
 
   if (there == dev || bdev->released)
     return BDEV_IN_PLACE;
@@ -154,7 +156,8 @@ open_anew (struct handle *h)
 
   if (dev == NULL || dev->is_open)
     return dev == NULL ? -ENOENT : -EBUSY;
-  if (sim_device_size (dev) < h->bdev.size)
+  if (sim_device_size (dev) < h->bdev.size &&
+      !(h->flags & BDEV_REMAKE && dev == old && truncate (dev->name, (off_t)h->bdev.size) == 0))
     return -EINVAL;
   sim_trace ("%s: opened again", h->bdev.name);
   dev->renewed = !h->bdev.released || old->renewed || dev->inode != old->inode ||

@@ -18,13 +18,12 @@
  *
  *   OLD_LOG      A copy of the log was restored, and the start is led to no newer one.
  *   DEGRADED     degraded=yes, and no copy of the log that is named was in use at the end.
- *   OVERWRITTEN  Each leg that was in sync has been overwritten or replaced by the operator; or most
- *                were, and the rest is not vouched.  Complete checksums still make such reads fail.
- *   LISTED       Some were, the rest is not vouched, and the block is listed as damaged; or a crash
- *                leaves it open which leg has the last write.
- *   LEASE        A leg was overwritten after a crash, and has a time that the lease covers.
- *   OLD_SUMS     Checksums were restored, and no newer ones are left.
- *   BLANK        Only blank files are named, so a new mirror is made of them.
+ *   OVERWRITTEN  Each leg that was in sync has been overwritten or replaced by the operator; or
+ * most were, and the rest is not vouched.  Complete checksums still make such reads fail. LISTED
+ * Some were, the rest is not vouched, and the block is listed as damaged; or a crash leaves it open
+ * which leg has the last write. LEASE        A leg was overwritten after a crash, and has a time
+ * that the lease covers. OLD_SUMS     Checksums were restored, and no newer ones are left. BLANK
+ * Only blank files are named, so a new mirror is made of them.
  */
 
 #include <config.h>
@@ -44,7 +43,7 @@ static struct oracle {
   enum operator_event promise;   /* that this start succeeds; or OP_NONE */
   bool sums_protect;             /* although the legs are overwritten */
   bool counted;
-  bool crashed;                  /* since the mirror was last stopped whole */
+  bool crashed;                       /* since the mirror was last stopped whole */
   uint64_t leased_from, leased_until; /* dates of the servers since then */
   uint64_t begun;                     /* the date of this start */
   uint64_t mtimes[SIM_MAX_DEVICES];   /* then */
@@ -103,7 +102,9 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
     found->vouched |= bit;
   if (log == NULL || !log->latest || leg->strange)
     return;
-  const int number = !world.log_elsewhere ? log->leg : world.members & bit ? world.leg_in[place.slot] : leg->leg;
+  const int number = !world.log_elsewhere ? log->leg :
+                     world.members & bit  ? world.leg_in[place.slot] :
+                                            leg->leg;
 
   found->whole_legs |= number >= 0 ? BIT (number) : 0;
   found->good_legs |= good && labelled && at_home ? BIT (number) : 0;
@@ -115,7 +116,8 @@ find (tree_name tree, unsigned int slots)
   struct finds found = { 0 };
 
   FOR_EACH_SLOT (slot, slots) {
-    const struct place place = { tree, slot }, side = { tree, world.log_elsewhere ? LOG_SLOT : slot };
+    const struct place place = { tree, slot },
+                       side = { tree, world.log_elsewhere ? LOG_SLOT : slot };
     const struct file *leg = file_at (place, SIM_LEG), *log = file_at (side, SIM_COPY);
     const struct file *sums = file_at (side, SIM_SUMS);
 
@@ -174,7 +176,8 @@ find_exception (const struct line *line)
     return OP_NONE;
   oracle.sums_protect = world.sums_complete && !oracle.crashed && !line->degraded &&
                         led.sums == reach (line) && led.old_sums == 0;
-  return led.good == 0 || __builtin_popcount (led.altered) > 1 ? OP_EXCEPT_OVERWRITTEN : OP_EXCEPT_LISTED;
+  return led.good == 0 || __builtin_popcount (led.altered) > 1 ? OP_EXCEPT_OVERWRITTEN :
+                                                                 OP_EXCEPT_LISTED;
 }
 
 static enum operator_event
@@ -207,16 +210,18 @@ find_promise (const struct line *line)
 static bool
 is_ahead (const struct file *leg)
 {
-  const unsigned int others = world.members & ~BIT (MAX (0, slot_of (world.tree, leg->dev->name, SIM_LEG)));
+  const unsigned int others =
+    world.members & ~BIT (MAX (0, slot_of (world.tree, leg->dev->name, SIM_LEG)));
 
-  if (oracle.exception != OP_EXCEPT_DEGRADED || world.log_elsewhere || !leg->latest || leg->copied ||
-      leg->dev->kind != SIM_LEG || world.members != world.first_members || world.founders != world.members ||
-      __builtin_popcount (world.members) != 2 || __builtin_popcount (others) != 1)
+  if (oracle.exception != OP_EXCEPT_DEGRADED || world.log_elsewhere || !leg->latest ||
+      leg->copied || leg->dev->kind != SIM_LEG || world.members != world.first_members ||
+      world.founders != world.members || __builtin_popcount (world.members) != 2 ||
+      __builtin_popcount (others) != 1)
     return false;
   const struct file *log = file_at (here (g_bit_nth_lsf (others, -1)), SIM_COPY);
 
-  return log != NULL && log->leg != leg->leg && !log->copied && leg->dev->mtime > log->dev->mtime + 2 * LEASE &&
-         leg->dev->mtime < oracle.leased_until;
+  return log != NULL && log->leg != leg->leg && !log->copied &&
+         leg->dev->mtime > log->dev->mtime + 2 * LEASE && leg->dev->mtime < oracle.leased_until;
 }
 
 static const char *

@@ -74,7 +74,8 @@ learn_legs (const struct dm_mirror_status *status)
 
   world.members = 0;
   world.has_missing = world.members_may_change = false;
-  for (const struct dm_mirror_leg_status *l = status->legs; l < status->legs + status->num_legs; l++) {
+  for (const struct dm_mirror_leg_status *l = status->legs; l < status->legs + status->num_legs;
+       l++) {
     const int slot = slot_of (world.tree, l->name, SIM_LEG);
 
     if (l->state == DM_MIRROR_REMOVED)
@@ -90,7 +91,8 @@ learn_legs (const struct dm_mirror_status *status)
     if (world.n_servers > 1 && world.leg_in[slot] != (int)l->number)
       world.founders &= ~BIT (slot);
     world.leg_in[slot] = (int)l->number;
-    world.whole &= l->state == DM_MIRROR_IN_SYNC && confirm (file_at (here (slot), SIM_LEG), (int)l->number);
+    world.whole &=
+      l->state == DM_MIRROR_IN_SYNC && confirm (file_at (here (slot), SIM_LEG), (int)l->number);
   }
   world.founders &= world.members;
   return slots;
@@ -159,7 +161,8 @@ status_wait (unsigned int seconds)
   const uint64_t until = sim_now + seconds * SECOND;
 
   status_look ();
-  for (uint64_t delay = 10 * MSEC; !world.whole && sim_now < until; delay = MIN (5 * delay, SECOND)) {
+  for (uint64_t delay = 10 * MSEC; !world.whole && sim_now < until;
+       delay = MIN (5 * delay, SECOND)) {
     sim_sleep (delay);
     status_look ();
   }

@@ -122,8 +122,9 @@ struct place {
  */
 struct file {
   struct sim_device *dev;
-  int leg;         /* the number of the leg that it is, was, or belongs to; or -1 */
-  bool latest;     /* it is in sync or in use, or was at the end of the last server; or a copy of that */
+  int leg; /* the number of the leg that it is, was, or belongs to; or -1 */
+  bool
+    latest; /* it is in sync or in use, or was at the end of the last server; or a copy of that */
   bool copied;     /* the operator has made its contents */
   bool touched;    /* ... or only its time */
   bool disturbed;  /* since the server has opened it: the status may lag behind */
@@ -135,11 +136,11 @@ struct file {
 extern struct file files[SIM_MAX_DEVICES];
 
 enum copy_kind {
-  CP,          /* into the file that is there, with the time of now */
-  CP_A,        /* the same, with the old time */
-  RM_CP,       /* into a new file */
+  CP,    /* into the file that is there, with the time of now */
+  CP_A,  /* the same, with the old time */
+  RM_CP, /* into a new file */
   RM_CP_A,
-  SNAPSHOT,    /* the same inode and times, on another file system */
+  SNAPSHOT, /* the same inode and times, on another file system */
 };
 
 extern void files_init (void);
@@ -201,22 +202,22 @@ struct world {
 
   /* By the last status. */
   tree_name recorded_tree;
-  unsigned int members;   /* slots; not those of legs that may be about to leave */
-  int leg_in[SLOTS];      /* the number of each */
+  unsigned int members; /* slots; not those of legs that may be about to leave */
+  int leg_in[SLOTS];    /* the number of each */
   unsigned int first_members;
-  unsigned int founders;  /* slots that have had the same leg in each status */
+  unsigned int founders; /* slots that have had the same leg in each status */
   bool members_may_change;
-  bool whole;             /* all legs were in sync, all copies in use */
-  bool has_missing;       /* legs */
+  bool whole;       /* all legs were in sync, all copies in use */
+  bool has_missing; /* legs */
   bool sums_complete;
 
-  bool meddled;  /* a file was changed or left out since the mirror was last whole */
-  bool troubled; /* requests may fail, until this server ends */
+  bool meddled;       /* a file was changed or left out since the mirror was last whole */
+  bool troubled;      /* requests may fail, until this server ends */
   bool may_overwrite; /* files that are served; else they are replaced by new ones */
 
   unsigned int n_servers; /* so far */
-  struct volume *volume; /* NULL unless it is served */
-  struct line line;      /* by which */
+  struct volume *volume;  /* NULL unless it is served */
+  struct line line;       /* by which */
 };
 extern struct world world;
 

@@ -327,14 +327,27 @@ sim_names_descriptor (const struct sim_device *dev)
  * Instead of open-file.c
  */
 
+static bool
+has_data_from (struct sim_device *dev, uint64_t offset)
+{
+  unsigned char sector[SECTOR];
+
+  for (; offset < sim_device_size (dev); offset += SECTOR) {
+    sim_read_sectors (dev, offset / SECTOR, 1, sector);
+    if (!memory_is_zero (sector, SECTOR))
+      return true;
+  }
+  return false;
+}
+
 static int
 resize (struct sim_device *dev, uint64_t size)
 {
   if (dev == NULL)
     sim_fail ("a small file is truncated");
-  if (size < sim_device_size (dev) || size % SECTOR != 0 || size / SECTOR > dev->sectors)
+  if (size % SECTOR != 0 || has_data_from (dev, size) || size / SECTOR > dev->sectors)
     sim_fail ("%s is to get a size of %lu bytes", dev->name, (unsigned long)size);
-  sim_check_limits (dev, "made larger");
+  sim_check_limits (dev, "resized");
   dev->room = dev->sectors - size / SECTOR;
   return 0;
 }
@@ -483,7 +496,7 @@ int
 __wrap_fstat (int fd, struct stat *st)
 {
   return device_of (fd) != NULL ? describe_device (device_of (fd), st) :
- describe (entry_of (fd), st);
+                                  describe (entry_of (fd), st);
 }
 
 int
@@ -493,7 +506,9 @@ __wrap_statx (int fd, const char *path, int flags, unsigned int mask, struct sta
 
   if ((path[0] != '\0' ? __wrap_stat (path, &old) : __wrap_fstat (fd, &old)) == -1)
     return -1;
-  *st = (struct statx){ .stx_mask = mask, .stx_mode = old.st_mode, .stx_ino = old.st_ino, .stx_btime.tv_sec = old.st_ino };
+  *st = (struct statx){
+    .stx_mask = mask, .stx_mode = old.st_mode, .stx_ino = old.st_ino, .stx_btime.tv_sec = old.st_ino
+  };
   return 0;
 }
 
@@ -511,7 +526,8 @@ __wrap_g_file_test (const char *path, GFileTest test)
   struct stat st;
 
   return describe_path (path, true, &st) == 0 &&
-    test & (G_FILE_TEST_EXISTS | (S_ISDIR (st.st_mode) ? G_FILE_TEST_IS_DIR : G_FILE_TEST_IS_REGULAR));
+         test & (G_FILE_TEST_EXISTS |
+                 (S_ISDIR (st.st_mode) ? G_FILE_TEST_IS_DIR : G_FILE_TEST_IS_REGULAR));
 }
 
 char *

@@ -33,11 +33,13 @@ extern void sim_names_clear (void);
  */
 extern void sim_names_add (struct sim_device *dev, bool beside, bool exists);
 
-/* Somebody gives DEV this path, durably; NULL: removes what is there.  Or renames whatever it is. */
+/* Somebody gives DEV this path, durably; NULL: removes what is there.  Or renames whatever it is.
+ */
 extern void sim_names_put (const char *path, struct sim_device *dev);
 extern void sim_names_move (const char *old, const char *new);
 
-/* NULL; or makes the device for a file that the library creates, which it then can in any directory. */
+/* NULL; or makes the device for a file that the library creates, which it then can in any
+ * directory. */
 extern struct sim_device *(*sim_names_new_file) (const char *path);
 
 /* NULL, or the beginning of those paths whose change by the library is a finding; and why. */
