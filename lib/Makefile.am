@@ -55,6 +55,7 @@ libdmio_core_la_SOURCES = \
 	block-device/file/file-lock.h \
 	block-device/file/file-reopen.c \
 	block-device/file/file-state.c \
+	block-device/file/file-watch.c \
 	block-device/file/known-data.c \
 	block-device/file/known-data.h \
 	block-device/file/open-file.c \
@@ -167,6 +168,10 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/compare.c \
 	dm-mirror/compare.h \
 	dm-mirror/dm-mirror.h \
+	dm-mirror/edits-check.c \
+	dm-mirror/edits-check.h \
+	dm-mirror/edits.c \
+	dm-mirror/edits.h \
 	dm-mirror/evidence.c \
 	dm-mirror/evidence.h \
 	dm-mirror/examine.c \

@@ -208,6 +208,7 @@ plugin_tests = \
 	plugin/test-owner.sh \
 	clients/test-flush-clients.sh \
 	plugin/test-displaced.sh \
+	plugin/test-legs-overwritten.sh \
 	plugin/test-links.sh \
 	plugin/test-log-change.sh \
 	plugin/test-add-safety.sh \

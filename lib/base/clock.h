@@ -43,6 +43,12 @@ clock_tick (void)
   return clock_read (CLOCK_REALTIME_COARSE);
 }
 
+static inline uint64_t
+clock_nsec (struct timespec time)
+{
+  return time.tv_sec * NSEC_PER_SEC + time.tv_nsec;
+}
+
 static inline struct timespec
 clock_timespec (uint64_t nsec)
 {

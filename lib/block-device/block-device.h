@@ -39,6 +39,16 @@ struct bdev_stamp {
   uint64_t mtime;               /* nsec since 1970 */
 };
 
+/* What a file that is in use shows of other programs. */
+struct bdev_look {
+  uint64_t size, atime, mtime, ctime; /* bytes; nsec since 1970 */
+  bool is_local;                /* a look never waits, and a write gets its time at once, by our clock */
+  bool is_watched;              /* else the next two are always false.  Since the last look: */
+  bool opened;                  /* somebody has opened it, when nobody else had it open; and after that, or
+                                 * without that, */
+  bool closed;                  /* somebody who had it open for writing has closed it */
+};
+
 /* Is the file that a device has open still at the path by which it was opened? */
 enum bdev_place {
   BDEV_IN_PLACE,                /* yes, or that cannot be found out */
@@ -122,6 +132,9 @@ struct bdev_ops {
   int (*touch) (struct block_device *bdev);
   bool (*touched) (struct block_device *bdev, uint64_t date);
   enum bdev_place (*place) (struct block_device *bdev);
+  /* Optional.  See bdev_look.  And needed by what can be truncated: see bdev_untruncate. */
+  bool (*look) (struct block_device *bdev, struct bdev_look *look);
+  bool (*untruncate) (struct block_device *bdev);
 
   /* Optional.  Describe the range by up to MAX extents, the last of which may be cut at the end
    * of the range.  Returns how many, at least 1.
@@ -430,6 +443,30 @@ static inline bool
 bdev_is_truncated (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev->shrunk, __ATOMIC_RELAXED);
+}
+
+/* For one who will compare all of it: use a truncated file again if it has its size back, as if bdev_revive
+ * had opened another.  False if it is still too short.
+ */
+static inline bool
+bdev_untruncate (struct block_device *bdev)
+{
+  return !bdev_is_truncated (bdev) || (bdev->ops != NULL && bdev->ops->untruncate != NULL && bdev->ops->untruncate (bdev));
+}
+
+/* False if the device is no file, shares that with another, or is released.  By one thread at a time.  Waits
+ * no longer than fstat.
+ */
+static inline bool
+bdev_can_look (const struct block_device *bdev)
+{
+  return bdev->ops != NULL && bdev->ops->look != NULL;
+}
+
+static inline bool
+bdev_look (struct block_device *bdev, struct bdev_look *look)
+{
+  return bdev_can_look (bdev) && bdev->ops->look (bdev, look);
 }
 
 /* After a failed flush: let flushes succeed again.  To be called before everything that may

@@ -10,6 +10,7 @@
 
 #include "dm-mirror/admin.h"
 #include "dm-mirror/audit.h"
+#include "dm-mirror/edits.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
@@ -19,6 +20,7 @@
 static int
 fail (struct dm_mirror *m, unsigned int leg, bool lasting)
 {
+  edits_glance (m);
   const int r = members_fail (m, leg, lasting);
 
   if (r == 0)
@@ -41,6 +43,7 @@ dm_mirror_set_aside (struct dm_mirror *m, unsigned int leg)
 int
 dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
 {
+  edits_glance (m);
   if (!members_remove (m, leg, error))
     return -1;
   release_soon (m, leg);

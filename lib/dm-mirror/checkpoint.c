@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include "dm-mirror/edits.h"
 #include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
 #include "dm-mirror/jobs.h"
@@ -29,6 +30,9 @@
 struct checkpoint {
   unsigned int round;
   unsigned long displaced; /* legs of which it has warned that their files are not in place */
+  /* edits_version and edits_unstamped when stamps were recorded last. */
+  uint64_t edits;
+  unsigned long unstamped;
 };
 
 struct checkpoint *
@@ -43,11 +47,13 @@ checkpoint_free (struct checkpoint *c)
   g_free (c);
 }
 
+/* The look comes after the stamps, so that these include no edit that it has not seen. */
 bool
 checkpoint_stamp (struct dm_mirror *m)
 {
   struct bdev_stamp stamps[DM_IO_MAX_REGIONS] = { 0 };
   const struct members_snapshot before = members_snapshot (m);
+  const uint64_t edits = edits_version (m), begun = clock_now ();
   bool ok = true;
 
   FOR_EACH_LEG (i, before.written) {
@@ -57,7 +63,26 @@ checkpoint_stamp (struct dm_mirror *m)
       members_drop_unflushed (m, i, -r);
     ok = ok && r == 0;
   }
-  return ok && members_record_stamps (m, &before, stamps);
+  if (!ok)
+    return false;
+  edits_look (m, before.written, begun);
+  const unsigned long unstamped = edits_unstamped (m);
+  FOR_EACH_LEG (i, unstamped)
+    stamps[i] = (struct bdev_stamp){ true, EDITED_SIZE, stamps[i].mtime };
+  if (!members_record_stamps (m, &before, stamps))
+    return false;
+  m->checkpoint->edits = edits;
+  m->checkpoint->unstamped = unstamped;
+  return true;
+}
+
+/* The log has to follow what is noticed and cleared, also if no chunk becomes clean. */
+static void
+follow_edits (struct dm_mirror *m)
+{
+  edits_look (m, members_written (m), 0);
+  if (m->checkpoint->edits != edits_version (m) || m->checkpoint->unstamped != edits_unstamped (m))
+    checkpoint_stamp (m);
 }
 
 static bool
@@ -147,9 +172,9 @@ is_quiet (struct dm_mirror *m)
     if (!is_settled (m, i))
       return false;
   return (members_unflushed (m) | members_in_doubt (m)) == 0 && !members_may_differ (m) &&
-         monitor_unopened_copies (m) == 0 && !dm_log_is_dirty (m->log) &&
-         dm_log_voters (m->log) == 0 && dm_log_copies (m->log, &all) == all &&
-         audit_sectors_to_fill (m) == 0;
+         edits_to_compare (m) == 0 && monitor_unopened_copies (m) == 0 &&
+         !dm_log_is_dirty (m->log) && dm_log_voters (m->log) == 0 &&
+         dm_log_copies (m->log, &all) == all && audit_sectors_to_fill (m) == 0;
 }
 
 uint64_t
@@ -163,6 +188,7 @@ checkpoint_job (struct dm_mirror *m)
   resync_measure_rate (m, CHECKPOINT_NSEC);
   members_report_progress (m);
   check_files (m); /* first, as a server may have returned that the log needs */
+  follow_edits (m);
   mirror_damage_record (m);
   clean (m, round % THOROUGH_ROUNDS == 0);
   dm_log_narrow (m->log, round % THOROUGH_ROUNDS == 0);
@@ -198,6 +224,7 @@ checkpoint_final (struct dm_mirror *m)
     dm_sum_sync (m->sums); /* those that were taken of clean chunks */
   if (!dm_log_is_dirty (m->log))
     checkpoint_stamp (m);
+  follow_edits (m);
   members_stop_recovering (m);
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
     members_stamp_left (m, i);

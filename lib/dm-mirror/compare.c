@@ -29,6 +29,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "dm-mirror/edits.h"
 #include "dm-mirror/compare.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
@@ -37,7 +38,8 @@
 unsigned int
 survey_choose_source (const struct dm_mirror *m, unsigned long legs)
 {
-  legs = preferably_not (preferably_not (legs, members_offline (m)), members_unflushed (m));
+  legs = edits_prefer (m, preferably_not (legs, members_offline (m)));
+  legs = preferably_not (legs, members_unflushed (m));
   return FIRST (preferably_not (legs, members_write_mostly (m)));
 }
 
@@ -249,7 +251,8 @@ judge_by_legs (const struct survey *s, struct finding *f, const struct dm_sum_en
   if (f->wrong == 0)
     return;
   const bool in_flight = may_have_been_in_flight (s, f);
-  const unsigned long voters = find_voters (s, f, preferably_not (legs, s->unflushed), in_flight);
+  const unsigned long voters =
+    find_voters (s, f, preferably_not (edits_prefer (s->mirror, legs), s->unflushed), in_flight);
   const unsigned long most = f->listed != DAMAGE_UNDECIDED ? majority (s, f, voters) : 0;
 
   if (most != 0)
@@ -499,6 +502,7 @@ survey_run (struct survey *s, sector_t sector, sector_t count)
   const unsigned int losses = members_losses (m);
   const bool verified = verify_has_sums (m, sector, count);
 
+  edits_glance (m);
   s->sector = sector;
   s->count = count;
   s->ticket = verify_ticket (m, sector, count);

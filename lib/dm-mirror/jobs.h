@@ -25,6 +25,7 @@ enum job_kind {
   JOB_FILL_SUMS = 1 << 5,
   JOB_RESYNC = 1 << 6,
   JOB_RELEASE = 1 << 7,
+  JOB_CHECK_EDITS = 1 << 8,
 };
 
 struct mirror_job {

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "dm-mirror/edits.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/read-balance.h"
 
@@ -60,10 +61,14 @@ leg_io_run (struct dm_mirror *m, const struct dm_io_request *request, unsigned l
     where[n++] = on_leg (m, i, sector, count);
   }
   g_assert (n > 0);
+  const unsigned long changed = req.op != DM_IO_FLUSH ? legs : 0;
+  if (changed != 0)
+    edits_glance (m);
+  edits_begin_own (m, changed);
   const int r = dm_io (&req, n, where, NULL);
+  edits_end_own (m, changed);
   g_assert (r == 0 || r == -EIO);
-  if (req.op != DM_IO_FLUSH)
-    members_note_changed (m, legs);
+  members_note_changed (m, changed);
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
   n = 0;
   FOR_EACH_LEG (i, legs) {
@@ -200,6 +205,20 @@ leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
   return r;
 }
 
+/* Finding that out changes the times of a file for a moment. */
+bool
+leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+  const unsigned long tried = LOAD (bdev->can_punch) == NOT_TRIED ? 1UL << leg : 0;
+
+  edits_look ((struct dm_mirror *)m, tried, 0);
+  edits_begin_own (m, tried);
+  const bool can = bdev_can_punch (bdev);
+  edits_end_own (m, tried);
+  return can;
+}
+
 void
 leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 {
@@ -207,8 +226,11 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 
   FOR_EACH_LEG (i, legs) {
     const struct member *leg = members_leg (m, i);
-    int r = bdev_touch (leg->region.bdev);
 
+    edits_look (m, 1UL << i, 0);
+    edits_begin_own (m, 1UL << i);
+    int r = bdev_touch (leg->region.bdev);
+    edits_end_own (m, 1UL << i);
     if (bdev_is_released (leg->region.bdev)) /* the user has failed it meanwhile */
       continue;
     if (r < 0 &&

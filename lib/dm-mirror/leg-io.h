@@ -67,4 +67,7 @@ extern int leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsign
                               unsigned int flags, const void *data, sector_t sector,
                               sector_t count);
 
+/* As bdev_can_punch. */
+extern bool leg_io_can_punch (const struct dm_mirror *m, unsigned int leg);
+
 #endif /* DMIO_LEG_IO_H */

@@ -7,6 +7,8 @@
 
 #include <config.h>
 
+#include "dm-mirror/edits-check.h"
+#include "dm-mirror/edits.h"
 #include "dm-mirror/assemble.h"
 #include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
@@ -28,6 +30,7 @@ static const struct mirror_job jobs[] = {
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
   { JOB_FILL_SUMS, audit_fill_job, 0 },
+  { JOB_CHECK_EDITS, edits_check_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
@@ -56,6 +59,7 @@ free_parts (struct dm_mirror *m)
   checkpoint_free (m->checkpoint);
   monitor_free (m->monitor);
   release_free (m->release);
+  edits_check_free (m->edits_check);
   audit_fill_free (m->sum_fill);
   resync_free (m->resync);
   reconcile_free (m->reconcile);
@@ -64,6 +68,7 @@ free_parts (struct dm_mirror *m)
   mend_free (m->mend);
   mirror_damage_fini (m);
   leg_io_free (m->leg_io);
+  edits_free (m->edits);
   members_fini (m);
   range_locks_fini (m->ranges);
   g_free (m);
@@ -85,6 +90,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   range_locks_init (m->ranges);
   m->jobs = jobs_new ();
   members_init (m, num_legs, legs);
+  m->edits = edits_new ();
   m->leg_io = leg_io_new ();
   mirror_damage_init (m);
   m->repair_counts = repair_counts_new ();
@@ -92,6 +98,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->throttle = scan_throttle_new (options->resync_rate);
   m->reconcile = reconcile_new ();
   m->resync = resync_new ();
+  m->edits_check = edits_check_new ();
   m->release = release_new ();
   m->monitor = monitor_new (options->unopened_copies);
   m->checkpoint = checkpoint_new ();
@@ -99,6 +106,8 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
     free_parts (m);
     return NULL;
   }
+  FOR_EACH_LEG (i, m->log != NULL ? members_written (m) : 0)
+    edits_restart (m, i, false);
   m->sum_fill = audit_fill_new (m->sums, m->sectors);
   return m;
 }

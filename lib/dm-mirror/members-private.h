@@ -57,6 +57,7 @@ struct leg {
 struct members {
   /* Atomic to read. */
   unsigned long all, in_sync, recovering, unflushed, in_doubt, write_mostly;
+  unsigned long questioned; /* not owned by lock */
   unsigned long suspect, failed_flush, kept_cache, lost_cache;
   unsigned long partial; /* recovering legs on which only chunks in doubt are out of sync */
   unsigned int num_legs, partial_changes;
@@ -142,7 +143,8 @@ extern void members_announce_loss (struct dm_mirror *m);
 extern void members_copy_again (struct dm_mirror *m);
 /* Until when old writes may land on the leg. */
 extern uint64_t members_late_until (const struct leg *l);
-/* True if the leg is in sync, and no other leg in sync can be reached. */
+/* True if the leg is in sync, and no other leg in sync can be reached; or only such as are
+ * questioned, while it is not. */
 extern bool members_is_last (const struct dm_mirror *m, unsigned int leg);
 /* The leg that takes the place of this one when it is in sync, or -1. */
 extern int members_successor (const struct members *ms, unsigned int leg);

@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "dm-mirror/edits.h"
 #include "dm-mirror/members-private.h"
 
 /*----------------------------------------------------------------------
@@ -276,11 +277,19 @@ members_stamp_left (struct dm_mirror *m, unsigned int leg)
   bdev_glance (bdev, &stamp);
   if (bdev_touched (bdev, left))
     stamp.valid = false; /* perhaps by somebody else */
+  edits_look (m, 1UL << leg, 0);
   members_admit (m);
   const bool is_current = l->changed_at <= version;
+  const bool edited = is_current && members_questioned (m) & 1UL << leg &&
+                      dm_log_out_of_sync (m->log, leg) < mirror_chunks (m);
+  if (edited)
+    dm_log_set_all_out_of_sync (m->log, leg);
   if (is_current)
     dm_log_left (m->log, leg, &stamp, left);
   if (!is_current || members_commit (m) < 0)
     STORE (l->unstamped, true);
   members_end_admit (m);
+  if (edited)
+    members_tell (m, leg, NOTICE_LEG_CHANGED,
+                  " was changed by somebody else, or may have been: all of it is compared");
 }

@@ -144,6 +144,14 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   members_mark_changed (ms, leg);
   pthread_cond_broadcast (&ms->changed);
   jobs_wake (m, JOB_WATCH | JOB_RETRY);
+  if (members_questioned (m) != 0) /* it matters for them which legs are in sync */
+    jobs_wake (m, JOB_CHECK_EDITS | JOB_CHECKPOINT);
+}
+
+void
+members_set_questioned (struct dm_mirror *m, unsigned long legs)
+{
+  STORE (m->members->questioned, legs);
 }
 
 /* Why W6 holds: chunks become clean only after a flush of all legs, so all that a leg took since
@@ -195,6 +203,7 @@ GETTER (unsigned long, unflushed)
 GETTER (unsigned long, in_doubt)
 GETTER (unsigned long, write_mostly)
 GETTER (unsigned long, suspect)
+GETTER (unsigned long, questioned)
 GETTER (unsigned long, failed_flush)
 GETTER (unsigned long, kept_cache)
 GETTER (unsigned long, lost_cache)
@@ -260,9 +269,11 @@ members_is_outage (const struct dm_mirror *m)
 bool
 members_is_last (const struct dm_mirror *m, unsigned int leg)
 {
+  const unsigned long others = with (members_in_sync (m) & ~members_offline (m), leg, false);
+  const unsigned long questioned = members_questioned (m);
+
   return m->members->legs[leg].state == DM_MIRROR_IN_SYNC &&
-         (m->members->resuming ||
-          with (members_in_sync (m) & ~members_offline (m), leg, false) == 0);
+         (m->members->resuming || (questioned & 1UL << leg ? others : others & ~questioned) == 0);
 }
 
 unsigned int

@@ -62,6 +62,9 @@ extern unsigned long members_failed_flush (const struct dm_mirror *m);
  * that are known to have lost them (E2). */
 extern unsigned long members_kept_cache (const struct dm_mirror *m);
 extern unsigned long members_lost_cache (const struct dm_mirror *m);
+/* Legs to which another program may have written.  edits.c alone sets them. */
+extern unsigned long members_questioned (const struct dm_mirror *m);
+extern void members_set_questioned (struct dm_mirror *m, unsigned long legs);
 /* The leg of LEGS, a set that is not empty, that the user named first. */
 extern unsigned int members_given_first (const struct dm_mirror *m, unsigned long legs);
 

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "dm-mirror/edits.h"
 #include "dm-mirror/admin.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
@@ -229,6 +230,7 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
       members_report (m, leg, NOTICE_LEG_FAILED, "cannot be flushed, so it is not used");
     return false;
   }
+  edits_restart (m, leg, dm_log_out_of_sync (m->log, leg) == mirror_chunks (m));
   if (stamp.valid && !check_returning (m, leg, version))
     return false;
   const unsigned long sources = members_in_sync (m) & ~members_offline (m);
@@ -289,10 +291,24 @@ ask_log_copies (struct dm_mirror *m, unsigned int leg)
   return is_split ? JOB_NEVER : RETRY_LAST_DELAY;
 }
 
+/* A file is short for a while when another is copied over it.  Returns what bdev_revive does. */
+static int
+revive (struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+
+  bdev_untruncate (bdev);
+  const int r = bdev_revive (bdev);
+  if (r == 0 || !bdev_is_truncated (bdev))
+    return r;
+  members_hold (m, leg, "its file was truncated: it is compared in full when it has its size back");
+  return -EAGAIN;
+}
+
 static void
 retry (struct dm_mirror *m, unsigned int leg)
 {
-  const int r = bdev_revive (members_bdev (m, leg));
+  const int r = revive (m, leg);
   uint64_t delay = r == -EAGAIN ? ROUND_NSEC : JOB_NEVER;
 
   if (r == 0)

@@ -28,6 +28,7 @@ struct dm_mirror {
   struct range_locks ranges[1]; /* sectors that are being written or copied (W5, S1) */
   struct jobs *jobs;
   struct members *members;
+  struct edits *edits;
   struct leg_io *leg_io;
   struct mirror_damage *damage;
   struct repair_counts *repair_counts;
@@ -36,6 +37,7 @@ struct dm_mirror {
   struct reconcile *reconcile;
   struct resync *resync;
   struct sum_fill *sum_fill;
+  struct edits_check *edits_check;
   struct release *release;
   struct monitor *monitor;
   struct checkpoint *checkpoint;

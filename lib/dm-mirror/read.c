@@ -22,6 +22,7 @@
 
 #include <string.h>
 
+#include "dm-mirror/edits.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
@@ -38,7 +39,9 @@
 static unsigned int
 choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
-  legs = preferably_not (preferably_not (legs, members_offline (m)), members_write_mostly (m));
+  edits_glance (m);
+  legs = edits_prefer (m, preferably_not (legs, members_offline (m)));
+  legs = preferably_not (legs, members_write_mostly (m));
   if (m->options.policy == DM_MIRROR_READ_FIRST || (legs & (legs - 1)) == 0)
     return members_given_first (m, legs);
   const bool copying = members_recovering (m) != 0 && resync_rate (m) != 0;

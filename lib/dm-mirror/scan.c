@@ -74,6 +74,12 @@ pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrup
 }
 
 void
+scan_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
+{
+  pace (m, begun, bytes, LOAD (m->throttle->interrupts));
+}
+
+void
 scan_interrupt (struct dm_mirror *m)
 {
   pthread_mutex_lock (&m->throttle->lock);

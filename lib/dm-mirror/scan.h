@@ -26,4 +26,7 @@ extern int scan_step (struct repair *r, sector_t sector, sector_t *count);
 extern void scan_interrupt (struct dm_mirror *m);
 extern uint64_t scan_rate_limit (struct dm_mirror *m);
 
+/* Wait as scan_step does, after other work on BYTES that has BEGUN at that clock_now. */
+extern void scan_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes);
+
 #endif /* DMIO_SCAN_H */

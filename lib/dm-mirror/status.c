@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "dm-mirror/edits-check.h"
+#include "dm-mirror/edits.h"
 #include "dm-mirror/audit.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
@@ -28,7 +30,8 @@ get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->log_copies_unopened = monitor_unopened_copies (m); /* before the open ones */
   for (uint64_t i = 0; i < end && (i = dm_log_next_unreconciled (m->log, i, end)) < end; i++)
     differing++;
-  s->to_reconcile = mirror_chunk_bytes (m, differing);
+  s->to_reconcile = MAX (mirror_chunk_bytes (m, differing), BYTES (edits_check_left (m)));
+  s->reconciling = s->reconciling || s->to_reconcile != 0;
   s->chunk = BYTES (dm_log_chunk (m->log));
   for (; n < DM_IO_MAX_REGIONS && dm_log_get_copy (m->log, n, &s->copies[n]); n++)
     s->log_copies += s->copies[n].in_use;
@@ -63,6 +66,7 @@ by_number (const void *a, const void *b)
 void
 dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
 {
+  edits_glance (m);
   memset (s, 0, sizeof *s);
   s->size = BYTES (mirror_sectors (m));
   s->quorum = m->quorum;
@@ -84,6 +88,10 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
 
     if (reason != NULL)
       l->reason = g_strdup_printf ("%s; %s", reason, why_open);
+    if (l->reason == NULL && members_questioned (m) & 1UL << l->slot)
+      l->reason =
+        g_strdup (edits_certain (m) & 1UL << l->slot ? "another program has written to it" :
+                                                       "another program may have written to it");
   }
   qsort (s->legs, s->num_legs, sizeof s->legs[0], by_number);
 }
@@ -104,7 +112,7 @@ bool
 dm_mirror_is_in_sync (struct dm_mirror *m)
 {
   return members_unflushed (m) == 0 && members_in_sync (m) == members_all (m) &&
-         members_offline (m) == 0 && !members_may_differ (m);
+         members_offline (m) == 0 && !members_may_differ (m) && edits_to_compare (m) == 0;
 }
 
 sector_t

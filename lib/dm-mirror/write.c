@@ -338,7 +338,7 @@ bool
 dm_mirror_fast_zero (const struct dm_mirror *m)
 {
   FOR_EACH_LEG (i, members_written (m))
-    if (!bdev_can_punch (members_bdev (m, i)))
+    if (!leg_io_can_punch (m, i))
       return false;
   return true;
 }

@@ -10,6 +10,7 @@
  * - raw-device.c: the operations of block devices and memory devices.
  * - regular-file.c: the operations of regular files.
  * - file-state.c: finds out how a regular file was changed.
+ * - file-watch.c: the same while it is being written.
  * - file-reopen.c: closes a file or block device for a while, and opens it again.
  * - block-device-file.c: opens devices of all these kinds.
  */
@@ -29,6 +30,13 @@
 #include "block-device/file/known-data.h"
 #include "block-device/file/open-file.h"
 
+/* See file-watch.c, and struct bdev_look. */
+struct file_watch {
+  bool begun, is_local, opened, closed;
+  int wd;                       /* of inotify, or -1 */
+  unsigned int openers;
+};
+
 struct file_bdev {
   struct block_device common;
   int fd;                       /* its number never changes; see file-reopen.c */
@@ -47,6 +55,7 @@ struct file_bdev {
                                  * durable; see file-state.c */
   uint64_t checked;             /* atomic: clock_tick when a write last checked the size */
   struct known_data known;
+  struct file_watch watch;
 };
 
 /* The operations of a device; the index is 1 if it is open with O_DIRECT. */
@@ -90,6 +99,8 @@ extern int fd_supported (int r);
 
 extern bool fd_uncache (struct block_device *bdev, uint64_t offset, uint64_t length);
 extern uint64_t fd_cache_id (struct block_device *bdev);
+/* False if a server or a daemon has the file, or may have. */
+extern bool fd_is_local (int fd);
 
 /*----------------------------------------------------------------------
  * file-state.c
@@ -142,6 +153,15 @@ extern int file_touch (struct block_device *bdev);
 extern bool file_touched (struct block_device *bdev, uint64_t date);
 extern enum bdev_place file_place (struct block_device *bdev);
 extern void file_grown (struct block_device *bdev);
+extern bool file_untruncate (struct block_device *bdev);
+
+/*----------------------------------------------------------------------
+ * file-watch.c
+ */
+
+extern bool file_look (struct block_device *bdev, struct bdev_look *look);
+/* To be called when the descriptor is closed, or becomes that of another file. */
+extern void file_end_watch (struct file_bdev *f);
 
 /*----------------------------------------------------------------------
  * file-reopen.c

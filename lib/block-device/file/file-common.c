@@ -110,6 +110,7 @@ fd_close (struct block_device *bdev)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
 
+  file_end_watch (f);
   if (f->file != NULL)
     open_file_put (f->file, bdev_is_released (bdev));
   close (f->fd);

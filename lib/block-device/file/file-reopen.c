@@ -70,6 +70,7 @@ take_fd (struct file_bdev *f, int fd)
 {
   if (dup3 (fd, f->fd, O_CLOEXEC) == -1)
     return -errno;
+  file_end_watch (f);
   known_data_forget (&f->known, 0, INT64_MAX);
   __atomic_store_n (&f->common.shrunk, false, __ATOMIC_RELAXED);
   __atomic_store_n (&f->common.failed, false, __ATOMIC_RELAXED);
@@ -180,6 +181,7 @@ release (struct file_bdev *f)
   if (nothing == -1)
     return -errno;
   set_released (f, true);
+  file_end_watch (f);
   if (dup3 (nothing, f->fd, O_CLOEXEC) == -1) {
     r = -errno;
     set_released (f, false);

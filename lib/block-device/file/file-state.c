@@ -38,10 +38,19 @@ file_shrunk (struct file_bdev *f)
   return -EIO;
 }
 
-static uint64_t
-nsec_of (struct timespec time)
+/* What was beyond its end stays lost, so the file counts as another. */
+bool
+file_untruncate (struct block_device *bdev)
 {
-  return time.tv_sec * NSEC_PER_SEC + time.tv_nsec;
+  struct file_bdev *f = (struct file_bdev *) bdev;
+
+  if (lseek (f->fd, 0, SEEK_END) < (off_t) bdev_size (bdev))
+    return false;
+  known_data_forget (&f->known, 0, INT64_MAX);
+  __atomic_store_n (&f->renewed, true, __ATOMIC_RELAXED);
+  __atomic_store_n (&bdev->shrunk, false, __ATOMIC_RELAXED);
+  __atomic_store_n (&bdev->failed, bdev_is_released (bdev), __ATOMIC_RELAXED);
+  return true;
 }
 
 /* Flush with fsync.  If the mtime is already later than that of the stamp, this has made it
@@ -54,7 +63,7 @@ flush_with_time (struct file_bdev *f, uint64_t stamped)
 
   if (fstat (f->fd, &st) == -1 || fsync (f->fd) == -1)
     return -errno;
-  if (nsec_of (st.st_mtim) != stamped)
+  if (clock_nsec (st.st_mtim) != stamped)
     __atomic_compare_exchange_n (&f->unproved, &stamped, 0, false,
                                  __ATOMIC_RELAXED, __ATOMIC_RELAXED);
   return 0;
@@ -82,7 +91,7 @@ make_stamp (const struct file_bdev *f, const struct stat *st,
   *stamp = (struct bdev_stamp) {
     .valid = __atomic_load_n (&f->file->users, __ATOMIC_RELAXED) == 1,
     .size = st->st_size,
-    .mtime = nsec_of (st->st_mtim),
+    .mtime = clock_nsec (st->st_mtim),
   };
 }
 
@@ -112,10 +121,10 @@ file_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
   if (fstat (f->fd, &before) == -1 || fsync (f->fd) == -1 ||
       fstat (f->fd, &st) == -1)
     return -errno;
-  if (nsec_of (before.st_mtim) != nsec_of (st.st_mtim) && fsync (f->fd) == -1)
+  if (clock_nsec (before.st_mtim) != clock_nsec (st.st_mtim) && fsync (f->fd) == -1)
     return -errno;
   __atomic_store_n (&f->renewed, false, __ATOMIC_RELAXED);
-  __atomic_store_n (&f->unproved, nsec_of (st.st_mtim), __ATOMIC_RELAXED);
+  __atomic_store_n (&f->unproved, clock_nsec (st.st_mtim), __ATOMIC_RELAXED);
   make_stamp (f, &st, stamp);
   return 0;
 }
@@ -147,8 +156,8 @@ file_touched (struct block_device *bdev, uint64_t date)
   struct file_bdev *f = (struct file_bdev *) bdev;
   struct stat st;
 
-  return !file_status (f, &st) || nsec_of (st.st_mtim) > date ||
-    nsec_of (st.st_ctim) > date || clock_date () < date ||
+  return !file_status (f, &st) || clock_nsec (st.st_mtim) > date ||
+    clock_nsec (st.st_ctim) > date || clock_date () < date ||
     __atomic_load_n (&f->renewed, __ATOMIC_RELAXED);
 }
 

@@ -281,6 +281,25 @@ open_new (const char *path, const struct stat *st, unsigned int flags,
 
 /*----------------------------------------------------------------------*/
 
+/* To a server that has the lock, whoever opens its file for writing may have changed it.  So ask first. */
+static bool
+is_locked_by_other (const char *path, const struct stat *st, char **error)
+{
+  const int fd = open (path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+  bool is = fd != -1 && file_is_written (fd);
+  int err;
+
+  pthread_mutex_lock (&open_files_lock);
+  is = is && find_same (st, NULL) == NULL;
+  pthread_mutex_unlock (&open_files_lock);
+  is = is && file_lock (fd, path, true, error) == -1;
+  err = errno;
+  if (fd != -1)
+    close (fd);
+  errno = err;
+  return is;
+}
+
 struct open_file *
 open_file_get (const char *path, const struct stat *st, unsigned int flags,
                char **error)
@@ -289,6 +308,8 @@ open_file_get (const char *path, const struct stat *st, unsigned int flags,
   bool read_only;
   int err, fd = -1;
 
+  if (S_ISREG (st->st_mode) && is_locked_by_other (path, st, error))
+    return NULL;
   /* Wait for the end of a lease without the lock.  While FD is open nobody gets a new one. */
   if (S_ISREG (st->st_mode) && (fd = open_file_open (path, st, 0, flags, &read_only, error)) == -1)
     return NULL;

@@ -60,6 +60,12 @@ medium_of (int fd)
   }
 }
 
+bool
+fd_is_local (int fd)
+{
+  return medium_of (fd) != MEDIUM_OTHER;
+}
+
 /* A disk gets a new sequence number whenever it is attached, or its medium changes. */
 static char *
 describe_disk (int fd, const struct statx *stx)

@@ -272,7 +272,8 @@ file_is_thick (struct block_device *bdev)
   .locked_out = file_locked_out,                                        \
   .grown = file_grown, .release = file_release, .reopen = file_reopen,  \
   .revive = file_revive, .stamp = file_stamp, .glance = file_glance,    \
-  .resume = file_resume,                                                \
+  .resume = file_resume, .look = file_look,                             \
+  .untruncate = file_untruncate,                                        \
   .touch = file_touch, .touched = file_touched, .place = file_place,    \
   .extents = file_extents, .close = fd_close
 
