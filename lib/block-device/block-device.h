@@ -400,7 +400,7 @@ bdev_size (const struct block_device *bdev)
 }
 
 /* If the device has become larger, use its new size from now on.  An NBD server tells a new size only
- * to new connections, so that of an NBD device stays.
+ * to new connections: what it has told the present ones counts.
  */
 extern void bdev_grown (struct block_device *bdev);
 

@@ -509,8 +509,8 @@ extern bool dm_log_join (struct dm_log *log, unsigned int leg,
 /* Add a leg that is absent and has all chunks out of sync.  Of LEG, the strings, which are copied,
  * and sectors count.  REPLACES: the leg whose place it takes, or -1: when the new leg joins, the
  * other is removed and its number is that of the new one, in the same commit.  Returns the slot, or
- * a negative errno: -ENOSPC: no slot is free (that of a leg that was removed is free after the next
- * start); -ENAMETOOLONG; -ENOMEM; -EIO: no copy can be written.
+ * a negative errno: -ENOSPC: no slot is free (that of a leg that was removed is free after
+ * dm_log_free_slot or the next start); -ENAMETOOLONG; -ENOMEM; -EIO: no copy can be written.
  */
 extern int dm_log_add_leg (struct dm_log *log, const struct dm_log_leg *leg,
                            int replaces);
@@ -520,6 +520,8 @@ extern int dm_log_may_add_leg (struct dm_log *log, const struct dm_log_leg *leg)
  * changed.
  */
 extern int dm_log_remove_leg (struct dm_log *log, unsigned int leg);
+/* Nothing refers to the leg any more that was removed from this slot: dm_log_add_leg may take it. */
+extern void dm_log_free_slot (struct dm_log *log, unsigned int slot);
 /* The leg NEW, which dm_log_add_leg has just added to replace OLD, has the data of OLD: only the
  * same chunks are out of sync on it, and OLD, which is absent, is removed.  Durable when it returns
  * 0; if the server dies before the next dm_log_clean_end or dm_log_sync, all chunks may be out of sync.

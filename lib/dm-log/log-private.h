@@ -119,7 +119,7 @@ struct dm_log {
 
   unsigned int num_legs;        /* slots, some of which may be vacant */
   unsigned long vacant;         /* slots whose leg was removed, and */
-  unsigned long reusable;       /* those that were vacant at the start: nobody uses them any more */
+  unsigned long reusable;       /* those of them that nobody uses any more */
   struct log_leg legs[LOG_MAX_LEGS];
   struct log_map dirty, out_of_sync[LOG_MAX_LEGS];
   unsigned long absent;         /* legs that writes are not sent to */

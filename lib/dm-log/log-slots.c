@@ -5,7 +5,7 @@
 
 /* The slots of legs: adding, removing and renaming legs.
  *
- * The slot of a leg that was removed gets no new leg before the next start, since requests that began
+ * The slot of a leg that was removed gets no new leg before dm_log_free_slot or the next start, since requests that began
  * earlier may still use what the mirror has of the old one.  The description of a leg is never
  * overwritten: a new one goes into a block that no superblock names, and the commit that writes the
  * block before the superblock makes the change in one step.
@@ -14,6 +14,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <string.h>
 
 #include <glib.h>
 
@@ -211,6 +212,26 @@ dm_log_remove_leg (struct dm_log *log, unsigned int leg)
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);
   return r;
+}
+
+/* It becomes like a slot that never had a leg: all of its bitmap is written when it gets one. */
+void
+dm_log_free_slot (struct dm_log *log, unsigned int slot)
+{
+  struct log_map *map = &log->out_of_sync[slot];
+  size_t size;
+
+  pthread_mutex_lock (&log->lock);
+  log_wait_to_lead (log);
+  size = log->g.map_words * sizeof map->wanted[0];
+  memset (map->wanted, 0, size);
+  memset (map->disk, 0, size);
+  memset (map->staged, 0, size);
+  memset (map->doubtful, 0, size);
+  log->legs[slot].until = log->legs[slot].stamp = 0;
+  log->reusable |= 1UL << slot;
+  log_end_to_lead (log);
+  pthread_mutex_unlock (&log->lock);
 }
 
 /*----------------------------------------------------------------------

@@ -50,6 +50,20 @@ dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
   return 0;
 }
 
+int
+dm_mirror_free_slot (struct dm_mirror *m, unsigned long kept)
+{
+  release_suspend (m);
+  const int slot = release_next_slot (m, kept);
+  if (slot >= 0) {
+    edits_clear (m, 1UL << slot, UINT64_MAX);
+    leg_io_forget (m, slot);
+    release_free_slot (m);
+  }
+  release_resume (m);
+  return slot;
+}
+
 /*----------------------------------------------------------------------
  * Adding
  */
@@ -226,7 +240,7 @@ is_vouched (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
 
   return is_same_thing (m, leg, to) &&
          examine_leg (m, leg, to->name, &to->region, false, &change, &now, &why) &&
-         change != LEG_CHANGED;
+         change != LEG_CHANGED && !(members_questioned (m) & 1UL << leg);
 }
 
 int

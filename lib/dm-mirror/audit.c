@@ -74,6 +74,7 @@ int
 dm_mirror_scrub (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sector_t sector,
                  sector_t *count)
 {
+  JOBS_VISIT (m);
   struct repair r = { m, REPAIR_SCRUB, .scrub = scrub };
   const sector_t before = sector % DM_SUM_SECTORS;
   const int result = step (&r, sector - before, count);

@@ -84,7 +84,7 @@ enum dm_mirror_read {
  *   free it.
  * integrity: with sums: the mirror is to have checksums.
  * degraded: start although a leg in sync, or a copy of the log that was in use, is missing.
- * larger: legs may be larger than the log says, and then their stamps do not show if they were changed;
+ * larger: the user has made legs larger, so files that are need not be compared in full for that;
  *   their sizes are to be recorded with dm_mirror_grow.
  * quorum: with a log, a write or flush succeeds only if it has succeeded on so many legs.  Legs in
  *   sync count.  For a write, a recovering leg counts, too, if only chunks in doubt (S5) are out of
@@ -366,9 +366,13 @@ extern bool dm_mirror_may_remove (struct dm_mirror *mirror, unsigned int leg,
                                   char **error);
 /* True if no request is under way on a leg that was removed, nor on its server (S5), and its device is
  * released: so the same file or export can be a leg again.  The device has to stay open until
- * dm_mirror_free all the same.
+ * dm_mirror_free or dm_mirror_free_slot all the same.
  */
 extern bool dm_mirror_is_closed (struct dm_mirror *mirror, unsigned int leg);
+/* Call this before a leg is added or moves, until it returns -1.  Else it returns the slot of a removed leg, not
+ * one of KEPT, to which no request or job refers any more: its device can be closed, and a new leg may get it.
+ */
+extern int dm_mirror_free_slot (struct dm_mirror *mirror, unsigned long kept);
 
 /* The data of a leg is at another place now, TO: a file was moved, or copied by another program.
  *

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "dm-io/samples.h"
+#include "dm-mirror/edits.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
@@ -30,12 +31,6 @@ examine_geometry (struct dm_mirror *m, const char *name, const struct io_region 
     return REFUSE (
       error, "region '%s' had %" PRIu64 " bytes and has %" PRIu64 " now; give it its size back",
       name, BYTES (before), BYTES (region->count));
-  if (region->count > before && !m->options.larger)
-    return REFUSE (error,
-                   "region '%s' had %" PRIu64 " bytes and has %" PRIu64 " now; say grow=yes if the "
-                   "volume may become larger, or add ,count=%" PRIu64 " to the region to use only "
-                   "what it had",
-                   name, BYTES (before), BYTES (region->count), before);
   if (!bdev_can_be_written (region->bdev))
     return REFUSE (
       error, "region '%s' is read-only, so it could not be kept in sync; give write access to it",
@@ -58,7 +53,7 @@ compare_stamps (struct dm_mirror *m, const struct dm_log_leg *known, const struc
   const struct bdev_stamp *then = &known->stamp;
   const bool dirty = dm_log_is_dirty (m->log);
 
-  if (!then->valid || !now->valid || (m->options.larger && now->size > then->size))
+  if (!then->valid || !now->valid || now->size > then->size)
     return LEG_NOT_KNOWN;
   if (now->size != then->size)
     return LEG_CHANGED;
@@ -85,6 +80,9 @@ examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
   if (r < 0)
     return REFUSE (error, "region '%s' cannot be flushed: %s", name, g_strerror (-r));
   *change = compare_stamps (m, &known, stamp);
+  /* The time of a file that was made larger shows nothing, unless the user vouches for it. */
+  if (known.stamp.valid && stamp->valid && stamp->size > known.stamp.size && !m->options.larger)
+    edits_question (m, leg);
   return true;
 }
 

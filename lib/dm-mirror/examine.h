@@ -4,7 +4,7 @@
  */
 
 /* Whether an open region can be a leg, and whether it still is what it was (S4): at the start, and
- * when a leg returns, is added or has moved.  Has no state, and changes none.  These functions wait
+ * when a leg returns, is added or has moved.  Has no state.  These functions wait
  * for I/O; those with ERROR set it to a message if they fail.
  */
 
@@ -21,7 +21,7 @@ extern bool examine_geometry (struct dm_mirror *m, const char *name, const struc
 
 /* True if the region can be this leg.  *CHANGE says if it was changed while it was not served, and
  * *STAMP is its stamp now.  Flushes the region; but not if it RESUMES, with a cache that is full of
- * the last server's writes.
+ * the last server's writes.  A file that has become larger is questioned (edits.h).
  */
 enum leg_change { LEG_UNCHANGED, LEG_CHANGED, LEG_NOT_KNOWN };
 extern bool examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,

@@ -27,6 +27,7 @@ struct jobs {
   bool stopping;
   bool requested; /* by a client, since this was reset */
   uint64_t active_until;
+  unsigned int era, visitors[2]; /* those that came in an even era, and in an odd one */
 };
 
 struct jobs *
@@ -45,10 +46,38 @@ jobs_free (struct jobs *jobs)
   g_free (jobs);
 }
 
+inline unsigned int *
+jobs_enter (const struct dm_mirror *m)
+{
+  unsigned int *visitors = &m->jobs->visitors[LOAD (m->jobs->era) % 2];
+
+  __atomic_add_fetch (visitors, 1, __ATOMIC_SEQ_CST);
+  return visitors;
+}
+
+unsigned int
+jobs_era (const struct dm_mirror *m)
+{
+  return LOAD (m->jobs->era);
+}
+
+/* After two steps each of the counts has been seen to be zero. */
+bool
+jobs_have_left (struct dm_mirror *m, unsigned int era)
+{
+  struct jobs *jobs = m->jobs;
+
+  while (jobs->era - era < 2 &&
+         __atomic_load_n (&jobs->visitors[(jobs->era + 1) % 2], __ATOMIC_SEQ_CST) == 0)
+    STORE (jobs->era, jobs->era + 1);
+  return jobs->era - era >= 2;
+}
+
 static uint64_t
 run (void *context)
 {
   const struct started_job *j = context;
+  JOBS_VISIT (j->mirror);
   const uint64_t next = jobs_are_stopping (j->mirror) ? JOB_NEVER : j->what->run (j->mirror);
 
   return jobs_are_idle (j->mirror) && j->what->kind != JOB_CHECKPOINT ? JOB_NEVER : next;

@@ -55,6 +55,21 @@ extern unsigned int jobs_resync_wakeups (const struct dm_mirror *m);
 extern void jobs_mark_quiet (struct dm_mirror *m);
 extern bool jobs_are_idle (const struct dm_mirror *m);
 
+/* Each job and each request is a visit, until the end of the block that says JOBS_VISIT: it may use
+ * the slots of legs that are removed meanwhile.  jobs_have_left is true if all visits have ended
+ * that had begun when jobs_era returned ERA.  One thread at a time may call these two.
+ */
+extern unsigned int *jobs_enter (const struct dm_mirror *m);
+static inline void
+jobs_leave (unsigned int *const *visitors)
+{
+  __atomic_sub_fetch (*visitors, 1, __ATOMIC_RELEASE);
+}
+#define JOBS_VISIT(m)                                                                              \
+  __attribute__ ((cleanup (jobs_leave), unused)) unsigned int *const visit = jobs_enter (m)
+extern unsigned int jobs_era (const struct dm_mirror *m);
+extern bool jobs_have_left (struct dm_mirror *m, unsigned int era);
+
 /* A client has sent a request: for a while clients count as active, and get most of the time. */
 extern void jobs_note_request (struct dm_mirror *m);
 extern bool jobs_clients_are_active (struct dm_mirror *m);

@@ -160,6 +160,13 @@ leg_io_is_busy (const struct dm_mirror *m, unsigned int leg)
   return LOAD (m->leg_io->in_flight[leg]) != 0 || read_balance_is_busy (&m->leg_io->balance, leg);
 }
 
+void
+leg_io_forget (struct dm_mirror *m, unsigned int leg)
+{
+  STORE (m->leg_io->balance.legs[leg].latency, 0);
+  __atomic_and_fetch (&m->leg_io->untouchable, ~(1UL << leg), __ATOMIC_RELAXED);
+}
+
 uint64_t
 leg_io_copied (const struct dm_mirror *m)
 {

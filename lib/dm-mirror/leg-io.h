@@ -67,6 +67,8 @@ extern int leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsign
                               unsigned int flags, const void *data, sector_t sector,
                               sector_t count);
 
+/* The slot is to get another leg. */
+extern void leg_io_forget (struct dm_mirror *m, unsigned int leg);
 /* As bdev_can_punch. */
 extern bool leg_io_can_punch (const struct dm_mirror *m, unsigned int leg);
 

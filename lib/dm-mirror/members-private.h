@@ -76,6 +76,8 @@ struct members {
    * without the user's word.
    */
   unsigned long unverified, absent_peers;
+  unsigned long removed; /* slots that are not free yet */
+  GStringChunk *strings; /* names and ids of legs, each once */
   unsigned int num_given;
   uint64_t started, doubt_ended; /* clock_now */
   struct ratelimit *failures, *lines;

@@ -5,8 +5,8 @@
 
 /* Which legs there are: those of the start, and those that are added, removed, moved or renamed.
  *
- * A slot is not used again while the mirror runs, since requests that began earlier may still use
- * what it has of the old leg.  So a leg that has moved gets a new one.
+ * Requests and jobs that began earlier may still use what a slot has of a removed leg.  So a leg
+ * that has moved gets another, and release.c decides when the old one is free.
  */
 
 #include <config.h>
@@ -24,13 +24,27 @@
  * Slots.  Called with the lock, or at the start.
  */
 
+static char *
+keep (struct members *ms, const char *text)
+{
+  return text != NULL ? g_string_chunk_insert_const (ms->strings, text) : NULL;
+}
+
+static void
+clear_leg (struct leg *l)
+{
+  g_clear_pointer (&l->label, g_free);
+  g_clear_pointer (&l->reason, g_free);
+  g_clear_pointer (&l->why_not_replaced, g_free);
+  g_clear_pointer (&l->wrong_places, wrong_places_free);
+}
+
 static void
 take_slot (struct members *ms, unsigned int slot, const struct dm_log_leg *known)
 {
   struct leg *l = &ms->legs[slot];
 
-  l->member.id = g_strdup (known->id);
-  l->member.name = g_strdup (known->id);
+  l->member.id = l->member.name = keep (ms, known->id);
   l->label = g_strdup (known->name);
   l->number = known->number;
   l->replaces = known->replaces;
@@ -51,8 +65,7 @@ members_give (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg 
   struct members *ms = m->members;
   struct member *member = &ms->legs[leg].member;
 
-  g_free (member->name);
-  member->name = g_strdup (given->name);
+  member->name = keep (ms, given->name);
   member->region = given->region;
   rank_last (ms, leg);
   if (given->write_mostly)
@@ -97,6 +110,7 @@ forget (struct dm_mirror *m, unsigned int leg)
 
   STORE (ms->all, ms->all & ~(1UL << leg));
   members_set_state (m, leg, DM_MIRROR_REMOVED, NULL);
+  ms->removed |= 1UL << leg;
   if (next >= 0) {
     ms->legs[next].replaces = -1;
     STORE (ms->legs[next].number, ms->legs[leg].number);
@@ -151,6 +165,7 @@ members_init (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror
   pthread_mutex_init (&ms->admission, NULL);
   pthread_mutex_init (&ms->lock, NULL);
   clock_cond_init (&ms->changed);
+  ms->strings = g_string_chunk_new (256);
   ms->failures = failure_log_new ();
   ms->lines = ratelimit_new_for_states ();
   ms->started = clock_now ();
@@ -222,14 +237,9 @@ members_fini (struct dm_mirror *m)
   ratelimit_tick (ms->lines, clock_now () + RATELIMIT_INTERVAL); /* what was left out */
   ratelimit_free (ms->lines);
   ratelimit_free (ms->failures);
-  for (struct leg *l = ms->legs; l < ms->legs + ms->num_legs; l++) {
-    g_free (l->member.name);
-    g_free (l->member.id);
-    g_free (l->label);
-    g_free (l->reason);
-    g_free (l->why_not_replaced);
-    wrong_places_free (l->wrong_places);
-  }
+  for (struct leg *l = ms->legs; l < ms->legs + ms->num_legs; l++)
+    clear_leg (l);
+  g_string_chunk_free (ms->strings);
   pthread_cond_destroy (&ms->changed);
   pthread_mutex_destroy (&ms->lock);
   pthread_mutex_destroy (&ms->admission);
@@ -244,11 +254,10 @@ members_fini (struct dm_mirror *m)
 static bool
 check_recorded (const struct dm_mirror_leg *leg, int r, char **error)
 {
-  return r >= 0 ||
-         REFUSE (error, "region '%s' cannot be recorded in the log: %s", leg->name,
-                 r != -ENOSPC ? g_strerror (-r) :
-                                "there can be at most 64 legs, and the place of one that was "
-                                "removed is free only when the server has been started again");
+  return r >= 0 || REFUSE (error, "region '%s' cannot be recorded in the log: %s", leg->name,
+                           r != -ENOSPC ? g_strerror (-r) :
+                                          "there can be at most 64 legs, and one that was removed "
+                                          "counts until all requests to it have ended");
 }
 
 static struct dm_log_leg
@@ -504,6 +513,37 @@ members_remove (struct dm_mirror *m, unsigned int leg, char **error)
   if (ok)
     members_report (m, leg, NOTICE_LEG_REMOVED, "is removed");
   return ok;
+}
+
+unsigned long
+members_removed (struct dm_mirror *m)
+{
+  const struct members *ms = members_lock (m);
+  const unsigned long slots = ms->removed & ~ms->in_doubt;
+
+  members_unlock (m);
+  return slots;
+}
+
+void
+members_free_slot (struct dm_mirror *m, unsigned int slot)
+{
+  struct members *ms = members_admit (m);
+  unsigned long *const sets[] = { &ms->removed,      &ms->write_mostly, &ms->suspect,
+                                  &ms->failed_flush, &ms->kept_cache,   &ms->lost_cache,
+                                  &ms->unverified,   &ms->absent_peers };
+  struct leg *l = &ms->legs[slot];
+
+  for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)
+    STORE (*sets[i], *sets[i] & ~(1UL << slot));
+  clear_leg (l);
+  *l = (struct leg){ .member = { .name = l->member.name, .id = l->member.id },
+                     .number = l->number,
+                     .state = DM_MIRROR_REMOVED,
+                     .changed_at = l->changed_at };
+  members_unlock (m);
+  dm_log_free_slot (m->log, slot);
+  pthread_mutex_unlock (&ms->admission);
 }
 
 unsigned long

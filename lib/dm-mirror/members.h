@@ -19,7 +19,8 @@
 #define RETRY_FIRST_DELAY NSEC_PER_SEC
 #define RETRY_LAST_DELAY (60 * NSEC_PER_SEC)
 
-/* What does not change of a leg, once it is open.  It stays valid after the leg was removed. */
+/* What does not change of a leg, once it is open.  It stays valid after the leg was removed; its
+ * strings for ever. */
 struct member {
   struct io_region region; /* bdev NULL: not open */
   char *name, *id;
@@ -307,6 +308,9 @@ extern bool members_readmit (struct dm_mirror *m, unsigned int leg, const struct
                              char **error);
 
 extern bool members_remove (struct dm_mirror *m, unsigned int leg, char **error);
+/* The slots of removed legs on which no doubt is left; and let a new leg have one of them. */
+extern unsigned long members_removed (struct dm_mirror *m);
+extern void members_free_slot (struct dm_mirror *m, unsigned int slot);
 /* The legs whose successor is in sync; and why one of these stays, which is copied, or NULL. */
 extern unsigned long members_replaced (struct dm_mirror *m);
 extern void members_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *why);

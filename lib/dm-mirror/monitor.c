@@ -328,6 +328,10 @@ uint64_t
 monitor_retry_job (struct dm_mirror *m)
 {
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
+    if (!(members_all (m) & 1UL << i)) { /* nothing is left for the next leg in this slot */
+      m->monitor->in_use_elsewhere &= ~(1UL << i);
+      m->monitor->waiting_since[i] = 0;
+    }
     members_stamp_left (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);

@@ -246,6 +246,7 @@ bool
 dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
                 struct dm_io_result *results)
 {
+  JOBS_VISIT (m);
   jobs_note_request (m);
   const bool ok = dm_sum_is_on (m->sums) || mirror_damage_count_sound (m, sector, count) < count ?
                     read_verified (m, data, sector, count, results) :
@@ -293,6 +294,7 @@ int
 dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
                    struct bdev_extent *extents, int max)
 {
+  JOBS_VISIT (m);
   const unsigned int differences = members_differences (m);
   unsigned long tried = 0;
   int r;
@@ -327,6 +329,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
 int
 dm_mirror_prefetch (struct dm_mirror *m, sector_t sector, sector_t count)
 {
+  JOBS_VISIT (m);
   const unsigned int leg = choose_leg (m, members_in_sync (m), sector, count);
   const struct io_region *region = &members_leg (m, leg)->region;
 

@@ -10,7 +10,9 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
@@ -19,6 +21,10 @@
 
 /* How long release_soon waits for requests under way. */
 #define SOON_NSEC (2 * NSEC_PER_SEC)
+/* A command may hold on to the slot of a leg that another removes.  So as long as there are other
+ * slots, so many stay retired.
+ */
+#define KEPT_SLOTS 4
 
 /* Why something stays open.  From LEG_LOCKED_OUT on, it is for the lack of rights. */
 enum holdup {
@@ -49,6 +55,11 @@ struct release {
   bool suspended;                           /* atomic: it is held for release_suspend */
   unsigned int closings[DM_IO_MAX_REGIONS]; /* atomic to read: how often close_leg was done */
   enum holdup holdup[DM_IO_MAX_REGIONS];    /* atomic to read */
+  /* Slots of removed legs that are closed, and that no new visit looks at; the oldest first. */
+  unsigned long retired; /* atomic to read */
+  struct {
+    unsigned int slot, era;
+  } queue[DM_IO_MAX_REGIONS];
 };
 
 struct release *
@@ -73,7 +84,8 @@ is_to_close (struct dm_mirror *m, unsigned int leg)
 {
   const struct member_state l = members_get (m, leg);
 
-  return l.is_open && (l.state == DM_MIRROR_REMOVED || (l.by_user && l.state == DM_MIRROR_FAILED));
+  return l.is_open && !(LOAD (m->release->retired) & 1UL << leg) &&
+         (l.state == DM_MIRROR_REMOVED || (l.by_user && l.state == DM_MIRROR_FAILED));
 }
 
 /* No request is under way on it. */
@@ -178,10 +190,47 @@ release_why_open (const struct dm_mirror *m, unsigned int leg)
 bool
 dm_mirror_is_closed (struct dm_mirror *m, unsigned int leg)
 {
-  const struct block_device *bdev = members_bdev (m, leg);
+  const struct block_device *bdev =
+    LOAD (m->release->retired) & 1UL << leg ? NULL : members_bdev (m, leg);
 
   return bdev == NULL || (bdev_is_released (bdev) && !leg_io_is_busy (m, leg) &&
                           clock_now () >= LOAD (bdev->late_until));
+}
+
+int
+release_next_slot (struct dm_mirror *m, unsigned long kept)
+{
+  struct release *r = m->release;
+  const bool is_short =
+    dm_log_may_add_leg (m->log, &(struct dm_log_leg){ .id = (char *)"-" }) == -ENOSPC;
+  const uint64_t end = clock_now () + (is_short ? SOON_NSEC : 0);
+
+  FOR_EACH_LEG (i, members_removed (m) & ~r->retired & ~kept)
+    if (dm_mirror_is_closed (m, i)) {
+      r->queue[COUNT (r->retired)].slot = i;
+      r->queue[COUNT (r->retired)].era = jobs_era (m);
+      __atomic_or_fetch (&r->retired, 1UL << i, __ATOMIC_SEQ_CST);
+    }
+  if (COUNT (r->retired) <= (is_short ? 0 : KEPT_SLOTS))
+    return -1;
+  while (!jobs_have_left (m, r->queue[0].era)) {
+    if (clock_now () >= end)
+      return -1;
+    g_usleep (5000);
+  }
+  return r->queue[0].slot;
+}
+
+void
+release_free_slot (struct dm_mirror *m)
+{
+  struct release *r = m->release;
+  const unsigned int slot = r->queue[0].slot;
+
+  members_free_slot (m, slot);
+  STORE (r->holdup[slot], NONE);
+  STORE (r->retired, r->retired & ~(1UL << slot));
+  memmove (r->queue, r->queue + 1, COUNT (r->retired) * sizeof r->queue[0]);
 }
 
 void

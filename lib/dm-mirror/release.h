@@ -35,4 +35,10 @@ extern void release_resume (struct dm_mirror *m);
  */
 extern bool release_reopen (struct dm_mirror *m, unsigned int leg, bool *changed, char **error);
 
+/* Also meanwhile: the slot of a removed leg, not one of KEPT, that nothing refers to any more; or
+ * -1.  And let a new leg have that slot.
+ */
+extern int release_next_slot (struct dm_mirror *m, unsigned long kept);
+extern void release_free_slot (struct dm_mirror *m);
+
 #endif /* DMIO_RELEASE_H */

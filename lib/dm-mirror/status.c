@@ -13,6 +13,7 @@
 #include "dm-mirror/edits-check.h"
 #include "dm-mirror/edits.h"
 #include "dm-mirror/audit.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
@@ -66,6 +67,7 @@ by_number (const void *a, const void *b)
 void
 dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
 {
+  JOBS_VISIT (m);
   edits_glance (m);
   memset (s, 0, sizeof *s);
   s->size = BYTES (mirror_sectors (m));

@@ -276,6 +276,7 @@ bool
 dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
                  sector_t sector, sector_t count, struct dm_io_result *results)
 {
+  JOBS_VISIT (m);
   /* A discard has to say if it does nothing, for the checksums and the list of damage. */
   const struct dm_io_request req = {
     .op = op,
@@ -314,6 +315,7 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
 bool
 dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm_io_result *results)
 {
+  JOBS_VISIT (m);
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
   const unsigned int losses = members_losses (m);
   struct dm_sum_flush sums;
@@ -337,6 +339,7 @@ dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm
 bool
 dm_mirror_fast_zero (const struct dm_mirror *m)
 {
+  JOBS_VISIT (m);
   FOR_EACH_LEG (i, members_written (m))
     if (!leg_io_can_punch (m, i))
       return false;

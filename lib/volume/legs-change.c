@@ -27,6 +27,7 @@ free_closed (struct legs *legs)
   FOR_EACH (row, legs)
     if (row->removed && dm_mirror_is_closed (legs->mirror, row->slot) &&
         !legs_set (legs, &row->held, true)) {
+      legs->retired[row->slot] = row->dev.region.bdev;
       device_retire (legs->devices, &row->dev);
       legs_forget (legs, row);
     }
@@ -44,6 +45,21 @@ end_change (struct legs *legs)
 {
   free_closed (legs);
   pthread_mutex_unlock (&legs->change_lock);
+}
+
+int
+legs_free_slot (struct legs *legs)
+{
+  unsigned long kept = 0;
+
+  begin_change (legs);
+  FOR_EACH (row, legs)
+    kept |= row->removed ? 1UL << row->slot : 0;
+  const int slot = dm_mirror_free_slot (legs->mirror, kept);
+  if (slot >= 0)
+    device_close_retired (legs->devices, g_steal_pointer (&legs->retired[slot]));
+  end_change (legs);
+  return slot;
 }
 
 bool
@@ -533,8 +549,8 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
                  "others larger first%s",
                  smallest->spec->text, smallest->region.count * DM_IO_SECTOR_SIZE,
                  smallest->spec->is_uri ?
-                   ", and start the server again with grow=yes, as an NBD server tells its new "
-                   "size only to new connections" :
+                   ", and then restart their servers one by one, or start this one again with "
+                   "grow=yes, as an NBD server tells its new size only to new connections" :
                    "");
 }
 

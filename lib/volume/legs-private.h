@@ -49,6 +49,7 @@ struct legs {
   pthread_mutex_t change_lock, lock;
   unsigned int n; /* no row is in use behind these */
   struct leg_row rows[DM_IO_MAX_REGIONS];
+  struct block_device *retired[DM_IO_MAX_REGIONS]; /* by slot, until that is free; change_lock */
 };
 
 #define FOR_EACH(row, legs)                                                                        \

@@ -86,6 +86,8 @@ extern int legs_add (struct legs *legs, const struct legs_addition *addition, ch
 
 /* The leg is at the place TEXT, a SPEC, now: see dm_mirror_move. */
 extern int legs_move (struct legs *legs, unsigned int slot, const char *text, char **error);
+/* Before a leg is added or moves: see dm_mirror_free_slot. */
+extern int legs_free_slot (struct legs *legs);
 /* Forget a leg, and close it: see dm_mirror_remove. */
 extern bool legs_remove (struct legs *legs, unsigned int slot, char **error);
 /* Make room for the log and the checksums of a volume of WANTED sectors, more than it has.  Returns

@@ -366,6 +366,15 @@ device_retire (struct devices *all, struct device *d)
   detach (all, d, true);
 }
 
+void
+device_close_retired (struct devices *all, struct block_device *bdev)
+{
+  pthread_mutex_lock (&all->lock);
+  all->retired = g_slist_remove (all->retired, bdev);
+  pthread_mutex_unlock (&all->lock);
+  dm_bdev_close (bdev);
+}
+
 bool
 device_may_return (const struct device *d, int err)
 {

@@ -55,6 +55,8 @@ extern int device_end (struct devices *all, struct device *d, unsigned int flags
 /* Give back the sectors of D, if it is open.  device_retire leaves it open until devices_free. */
 extern void device_close (struct devices *all, struct device *d);
 extern void device_retire (struct devices *all, struct device *d);
+/* Close BDEV, which may be NULL, earlier than that. */
+extern void device_close_retired (struct devices *all, struct block_device *bdev);
 
 /* Take all sectors that the spec of D means now, as its device may have grown. */
 extern bool device_resize (struct devices *all, struct device *d, char **error);

@@ -13,6 +13,7 @@
 
 #include "volume/events.h"
 #include "volume/log-files.h"
+#include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
@@ -83,6 +84,14 @@ volume_leg_fail (struct volume *v, struct volume_change *c, char **error)
   return end (v, slot >= 0 && legs_fail (v->legs, slot, error));
 }
 
+/* Before a leg needs a slot. */
+static void
+free_slots (struct volume *v)
+{
+  for (int slot; (slot = legs_free_slot (v->legs)) >= 0;)
+    stats_forget (v->stats, slot);
+}
+
 /* A leg has come to SLOT, unless that is -1.  Its sidecar comes into use before one that it had
  * elsewhere goes.
  */
@@ -109,6 +118,7 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
                                           replaces, &c->dialogue };
   const int slot = legs_find_slot (v->legs, text);
 
+  free_slots (v);
   if (slot >= 0 && replaces == NULL)
     log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->dialogue);
   return follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
@@ -180,6 +190,8 @@ volume_leg_move (struct volume *v, struct volume_change *c, char **error)
 {
   const int slot = begin (v, c, error);
 
+  if (slot >= 0)
+    free_slots (v);
   return end (v,
               slot >= 0 && follow_leg (v, legs_move (v->legs, slot, c->to, error), &c->dialogue));
 }

@@ -138,6 +138,16 @@ stats_recent (struct stats *stats, unsigned int slot, enum stats_op op)
   };
 }
 
+void
+stats_forget (struct stats *stats, unsigned int slot)
+{
+  pthread_mutex_lock (&stats->lock);
+  memset (stats->total[slot], 0, sizeof stats->total[slot]);
+  memset (stats->newer.total[slot], 0, sizeof stats->total[slot]);
+  memset (stats->older.total[slot], 0, sizeof stats->total[slot]);
+  pthread_mutex_unlock (&stats->lock);
+}
+
 struct stats *
 stats_new (struct scheduler *scheduler)
 {

@@ -212,6 +212,24 @@ status '.legs[1].spec' | grep other
 same a.img b.img
 
 #-----------------------------------------------------------------------
+# There are more changes than the log has slots.
+
+new 1M a.img b.img
+make_regions 1M c.img
+dmioctl pause
+for ((i = 0; i < 66; i++)); do
+  dmioctl add c.img
+  dmioctl remove c.img
+done
+dmioctl resume
+dmioctl replace b.img c.img
+wait_in_sync
+client "write 0 4096 0x1c" flush
+again a.img c.img
+wait_in_sync
+same a.img c.img
+
+#-----------------------------------------------------------------------
 # grow
 
 new 2M a.img b.img
@@ -232,7 +250,10 @@ client "read 3145728 1048576 0x17" "read 0 4096 0x16"
 wait_in_sync
 stop_server
 truncate -s 8M a.img b.img
-refused_mirror 'grow=yes' a.img b.img
+start_mirror a.img b.img
+[ "$(status .size)" -eq 4194304 ]
+wait_in_sync
+stop_server
 start_mirror a.img b.img grow=yes
 logged 'the volume has grown from 4194304 to 8388608 bytes'
 [ "$(nbdinfo --size "$uri")" -eq 8388608 ]
@@ -244,6 +265,7 @@ cmp a.img b.img
 start_mirror a.img b.img
 truncate -s 9M a.img
 ! dmioctl grow || die "grown"
+wait_in_sync
 again a.img b.img
 [ "$(legs)" = '0 - a.img in sync;1 - b.img in sync' ]
 not_logged 'changed while it was not served'
@@ -280,6 +302,22 @@ kill_remote r
 restart_remote r
 start_mirror s.img "${remote_uri[r]}" grow=yes
 [ "$(status .size)" -eq 4194304 ]
+wait_in_sync
+
+# One that comes back larger is used, and only grow makes the volume larger.
+kill_remote r
+client "write 0 4096 0x1a" flush
+truncate -s 6M r.img s.img
+restart_remote r
+wait_in_sync
+[ "$(status .size)" -eq 4194304 ]
+dmioctl grow
+client "write 5242880 4096 0x1b" flush
+wait_in_sync
+
+# It can be a leg again after it was removed.
+dmioctl remove 1
+dmioctl add "${remote_uri[r]}"
 wait_in_sync
 stop_server
 kill_remote r

@@ -29,7 +29,9 @@ stop_server
 
 # A leg that has grown, or shrunk, back to the volume or below.
 truncate -s 6M b.img
-refused_mirror "'b\.img' had 5242880 bytes.*6291456.*count=10240" a.img b.img
+start_mirror a.img b.img
+wait_in_sync
+stop_server
 start_mirror a.img b.img,count=10240
 wait_in_sync
 stop_server

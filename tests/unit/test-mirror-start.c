@@ -192,9 +192,8 @@ test_r12_sizes (struct volume *v, unsigned int unused)
   v->odd_count = SECTORS - 1;
   volume_refused (v, "less than the volume");
   v->odd_count = SECTORS + 8;
-  volume_refused (v, ",count=1024 ");
-  v->odd_count = 0;
   volume_start_quiet (v);
+  g_assert_cmpuint (dm_mirror_sectors (v->mirror), ==, SECTORS);
   g_assert_cmpuint (volume_in_sync (v), ==, LEGS);
 }
 

@@ -40,8 +40,8 @@ remake (struct file_bdev *f, const struct stat *old)
 
 /* Returns NULL if the file that is open as FD can replace the one that was open, and sets O_DIRECT
  * if needed.  Else the reason, to be freed with g_free.  ASKED: the user wants this file, which may
- * be the old one; then it may be larger, and the rest is not used until bdev_grown.  A larger file
- * that merely turns up at the path may be anybody's.
+ * be the old one; then it may be larger, and the rest is not used until bdev_grown.  So may the file of
+ * a leg that turns up at the path; but a larger one in the place of a log may be anybody's.
  */
 static char *
 why_unlike (struct file_bdev *f, int fd, bool asked)
@@ -50,7 +50,7 @@ why_unlike (struct file_bdev *f, int fd, bool asked)
   const off_t needed = bdev_size (&f->common);
   struct direct_alignment align;
 
-  if (asked ? size < needed : size != needed)
+  if (asked || !f->remake ? size < needed : size != needed)
     return g_strdup_printf ("%s, of %" PRId64 " bytes; it needs %" PRId64 " to be used",
                             asked ? "is too small now" : "another file is there now",
                             (int64_t) size, (int64_t) needed);

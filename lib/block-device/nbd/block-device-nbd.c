@@ -327,6 +327,19 @@ nbdev_flush_again (struct block_device *bdev)
   pthread_mutex_unlock (&nbd->lock);
 }
 
+static void
+nbdev_grown (struct block_device *bdev)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+
+  pthread_mutex_lock (&nbd->lock);
+  if (nbd->connections.n > 0 && nbd->connections.export.size > bdev_size (bdev)) {
+    nbd->export.size = nbd->connections.export.size;
+    __atomic_store_n (&bdev->size, nbd->export.size, __ATOMIC_RELAXED);
+  }
+  pthread_mutex_unlock (&nbd->lock);
+}
+
 /*----------------------------------------------------------------------
  * Terms
  */
@@ -343,7 +356,7 @@ check_claimed (struct nbdev *nbd, const struct term_claim *claim, const struct n
     return EBUSY;
   }
   if (export->is_leg_server && term->number == claim->term.number && !export->read_only &&
-      export->size == nbd->export.size && export->block_size == nbd->export.block_size)
+      export->size >= nbd->export.size && export->block_size == nbd->export.block_size)
     return 0;
   *error = g_strdup ("its server does not take the term; start that without -r, and without a filter or proxy that "
                      "hides the export name");
@@ -397,7 +410,7 @@ add_open (struct nbdev *nbd)
 
   pthread_mutex_lock (&open_lock);
   for (other = open_nbds; other != NULL; other = other->next_open)
-    if (strcmp (other->export_name, nbd->export_name) == 0)
+    if (strcmp (other->export_name, nbd->export_name) == 0 && !bdev_is_released (&other->common))
       break;
   if (other == NULL) {
     nbd->next_open = open_nbds;
@@ -442,6 +455,7 @@ static const struct bdev_ops ops = {
   .start = nbdev_start,
   .activate = nbdev_activate,
   .claim = nbdev_claim,
+  .grown = nbdev_grown,
   .quiesce = nbdev_quiesce,
   .release = nbdev_release,
   .locked_out = nbdev_locked_out,

@@ -20,8 +20,8 @@ nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export)
 
   if (nbdev_is_superseded (nbd, export))
     return NBD_SUPERSEDED;
-  if (export->size != old->size)
-    return "the server is back with another size";
+  if (export->size < old->size)
+    return "the server is back with another size, which is too small";
   if (export->block_size > old->block_size || export->can.max_transfer < old->block_size)
     return "the server is back with another block size";
   if (export->read_only && !nbd->common.read_only)
