@@ -24,6 +24,9 @@ fi
 . "$srcdir/lib/mirror.sh"
 # shellcheck source=lib/leg-servers.sh
 . "$srcdir/lib/leg-servers.sh"
+
+# What is written to the files of legs here stands for rot, which leaves no trace in their times.
+export DMIO_IGNORE_EDITS=yes
 requires xz xz-utils
 
 store=/var/opt

@@ -14,6 +14,9 @@
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh
 . "$srcdir/lib/mirror.sh"
+
+# What is written to the files of legs here stands for rot, which leaves no trace in their times.
+export DMIO_IGNORE_EDITS=yes
 requires_python_nbd
 
 "$python" -B "$srcdir/crash/rot.py" "${DMIO_SEED:-$(random_below 1000000000)}" \

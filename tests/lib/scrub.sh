@@ -5,6 +5,9 @@
 #
 # What the tests of scrub and of checksums share.  Sourced after mirror.sh.
 
+# What is written to the files of legs here stands for rot, which leaves no trace in their times.
+export DMIO_IGNORE_EDITS=yes
+
 # fails PATTERN COMMAND...: of dmioctl.
 fails ()
 {

@@ -13,6 +13,9 @@
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh
 . "$srcdir/lib/mirror.sh"
+
+# What is written to the files of legs here stands for rot, which leaves no trace in their times.
+export DMIO_IGNORE_EDITS=yes
 requires_python_nbd
 set -x
 

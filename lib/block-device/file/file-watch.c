@@ -127,6 +127,13 @@ take_news (struct file_bdev *f, struct bdev_look *look)
   return begun;
 }
 
+/* Tests let a medium rot by writing to its file, and say so in the environment. */
+static bool
+is_ignored (void)
+{
+  return g_getenv ("DMIO_IGNORE_EDITS") != NULL;
+}
+
 static bool
 is_alone (const struct file_bdev *f)
 {
@@ -143,6 +150,8 @@ file_look (struct block_device *bdev, struct bdev_look *look)
   if (!is_alone (f))
     return false;
   if (!take_news (f, look)) {
+    if (is_ignored ())
+      return false;
     pthread_mutex_lock (&f->choice);
     if (!bdev_is_released (bdev))
       begin_watch (f);
