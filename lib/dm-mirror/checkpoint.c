@@ -227,7 +227,7 @@ checkpoint_final (struct dm_mirror *m)
   follow_edits (m);
   members_stop_recovering (m);
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
-    members_stamp_left (m, i);
+    edits_stamp_left (m, i);
     if (!(members_all (m) & 1UL << i) && members_bdev (m, i) != NULL)
       dm_log_note_late (m->log, members_bdev (m, i)->late_until);
   }

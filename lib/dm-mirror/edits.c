@@ -241,6 +241,14 @@ edits_look (struct dm_mirror *m, unsigned long legs, uint64_t flushed)
   }
 }
 
+void
+edits_stamp_left (struct dm_mirror *m, unsigned int leg)
+{
+  if (LOAD (m->edits->files) & 1UL << leg && members_awaits_stamp (m, leg))
+    edits_look (m, 1UL << leg, 0);
+  members_stamp_left (m, leg);
+}
+
 /* Requests that come together after a pause all wait for the one look. */
 inline void
 edits_glance (struct dm_mirror *m)

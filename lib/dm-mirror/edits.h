@@ -27,6 +27,8 @@ extern void edits_free (struct edits *e);
 extern void edits_glance (struct dm_mirror *m);
 /* Look at LEGS, which waits as long as fstat.  FLUSHED: 0, or clock_now before their last flush. */
 extern void edits_look (struct dm_mirror *m, unsigned long legs, uint64_t flushed);
+/* members_stamp_left, after a last look at the leg. */
+extern void edits_stamp_left (struct dm_mirror *m, unsigned int leg);
 /* Around all by which the mirror itself changes LEGS, or their times. */
 extern void edits_begin_own (const struct dm_mirror *m, unsigned long legs);
 extern void edits_end_own (const struct dm_mirror *m, unsigned long legs);

@@ -11,7 +11,6 @@
 
 #include <inttypes.h>
 
-#include "dm-mirror/edits.h"
 #include "dm-mirror/members-private.h"
 
 /*----------------------------------------------------------------------
@@ -257,6 +256,16 @@ has_left (enum dm_mirror_state state)
   return state == DM_MIRROR_FAILED || state == DM_MIRROR_OUT_OF_SYNC;
 }
 
+bool
+members_awaits_stamp (struct dm_mirror *m, unsigned int leg)
+{
+  const struct leg *l = &members_lock_now (m)->legs[leg];
+  const bool awaits = has_left (l->state) && LOAD (l->unstamped);
+
+  members_unlock (m);
+  return awaits;
+}
+
 /* When a leg has left, a change of its file is somebody else's.  A request that was sent before may
  * still change the file: then it is stamped again.  The leg is not flushed: what it has not made
  * durable is out of sync on it anyway.
@@ -277,7 +286,6 @@ members_stamp_left (struct dm_mirror *m, unsigned int leg)
   bdev_glance (bdev, &stamp);
   if (bdev_touched (bdev, left))
     stamp.valid = false; /* perhaps by somebody else */
-  edits_look (m, 1UL << leg, 0);
   members_admit (m);
   const bool is_current = l->changed_at <= version;
   const bool edited = is_current && members_questioned (m) & 1UL << leg &&

@@ -269,6 +269,7 @@ extern void members_end_reconcile (struct dm_mirror *m);
 extern bool members_record_stamps (struct dm_mirror *m, const struct members_snapshot *since,
                                    const struct bdev_stamp *stamps);
 /* Take and record the stamp of a leg that is no longer written, unless that was done since. */
+extern bool members_awaits_stamp (struct dm_mirror *m, unsigned int leg);
 extern void members_stamp_left (struct dm_mirror *m, unsigned int leg);
 
 /*----------------------------------------------------------------------

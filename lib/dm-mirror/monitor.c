@@ -332,7 +332,7 @@ monitor_retry_job (struct dm_mirror *m)
       m->monitor->in_use_elsewhere &= ~(1UL << i);
       m->monitor->waiting_since[i] = 0;
     }
-    members_stamp_left (m, i);
+    edits_stamp_left (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);
     else if (!m->options.read_only && members_begin_retry (m, i, false))

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "dm-mirror/edits.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
@@ -92,7 +93,7 @@ is_to_close (struct dm_mirror *m, unsigned int leg)
 static enum holdup
 close_device (struct dm_mirror *m, unsigned int leg)
 {
-  members_stamp_left (m, leg);
+  edits_stamp_left (m, leg);
   clock_await_tick (); /* so that an edit from now on changes the file's time */
   const int r = bdev_release (members_bdev (m, leg));
   return r == 0 ? NONE : r > 0 ? DEVICE_SHARED : NAME_UNSTABLE;

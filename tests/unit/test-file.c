@@ -614,14 +614,14 @@ test_replaced (struct files *f, gconstpointer flags)
   date = clock_date ();
   g_assert_false (bdev_touched (where.bdev, date));
 
-  replace (f->path[0], 'x', SIZE + SECTOR);
+  replace (f->path[0], 'x', SIZE - SECTOR);
   g_assert_cmpint (bdev_place (where.bdev), ==, BDEV_REPLACED);
   g_test_expect_message ("dmio", G_LOG_LEVEL_WARNING, "*another file*");
   g_assert_cmpint (bdev_revive (where.bdev), ==, -EINVAL);
   g_test_assert_expected_messages ();
   g_assert_cmpint (first_byte (&where), ==, *(unsigned char *) f->data);
 
-  replace (f->path[0], 'y', SIZE);
+  replace (f->path[0], 'y', SIZE + SECTOR);
   g_assert_cmpint (bdev_revive (where.bdev), ==, 0);
   g_assert_cmpint (bdev_place (where.bdev), ==, BDEV_IN_PLACE);
   g_assert_true (bdev_touched (where.bdev, date));
