@@ -153,6 +153,7 @@ is_mended
 
 # Touching one leg does not make it worse than the one that was overwritten.
 dmioctl pause
+sleep 0.05 # out of the shadow of the last own write
 touch b.img
 scribble a.img
 dmioctl resume
@@ -163,6 +164,7 @@ dmioctl fail 1
 touch a.img
 stop_server
 start
+sleep 0.05 # the first client has just made the server try if the file can have holes
 scribble a.img
 client "write 2097152 4096 0x15" flush
 logged 'region 0 \(a\.img\) WAS WRITTEN BY ANOTHER PROGRAM'
