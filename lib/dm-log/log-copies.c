@@ -120,7 +120,7 @@ find_there (const struct log_copy *copy, struct log_find *find)
 /* True if this copy may be overwritten: it is blank, or a copy of this log that has recorded
  * nothing which this log has not.  Late writes of the last server do not count as that, since
  * nobody was told of their success.  A copy without a valid superblock may be overwritten, too,
- * but not if another file may be in its place.
+ * but not if it may be another file, which was never a log.
  */
 static bool
 may_overwrite (struct dm_log *log, struct log_copy *copy)
@@ -132,7 +132,7 @@ may_overwrite (struct dm_log *log, struct log_copy *copy)
   pthread_mutex_lock (&log->lock);
   log_wait_to_lead (log);       /* the leader owns log->super */
   may = find.what == LOG_FIND_BLANK ||
-    (find.what == LOG_FIND_CORRUPT && !copy->displaced) ||
+    (find.what == LOG_FIND_CORRUPT && (!copy->displaced || find.has_magic)) ||
     (find.what == LOG_FIND_VALID &&
      (log_knows_no_more (&find.super, &log->super) ||
       (came_late (copy) &&
@@ -175,16 +175,28 @@ is_as_it_was (struct dm_log *log, struct log_copy *copy, bool *foreign)
   return same;
 }
 
-/* The copies in use whose files were deleted or replaced; *REPLACED: only the latter. */
+/* True if somebody has truncated or overwritten the file of a copy in use.  No commit writes the label. */
+static bool
+is_spoiled (struct dm_log *log, const struct log_copy *copy)
+{
+  const struct block_device *bdev = copy->region.bdev;
+  unsigned char label[LOG_BLOCK];
+
+  return bdev_is_truncated (bdev) ||
+    (bdev->file != NULL && bdev_shows_changes (bdev) &&
+     log_read_blocks (&copy->region, LOG_LABEL_AT, 1, label) == 0 && !log_has_magic (label));
+}
+
+/* The copies in use whose files were deleted, replaced or spoiled; *REPLACED and *SPOILED: only those. */
 static unsigned long
-find_displaced (struct dm_log *log, unsigned long *replaced)
+find_displaced (struct dm_log *log, unsigned long *replaced, unsigned long *spoiled)
 {
   unsigned long displaced = 0, copies;
   enum bdev_place place;
   unsigned int i;
   bool foreign;
 
-  *replaced = 0;
+  *replaced = *spoiled = 0;
   pthread_mutex_lock (&log->lock);
   copies = log->current;
   pthread_mutex_unlock (&log->lock);
@@ -197,27 +209,30 @@ find_displaced (struct dm_log *log, unsigned long *replaced)
       displaced |= 1UL << i;
     if (place == BDEV_REPLACED || foreign)
       *replaced |= 1UL << i;
+    if (place == BDEV_IN_PLACE && is_spoiled (log, &log->copies[i]))
+      *spoiled |= 1UL << i;
   }
-  return displaced;
+  return displaced | *spoiled;
 }
 
 /* Locked, but for the I/O.  The file of the last copy in use was deleted or replaced.  No other
  * copy could record that it is out of use, so it is made anew while in use.
  */
 static void
-remake_last (struct dm_log *log, unsigned int i, bool replaced)
+remake_last (struct dm_log *log, unsigned int i, bool replaced, bool spoiled)
 {
   struct log_copy *copy = &log->copies[i];
+  const char *how = replaced ? "replaced" : spoiled ? "truncated or overwritten" : "deleted";
 
   if (!replaced && log_remake (log, i)) {
-    g_message ("log copy %s: its file was deleted while it was in use, and has "
-               "been made anew", copy->name);
+    g_message ("log copy %s: its file was %s while it was in use, and has "
+               "been made anew", copy->name, how);
     copy->displaced = false;
   }
   else if (!copy->displaced && !log->dead) {
     g_warning ("log copy %s: its file was %s while it was in use, and there is "
                "no other copy: without it the mirror cannot be started again; "
-               "%s", copy->name, replaced ? "replaced" : "deleted", replaced ?
+               "%s", copy->name, how, replaced ?
                "move away what is there now" :
                "make it possible to create it there");
     copy->displaced = true;
@@ -230,7 +245,7 @@ remake_last (struct dm_log *log, unsigned int i, bool replaced)
 static bool
 expel_displaced (struct dm_log *log)
 {
-  unsigned long replaced, displaced = find_displaced (log, &replaced);
+  unsigned long replaced, spoiled, displaced = find_displaced (log, &replaced, &spoiled);
   unsigned long others, left;
   struct log_copy *copy;
 
@@ -243,15 +258,15 @@ expel_displaced (struct dm_log *log)
     others &= others - 1;
   for (left = others; left != 0; left &= left - 1) {
     copy = &log->copies[__builtin_ctzl (left)];
-    copy->displaced = true;
+    copy->displaced = !(spoiled & left & -left);
     notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, copy->name,
-            "log copy %s: its file was deleted or replaced "
-            "while it was in use: it is made anew", copy->name);
+            "log copy %s: its file was %s while it was in use: it is made anew", copy->name,
+            copy->displaced ? "deleted or replaced" : "truncated or overwritten");
   }
   if (others != 0)
     log_expel (log, others);
   else if (displaced != 0)
-    remake_last (log, __builtin_ctzl (displaced), replaced & displaced);
+    remake_last (log, __builtin_ctzl (displaced), replaced & displaced, spoiled & displaced);
   pthread_mutex_unlock (&log->lock);
   return others != 0;
 }

@@ -79,8 +79,7 @@
  */
 #define AT_NAMES 76
 
-#define MAGIC "DMIO LOG"
-#define MAGIC_SIZE (sizeof MAGIC - 1)  /* its NUL is not stored */
+#define MAGIC_SIZE (sizeof LOG_MAGIC - 1)  /* its NUL is not stored */
 
 G_STATIC_ASSERT (MAGIC_SIZE == AT_VERSION - AT_MAGIC);
 G_STATIC_ASSERT (AT_HISTORY + LOG_HISTORY * 8 == AT_LEGS);
@@ -144,7 +143,7 @@ begin_block (void *block, const unsigned char *uuid, uint64_t sequence,
              struct log_place place)
 {
   memset (block, 0, LOG_BLOCK);
-  memcpy (block, MAGIC, MAGIC_SIZE);
+  memcpy (block, LOG_MAGIC, MAGIC_SIZE);
   put32 (block, AT_VERSION, LOG_VERSION);
   put32 (block, AT_TYPE, place.type);
   memcpy ((char *) block + AT_UUID, uuid, LOG_UUID);
@@ -162,7 +161,7 @@ end_block (void *block, GChecksum *checksum)
 bool
 log_has_magic (const void *block)
 {
-  return memcmp (block, MAGIC, MAGIC_SIZE) == 0;
+  return memcmp (block, LOG_MAGIC, MAGIC_SIZE) == 0;
 }
 
 uint32_t

@@ -264,6 +264,7 @@ extern enum log_verdict log_decode_map (const void *block,
 
 /* True if it begins like a block of a log. */
 extern bool log_has_magic (const void *block);
+#define LOG_MAGIC "DMIO LOG"
 
 #define LOG_UUID_STRING 37
 extern void log_uuid_string (const unsigned char *uuid,

@@ -124,6 +124,8 @@ log_find_copy (const struct io_region *region, unsigned char *buffer,
     find->what = LOG_FIND_UNREADABLE;
     return;
   }
+  for (size_t i = 0; i < LOG_DIRTY_AT; i++)
+    find->has_magic |= log_has_magic (buffer + i * LOG_BLOCK);
   find_super (buffer, checksum, find);
   find_unknown (buffer, checksum, find);
   find_label (buffer + LOG_LABEL_AT * LOG_BLOCK, checksum, find, &label);

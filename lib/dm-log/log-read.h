@@ -26,6 +26,7 @@ struct log_find {
   /* VALID: the newer valid superblock, and its slot. */
   struct log_super super;
   unsigned int newest;
+  bool has_magic;               /* in a superblock or the label, valid or not */
   bool labelled;                /* the label is valid */
   unsigned int number;          /* of the copy, if it is labelled */
   unsigned char label_uuid[LOG_UUID];

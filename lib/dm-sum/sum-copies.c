@@ -179,18 +179,34 @@ find_wanted (struct dm_sum *s)
   return -1;
 }
 
-/* Why the file on BDEV is of no use any more, or NULL.  One that was deleted or replaced can still
- * be read, until another has been filled in its place.  One that was truncated cannot, and is let
- * go, so that it can be opened as a new one.  Called without the lock.
+static bool
+is_overwritten (struct io_region region)
+{
+  unsigned char header[SUM_PAGE];
+
+  region.count = SUM_PAGE_SECTORS;
+  return region.bdev->file != NULL && dm_io_sync_vm (1, &region, READ, header, NULL) == 0 &&
+         !sum_has_magic (header);
+}
+
+/* Why the file of REGION is of no use any more, or NULL.  One that was deleted or replaced can
+ * still be read, until another has been filled in its place.  One that was truncated cannot, and is
+ * let go, so that it can be opened as a new one.  So is one that has lost its header, if it
+ * IS_SPARE: another has all that it had.  Called without the lock.
  */
 static const char *
-why_displaced (struct block_device *bdev)
+why_displaced (struct io_region region, bool is_spare)
 {
+  struct block_device *bdev = region.bdev;
   const enum bdev_place place = bdev_place (bdev); /* which also looks at the size */
 
   if (bdev_is_truncated (bdev)) {
     bdev_release (bdev);
     return "their file was truncated while it was in use";
+  }
+  if (place == BDEV_IN_PLACE && is_spare && is_overwritten (region)) {
+    bdev_release (bdev);
+    return "their file was overwritten while it was in use";
   }
   return place != BDEV_IN_PLACE ? "their file was deleted or replaced while it was in use" : NULL;
 }
@@ -203,9 +219,11 @@ find_displaced (struct dm_sum *s)
 
     if (!(s->written & 1UL << i) || c->displaced)
       continue;
+    const unsigned long whole = sum_usable (s) & ~s->headless;
+
     c->users++;
     pthread_mutex_unlock (&s->lock);
-    const char *why = why_displaced (c->region.bdev);
+    const char *why = why_displaced (c->region, whole & 1UL << i && whole != 1UL << i);
     pthread_mutex_lock (&s->lock);
     c->users--;
     if (why == NULL)

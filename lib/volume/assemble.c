@@ -345,11 +345,15 @@ is_superseded (void *context)
   return claim_is_lost (((struct volume *)context)->claim);
 }
 
+/* The leg has passed its checks, so a sidecar that is missing or cut short can be made. */
 static void
 before_recovery (void *context, const char *id, const struct io_region *region,
                  const struct io_region *source)
 {
-  legs_before_recovery (((struct volume *)context)->legs, id, region, source);
+  struct volume *v = context;
+
+  legs_before_recovery (v->legs, id, region, source);
+  log_files_heal_sidecar (v->files, id);
 }
 
 /* Legs that the user is just changing may take long; then the mirror tries again. */
@@ -458,8 +462,10 @@ report_loaded_log (const struct volume *v)
   struct dm_mirror_status status;
 
   for (unsigned int i = 0, n = log_files_get (v->files, true, copies); i < n; i++)
-    owner_message (&v->owner, "log copy '%s': did not exist, and was made from the other copies",
-                   copies[i].name);
+    owner_message (
+      &v->owner,
+      "log copy '%s': did not exist or was cut short, and was made from the other copies",
+      copies[i].name);
   dm_mirror_get_status (v->mirror, &status);
   if (status.to_reconcile > 0)
     owner_message (&v->owner,

@@ -137,14 +137,28 @@ copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error
   return device_end (f->devices, &c->dev, flags, NULL, error);
 }
 
+/* Remains are only made longer, so that a start that is refused can leave them as they were. */
+static int
+extend_remains (struct copy *c, uint64_t size)
+{
+  struct stat st;
+
+  if (stat (c->dev.spec->absolute, &st) == -1 || truncate (c->dev.spec->absolute, size) == -1)
+    return -errno;
+  c->cut_at = st.st_size;
+  return 0;
+}
+
 bool
 copy_create (struct copy *c, sector_t sectors, char **error)
 {
   const struct stat like = { .st_mode = c->mode, .st_uid = -1, .st_gid = -1 }; /* our own */
   const struct spec *spec = c->dev.spec;
   const uint64_t size = (spec->sector + MAX (sectors, spec->count)) * DM_IO_SECTOR_SIZE;
-  const int r = open_file_create (spec->absolute, size, &like);
 
+  c->cut_at = -1;
+  const int r = c->dev.remains != REMAINS_NONE ? extend_remains (c, size) :
+                                                 open_file_create (spec->absolute, size, &like);
   c->created = r == 0;
   return r == 0 || spec_refuse (error, spec,
                                 "%s: cannot be created: %s; make that possible, or name another "
@@ -155,7 +169,7 @@ copy_create (struct copy *c, sector_t sectors, char **error)
 void
 copy_settle (struct copy *c, bool kept)
 {
-  if (c->created && !kept)
+  if (c->created && !kept && (c->cut_at == -1 || truncate (c->dev.spec->device, c->cut_at) == -1))
     unlink (c->dev.spec->device);
   c->created = false;
 }
@@ -229,9 +243,12 @@ retry_named (struct log_files *f, struct copy *c)
   sector_t least, whole;
 
   dm_log_copy_sizes (f->log, &least, &whole);
-  if (c->mode != 0 && access (c->dev.spec->absolute, F_OK) == -1 && copy_create (c, whole, &why))
-    owner_message (f->owner, "log copy '%s': did not exist, and is made from the other copies",
-                   c->dev.spec->text);
+  if (c->mode != 0 &&
+      (c->dev.remains != REMAINS_NONE || access (c->dev.spec->absolute, F_OK) == -1) &&
+      copy_create (c, whole, &why))
+    owner_message (
+      f->owner, "log copy '%s': did not exist or was cut short, and is made from the other copies",
+      c->dev.spec->text);
   copy_settle (c, true);
   if (why != NULL || open_late (f, c, &why) != 0)
     owner_debug (f->owner, "%s", why);
@@ -337,6 +354,7 @@ make_sidecar (struct log_files *f, struct copy *c)
   g_autofree char *why = NULL, *lost = NULL;
 
   c->mode = sidecar_file_mode (leg);
+  c->awaits_leg = false;
   if (copy_open_or_create (f, c, &why) && overwrite_may_start_copy (&c->dev, &lost, &why)) {
     overwrite_report (f->owner, f->dialogue, c->dev.spec, lost);
     copy_give_to_log (f, c);
@@ -363,5 +381,15 @@ log_files_add_sidecar (struct log_files *f, const char *id, struct dialogue *dia
     owner_error (f->owner, "%s" SIDECAR_LOG " leads to the %s", region->device, why);
   if (c != NULL && IS_OPEN (c))
     dm_log_restore_copy (f->log, c->dev.region.bdev);
+  copies_unlock (f);
+}
+
+void
+log_files_heal_sidecar (struct log_files *f, const char *id)
+{
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f)
+    if (c->awaits_leg && g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
+      make_sidecar (f, c);
   copies_unlock (f);
 }

@@ -165,11 +165,15 @@ copy_catch_up (struct log_files *f, struct copy *c, struct dm_log *log)
   sector_t least, whole;
 
   dm_log_copy_sizes (log, &least, &whole);
-  if (c->dev.region.count >= least || !is_whole_file (c) ||
-      !dm_log_is_copy (&c->dev.region, dm_log_uuid (log)) || !extend (f, c, whole))
+  if (c->dev.region.count >= (c->dev.is_sidecar ? whole : least) || !is_whole_file (c) ||
+      !(dm_log_is_copy (&c->dev.region, dm_log_uuid (log)) ||
+        device_remains (&c->dev) == REMAINS_BLANK) ||
+      !extend (f, c, whole))
     return false;
-  owner_message (f->owner, "log copy '%s': is made larger, as the volume has grown without it",
-                 c->dev.spec->text);
+  owner_message (
+    f->owner,
+    "log copy '%s': is made larger, as the volume has grown without it, or it was cut short",
+    c->dev.spec->text);
   return true;
 }
 

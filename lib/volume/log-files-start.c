@@ -132,6 +132,7 @@ open_sidecar (struct log_files *f, unsigned int i, char **error)
     return true;
   c = copies_append_sidecar (f, region, legs_get (f->legs, i).id);
   c->mode = mode;
+  c->awaits_leg = missing;
   err = copy_open (f, c, OPEN_AS_GIVEN | (missing ? OPEN_READ_ONLY : 0), &why);
   return err == 0 || err == ENOENT || (missing && device_may_return (&c->dev, err)) ||
          refuse (error, "%s", why);
@@ -299,6 +300,24 @@ check_new_name (struct log_files *f, const struct copy *c, char **error)
   return g_strcmp0 (holds, CONTENTS_LOG) == 0 || refuse (error, "%s", why);
 }
 
+/* The remains of the only copies may show which leg is right, and are no place for a new log. */
+static bool
+check_remains (struct log_files *f, char **error)
+{
+  const struct copy *cut = NULL;
+
+  FOR_EACH_COPY (c, f)
+    if (c->dev.remains == REMAINS_OF_LOG)
+      cut = c;
+  FOR_EACH_COPY (c, f)
+    if (cut != NULL && IS_OPEN (c) && device_remains (&c->dev) != REMAINS_BLANK)
+      cut = NULL;
+  return cut == NULL ||
+         spec_refuse (error, cut->dev.spec,
+                      "was cut short, and no other copy is there; name another, or give it back "
+                      "its size with truncate(1), or move it away to make a new mirror with init=");
+}
+
 bool
 log_files_check (struct log_files *f, char **error)
 {
@@ -311,7 +330,7 @@ log_files_check (struct log_files *f, char **error)
     if (!check_new_name (f, c, error) || !device_has_room (&c->dev, least, error) ||
         (IS_OPEN (c) && !overwrite_may_start_copy (&c->dev, &c->lost, error)))
       return false;
-  return true;
+  return check_remains (f, error);
 }
 
 static bool

@@ -93,4 +93,7 @@ extern bool log_files_remove_left (struct log_files *f, const char *id, struct d
 extern bool log_files_change (struct log_files *f, const char *from, const char *to,
                               struct dialogue *dialogue, char **error);
 
+/* Make the sidecar of the leg with this ID, which returns, if it could not be opened. */
+extern void log_files_heal_sidecar (struct log_files *files, const char *id);
+
 #endif /* DMIO_VOLUME_LOG_FILES_H */

@@ -16,7 +16,7 @@
 #include "block-device/file/open-file.h"
 #include "dm-io/open-bdev.h"
 #include "dm-io/overlay.h"
-#include "dm-log/dm-log.h"
+#include "dm-log/log-format.h"
 #include "volume/contents.h"
 #include "volume/open.h"
 
@@ -87,18 +87,41 @@ is_blank_file (int fd)
   return n == 0;
 }
 
-/* Only a copy that has a regular file to itself can be removed without losing something else. */
-static const char *
-remedy_for_size (const struct device *d)
+/* Only such a copy can be removed or made larger without losing something else. */
+static bool
+has_own_file (const struct device *d)
 {
   const struct open_file *file = d->region.bdev->file;
 
+  return !d->spec->has_count && !d->spec->has_sector && file != NULL &&
+         S_ISREG (file->st.st_mode) && __atomic_load_n (&file->users, __ATOMIC_RELAXED) == 1;
+}
+
+enum device_remains
+device_remains (const struct device *d)
+{
+  char head[LOG_DIRTY_AT * LOG_BLOCK] = { 0 };
+  const ssize_t n = has_own_file (d) ? pread (d->region.bdev->file->fd, head, sizeof head, 0) : -1;
+
+  if (n == -1)
+    return REMAINS_NONE;
+  for (size_t at = 0; at < sizeof head; at += LOG_BLOCK)
+    if (log_has_magic (head + at))
+      return REMAINS_OF_LOG;
+  if (is_blank_file (d->region.bdev->file->fd))
+    return REMAINS_BLANK;
+  return (size_t)n < strlen (LOG_MAGIC) && memcmp (head, LOG_MAGIC, n) == 0 ? REMAINS_OF_LOG :
+                                                                              REMAINS_NONE;
+}
+
+static const char *
+remedy_for_size (const struct device *d)
+{
   if (d->spec->has_count)
     return "give it more room with count=, or name another place";
-  if (d->spec->has_sector || file == NULL || !S_ISREG (file->st.st_mode) ||
-      __atomic_load_n (&file->users, __ATOMIC_RELAXED) != 1)
+  if (!has_own_file (d))
     return "give it more room, or name another place";
-  if (is_blank_file (file->fd))
+  if (is_blank_file (d->region.bdev->file->fd))
     return "the file is blank: remove it to have it made, or give it more room";
   return "the file is not blank: move it away to have another made, or name another place";
 }
@@ -128,7 +151,7 @@ device_is_raw (const struct device *d, char **error)
 
 /* The region of D is its whole device.  Returns 0 or an errno. */
 static int
-check (const struct device *d, unsigned int flags, char **error)
+check (struct device *d, unsigned int flags, char **error)
 {
   const uint64_t size = bdev_size (d->region.bdev);
 
@@ -140,8 +163,10 @@ check (const struct device *d, unsigned int flags, char **error)
     return EFBIG;
   }
   if (d->spec->is_log &&
-      !device_has_room (d, dm_log_least_sectors (DM_LOG_MIN_CHUNK, DM_LOG_MIN_CHUNK), error))
-    return EINVAL;
+      !device_has_room (d, dm_log_least_sectors (DM_LOG_MIN_CHUNK, DM_LOG_MIN_CHUNK), error)) {
+    d->remains = device_remains (d);
+    return d->remains != REMAINS_NONE ? ENOENT : EINVAL;
+  }
   if (flags & OPEN_READ_ONLY || bdev_can_be_written (d->region.bdev))
     return 0;
   spec_refuse (error, d->spec,
@@ -316,6 +341,7 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   struct block_device *bdev = bdev_open_end (g_steal_pointer (&d->opening), &why);
   int err = bdev == NULL ? errno : ENOMEM;
 
+  d->remains = REMAINS_NONE;
   if (bdev != NULL && all->read_only)
     bdev = overlay_open (bdev, d->spec->is_log ? UINT64_MAX : MAX_CORRECTED_BYTES);
   if (bdev == NULL) {
@@ -325,6 +351,7 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   }
   new.region = (struct io_region){ .bdev = bdev, .count = dm_bdev_sectors (bdev) };
   err = hold_file (all, &new, error) ? check (&new, flags, error) : EBUSY;
+  d->remains = new.remains;
   if (err == 0 && take (all, &new, instead, error)) {
     d->region = new.region;
     d->behind_leg = new.behind_leg;

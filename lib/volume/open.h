@@ -16,6 +16,9 @@
 /* All open devices of a volume. */
 struct devices;
 
+/* What is in a file of its own that is too short for a log.  Anything else may be the user's. */
+enum device_remains { REMAINS_NONE, REMAINS_BLANK, REMAINS_OF_LOG };
+
 /* A leg or a copy of the log.  Its user sets the fields up to the empty line. */
 struct device {
   struct spec *spec;
@@ -25,6 +28,7 @@ struct device {
   struct bdev_opening *opening; /* from device_begin to device_end */
   struct io_region region;      /* bdev NULL: it is not open */
   bool behind_leg;              /* a leg has the first sector of the same device */
+  enum device_remains remains;  /* device_end has found these, and has returned ENOENT */
   sector_t reserved;            /* for open.c: see device_reserve */
 };
 
@@ -51,6 +55,9 @@ extern void devices_quiesce (struct devices *all);
 extern void device_begin (struct devices *all, struct device *d, unsigned int flags);
 extern int device_end (struct devices *all, struct device *d, unsigned int flags,
                        const struct block_device *instead, char **error);
+
+/* Of an open copy of the log. */
+extern enum device_remains device_remains (const struct device *d);
 
 /* Give back the sectors of D, if it is open.  device_retire leaves it open until devices_free. */
 extern void device_close (struct devices *all, struct device *d);

@@ -74,7 +74,75 @@ for damage in 'if=/dev/zero count=10000' 'if=/dev/urandom count=16' \
   is_known
   stop_server
 done
-# Both: refused, with the way out.
+
+# One is cut short: it is like one that is missing.
+whole=$(stat -c %s a.img.dmlog)
+for size in 0 3 300 9000 $(( whole / 2 )) $(( whole - 5000 )); do
+  truncate -s "$size" b.img.dmlog
+  start_mirror a.img b.img
+  [ "$(copies)" = "2 of 2" ]
+  stop_server
+  log_is_clean b.img.dmlog
+  [ "$(stat -c %s b.img.dmlog)" -eq "$whole" ]
+done
+start_mirror b.img degraded=yes
+is_known
+stop_server
+start_mirror a.img b.img
+wait_in_sync
+client "write 0 4096 0x62" "kill $server_pid"
+kill_server
+truncate -s 9000 b.img.dmlog
+cp b.img.dmlog away
+refused_mirror 'in use is missing.*degraded=yes' a.img b.img
+cmp b.img.dmlog away/b.img.dmlog
+refused_mirror 'was cut short, and no other copy is there' b.img degraded=yes
+echo 'my notes' > b.img.dmlog
+refused_mirror 'too small.*not blank' a.img b.img degraded=yes
+[ "$(cat b.img.dmlog)" = 'my notes' ]
+
+# The same when its leg returns, after it was missing or failed.
+is_healed ()
+{
+  [ "$(stat -c %s b.img.dmlog)" -ge "$whole" ] && [ "$(copies)" = "2 of 2" ] &&
+    dmioctl log b.img.dmlog > /dev/null
+}
+
+cp away/b.img.dmlog .
+mv b.img away
+start_mirror a.img b.img degraded=yes integrity=on
+mv away/b.img .
+wait_for is_healed
+wait_in_sync
+dmioctl fail 1
+truncate -s 300 b.img.dmlog b.img.dmsum
+dmioctl add 1
+wait_for is_healed
+wait_in_sync
+
+# And in use, as the checksums are.
+sums_are_healed ()
+{
+  cmp -n 8 a.img.dmsum b.img.dmsum && [ "$(status .integrity.copies)" = 2 ]
+}
+
+truncate -s 300 b.img.dmlog b.img.dmsum
+wait_for is_healed
+wait_for sums_are_healed
+for file in b.img.dmlog b.img.dmsum; do
+  dd if=/dev/urandom of=$file bs=4096 count=8 conv=notrunc status=none
+done
+wait_for is_healed
+wait_for sums_are_healed
+stop_server
+truncate -s 5000 b.img.dmsum
+start_mirror a.img b.img
+wait_in_sync
+sums_are_healed
+dmioctl integrity off
+stop_server
+
+# Both are damaged: refused, with the way out.
 for file in a.img.dmlog b.img.dmlog; do
   cp $file away
   dd if=/dev/urandom of=$file bs=4096 count=3 conv=notrunc status=none

@@ -11,7 +11,7 @@
  * the root directory, opened with O_PATH: every transfer, flush and fallocate fails there with
  * EBADF.  A system call that is under way ends on the old file.
  *
- * With BDEV_REMAKE, a deleted file is created again first.
+ * With BDEV_REMAKE, a deleted file is created again first, and one that was truncated gets its size back.
  */
 
 #include <config.h>
@@ -36,6 +36,18 @@ static int
 remake (struct file_bdev *f, const struct stat *old)
 {
   return open_file_create (f->path, bdev_size (&f->common), old);
+}
+
+/* With BDEV_REMAKE, give the regular file FD its size back.  True if it has that now. */
+static bool
+regain_size (struct file_bdev *f, int fd)
+{
+  const off_t size = bdev_size (&f->common);
+  struct stat st;
+
+  return f->remake && fstat (fd, &st) == 0 && S_ISREG (st.st_mode) &&
+    __atomic_load_n (&f->file->users, __ATOMIC_RELAXED) <= 1 &&
+    (st.st_size >= size || ftruncate (fd, size) == 0);
 }
 
 /* Returns NULL if the file that is open as FD can replace the one that was open, and sets O_DIRECT
@@ -126,7 +138,7 @@ open_anew (struct file_bdev *f)
 }
 
 /* Called with f->choice held.  A file that is still at its path, but was truncated, is not revived:
- * what was beyond its end stays lost.
+ * what was beyond its end stays lost.  With BDEV_REMAKE its user writes all of it again.
  */
 static int
 revive (struct file_bdev *f)
@@ -136,6 +148,11 @@ revive (struct file_bdev *f)
 
   if (bdev_is_released (&f->common))
     return -EAGAIN;
+  if (place == BDEV_IN_PLACE && bdev_is_truncated (&f->common) && regain_size (f, f->fd)) {
+    known_data_forget (&f->known, 0, INT64_MAX);
+    __atomic_store_n (&f->common.shrunk, false, __ATOMIC_RELAXED);
+    __atomic_store_n (&f->common.failed, false, __ATOMIC_RELAXED);
+  }
   if (place == BDEV_IN_PLACE)
     return file_check_size (f);
   if (place != BDEV_REPLACED &&
@@ -303,6 +320,8 @@ reopen (struct file_bdev *f, char **error)
                        f->common.read_only ? DM_BDEV_READ_ONLY : 0, &read_only, error);
   if (fd == -1)
     return -errno;
+  if (st.st_size == 0 || st.st_ino == f->left.st_ino)   /* another file may be anybody's */
+    regain_size (f, fd);
   if (read_only == f->common.read_only)
     r = use_again (f, fd, &st, error);
   else
