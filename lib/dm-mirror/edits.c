@@ -202,7 +202,7 @@ judge (struct watched *w, const struct sight *now)
 }
 
 static void
-set_bit (unsigned long *set, unsigned int leg, bool member)
+set_bit (unsigned long *set, unsigned int leg, bool member) /* NOLINT(*-non-const-parameter) */
 {
   if (member && !(LOAD (*set) & 1UL << leg))
     __atomic_or_fetch (set, 1UL << leg, __ATOMIC_RELEASE);

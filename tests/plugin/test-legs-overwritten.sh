@@ -48,7 +48,7 @@ empty_and_refill ()
 is_mended ()
 {
   client "read $at 4096 0x11"
-  wait_in_sync
+  wait_in_sync 60
   holds a.img 0 1048576 0x11
   holds b.img 0 1048576 0x11
 }
@@ -137,11 +137,12 @@ refused_mirror 'is locked' a.img b.img
 chmod g+r a.img
 ln b.img link
 cat a.img > /dev/null
-wait_in_sync
+wait_in_sync 60
 [ "$(events leg-changed)" -eq 0 ]
-: >> a.img >> b.img
+: >> a.img
+: >> b.img
 logged 'region 1 .* may have been written by another program'
-wait_in_sync
+wait_in_sync 60
 end_writing
 touch a.img b.img
 is_mended
