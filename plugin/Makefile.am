@@ -88,27 +88,43 @@ dmioctl_SOURCES = \
 	tool/dmioctl-commands.h \
 	tool/dmioctl-confirm.c \
 	tool/dmioctl-confirm.h \
+	tool/dmioctl-daemon.c \
+	tool/dmioctl-daemon.h \
+	tool/dmioctl-die.c \
+	tool/dmioctl-die.h \
 	tool/dmioctl-events.c \
 	tool/dmioctl-events.h \
 	tool/dmioctl-health.c \
 	tool/dmioctl-health.h \
+	tool/dmioctl-list.c \
+	tool/dmioctl-list.h \
 	tool/dmioctl-log.c \
 	tool/dmioctl-log.h \
+	tool/dmioctl-merge.c \
+	tool/dmioctl-merge.h \
 	tool/dmioctl-metrics.c \
 	tool/dmioctl-metrics.h \
+	tool/dmioctl-mirrors.c \
+	tool/dmioctl-mirrors.h \
 	tool/dmioctl-names.c \
 	tool/dmioctl-names.h \
+	tool/dmioctl-register.c \
+	tool/dmioctl-register.h \
 	tool/dmioctl-scrub.c \
 	tool/dmioctl-scrub.h \
 	tool/dmioctl-server.c \
 	tool/dmioctl-server.h \
+	tool/dmioctl-service.c \
+	tool/dmioctl-service.h \
+	tool/dmioctl-survey.c \
+	tool/dmioctl-survey.h \
 	tool/dmioctl-text.c \
 	tool/dmioctl-text.h \
 	tool/dmioctl-value.c \
 	tool/dmioctl-value.h \
 	tool/dmioctl.c
 # With flags of its own, since the plugin is compiled another way.
-dmioctl_CFLAGS = $(AM_CFLAGS)
+dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
 dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBNBD_LIBS) \
 	$(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)

@@ -136,6 +136,7 @@ plugin_tests = \
 	plugin/test-debug.sh \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
+	names/test-by-hand.sh \
 	plugin/test-device-names.sh \
 	plugin/test-dmioctl.sh \
 	plugin/test-legs-change.sh \
@@ -745,6 +746,7 @@ EXTRA_DIST = \
 	lib/loops.sh \
 	lib/leg-servers.sh \
 	lib/mirror.sh \
+	names/named.sh \
 	lib/own-mounts.sh \
 	lib/preload.c \
 	crash/crash-compare.sh \

@@ -20,7 +20,7 @@
 #include <linux/nbd.h>
 
 #include "tool/dmioctl-attach-fuse.h"
-#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-die.h"
 
 #define MOUNT_SECONDS 60
 #define LOOP_ATTEMPTS 64

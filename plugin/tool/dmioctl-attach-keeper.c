@@ -31,7 +31,7 @@
 #include "tool/dmioctl-attach-keeper.h"
 #include "tool/dmioctl-attach-kernel.h"
 #include "tool/dmioctl-attach-relay.h"
-#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-die.h"
 
 #define LOCK_ATTEMPTS 50
 

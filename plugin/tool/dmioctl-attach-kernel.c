@@ -18,7 +18,7 @@
 #include <linux/nbd.h>
 
 #include "tool/dmioctl-attach-kernel.h"
-#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-die.h"
 
 struct message {
   struct nlmsghdr header;

@@ -23,7 +23,7 @@
 #include <linux/nbd.h>
 
 #include "tool/dmioctl-attach-relay.h"
-#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-die.h"
 
 #define CMD_WRITE_ZEROES 6
 #define MAX_PAYLOAD (64 << 20)

@@ -22,7 +22,7 @@
 #include "tool/dmioctl-attach-keeper.h"
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-commands.h"
-#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-die.h"
 
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
 #define KEEPER_SECONDS 120
@@ -189,7 +189,7 @@ start_keeper (const struct mirror *mirror)
 void
 command_attach (char **arguments)
 {
-  g_autoptr (Mirror) mirror = mirror_find (arguments[0]);
+  g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
   g_autofree char *link = keeper_link (mirror);
 
   if (options.foreground) {
@@ -326,7 +326,7 @@ attach_detach (const struct mirror *mirror)
 void
 command_detach (char **arguments)
 {
-  g_autoptr (Mirror) mirror = mirror_find (arguments[0]);
+  g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
 
   attach_detach (mirror);
 }

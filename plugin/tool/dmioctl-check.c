@@ -15,6 +15,7 @@
 #include "tool/dmioctl-check.h"
 #include "tool/dmioctl-health.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 
 /* How long the server may take, in seconds. */
@@ -34,12 +35,12 @@ say (enum level level, const char *text)
   return level;
 }
 
-int
-check_status (void)
+static int
+check_server (void)
 {
-  g_autofree char *error = socket_path == NULL ? g_strdup ("name the socket with -s SOCKET") : NULL;
+  g_autofree char *error = NULL;
   g_autofree char *volume = NULL;
-  g_autoptr (GIOStream) stream = error == NULL ? try_to_connect (PATIENCE, &error) : NULL;
+  g_autoptr (GIOStream) stream = try_to_connect (PATIENCE, &error);
   g_autoptr (GVariant) status = stream != NULL ?
     try_to_call (stream, "status", no_params (), &error) : NULL;
   g_autoptr (GString) line = NULL;
@@ -50,4 +51,52 @@ check_status (void)
   line = g_string_new (volume);
   status_append_problems (status, line);
   return say ((enum level) status_health_level (status), line->str);
+}
+
+/* A mirror that is known and does not answer serves nobody. */
+static enum level
+level_of (const struct answer *answer)
+{
+  return answer->result != NULL ? (enum level) status_health_level (answer->result) : CRITICAL;
+}
+
+static void
+append_mirror (GString *line, const struct answer *answer)
+{
+  g_autofree char *volume = answer->result != NULL ? text_volume (answer->result) : NULL;
+
+  if (answer->result == NULL)
+    g_string_append_printf (line, "%s %s", answer->mirror->name, answer->error);
+  else {
+    g_string_append_printf (line, "%s: %s", answer->mirror->name, volume);
+    status_append_problems (answer->result, line);
+  }
+}
+
+/* The line names the mirrors that are not well, the worst first. */
+static int
+check_all (void)
+{
+  g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
+  g_autoptr (GPtrArray) answers = survey (mirrors, "status", SURVEY_PATIENCE);
+  g_autoptr (GString) line = g_string_new (NULL);
+  enum level worst = OK;
+  unsigned int well = answers->len;
+
+  for (enum level level = CRITICAL; level > OK; level--)
+    for (unsigned int i = 0; i < answers->len; i++)
+      if (level_of (answers->pdata[i]) == level) {
+        append_mirror (line, answers->pdata[i]);
+        g_string_append (line, ". ");
+        worst = MAX (worst, level);
+        well--;
+      }
+  g_string_append_printf (line, "%u of %u mirrors ok", well, answers->len);
+  return say (worst, line->str);
+}
+
+int
+check_status (void)
+{
+  return server_is_named () ? check_server () : check_all ();
 }

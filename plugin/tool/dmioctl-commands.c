@@ -25,6 +25,7 @@
 #include "tool/dmioctl-metrics.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "volume/spec.h"
@@ -40,9 +41,8 @@ static void
 print_json (GVariant *value)
 {
   g_autoptr (JsonNode) node = json_gvariant_serialize (value);
-  g_autofree char *text = json_to_string (node, TRUE);
 
-  printf ("%s\n", text);
+  value_print_node (node);
 }
 
 /* Call a method that answers with a status, and let PRINT print of that what matters.  PARAMS may be
@@ -105,6 +105,68 @@ print_status (GVariant *status)
   status_print_health (status);
 }
 
+/* The status that -m would show, under the name by which dmioctl knows the mirror. */
+static void
+print_answer_as_json (const struct answer *answer)
+{
+  g_autoptr (GVariant) object = NULL;
+  g_autoptr (JsonNode) node = NULL;
+  JsonObject *members;
+
+  object = answer->result != NULL ? g_variant_ref (answer->result) : g_variant_ref_sink (no_params ());
+  node = json_gvariant_serialize (object);
+  members = json_node_get_object (node);
+  json_object_set_string_member (members, "name", answer->mirror->name);
+  if (answer->result == NULL)
+    json_object_set_string_member (members, "error", answer->error);
+  value_print_node (node);
+}
+
+static void
+print_answer (const struct answer *answer)
+{
+  const char *name = answer->mirror->name;
+  g_autofree char *error = answer->error != NULL ? escape_line (answer->error) : NULL;
+
+  if (answer->is_stopped)
+    printf ("mirror %s %s; 'dmioctl start %s' starts it, or says why not\n", name, error, name);
+  else if (answer->result == NULL)
+    printf ("mirror %s %s\n", name, error);
+  else {
+    printf ("mirror %s\n", name);
+    print_status (answer->result);
+  }
+}
+
+static void
+print_all_mirrors (void)
+{
+  g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
+  g_autoptr (GPtrArray) answers = survey (mirrors, "status", SURVEY_PATIENCE);
+  unsigned int silent = 0;
+
+  for (guint i = 0; i < answers->len; i++) {
+    const struct answer *answer = answers->pdata[i];
+
+    if (i > 0 && !options.as_json)
+      printf ("\n");
+    (options.as_json ? print_answer_as_json : print_answer) (answer);
+    silent += answer->result == NULL;
+  }
+  if (silent > 0)
+    die ("no status of %u of %u mirrors", silent, answers->len);
+}
+
+static void
+print_named_status (GVariant *status)
+{
+  g_autofree char *name = value_get_line (status, "name");
+
+  if (*name != '\0')
+    printf ("mirror %s\n", name);
+  print_status (status);
+}
+
 void
 command_status (char **unused)
 {
@@ -112,8 +174,10 @@ command_status (char **unused)
     options.exit_status = check_status ();
   else if (options.watch)
     watch_status ();
+  else if (server_is_named ())
+    call_alone ("status", print_named_status);
   else
-    call_alone ("status", print_status);
+    print_all_mirrors ();
 }
 
 void
@@ -466,6 +530,74 @@ void
 command_log_move (char **arguments)
 {
   change_log ("log_move", arguments[0], arguments[1], text_print_log);
+}
+
+/* A spare that status shows is named as it is there: it may be gone. */
+static char *
+name_spare (GIOStream *stream, const char *text)
+{
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  g_autoptr (GPtrArray) spares = value_get_list (status, "spares");
+  g_autofree char *error = NULL, *absolute = NULL;
+  AUTO_SPEC *spec = NULL;
+
+  for (guint i = 0; i < spares->len; i++)
+    if (g_variant_is_of_type (spares->pdata[i], G_VARIANT_TYPE_STRING) &&
+        strcmp (g_variant_get_string (spares->pdata[i], NULL), text) == 0)
+      return g_strdup (text);
+  spec = spec_parse_region (text, &error);
+  if (spec == NULL)
+    die ("%s", error);
+  absolute = spec_absolute_text (spec);
+  return escape_name (absolute);
+}
+
+static void
+change_spare (const char *method, const char *text)
+{
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autofree char *spec = name_spare (stream, text);
+  g_autoptr (GVariant) status = NULL;
+  GVariantDict params;
+
+  g_variant_dict_init (&params, NULL);
+  g_variant_dict_insert (&params, "spec", "s", spec);
+  if (options.overwrite)
+    g_variant_dict_insert (&params, "overwrite", "b", TRUE);
+  status = call_confirmed (stream, method, &params, "overwrite");
+  if (options.as_json)
+    print_json (status);
+  else
+    text_print_spares (status);
+}
+
+void
+command_spare_add (char **arguments)
+{
+  change_spare ("spare_add", arguments[0]);
+}
+
+void
+command_spare_remove (char **arguments)
+{
+  change_spare ("spare_remove", arguments[0]);
+}
+
+void
+command_set (char **arguments)
+{
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autofree char *setting = escape_name (arguments[0]);
+  g_autoptr (GVariant) status = NULL;
+  GVariantDict params;
+
+  g_variant_dict_init (&params, NULL);
+  g_variant_dict_insert (&params, "setting", "s", setting);
+  status = call_confirmed (stream, "set", &params, NULL);
+  if (options.as_json)
+    print_json (status);
+  else
+    text_print_settings (status);
 }
 
 static void

@@ -15,10 +15,11 @@
 /* The options of the command line. */
 struct dmioctl_options {
   gboolean as_json, full, overwrite, cancel, repair;
-  gboolean watch, check, wait, classic, foreground;
+  gboolean watch, check, wait, classic, foreground, no_integrity;
   double timeout;               /* seconds */
   gint64 since;                 /* number of an event */
   char *exec, *listen, *rate, *repair_from;
+  char *size, *from, **logs;
   int exit_status;              /* set by a command that has succeeded, in its way */
 };
 extern struct dmioctl_options options;
@@ -43,6 +44,9 @@ extern void command_log_list (char **arguments);
 extern void command_log_add (char **arguments);
 extern void command_log_remove (char **arguments);
 extern void command_log_move (char **arguments);
+extern void command_spare_add (char **arguments);
+extern void command_spare_remove (char **arguments);
+extern void command_set (char **arguments);
 extern void command_integrity_on (char **arguments);
 extern void command_integrity_off (char **arguments);
 extern void command_scrub_start (char **arguments);

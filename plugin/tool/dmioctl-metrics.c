@@ -20,7 +20,9 @@
 #include <microhttpd.h>
 
 #include "tool/dmioctl-classic.h"
+#include "tool/dmioctl-merge.h"
 #include "tool/dmioctl-metrics.h"
+#include "tool/dmioctl-names.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 
@@ -29,7 +31,7 @@
 
 /* Returns the text, or NULL with a message in *ERROR; both to be freed with g_free. */
 static char *
-get_metrics (bool classic, char **error)
+get_of_server (char **error)
 {
   g_autoptr (GIOStream) stream = try_to_connect (PATIENCE, error);
   g_autoptr (GVariant) answer = stream != NULL ?
@@ -39,14 +41,35 @@ get_metrics (bool classic, char **error)
 
   if (text == NULL && *error == NULL)
     *error = g_strdup ("the server has no metrics");
-  return text != NULL && classic ? classic_from_openmetrics (text) : g_strdup (text);
+  return g_strdup (text);
+}
+
+/* The same for the server that is named, or else for all mirrors. */
+static char *
+get_metrics (bool classic, char **error)
+{
+  g_autofree char *text = server_is_named () ? get_of_server (error) : merge_metrics (error);
+
+  return text != NULL && classic ? classic_from_openmetrics (text) : g_steal_pointer (&text);
+}
+
+/* Exit now if the command line means no mirror. */
+static void
+check_choice (void)
+{
+  if (server_is_named ())
+    choose_server ();
+  else
+    g_ptr_array_unref (mirrors_list_some ());
 }
 
 void
 print_metrics (bool classic)
 {
-  g_autofree char *error = NULL, *text = get_metrics (classic, &error);
+  g_autofree char *error = NULL, *text = NULL;
 
+  check_choice ();
+  text = get_metrics (classic, &error);
   if (text == NULL)
     die ("%s", error);
   printf ("%s", text);
@@ -123,8 +146,7 @@ serve_metrics (const char *listen)
     (address->ai_family == AF_INET6 ? MHD_USE_IPv6 : 0);
   struct MHD_Daemon *daemon;
 
-  if (socket_path == NULL)
-    die ("which server?  Name its socket with -s SOCKET");
+  check_choice ();
   daemon = MHD_start_daemon (flags, 0, NULL, NULL, on_request, NULL,
                              MHD_OPTION_SOCK_ADDR, address->ai_addr,
                              MHD_OPTION_CONNECTION_TIMEOUT, PATIENCE, MHD_OPTION_END);

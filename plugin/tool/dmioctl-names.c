@@ -7,15 +7,22 @@
 
 #include <config.h>
 
+#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tool/dmioctl-die.h"
 #include "tool/dmioctl-names.h"
-#include "tool/dmioctl-server.h"
 
 #define CONFIG_SUFFIX ".conf"
 #define SOCKET_SUFFIX ".sock"
+
+char *mirror_option;
+
+static char *lock_path; /* of mirror_lock */
 
 const char *
 mirror_check_name (const char *name)
@@ -180,16 +187,18 @@ compare_names (const void *a, const void *b)
 }
 
 GPtrArray *
-mirrors_list (void)
+mirrors_try_to_list (char **error)
 {
-  GPtrArray *mirrors = g_ptr_array_new_with_free_func ((GDestroyNotify)mirror_free);
+  g_autoptr (GPtrArray) mirrors = g_ptr_array_new_with_free_func ((GDestroyNotify)mirror_free);
   g_autofree char *path = mirrors_directory ();
-  g_autoptr (GError) error = NULL;
-  g_autoptr (GDir) directory = g_dir_open (path, 0, &error);
+  g_autoptr (GError) problem = NULL;
+  g_autoptr (GDir) directory = g_dir_open (path, 0, &problem);
   const char *file;
 
-  if (directory == NULL && !g_error_matches (error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
-    die ("%s", error->message);
+  if (directory == NULL && !g_error_matches (problem, G_FILE_ERROR, G_FILE_ERROR_NOENT)) {
+    *error = g_strdup (problem->message);
+    return NULL;
+  }
   while (directory != NULL && (file = g_dir_read_name (directory)) != NULL) {
     g_autofree char *name = NULL;
 
@@ -200,7 +209,95 @@ mirrors_list (void)
       g_ptr_array_add (mirrors, mirror_new (name));
   }
   g_ptr_array_sort (mirrors, compare_names);
+  return g_steal_pointer (&mirrors);
+}
+
+GPtrArray *
+mirrors_list (void)
+{
+  g_autofree char *error = NULL;
+  GPtrArray *mirrors = mirrors_try_to_list (&error);
+
+  if (mirrors == NULL)
+    die ("%s", error);
   return mirrors;
+}
+
+GPtrArray *
+mirrors_list_some (void)
+{
+  g_autofree char *directory = mirrors_directory ();
+  GPtrArray *mirrors = mirrors_list ();
+
+  if (mirrors->len == 0)
+    die ("there is no mirror in %s; make one with 'dmioctl create', or name the socket of a server "
+         "with -s SOCKET: the one that was given to nbdkit as control=SOCKET",
+         directory);
+  return mirrors;
+}
+
+struct mirror *
+mirror_choose (const char *argument)
+{
+  g_autoptr (GPtrArray) mirrors = NULL;
+
+  if (argument != NULL && mirror_option != NULL && strcmp (argument, mirror_option) != 0)
+    die ("'%s' or -m %s?  Name one mirror", argument, mirror_option);
+  if (argument != NULL || mirror_option != NULL)
+    return mirror_find (argument != NULL ? argument : mirror_option);
+  mirrors = mirrors_list_some ();
+  if (mirrors->len > 1)
+    die ("which of the %u mirrors?  Name it with -m NAME; 'dmioctl list' shows them", mirrors->len);
+  return g_ptr_array_steal_index (mirrors, 0);
+}
+
+/* The directories of root are those that the packages and systemd would make. */
+void
+mirror_make_directory_of (const char *path)
+{
+  g_autofree char *directory = g_path_get_dirname (path);
+
+  if (g_mkdir_with_parents (directory, geteuid () == 0 ? 0755 : 0700) == -1)
+    die ("%s: cannot make the directory: %m", directory);
+}
+
+static void
+remove_lock (void)
+{
+  unlink (lock_path);
+}
+
+/* False if the one who had the lock has removed its file meanwhile. */
+static bool
+try_to_lock (const struct mirror *mirror)
+{
+  const int fd = open (lock_path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  struct stat st;
+
+  if (fd == -1)
+    die ("%s: %m", lock_path);
+  if (flock (fd, LOCK_EX | LOCK_NB) == -1) {
+    note ("waiting for another dmioctl that works on mirror '%s'", mirror->name);
+    if (flock (fd, LOCK_EX) == -1)
+      die ("%s: cannot be locked: %m", lock_path);
+  }
+  if (fstat (fd, &st) == 0 && st.st_nlink == 0) {
+    close (fd);
+    return false;
+  }
+  return true;
+}
+
+void
+mirror_lock (const struct mirror *mirror)
+{
+  g_autofree char *directory = runtime_directory ();
+
+  lock_path = g_strdup_printf ("%s/.%s.lock", directory, mirror->name);
+  mirror_make_directory_of (lock_path);
+  while (!try_to_lock (mirror))
+    continue;
+  atexit (remove_lock);
 }
 
 char *
@@ -211,9 +308,23 @@ mirror_uri (const struct mirror *mirror)
   return g_strconcat ("nbd+unix:///?socket=", path, NULL);
 }
 
+static bool
+has_units (void)
+{
+  static const char *const prefixes[] = { "/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib" };
+  bool found = false;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (prefixes) && !found; i++) {
+    g_autofree char *unit = g_strconcat (prefixes[i], "/systemd/system/dmio@.service", NULL);
+
+    found = g_file_test (unit, G_FILE_TEST_EXISTS);
+  }
+  return found;
+}
+
 bool
 mirrors_use_systemd (void)
 {
   return private_root () == NULL && geteuid () == 0 &&
-         g_file_test ("/run/systemd/system", G_FILE_TEST_IS_DIR);
+         g_file_test ("/run/systemd/system", G_FILE_TEST_IS_DIR) && has_units ();
 }

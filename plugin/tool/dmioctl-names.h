@@ -49,10 +49,29 @@ extern void mirror_free (struct mirror *mirror);
 typedef struct mirror Mirror;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Mirror, mirror_free)
 
-/* Returns all known mirrors, sorted by name, in an array that frees them.  Exits with a message if
- * their directory is there but cannot be read.
+/* The argument of -m, or NULL. */
+extern char *mirror_option;
+
+/* Returns the mirror that the user means: the one called ARGUMENT, which may be NULL; or that of
+ * -m; or the only one.  Exits with a message if there is none, or several.
  */
+extern struct mirror *mirror_choose (const char *argument);
+
+/* Return all known mirrors, sorted by name, in an array that frees them.  If their directory is
+ * there but cannot be read, the first returns NULL with a message in *ERROR, and the second exits.
+ * mirrors_list_some also exits if there is none.
+ */
+extern GPtrArray *mirrors_try_to_list (char **error);
 extern GPtrArray *mirrors_list (void);
+extern GPtrArray *mirrors_list_some (void);
+
+/* Make the directory of PATH, one of the above, or exit with a message. */
+extern void mirror_make_directory_of (const char *path);
+
+/* Wait until no other dmioctl creates, starts or stops the mirror, and keep others from that until
+ * this process ends.  For one mirror only.
+ */
+extern void mirror_lock (const struct mirror *mirror);
 
 /* Returns the URI for NBD clients, to be freed with g_free. */
 extern char *mirror_uri (const struct mirror *mirror);
@@ -60,8 +79,8 @@ extern char *mirror_uri (const struct mirror *mirror);
 /* Returns the directory of the configurations, to be freed with g_free. */
 extern char *mirrors_directory (void);
 
-/* Whether systemd runs the mirrors: this is root, the machine was booted with systemd, and
- * DMIO_ROOT is not set.  Otherwise dmioctl runs nbdkit itself.
+/* Whether systemd runs the mirrors: this is root, the machine was booted with systemd, the
+ * units are installed, and DMIO_ROOT is not set.  Otherwise dmioctl runs nbdkit itself.
  */
 extern bool mirrors_use_systemd (void);
 

@@ -14,38 +14,27 @@
 #include <gio/gunixsocketaddress.h>
 #include <jsonrpc-glib.h>
 
-#include "base/escape.h"
+#include "tool/dmioctl-names.h"
 #include "tool/dmioctl-server.h"
 
-#define EXIT_UNKNOWN 3
-
 char *socket_path;
-bool is_check;
+
+/* Whose socket that is, unless it was named with -s. */
+static struct mirror *chosen;
+
+bool
+server_is_named (void)
+{
+  return mirror_option != NULL || (socket_path != NULL && chosen == NULL);
+}
 
 void
-die (const char *fmt, ...)
+choose_server (void)
 {
-  char *message, *line;
-  GString *text;
-  va_list args;
-
-  va_start (args, fmt);
-  message = g_strdup_vprintf (fmt, args);
-  va_end (args);
-  line = escape_line (message);
-  g_free (message);
-  text = g_string_new (line);
-  g_free (line);
-  if (is_check) {
-    g_string_replace (text, "|", "\\x7c", 0); /* it would begin performance data */
-    printf ("DMIO UNKNOWN - %s\n", text->str);
-  }
-  else {
-    fflush (stdout);
-    fprintf (stderr, "dmioctl: %s\n", text->str);
-  }
-  g_string_free (text, TRUE);
-  exit (is_check ? EXIT_UNKNOWN : EXIT_FAILURE);
+  if (socket_path != NULL)
+    return;
+  chosen = mirror_choose (NULL);
+  socket_path = chosen->control;
 }
 
 GIOStream *
@@ -56,14 +45,15 @@ try_to_connect (unsigned int seconds, char **error)
   g_autoptr (GError) problem = NULL;
   GSocketConnection *connection;
 
-  if (socket_path == NULL)
-    die ("which server?  Name its socket with -s SOCKET: the one that was "
-         "given to nbdkit as control=SOCKET");
+  choose_server ();
   g_socket_client_set_timeout (client, seconds);
   address = g_unix_socket_address_new (socket_path);
   connection = g_socket_client_connect (client, G_SOCKET_CONNECTABLE (address),
                                         NULL, &problem);
-  if (connection == NULL)
+  if (connection == NULL && chosen != NULL)
+    *error = g_strdup_printf ("mirror '%s' is not running (%s: %s); 'dmioctl start %s' starts it, or "
+                              "says why not", chosen->name, socket_path, problem->message, chosen->name);
+  else if (connection == NULL)
     *error = g_strdup_printf ("%s: no server answers: %s; was nbdkit started with "
                               "control=%s, and does it run?", socket_path, problem->message,
                               socket_path);

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The connection of dmioctl to the server, and its end when something is wrong. */
+/* The connection of dmioctl to the server. */
 
 #ifndef DMIOCTL_SERVER_H
 #define DMIOCTL_SERVER_H
@@ -12,15 +12,16 @@
 
 #include <gio/gio.h>
 
-/* From the command line, or NULL. */
+#include "tool/dmioctl-die.h"
+
+/* From -s or choose_server, or NULL. */
 extern char *socket_path;
 
-/* A monitoring system is asking (--check): to it, a status of 1 would mean a degraded mirror. */
-extern bool is_check;
+/* True if the command line has -s or -m. */
+extern bool server_is_named (void);
 
-/* Print one line on stderr, and exit with 1; if is_check, one on stdout, and exit with 3 (UNKNOWN). */
-extern void die (const char *fmt, ...)
-  __attribute__ ((__format__ (__printf__, 1, 2), __noreturn__));
+/* Without -s: set socket_path to that of the mirror that is meant, or exit.  Connecting does it, too. */
+extern void choose_server (void);
 
 /* The next two return NULL if there is no answer, or it is an error, with a message in *ERROR, to be
  * freed with g_free.  The server has SECONDS for each answer; 0: for ever.

@@ -223,6 +223,7 @@ print_legs (GVariant *status, bool speeds)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status);
   int name_width = widest (legs, get_title), state_width = widest (legs, get_state);
+  bool has_log = value_get_string (status, "uuid") != NULL;
   guint i;
 
   for (i = 0; i < legs->len; i++) {
@@ -232,12 +233,15 @@ print_legs (GVariant *status, bool speeds)
     g_autofree char *line = describe_leg (leg, get_rate (status), name_width, state_width);
     g_autofree char *reads = get_speed (leg, "reads"), *writes = get_speed (leg, "writes");
     g_autofree char *wrong = text_size (value_get_number (leg, "wrong"));
+    gboolean labelled;
 
     printf ("%s%s%s", line, speeds && used ? reads : "", speeds && used ? writes : "");
     if (speeds && count_errors (leg) > 0)
       printf ("; %" PRIu64 " error%s", count_errors (leg), count_errors (leg) == 1 ? "" : "s");
     if (speeds && value_get_number (leg, "wrong") > 0)
       printf ("; %s were wrong, and are repaired", wrong);
+    if (speeds && g_variant_lookup (leg, "labelled", "b", &labelled) && !labelled && has_log)
+      printf ("; unlabelled");
     printf ("\n");
   }
 }
@@ -394,9 +398,46 @@ print_mirror (GVariant *status, bool speeds)
 }
 
 void
+text_print_spares (GVariant *status)
+{
+  g_autoptr (GPtrArray) spares = value_get_list (status, "spares");
+  g_autoptr (GString) all = g_string_new (NULL);
+  g_autofree char *line = NULL;
+
+  for (guint i = 0; i < spares->len; i++)
+    if (g_variant_is_of_type (spares->pdata[i], G_VARIANT_TYPE_STRING))
+      g_string_append_printf (all, "%s%s", i > 0 ? ", " : "", g_variant_get_string (spares->pdata[i], NULL));
+  line = escape_line (all->str);
+  printf ("spares: %s\n", spares->len > 0 ? line : "none");
+}
+
+void
+text_print_settings (GVariant *status)
+{
+  g_autoptr (GVariant) settings = g_variant_lookup_value (status, "settings", G_VARIANT_TYPE_VARDICT);
+  const gsize n = settings != NULL ? g_variant_n_children (settings) : 0;
+
+  printf ("recorded settings:%s", n == 0 ? " none" : "");
+  for (gsize i = 0; i < n; i++) {
+    g_autofree char *shown = NULL, *value = NULL;
+    const char *key;
+
+    g_variant_get_child (settings, i, "{&sv}", &key, NULL);
+    shown = escape_line (key);
+    value = value_get_line (settings, key);
+    printf (" %s=%s", shown, value);
+  }
+  printf ("\n");
+}
+
+void
 text_print_status (GVariant *status)
 {
+  g_autoptr (GPtrArray) spares = value_get_list (status, "spares");
+
   print_mirror (status, true);
+  if (spares->len > 0)
+    text_print_spares (status);
   text_print_log (status);
 }
 

@@ -34,6 +34,9 @@ extern void text_print_copies (GVariant *status);
 extern void text_print_leg (GVariant *status, const char *text);
 extern void text_print_log (GVariant *status);
 extern void text_print_pace (GVariant *status);
+/* Likewise the spares; the settings that the log has recorded. */
+extern void text_print_spares (GVariant *status);
+extern void text_print_settings (GVariant *status);
 /* The same line about one of the legs of STATUS, without its end, to be freed with g_free. */
 extern char *text_leg (GVariant *leg, GVariant *status);
 /* Returns the first line of a status, to be freed with g_free. */

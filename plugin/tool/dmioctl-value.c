@@ -5,6 +5,8 @@
 
 #include <config.h>
 
+#include <stdio.h>
+
 #include "base/escape.h"
 #include "tool/dmioctl-value.h"
 
@@ -72,4 +74,12 @@ value_get_list (GVariant *dict, const char *key)
     g_ptr_array_add (list, element);
   }
   return list;
+}
+
+void
+value_print_node (JsonNode *node)
+{
+  g_autofree char *text = json_to_string (node, TRUE);
+
+  printf ("%s\n", text);
 }

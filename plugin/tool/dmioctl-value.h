@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include <glib.h>
+#include <json-glib/json-glib.h>
 
 extern double value_get_double (GVariant *dict, const char *key);
 extern uint64_t value_get_number (GVariant *dict, const char *key);
@@ -24,5 +24,8 @@ extern const char *value_get_string (GVariant *dict, const char *key);
 extern char *value_get_line (GVariant *dict, const char *key);
 /* Returns the elements of a list, to be freed with g_ptr_array_unref; empty if there is none. */
 extern GPtrArray *value_get_list (GVariant *dict, const char *key);
+
+/* Print JSON on stdout. */
+extern void value_print_node (JsonNode *node);
 
 #endif /* DMIOCTL_VALUE_H */

@@ -21,6 +21,9 @@
 #include "base/value.h"
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-list.h"
+#include "tool/dmioctl-mirrors.h"
+#include "tool/dmioctl-names.h"
 #include "tool/dmioctl-server.h"
 
 /* The streams of jsonrpc-glib use threads of GLib.  GLib is not built with
@@ -74,8 +77,10 @@ set_timeout (const char *name, const char *text, void *unused, GError **error)
 
 /* Before and after the command. */
 static const GOptionEntry common_options[] = {
+  { "mirror", 'm', 0, G_OPTION_ARG_FILENAME, &mirror_option,
+    "The mirror that is meant, if there are several", "NAME" },
   { "socket", 's', 0, G_OPTION_ARG_FILENAME, &socket_path,
-    "The socket that was given to nbdkit as control=SOCKET", "SOCKET" },
+    "Or the socket that was given to nbdkit as control=SOCKET", "SOCKET" },
   { "json", 0, 0, G_OPTION_ARG_NONE, &options.as_json,
     "Print what the server answers", NULL },
   G_OPTION_ENTRY_NULL
@@ -170,23 +175,49 @@ static const GOptionEntry attach_options[] = {
 
 static const struct command {
   const char *name;
-  const char *arguments;        /* a word for each; [WORD]: it can be left out */
+  const char *arguments;        /* a word for each; [WORD]: it can be left out; WORD...: and more */
   void (*run) (char **arguments); /* they end with NULL */
   const GOptionEntry *options;  /* its own, besides common_options; or NULL */
   const char *summary;          /* a line of --help */
   const char *help;
 } commands[] = {
+  { "list", "", command_list, wait_options,
+    "the mirrors that have a name",
+    "Print a line for each mirror that has a name, whether it runs or not." },
+  { "start", "[MIRROR]", command_start, NULL,
+    "start the server of a mirror",
+    "Start the server of a mirror and print its URI, or say why the start is refused." },
+  { "stop", "[MIRROR]", command_stop, NULL,
+    "stop it",
+    "Stop the server of a mirror, until 'start' or the next boot.  Clients that are still connected\n"
+    "after 10 seconds are cut off." },
+  { "uri", "[MIRROR]", command_uri, NULL,
+    "where NBD clients connect",
+    "Print the URI of a mirror, for qemu, nbdcopy and other clients." },
+  { "attach", "[MIRROR]", command_attach, attach_options,
+    "make the block device /dev/dmio/NAME",
+    "Make the block device /dev/dmio/NAME, with systemd also at each boot.  While the server is\n"
+    "away its requests wait.  A user who is not root gets a file instead." },
+  { "detach", "[MIRROR]", command_detach, NULL,
+    "take that device away",
+    "Take the device of a mirror away, and make it no more at boot.  It must not be in use." },
+  { "destroy", "[MIRROR]", command_destroy, NULL,
+    "stop a mirror and forget it; the data stays",
+    "Stop a mirror, and remove its configuration.  The legs stay as they are, and 'import' takes them\n"
+    "again.  The mirror has to be named, here or with -m." },
   { "status", "", command_status, status_options,
     "what state the mirror and its legs are in",
     "Show the state of the mirror and of each of its legs, how fast they are, and where the\n"
     "copies of the log are.  --check exits with 0 if all is well, 1 for a warning, 2 if writes\n"
-    "are refused, data is damaged or a leg needs you, 3 without an answer." },
+    "are refused, data is damaged or a leg needs you, 3 without an answer.\n"
+    "Without -m and -s it covers all mirrors that have a name; one that does not run is critical." },
   { "events", "", command_events, events_options,
     "what happens, as it happens",
     "Print a line of JSON for everything that happens to the mirror, or run a program." },
   { "metrics", "", command_metrics, metrics_options,
     "numbers for Prometheus",
-    "Print the metrics of the mirror in the text format of OpenMetrics, or serve them." },
+    "Print the metrics of the mirror in the text format of OpenMetrics, or serve them.\n"
+    "Without -m and -s they cover all mirrors that have a name, with the label \"mirror\"." },
   { "wait", "", command_wait, wait_options,
     "until all legs are in sync",
     "Wait until every leg, and every copy of the log and of the checksums, is complete and in\n"
@@ -233,9 +264,9 @@ static const struct command {
     "go on after 'pause'",
     "Let recovery go on after 'pause'." },
   { "log", "FILE", command_log, NULL,
-    "what is in a copy of the log (needs no -s)",
-    "Show the contents of a copy of the log, and whether it is damaged.  This needs no\n"
-    "server." },
+    "what is in a copy of the log (needs no server)",
+    "Show the contents of a copy of the log, or of the one that belongs to a leg, and whether it is\n"
+    "damaged.  This needs no server." },
   { "log list", "", command_log_list, NULL,
     "where the copies of the log are",
     "List the copies of the log, with their numbers and places." },
@@ -273,13 +304,6 @@ static const struct command {
   { "scrub status", "", command_scrub_status, NULL,
     "how far the scrub is, and what it has found",
     "Show how far the scrub is, what the last one has found, and where legs differ." },
-  { "attach", "NAME", command_attach, attach_options,
-    "make the block device /dev/dmio/NAME",
-    "Make the block device /dev/dmio/NAME, with systemd also at each boot.  While the server is\n"
-    "away its requests wait.  A user who is not root gets a file instead." },
-  { "detach", "NAME", command_detach, NULL,
-    "take that device away",
-    "Take the device of a mirror away, and make it no more at boot.  It must not be in use." },
   { "help", "[COMMAND] [WORD]", command_help, NULL,
     "what a command does, and its options",
     "Print a text about a command, like this one." },
@@ -401,8 +425,8 @@ is_help (const char *word)
   return strcmp (word, "--help") == 0 || strcmp (word, "-h") == 0;
 }
 
-/* Parse what follows a command: ARGV[0] is its last word.  Returns its arguments.  A single word is an
- * argument and no option, and so are all after "--", since a name can begin with a dash.
+/* Parse what follows a command: ARGV[0] is its last word.  Returns its arguments.  A single word that is needed
+ * is an argument and no option, and so are all after "--", since a name can begin with a dash.
  */
 static char **
 parse_arguments (const struct command *command, int argc, char **argv)
@@ -412,9 +436,14 @@ parse_arguments (const struct command *command, int argc, char **argv)
 
   for (i = 0; i < most; i++)
     least += words[i][0] != '[';
-  if (most != 1 || argc != 2 || is_help (argv[1])) {
+  if (g_str_has_suffix (command->arguments, "..."))
+    most = G_MAXINT;
+  if (most != 1 || least != 1 || argc != 2 || is_help (argv[1])) {
     parse_options (command, &argc, &argv);
-    if (argc > 1 && strcmp (argv[1], "--") == 0) {
+    for (i = 1; i < argc && strcmp (argv[i], "--") != 0; i++)
+      continue;
+    if (i < argc) {
+      memmove (argv + 2, argv + 1, (i - 1) * sizeof *argv);
       argv++;
       argc--;
     }
@@ -439,6 +468,12 @@ expand_home (char **path)
   }
 }
 
+static bool
+is_about_name (const struct command *command)
+{
+  return strstr (command->arguments, "MIRROR") != NULL || command->run == command_list;
+}
+
 static void
 run_command (int argc, char **argv)
 {
@@ -454,6 +489,10 @@ run_command (int argc, char **argv)
   }
   argv = parse_arguments (command, argc, argv);
   is_check = options.check;
+  if (socket_path != NULL && mirror_option != NULL)
+    die ("say either -m NAME or -s SOCKET");
+  if (socket_path != NULL && is_about_name (command))
+    die ("%s: this is for mirrors that have a name, and takes no -s SOCKET", command->name);
   expand_home (&socket_path);
   expand_home (&options.exec);
   command->run (argv);

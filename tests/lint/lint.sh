@@ -85,7 +85,7 @@ read -r -a flags < <(pkg-config --cflags glib-2.0 json-glib-1.0 jsonrpc-glib-1.0
                                 blkid libnbd libudev liburing libxxhash nbdkit)
 # Without carets, clang does not count the warnings that it has left out, in a line for each file.
 flags=(-xc -std=gnu11 -fno-caret-diagnostics "${flags[@]/#-I/-isystem}" "-I$build"
-       -Ilib -Iplugin -Itests/lib)
+       -Ilib -Iplugin -Itests/lib '-DPLUGINDIR=""')
 # The check that is left out wants memcpy_s and its kin.
 analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
 # In the short run it follows fewer paths through each function, which takes a sixth of the time.

@@ -16,6 +16,7 @@ unset -f dmioctl
 printf '#!/bin/sh\nexec timeout 60 %s "$@"\n' "${no_aslr[*]} $DMIOCTL" > dmioctl
 chmod +x dmioctl
 PATH=$tmp:$PATH
+export DMIO_ROOT=$tmp/root
 # shellcheck source=../plugin/completions/dmioctl
 . "$srcdir/../plugin/completions/dmioctl"
 
@@ -33,14 +34,15 @@ offers ()
   [ "$offered" = "$(printf '%s\n' "${@:2}" | sort -u)" ]
 }
 
-offers 'dmioctl ' add events fail grow help integrity log metrics move pause rate remove rename replace resume scrub status wait
+offers 'dmioctl ' add attach destroy detach events fail grow help integrity list log \
+       metrics move pause rate remove rename replace resume scrub start status stop uri wait
 offers 'dmioctl re' remove rename replace resume
 offers 'dmioctl help r' rate remove rename replace resume
 offers 'dmioctl log ' add list move remove
 offers 'dmioctl log m' move
 offers 'dmioctl scrub s' start status stop
 offers 'dmioctl scrub start --r' --rate --repair --repair-from
-offers 'dmioctl replace --' --cancel --help --json --overwrite --socket
+offers 'dmioctl replace --' --cancel --help --json --mirror --overwrite --socket
 offers 'dmioctl log add --j' --json
 offers 'dmioctl wait --t' --timeout
 offers 'dmioctl -s ' ''

@@ -26,7 +26,10 @@ fails ()
 }
 
 # Not understood, or nobody there.
-all='status, events, metrics, wait, fail, add, remove, replace, move, rename, grow, rate, pause, resume, '
+export DMIO_ROOT=$tmp/root
+all='list, start, stop, uri, attach, detach, destroy, '
+all+='status, events, metrics, wait, fail, add, remove, replace, move, '
+all+='rename, grow, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
 all+='integrity on, integrity off, scrub start, scrub pause, scrub resume, scrub stop, scrub status, help'
 fails "what to do: $all"
@@ -59,7 +62,7 @@ for command in "${commands[@]}"; do
   same "help-$command.text" other.text
   grep -E "^  dmioctl $command( |$)" "help-$command.text"
   grep -F "=item B<$command>" "$srcdir/../plugin/dmioctl.pod"
-  sed -n 's/^  \(-., \)\?\(--[a-z]*\).*/\2/p' "help-$command.text" |
+  sed -n 's/^  \(-., \)\?\(--[a-z-]*\).*/\2/p' "help-$command.text" |
     while read -r option; do
       grep -E "^=item B<$option=?>" "$srcdir/../plugin/dmioctl.pod"
     done

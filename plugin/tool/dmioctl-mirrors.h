@@ -1,0 +1,18 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The commands of dmioctl that start, stop, forget and import a named mirror.  ARGUMENTS ends with
+ * NULL.  They end the process if they fail.
+ */
+
+#ifndef DMIOCTL_MIRRORS_H
+#define DMIOCTL_MIRRORS_H
+
+extern void command_start (char **arguments);
+extern void command_stop (char **arguments);
+extern void command_destroy (char **arguments);
+extern void command_uri (char **arguments);
+
+#endif /* DMIOCTL_MIRRORS_H */

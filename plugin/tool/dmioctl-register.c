@@ -1,0 +1,198 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See dmioctl-register.h. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-daemon.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-register.h"
+#include "tool/dmioctl-service.h"
+#include "tool/dmioctl-survey.h"
+#include "tool/dmioctl-value.h"
+#include "volume/config-file.h"
+
+static void
+check_writable (const char *path)
+{
+  g_autofree char *directory = g_path_get_dirname (path);
+
+  mirror_make_directory_of (path);
+  if (access (directory, W_OK) == -1)
+    die ("%s: %m", directory);
+}
+
+struct mirror *
+register_reserve (const char *name)
+{
+  struct mirror *mirror = mirror_new (name);
+  struct stat st;
+
+  daemon_check (mirror);
+  mirror_lock (mirror);
+  if (lstat (mirror->config, &st) == 0)
+    die ("there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first",
+         name, mirror->config, name);
+  if (!survey_is_stopped (mirror))
+    die ("a server listens at %s; end it, or choose another name", mirror->control);
+  check_writable (mirror->config);
+  check_writable (mirror->state);
+  die_defer_signals ();
+  return mirror;
+}
+
+void
+register_check_path (const char *path)
+{
+  if (mirrors_use_systemd () &&
+      (g_str_has_prefix (path, "/tmp/") || g_str_has_prefix (path, "/var/tmp/")))
+    die (
+      "%s: systemd gives the server a /tmp and a /var/tmp of its own; name another place, or set "
+      "DMIO_ROOT=DIR to try a mirror without systemd",
+      path);
+}
+
+static void
+append_values (GString *text, const char *key, char *const *values, unsigned int n)
+{
+  for (unsigned int i = 0; i < n; i++) {
+    g_autofree char *quoted = config_file_quote (values[i]);
+
+    g_string_append_printf (text, "%s=%s\n", key, quoted);
+  }
+}
+
+static void
+sync_directory_of (const char *path)
+{
+  g_autofree char *directory = g_path_get_dirname (path);
+  const int fd = open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+  if (fd == -1 || fsync (fd) == -1)
+    die ("%s: cannot be flushed: %m", directory);
+  close (fd);
+}
+
+void
+register_write (const struct mirror *mirror, const struct registration *what)
+{
+  g_autoptr (GString) text = g_string_new (NULL);
+  g_autoptr (GError) error = NULL;
+
+  g_string_printf (text,
+                   "# Parameters of nbdkit-dmio-plugin(1).  They need no change when legs do: the\n"
+                   "# server keeps the present ones in the file of state=.\n"
+                   "name=%s\nvolume=%s\ndegraded=auto\n",
+                   mirror->name, what->uuid);
+  append_values (text, "state", &mirror->state, 1);
+  append_values (text, "region", (char **)what->legs->pdata, what->legs->len);
+  append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
+  if (!g_file_set_contents_full (mirror->config, text->str, -1,
+                                 G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
+                                 S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH, &error))
+    die ("%s", error->message);
+  sync_directory_of (mirror->config);
+}
+
+static void
+remove_file (const char *path)
+{
+  if (unlink (path) == -1 && errno != ENOENT)
+    die ("%s: cannot be removed: %m", path);
+}
+
+/* The state goes last: without it the configuration could start legs that are outdated. */
+void
+register_forget (const struct mirror *mirror)
+{
+  g_autofree char *old_messages = g_strconcat (mirror->messages, ".old", NULL);
+
+  service_stop (mirror);
+  service_disable (mirror);
+  remove_file (mirror->config);
+  sync_directory_of (mirror->config);
+  remove_file (mirror->state);
+  remove_file (mirror->messages);
+  remove_file (old_messages);
+}
+
+static void
+undo_start (void *mirror)
+{
+  register_forget (mirror);
+}
+
+void
+register_start (const struct mirror *mirror, const struct registration *what)
+{
+  die_if_interrupted ();
+  remove_file (mirror->state); /* of one whose configuration was removed by hand */
+  die_add_undo (undo_start, (void *)mirror);
+  register_write (mirror, what);
+  service_start (mirror);
+}
+
+void
+register_print_uri (const struct mirror *mirror)
+{
+  g_autofree char *uri = mirror_uri (mirror);
+  g_autoptr (JsonObject) object = json_object_new ();
+  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
+
+  json_object_set_string_member (object, "name", mirror->name);
+  json_object_set_string_member (object, "uri", uri);
+  if (options.as_json)
+    value_print_node (node);
+  else
+    printf ("%s\n", uri);
+}
+
+void
+register_finish (const struct mirror *mirror)
+{
+  die_if_interrupted ();
+  service_enable (mirror);
+  die_forget_undo ();
+  register_print_uri (mirror);
+}
+
+/* PLACE is followed by options, a quote or the end of the line. */
+static bool
+file_names (const char *path, const char *place)
+{
+  g_autofree char *text = NULL;
+
+  g_file_get_contents (path, &text, NULL, NULL);
+  for (const char *at = text; at != NULL && (at = strstr (at, place)) != NULL; at++)
+    if ((at == text || strchr ("=\"' \n", at[-1]) != NULL) &&
+        strchr (",\"'\r\n", at[strlen (place)]) != NULL)
+      return true;
+  return false;
+}
+
+struct mirror *
+register_find (const char *uuid, const char *place)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
+
+  for (unsigned int i = 0; mirrors != NULL && i < mirrors->len; i++) {
+    const struct mirror *mirror = mirrors->pdata[i];
+
+    if (file_names (mirror->config, uuid) &&
+        (file_names (mirror->config, place) || file_names (mirror->state, place)))
+      return g_ptr_array_steal_index (mirrors, i);
+  }
+  return NULL;
+}

@@ -1,0 +1,45 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Makes a mirror known by a name, and forgets it.  These functions exit with a message if they
+ * fail.
+ */
+
+#ifndef DMIOCTL_REGISTER_H
+#define DMIOCTL_REGISTER_H
+
+#include "tool/dmioctl-names.h"
+
+/* What the configuration says. */
+struct registration {
+  const char *uuid;
+  GPtrArray *legs, *logs; /* SPECs with absolute paths */
+};
+
+/* Lock NAME, and check that it is free and that a server could be started for it. */
+extern struct mirror *register_reserve (const char *name);
+
+/* Exit if the server could not see the file at PATH, which is absolute. */
+extern void register_check_path (const char *path);
+
+/* Write the configuration and start the mirror.  Until register_finish, die undoes that. */
+extern void register_start (const struct mirror *mirror, const struct registration *what);
+
+/* Replace the configuration, at once and durably. */
+extern void register_write (const struct mirror *mirror, const struct registration *what);
+
+/* Enable the mirror for the next boot, and print its URI.  Then die undoes nothing any more. */
+extern void register_finish (const struct mirror *mirror);
+
+/* Print the URI, as --json says. */
+extern void register_print_uri (const struct mirror *mirror);
+
+/* Stop and disable the mirror, and remove its files except for the log. */
+extern void register_forget (const struct mirror *mirror);
+
+/* Returns the known mirror with that UUID whose configuration or state names PLACE, or NULL. */
+extern struct mirror *register_find (const char *uuid, const char *place);
+
+#endif /* DMIOCTL_REGISTER_H */

@@ -1,0 +1,90 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash
+# shellcheck disable=SC2154  # the variables of functions.sh
+#
+# What the tests of named mirrors share.  Sourced after functions.sh.  The mirrors are below
+# $DMIO_ROOT, and dmioctl starts their servers, with the plugin of its own build tree.
+
+requires jq jq
+requires nbdcopy libnbd-bin
+DMIOCTL=$(realpath -m "${DMIOCTL:-$builddir/../plugin/dmioctl}")
+[ -e "$DMIOCTL" ] || die "no dmioctl at $DMIOCTL, build it first"
+export DMIO_ROOT=$tmp/root
+
+# The nbdkit that dmioctl finds has the runtime of the sanitizer.
+if [ -n "$DMIO_PRELOAD" ]; then
+  mkdir bin
+  printf '#!/usr/bin/env bash\nPATH=%q exec %s "$@"\n' "$PATH" "$(printf '%q ' "${nbdkit[@]}")" > bin/nbdkit
+  chmod +x bin/nbdkit
+  with_nbdkit=(env "PATH=$tmp/bin:$PATH")
+else
+  with_nbdkit=()
+fi
+
+# A command that runs dmioctl, such as (prlimit --fsize=1000).
+runner=()
+
+dmioctl ()
+{
+  bounded "${runner[@]}" "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" "$@"
+}
+
+# The servers are in the background.  kill leaves alone what is not this test's.
+end_named_servers ()
+{
+  local file
+  while IFS= read -r file; do
+    kill -KILL "$(< "$file")"
+  done < <(find "$tmp" -name pid -type f)
+}
+at_exit end_named_servers
+
+# signal_server SIGNAL NAME
+signal_server ()
+{
+  kill "-$1" "$(< "$DMIO_ROOT/run/dmio/$2/pid")"
+}
+
+# exits STATUS REGEXP ARGUMENT...: dmioctl does, and has said that.  All that it said is in said.text.
+exits ()
+{
+  local status=0
+  dmioctl "${@:3}" > said.text 2>&1 || status=$?
+  cat said.text >&2
+  [ "$status" -eq "$1" ] || die "status $status and not $1"
+  grep -E -- "$2" said.text
+}
+
+# What is in the directory "legs" and below $DMIO_ROOT, apart from directories.
+inventory ()
+{
+  find legs "$DMIO_ROOT" ! -type d -printf '%p %s\n' 2> /dev/null | grep -v '\.messages ' | sort
+  find legs -type f ! -name '*.dm*' -exec cksum {} + | sort
+}
+
+# refused REGEXP ARGUMENT...: dmioctl fails with that, and has left everything as it was.
+refused ()
+{
+  local before
+  before=$(inventory)
+  exits 1 "$@"
+  diff <(echo "$before") <(inventory)
+}
+
+# status NAME FILTER: of jq.
+status ()
+{
+  dmioctl -m "$1" status --json | jq -r "$2"
+}
+
+# serves NAME FILE: the volume begins with these bytes.
+serves ()
+{
+  rm -f volume.copy
+  bounded nbdcopy "$(dmioctl uri "$1")" volume.copy
+  cmp -n "$(stat -c %s "$2")" "$2" volume.copy
+}
+
+mkdir legs "$DMIO_ROOT"
