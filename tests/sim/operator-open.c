@@ -67,6 +67,24 @@ is_served (const struct file *f)
   return h != NULL && f->dev->exists && strcmp (h->bdev.name, f->dev->name) == 0;
 }
 
+/* As without inotify.  touch(1) sets both times alike. */
+static bool
+look_at (struct block_device *bdev, struct bdev_look *look)
+{
+  const struct handle *h = (const struct handle *)bdev;
+
+  *look = (struct bdev_look){
+    .size = sim_device_size (h->dev),
+    .atime = files[h->dev->index].touched ? h->dev->mtime : 0,
+    .mtime = h->dev->mtime,
+    .ctime = MAX (h->dev->mtime, h->dev->ctime),
+    .is_local = true,
+  };
+  return !bdev->released && h->file->users == 1 && h->overlay == NULL;
+}
+
+static const struct bdev_ops handle_ops = { .look = look_at };
+
 static struct block_device *
 refuse_open (const char *name, int err, char **error)
 {
@@ -96,6 +114,7 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
   h->file->users++;
   fstat (h->file->fd, &h->file->st);
   h->bdev = dev->bdev;
+  h->bdev.ops = &handle_ops;
   h->bdev.name = g_strdup (path);
   h->bdev.file = h->file;
   h->bdev.size = sim_device_size (dev);
