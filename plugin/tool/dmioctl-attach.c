@@ -23,6 +23,7 @@
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-service.h"
 
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
 #define KEEPER_SECONDS 120
@@ -178,6 +179,7 @@ start_keeper (const struct mirror *mirror)
     die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
          mirror->name);
   keeper_clean_up (mirror);
+  service_start (mirror);
   if (mirrors_use_systemd ()) {
     g_free (try_systemctl ("reset-failed", mirror)); /* fails unless it is loaded */
     systemctl ("start", mirror);

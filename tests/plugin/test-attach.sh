@@ -21,7 +21,7 @@ requires mkfs.ext4 e2fsprogs
 set -x
 
 # Copies, which another user can read.  No module is loaded for this test.
-mkdir -p bin mnt etc/dmio run/dmio/x
+mkdir -p bin mnt etc/dmio
 cp "${DMIOCTL:-$builddir/../plugin/dmioctl}" bin/dmioctl
 cp "$DMIO_PLUGIN" plugin.so
 ln -s /bin/false bin/modprobe
@@ -45,6 +45,7 @@ refused ()
 # serve PARAMETER...: the cache keeps what is not flushed, and loses it when the server is killed.
 serve ()
 {
+  mkdir -p run/dmio/x
   rm -f run/dmio/x.sock run/dmio/x/*
   "${as[@]}" "${nbdkit[@]}" -f -U "$tmp/run/dmio/x.sock" -P run/dmio/x/pid --filter=noextents --filter=cache \
     --filter=error ./plugin.so "$@" control="$tmp/run/dmio/x/control" cache=writeback \
@@ -83,7 +84,8 @@ put ()
 
 refused "there is no mirror 'y'" attach y
 refused "is no name" attach ../x
-refused "x does not run" attach x
+refused "x does not run" attach --foreground x
+refused "has not started" attach x
 ctl detach x
 make_regions 32M a.img b.img c.img d.img
 serve a.img b.img init=clean
