@@ -245,7 +245,6 @@ overlay_open (struct block_device *parent, uint64_t limit)
   h->overlay->is_overlay = true;
   h->overlay->mtime = h->dev->mtime;
   h->overlay->ctime = h->dev->ctime;
-  h->overlay->caches_lost = h->dev->caches_lost;
   parent->read_only = false;
   return parent;
 }

@@ -16,14 +16,14 @@
  *
  * The exceptions to 1 and 5, which follow from what the operator has done before a start:
  *
- *   OLD_LOG      A copy of the log was restored, and the start is led to no newer one.
- *   DEGRADED     degraded=yes, and no copy of the log that is named was in use at the end.
- *   OVERWRITTEN  Each leg that was in sync has been overwritten or replaced by the operator; or
- * most were, and the rest is not vouched.  Complete checksums still make such reads fail. LISTED
- * Some were, the rest is not vouched, and the block is listed as damaged; or a crash leaves it open
- * which leg has the last write. LEASE        A leg was overwritten after a crash, and has a time
- * that the lease covers. OLD_SUMS     Checksums were restored, and no newer ones are left. BLANK
- * Only blank files are named, so a new mirror is made of them.
+ * - OLD_LOG: a copy of the log was restored, and the start is led to no newer one.
+ * - DEGRADED: degraded=yes, and no copy of the log that is named was in use at the end.
+ * - OVERWRITTEN: the operator has overwritten or replaced each leg that was in sync; or most, and
+ *   the rest is not vouched.  Complete checksums still make such reads fail.
+ * - LISTED: the same of one leg, and the block is listed as damaged; or a crash leaves it open
+ *   which leg has the last write.
+ * - LEASE: a leg was overwritten after a crash, and has a time that the lease covers.
+ * - OLD_SUMS: checksums were restored, and no newer ones are left.
  */
 
 #include <config.h>
@@ -85,6 +85,16 @@ is_leased (const struct file *leg)
          leg->dev->mtime <= oracle.leased_until;
 }
 
+/* A file that is no leg any more is in the place of one. */
+static bool
+is_intruder (struct place place, const struct file *leg)
+{
+  FOR_EACH_SLOT (slot, world.members)
+    if (world.leg_in[slot] == leg->leg)
+      return false;
+  return world.members & BIT (place.slot);
+}
+
 static void
 find_leg (struct finds *found, struct place place, const struct file *leg, const struct file *log)
 {
@@ -96,7 +106,7 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   found->legs |= bit;
   found->strange |= leg->strange ? bit : 0;
   found->good |= good ? bit : 0;
-  found->altered |= !good && (leg->copied || leg->strange) ? bit : 0;
+  found->altered |= !good && (leg->copied || leg->strange || is_intruder (place, leg)) ? bit : 0;
   found->leased |= !good && leg->copied && is_leased (leg) ? bit : 0;
   if (good && labelled && !leg->copied && !leg->touched && !(world.log_elsewhere && world.twins))
     found->vouched |= bit;
@@ -290,18 +300,6 @@ oracle_refused (const char *error)
   sim_count (OP_REFUSED);
 }
 
-static bool
-are_named_blank (void)
-{
-  FOR_EACH_SLOT (slot, world.line.slots) {
-    const struct file *f = file_at ((struct place){ world.line.tree, slot }, SIM_LEG);
-
-    if (f == NULL || !memory_is_zero (f->dev->cached, f->dev->sectors * sizeof f->dev->cached[0]))
-      return false;
-  }
-  return true;
-}
-
 void
 oracle_started (void)
 {
@@ -309,12 +307,8 @@ oracle_started (void)
 
   if (oracle.uuid[0] == '\0')
     g_strlcpy (oracle.uuid, uuid, sizeof oracle.uuid);
-  if (strcmp (uuid, oracle.uuid) != 0) {
-    if (oracle.promise != OP_NONE || !are_named_blank ())
-      sim_fail ("another mirror is started");
-    oracle.exception = OP_EXCEPT_BLANK;
-    oracle.sums_protect = false;
-  }
+  if (strcmp (uuid, oracle.uuid) != 0)
+    sim_fail ("another mirror is started");
   if (oracle.promise != OP_NONE)
     sim_count (oracle.promise);
   world.meddled |= world.line.degraded && !world.line.readonly;

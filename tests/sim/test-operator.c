@@ -77,7 +77,6 @@ const char *const operator_event_names[OP_NONE + 1] = {
   [OP_EXCEPT_LISTED] = "exception: no leg is vouched, and the block is listed as damaged",
   [OP_EXCEPT_LEASE] = "exception: an edit within the lease after a crash",
   [OP_EXCEPT_OLD_SUMS] = "exception: all checksums were restored",
-  [OP_EXCEPT_BLANK] = "exception: only blank files are named",
   [OP_NONE] = "none",
 };
 
