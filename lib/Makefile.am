@@ -239,24 +239,36 @@ libdmio_volume_la_SOURCES = \
 	volume/config-file.h \
 	volume/contents.c \
 	volume/contents.h \
+	volume/discover.c \
+	volume/discover.h \
+	volume/disk-label.c \
+	volume/disk-label.h \
 	volume/events.c \
 	volume/events.h \
+	volume/finds.c \
+	volume/finds.h \
 	volume/foreign.c \
 	volume/foreign.h \
 	volume/health-events.c \
 	volume/health-events.h \
 	volume/identity.c \
 	volume/identity.h \
+	volume/judge.c \
+	volume/judge.h \
+	volume/label.c \
+	volume/label.h \
+	volume/labelling.c \
+	volume/labelling.h \
 	volume/legs-change.c \
 	volume/legs-match.c \
-	volume/legs-private.h \
 	volume/legs-open.c \
+	volume/legs-private.h \
 	volume/legs.h \
 	volume/log-files-change.c \
+	volume/log-files-open.c \
 	volume/log-files-private.h \
 	volume/log-files-room.c \
 	volume/log-files-start.c \
-	volume/log-files-open.c \
 	volume/log-files.h \
 	volume/open.c \
 	volume/open.h \
@@ -273,17 +285,27 @@ libdmio_volume_la_SOURCES = \
 	volume/recognise.c \
 	volume/recognise.h \
 	volume/reconfigure.c \
+	volume/record.c \
+	volume/record.h \
+	volume/registry.c \
+	volume/registry.h \
 	volume/scrub-file.c \
 	volume/scrub-file.h \
 	volume/scrub-record.c \
 	volume/scrub-record.h \
 	volume/scrub.c \
 	volume/scrub.h \
+	volume/seeds.c \
+	volume/seeds.h \
 	volume/sidecar-log.c \
 	volume/sidecar.c \
 	volume/sidecar.h \
+	volume/spares.c \
+	volume/spares.h \
 	volume/spec.c \
 	volume/spec.h \
+	volume/state-file.c \
+	volume/state-file.h \
 	volume/stats.c \
 	volume/stats.h \
 	volume/sum-store.c \
@@ -292,7 +314,9 @@ libdmio_volume_la_SOURCES = \
 	volume/tag.h \
 	volume/volume-private.h \
 	volume/volume.c \
-	volume/volume.h
+	volume/volume.h \
+	volume/whereabouts.c \
+	volume/whereabouts.h
 libdmio_volume_la_LIBADD = libdmio-util.la $(LIBBLKID_LIBS) $(LIBUDEV_LIBS)
 
 # What of libdmio-core.la other programs can use.

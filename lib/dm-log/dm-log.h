@@ -51,6 +51,9 @@ struct dm_log;
 #define DM_LOG_MAX_ID 3800
 #define DM_LOG_MAX_NAME 180
 
+/* A log with more legs has no record: see dm_log_record. */
+#define DM_LOG_RECORD_LEGS 60
+
 /* The state of a leg, as the log records it. */
 enum dm_log_state {
   DM_LOG_VACANT = 0,            /* no leg, or one that was removed */
@@ -63,10 +66,12 @@ struct dm_log_leg {
   char *id;                     /* its place: a path or URI, with its first sector */
   char *name;                   /* given by the user, or NULL */
   char *identity;               /* what is at that place; the same in any other place.  Or NULL */
+  char *options;                /* with which it is opened, as in a SPEC; or NULL */
   unsigned int number;          /* by which the user knows it */
   int replaces;                 /* the leg whose place it takes, or -1 */
   enum dm_log_state state;
   bool condemned;               /* FAILED by dm_log_condemn */
+  bool foreign;                 /* FAILED by dm_log_disown */
   sector_t sectors;             /* size of its region */
 
   /* They show whether another program has changed the leg (S4): the last stamp, and until when the
@@ -74,6 +79,12 @@ struct dm_log_leg {
    */
   struct bdev_stamp stamp;      /* not valid: none is known */
   uint64_t until;               /* nsec since 1970; 0: not written since */
+
+  /* For a leg without a stamp: the copy beside it, its label, has had a superblock with this sequence number.  That
+   * advances before dirty bits are cleared, so a lower one shows an old image of the leg (L2).  0: not known.
+   */
+  uint64_t label;
+  bool is_labelled;             /* a copy is beside it, or was when it left */
 
   uint64_t cache;               /* see dm_log_set_cache; 0: not known */
 };
@@ -156,6 +167,13 @@ extern bool dm_log_is_set_back (struct dm_log *log, unsigned int leg,
  */
 extern void dm_log_distrust (struct dm_log *log, unsigned long legs);
 
+/* Before dm_log_start: nothing vouches for any leg in sync (L4).  All chunks are dirty and unreconciled. */
+extern void dm_log_set_unproven (struct dm_log *log);
+/* True if legs that differ in these unreconciled sectors may do so for that reason, also after another start: then no
+ * write was in flight that would let any of them be chosen.
+ */
+extern bool dm_log_is_unproven (struct dm_log *log, sector_t sector, sector_t count);
+
 /* Call this before the first write to a leg.  All dirty chunks become out of sync on the
  * ABSENT legs, and all chunks on legs that are in both ABSENT and LOST.  Brings all copies up to
  * date, durably.  -EIO: no copy can be written.  A log from dm_log_new needs this only if a leg is
@@ -175,6 +193,20 @@ extern const char *dm_log_uuid (const struct dm_log *log);
  */
 extern void dm_log_copy_sizes (struct dm_log *log, sector_t *least,
                                sector_t *whole);
+
+/* Call CHANGED, with the log's lock, after each commit that has written a superblock.  To be set before other threads
+ * use the log.
+ */
+extern void dm_log_listen (struct dm_log *log, void (*changed) (void *context), void *context);
+/* Of the last commit.  It grows whenever a copy goes out of use. */
+extern uint64_t dm_log_generation (struct dm_log *log);
+
+/* The record is a text about the volume, which the log keeps and does not look at (M1).  Returns it, to be freed with
+ * g_free; or NULL.
+ */
+extern char *dm_log_record (struct dm_log *log);
+/* TEXT has 1 to DM_LOG_MAX_ID bytes.  As dm_log_rename; -ENOSPC: see DM_LOG_RECORD_LEGS. */
+extern int dm_log_set_record (struct dm_log *log, const char *text);
 
 /* The number of slots.  Some may be VACANT. */
 extern unsigned int dm_log_num_legs (struct dm_log *log);
@@ -529,7 +561,7 @@ extern void dm_log_free_slot (struct dm_log *log, unsigned int slot);
  */
 extern int dm_log_take_over (struct dm_log *log, unsigned int new, unsigned int old);
 /* Record those strings of NAMES that are not NULL, which are copied, for the leg; the rest of NAMES
- * does not count.  Before dm_log_start they are recorded with it; later this is durable when it
+ * does not count.  An empty identity is none.  Before dm_log_start they are recorded with it; later this is durable when it
  * returns 0.  -ENAMETOOLONG; -ENOSPC: there are 64 legs; -EIO: no copy can be written; then nothing
  * has changed.
  */
@@ -544,6 +576,8 @@ extern void dm_log_set_failed (struct dm_log *log, unsigned int leg,
  * log knows that reason as long as the state lasts.  For dm_log_commit.
  */
 extern void dm_log_condemn (struct dm_log *log, unsigned int leg);
+/* The same, but for a leg that may have writes which this log does not know (L3); also before dm_log_start. */
+extern void dm_log_disown (struct dm_log *log, unsigned int leg);
 
 /* The volume gets larger, or has its old size but legs have others.  SECTORS has the size of the region in
  * each slot, and STAMPS what the device is now, which may not be valid.  All that is new is dirty,

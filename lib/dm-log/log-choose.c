@@ -85,28 +85,6 @@ judge_none (struct log_finds *f)
   return false;
 }
 
-static int
-compare_supers (const struct log_super *a, const struct log_super *b)
-{
-  if (a->generation != b->generation)
-    return a->generation < b->generation ? -1 : 1;
-  if (a->sequence != b->sequence)
-    return a->sequence < b->sequence ? -1 : 1;
-  return 0;
-}
-
-/* If only one of two superblocks has recorded changes of the legs that the other has not, it
- * rules, even if the other is newer.
- */
-static bool
-rules_over (const struct log_super *a, const struct log_super *b)
-{
-  bool no_more = log_knows_no_more (a, b);
-
-  return no_more == log_knows_no_more (b, a) ? compare_supers (a, b) > 0 :
-    !no_more;
-}
-
 static bool
 find_ruling (struct log_finds *f)
 {
@@ -116,12 +94,12 @@ find_ruling (struct log_finds *f)
     if (find->what == LOG_FIND_UNKNOWN) {
       log_refuse (f->error, "log copy %s: it has format version %" PRIu32 ", but "
                   "this program knows only versions up to %d; use a newer program",
-                  log_name_of_find (f, find), find->version, LOG_EXTENDED_VERSION);
+                  log_name_of_find (f, find), find->version, LOG_VERSION);
       return false;
     }
     if (find->what == LOG_FIND_VALID &&
         (f->ruling == NULL ||
-         rules_over (&find->super, &f->ruling->super)))
+         log_rules_over (&find->super, &f->ruling->super)))
       f->ruling = find;
   }
   return f->ruling != NULL ? judge_invalid (f) : judge_none (f);
@@ -227,7 +205,7 @@ find_twins (struct log_finds *f)
     for (b = f->find; b < a; b++)
       if (a->current && b->current && a->labelled && b->labelled &&
           a->number == b->number) {
-        if (compare_supers (&a->super, &b->super) > 0)
+        if (log_is_newer (&a->super, &b->super))
           b->current = false;
         else
           a->current = false;

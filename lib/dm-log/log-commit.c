@@ -39,6 +39,7 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "base/notice.h"
 #include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
@@ -162,6 +163,7 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bo
     log->super.term = log->term;
     log->super.orderly = log->ended && !log->unseen && !log_is_doubtful (log);
     log->super.sequence++;
+    log->super.date = clock_date ();
     failed = put_super (log, left & *copies);
     if (failed == 0)
       failed = put_super (log, left & ~*copies);
@@ -236,6 +238,18 @@ is_recovering (const struct dm_log *log)
   return false;
 }
 
+/* Locked.  A superblock records the number that labels have already (L2). */
+static void
+note_labels (struct dm_log *log)
+{
+  for (unsigned long copies = log->dead ? 0 : log->current; copies != 0; copies &= copies - 1) {
+    const int leg = log_leg_of (log, &log->copies[__builtin_ctzl (copies)]);
+
+    if (leg >= 0)
+      log->legs[leg].info.label = log->durable_sequence;
+  }
+}
+
 /* Locked. */
 static void
 snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
@@ -260,7 +274,10 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   log->super.sums = log->sums;
   log->super.exact = log->exact.token;
   log->super.damage = log->damage;
+  log->super.unproven = log->unproven;
+  log->super.legs[LOG_RECORD] = log->legs[LOG_RECORD].info;
   log->super.num_legs = log->num_legs;
+  note_labels (log);
   for (i = 0; i < log->num_legs; i++) {
     log->super.legs[i] = log->legs[i].info;
     if (log->legs[i].info.state == DM_LOG_IN_SYNC)
@@ -305,6 +322,17 @@ super_done (struct dm_log *log, uint64_t version)
   log_recompute_lease (log);
 }
 
+/* Locked.  These copies have the superblock, and are in use. */
+static void
+copies_done (struct dm_log *log, unsigned long copies)
+{
+  if (log->changed != NULL && log->durable_sequence != log->super.sequence)
+    log->changed (log->context);
+  log->current = copies;
+  log->durable_sequence = log->super.sequence;
+  log->known = log_position_of (&log->super);
+}
+
 /* Locked, but for the I/O.  Steps 1 and 2. */
 static bool
 commit_sets (struct dm_log *log, unsigned long *copies, uint64_t version)
@@ -324,9 +352,7 @@ commit_sets (struct dm_log *log, unsigned long *copies, uint64_t version)
 
   if (!ok)
     return false;
-  log->current = *copies;
-  log->durable_sequence = log->super.sequence;
-  log->known = log_position_of (&log->super);
+  copies_done (log, *copies);
   blocks_done (log, log->set_blocks, false);
   super_done (log, version);
   return true;
@@ -348,9 +374,7 @@ commit_clears (struct dm_log *log, unsigned long *copies)
 
   if (!ok)
     return false;
-  log->current = *copies;
-  log->durable_sequence = log->super.sequence;
-  log->known = log_position_of (&log->super);
+  copies_done (log, *copies);
   log->quiet = log->super.quiet;
   blocks_done (log, log->clear_blocks, true);
   return true;

@@ -117,6 +117,17 @@ find_there (const struct log_copy *copy, struct log_find *find)
   log_writer_fini (&writer);
 }
 
+/* Locked.  True if the copy is an old label, and the log has not yet recorded what follows from that (L3). */
+static bool
+is_evidence (struct dm_log *log, const struct log_copy *copy, const struct log_find *find)
+{
+  const int leg = log_leg_of (log, copy);
+
+  return leg >= 0 && log->absent & 1UL << leg && !log->dead && find->what == LOG_FIND_VALID &&
+    !log->legs[leg].info.stamp.valid && find->super.sequence < log->legs[leg].info.label &&
+    log_count_bits (log->out_of_sync[leg].disk, log->g.map_words) < log->g.chunks;
+}
+
 /* True if this copy may be overwritten: it is blank, or a copy of this log that has recorded
  * nothing which this log has not.  Late writes of the last server do not count as that, since
  * nobody was told of their success.  A copy without a valid superblock may be overwritten, too,
@@ -126,7 +137,7 @@ static bool
 may_overwrite (struct dm_log *log, struct log_copy *copy)
 {
   struct log_find find;
-  bool may;
+  bool may, later;
 
   find_there (copy, &find);
   pthread_mutex_lock (&log->lock);
@@ -137,6 +148,7 @@ may_overwrite (struct dm_log *log, struct log_copy *copy)
      (log_knows_no_more (&find.super, &log->super) ||
       (came_late (copy) &&
        memcmp (find.super.uuid, log->uuid, LOG_UUID) == 0)));
+  later = is_evidence (log, copy, &find);
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);
   if (!may && !copy->foreign && find.what != LOG_FIND_UNREADABLE)
@@ -146,7 +158,7 @@ may_overwrite (struct dm_log *log, struct log_copy *copy)
   copy->foreign = !may;
   if (may)
     copy->displaced = false;    /* it is overwritten now */
-  return may;
+  return may && !later;
 }
 
 /* The server of a copy in use was away, and is back.  Is the copy what it was?  Else *FOREIGN: it is no older state

@@ -79,7 +79,7 @@ describe_head (struct describer *r, char **error)
   case LOG_FIND_UNKNOWN:
     *error = g_strdup_printf ("%s: it has format version %" PRIu32 ", but this "
                               "program knows only versions up to %d; use a newer "
-                              "program", name, r->find.version, LOG_EXTENDED_VERSION);
+                              "program", name, r->find.version, LOG_VERSION);
     break;
   case LOG_FIND_CORRUPT:
     *error = g_strdup_printf ("%s: it is not a copy of a log, or neither of "
@@ -97,6 +97,7 @@ describe_super (struct describer *r)
   unsigned int i;
 
   log_uuid_string (super->uuid, d->uuid);
+  d->super = *super;
   d->version = super->version;
   d->generation = super->generation;
   d->term = super->term;
@@ -107,6 +108,8 @@ describe_super (struct describer *r)
   d->chunk = super->chunk;
   d->chunks = r->g.chunks;
   d->copy = r->find.labelled ? (int) r->find.number : -1;
+  d->leg = r->find.leg;
+  d->date = super->date;
   d->copies = super->copies;
   d->num_legs = super->num_legs;
   for (i = 0; i < super->num_legs; i++) {
@@ -115,6 +118,7 @@ describe_super (struct describer *r)
     d->legs[i].sectors = super->legs[i].sectors;
     d->legs[i].stamp = super->legs[i].stamp;
     d->legs[i].until = super->legs[i].until;
+    d->legs[i].label = super->legs[i].label;
   }
   for (i = 0; i < 2; i++)       /* one may be blank: it is written later */
     if (r->find.supers[i] != LOG_VALID && r->find.supers[i] != LOG_BLANK)
@@ -187,6 +191,20 @@ describe_names (struct describer *r, unsigned int slot)
 }
 
 static void
+describe_record (struct describer *r)
+{
+  const struct log_super_leg *record = &r->find.super.legs[LOG_RECORD];
+  struct log_names names;
+
+  read_block (r, log_leg_at (&r->g, record->described));
+  if (!log_decode_leg (r->writer.buffer, r->find.super.uuid, LOG_RECORD, record->revision, &names,
+                       r->writer.checksum))
+    complain (r, "record of the volume: torn or corrupt");
+  r->d->record = g_steal_pointer (&names.id);
+  log_names_clear (&names);
+}
+
+static void
 describe_part (struct describer *r, unsigned int first, unsigned int end)
 {
   struct log_place place;
@@ -203,20 +221,21 @@ describe_part (struct describer *r, unsigned int first, unsigned int end)
 }
 
 static void
-describe_blocks (struct describer *r)
+describe_blocks (struct describer *r, bool bitmaps)
 {
   unsigned int first, end, i;
 
-  for (i = 0; log_used_part (&r->g, r->find.super.num_legs, i, &first, &end); i++)
+  for (i = 0; bitmaps && log_used_part (&r->g, r->find.super.num_legs, i, &first, &end); i++)
     describe_part (r, first, end);
   for (i = 0; i < r->find.super.num_legs; i++)
     if (r->find.super.legs[i].state != DM_LOG_VACANT)
       describe_names (r, i);
+  if (r->find.super.legs[LOG_RECORD].revision != 0)
+    describe_record (r);
 }
 
-bool
-log_describe (const struct io_region *region, struct log_description *d,
-              char **error)
+static bool
+describe (const struct io_region *region, struct log_description *d, bool bitmaps, char **error)
 {
   struct describer r = { .region = region, .d = d };
   bool ok = false;
@@ -233,7 +252,7 @@ log_describe (const struct io_region *region, struct log_description *d,
   if (ok) {
     log_layout_init (&r.g, r.find.super.volume, r.find.super.chunk, r.find.super.map_blocks);
     describe_super (&r);
-    describe_blocks (&r);
+    describe_blocks (&r, bitmaps);
     log_read_where (&r.g, r.find.super.uuid, region, &r.writer, d->places);
   }
   log_writer_fini (&r.writer);
@@ -242,6 +261,26 @@ log_describe (const struct io_region *region, struct log_description *d,
   if (!ok)
     log_description_clear (d);
   return ok;
+}
+
+bool
+log_describe (const struct io_region *region, struct log_description *d,
+              char **error)
+{
+  return describe (region, d, true, error);
+}
+
+bool
+log_describe_members (const struct io_region *region, struct log_description *d,
+                      char **error)
+{
+  return describe (region, d, false, error);
+}
+
+bool
+log_description_rules (const struct log_description *a, const struct log_description *b)
+{
+  return log_rules_over (&a->super, &b->super);
 }
 
 void
@@ -253,6 +292,7 @@ log_description_clear (struct log_description *d)
     log_names_clear (&d->legs[i].names);
   for (i = 0; i < G_N_ELEMENTS (d->places); i++)
     g_free (d->places[i]);
+  g_free (d->record);
   g_strfreev (d->invalid);
   memset (d, 0, sizeof *d);
 }

@@ -19,6 +19,7 @@ struct log_leg_description {
   sector_t sectors;
   struct bdev_stamp stamp;
   uint64_t until;
+  uint64_t label;               /* see struct dm_log_leg */
   uint64_t out_of_sync;         /* chunks; 0 if the leg is in sync */
 };
 
@@ -32,10 +33,14 @@ struct log_description {
   uint64_t chunks;
   uint64_t dirty;               /* chunks; with all chunks of invalid blocks */
   int copy;                     /* number of this copy, or -1 if its label is invalid */
+  int leg;                      /* the slot of the leg whose label this copy is, or -1 */
+  uint64_t date;                /* of the last change, in nsec since 1970; 0: not known */
+  char *record;                 /* see dm_log_record; NULL: there is none */
   uint64_t copies;              /* those in use: bit i is copy number i */
   char *places[DM_IO_MAX_REGIONS]; /* of copies by number; NULL: not known */
   unsigned int num_legs;
   struct log_leg_description legs[DM_IO_MAX_REGIONS];
+  struct log_super super;       /* for log_description_rules */
   char **invalid;               /* what is wrong: lines, and a NULL at the end */
 };
 
@@ -47,6 +52,11 @@ extern const char *log_state_name (enum dm_log_state state);
  */
 extern bool log_describe (const struct io_region *region,
                           struct log_description *d, char **error);
+/* The same without the bitmaps, which are not read: no chunks are counted. */
+extern bool log_describe_members (const struct io_region *region,
+                                  struct log_description *d, char **error);
+/* True if a start believes A rather than B, which is of the same mirror (S2). */
+extern bool log_description_rules (const struct log_description *a, const struct log_description *b);
 extern void log_description_clear (struct log_description *d);
 
 #endif /* DMIO_LOG_DESCRIBE_H */

@@ -188,6 +188,12 @@ dm_log_clean_end (struct dm_log *log)
     log->super_wanted++;
   }
   log->next_sums = 0;
+  if (log->unproven && log_next_bit (log->unreconciled, 0, log->g.chunks) == log->g.chunks) {
+    log->unproven = false;
+    log->super_wanted++;
+  }
+  if (n > 0)
+    log_advance_labels (log);
   if (n > 0)
     r = log_commit (log, true);
   if (n > 0 && r == 0)
@@ -209,10 +215,51 @@ set_absent (struct dm_log *log, unsigned long absent, unsigned long lost)
     log_set_all_out_of_sync (log, __builtin_ctzl (lost));
 }
 
+void
+dm_log_set_unproven (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  for (uint64_t i = 0; i < log->g.chunks; i += 64) {
+    log_set_word (log, &log->dirty, i / 64, log_bits (i, log->g.chunks));
+    log->unreconciled[i / 64] |= log_bits (i, log->g.chunks);
+  }
+  log->unproven = true;
+  log->super_wanted++;
+  pthread_mutex_unlock (&log->lock);
+}
+
+bool
+dm_log_is_unproven (struct dm_log *log, sector_t sector, sector_t count)
+{
+  bool is;
+
+  pthread_mutex_lock (&log->lock);
+  is = log->unproven;
+  pthread_mutex_unlock (&log->lock);
+  return is && !dm_log_was_written (log, sector, count);
+}
+
+/* Locked.  The copies in use that are labelled for another leg than they are beside now. */
+static unsigned long
+mislabelled (const struct dm_log *log)
+{
+  unsigned long found = 0;
+
+  for (unsigned long copies = log->current; copies != 0; copies &= copies - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (copies)];
+
+    if (copy->leg != NULL && log_leg_of (log, copy) != copy->labelled_leg)
+      found |= copies & -copies;
+  }
+  return found;
+}
+
 int
 dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
 {
   const uint32_t version = log->super.version; /* 0: the log is new */
+  const bool is_read_only = log->current != 0 &&
+    bdev_whole (log->copies[__builtin_ctzl (log->current)].region.bdev)->read_only;
   unsigned long copies;
   int r = log_catch_up (log);
 
@@ -222,20 +269,22 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   pthread_mutex_lock (&log->lock);
   set_absent (log, absent, lost);
   copies = log_unused_copies (log);
+  log->unlabelled |= version != 0 ? mislabelled (log) : 0;
   /* The superblocks may name a copy that could not be read as one in use.  It is overwritten only
    * after they have durably recorded that it is not: otherwise, after a power cut in between, the
    * next start would report it as missing.  With a majority no copy is missed, and those in use may
-   * be too few for a commit.
+   * be too few for a commit.  An old label is all that shows that its leg is LOST.
    */
-  if (copies != 0 && log->copy_missing && log->voters == 0 && log_commit (log, false) < 0)
+  if (copies != 0 && (log->copy_missing || lost != 0 || log->unproven) && log->voters == 0 &&
+      log_commit (log, false) < 0)
     copies = 0;
   if (copies != 0)
     log_bring_in (log, copies, LOG_LABEL_USED);
   r = log_commit (log, true);
   log->starting = false;
   pthread_mutex_unlock (&log->lock);
-  log_put_labels (log, log->unlabelled);
-  if (r == 0 && version != 0 && version < LOG_VERSION)
+  log_put_labels (log, log->unlabelled & log->current);
+  if (r == 0 && version != 0 && version < LOG_VERSION && !is_read_only)
     g_message ("the log is upgraded from format version %u to %d: the older version of dmio that "
                "wrote it cannot use it any more", version, LOG_VERSION);
   return r;

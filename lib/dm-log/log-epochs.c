@@ -53,3 +53,17 @@ log_knows_no_more (const struct log_super *super,
   /* Both have history[own].  SUPER alone has the OWN epochs since, and its present one. */
   return own < super->num_history && own + 1 <= super->quiet;
 }
+
+bool
+log_is_newer (const struct log_super *a, const struct log_super *b)
+{
+  return a->generation != b->generation ? a->generation > b->generation : a->sequence > b->sequence;
+}
+
+bool
+log_rules_over (const struct log_super *a, const struct log_super *b)
+{
+  bool no_more = log_knows_no_more (a, b);
+
+  return no_more == log_knows_no_more (b, a) ? log_is_newer (a, b) : !no_more;
+}

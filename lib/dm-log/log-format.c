@@ -49,6 +49,10 @@
 #define AT_DAMAGE 3848
 #define DAMAGE_SIZE 16
 #define AT_EXACT 4040
+#define AT_RECORD_BLOCK 4048
+#define AT_UNPROVEN 4049
+#define AT_RECORD_REVISION 4052
+#define AT_DATE 4056
 
 /* Each leg in it. */
 #define LEG_SIZE 48
@@ -65,17 +69,20 @@
 #define LEG_CACHE 44
 #define LEG_FLAG_STAMP 1
 #define LEG_FLAG_CONDEMNED 2
+#define LEG_FLAG_LABEL 4        /* LEG_STAMP_SIZE has the number of its label */
+#define LEG_FLAG_FOREIGN 8
 
 /* The label, and a block with a string. */
 #define AT_LABEL_STATE 64
 #define AT_LABEL_ERA 72
 #define AT_LABEL_TERM 80
 #define AT_LABEL_GENERATION 88
+#define AT_LABEL_LEG 96         /* slot + 1, or 0 */
 #define AT_LENGTH 64
 #define AT_STRING 68
 
-/* The description of a leg: three lengths, and the strings one after another.  Version 1 has a
- * single string.
+/* The description of a leg: three lengths, and the strings one after another; then its options, up
+ * to a zero byte.  Version 1 has a single string.
  */
 #define AT_NAMES 76
 
@@ -144,7 +151,7 @@ begin_block (void *block, const unsigned char *uuid, uint64_t sequence,
 {
   memset (block, 0, LOG_BLOCK);
   memcpy (block, LOG_MAGIC, MAGIC_SIZE);
-  put32 (block, AT_VERSION, LOG_VERSION);
+  put32 (block, AT_VERSION, place.type == LOG_SUPER ? LOG_VERSION : LOG_BLOCK_VERSION);
   put32 (block, AT_TYPE, place.type);
   memcpy ((char *) block + AT_UUID, uuid, LOG_UUID);
   put64 (block, AT_SEQUENCE, sequence);
@@ -193,7 +200,7 @@ check_block (const void *block, enum log_type type, GChecksum *checksum)
     return LOG_BLANK;
   if (!log_has_magic (block))
     return LOG_INVALID;
-  if (log_block_version (block) == 0 || log_block_version (block) > LOG_EXTENDED_VERSION)
+  if (log_block_version (block) == 0 || log_block_version (block) > LOG_VERSION)
     return LOG_UNKNOWN;
   if (!log_checksum_right (block, checksum))
     return LOG_INVALID;
@@ -226,18 +233,20 @@ check_place (const void *block, const unsigned char *uuid,
 static void
 put_leg (void *block, size_t at, const struct log_super_leg *leg)
 {
+  const bool has_label = !leg->stamp.valid && leg->label != 0;
   unsigned char *bytes = block;
 
   put32 (block, at + LEG_REVISION, leg->revision);
   if (leg->state == DM_LOG_VACANT)
     return;
   put32 (block, at + LEG_STATE, leg->state);
-  bytes[at + LEG_FLAGS] = (leg->stamp.valid ? LEG_FLAG_STAMP : 0) | (leg->condemned ? LEG_FLAG_CONDEMNED : 0);
+  bytes[at + LEG_FLAGS] = (leg->stamp.valid ? LEG_FLAG_STAMP : 0) | (leg->condemned ? LEG_FLAG_CONDEMNED : 0) |
+    (has_label ? LEG_FLAG_LABEL : 0) | (leg->foreign ? LEG_FLAG_FOREIGN : 0);
   bytes[at + LEG_NUMBER] = leg->number;
   bytes[at + LEG_DESCRIBED] = leg->described;
   bytes[at + LEG_REPLACES] = leg->replaces + 1;
   put64 (block, at + LEG_SECTORS, leg->sectors);
-  put64 (block, at + LEG_STAMP_SIZE, leg->stamp.size);
+  put64 (block, at + LEG_STAMP_SIZE, has_label ? leg->label : leg->stamp.size);
   put64 (block, at + LEG_STAMP_MTIME, leg->stamp.mtime);
   put64 (block, at + LEG_UNTIL, leg->until);
   put32 (block, at + LEG_CACHE, leg->cache);
@@ -258,7 +267,8 @@ get_leg (const void *block, unsigned int slot, struct log_super_leg *leg)
   leg->stamp.valid = bytes[at + LEG_FLAGS] & LEG_FLAG_STAMP;
   leg->condemned = leg->state == DM_LOG_FAILED && bytes[at + LEG_FLAGS] & LEG_FLAG_CONDEMNED;
   leg->sectors = get64 (block, at + LEG_SECTORS);
-  leg->stamp.size = get64 (block, at + LEG_STAMP_SIZE);
+  leg->foreign = leg->state == DM_LOG_FAILED && bytes[at + LEG_FLAGS] & LEG_FLAG_FOREIGN;
+  *(bytes[at + LEG_FLAGS] & LEG_FLAG_LABEL ? &leg->label : &leg->stamp.size) = get64 (block, at + LEG_STAMP_SIZE);
   leg->stamp.mtime = get64 (block, at + LEG_STAMP_MTIME);
   leg->until = get64 (block, at + LEG_UNTIL);
   leg->cache = get32 (block, at + LEG_CACHE);
@@ -308,8 +318,6 @@ log_encode_super (void *block, const struct log_super *super,
 
   begin_block (block, super->uuid, super->sequence,
                (struct log_place) { LOG_SUPER, 0, 0 });
-  if (log_least_blocks (super->volume, super->chunk) > super->map_blocks)
-    put32 (block, AT_VERSION, LOG_EXTENDED_VERSION); /* which older programs refuse */
   put64 (block, AT_GENERATION, super->generation);
   put64 (block, AT_EPOCH, super->epoch);
   put64 (block, AT_VOLUME, super->volume);
@@ -322,6 +330,10 @@ log_encode_super (void *block, const struct log_super *super,
   put32 (block, AT_MAP_BLOCKS, super->map_blocks);
   put64 (block, AT_SUMS, super->sums);
   put64 (block, AT_EXACT, super->exact);
+  ((unsigned char *) block)[AT_RECORD_BLOCK] = super->legs[LOG_RECORD].described;
+  ((unsigned char *) block)[AT_UNPROVEN] = super->unproven;
+  put32 (block, AT_RECORD_REVISION, super->legs[LOG_RECORD].revision);
+  put64 (block, AT_DATE, super->date);
   put64 (block, AT_TERM, super->term.number);
   put64 (block, AT_ERA, super->era);
   put32 (block, AT_VOTERS, super->voters);
@@ -334,7 +346,7 @@ log_encode_super (void *block, const struct log_super *super,
   end_block (block, checksum);
 }
 
-/* True if each leg has a number and a block with its description to itself. */
+/* True if each leg has a number and a block with its description to itself, and so has the record. */
 static bool
 are_sane (const struct log_super_leg *legs, unsigned int n)
 {
@@ -355,7 +367,9 @@ are_sane (const struct log_super_leg *legs, unsigned int n)
     numbers |= number;
     blocks |= block;
   }
-  return numbers != 0;
+  return numbers != 0 &&
+    (legs[LOG_RECORD].revision == 0 ||
+     (legs[LOG_RECORD].described < LOG_MAX_LEGS && !(blocks >> legs[LOG_RECORD].described & 1)));
 }
 
 /* False if this program cannot have written the superblock, even if its checksum is right. */
@@ -397,6 +411,10 @@ log_decode_super (const void *block, struct log_super *super,
   super->copies = get64 (block, AT_COPIES);
   super->sums = get64 (block, AT_SUMS);
   super->exact = get64 (block, AT_EXACT);
+  super->legs[LOG_RECORD].described = ((const unsigned char *) block)[AT_RECORD_BLOCK];
+  super->legs[LOG_RECORD].revision = get32 (block, AT_RECORD_REVISION);
+  super->unproven = ((const unsigned char *) block)[AT_UNPROVEN] != 0;
+  super->date = get64 (block, AT_DATE);
   super->term.number = get64 (block, AT_TERM);
   super->era = get64 (block, AT_ERA);
   super->voters = get32 (block, AT_VOTERS);
@@ -418,7 +436,7 @@ log_decode_super (const void *block, struct log_super *super,
  */
 
 void
-log_encode_label (void *block, const unsigned char *uuid, unsigned int copy,
+log_encode_label (void *block, const unsigned char *uuid, unsigned int copy, int leg,
                   enum log_label_state state, struct log_position known, GChecksum *checksum)
 {
   begin_block (block, uuid, 0,
@@ -427,7 +445,16 @@ log_encode_label (void *block, const unsigned char *uuid, unsigned int copy,
   put64 (block, AT_LABEL_ERA, known.era);
   put64 (block, AT_LABEL_TERM, known.term);
   put64 (block, AT_LABEL_GENERATION, known.generation);
+  put32 (block, AT_LABEL_LEG, leg + 1);
   end_block (block, checksum);
+}
+
+int
+log_label_leg (const void *block)
+{
+  const uint32_t leg = get32 (block, AT_LABEL_LEG);
+
+  return leg <= LOG_MAX_LEGS ? (int) leg - 1 : -1;
 }
 
 struct log_position
@@ -509,7 +536,8 @@ log_names_clear (struct log_names *names)
   g_free (names->name);
   g_free (names->id);
   g_free (names->identity);
-  *names = (struct log_names) { NULL, NULL, NULL };
+  g_free (names->options);
+  *names = (struct log_names) { .id = NULL };
 }
 
 void
@@ -531,6 +559,8 @@ log_encode_leg (void *block, const unsigned char *uuid, unsigned int slot,
       memcpy ((char *) block + at, strings[i], length);
     at += length;
   }
+  if (names->options != NULL && strlen (names->options) <= AT_CHECKSUM - at)
+    memcpy ((char *) block + at, names->options, strlen (names->options));
   end_block (block, checksum);
 }
 
@@ -558,7 +588,7 @@ log_decode_leg (const void *block, const unsigned char *uuid,
   const struct log_place place = { LOG_LEG, slot, revision };
   size_t at = AT_NAMES;
 
-  *names = (struct log_names) { NULL, NULL, NULL };
+  *names = (struct log_names) { .id = NULL };
   if (check_place (block, uuid, place, checksum) != LOG_VALID)
     return false;
   if (log_block_version (block) == 1)
@@ -567,6 +597,8 @@ log_decode_leg (const void *block, const unsigned char *uuid,
            !take_string (block, 1, &at, &names->name) ||
            !take_string (block, 2, &at, &names->identity))
     log_names_clear (names);
+  else if (at < AT_CHECKSUM && ((const char *) block)[at] != '\0')
+    names->options = g_strndup ((const char *) block + at, AT_CHECKSUM - at);
   if (length_of (names->id) == 0 || !log_names_fit (names))
     log_names_clear (names);
   return names->id != NULL;

@@ -19,9 +19,11 @@
 
 #define LOG_BLOCK 4096
 #define LOG_BLOCK_SECTORS (LOG_BLOCK / DM_IO_SECTOR_SIZE)
-#define LOG_VERSION 2           /* what is written; version 1 can be read, too */
-#define LOG_EXTENDED_VERSION 3  /* of the superblock of a copy that has an extension */
+#define LOG_VERSION 4           /* of the superblocks that are written; all before can be read, too */
+#define LOG_BLOCK_VERSION 2     /* of other blocks */
+#define LOG_EXTENDED_VERSION 3  /* the first that can have an extension */
 #define LOG_MAX_LEGS 64
+#define LOG_RECORD LOG_MAX_LEGS /* the record of the volume is stored like a leg's description, in this slot */
 #define LOG_MAX_COPIES 64
 #define LOG_HISTORY 64
 #define LOG_UUID 16
@@ -132,12 +134,13 @@ struct log_super_leg {
   struct bdev_stamp stamp;
   uint64_t until;
   uint32_t cache;
-  bool condemned;
+  bool condemned, foreign;
+  uint64_t label;               /* see struct dm_log_leg; not stored beside a valid stamp */
 };
 
 /* The description of a leg: see struct dm_log_leg. */
 struct log_names {
-  char *name, *id, *identity;
+  char *name, *id, *identity, *options;
 };
 extern void log_names_clear (struct log_names *names);
 
@@ -164,7 +167,9 @@ struct log_super {
   struct term term;             /* of the server that wrote it; the count is 0 */
   unsigned int voters;          /* see struct dm_log_rules */
   uint64_t era;                 /* a random number, new whenever voters changes; 0 if that is 0 */
-  struct log_super_leg legs[LOG_MAX_LEGS];
+  bool unproven;                /* see dm_log_set_unproven */
+  uint64_t date;                /* when it was written, in nsec since 1970; 0: not known */
+  struct log_super_leg legs[LOG_MAX_LEGS + 1]; /* of LOG_RECORD only described and revision, which is 0 if there is none */
 };
 
 /* The label is written before the rest of a copy.  If the copy then gets no superblock, the label
@@ -197,9 +202,9 @@ log_is_before (struct log_position a, struct log_position b)
  */
 extern void log_encode_super (void *block, const struct log_super *super,
                               GChecksum *checksum);
-/* KNOWN: the copy has taken part in no commit beyond this. */
+/* LEG: the slot of the leg whose label the copy is, or -1.  KNOWN: the copy has taken part in no commit beyond this. */
 extern void log_encode_label (void *block, const unsigned char *uuid,
-                              unsigned int copy, enum log_label_state state,
+                              unsigned int copy, int leg, enum log_label_state state,
                               struct log_position known, GChecksum *checksum);
 /* The description of the leg in this slot.  Its sequence number is 0, so that it always has the same
  * bytes: a torn write of what is there already does no harm.
@@ -208,7 +213,7 @@ extern void log_encode_leg (void *block, const unsigned char *uuid,
                             unsigned int slot, unsigned int revision,
                             const struct log_names *names,
                             GChecksum *checksum);
-/* True if the names fit into a block.  An identity that does not fit is left out. */
+/* True if the names fit into a block.  An identity or options that do not fit are left out. */
 extern bool log_names_fit (const struct log_names *names);
 /* WHERE is the place of the copy; empty: not known. */
 extern void log_encode_where (void *block, const unsigned char *uuid,
@@ -245,6 +250,7 @@ extern enum log_verdict log_decode_label (const void *block,
                                           GChecksum *checksum);
 /* Of a label that is valid: see log_encode_label. */
 extern struct log_position log_label_position (const void *block);
+extern int log_label_leg (const void *block);
 /* False if the block is not valid or describes another leg.  *NAMES is to be freed with
  * log_names_clear.
  */

@@ -21,13 +21,14 @@ encode_label (struct dm_log *log, struct log_writer *writer, unsigned int at, un
               enum log_label_state label)
 {
   struct log_position known = { 0 };
+  int leg;
 
-  if (log->voters != 0) {
-    pthread_mutex_lock (&log->lock);
+  pthread_mutex_lock (&log->lock);
+  if (log->voters != 0)
     known = log->known;
-    pthread_mutex_unlock (&log->lock);
-  }
-  log_encode_label (writer->buffer + at * LOG_BLOCK, log->uuid, log->copies[copy].number, label, known,
+  leg = log_leg_of (log, &log->copies[copy]);
+  pthread_mutex_unlock (&log->lock);
+  log_encode_label (writer->buffer + at * LOG_BLOCK, log->uuid, log->copies[copy].number, leg, label, known,
                     writer->checksum);
 }
 

@@ -151,6 +151,16 @@ log_end_lease (struct dm_log *log)
 }
 
 void
+log_advance_labels (struct dm_log *log)
+{
+  for (unsigned long legs = log_all_legs (log) & ~log->absent; legs != 0; legs &= legs - 1) {
+    const struct log_super_leg *info = &log->legs[__builtin_ctzl (legs)].info;
+
+    log->super_wanted += info->label != 0 && !info->stamp.valid;
+  }
+}
+
+void
 log_set_stamp (struct dm_log *log, unsigned int leg,
                const struct bdev_stamp *stamp)
 {

@@ -24,7 +24,7 @@ log_set_state (struct dm_log *log, unsigned int leg, enum dm_log_state state)
   if (log->legs[leg].info.state == state)
     return;
   log->legs[leg].info.state = state;
-  log->legs[leg].info.condemned = false;
+  log->legs[leg].info.condemned = log->legs[leg].info.foreign = false;
   log->super_wanted++;
 }
 
@@ -120,6 +120,19 @@ dm_log_condemn (struct dm_log *log, unsigned int leg)
   log_set_all_out_of_sync (log, leg);
   log_set_state (log, leg, DM_LOG_FAILED);
   log->legs[leg].info.condemned = true;
+  pthread_mutex_unlock (&log->lock);
+}
+
+void
+dm_log_disown (struct dm_log *log, unsigned int leg)
+{
+  pthread_mutex_lock (&log->lock);
+  log_drop_legs (log, 1UL << leg);
+  log->legs_changed = true;
+  log->super_wanted++;
+  log_set_all_out_of_sync (log, leg);
+  log_set_state (log, leg, DM_LOG_FAILED);
+  log->legs[leg].info.foreign = true;
   pthread_mutex_unlock (&log->lock);
 }
 

@@ -81,6 +81,8 @@ add_legs (struct dm_log *log)
     if (!log_map_init (log, &log->out_of_sync[i]))
       return false;
   }
+  log->legs[LOG_RECORD].info = log->super.legs[LOG_RECORD];
+  log->unproven = log->super.unproven;
   log->absent = log->reusable = log->vacant;
   return true;
 }
@@ -156,6 +158,7 @@ add_copies (struct log_finds *f, struct dm_log *log)
       c = log_new_copy (log, &f->copies[i]);
       if (keep)
         c->number = f->find[i].number;
+      c->labelled_leg = f->find[i].leg;
       c->set_back = f->find[i].set_back;
       c->late = f->find[i].doubtful;
       if (c->late)

@@ -194,6 +194,13 @@ dm_log_set_sink (struct dm_log *log, struct notice_sink sink)
   log->sink = sink;
 }
 
+void
+dm_log_listen (struct dm_log *log, void (*changed) (void *context), void *context)
+{
+  log->changed = changed;
+  log->context = context;
+}
+
 const struct notice_sink *
 dm_log_sink (const struct dm_log *log)
 {
@@ -210,6 +217,7 @@ dm_log_free (struct dm_log *log)
   pthread_mutex_lock (&log->lock);
   log_await_hanging (log, ~0UL);        /* the caller closes the devices */
   pthread_mutex_unlock (&log->lock);
+  log_names_clear (&log->legs[LOG_RECORD].names);
   for (i = 0; i < LOG_MAX_LEGS; i++) {
     log_names_clear (&log->legs[i].names);
     log_map_fini (&log->out_of_sync[i]);
@@ -336,7 +344,7 @@ log_copy_names (const struct dm_log_leg *leg)
 {
   return (struct log_names) {
     .name = g_strdup (leg->name), .id = g_strdup (leg->id),
-    .identity = g_strdup (leg->identity),
+    .identity = g_strdup (leg->identity), .options = g_strdup (leg->options),
   };
 }
 
@@ -347,6 +355,15 @@ log_described_at (const struct dm_log *log, unsigned int slot)
 
   for (; legs != 0; legs &= legs - 1)
     if (log->legs[__builtin_ctzl (legs)].info.described == slot)
+      return __builtin_ctzl (legs);
+  return log_has_record (log) && log->legs[LOG_RECORD].info.described == slot ? LOG_RECORD : -1;
+}
+
+int
+log_leg_of (const struct dm_log *log, const struct log_copy *copy)
+{
+  for (unsigned long legs = log_all_legs (log); copy->leg != NULL && legs != 0; legs &= legs - 1)
+    if (g_strcmp0 (log->legs[__builtin_ctzl (legs)].names.id, copy->leg) == 0)
       return __builtin_ctzl (legs);
   return -1;
 }
@@ -362,6 +379,8 @@ log_flag_all (const struct dm_log *log, uint64_t *blocks)
       log_flag_block (blocks, i);
   for (; legs != 0; legs &= legs - 1)
     log_flag_block (blocks, log_leg_at (&log->g, log->legs[__builtin_ctzl (legs)].info.described));
+  if (log_has_record (log))
+    log_flag_block (blocks, log_leg_at (&log->g, log->legs[LOG_RECORD].info.described));
 }
 
 /*----------------------------------------------------------------------
@@ -411,12 +430,37 @@ dm_log_get_leg (struct dm_log *log, unsigned int leg,
   pthread_mutex_lock (&log->lock);
   *info = (struct dm_log_leg) {
     .id = l->names.id, .name = l->names.name, .identity = l->names.identity,
+    .options = l->names.options, .label = l->info.stamp.valid ? 0 : l->info.label,
     .number = l->info.number, .replaces = l->info.replaces,
     .state = l->info.state, .sectors = l->info.sectors,
     .stamp = l->info.stamp, .until = l->info.until, .cache = l->info.cache,
-    .condemned = l->info.condemned,
+    .condemned = l->info.condemned, .foreign = l->info.foreign, .is_labelled = l->info.label != 0,
   };
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    info->is_labelled |= log->copies[i].leg != NULL && g_strcmp0 (log->copies[i].leg, l->names.id) == 0;
   pthread_mutex_unlock (&log->lock);
+}
+
+char *
+dm_log_record (struct dm_log *log)
+{
+  char *text;
+
+  pthread_mutex_lock (&log->lock);
+  text = g_strdup (log->legs[LOG_RECORD].names.id);
+  pthread_mutex_unlock (&log->lock);
+  return text;
+}
+
+uint64_t
+dm_log_generation (struct dm_log *log)
+{
+  uint64_t generation;
+
+  pthread_mutex_lock (&log->lock);
+  generation = log->known.generation;
+  pthread_mutex_unlock (&log->lock);
+  return generation;
 }
 
 uint64_t

@@ -125,20 +125,31 @@ read_names (struct merge *m, unsigned int leg, const struct log_geometry layout,
     log_names_clear (&names);
 }
 
+static bool
+find_names (struct log_finds *f, struct merge *m, unsigned int leg)
+{
+  for (unsigned int i = 0; i < f->n; i++)
+    if (f->find[i].current ||
+        (f->find[i].what == LOG_FIND_VALID && m->log->legs[leg].names.id == NULL))
+      read_names (m, leg, log_layout_of_find (f, &f->find[i]), &f->copies[i].region, f->writer.buffer);
+  return m->log->legs[leg].names.id != NULL;
+}
+
 /* False with a message in *F->error if no copy has the description of a leg. */
 static bool
 read_all_names (struct log_finds *f, struct merge *m)
 {
   unsigned long legs = log_all_legs (m->log);
-  unsigned int leg, i;
+  unsigned int leg;
 
+  if (log_has_record (m->log) && !find_names (f, m, LOG_RECORD)) {
+    g_warning ("log copy %s: the block with the settings, name and spares of the volume is damaged, "
+               "as on all other copies; give them again", log_name_of_find (f, f->ruling));
+    m->log->legs[LOG_RECORD].info.revision = 0;
+  }
   for (; legs != 0; legs &= legs - 1) {
     leg = __builtin_ctzl (legs);
-    for (i = 0; i < f->n; i++)
-      if (f->find[i].current ||
-          (f->find[i].what == LOG_FIND_VALID && m->log->legs[leg].names.id == NULL))
-        read_names (m, leg, log_layout_of_find (f, &f->find[i]), &f->copies[i].region, f->writer.buffer);
-    if (m->log->legs[leg].names.id != NULL)
+    if (find_names (f, m, leg))
       continue;
     log_refuse (f->error, "log copy %s: the block with the name of region %u is "
                 "damaged; name another copy, too, or make a new mirror: "

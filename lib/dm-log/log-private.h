@@ -69,6 +69,7 @@ struct log_copy {
   struct log_geometry layout;
   sector_t room;                /* up to which the extension may reach: see dm_log_resize_copy */
   unsigned int number;          /* its bit in log_super.copies */
+  int labelled_leg;             /* what its label said at the start: see log_encode_label */
   unsigned int newest;          /* slot of its newer superblock: 0 or 1 */
   bool too_small;               /* it has no room for this log */
   bool superseded;              /* the copies in use have recorded that it is out of use */
@@ -103,6 +104,8 @@ struct dm_log {
    * with restoring and leading set.
    */
   struct notice_sink sink;
+  void (*changed) (void *context); /* see dm_log_listen */
+  void *context;
   struct log_geometry g;
   unsigned char uuid[LOG_UUID];
   char uuid_string[LOG_UUID_STRING];
@@ -120,7 +123,8 @@ struct dm_log {
   unsigned int num_legs;        /* slots, some of which may be vacant */
   unsigned long vacant;         /* slots whose leg was removed, and */
   unsigned long reusable;       /* those of them that nobody uses any more */
-  struct log_leg legs[LOG_MAX_LEGS];
+  struct log_leg legs[LOG_MAX_LEGS + 1]; /* and LOG_RECORD, whose text is names.id */
+  bool unproven;                /* see dm_log_set_unproven; for the next superblock */
   struct log_map dirty, out_of_sync[LOG_MAX_LEGS];
   unsigned long absent;         /* legs that writes are not sent to */
   /* Copies, at the start: those that have missed the newest superblock, and those whose other slot
@@ -246,8 +250,10 @@ extern unsigned long log_released (const struct dm_log *log);
 extern unsigned long log_same_layout (const struct dm_log *log, unsigned long copies);
 /* Copy the strings of LEG. */
 extern struct log_names log_copy_names (const struct dm_log_leg *leg);
-/* The leg whose description is in the first block of SLOT, or -1.  Locked or leading. */
+/* The leg whose description is in the first block of SLOT, LOG_RECORD, or -1.  Locked or leading. */
 extern int log_described_at (const struct dm_log *log, unsigned int slot);
+/* The leg whose label the copy is, as it is beside it; or -1.  Locked. */
+extern int log_leg_of (const struct dm_log *log, const struct log_copy *copy);
 /* Flag all blocks that a copy needs, except the superblocks and the label.  Locked or leading. */
 extern void log_flag_all (const struct dm_log *log, uint64_t *blocks);
 
@@ -276,6 +282,12 @@ static inline uint64_t
 log_stamp_time (const struct log_super_leg *leg)
 {
   return leg->stamp.valid ? leg->stamp.mtime : 0;
+}
+
+static inline bool
+log_has_record (const struct dm_log *log)
+{
+  return log->legs[LOG_RECORD].info.revision != 0;
 }
 
 /* What the log records for a bdev_cache_id. */
@@ -376,6 +388,8 @@ extern bool log_lease_is_short (struct dm_log *log, uint64_t now);
 extern bool log_lease_ends (const struct dm_log *log, uint64_t now);
 extern void log_extend_lease (struct dm_log *log, uint64_t now);
 extern void log_end_lease (struct dm_log *log);
+/* If a leg has no stamp but a label: the next commit gives that a new number (L2). */
+extern void log_advance_labels (struct dm_log *log);
 extern void log_set_stamp (struct dm_log *log, unsigned int leg,
                            const struct bdev_stamp *stamp);
 
@@ -502,6 +516,12 @@ extern bool log_erase (struct dm_log *log, struct log_writer *writer,
  */
 extern bool log_knows_no_more (const struct log_super *super,
                                const struct log_super *other);
+/* By generation, and then by sequence number. */
+extern bool log_is_newer (const struct log_super *a, const struct log_super *b);
+/* If only one of two superblocks has recorded changes of the legs that the other has not, it rules, even if the other
+ * is newer.
+ */
+extern bool log_rules_over (const struct log_super *a, const struct log_super *b);
 
 /*----------------------------------------------------------------------
  * log-copies.c

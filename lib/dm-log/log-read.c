@@ -67,6 +67,7 @@ find_label (const void *block, GChecksum *checksum, struct log_find *find,
   find->label = log_decode_label (block, uuid, &find->number, state,
                                   checksum);
   find->labelled = find->label == LOG_VALID;
+  find->leg = find->labelled ? log_label_leg (block) : -1;
   log_block_uuid (block, find->label_uuid);
   find->known = log_label_position (block);
 }

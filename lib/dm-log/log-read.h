@@ -29,6 +29,7 @@ struct log_find {
   bool has_magic;               /* in a superblock or the label, valid or not */
   bool labelled;                /* the label is valid */
   unsigned int number;          /* of the copy, if it is labelled */
+  int leg;                      /* see log_encode_label; -1 if it is not labelled */
   unsigned char label_uuid[LOG_UUID];
   struct log_position known;    /* if it is labelled: see log_encode_label */
 

@@ -47,6 +47,10 @@ free_block (const struct dm_log *log)
   for (i = 0; i < log->super.num_legs; i++)
     if (log->super.legs[i].state != DM_LOG_VACANT)
       used |= UINT64_C (1) << log->super.legs[i].described;
+  if (log_has_record (log))
+    used |= UINT64_C (1) << log->legs[LOG_RECORD].info.described;
+  if (log->super.legs[LOG_RECORD].revision != 0)
+    used |= UINT64_C (1) << log->super.legs[LOG_RECORD].described;
   return ~used != 0 ? __builtin_ctzll (~used) : -ENOSPC;
 }
 
@@ -66,6 +70,14 @@ keep_old_names (struct dm_log *log, const struct log_names *names)
   log->old_strings = g_slist_prepend (log->old_strings, names->name);
   log->old_strings = g_slist_prepend (log->old_strings, names->id);
   log->old_strings = g_slist_prepend (log->old_strings, names->identity);
+  log->old_strings = g_slist_prepend (log->old_strings, names->options);
+}
+
+/* Locked.  With so many legs the block of the record is needed for their descriptions. */
+static bool
+is_crowded (const struct dm_log *log)
+{
+  return __builtin_popcountl (log_all_legs (log)) > DM_LOG_RECORD_LEGS;
 }
 
 /*----------------------------------------------------------------------
@@ -105,6 +117,8 @@ take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
   log->vacant &= ~(1UL << slot);
   log->reusable &= ~(1UL << slot);
   log->num_legs = MAX (log->num_legs, (unsigned int) slot + 1);
+  if (is_crowded (log))
+    log->legs[LOG_RECORD].info.revision = 0;
   return slot;
 }
 
@@ -125,7 +139,7 @@ dm_log_may_add_leg (struct dm_log *log, const struct dm_log_leg *leg)
 int
 dm_log_add_leg (struct dm_log *log, const struct dm_log_leg *leg, int replaces)
 {
-  const struct log_names names = { leg->name, leg->id, leg->identity };
+  const struct log_names names = { leg->name, leg->id, leg->identity, leg->options };
   int slot;
 
   if (!log_names_fit (&names))
@@ -283,10 +297,13 @@ dm_log_take_over (struct dm_log *log, unsigned int new, unsigned int old)
 static struct log_names
 merge_names (const struct dm_log_leg *given, const struct log_names *old)
 {
+  const char *identity = given->identity != NULL ? given->identity : old->identity;
+
   return (struct log_names) {
     .name = g_strdup (given->name != NULL ? given->name : old->name),
     .id = g_strdup (given->id != NULL ? given->id : old->id),
-    .identity = g_strdup (given->identity != NULL ? given->identity : old->identity),
+    .identity = g_strcmp0 (identity, "") != 0 ? g_strdup (identity) : NULL,
+    .options = g_strdup (given->options != NULL ? given->options : old->options),
   };
 }
 
@@ -336,4 +353,15 @@ dm_log_rename (struct dm_log *log, unsigned int leg,
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
   return r;
+}
+
+int
+dm_log_set_record (struct dm_log *log, const char *text)
+{
+  bool crowded;
+
+  pthread_mutex_lock (&log->lock);
+  crowded = is_crowded (log);
+  pthread_mutex_unlock (&log->lock);
+  return crowded ? -ENOSPC : dm_log_rename (log, LOG_RECORD, &(struct dm_log_leg) { .id = (char *) text });
 }

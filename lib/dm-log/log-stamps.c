@@ -41,6 +41,7 @@ dm_log_stamp (struct dm_log *log, const struct bdev_stamp *stamps)
   pthread_mutex_lock (&log->lock);
   for (legs = log_all_legs (log) & ~log->absent; legs != 0; legs &= legs - 1)
     log_set_stamp (log, __builtin_ctzl (legs), &stamps[__builtin_ctzl (legs)]);
+  log_advance_labels (log);
   if (!log_has_dirty (log))
     log_end_lease (log);
   pthread_mutex_unlock (&log->lock);

@@ -238,7 +238,7 @@ is_vouched (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
   enum leg_change change;
   struct bdev_stamp now;
 
-  return is_same_thing (m, leg, to) &&
+  return to->verdict.kind == DM_MIRROR_VOUCHED && is_same_thing (m, leg, to) &&
          examine_leg (m, leg, to->name, &to->region, false, &change, &now, &why) &&
          change != LEG_CHANGED && !(members_questioned (m) & 1UL << leg);
 }

@@ -5,8 +5,8 @@
 
 /* Nothing is written before all checks have passed.
  *
- * A leg can be read if it is in sync according to the log, is there, and has not been changed since
- * (S4).  At least one such leg is needed.  If another leg in sync is missing, it may be the only
+ * A leg can be read if it is in sync according to the log, is there, and is vouched: by its label
+ * and identity (L3), and as it has not been changed since (S4).  At least one such leg is needed.  If another leg in sync is missing, it may be the only
  * one that got the last writes, so the user has to agree to a start without it (degraded=yes).
  *
  * The same holds if a copy of the log that was in use is missing: a leg that is out of sync
@@ -16,9 +16,8 @@
  *
  * Neither needs the user's word if a majority of the copies vouches for the log (T4).
  *
- * Where stamps or samples would refuse the start, checksums decide if they can: one leg is read,
- * and the others are compared with it in full.  All that is read is verified, so it does no harm if
- * the leg is wrong elsewhere.
+ * If no leg is vouched, those in sync may be read all the same, each chunk after it has been compared
+ * (L4).  Where samples differ, checksums decide if they can.
  */
 
 #include <config.h>
@@ -26,6 +25,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "dm-io/samples.h"
 #include "dm-mirror/assemble.h"
 #include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
@@ -49,18 +49,21 @@ struct findings {
   unsigned long recorded;   /* in sync according to the log */
   unsigned long in_sync;    /* of these, those that can be believed */
   unsigned long lost;       /* changed while they were not served (S4), or perhaps */
+  unsigned long changed;    /* of these: its stamp shows that */
   unsigned long set_back;   /* of these: the leg's copy of the log is older than it can be */
+  unsigned long foreign;    /* of these: written after the copies of the log that are there */
   unsigned long unchanged;  /* stamps show that nobody has written them */
   unsigned long stamped;    /* with a stamp in the log */
   unsigned long distrusted; /* perhaps written without the copies of the log that are there */
   enum dm_sum_trust trust;  /* that is left to the checksums if the source may have been, too */
   bool sums_loaded;
-  unsigned long changed_source;         /* in sync although its time has changed */
+  unsigned long unproven;               /* in sync although nothing vouches for them */
   unsigned long outvoted;               /* of the lost ones: a sample has not had its checksum */
   unsigned long kept_cache, lost_cache; /* since the last server used them (Q3) */
   unsigned long in_doubt;               /* writes of the last server may still land there (S5) */
   uint64_t late;                        /* how long after the start they may */
   unsigned long behind;                 /* last written earlier than other legs */
+  struct dm_mirror_verdict verdicts[DM_IO_MAX_REGIONS];
   struct bdev_stamp then[DM_IO_MAX_REGIONS], now[DM_IO_MAX_REGIONS];
 };
 
@@ -90,12 +93,14 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct finding
     return REFUSE (error, "region '%s' %sis not a leg of this mirror, whose legs are %s; %s",
                    leg->name, is_open ? "" : "cannot be opened, and ", all,
                    is_open ? "to add it or to replace one, start without it and use 'dmioctl add', "
-                             "which copies the volume to it" :
+                             "which copies the volume to it; if it is one of them at a new place, "
+                             "add ,name=OLD-PLACE to it" :
                              "correct its name, or leave it out");
   }
   if (f->given & 1UL << i)
     return REFUSE (error, "region '%s' is given twice", leg->name);
   members_give (m, i, leg);
+  f->verdicts[i] = leg->verdict;
   f->given |= 1UL << i;
   f->there |= is_open ? 1UL << i : 0;
   f->new |= leg->is_new ? 1UL << i : 0;
@@ -127,12 +132,22 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
       return false;
     if (dm_log_is_set_back (m->log, i, l->region.bdev))
       f->set_back |= 1UL << i;
-    if (change == LEG_CHANGED || f->set_back & 1UL << i)
+    f->changed |= change == LEG_CHANGED ? 1UL << i : 0;
+    if ((f->changed | f->set_back) & 1UL << i || f->verdicts[i].kind != DM_MIRROR_VOUCHED)
       f->lost |= 1UL << i;
-    else if (change == LEG_UNCHANGED)
+    if (change == LEG_UNCHANGED && !(f->set_back & 1UL << i))
       f->unchanged |= 1UL << i;
   }
   return true;
+}
+
+static bool
+is_blank (struct dm_mirror *m, unsigned int leg)
+{
+  const struct io_region *region = &members_leg (m, leg)->region;
+  struct samples_tally n;
+
+  return samples_count (region, region, mirror_sectors (m), NULL, &n) == 0 && n.with_data == 0;
 }
 
 /* The user has agreed to a start without some copy of the log, which may have recorded later
@@ -152,6 +167,8 @@ trust_one (struct dm_mirror *m, struct findings *f)
   else /* nothing shows whether the source has changed */
     f->lost |= f->distrusted;
   f->in_sync &= ~f->distrusted;
+  FOR_EACH_LEG (i, f->distrusted & f->changed)
+    f->foreign |= f->now[i].mtime > f->then[i].mtime && !is_blank (m, i) ? 1UL << i : 0;
 }
 
 static bool
@@ -169,27 +186,49 @@ has_sums (const struct dm_mirror *m)
   return m->sums != NULL && m->options.integrity && dm_log_sums (m->log) != 0;
 }
 
-/* All legs in sync have other times.  If each block has a checksum that is sure, that does not
- * matter: take one of them.  False if the checksums cannot be loaded.
- */
+/* Do they, for each block?  False with a message if they cannot be loaded. */
 static bool
-take_changed (struct dm_mirror *m, struct findings *f, char **error)
+sums_decide (struct dm_mirror *m, struct findings *f, char **error)
 {
-  const unsigned long legs = f->recorded & f->there & ~f->set_back;
   struct dm_sum_status status;
 
-  if (legs == 0 || (f->recorded & ~f->there) != 0 || !has_sums (m))
-    return true;
-  if (!load_sums (m, f, error))
+  if (!has_sums (m) || !load_sums (m, f, error))
     return false;
   dm_sum_get_status (m->sums, &status);
-  if (status.filled * DM_SUM_SECTORS < mirror_sectors (m) || status.alone ||
-      !dm_sum_is_exact (m->sums))
-    return true;
-  f->in_sync = 1UL << members_given_first (m, legs);
-  f->lost &= ~f->in_sync;
-  f->changed_source = f->in_sync;
-  return true;
+  return status.filled * DM_SUM_SECTORS >= mirror_sectors (m) && !status.alone &&
+         dm_sum_is_exact (m->sums);
+}
+
+/* Would it make no difference which of LEGS is which, and could they be the same but for times? */
+static bool
+are_peers (struct dm_mirror *m, const struct findings *f, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs & f->stamped)
+    if (f->now[i].mtime < f->then[i].mtime || f->now[i].size != f->then[i].size || is_blank (m, i))
+      return false;
+  return legs == members_all (m);
+}
+
+/* No leg in sync is vouched (L4).  Those are taken whose stamps tell them from the others, as in a
+ * copy that has kept its times; else all, if they are peers, or if checksums decide.  IS_WHOLE: no
+ * copy of the log is missing.  False if the checksums cannot be loaded.
+ */
+static bool
+take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **error)
+{
+  unsigned long legs = f->recorded & f->there & ~f->set_back, told = 0;
+
+  FOR_EACH_LEG (i, legs)
+    if (f->verdicts[i].is_no_source)
+      legs &= ~(1UL << i);
+    else if (f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i : !(f->changed & 1UL << i))
+      told |= 1UL << i;
+  if (told == 0 && legs != 0 && is_whole && (f->recorded & ~f->there) == 0 &&
+      (are_peers (m, f, legs) || sums_decide (m, f, error)))
+    told = legs;
+  f->in_sync = f->unproven = told;
+  f->lost &= ~told;
+  return *error == NULL;
 }
 
 /* No leg can be read.  COPIES: those of the log that are missing, or NULL. */
@@ -224,7 +263,7 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
   g_autofree char *absent = names_of (m, f->recorded & ~f->there);
 
   f->in_sync = f->recorded & f->there & ~f->lost;
-  if (f->in_sync == 0 && copies == NULL && !take_changed (m, f, error))
+  if (f->in_sync == 0 && !take_unproven (m, f, copies == NULL, error))
     return false;
   if (f->in_sync == 0)
     return refuse_all (m, f, copies, error);
@@ -298,6 +337,10 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
       f->in_sync &= ~f->outvoted;
       return legs_are_alike (m, f, error);
     }
+    if (r > 0 && f->unproven & f->changed) {
+      f->lost |= f->unproven;
+      return refuse_all (m, f, NULL, error);
+    }
     if (r > 0)
       return REFUSE (error,
                      "regions '%s' and '%s' are in sync, says the log, but differ in the block at "
@@ -363,8 +406,10 @@ choose_doubtful (struct dm_mirror *m, struct findings *f)
  */
 
 static const char *
-why_out_of_sync (const struct findings *f, unsigned long leg)
+why_out_of_sync (const struct findings *f, unsigned int i)
 {
+  const unsigned long leg = 1UL << i;
+
   if (f->distrusted & leg)
     return "it may have been written without the copies of the log that are there";
   if (f->set_back & leg)
@@ -372,7 +417,8 @@ why_out_of_sync (const struct findings *f, unsigned long leg)
   if (f->outvoted & leg)
     return "a sample of it does not have its checksum";
   if (f->lost & leg)
-    return "it changed while it was not served";
+    return f->changed & leg || f->verdicts[i].why == NULL ? "it changed while it was not served" :
+                                                            f->verdicts[i].why;
   if (f->behind & leg)
     return "it was written last before others were, so it may be an old copy";
   if (f->recorded & leg)
@@ -388,18 +434,25 @@ start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
   const unsigned long leg = 1UL << i;
   const bool is_new =
     f->there & ~f->stamped & ~f->recorded & leg && bdev_shows_changes (members_bdev (m, i));
+  struct dm_log_leg known;
 
+  dm_log_get_leg (m->log, i, &known);
   if (f->in_sync & leg)
     members_start_leg (m, i, DM_MIRROR_IN_SYNC, NULL, false);
   else if (!(f->there & leg))
     members_start_leg (m, i, DM_MIRROR_MISSING,
                        f->given & leg ? "it cannot be opened" : "it was not given", false);
+  else if (known.foreign)
+    members_start_leg (m, i, DM_MIRROR_FAILED,
+                       "it was written while a copy of the log was missing; 'dmioctl add "
+                       "--overwrite' gives that up",
+                       false);
   else if (members_get (m, i).by_user)
     members_start_leg (
       m, i, DM_MIRROR_FAILED,
       f->lost & leg ? "failed by the user, and it changed since" : "failed by the user", is_new);
   else
-    members_start_leg (m, i, DM_MIRROR_OUT_OF_SYNC, why_out_of_sync (f, leg), is_new);
+    members_start_leg (m, i, DM_MIRROR_OUT_OF_SYNC, why_out_of_sync (f, i), is_new);
 }
 
 /* A leg that has lost its cache keeps the old one in the log until the legs are equal, for another
@@ -427,6 +480,10 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   if (m->sums != NULL)
     dm_sum_start (m->sums);
   note_caches (m, f);
+  if (f->unproven != 0)
+    dm_log_set_unproven (m->log);
+  FOR_EACH_LEG (i, f->foreign)
+    dm_log_disown (m->log, i);
   dm_log_distrust (m->log, f->distrusted & ~f->there);
   const int r = dm_log_start (m->log, ~f->in_sync, f->lost | (f->distrusted & f->there));
   if (r < 0)
@@ -449,7 +506,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
       return false;
   if (!check_legs (m, f, error) || !choose_legs (m, f, error) || !legs_are_alike (m, f, error))
     return false;
-  if (dm_log_is_dirty (m->log))
+  if (dm_log_is_dirty (m->log) && !(f->unproven & f->changed))
     choose_behind (f);
   choose_doubtful (m, f);
   if (!start_log (m, f, error))
@@ -457,12 +514,16 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
   FOR_EACH_LEG (i, members_all (m))
     start_leg (m, f, i);
   members_start (m, f->in_doubt, f->late);
-  FOR_EACH_LEG (i, f->changed_source)
+  FOR_EACH_LEG (i, f->unproven & f->in_sync)
     members_tell (m, i, NOTICE_LEG_CHANGED,
-                  " changed while it was not served, as all regions in sync did; the checksums "
-                  "decide: blocks that were edited on all of them cannot be read until 'dmioctl "
-                  "scrub start --repair-from LEG' takes them");
-  if (!dm_log_is_dirty (m->log) || f->changed_source != 0)
+                  " is unverified (%s), as all regions in sync are: each chunk is compared before "
+                  "it is read%s",
+                  f->changed & 1UL << i ? "it changed while it was not served" : f->verdicts[i].why,
+                  dm_sum_is_on (m->sums) ?
+                    "; the checksums decide: blocks that were edited on all of them cannot be read "
+                    "until 'dmioctl scrub start --repair-from LEG' takes them" :
+                    "");
+  if (!dm_log_is_dirty (m->log) || f->unproven & f->changed)
     checkpoint_stamp (m);
   return true;
 }

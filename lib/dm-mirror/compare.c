@@ -220,11 +220,14 @@ choose (const struct survey *s, const struct finding *f, unsigned long legs,
   return legs;
 }
 
-/* Not if the legs were known to differ before, or the journal does not know the write. */
+/* Not if the legs were known to differ before, or may have (L4), or the journal does not know the
+ * write.
+ */
 static bool
 may_have_been_in_flight (const struct survey *s, const struct finding *f)
 {
   return (f->listed == DAMAGE_NONE || f->listed == DAMAGE_UNREADABLE) && survey_may_differ (s, f) &&
+         !dm_log_is_unproven (s->mirror->log, f->sector, f->count) &&
          (f->trust != DM_SUM_WEAK || !dm_sum_is_exact (s->mirror->sums));
 }
 

@@ -54,6 +54,17 @@ enum dm_mirror_add {
   DM_MIRROR_ADD_OVERWRITE,
 };
 
+/* What label and identity say of a region that is meant to be a leg (L3).  Its stamp and samples can only lower that.
+ * VOUCHED: the bitmaps say what it lacks.  UNVERIFIED: it is not read until all of it has been compared.  FOREIGN: it is
+ * not written.
+ */
+struct dm_mirror_verdict {
+  enum dm_mirror_kind { DM_MIRROR_VOUCHED, DM_MIRROR_UNVERIFIED, DM_MIRROR_FOREIGN } kind;
+  const char *why;              /* it is UNVERIFIED; a constant */
+  bool is_ambiguous;            /* it may just as well be another leg */
+  bool is_no_source;            /* not even if no leg is vouched: it is old, or another disk */
+};
+
 /* A region that is to be a leg, and its name in messages and for reopen.  The mirror copies the
  * strings.
  */
@@ -63,6 +74,8 @@ struct dm_mirror_leg {
   const char *id;               /* under which the log records it; NULL: name */
   const char *label;            /* a name that the user gives it, or NULL */
   const char *identity;         /* what the region is, wherever it is, or NULL: see dm_log_leg */
+  const char *options;          /* see dm_log_leg */
+  struct dm_mirror_verdict verdict; /* for dm_mirror_new and dm_mirror_move; not FOREIGN */
   bool write_mostly;            /* read only if no other leg can be */
   bool is_new;                  /* for dm_mirror_new: it has never been in sync */
   enum dm_mirror_add add;       /* for dm_mirror_add */
@@ -106,6 +119,8 @@ enum dm_mirror_read {
  * how_used: called by a job of the mirror before each recovery, with the id and the region of the leg.
  *   Returns NULL; or how somebody else uses it, such as "is mounted on /mnt", to be freed with g_free: then
  *   the leg is FAILED, and is tried again later.  May be NULL.
+ * judge: called by a job of the mirror before a leg that returns is used, with its id and region, and that of a leg in
+ *   sync.  Reports a FOREIGN one itself.  NULL: all are VOUCHED.
  * before_recovery: called by that job just before a recovery begins.  If all of the leg is to be
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
  * is_superseded: true once another server has taken over (T3).  From then on no job runs, and dm_mirror_free
@@ -131,6 +146,8 @@ struct dm_mirror_options {
   unsigned int (*find_copies) (void *context);
   int (*remove) (void *context, unsigned int leg, char **error);
   char *(*how_used) (void *context, const char *id, const struct io_region *region);
+  struct dm_mirror_verdict (*judge) (void *context, const char *id, const struct io_region *region,
+                                     const struct io_region *source);
   void (*before_recovery) (void *context, const char *id, const struct io_region *region,
                            const struct io_region *source);
   bool (*is_superseded) (void *context);

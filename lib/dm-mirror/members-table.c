@@ -198,8 +198,9 @@ members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
 
   dm_log_get_leg (m->log, leg, &known);
   const bool condemned = known.condemned && state == DM_MIRROR_FAILED;
+  m->members->legs[leg].by_user |= known.foreign;
   members_set_state (m, leg, state, condemned ? REASON_CONDEMNED : reason);
-  m->members->legs[leg].stuck = condemned;
+  m->members->legs[leg].stuck = condemned || known.foreign;
   m->members->legs[leg].is_new = is_new;
 }
 
@@ -266,6 +267,7 @@ for_log (const struct dm_mirror_leg *leg, const char *label)
   return (struct dm_log_leg){ .id = (char *)members_id_of (leg),
                               .name = (char *)label,
                               .identity = (char *)leg->identity,
+                              .options = (char *)leg->options,
                               .sectors = leg->region.count };
 }
 

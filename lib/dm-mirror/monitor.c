@@ -214,6 +214,37 @@ check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
  * Legs that are not used
  */
 
+static struct dm_mirror_verdict
+judge (struct dm_mirror *m, unsigned int leg, const struct io_region *region)
+{
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+
+  if (m->options.judge == NULL)
+    return (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
+  return m->options.judge (m->options.context, members_leg (m, leg)->id, region,
+                           sources != 0 ? &members_leg (m, FIRST (sources))->region : NULL);
+}
+
+/* Returns 0 if the leg may be written, and lacks what its bitmap says now; else the delay. */
+static uint64_t
+ask_judge (struct dm_mirror *m, unsigned int leg)
+{
+  const struct dm_mirror_verdict verdict = judge (m, leg, &members_leg (m, leg)->region);
+
+  if (verdict.kind == DM_MIRROR_FOREIGN) {
+    members_hold (m, leg, "something else is in its place");
+    return IN_USE_NSEC;
+  }
+  if (verdict.kind == DM_MIRROR_VOUCHED)
+    return 0;
+  if (dm_log_out_of_sync (m->log, leg) < mirror_chunks (m)) {
+    members_tell (m, leg, NOTICE_LEG_CHANGED, " is unverified (%s): all of it is compared",
+                  verdict.why);
+    dm_log_set_all_out_of_sync (m->log, leg);
+  }
+  return dm_log_commit (m->log) == 0 ? 0 : ROUND_NSEC;
+}
+
 /* The leg is examined before bdev_stamp, which forgets that bdev_revive has opened another file;
  * and again after it, so that the stamp does not include a change by somebody else.
  */
@@ -313,6 +344,8 @@ retry (struct dm_mirror *m, unsigned int leg)
 
   if (r == 0)
     delay = is_used_elsewhere (m, leg) ? IN_USE_NSEC : ask_log_copies (m, leg);
+  if (delay == 0)
+    delay = ask_judge (m, leg);
   const uint64_t version = members_snapshot (m).version;
   members_retry_later (m, leg, delay);
   if (r < 0 && r != -EAGAIN)
@@ -361,6 +394,10 @@ reopen (struct dm_mirror *m, unsigned int leg)
 
   if (m->options.reopen == NULL || !m->options.reopen (m->options.context, name, &how.region))
     members_retry_later (m, leg, RETRY_FIRST_DELAY);
+  else if (judge (m, leg, &how.region).kind == DM_MIRROR_FOREIGN) {
+    m->options.unopen (m->options.context, &how.region);
+    members_retry_later (m, leg, RETRY_FIRST_DELAY);
+  }
   else if (!admin_readmit (m, leg, &how, &error)) {
     if (error != NULL)
       notice (&m->options.sink, NOTICE_LEG_STUCK, dm_mirror_leg_number (m, leg), name, "%s", error);

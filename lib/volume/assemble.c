@@ -4,7 +4,7 @@
  */
 
 /* Starts a volume.  The order of the steps sees to it that a start that is refused changes nothing:
- * open the regions; open and read the copies of the log that exist; and only when all of that fits,
+ * find the members; open the regions; open and read the copies of the log that exist; and only when all of that fits,
  * create missing copies and write.  Only leg servers learn the new term before the log is read, as
  * an old server could change it until then.
  *
@@ -18,14 +18,20 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "dm-io/samples.h"
+#include "volume/labelling.h"
 #include "volume/log-files.h"
 #include "volume/mounted.h"
 #include "volume/overwrite.h"
 #include "volume/reader.h"
+#include "volume/registry.h"
 #include "volume/sidecar.h"
+#include "volume/spares.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
+
+#define SPARE_AFTER_NSEC (600 * NSEC_PER_SEC)
 
 /* What is reported only if the start succeeds. */
 struct findings {
@@ -67,7 +73,11 @@ adopt_log (struct volume *v, char **error)
   const struct dm_log_rules rules = rules_of (&v->params);
 
   dm_log_set_sink (v->log, v->owner.notices);
-  return dm_log_set_term (v->log, claim_term (v->claim), &rules, error);
+  if (!dm_log_set_term (v->log, claim_term (v->claim), &rules, error))
+    return false;
+  v->registry =
+    registry_new (v->log, &v->params, v->found.relocation.is_copy, v->scheduler, &v->owner);
+  return true;
 }
 
 /*----------------------------------------------------------------------
@@ -207,6 +217,7 @@ describe_legs (const struct volume *v, struct dm_log_leg *legs, char **error)
       .id = (char *)leg.id,
       .name = (char *)leg.label,
       .identity = (char *)leg.identity,
+      .options = (char *)leg.options,
       .state = is_copied_to (v, i) ? DM_LOG_OUT_OF_SYNC : DM_LOG_IN_SYNC,
       .sectors = leg.region.count,
     };
@@ -251,6 +262,9 @@ check_params (const struct volume *v, const char *first_copy, char **error)
 {
   const uint64_t chunk = dm_log_chunk (v->log) * DM_IO_SECTOR_SIZE;
 
+  if (v->params.volume != NULL && strcmp (v->params.volume, dm_log_uuid (v->log)) != 0)
+    return refuse (error, "volume=%s: %s is the log of mirror %s; correct one of them",
+                   v->params.volume, first_copy, dm_log_uuid (v->log));
   if (v->params.init != INIT_NOT_SAID)
     return refuse (error,
                    "init=: the mirror has a log already (%s, mirror %s); leave out init= to start "
@@ -283,13 +297,32 @@ add_copies (struct volume *v, char **error)
   return true;
 }
 
+/* If all copies of the log are on NBD servers, they could not be read before they were open. */
+static bool
+discover_late (struct volume *v, char **error)
+{
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  const unsigned int n = log_files_get (v->files, false, copies);
+  bool any = false;
+
+  for (unsigned int i = 0; i < n; i++)
+    any |= bdev_is_on_server (copies[i].region.bdev);
+  if (v->found.has_log || !any || v->params.init != INIT_NOT_SAID)
+    return true;
+  if (!discover (&v->found, &v->params, copies, n, &v->owner, error))
+    return false;
+  legs_follow_params (v->legs);
+  return legs_open (v->legs, error);
+}
+
 static bool
 open_log (struct volume *v, struct findings *found, char **error)
 {
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   unsigned int n;
 
-  if (!log_files_open (v->files, error))
+  if (!log_files_open (v->files, error) || !discover_late (v, error) ||
+      !params_check_members (&v->params, error))
     return false;
   /* A mirror that has checksums already is started also if their files are missing. */
   if (v->params.integrity == INTEGRITY_ON && !v->params.readonly &&
@@ -343,6 +376,12 @@ static bool
 is_superseded (void *context)
 {
   return claim_is_lost (((struct volume *)context)->claim);
+}
+
+static struct dm_mirror_verdict
+judge (void *context, const char *id, const struct io_region *region, const struct io_region *source)
+{
+  return legs_judge (((struct volume *)context)->legs, id, region, source);
 }
 
 /* The leg has passed its checks, so a sidecar that is missing or cut short can be made. */
@@ -409,6 +448,7 @@ make_mirror (struct volume *v, char **error)
     .find_copies = find_copies,
     .remove = remove_replaced,
     .how_used = how_used,
+    .judge = judge,
     .before_recovery = before_recovery,
     .is_superseded = is_superseded,
     .context = v,
@@ -476,14 +516,44 @@ report_loaded_log (const struct volume *v)
   dm_mirror_status_clear (&status);
 }
 
+static void
+log_has_changed (void *context)
+{
+  struct volume *v = context;
+
+  registry_wake (v->registry);
+  spares_wake (v->spares);
+}
+
+static void
+follow_log (struct volume *v)
+{
+  const struct spares_options options = {
+    .mirror = v->mirror,
+    .log = v->log,
+    .registry = v->registry,
+    .devices = v->devices,
+    .owner = &v->owner,
+    .delay = v->params.spare_after != 0 ? v->params.spare_after : SPARE_AFTER_NSEC,
+    .replace = volume_use_spare,
+    .context = v,
+  };
+
+  v->spares = spares_new (&options, v->scheduler);
+  dm_log_listen (v->log, log_has_changed, v);
+  registry_update (v->registry);
+}
+
 /* If the volume cannot grow it is served as it is. */
 static void
 change_files (struct volume *v, const struct findings *found)
 {
   g_autofree char *why = NULL;
 
-  if (v->files != NULL)
+  if (v->files != NULL) {
     log_files_remove_orphans (v->files, NULL);
+    follow_log (v);
+  }
   if (v->params.integrity == INTEGRITY_OFF)
     log_files_remove_sums (v->files);
   if (dm_sum_is_on (v->sums))
@@ -511,28 +581,54 @@ finish (struct volume *v, const struct findings *found)
     report_loaded_log (v);
 }
 
+/* A start that is refused leaves no new file, and no new label. */
+static void
+undo (struct volume *v, struct labelling *labels)
+{
+  if (v->files != NULL)
+    log_files_remove_created (v->files);
+  if (labels->n > 0) {
+    g_clear_pointer (&v->sums, dm_sum_free);
+    g_clear_pointer (&v->log, dm_log_free);
+    g_clear_pointer (&v->files, log_files_free);
+    g_clear_pointer (&v->legs, legs_free);
+  }
+}
+
+static bool
+open_members (struct volume *v, struct findings *found, char **error)
+{
+  const struct params *p = &v->params;
+
+  v->legs = legs_new (p, &v->found, &v->owner, v->devices, v->claim);
+  if (p->log_none)
+    return legs_open (v->legs, error) &&
+           sidecar_allows_no_log (p->regions, p->num_regions, &v->owner, error) &&
+           take_term (v, error);
+  v->files = log_files_new (p, &v->found, &v->owner, v->devices, v->claim, v->legs);
+  return legs_open (v->legs, error) && open_log (v, found, error);
+}
+
 bool
 volume_assemble (struct volume *v, char **error)
 {
-  const struct params *p = &v->params;
+  struct params *p = &v->params;
   struct findings found = { .loaded = false };
-  bool ok;
+  struct labelling labels = { .n = 0 };
+  bool ok = p->log_none || discover (&v->found, p, NULL, 0, &v->owner, error);
 
   v->devices = devices_new (p->timeout, p->readonly);
-  v->legs = legs_new (p, &v->owner, v->devices, v->claim);
-  if (p->log_none)
-    ok = legs_open (v->legs, error) &&
-         sidecar_allows_no_log (p->regions, p->num_regions, &v->owner, error) &&
-         take_term (v, error);
-  else {
-    v->files = log_files_new (p, &v->owner, v->devices, v->claim, v->legs);
-    ok = legs_open (v->legs, error) && open_log (v, &found, error);
-  }
+  if (ok && p->num_regions == 0 && p->num_logs == 0)
+    ok = params_check_members (p, error);
+  if (ok && p->label_disks && p->init != INIT_NOT_SAID)
+    ok = labelling_first (&labels, v->devices, p, error);
+  ok = ok && open_members (v, &found, error);
   ok = ok && make_mirror (v, error);
   if (ok)
     finish (v, &found);
-  else if (v->files != NULL)
-    log_files_remove_created (v->files);
+  else
+    undo (v, &labels);
+  labelling_end (&labels, ok, &v->owner);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     g_free (found.lost[i]);
   return ok || params_source_locate (v->source, error);

@@ -21,6 +21,7 @@
 #include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
 #include "volume/contents.h"
+#include "volume/disk-label.h"
 
 #define MIB ((sector_t)2048)
 
@@ -49,6 +50,7 @@ static const struct magic {
   { 0, VHD_COOKIE, "vpc", NULL },
   { 64, "\x7f\x10\xda\xbe", "vdi", NULL },
   { 0, "DMIO LOG", NULL, CONTENTS_LOG },
+  { 0, DISK_LABEL_MAGIC, NULL, CONTENTS_LOG },
   { 0, "DMIO SUM", NULL, "the checksums of a mirror" },
   { 3, "NTFS    ", NULL, "a file system (ntfs)" },
 };

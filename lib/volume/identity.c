@@ -25,6 +25,7 @@
 #include <libudev.h>
 
 #include "block-device/nbd/nbd-uri.h"
+#include "volume/disk-label.h"
 #include "volume/identity.h"
 
 /* A longer value is replaced by its checksum. */
@@ -169,11 +170,15 @@ char *
 identity_of (const struct spec *spec)
 {
   char *identity = NULL;
+  struct disk_label label;
   struct stat st;
   int fd;
 
   if (spec->is_uri)
     return with_option (export_identity (spec->absolute), "sector", spec->sector);
+  if (spec->sector != 0 && disk_label_read (spec->absolute, &label) &&
+      label.data_sector == spec->sector)
+    return g_strconcat (IDENTITY_LABEL, label.id, NULL);
   fd = open (spec->absolute, O_PATH | O_CLOEXEC);
   if (fd == -1)
     return NULL;

@@ -12,9 +12,12 @@
 
 #include "volume/spec.h"
 
-/* With these begins the identity of a file and of an export; all others are of block devices. */
+/* With these begins the identity of a file, an export and a leg on a labelled disk; all others are
+ * of bare block devices.
+ */
 #define IDENTITY_FILE "file:"
 #define IDENTITY_EXPORT "nbd:"
+#define IDENTITY_LABEL "label:"
 
 /* No identity is longer, in bytes. */
 #define IDENTITY_MAX 250

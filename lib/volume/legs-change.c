@@ -88,6 +88,20 @@ set_removed (struct legs *legs, struct leg_row *row, unsigned int slot)
   legs_set (legs, &row->removed, true);
 }
 
+/* Is the leg in SLOT on a labelled disk that is, or was, the whole device DISK? */
+static bool
+is_on_labelled (struct legs *legs, unsigned int slot, const struct spec *disk)
+{
+  struct dm_log_leg known = { .identity = NULL };
+
+  if (legs->log != NULL)
+    dm_log_get_leg (legs->log, slot, &known);
+  if (disk->has_sector || known.identity == NULL || !g_str_has_prefix (known.identity, IDENTITY_LABEL))
+    return false;
+  AUTO_SPEC *leg = spec_parse_region (known.id, NULL);
+  return leg != NULL && spec_is_same_path (leg, disk);
+}
+
 int
 legs_find_slot (struct legs *legs, const char *text)
 {
@@ -101,7 +115,7 @@ legs_find_slot (struct legs *legs, const char *text)
   for (unsigned int i = 0; i < dm_mirror_num_legs (legs->mirror) && slot < 0; i++) {
     const char *other = dm_mirror_leg_id (legs->mirror, i);
 
-    if (other != NULL && spec_ids_meet (other, id))
+    if (other != NULL && (spec_ids_meet (other, id) || is_on_labelled (legs, i, spec)))
       slot = dm_mirror_find_leg (legs->mirror, other); /* not one that was removed */
   }
   return slot;
@@ -231,7 +245,6 @@ release (struct legs *legs, struct leg_row *row, int slot, bool was_open, bool i
     return;
   }
   if (slot >= 0) {
-    row->refused = false;
     legs_set (legs, &row->added, true);
   }
   else if (!was_open)
@@ -269,15 +282,20 @@ static bool
 may_move (struct legs *legs, struct leg_row *row, unsigned int slot, const struct block_device *old,
           char **error)
 {
+  struct candidate c = legs_candidate (legs, row->dev.spec, (int)slot);
   struct dm_mirror_leg leg;
 
   device_begin (legs->devices, &row->dev, 0);
   const int err = device_end (legs->devices, &row->dev, 0, old, error);
   if (err == EBUSY && old != NULL && !bdev_is_released (old))
     return refuse (error, "%s (if it is the leg itself, use 'dmioctl fail' first)", *error);
-  if (err != 0 || !overwrite_is_unused (&row->dev, error) ||
-      !sidecar_allows (row->dev.spec, legs->log, true, "add", error))
+  if (err != 0 || !overwrite_is_unused (&row->dev, error))
     return false;
+  c.is_moving = true;
+  AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
+  if (j.is_claimed)
+    return refuse (error, "%s", j.foreign);
+  row->verdict = j.verdict;
   identify (row);
   leg = legs_describe (row);
   return dm_mirror_may_move (legs->mirror, slot, &leg, error);
@@ -311,6 +329,7 @@ move_to (struct legs *legs, struct leg_row *row, unsigned int slot, char **error
   if (!reopens || (legs_open_row (legs, row, bdev, error) && legs_claim_row (legs, row, error))) {
     identify (row);
     leg = legs_describe (row);
+    legs_set (legs, &row->announced, true);
     new = dm_mirror_move (legs->mirror, slot, &leg, error);
   }
   if (new >= 0)
@@ -375,9 +394,6 @@ may_overwrite (struct legs *legs, const struct leg_row *row, bool was_open,
   struct device target = row->dev;
   bool may;
 
-  if (a->add != DM_MIRROR_ADD_OVERWRITE &&
-      !sidecar_allows (target.spec, legs->log, slot >= 0, a->replaces ? "replace" : "add", error))
-    return false;
   if (target.region.count < dm_mirror_sectors (legs->mirror) || (slot >= 0 && s.used & 1UL << slot))
     return true;
   if (slot < 0)
@@ -392,20 +408,25 @@ may_overwrite (struct legs *legs, const struct leg_row *row, bool was_open,
   return may;
 }
 
-static void
-record_identity (struct legs *legs, const struct leg_row *row, unsigned int slot)
+/* A device that the mirror has had open may be closed: then it is opened once more to be sampled. */
+static struct judgement
+judge_row (struct legs *legs, const struct leg_row *row, bool was_open, const struct legs_addition *a)
 {
-  struct dm_log_leg known;
-  int r = 0;
+  const struct device *source = find_source (legs, get_slots (legs).in_sync);
+  struct candidate c =
+    legs_candidate (legs, row->dev.spec, dm_mirror_find_leg (legs->mirror, row->id));
+  struct io_region region = row->dev.region;
+  struct judgement j;
 
-  dm_log_get_leg (legs->log, slot, &known);
-  if (row->identity != NULL && g_strcmp0 (known.identity, row->identity) != 0)
-    r = dm_log_rename (legs->log, slot, &(struct dm_log_leg){ .identity = row->identity });
-  if (r < 0)
-    owner_error (legs->owner,
-                 "region '%s': the log cannot record what it is (%s): if its device gets another "
-                 "name, it is not recognised there",
-                 row->dev.spec->text, g_strerror (-r));
+  if (was_open)
+    region.bdev =
+      row->dev.spec->is_uri ? NULL : sidecar_open_to_read (row->dev.spec->absolute, NULL).bdev;
+  c.region = region.bdev != NULL ? &region : NULL;
+  c.source = source != NULL ? &source->region : NULL;
+  j = judge_region (legs->log, &c, a->replaces != NULL ? "replace" : "add");
+  if (was_open)
+    dm_bdev_close (region.bdev);
+  return j;
 }
 
 /* The mirror examines a leg as soon as it has it, and may begin to recover it.  It must not find a
@@ -421,24 +442,26 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
   struct dm_mirror_leg leg;
   int slot;
 
-  if ((known && a->add == DM_MIRROR_ADD && !legs_is_same_disk (legs, row, error)) ||
-      !legs_open_row (legs, row, NULL, error) ||
-      !may_overwrite (legs, row, was_open, a, &lost, error))
+  if (!legs_open_row (legs, row, NULL, error))
+    return -1;
+  AUTO_JUDGEMENT j = judge_row (legs, row, was_open, a);
+  if (j.foreign != NULL && a->add < (j.is_claimed ? DM_MIRROR_ADD_OVERWRITE : DM_MIRROR_ADD_FULL))
+    refuse (error, "%s", j.foreign);
+  if (*error != NULL || !may_overwrite (legs, row, was_open, a, &lost, error))
     return -1;
   identify (row);
   leg = legs_describe (row);
-  leg.add = a->add;
+  leg.add = j.verdict.kind == DM_MIRROR_VOUCHED ? a->add : MAX (a->add, DM_MIRROR_ADD_FULL);
   leg.replaces = a->replaces;
   if ((!known && !dm_mirror_may_add (legs->mirror, &leg, error)) ||
       (!was_open && !legs_claim_row (legs, row, error)))
     return -1;
-  legs_set (legs, &row->discarding,
-            forced && !(known && sidecar_allows (row->dev.spec, legs->log, true, "add", NULL)));
+  legs_set (legs, &row->discarding, forced && (!known || j.is_claimed));
   legs_set (legs, &row->announced, true);
   slot = dm_mirror_add (legs->mirror, &leg, error);
   if (slot >= 0) {
     overwrite_report (legs->owner, a->dialogue, row->dev.spec, lost);
-    record_identity (legs, row, slot);
+    legs_record_identity (legs, row->dev.spec, slot);
     if (forced)
       sidecar_discard (row->dev.spec, legs->log, legs->owner);
   }

@@ -59,7 +59,7 @@ static struct given_region
 get_given (const struct known_legs *known, const struct leg_row *row)
 {
   return (struct given_region){ row->dev.spec->text, row->dev.spec->name, known_place (known, row),
-                                row->identity, row->dev.region.bdev == NULL };
+                                row->identity, .missing = row->dev.region.bdev == NULL };
 }
 
 /* The slot of the leg with this number, or -1. */
@@ -100,35 +100,118 @@ rename_slot (struct dm_log *log, unsigned int slot, const struct dm_log_leg *nam
                                 g_strerror (-r));
 }
 
-/* ROW is the leg in SLOT: record what differs.  Another file in the place of a leg is overwritten,
- * but not if it is a leg of another mirror.
+/* A leg in sync that is vouched, or NULL. */
+static const struct io_region *
+find_source (struct legs *legs, const int *slots)
+{
+  FOR_EACH (row, legs) {
+    const int slot = slots[row - legs->rows];
+    struct dm_log_leg known;
+
+    if (slot < 0 || row->dev.region.bdev == NULL || row->verdict.kind != DM_MIRROR_VOUCHED)
+      continue;
+    dm_log_get_leg (legs->log, slot, &known);
+    if (known.state == DM_LOG_IN_SYNC)
+      return &row->dev.region;
+  }
+  return NULL;
+}
+
+static bool
+has_log_too (const struct legs *legs, const struct leg_row *row)
+{
+  for (unsigned int i = 0; i < legs->params->num_logs; i++)
+    if (spec_is_same_path (legs->params->logs[i], row->dev.spec))
+      return true;
+  return false;
+}
+
+/* The mirror has a file in the place of a leg sampled before it writes there; a disk at once, as
+ * somebody else may want it.  A leg that the log has failed as foreign stays so in any case.
+ */
+static void
+judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_region *source,
+           char **error)
+{
+  struct candidate c = legs_candidate (legs, row->dev.spec, slot);
+  const unsigned long bit = 1UL << (row - legs->rows);
+  struct dm_log_leg known;
+
+  if (slot < 0 || (row->dev.region.bdev == NULL && (source != NULL || !(legs->found->foreign & bit))))
+    return;
+  if (sidecar_file_mode (row->dev.spec->absolute) == 0) {
+    c.region = &row->dev.region;
+    c.source = source;
+  }
+  dm_log_get_leg (legs->log, slot, &known);
+  AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
+  row->verdict = j.verdict;
+  if (j.foreign != NULL && has_log_too (legs, row))
+    refuse_also (legs->owner, error, "%s (start without it, and without the log= on it, first)",
+                 j.foreign);
+  else if (j.foreign != NULL && !known.foreign) {
+    legs_report_foreign (legs, row->id, known.number, &j);
+    row->stranger = j.is_claimed ? NULL : g_strdup (row->identity);
+    device_close (legs->devices, &row->dev);
+  }
+  else if (row->dev.region.bdev != NULL && row->dev.region.count < known.sectors &&
+           (legs->found->unnamed & bit || legs->params->degraded)) {
+    owner_error (legs->owner, "region '%s': is smaller than it was, and is not used",
+                 row->dev.spec->text);
+    device_close (legs->devices, &row->dev);
+  }
+}
+
+static void
+judge_rows (struct legs *legs, const int *slots, char **error)
+{
+  const struct io_region *source;
+
+  FOR_EACH (row, legs)
+    judge_row (legs, row, slots[row - legs->rows], NULL, error);
+  source = find_source (legs, slots);
+  FOR_EACH (row, legs)
+    if (source != NULL && row->verdict.kind == DM_MIRROR_UNVERIFIED)
+      judge_row (legs, row, slots[row - legs->rows], source, error);
+}
+
+/* ROW is the leg in SLOT: record what differs.  Another identity is recorded only when the bitmap
+ * is true for it.  A copy of a mirror forgets those of the original.
  */
 static bool
-adopt (const struct leg_row *row, struct dm_log *log, unsigned int slot, char **error)
+adopt (const struct legs *legs, const struct leg_row *row, unsigned int slot, char **error)
 {
   const struct spec *spec = row->dev.spec;
   struct dm_log_leg known, names = { 0 };
 
-  if (row->dev.region.bdev != NULL && !sidecar_allows_return (spec, log, error))
-    return refuse (error, "%s (start without this region first)", *error);
-  dm_log_get_leg (log, slot, &known);
+  dm_log_get_leg (legs->log, slot, &known);
   if (strcmp (known.id, row->id) != 0)
     names.id = row->id;
   if (g_strcmp0 (known.name, spec->name) != 0)
     names.name = spec->name;
-  if (g_strcmp0 (known.identity, row->identity) != 0)
+  if (strcmp (known.options != NULL ? known.options : "", row->options) != 0)
+    names.options = row->options;
+  if (legs->found->relocation.is_copy && row->dev.region.bdev == NULL)
+    names.identity = (char *)"";
+  else if (known.identity == NULL && row->dev.region.bdev != NULL)
     names.identity = row->identity;
-  return (names.id == NULL && names.name == NULL && names.identity == NULL) ||
-         rename_slot (log, slot, &names, spec, error);
+  return (names.id == NULL && names.name == NULL && names.identity == NULL &&
+          names.options == NULL) ||
+         rename_slot (legs->log, slot, &names, spec, error);
 }
 
-/* LEG, in SLOT, has not been found.  If its place is another's now, it is called something else. */
+/* LEG, in SLOT, has not been found.  If its place is another's now, or the original's (M3), it is
+ * called something else.
+ */
 static bool
 set_aside (struct legs *legs, const struct known_leg *leg, struct dm_log *log, unsigned int slot,
            char **error)
 {
-  g_autofree char *id = g_strdup_printf ("%s (leg %u, not found)", leg->place, leg->number);
+  g_autofree char *id = g_strdup_printf ("%s (leg %u" WHEREABOUTS_NOWHERE, leg->place, leg->number);
 
+  if (legs->found->relocation.is_copy && !g_str_has_suffix (leg->place, WHEREABOUTS_NOWHERE))
+    return rename_slot (log, slot, &(struct dm_log_leg){ .id = id, .identity = (char *)"" },
+                        legs->rows[0].dev.spec, error);
   FOR_EACH (row, legs) {
     const struct spec *spec = row->dev.spec;
 
@@ -165,27 +248,32 @@ legs_match (struct legs *legs, struct dm_log *log, char **error)
   struct recognised results[DM_IO_MAX_REGIONS];
   const unsigned int n = legs->n;
   struct known_legs known;
+  int slots[DM_IO_MAX_REGIONS];
   unsigned long found = 0;
 
+  legs->log = log;
   get_known (log, ~0UL, &known);
-  for (unsigned int i = 0; i < n; i++)
+  for (unsigned int i = 0; i < n; i++) {
     given[i] = get_given (&known, &legs->rows[i]);
+    given[i].is_told = legs->found->members & 1UL << i;
+    given[i].told = legs->found->numbers[i];
+  }
   recognise (known.n, known.legs, n, given, results);
   for (unsigned int i = 0; i < n; i++) {
     g_autofree char *message = results[i].message;
 
+    slots[i] = slot_of (&known, results[i].leg);
     if (message != NULL && results[i].leg >= 0)
       notice (dm_log_sink (log), NOTICE_LEG_MOVED, results[i].leg, given[i].text, "%s", message);
     else if (message != NULL)
       refuse_also (legs->owner, error, "%s", message);
   }
+  if (*error == NULL)
+    judge_rows (legs, slots, error);
   /* The mirror refuses a region that is no leg, with the names of all legs. */
-  for (unsigned int i = 0; i < n && *error == NULL; i++) {
-    const int slot = slot_of (&known, results[i].leg);
-
-    if (slot >= 0 && adopt (&legs->rows[i], log, slot, error))
-      found |= 1UL << slot;
-  }
+  for (unsigned int i = 0; i < n && *error == NULL; i++)
+    if (slots[i] >= 0 && adopt (legs, &legs->rows[i], slots[i], error))
+      found |= 1UL << slots[i];
   for (unsigned int i = 0; i < known.n && *error == NULL; i++)
     if (!(found & 1UL << known.slots[i]))
       set_aside (legs, &known.legs[i], log, known.slots[i], error);

@@ -13,7 +13,6 @@
 #include "volume/identity.h"
 #include "volume/legs-private.h"
 #include "volume/overwrite.h"
-#include "volume/recognise.h"
 
 struct leg_row *
 legs_find_id (struct legs *legs, const char *id)
@@ -45,6 +44,7 @@ legs_append (struct legs *legs, struct spec *spec)
     return NULL;
   row.dev.spec = spec_ref (spec);
   row.id = spec_id (spec);
+  row.options = spec_recorded_options (spec);
   row.first_path = spec_canonical_path (spec);
   pthread_mutex_lock (&legs->lock);
   legs->rows[i] = row;
@@ -61,6 +61,9 @@ legs_forget (struct legs *legs, struct leg_row *row)
   g_free (row->id);
   g_free (row->first_path);
   g_free (row->identity);
+  g_free (row->options);
+  g_free (row->refusal);
+  g_free (row->stranger);
   spec_unref (row->dev.spec);
   *row = (struct leg_row){ .dev.spec = NULL };
   pthread_mutex_unlock (&legs->lock);
@@ -87,6 +90,8 @@ legs_describe (const struct leg_row *row)
     .id = row->id,
     .label = row->dev.spec->name,
     .identity = row->identity,
+    .options = row->options,
+    .verdict = row->verdict,
     .write_mostly = row->dev.spec->write_mostly,
   };
 }
@@ -95,22 +100,42 @@ legs_describe (const struct leg_row *row)
  * The start
  */
 
+/* Before the mirror starts, row I is region I of the parameters. */
+void
+legs_follow_params (struct legs *legs)
+{
+  const struct params *p = legs->params;
+  unsigned int n = 0;
+
+  for (unsigned int i = 0; i < legs->n; i++) {
+    if (n < p->num_regions && p->regions[n] == legs->rows[i].dev.spec)
+      legs->rows[n++] = legs->rows[i];
+    else
+      legs_forget (legs, &legs->rows[i]);
+  }
+  for (legs->n = n; n < p->num_regions; n++) {
+    struct leg_row *row = legs_append (legs, p->regions[n]);
+
+    row->named = true;
+    row->announced = p->init == INIT_SYNC && n > 0;
+    row->tried = legs->found->foreign & 1UL << n;
+    if (!row->tried)
+      device_begin (legs->devices, &row->dev, OPEN_AS_GIVEN);
+  }
+}
+
 struct legs *
-legs_new (const struct params *params, const struct volume_owner *owner, struct devices *devices,
-          struct claim *claim)
+legs_new (const struct params *params, const struct discovery *found,
+          const struct volume_owner *owner, struct devices *devices, struct claim *claim)
 {
   struct legs *legs = g_new (struct legs, 1);
 
-  *legs = (struct legs){ .params = params, .owner = owner, .devices = devices, .claim = claim };
+  *legs = (struct legs){
+    .params = params, .found = found, .owner = owner, .devices = devices, .claim = claim
+  };
   pthread_mutex_init (&legs->change_lock, NULL);
   pthread_mutex_init (&legs->lock, NULL);
-  for (unsigned int i = 0; i < params->num_regions; i++) {
-    struct leg_row *row = legs_append (legs, params->regions[i]);
-
-    row->named = true;
-    row->announced = params->init == INIT_SYNC && i > 0;
-    device_begin (devices, &row->dev, OPEN_AS_GIVEN);
-  }
+  legs_follow_params (legs);
   return legs;
 }
 
@@ -123,6 +148,17 @@ remedy (const struct device *d, int err)
   return err == ENOENT ? ", or create it first, for example with truncate(1)" : "";
 }
 
+/* A start goes on without a leg that is there but unfit, if nobody has named it or degraded= says so.
+ */
+static bool
+may_do_without (const struct legs *legs, const struct leg_row *row, int err)
+{
+  const unsigned long bit = 1UL << (row - legs->rows);
+
+  return device_may_return (&row->dev, err) || legs->found->unnamed & bit ||
+         (legs->found->members & bit && legs->params->degraded && err != EBUSY);
+}
+
 /* With a log, a region that cannot be written is not used: it could not be kept in sync. */
 bool
 legs_open (struct legs *legs, char **error)
@@ -131,14 +167,18 @@ legs_open (struct legs *legs, char **error)
 
   FOR_EACH (row, legs) {
     g_autofree char *why = NULL;
-    const int err = device_end (legs->devices, &row->dev,
-                                p->log_none ? OPEN_READ_ONLY : OPEN_AT_START, NULL, &why);
+
+    if (row->tried)
+      continue;
+    row->tried = true;
+    const int err =
+      device_end (legs->devices, &row->dev, p->log_none ? OPEN_READ_ONLY : OPEN_AT_START, NULL, &why);
 
     if (err == 0)
       row->identity = identity_of (row->dev.spec);
     else if (p->log_none || p->init != INIT_NOT_SAID)
       return refuse (error, "%s%s", why, remedy (&row->dev, err));
-    else if (!device_may_return (&row->dev, err))
+    else if (!may_do_without (legs, row, err))
       return refuse (error, "%s", why);
     else
       owner_error (legs->owner, "%s", why);
@@ -159,6 +199,16 @@ legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror)
 {
   legs->log = log;
   legs->mirror = mirror;
+  FOR_EACH (row, legs) {
+    const int slot = mirror != NULL && log != NULL ? dm_mirror_find_leg (mirror, row->id) : -1;
+    struct dm_log_leg known;
+
+    if (slot >= 0)
+      dm_log_get_leg (log, slot, &known);
+    if (slot >= 0 && known.state == DM_LOG_IN_SYNC && row->verdict.kind == DM_MIRROR_UNVERIFIED)
+      legs_record_identity (legs, row->dev.spec, slot);
+    row->verdict = (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
+  }
 }
 
 unsigned int
@@ -253,34 +303,129 @@ legs_claim_row (struct legs *legs, struct leg_row *row, char **error)
   return false;
 }
 
-bool
-legs_is_same_disk (struct legs *legs, const struct leg_row *row, char **error)
-{
-  g_autofree char *identity = identity_of (row->dev.spec);
-  struct dm_log_leg known;
+/*----------------------------------------------------------------------
+ * Legs that return
+ */
 
-  for (unsigned int i = 0; dm_log_next_leg (legs->log, &i, &known); i++)
-    if (strcmp (known.id, row->id) == 0 && recognise_other_disk (known.identity, identity))
-      return spec_refuse (error, row->dev.spec,
-                          "is not leg %u of the mirror but another disk; if what it holds may be "
-                          "lost, use 'dmioctl add --full'",
-                          known.number);
-  return true;
+struct candidate
+legs_candidate (const struct legs *legs, const struct spec *spec, int slot)
+{
+  return (struct candidate){ spec, slot, .has_labels = legs->params->num_logs == 0 };
 }
 
+void
+legs_report_foreign (struct legs *legs, const char *id, unsigned int number,
+                     const struct judgement *j)
+{
+  AUTO_SPEC *spec = NULL;
+  struct leg_row *row;
+
+  pthread_mutex_lock (&legs->lock);
+  row = legs_find_id (legs, id);
+  if (row != NULL && g_strcmp0 (row->refusal, j->foreign) != 0) {
+    g_free (row->refusal);
+    row->refusal = g_strdup (j->foreign);
+    spec = j->foreign != NULL ? spec_ref (row->dev.spec) : NULL;
+  }
+  pthread_mutex_unlock (&legs->lock);
+  if (spec != NULL)
+    notice (&legs->owner->notices, NOTICE_LEG_STUCK, (int)number, spec->text, "%s", j->foreign);
+}
+
+void
+legs_record_identity (struct legs *legs, const struct spec *spec, unsigned int slot)
+{
+  g_autofree char *identity = identity_of (spec);
+  struct dm_log_leg known;
+  int r = 0;
+
+  dm_log_get_leg (legs->log, slot, &known);
+  if (identity != NULL && g_strcmp0 (known.identity, identity) != 0)
+    r = dm_log_rename (legs->log, slot, &(struct dm_log_leg){ .identity = identity });
+  if (r < 0)
+    owner_error (legs->owner,
+                 "region '%s': the log cannot record what it is (%s): it is compared in full at the "
+                 "next start, and is not recognised under another name",
+                 spec->text, g_strerror (-r));
+}
+
+/* Set *KNOWN to the verdict if a command has just judged the region, or it is the same stranger as
+ * before, which is then not opened or read again.
+ */
+static bool
+is_judged (struct legs *legs, const char *id, const char *identity, struct dm_mirror_verdict *known)
+{
+  const struct leg_row *row;
+  bool is = true;
+
+  pthread_mutex_lock (&legs->lock);
+  row = legs_find_id (legs, id);
+  if (row != NULL && row->announced)
+    *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
+  else if (row == NULL || (identity != NULL && g_strcmp0 (row->stranger, identity) == 0))
+    *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_FOREIGN };
+  else
+    is = false;
+  pthread_mutex_unlock (&legs->lock);
+  return is;
+}
+
+static void
+set_stranger (struct legs *legs, const char *id, const char *identity)
+{
+  struct leg_row *row;
+
+  pthread_mutex_lock (&legs->lock);
+  row = legs_find_id (legs, id);
+  if (row != NULL) {
+    g_free (row->stranger);
+    row->stranger = g_strdup (identity);
+  }
+  pthread_mutex_unlock (&legs->lock);
+}
+
+struct dm_mirror_verdict
+legs_judge (struct legs *legs, const char *id, const struct io_region *region,
+            const struct io_region *source)
+{
+  AUTO_SPEC *spec = legs_find_spec (legs, id);
+  g_autofree char *identity = spec != NULL ? identity_of (spec) : NULL;
+  struct candidate c = legs_candidate (legs, spec, dm_mirror_find_leg (legs->mirror, id));
+  struct dm_mirror_verdict verdict = { .kind = DM_MIRROR_FOREIGN };
+
+  if (spec == NULL || c.slot < 0 || is_judged (legs, id, identity, &verdict))
+    return verdict;
+  c.region = region;
+  c.source = source;
+  AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
+  if (j.foreign != NULL || source != NULL)
+    legs_report_foreign (legs, id, dm_mirror_leg_number (legs->mirror, c.slot), &j);
+  set_stranger (legs, id, j.foreign != NULL && !j.is_claimed ? identity : NULL);
+  if (j.needs_samples && region != NULL) /* no leg in sync can be read now */
+    j.verdict.kind = DM_MIRROR_FOREIGN;
+  return j.verdict;
+}
+
+bool
+legs_is_unclaimed (struct legs *legs, const char *id, char **error)
+{
+  AUTO_SPEC *spec = legs_find_spec (legs, id);
+  const struct candidate c = legs_candidate (legs, spec, dm_mirror_find_leg (legs->mirror, id));
+
+  if (spec == NULL || c.slot < 0)
+    return true;
+  AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
+  return !j.is_claimed || refuse (error, "%s", j.foreign);
+}
+
+/* What is foreign by its label is not even opened: the mirror that it belongs to may be starting. */
 static bool
 reopen (struct legs *legs, struct leg_row *row, char **error)
 {
-  if (row->dev.region.bdev == NULL &&
-      !(legs_open_row (legs, row, NULL, error) && legs_claim_row (legs, row, error)))
-    return false;
-  if (legs_is_same_disk (legs, row, error))
-    return true;
-  if (!row->refused)
-    owner_error (legs->owner, "%s", *error);
-  row->refused = true;
-  device_close (legs->devices, &row->dev);
-  return false;
+  if (legs_judge (legs, row->id, NULL, NULL).kind == DM_MIRROR_FOREIGN)
+    return refuse (error, "region '%s': is foreign", row->dev.spec->text);
+  return row->dev.region.bdev != NULL ||
+         (legs_open_row (legs, row, NULL, error) && legs_claim_row (legs, row, error));
 }
 
 bool
@@ -327,16 +472,20 @@ void
 legs_before_recovery (struct legs *legs, const char *id, const struct io_region *region,
                       const struct io_region *source)
 {
-  AUTO_SPEC *spec = NULL;
+  AUTO_SPEC *spec = legs_find_spec (legs, id);
+  const int slot = dm_mirror_find_leg (legs->mirror, id);
   struct leg_row *row;
+  bool announced;
 
   pthread_mutex_lock (&legs->lock);
   row = legs_find_id (legs, id);
-  if (row != NULL && !row->announced)
-    spec = spec_ref (row->dev.spec);
+  announced = row == NULL || row->announced;
   if (row != NULL)
     row->announced = false;
   pthread_mutex_unlock (&legs->lock);
-  if (spec != NULL && source != NULL && !spec->is_uri)
+  if (spec == NULL || source == NULL || slot < 0)
+    return;
+  legs_record_identity (legs, spec, slot);
+  if (!announced && !spec->is_uri)
     overwrite_report_resync (legs->owner, spec, region, source);
 }

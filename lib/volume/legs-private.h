@@ -17,29 +17,35 @@
 
 #include <pthread.h>
 
+#include "volume/judge.h"
 #include "volume/legs.h"
 
 struct leg_row {
   struct device dev; /* spec NULL: this row is free */
   char *id;          /* spec_id */
   char *first_path;  /* spec_canonical_path when it was named */
+  char *options;     /* spec_recorded_options */
   bool named;        /* at the start */
+  bool tried;        /* by legs_open */
 
   /* Owned by who holds the row. */
   char *identity; /* identity_of when it was opened; or NULL */
-  bool refused;   /* another disk was there: that is reported once */
+  struct dm_mirror_verdict verdict; /* for the mirror, from the start or a command */
 
   /* Owned by lock. */
   bool held;
   bool added;      /* after the start: the mirror uses it */
   bool discarding; /* see legs_is_discarding */
-  bool announced;  /* what its next recovery overwrites has been named */
+  bool announced;  /* it has been judged, and what its next recovery overwrites has been named */
+  char *refusal;   /* the last report that it is foreign, which is not repeated; or NULL */
+  char *stranger;  /* the identity of what samples have shown to be foreign; or NULL */
   bool removed;    /* from the mirror, which has not closed it yet; it was in this slot: */
   unsigned int slot;
 };
 
 struct legs {
   const struct params *params;
+  const struct discovery *found;
   const struct volume_owner *owner;
   struct devices *devices;
   struct claim *claim;
@@ -73,8 +79,13 @@ extern bool legs_set (struct legs *legs, bool *flag, bool value);
 extern bool legs_open_row (struct legs *legs, struct leg_row *row,
                            const struct block_device *instead, char **error);
 extern bool legs_claim_row (struct legs *legs, struct leg_row *row, char **error);
-/* False if the log knows a leg at this place, and another disk is there now. */
-extern bool legs_is_same_disk (struct legs *legs, const struct leg_row *row, char **error);
+/* What a region is for the leg in SLOT, or as a new one (-1), by label and identity alone. */
+extern struct candidate legs_candidate (const struct legs *legs, const struct spec *spec, int slot);
+/* Report once that the leg with this NUMBER, whose row has this id, is foreign. */
+extern void legs_report_foreign (struct legs *legs, const char *id, unsigned int number,
+                                 const struct judgement *j);
+/* Record the identity that SPEC has now for the leg in SLOT, whose bitmap is true for that. */
+extern void legs_record_identity (struct legs *legs, const struct spec *spec, unsigned int slot);
 
 /* For the mirror; strings belong to the row. */
 extern struct dm_mirror_leg legs_describe (const struct leg_row *row);

@@ -12,6 +12,7 @@
 
 #include "dm-mirror/dm-mirror.h"
 #include "volume/claim.h"
+#include "volume/discover.h"
 #include "volume/open.h"
 #include "volume/params.h"
 
@@ -22,18 +23,21 @@ struct legs;
  */
 
 /* Begin to open the regions.  The arguments must live as long as the result. */
-extern struct legs *legs_new (const struct params *params, const struct volume_owner *owner,
-                              struct devices *devices, struct claim *claim);
+extern struct legs *legs_new (const struct params *params, const struct discovery *found,
+                              const struct volume_owner *owner, struct devices *devices,
+                              struct claim *claim);
 /* Wait until they are open.  One that cannot be is missing; with log=none or init= all are needed.
  */
 extern bool legs_open (struct legs *legs, char **error);
+/* The regions of the parameters have changed since: begin to open the new ones, for legs_open. */
+extern void legs_follow_params (struct legs *legs);
 /* Close those on leg servers that have not taken the term: they are missing. */
 extern void legs_close_unclaimed (struct legs *legs);
 /* For a log that was loaded: report the legs that have moved, and let LOG record their places,
- * names and identities with dm_log_start.  False if a region must not be used.
+ * names and options with dm_log_start; and judge them.  Those that are foreign are missing.
  */
 extern bool legs_match (struct legs *legs, struct dm_log *log, char **error);
-/* The mirror has been made of them. */
+/* The mirror has been made of them, unless it is NULL. */
 extern void legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror);
 
 /* Until the mirror is started: how many regions there are, and one of them. */
@@ -55,9 +59,14 @@ extern struct spec *legs_find_spec (struct legs *legs, const char *id);
 /* For the functions of these names in struct dm_mirror_options. */
 extern bool legs_reopen (struct legs *legs, const char *name, struct io_region *region);
 extern void legs_unopen (struct legs *legs, const struct io_region *region);
+extern struct dm_mirror_verdict legs_judge (struct legs *legs, const char *id,
+                                            const struct io_region *region,
+                                            const struct io_region *source);
 extern void legs_before_recovery (struct legs *legs, const char *id, const struct io_region *region,
                                   const struct io_region *source);
 
+/* False if a label shows that the region of this leg belongs to another mirror now. */
+extern bool legs_is_unclaimed (struct legs *legs, const char *id, char **error);
 /* True while the sidecar of this leg, which is being added, is discarded as the user wishes. */
 extern bool legs_is_discarding (struct legs *legs, const char *id);
 /* True while a change is under way. */

@@ -205,6 +205,9 @@ detach (void *arg)
 
   if (!r->files->in_sidecars || r->copy->dev.spec->is_uri)
     return true;
+  if (r->copy->leg != NULL && r->copy->dev.spec->has_sector)
+    return r->leg_goes || spec_refuse (r->error, r->copy->dev.spec,
+                                       "is the label of its leg, and goes only with that");
   for (unsigned int i = 0; i < regions->len; i++) {
     g_autofree char *link = sidecar_log_path (regions->pdata[i]);
     g_autofree char *target = sidecar_read_link (regions->pdata[i]);

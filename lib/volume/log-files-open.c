@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
+#include "volume/label.h"
 #include "volume/log-files-private.h"
 #include "volume/overwrite.h"
 #include "volume/sidecar.h"
@@ -26,7 +27,7 @@ copies_append (struct log_files *f, struct spec *spec, const char *leg)
   if (f->n == DM_IO_MAX_REGIONS)
     return NULL;
   f->list[f->n] = (struct copy){
-    .dev = { .spec = spec_ref (spec), .is_sidecar = leg != NULL },
+    .dev = { .spec = spec_ref (spec), .is_sidecar = leg != NULL && !spec->has_sector },
     .place = spec_absolute_text (spec),
     .leg = g_strdup (leg),
   };
@@ -71,9 +72,10 @@ struct copy *
 copies_append_sidecar (struct log_files *f, const struct spec *region, const char *id)
 {
   g_autofree char *path = sidecar_log_path (region);
+  AUTO_SPEC *on_disk = label_on_disk (region);
   AUTO_SPEC *spec = spec_of_file (path);
 
-  return copies_append (f, spec, id);
+  return copies_append (f, on_disk != NULL ? on_disk : spec, id);
 }
 
 struct copy *
@@ -298,7 +300,8 @@ find_sidecar (struct log_files *f, const struct spec *region, const char *id)
   if (region == NULL || region->is_uri)
     return NULL;
   linked = copies_follow_link (f, region);
-  if (linked != NULL || sidecar_file_mode (region->absolute) == 0)
+  AUTO_SPEC *on_disk = label_on_disk (region);
+  if (linked != NULL || (on_disk == NULL && sidecar_file_mode (region->absolute) == 0))
     return linked;
   /* The start may have found it by its recorded place, while a link did not lead there. */
   FOR_EACH_COPY (c, f)
@@ -318,7 +321,7 @@ open_sidecar (struct log_files *f, const struct spec *region, const char *id, ch
 
   if (c == NULL || IS_OPEN (c))
     return 0;
-  if (region != NULL && !sidecar_allows (region, f->log, true, "add", error))
+  if (!legs_is_unclaimed (f->legs, id, error))
     return -EEXIST;
   err = open_late (f, c, error);
   if (err != ENOENT && err != EISDIR && err != EINVAL)
@@ -337,7 +340,7 @@ log_files_open_for_leg (struct log_files *f, const char *id, char **error)
   copies_lock (f, NULL);
   if (f->in_sidecars)
     r = open_sidecar (f, region, id, error);
-  else if (region != NULL && !sidecar_allows_return (region, f->log, error))
+  else if (!legs_is_unclaimed (f->legs, id, error))
     r = -EEXIST;
   else
     r = dm_log_voters (f->log) == 0 && count_unopened (f, true) > 0 ? -EAGAIN : 0;
@@ -350,10 +353,11 @@ static void
 make_sidecar (struct log_files *f, struct copy *c)
 {
   const char *path = c->dev.spec->device;
-  g_autofree char *leg = g_strndup (path, strlen (path) - strlen (SIDECAR_LOG));
+  const bool is_file = g_str_has_suffix (path, SIDECAR_LOG);
+  g_autofree char *leg = g_strndup (path, strlen (path) - (is_file ? strlen (SIDECAR_LOG) : 0));
   g_autofree char *why = NULL, *lost = NULL;
 
-  c->mode = sidecar_file_mode (leg);
+  c->mode = is_file ? sidecar_file_mode (leg) : 0;
   c->awaits_leg = false;
   if (copy_open_or_create (f, c, &why) && overwrite_may_start_copy (&c->dev, &lost, &why)) {
     overwrite_report (f->owner, f->dialogue, c->dev.spec, lost);

@@ -20,6 +20,7 @@
 
 #include "dm-log/log-describe.h"
 #include "volume/contents.h"
+#include "volume/label.h"
 #include "volume/log-files-private.h"
 #include "volume/overwrite.h"
 #include "volume/sidecar.h"
@@ -28,13 +29,13 @@
   "no copy of the log can be reached, so nothing is known of the regions; make one reachable"
 
 struct log_files *
-log_files_new (const struct params *params, const struct volume_owner *owner,
+log_files_new (const struct params *params, const struct discovery *found, const struct volume_owner *owner,
                struct devices *devices, struct claim *claim, struct legs *legs)
 {
   struct log_files *f = g_new (struct log_files, 1);
 
   *f = (struct log_files){
-    .params = params, .owner = owner, .devices = devices, .claim = claim, .legs = legs
+    .params = params, .found = found, .owner = owner, .devices = devices, .claim = claim, .legs = legs
   };
   f->in_sidecars = params->num_logs == 0;
   pthread_mutex_init (&f->lock, NULL);
@@ -128,7 +129,8 @@ open_sidecar (struct log_files *f, unsigned int i, char **error)
   struct copy *c;
   int err;
 
-  if (region->is_uri || (!missing && mode == 0))
+  AUTO_SPEC *on_disk = missing ? NULL : label_on_disk (region);
+  if (region->is_uri || f->found->foreign & 1UL << i || (!missing && mode == 0 && on_disk == NULL))
     return true;
   c = copies_append_sidecar (f, region, legs_get (f->legs, i).id);
   c->mode = mode;
@@ -176,7 +178,7 @@ has_moved (const struct legs *legs, const struct log_names *names)
 static void
 open_recorded (struct log_files *f, const struct log_description *d, const char *place)
 {
-  AUTO_SPEC *spec = spec_parse_log (place, NULL);
+  AUTO_SPEC *spec = relocation_find_log (&f->found->relocation, place);
   const struct log_names *leg = NULL;
   g_autofree char *why = NULL;
   struct copy *c;
@@ -184,7 +186,7 @@ open_recorded (struct log_files *f, const struct log_description *d, const char 
   for (unsigned int i = 0; i < d->num_legs && leg == NULL; i++)
     if (d->legs[i].names.id != NULL && sidecar_is_log_of (place, d->legs[i].names.id))
       leg = &d->legs[i].names;
-  if (spec == NULL || (leg != NULL && !has_moved (f->legs, leg)) || copies_find (f, spec) != NULL ||
+  if (spec == NULL || (leg != NULL && (spec->has_sector || f->found->relocation.is_copy || !has_moved (f->legs, leg))) || copies_find (f, spec) != NULL ||
       (c = copies_append (f, spec, leg != NULL ? leg->id : NULL)) == NULL)
     return;
   if (copy_open (f, c, OPEN_AS_GIVEN, &why) != 0)
@@ -230,7 +232,7 @@ open_unnamed (struct log_files *f, char **error)
       return false;
   }
   for (unsigned int i = 0; i < legs_count (f->legs); i++)
-    if (!open_linked (f, legs_device (f->legs, i)->spec, error))
+    if (!(f->found->foreign & 1UL << i) && !open_linked (f, legs_device (f->legs, i)->spec, error))
       return false;
   /* The newest copy knows best, and may itself be one that an older copy has recorded. */
   while (find_newer (f, &newest))
@@ -242,7 +244,7 @@ open_unnamed (struct log_files *f, char **error)
     return refuse (error, UNREACHABLE);
   return f->n > 0 ||
          refuse (error, "no region is a file, so there is no place for the log beside one: say "
-                        "log=FILE, best several times on different disks, or log=none if failed "
+                        "label-disks=yes for empty disks; or log=FILE, best several times on different disks, or log=none if failed "
                         "and interrupted writes need not be remembered");
 }
 

@@ -20,7 +20,7 @@ struct log_files;
  */
 
 /* Begin to open the copies that log= names.  The arguments must live as long as the result. */
-extern struct log_files *log_files_new (const struct params *params,
+extern struct log_files *log_files_new (const struct params *params, const struct discovery *found,
                                         const struct volume_owner *owner, struct devices *devices,
                                         struct claim *claim, struct legs *legs);
 /* After legs_open: wait until they are open, or without log= find and open the copies. */

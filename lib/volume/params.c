@@ -14,9 +14,11 @@
 #include "base/path.h"
 #include "base/value.h"
 #include "volume/params.h"
+#include "volume/record.h"
 #include "volume/tag.h"
 
 #define MAX_TIMEOUT 86400 /* seconds */
+#define MAX_NAME 64
 #define MIN_CACHE_KIB 16
 #define MIN_CHUNK (DM_LOG_MIN_CHUNK * DM_IO_SECTOR_SIZE)
 #define MAX_CHUNK (DM_LOG_MAX_CHUNK * DM_IO_SECTOR_SIZE)
@@ -144,7 +146,8 @@ parse_bool (const char *value, bool *yes, char **error)
 static bool
 set_degraded (struct params *p, const char *value, char **error)
 {
-  return parse_bool (value, &p->degraded, error);
+  p->degraded_auto = value_is (value, "auto");
+  return p->degraded_auto || parse_bool (value, &p->degraded, error);
 }
 
 static bool
@@ -211,11 +214,58 @@ set_integrity_cache (struct params *p, const char *value, char **error)
                                 MIN_CACHE_KIB);
 }
 
+static bool
+set_name (struct params *p, const char *value, char **error)
+{
+  const size_t n = strspn (value, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-");
+
+  p->name = g_strdup (value);
+  return (g_ascii_isalnum (value[0]) && value[n] == '\0' && n <= MAX_NAME) ||
+         refuse (error,
+                 "give the volume a name of up to %d letters, digits, '.', '_' and '-' that begins "
+                 "with a letter or digit; that of a leg follows its SPEC, after a comma",
+                 MAX_NAME);
+}
+
+static bool
+set_volume (struct params *p, const char *value, char **error)
+{
+  p->volume = g_ascii_strdown (value, -1);
+  return g_uuid_string_is_valid (value) ||
+         refuse (error, "give the UUID of the mirror, as 'dmioctl examine' shows it");
+}
+
+static bool
+set_state (struct params *p, const char *value, char **error)
+{
+  p->state = path_absolute (value, NULL);
+  return value[0] != '\0' || refuse (error, "the path is empty; name a file to be kept");
+}
+
+static bool
+set_label_disks (struct params *p, const char *value, char **error)
+{
+  return parse_bool (value, &p->label_disks, error);
+}
+
+static bool
+set_spare_after (struct params *p, const char *value, char **error)
+{
+  uint64_t usec;
+  const char *why = value_parse_duration (value, &usec);
+
+  if (why == NULL && (usec == 0 || usec > G_MAXINT64 / 1000))
+    why = "it is out of range";
+  p->spare_after = usec * 1000;
+  return why == NULL || refuse (error, "%s; give a time such as 90s or 10m", why);
+}
+
 static const struct {
   const char *key;
   bool (*set) (struct params *p, const char *value, char **error);
   bool is_spec; /* can be given several times, and its messages name it */
   bool of_log;  /* has no meaning without a log */
+  bool is_setting; /* the log records it */
 } known[] = {
   { "region", set_region, .is_spec = true },
   { "log", set_log, .is_spec = true },
@@ -225,14 +275,19 @@ static const struct {
   { "log-quorum", set_log_quorum, .of_log = true },
   { "takeover", set_takeover, .of_log = true },
   { "grow", set_grow, .of_log = true },
-  { "quorum", set_quorum, .of_log = true },
-  { "resync-rate", set_resync_rate, .of_log = true },
+  { "quorum", set_quorum, .of_log = true, .is_setting = true },
+  { "resync-rate", set_resync_rate, .of_log = true, .is_setting = true },
   { "integrity", set_integrity, .of_log = true },
-  { "integrity-cache", set_integrity_cache, .of_log = true },
+  { "integrity-cache", set_integrity_cache, .of_log = true, .is_setting = true },
   { "control", set_control, .of_log = false },
-  { "read", set_read, .of_log = false },
+  { "read", set_read, .is_setting = true },
+  { "timeout", set_timeout, .is_setting = true },
+  { "name", set_name, .of_log = true, .is_setting = true },
+  { "volume", set_volume, .of_log = true },
+  { "state", set_state, .of_log = true },
+  { "label-disks", set_label_disks, .of_log = true, .is_setting = true },
+  { "spare-after", set_spare_after, .of_log = true, .is_setting = true },
   { "readonly", set_readonly, .of_log = false },
-  { "timeout", set_timeout, .of_log = false },
 };
 
 bool
@@ -250,6 +305,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
     return refuse (error,
                    "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
                    "chunk=SIZE, degraded=yes, grow=yes, log-quorum=any|majority, takeover=yes, "
+                   "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
                    "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
                    "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
                    "timeout=SECONDS (a file with '=' in its "
@@ -260,6 +316,8 @@ params_set (struct params *p, const char *key, const char *value, char **error)
   if (p->given & 1U << i)
     return refuse (error, "%s= is given twice", key);
   p->given |= 1U << i;
+  if (known[i].is_setting)
+    record_add (&p->settings, known[i].key, value);
   return known[i].set (p, value, error) || refuse (error, "%s=%s: %s", known[i].key, value, *error);
 }
 
@@ -273,14 +331,33 @@ are_present (struct spec *const *specs, unsigned int n, char **error)
 }
 
 bool
-params_check (const struct params *p, char **error)
+params_check_members (const struct params *p, char **error)
 {
+  g_autofree char *quorum = record_get (p->settings, "quorum");
+
   if (p->num_regions == 0)
     return refuse (error, "no region was given; name at least one file, block device or NBD "
                           "server, for example: nbdkit dmio a.img b.img init=sync");
-  if (p->quorum > p->num_regions)
-    return refuse (error, "quorum=%u: there are only %u regions, so no write could succeed",
-                   p->quorum, p->num_regions);
+  return quorum == NULL || p->quorum <= p->num_regions ||
+         refuse (error, "quorum=%u: there are only %u regions, so no write could succeed",
+                 p->quorum, p->num_regions);
+}
+
+bool
+params_check (const struct params *p, char **error)
+{
+  const bool has_seed = p->num_regions > 0 || p->num_logs > 0 || p->volume != NULL || p->state != NULL;
+
+  if ((!has_seed || p->log_none || p->init != INIT_NOT_SAID) && !params_check_members (p, error))
+    return false;
+  if (p->degraded_auto && p->state == NULL)
+    return refuse (error, "degraded=auto: needs state=FILE, which shows if the members that are "
+                          "there are outdated");
+  if (p->volume != NULL && p->init != INIT_NOT_SAID)
+    return refuse (error, "volume=: a new mirror gets a UUID of its own; leave out init= or volume=");
+  if (p->label_disks && p->num_logs > 0)
+    return refuse (error, "label-disks=yes: puts the log on the disks; leave out log=, and use "
+                          "'dmioctl log add' for further copies");
   if (p->readonly && (p->init != INIT_NOT_SAID || p->takeover))
     return refuse (error, "%s= has to write, and readonly=yes forbids that; leave out one of them",
                    p->takeover ? "takeover" : "init");
@@ -300,6 +377,68 @@ params_check (const struct params *p, char **error)
   return true;
 }
 
+/*----------------------------------------------------------------------
+ * Settings
+ */
+
+const char *
+params_setting (unsigned int i)
+{
+  for (unsigned int k = 0; k < G_N_ELEMENTS (known); k++)
+    if (known[k].is_setting && i-- == 0)
+      return known[k].key;
+  return NULL;
+}
+
+void
+params_record (const struct params *p, char **record)
+{
+  g_autofree char *old = *record;
+
+  *record = g_strconcat (old != NULL ? old : "", p->settings, NULL);
+}
+
+void
+params_inherit (struct params *p, const char *record, const struct volume_owner *owner)
+{
+  for (unsigned int i = 0; i < G_N_ELEMENTS (known); i++) {
+    const bool is_open = known[i].is_setting && !(p->given & 1U << i);
+    g_autofree char *value = is_open ? record_get (record, known[i].key) : NULL, *why = NULL;
+    struct params trial = { .given = 0 };
+
+    if (value != NULL && known[i].set (&trial, value, &why))
+      known[i].set (p, value, &why);
+    if (why != NULL)
+      owner_error (owner, "the log has the setting %s=%s, which is ignored: %s", known[i].key, value,
+                   why);
+    params_clear (&trial);
+  }
+}
+
+bool
+params_change_record (char **record, const char *setting, char **error)
+{
+  g_auto (GStrv) words = g_strsplit (setting, "=", 2);
+  g_autoptr (GString) keys = g_string_new (NULL);
+  struct params trial = { .given = 0 };
+  const char *key;
+
+  for (unsigned int i = 0; (key = params_setting (i)) != NULL; i++) {
+    if (g_strv_length (words) == 2 && value_is (words[0], key))
+      break;
+    g_string_append_printf (keys, "%s%s", i > 0 ? ", " : "", key);
+  }
+  if (key == NULL)
+    return refuse (error, "'%s' is no setting; give KEY=VALUE, or KEY= for the default, with one of %s",
+                   setting, keys->str);
+  if (words[1][0] == '\0' || params_set (&trial, key, words[1], error)) {
+    record_remove (record, key, NULL);
+    params_record (&trial, record);
+  }
+  params_clear (&trial);
+  return *error == NULL;
+}
+
 void
 params_clear (struct params *p)
 {
@@ -308,4 +447,8 @@ params_clear (struct params *p)
   for (unsigned int i = 0; i < p->num_logs; i++)
     spec_unref (p->logs[i]);
   g_free (p->control);
+  g_free (p->name);
+  g_free (p->volume);
+  g_free (p->state);
+  g_free (p->settings);
 }

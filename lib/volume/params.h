@@ -40,11 +40,31 @@ struct params {
   uint64_t resync_rate; /* bytes per second; 0: no limit */
   enum params_integrity integrity;
   uint64_t integrity_cache; /* bytes; 0: not said */
+  bool degraded_auto;       /* degraded is set when the members have been looked for */
+  char *name, *volume;      /* or NULL */
+  char *state;              /* absolute path, or NULL */
+  bool label_disks;
+  uint64_t spare_after; /* nsec; 0: not said */
+  char *settings;       /* a record (record.h) of those that were given */
 };
 
 /* Check and store one parameter; and when all have been set, check that they go together. */
 extern bool params_set (struct params *params, const char *key, const char *value, char **error);
 extern bool params_check (const struct params *params, char **error);
+/* The same for what depends on the number of regions, when all members have been looked for. */
+extern bool params_check_members (const struct params *params, char **error);
+
+/* Settings are the parameters that the log records (M1).  params_record adds those that were given to
+ * *RECORD; params_inherit takes the others from it.  params_change_record checks the SETTING, which
+ * is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
+ */
+extern void params_record (const struct params *params, char **record);
+extern void params_inherit (struct params *params, const char *record,
+                            const struct volume_owner *owner);
+extern bool params_change_record (char **record, const char *setting, char **error);
+/* The key of setting I, from 0; NULL if there are no more. */
+extern const char *params_setting (unsigned int i);
+
 extern void params_clear (struct params *params);
 
 #endif /* DMIO_VOLUME_PARAMS_H */

@@ -32,6 +32,12 @@ struct search {
 typedef bool rule (const struct known_leg *leg, const struct given_region *region);
 
 static bool
+same_as_told (const struct known_leg *leg, const struct given_region *region)
+{
+  return region->is_told && region->told == leg->number;
+}
+
+static bool
 same_identity (const struct known_leg *leg, const struct given_region *region)
 {
   return leg->identity != NULL && g_strcmp0 (leg->identity, region->identity) == 0;
@@ -62,7 +68,7 @@ same_identity_and_place (const struct known_leg *leg, const struct given_region 
 }
 
 static rule *const rules[] = {
-  same_identity_and_name, same_identity_and_place, same_identity, same_name, same_place,
+  same_as_told, same_identity_and_name, same_identity_and_place, same_identity, same_name, same_place,
 };
 
 static unsigned long
@@ -105,23 +111,6 @@ regions_for (const struct search *s, rule *fits, unsigned int leg)
 
 /*----------------------------------------------------------------------*/
 
-static bool
-is_block_device (const char *identity)
-{
-  return !g_str_has_prefix (identity, IDENTITY_FILE) &&
-         !g_str_has_prefix (identity, IDENTITY_EXPORT);
-}
-
-/* Nothing follows from another identity of a file, as one that was restored from a backup has
- * another inode; nor from that of an export, which is only its place.
- */
-bool
-recognise_other_disk (const char *known, const char *identity)
-{
-  return known != NULL && identity != NULL && strcmp (known, identity) != 0 &&
-         (is_block_device (known) || is_block_device (identity));
-}
-
 /* An export with the same identity is at the same place, though its URI is written another way.
  * Of a missing region it is not known whether the leg is there.
  */
@@ -135,13 +124,6 @@ has_moved (const struct known_leg *leg, const struct given_region *region)
 static void
 settle (const struct known_leg *leg, const struct given_region *region, struct recognised *result)
 {
-  if (recognise_other_disk (leg->identity, region->identity)) {
-    result->message = g_strdup_printf ("region '%s': is not leg %u (%s) of the mirror but "
-                                       "another disk; start without it (degraded=yes), and "
-                                       "then let 'dmioctl add --full' copy the volume to it",
-                                       region->text, leg->number, leg->name);
-    return;
-  }
   result->leg = leg->number;
   result->moved = has_moved (leg, region);
   if (result->moved)
@@ -159,8 +141,7 @@ apply (struct search *s, rule *fits, unsigned int region)
     return;
   settle (&s->legs[leg], &s->regions[region], &s->results[region]);
   s->regions_left &= ~(1UL << region);
-  if (s->results[region].leg != -1)
-    s->legs_left &= ~(1UL << leg);
+  s->legs_left &= ~(1UL << leg);
 }
 
 /* The rules have found no leg for this region.  If it is one all the same, nothing says which. */

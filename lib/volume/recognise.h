@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which region is which leg of the mirror: by what the region is, then by its name, then by its
+/* Which region is which leg of the mirror: by what its label says, then by what it is, then by its name, then by its
  * place.  These functions do no I/O, and any thread can call them.
  */
 
@@ -27,6 +27,8 @@ struct given_region {
   const char *place;    /* spec_id */
   const char *identity; /* identity_of; NULL: not known, or the region is missing */
   bool missing;         /* it is not open */
+  bool is_told;         /* its label or its directory says that it is the leg with this number: */
+  unsigned int told;
 };
 
 struct recognised {
@@ -46,10 +48,5 @@ struct recognised {
 extern void recognise (unsigned int num_legs, const struct known_leg *legs,
                        unsigned int num_regions, const struct given_region *regions,
                        struct recognised *results);
-
-/* True if the region with IDENTITY is at the place of the leg with the identity KNOWN, and is
- * another disk all the same, on which may be somebody's data.  Either may be NULL.
- */
-extern bool recognise_other_disk (const char *known, const char *identity);
 
 #endif /* DMIO_RECOGNISE_H */

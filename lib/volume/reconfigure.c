@@ -12,7 +12,13 @@
 #include <errno.h>
 
 #include "volume/events.h"
+#include "volume/identity.h"
+#include "volume/label.h"
+#include "volume/labelling.h"
 #include "volume/log-files.h"
+#include "volume/overwrite.h"
+#include "volume/registry.h"
+#include "volume/spares.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -68,6 +74,8 @@ begin (struct volume *v, const struct volume_change *c, char **error)
 static bool
 end (struct volume *v, bool ok)
 {
+  if (ok)
+    registry_update (v->registry);
   dm_mirror_rouse (v->mirror);
   return ok;
 }
@@ -109,7 +117,7 @@ follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
  * would not take the leg without it.
  */
 static bool
-add (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
+add_region (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
      char **error)
 {
   const enum dm_mirror_add copied = c->full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
@@ -122,6 +130,60 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   if (slot >= 0 && replaces == NULL)
     log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->dialogue);
   return follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
+}
+
+/* The whole disk that TEXT means, if it has or is to get a label; else NULL.  By its number, the leg
+ * on a labelled disk means the disk that is at its place now.
+ */
+static struct spec *
+find_disk (struct volume *v, const char *text, const struct volume_change *c)
+{
+  const int slot = dm_mirror_find_leg (v->mirror, text);
+  struct dm_log_leg leg = { .id = (char *)text };
+
+  if (slot >= 0)
+    dm_log_get_leg (v->log, slot, &leg);
+  AUTO_SPEC *spec = spec_parse_region (leg.id, NULL);
+  if (spec != NULL && slot >= 0) {
+    g_autofree char *whole = spec_quote (spec->absolute, leg.options != NULL ? leg.options : "");
+    const bool is_wanted = (c->full || c->dialogue.overwrite) && leg.identity != NULL &&
+                           g_str_has_prefix (leg.identity, IDENTITY_LABEL);
+
+    spec_unref (spec);
+    spec = is_wanted ? spec_parse_region (whole, NULL) : NULL;
+  }
+  if (spec == NULL || v->params.num_logs > 0 || !labelling_is_whole_disk (spec) ||
+      !spec_is_absolute (spec, NULL))
+    return NULL;
+  AUTO_SPEC *labelled = label_expand (spec);
+  return v->params.label_disks || labelled != NULL ? g_steal_pointer (&spec) : NULL;
+}
+
+/* A new disk may have the place of the leg that it replaces.  The user has been asked about all of
+ * it.
+ */
+static bool
+add (struct volume *v, const char *text, const char *replaces, struct volume_change *c, char **error)
+{
+  AUTO_SPEC *disk = find_disk (v, text, c);
+  struct labelling labels = { .n = 0 };
+
+  if (disk == NULL)
+    return add_region (v, text, replaces, c, error);
+  AUTO_SPEC *leg = labelling_add (&labels, v->devices, v->log, disk, &c->dialogue, error);
+  g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : NULL;
+  if (leg != NULL && replaces != NULL &&
+      legs_find_slot (v->legs, place) == dm_mirror_find_leg (v->mirror, replaces)) {
+    replaces = NULL;
+    c->full = true;
+  }
+  c->full |= labels.n > 0;
+  c->dialogue.ask &= labels.n == 0;
+  const bool ok = leg != NULL && add_region (v, place, replaces, c, error);
+  if (ok)
+    overwrite_report (&v->owner, &c->dialogue, disk, labels.lost);
+  labelling_end (&labels, ok, &v->owner);
+  return ok;
 }
 
 bool
@@ -189,11 +251,14 @@ bool
 volume_leg_move (struct volume *v, struct volume_change *c, char **error)
 {
   const int slot = begin (v, c, error);
+  AUTO_SPEC *to = spec_parse_region (c->to, NULL);
+  AUTO_SPEC *leg = to != NULL && v->params.num_logs == 0 ? label_expand (to) : NULL;
+  g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : g_strdup (c->to);
 
   if (slot >= 0)
     free_slots (v);
   return end (v,
-              slot >= 0 && follow_leg (v, legs_move (v->legs, slot, c->to, error), &c->dialogue));
+              slot >= 0 && follow_leg (v, legs_move (v->legs, slot, place, error), &c->dialogue));
 }
 
 bool
@@ -210,6 +275,57 @@ volume_grow (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v, volume_may_change (v, true, error) &&
                    legs_grow (v->legs, log_files_make_room, v->files, &c->dialogue, error));
+}
+
+/*----------------------------------------------------------------------
+ * Spares and settings
+ */
+
+bool
+volume_use_spare (void *context, unsigned int number, const char *spec, char **error)
+{
+  g_autofree char *leg = g_strdup_printf ("%u", number);
+  struct volume_change change = { .what = leg, .to = (char *)spec, .dialogue.ask = true };
+
+  return volume_leg_replace (context, &change, error);
+}
+
+/* A disk gets its label now, by which it is found under any name. */
+bool
+volume_spare_add (struct volume *v, struct volume_change *c, char **error)
+{
+  struct labelling labels = { .n = 0 };
+
+  if (!volume_may_change (v, true, error))
+    return false;
+  AUTO_SPEC *disk = find_disk (v, c->what, &(struct volume_change){ .full = false });
+  AUTO_SPEC *spec = disk != NULL ?
+                      labelling_add (&labels, v->devices, v->log, disk, &c->dialogue, error) :
+                      spec_parse_region (c->what, error);
+  const bool ok = spec != NULL && spec_is_absolute (spec, error) && spares_add (v->spares, spec, error);
+  if (ok)
+    overwrite_report (&v->owner, &c->dialogue, spec, labels.lost);
+  labelling_end (&labels, ok, &v->owner);
+  return ok;
+}
+
+bool
+volume_spare_remove (struct volume *v, struct volume_change *c, char **error)
+{
+  return volume_may_change (v, true, error) && spares_remove (v->spares, c->what, error);
+}
+
+bool
+volume_set (struct volume *v, struct volume_change *c, char **error)
+{
+  char *record;
+
+  if (!volume_may_change (v, true, error))
+    return false;
+  record = registry_begin (v->registry);
+  if (!params_change_record (&record, c->what, error))
+    g_clear_pointer (&record, g_free);
+  return registry_end (v->registry, record, error) && *error == NULL;
 }
 
 /*----------------------------------------------------------------------

@@ -24,66 +24,6 @@ existing_log (const struct spec *region)
   return g_steal_pointer (&path);
 }
 
-bool
-sidecar_allows (const struct spec *region, struct dm_log *log, bool known, const char *command,
-                char **error)
-{
-  g_autofree char *path = existing_log (region), *whose = NULL;
-  const struct io_region file = sidecar_open_to_read (path, NULL);
-  enum dm_log_content content;
-
-  if (file.bdev == NULL)
-    return true;
-  content = dm_log_look_at (log, &file, &whose);
-  dm_bdev_close (file.bdev);
-  if (content == DM_LOG_OF_OTHER)
-    return spec_refuse (error, region,
-                        "%s is the log of %s, so this may be a leg of that; use 'dmioctl %s "
-                        "--overwrite' if what it holds may be lost",
-                        path, whose, command);
-  /* Of a known leg the mirror finds out more. */
-  return content != DM_LOG_SPLIT || known ||
-         spec_refuse (error, region,
-                      "%s has seen changes that this mirror has not (split brain); give up what "
-                      "the region has with 'dmioctl %s --overwrite', or start a server with it and "
-                      "that copy alone",
-                      path, command);
-}
-
-static bool
-knows (struct dm_log *log, const char *identity)
-{
-  struct dm_log_leg leg;
-
-  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
-    if (g_strcmp0 (leg.identity, identity) == 0)
-      return true;
-  return false;
-}
-
-static bool
-sidecar_knows (const struct spec *region, const char *identity)
-{
-  g_autofree char *path = existing_log (region), *error = NULL;
-  const struct dm_log_copy copy = { .region = sidecar_open_to_read (path, NULL), .name = path };
-  struct dm_log *log = copy.region.bdev != NULL ? dm_log_load (1, &copy, &error) : NULL;
-  const bool known = log != NULL && knows (log, identity);
-
-  dm_log_free (log);
-  dm_bdev_close (copy.region.bdev);
-  return known;
-}
-
-bool
-sidecar_allows_return (const struct spec *region, struct dm_log *log, char **error)
-{
-  g_autofree char *identity = identity_of (region), *why = NULL;
-
-  return identity == NULL || knows (log, identity) ||
-         sidecar_allows (region, log, true, "add", &why) || !sidecar_knows (region, identity) ||
-         refuse (error, "%s", why);
-}
-
 void
 sidecar_discard (const struct spec *region, struct dm_log *log, const struct volume_owner *owner)
 {

@@ -18,6 +18,7 @@
 #include "block-device/file/open-file.h"
 #include "dm-io/overlay.h"
 #include "dm-sum/sum-format.h"
+#include "volume/disk-label.h"
 #include "volume/sidecar.h"
 
 mode_t
@@ -58,8 +59,11 @@ sidecar_is_log_of (const char *place, const char *id)
   AUTO_SPEC *region = spec_parse_region (id, NULL);
   g_autofree char *path = region != NULL ? sidecar_log_path (region) : NULL;
   g_autofree char *text = path != NULL ? spec_quote (path, "") : NULL;
+  AUTO_SPEC *copy = region != NULL && region->sector != 0 ? spec_parse_log (place, NULL) : NULL;
 
-  return g_strcmp0 (text, place) == 0;
+  return g_strcmp0 (text, place) == 0 ||
+         (copy != NULL && copy->sector == DISK_LABEL_LOG_SECTOR &&
+          copy->sector + copy->count == region->sector && spec_is_same_path (copy, region));
 }
 
 char *

@@ -28,7 +28,9 @@ extern mode_t sidecar_file_mode (const char *path);
 
 /* Where the copy of the log next to REGION is, or would be; NULL for a URI. */
 extern char *sidecar_log_path (const struct spec *region);
-/* True if PLACE, of a copy as the log records it, is that path for the leg with this id now. */
+/* True if PLACE, of a copy as the log records it, is that path for the leg with this id now; or
+ * is the label before it on a disk.
+ */
 extern bool sidecar_is_log_of (const char *place, const char *id);
 
 /* If a symbolic link is at that path, the log is elsewhere ('dmioctl log move' makes such links):
@@ -61,19 +63,7 @@ extern void sidecar_remove_sums (const char *place);
  * then so may the region.
  */
 
-/* May REGION become a leg of the mirror of LOG, or be one again (KNOWN)?  Not if it is used by
- * another mirror, or was used by this one without LOG.  The message advises dmioctl's COMMAND.
- */
-extern bool sidecar_allows (const struct spec *region, struct dm_log *log, bool known,
-                            const char *command, char **error);
-
-/* The same for a leg of a mirror whose log is not in sidecars, or at a start.  A log that is left
- * over from an earlier mirror does not count: it must know this very file as its leg, and LOG must
- * not.
- */
-extern bool sidecar_allows_return (const struct spec *region, struct dm_log *log, char **error);
-
-/* REGION has become a leg all the same: remove its sidecar, if that is still a log that knows what
+/* REGION has become a leg, though it was foreign: remove its sidecar, if that is still a log that knows what
  * LOG does not, and nobody has it open.
  */
 extern void sidecar_discard (const struct spec *region, struct dm_log *log,

@@ -284,6 +284,41 @@ spec_absolute_text (const struct spec *spec)
   return spec_quote (spec->absolute, spec->options);
 }
 
+char *
+spec_recorded_options (const struct spec *spec)
+{
+  GString *options = g_string_new (NULL);
+
+  if (spec->has_count)
+    g_string_append_printf (options, ",count=%" PRIu64, spec->count);
+  if (spec->direct != 0)
+    g_string_append (options, spec->direct == DM_BDEV_DIRECT ? ",direct=on" : ",direct=off");
+  if (spec->write_mostly)
+    g_string_append (options, ",write-mostly");
+  return g_string_free (options, FALSE);
+}
+
+void
+spec_inherit (struct spec **spec, const char *recorded, bool with_count)
+{
+  g_auto (GStrv) options = g_strsplit (recorded != NULL ? recorded : "", ",", -1);
+  g_autoptr (GString) all = g_string_new ((*spec)->options);
+  g_autofree char *text = NULL;
+  struct spec *longer;
+
+  for (char **option = options; *option != NULL; option++)
+    if ((has_key (*option, "count=") && with_count && !(*spec)->has_count) ||
+        (has_key (*option, "direct=") && (*spec)->direct == 0) ||
+        (has_key (*option, "write-mostly") && !(*spec)->has_write_mostly))
+      g_string_append_printf (all, ",%s", *option);
+  text = spec_quote ((*spec)->device, all->str);
+  longer = strcmp (all->str, (*spec)->options) != 0 ? spec_parse_region (text, NULL) : NULL;
+  if (longer != NULL) {
+    spec_unref (*spec);
+    *spec = longer;
+  }
+}
+
 bool
 spec_is_absolute (const struct spec *spec, char **error)
 {

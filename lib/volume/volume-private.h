@@ -12,6 +12,7 @@
 #define DMIO_VOLUME_PRIVATE_H
 
 #include "dm-mirror/dm-mirror.h"
+#include "volume/discover.h"
 #include "volume/owner.h"
 #include "volume/params-source.h"
 
@@ -19,6 +20,7 @@ struct volume {
   struct volume_owner owner;
   struct params params;
   struct params_source *source;
+  struct discovery found;
   struct scheduler *scheduler;
   struct events *events;
   struct stats *stats;
@@ -26,7 +28,9 @@ struct volume {
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
-  struct log_files *files; /* NULL with log=none, as are the next two */
+  struct log_files *files; /* NULL with log=none, as are the next four */
+  struct registry *registry;
+  struct spares *spares;
   struct dm_log *log;
   struct dm_sum *sums;
   struct dm_mirror *mirror;
@@ -38,6 +42,8 @@ struct volume {
 extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);
 /* The slot of the leg that the user calls TEXT, or -1. */
 extern int volume_find_leg (struct volume *v, const char *text, char **error);
+/* For struct spares_options, with V as CONTEXT. */
+extern bool volume_use_spare (void *context, unsigned int number, const char *spec, char **error);
 /* Remove a leg, and the copy of the log that is its sidecar. */
 extern bool volume_remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialogue,
                                 char **error);

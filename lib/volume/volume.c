@@ -14,6 +14,8 @@
 #include "volume/health-events.h"
 #include "volume/log-files.h"
 #include "volume/reader.h"
+#include "volume/registry.h"
+#include "volume/spares.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -94,9 +96,13 @@ volume_free (struct volume *v)
     return;
   if (v->scrub != NULL)
     scrub_close (v->scrub);
+  spares_stop (v->spares);
   dm_mirror_free (v->mirror);
   dm_sum_free (v->sums);
+  registry_stop (v->registry);
   dm_log_free (v->log);
+  spares_free (v->spares);
+  registry_free (v->registry);
   log_files_free (v->files);
   legs_free (v->legs);
   g_clear_pointer (&v->devices, devices_free);
@@ -108,6 +114,7 @@ volume_free (struct volume *v)
   claim_free (v->claim);
   events_free (v->events);
   params_source_free (v->source);
+  relocation_clear (&v->found.relocation);
   params_clear (&v->params);
   g_free (v);
 }
@@ -116,6 +123,23 @@ const char *
 volume_control_path (const struct volume *v)
 {
   return v->params.control;
+}
+
+const char *
+volume_name (const struct volume *v)
+{
+  return v->params.name;
+}
+
+bool
+volume_is_labelled (const struct volume *v, unsigned int slot)
+{
+  struct dm_log_leg leg;
+
+  if (v->log == NULL)
+    return false;
+  dm_log_get_leg (v->log, slot, &leg);
+  return leg.is_labelled;
 }
 
 struct dm_mirror *

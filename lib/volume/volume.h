@@ -55,6 +55,10 @@ extern void volume_free (struct volume *v);
 /* The absolute path of control=, or NULL.  Serving that socket is up to the owner. */
 extern const char *volume_control_path (const struct volume *v);
 
+/* After volume_assemble: the name of the volume, or NULL; and whether the leg in SLOT has a label. */
+extern const char *volume_name (const struct volume *v);
+extern bool volume_is_labelled (const struct volume *v, unsigned int slot);
+
 /* After volume_assemble: the mirror, for its geometry and status; the log, NULL with log=none; and
  * the number of the term.
  */
@@ -111,6 +115,9 @@ extern volume_command volume_leg_remove;    /* what */
 extern volume_command volume_leg_replace;   /* what, to (NULL: cancel), full, dialogue */
 extern volume_command volume_leg_move;      /* what, to */
 extern volume_command volume_leg_rename;    /* what, to */
+extern volume_command volume_spare_add;     /* what, dialogue */
+extern volume_command volume_spare_remove;  /* what */
+extern volume_command volume_set;           /* what: KEY=VALUE, for later starts */
 extern volume_command volume_grow;          /* no arguments */
 extern volume_command volume_log_add;       /* what, dialogue */
 extern volume_command volume_log_remove;    /* what */

@@ -104,7 +104,7 @@ method_scrub (struct control *control, struct rpc_call *call, GVariant *params)
 
 static const struct change_method {
   const char *name;
-  const char *what;             /* name of the first parameter: "leg" or "copy"; NULL: none */
+  const char *what;             /* name of the first parameter, such as "leg"; NULL: none */
   enum { CHANGE_NO_TO, CHANGE_MAY_HAVE_TO, CHANGE_NEEDS_TO } to;
   volume_command *run;
 } changes[] = {
@@ -114,6 +114,9 @@ static const struct change_method {
   { "replace", "leg", CHANGE_MAY_HAVE_TO, volume_leg_replace },
   { "move", "leg", CHANGE_NEEDS_TO, volume_leg_move },
   { "rename", "leg", CHANGE_NEEDS_TO, volume_leg_rename },
+  { "spare_add", "spec", CHANGE_NO_TO, volume_spare_add },
+  { "spare_remove", "spec", CHANGE_NO_TO, volume_spare_remove },
+  { "set", "setting", CHANGE_NO_TO, volume_set },
   { "grow", NULL, CHANGE_NO_TO, volume_grow },
   { "log_add", "copy", CHANGE_NO_TO, volume_log_add },
   { "log_remove", "copy", CHANGE_NO_TO, volume_log_remove },
@@ -255,6 +258,7 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
   if (change->what == NULL && method->what != NULL)
     rpc_error (call, RPC_INVALID_PARAMS, "%s must be %s", method->what,
                strcmp (method->what, "leg") == 0 ? "the number, the name or the SPEC of a leg" :
+               strcmp (method->what, "copy") != 0 ? "a string" :
                "the number, the place or the SPEC of a copy of the log");
   else if (change->to == NULL ? method->to == CHANGE_NEEDS_TO : method->to == CHANGE_NO_TO)
     rpc_error (call, RPC_INVALID_PARAMS, "%s %s the parameter to, a string", method->name,

@@ -15,6 +15,8 @@
 #include "control/message.h"
 #include "control/status.h"
 #include "dm-mirror/health.h"
+#include "volume/params.h"
+#include "volume/record.h"
 #include "volume/scrub.h"
 #include "volume/stats.h"
 
@@ -59,8 +61,9 @@ status_is_reachable (const struct dm_mirror_leg_status *leg)
 }
 
 static GVariant *
-leg_as_variant (struct stats *stats, const struct dm_mirror_leg_status *leg)
+leg_as_variant (struct volume *volume, const struct dm_mirror_leg_status *leg)
 {
+  struct stats *stats = volume_stats (volume);
   GVariantBuilder object;
 
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
@@ -73,6 +76,7 @@ leg_as_variant (struct stats *stats, const struct dm_mirror_leg_status *leg)
   message_put (&object, "progress", g_variant_new_double (progress (leg)));
   message_put (&object, "since", message_time (leg->since));
   message_put (&object, "reason", string_or_null (leg->reason));
+  message_put (&object, "labelled", g_variant_new_boolean (volume_is_labelled (volume, leg->slot)));
   message_put (&object, "by_user", g_variant_new_boolean (leg->by_user));
   message_put (&object, "stuck", g_variant_new_boolean (leg->stuck));
   message_put (&object, "replaces", leg->replaces < 0 ? message_null () :
@@ -89,14 +93,14 @@ leg_as_variant (struct stats *stats, const struct dm_mirror_leg_status *leg)
 }
 
 static GVariant *
-legs_as_variant (struct stats *stats, const struct dm_mirror_status *status)
+legs_as_variant (struct volume *volume, const struct dm_mirror_status *status)
 {
   GVariantBuilder array;
   unsigned int i;
 
   g_variant_builder_init (&array, G_VARIANT_TYPE ("aa{sv}"));
   for (i = 0; i < status->num_legs; i++)
-    g_variant_builder_add_value (&array, leg_as_variant (stats, &status->legs[i]));
+    g_variant_builder_add_value (&array, leg_as_variant (volume, &status->legs[i]));
   return g_variant_builder_end (&array);
 }
 
@@ -277,6 +281,29 @@ status_scrub_as_variant (struct volume *volume, bool findings)
   return g_variant_builder_end (&object);
 }
 
+/* What the log records besides the members. */
+static void
+put_record (GVariantBuilder *object, struct volume *volume)
+{
+  g_autofree char *record = volume_log (volume) != NULL ? dm_log_record (volume_log (volume)) : NULL;
+  g_auto (GStrv) spares = record_spares (record);
+  GVariantBuilder list, settings;
+
+  g_variant_builder_init (&list, G_VARIANT_TYPE ("av"));
+  for (char **spare = spares; *spare != NULL; spare++)
+    g_variant_builder_add (&list, "v", message_name (*spare));
+  g_variant_builder_init (&settings, G_VARIANT_TYPE_VARDICT);
+  for (unsigned int i = 0; params_setting (i) != NULL; i++) {
+    g_autofree char *value = record_get (record, params_setting (i));
+
+    if (value != NULL)
+      message_put (&settings, params_setting (i), message_string (value));
+  }
+  message_put (object, "name", string_or_null (volume_name (volume)));
+  message_put (object, "spares", g_variant_builder_end (&list));
+  message_put (object, "settings", g_variant_builder_end (&settings));
+}
+
 GVariant *
 status_as_variant (struct volume *volume)
 {
@@ -291,7 +318,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "size", g_variant_new_uint64 (status.size));
   message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
   message_put (&object, "quorum", g_variant_new_uint32 (status.quorum));
-  message_put (&object, "legs", legs_as_variant (volume_stats (volume), &status));
+  message_put (&object, "legs", legs_as_variant (volume, &status));
   message_put (&object, "in_sync", g_variant_new_uint32 (status.in_sync));
   message_put (&object, "degraded",
        g_variant_new_boolean (status.in_sync < status.num_legs));
@@ -309,6 +336,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "scrub", status_scrub_as_variant (volume, false));
   message_put (&object, "health", health_as_variant (&status));
   message_put (&object, "damage", damage_as_variant (mirror));
+  put_record (&object, volume);
   dm_mirror_status_clear (&status);
   return g_variant_builder_end (&object);
 }

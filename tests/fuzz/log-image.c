@@ -129,14 +129,14 @@ make_copy (enum image_kind kind, unsigned int copy, struct log_geometry *g)
 {
   struct log_super s = super_of (kind, copy);
   char id[] = "/0.img", name[] = "name", identity[] = "file 1 2";
-  const struct log_names leg = { name, id, identity };
+  const struct log_names leg = { name, id, identity, NULL };
   struct sparse_device *device;
 
   g_assert_true (log_geometry_init (g, s.volume, s.chunk, s.map_blocks));
   device = sparse_open (names[copy], log_where_at (g, LOG_MAX_COPIES));
   for (unsigned int i = 0; i < 2; i++, s.sequence--)
     log_encode_super (sparse_block (device, i), &s, sha256 ());
-  log_encode_label (sparse_block (device, LOG_LABEL_AT), s.uuid, copy, LOG_LABEL_USED,
+  log_encode_label (sparse_block (device, LOG_LABEL_AT), s.uuid, copy, -1, LOG_LABEL_USED,
                     log_position_of (&s), sha256 ());
   write_maps (device, &s, g);
   for (unsigned int i = 0; i < s.num_legs; i++, id[1]++)

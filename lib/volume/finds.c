@@ -1,0 +1,120 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+
+#include "volume/disk-label.h"
+#include "volume/finds.h"
+
+struct finds {
+  GPtrArray *logs;    /* struct log_description */
+  GHashTable *places; /* that were tried -> one of logs, or NULL */
+  GPtrArray *disks;   /* struct spec; NULL until they are needed */
+};
+
+static void
+free_description (void *d)
+{
+  log_description_clear (d);
+  g_free (d);
+}
+
+struct finds *
+finds_new (void)
+{
+  struct finds *f = g_new0 (struct finds, 1);
+
+  f->logs = g_ptr_array_new_with_free_func (free_description);
+  f->places = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+  return f;
+}
+
+void
+finds_free (struct finds *f)
+{
+  g_clear_pointer (&f->disks, g_ptr_array_unref);
+  g_hash_table_destroy (f->places);
+  g_ptr_array_unref (f->logs);
+  g_free (f);
+}
+
+const struct log_description *
+finds_read (struct finds *f, const struct spec *log)
+{
+  g_autofree char *place = NULL;
+  void *d;
+
+  if (log == NULL || log->is_uri)
+    return NULL;
+  place = spec_id (log);
+  if (g_hash_table_lookup_extended (f->places, place, NULL, &d))
+    return d;
+  d = g_new (struct log_description, 1);
+  if (label_read (log, d))
+    g_ptr_array_add (f->logs, d);
+  else
+    g_clear_pointer (&d, g_free);
+  g_hash_table_insert (f->places, g_steal_pointer (&place), d);
+  return d;
+}
+
+const struct log_description *
+finds_label (struct finds *f, const struct spec *region)
+{
+  AUTO_SPEC *log = label_find_log (region);
+
+  return finds_read (f, log);
+}
+
+void
+finds_add (struct finds *f, const struct io_region *copy)
+{
+  g_autofree struct log_description *d = g_new (struct log_description, 1);
+  g_autofree char *why = NULL;
+
+  if (log_describe_members (copy, d, &why))
+    g_ptr_array_add (f->logs, g_steal_pointer (&d));
+}
+
+const GPtrArray *
+finds_disks (struct finds *f)
+{
+  g_auto (GStrv) paths = NULL;
+
+  if (f->disks != NULL)
+    return f->disks;
+  f->disks = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref);
+  paths = disk_label_scan ();
+  for (char **path = paths; *path != NULL; path++) {
+    g_autofree char *text = spec_quote (*path, "");
+    AUTO_SPEC *disk = spec_parse_region (text, NULL);
+    struct spec *region = disk != NULL ? label_expand (disk) : NULL;
+
+    if (region != NULL) {
+      g_ptr_array_add (f->disks, region);
+      finds_label (f, region);
+    }
+  }
+  return f->disks;
+}
+
+const struct log_description *
+finds_get (const struct finds *f, unsigned int i)
+{
+  return i < f->logs->len ? f->logs->pdata[i] : NULL;
+}
+
+const struct log_description *
+finds_ruling (const struct finds *f, const char *uuid)
+{
+  const struct log_description *ruling = NULL, *d;
+
+  for (unsigned int i = 0; (d = finds_get (f, i)) != NULL; i++)
+    if (g_strcmp0 (d->uuid, uuid) == 0 && (ruling == NULL || log_description_rules (d, ruling)))
+      ruling = d;
+  return ruling;
+}

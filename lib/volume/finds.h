@@ -1,0 +1,33 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The copies of logs that a start has come across while it looks for the members of its volume.
+ * Each is read once, without a lock.  For one thread; what these functions return belongs to F.
+ */
+
+#ifndef DMIO_VOLUME_FINDS_H
+#define DMIO_VOLUME_FINDS_H
+
+#include "volume/label.h"
+
+struct finds;
+
+extern struct finds *finds_new (void);
+extern void finds_free (struct finds *f);
+
+/* The copy at LOG, and the label of REGION; NULL if there is no valid one. */
+extern const struct log_description *finds_read (struct finds *f, const struct spec *log);
+extern const struct log_description *finds_label (struct finds *f, const struct spec *region);
+/* Take a copy that is open, such as one on an NBD server. */
+extern void finds_add (struct finds *f, const struct io_region *copy);
+/* The regions on all labelled disks of this machine, whose labels are read. */
+extern const GPtrArray *finds_disks (struct finds *f);
+
+/* All that were found so far, one by one from 0; NULL at the end. */
+extern const struct log_description *finds_get (const struct finds *f, unsigned int i);
+/* The one of the mirror UUID that a start would believe, or NULL. */
+extern const struct log_description *finds_ruling (const struct finds *f, const char *uuid);
+
+#endif /* DMIO_VOLUME_FINDS_H */

@@ -1,0 +1,232 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "dm-io/samples.h"
+#include "volume/disk-label.h"
+#include "volume/identity.h"
+#include "volume/judge.h"
+#include "volume/label.h"
+#include "volume/record.h"
+#include "volume/sidecar.h"
+
+struct facts {
+  struct dm_log *log;
+  const struct candidate *c;
+  struct dm_log_leg known; /* all zero for a new leg */
+  char *identity;
+  struct spec *place; /* of its label, or NULL */
+  bool is_labelled;   /* that is valid: */
+  struct log_description label;
+};
+
+/* The slots of the legs that have this identity, and those of them that are not in sync. */
+static unsigned long
+legs_with (struct dm_log *log, const char *identity, unsigned long *stale)
+{
+  unsigned long legs = 0;
+  struct dm_log_leg leg;
+
+  *stale = 0;
+  for (unsigned int i = 0; identity != NULL && dm_log_next_leg (log, &i, &leg); i++)
+    if (g_strcmp0 (leg.identity, identity) == 0) {
+      legs |= 1UL << i;
+      *stale |= leg.state != DM_LOG_IN_SYNC ? 1UL << i : 0;
+    }
+  return legs;
+}
+
+/* Is it a leg of the log that its label is a copy of, and none of ours? */
+static bool
+is_known_only_there (const struct facts *f)
+{
+  unsigned long stale;
+
+  return label_knows (&f->label, f->identity) && legs_with (f->log, f->identity, &stale) == 0;
+}
+
+/*----------------------------------------------------------------------
+ * Foreign.  These return what shows it, or NULL.
+ */
+
+/* Where the log is elsewhere, a sidecar may be left over from a file that had this name.  For a
+ * split brain of one of our legs, the mirror looks at all copies that may have been used with it.
+ */
+static char *
+claim_of_label (const struct facts *f)
+{
+  const struct io_region log = sidecar_open_to_read (f->place->absolute, NULL);
+  const struct io_region copy = { log.bdev, f->place->sector, log.count - f->place->sector };
+  g_autofree char *whose = NULL, *record = dm_log_record (f->log), *id = spec_id (f->c->spec);
+  const enum dm_log_content content =
+    log.bdev != NULL ? dm_log_look_at (f->log, &copy, &whose) : DM_LOG_NO_LOG;
+  const bool is_new = f->c->slot < 0 || f->c->is_moving;
+
+  dm_bdev_close (log.bdev);
+  if (content == DM_LOG_OF_OTHER && (is_new || f->c->has_labels || is_known_only_there (f)))
+    return g_strdup_printf ("%s is the log of %s, so this may be a leg of that", f->place->text,
+                            whose);
+  if (content == DM_LOG_SPLIT && f->c->slot < 0)
+    return g_strdup_printf ("%s has seen changes that this mirror has not (split brain)",
+                            f->place->text);
+  if (content == DM_LOG_OLDER && is_new && is_known_only_there (f) && record != NULL &&
+      !record_has_place (record, id) && label_is_at_home (&f->label, f->place))
+    return g_strdup ("is a leg of a copy of this mirror, or of the one that this is a copy of");
+  return NULL;
+}
+
+static bool
+is_other_thing (const struct facts *f)
+{
+  return f->known.identity != NULL && f->identity != NULL &&
+         strcmp (f->known.identity, f->identity) != 0;
+}
+
+static bool
+is_always (void *context, sector_t sector, sector_t count)
+{
+  return true;
+}
+
+/* A blank region has nothing to lose.  But on a disk without a label, a leg that had one would lie
+ * in the midst of whatever else is there.
+ */
+static bool
+is_stranger (const struct facts *f, bool *needs_samples)
+{
+  const struct samples_filter all = { is_always, NULL };
+  struct samples_tally n;
+
+  if (g_str_has_prefix (f->known.identity != NULL ? f->known.identity : "", IDENTITY_LABEL) &&
+      g_strcmp0 (f->known.identity, f->identity) != 0)
+    return !f->c->is_moving && disk_is_block_device (f->c->spec->absolute);
+  if (!is_other_thing (f))
+    return false;
+  *needs_samples = f->c->region == NULL || f->c->source == NULL ||
+                   samples_count (f->c->source, f->c->region, dm_log_volume (f->log), &all, &n) < 0;
+  return !*needs_samples && n.different > n.equal && n.with_data > 0;
+}
+
+static void
+find_foreign (const struct facts *f, const char *command, struct judgement *j)
+{
+  g_autofree char *claim = f->place != NULL ? claim_of_label (f) : NULL;
+
+  if (claim == NULL && f->known.foreign)
+    claim = g_strdup ("was written while a copy of the log was missing, so it may have writes "
+                      "that this mirror has not");
+  j->is_claimed = claim != NULL;
+  if (claim != NULL)
+    spec_refuse (&j->foreign, f->c->spec,
+                 "%s; use 'dmioctl %s --overwrite' if what it holds may be lost", claim, command);
+  else if (is_stranger (f, &j->needs_samples))
+    spec_refuse (&j->foreign, f->c->spec,
+                 "is not leg %u of the mirror but another %s; if what it holds may be lost, use "
+                 "'dmioctl add --full'",
+                 f->known.number, sidecar_file_mode (f->c->spec->absolute) != 0 ? "file" : "disk");
+}
+
+/*----------------------------------------------------------------------
+ * Unverified
+ */
+
+/* A file that was renamed may have left its sidecar behind.  One with a link in place of a sidecar
+ * has no label, as the user wishes.
+ */
+static bool
+lacks_label (const struct facts *f)
+{
+  g_autofree char *link = sidecar_read_link (f->c->spec);
+  AUTO_SPEC *before = spec_parse_region (f->known.id, NULL);
+  AUTO_SPEC *left = before != NULL ? label_find_log (before) : NULL;
+
+  if (!f->c->has_labels || link != NULL || f->is_labelled ||
+      (f->place == NULL && sidecar_file_mode (f->c->spec->absolute) == 0))
+    return false;
+  return !label_is_of (f->place, dm_log_uuid (f->log)) && !label_is_of (left, dm_log_uuid (f->log));
+}
+
+/* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is
+ * which does not matter while all are in sync.
+ */
+static bool
+is_ambiguous (const struct facts *f)
+{
+  unsigned long stale;
+  const unsigned long twins = legs_with (f->log, f->identity, &stale);
+
+  if ((twins & (twins - 1)) == 0 || stale == 0)
+    return false;
+  if (f->c->has_labels && f->is_labelled && f->label.leg >= 0)
+    return f->label.leg != f->c->slot;
+  return f->c->spec->name == NULL || g_strcmp0 (f->c->spec->name, f->known.name) != 0;
+}
+
+static bool
+is_set_back (const struct facts *f)
+{
+  return f->is_labelled && f->label.sequence < f->known.label;
+}
+
+/* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
+static bool
+is_other_disk (const struct facts *f)
+{
+  return is_other_thing (f) && !f->c->spec->is_uri && sidecar_file_mode (f->c->spec->absolute) == 0;
+}
+
+/* Another file where the leg was may be anything, whatever the lease says of its time. */
+static bool
+has_taken_place (const struct facts *f)
+{
+  g_autofree char *id = spec_id (f->c->spec);
+
+  return is_other_thing (f) && spec_ids_meet (id, f->known.id);
+}
+
+static const char *
+why_unverified (const struct facts *f)
+{
+  if (f->c->slot < 0)
+    return "it is new";
+  if (is_set_back (f))
+    return "it was set back to an older state, as its label was";
+  if (is_other_thing (f))
+    return "it is a copy of the leg, or something else in its place";
+  if (is_ambiguous (f))
+    return "another leg has the same serial number or inode";
+  return lacks_label (f) ? "its label is missing" : NULL;
+}
+
+struct judgement
+judge_region (struct dm_log *log, const struct candidate *c, const char *command)
+{
+  struct facts *f = g_new0 (struct facts, 1);
+  struct judgement j = { .foreign = NULL };
+
+  f->log = log;
+  f->c = c;
+  f->identity = identity_of (c->spec);
+  f->place = label_find_log (c->spec);
+  f->is_labelled = label_read (f->place, &f->label);
+  if (c->slot >= 0)
+    dm_log_get_leg (log, c->slot, &f->known);
+  find_foreign (f, command, &j);
+  j.verdict = (struct dm_mirror_verdict){ .why = why_unverified (f),
+                                          .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_taken_place (f)),
+                                          .is_no_source = is_set_back (f) || is_other_disk (f) };
+  if (j.foreign != NULL)
+    j.verdict.kind = DM_MIRROR_FOREIGN;
+  else if (j.verdict.why != NULL)
+    j.verdict.kind = DM_MIRROR_UNVERIFIED;
+  log_description_clear (&f->label);
+  spec_unref (f->place);
+  g_free (f->identity);
+  g_free (f);
+  return j;
+}

@@ -1,0 +1,121 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+
+#include "volume/disk-label.h"
+#include "volume/label.h"
+#include "volume/sidecar.h"
+
+struct spec *
+label_expand (const struct spec *spec)
+{
+  g_autofree char *options = NULL, *text = NULL;
+  struct disk_label label;
+
+  if (spec->is_uri || spec->has_sector || !disk_label_read (spec->absolute, &label))
+    return NULL;
+  options = g_strdup_printf (",sector=%" PRIu64 "%s", label.data_sector, spec->options);
+  text = spec_quote (spec->absolute, options);
+  return spec_parse_region (text, NULL);
+}
+
+struct spec *
+label_on_disk (const struct spec *region)
+{
+  g_autofree char *options = NULL, *text = NULL;
+  struct disk_label label;
+
+  if (region->is_uri || region->sector == 0 || !disk_label_read (region->absolute, &label) ||
+      label.data_sector != region->sector)
+    return NULL;
+  options = g_strdup_printf (",sector=%d,count=%" PRIu64, DISK_LABEL_LOG_SECTOR,
+                             region->sector - DISK_LABEL_LOG_SECTOR);
+  text = spec_quote (region->absolute, options);
+  return spec_parse_log (text, NULL);
+}
+
+struct spec *
+label_find_log (const struct spec *region)
+{
+  g_autofree char *path = sidecar_log_path (region), *text = NULL;
+
+  if (path == NULL || disk_is_block_device (region->absolute))
+    return label_on_disk (region);
+  if (sidecar_file_mode (path) == 0)
+    return NULL;
+  text = spec_quote (path, "");
+  return spec_parse_log (text, NULL);
+}
+
+/* Its bdev is NULL if that fails. */
+static struct io_region
+open_log (const struct spec *log)
+{
+  struct io_region region = { .bdev = NULL };
+
+  if (log != NULL && !log->is_uri &&
+      (sidecar_file_mode (log->absolute) != 0 || disk_is_block_device (log->absolute)))
+    region = sidecar_open_to_read (log->absolute, NULL);
+  if (region.bdev != NULL) {
+    region.sector = MIN (log->sector, region.count);
+    region.count -= region.sector;
+  }
+  return region;
+}
+
+bool
+label_read (const struct spec *log, struct log_description *d)
+{
+  const struct io_region region = open_log (log);
+  g_autofree char *why = NULL;
+  const bool ok = region.bdev != NULL && log_describe_members (&region, d, &why);
+
+  dm_bdev_close (region.bdev);
+  return ok;
+}
+
+bool
+label_is_of (const struct spec *log, const char *uuid)
+{
+  const struct io_region region = open_log (log);
+  const bool is = region.bdev != NULL && dm_log_is_copy (&region, uuid);
+
+  dm_bdev_close (region.bdev);
+  return is;
+}
+
+int
+label_slot (const struct log_description *d)
+{
+  const char *place = d->copy >= 0 ? d->places[d->copy] : NULL;
+
+  if (d->leg >= 0)
+    return d->legs[d->leg].names.id != NULL ? d->leg : -1;
+  for (unsigned int i = 0; i < d->num_legs && place != NULL; i++)
+    if (d->legs[i].names.id != NULL && sidecar_is_log_of (place, d->legs[i].names.id))
+      return (int)i;
+  return -1;
+}
+
+bool
+label_is_at_home (const struct log_description *d, const struct spec *log)
+{
+  const char *text = d->copy >= 0 ? d->places[d->copy] : NULL;
+  AUTO_SPEC *place = text != NULL ? spec_parse_log (text, NULL) : NULL;
+
+  return place != NULL && place->sector == log->sector && spec_is_same_path (place, log);
+}
+
+bool
+label_knows (const struct log_description *d, const char *identity)
+{
+  for (unsigned int i = 0; i < d->num_legs && identity != NULL; i++)
+    if (g_strcmp0 (d->legs[i].names.identity, identity) == 0)
+      return true;
+  return false;
+}

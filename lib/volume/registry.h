@@ -1,0 +1,40 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Keeps what is recorded of a running volume up to date: the record in its log (record.h), and the
+ * file of state= (state-file.h), which a job writes.  Any thread can call these functions, but for
+ * the first and the last two.
+ */
+
+#ifndef DMIO_VOLUME_REGISTRY_H
+#define DMIO_VOLUME_REGISTRY_H
+
+#include "base/scheduler.h"
+#include "volume/params.h"
+
+struct registry;
+
+/* Before legs_match and the start of the log, which makes it durable: record the places of the legs,
+ * and the settings if none were ever recorded.  IS_COPY: see struct relocation.
+ */
+extern struct registry *registry_new (struct dm_log *log, const struct params *params, bool is_copy,
+                                      struct scheduler *scheduler, const struct volume_owner *owner);
+
+/* The members may have changed: record that now, and report if that fails; or soon, without waiting.
+ */
+extern void registry_update (struct registry *r);
+extern void registry_wake (struct registry *r);
+
+/* Change the record, which is the caller's in between.  registry_end stores and frees it; it is
+ * durable if that returns true.  RECORD NULL: no change.
+ */
+extern char *registry_begin (struct registry *r);
+extern bool registry_end (struct registry *r, char *record, char **error);
+
+/* registry_stop writes the file once more, before the log is freed.  R may be NULL. */
+extern void registry_stop (struct registry *r);
+extern void registry_free (struct registry *r);
+
+#endif /* DMIO_VOLUME_REGISTRY_H */
