@@ -88,14 +88,22 @@ dmioctl_SOURCES = \
 	tool/dmioctl-commands.h \
 	tool/dmioctl-confirm.c \
 	tool/dmioctl-confirm.h \
+	tool/dmioctl-create.c \
+	tool/dmioctl-create.h \
 	tool/dmioctl-daemon.c \
 	tool/dmioctl-daemon.h \
 	tool/dmioctl-die.c \
 	tool/dmioctl-die.h \
 	tool/dmioctl-events.c \
 	tool/dmioctl-events.h \
+	tool/dmioctl-examine.c \
+	tool/dmioctl-examine.h \
 	tool/dmioctl-health.c \
 	tool/dmioctl-health.h \
+	tool/dmioctl-image.c \
+	tool/dmioctl-image.h \
+	tool/dmioctl-label.c \
+	tool/dmioctl-label.h \
 	tool/dmioctl-list.c \
 	tool/dmioctl-list.h \
 	tool/dmioctl-log.c \
@@ -108,6 +116,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-mirrors.h \
 	tool/dmioctl-names.c \
 	tool/dmioctl-names.h \
+	tool/dmioctl-place.c \
+	tool/dmioctl-place.h \
 	tool/dmioctl-register.c \
 	tool/dmioctl-register.h \
 	tool/dmioctl-scrub.c \

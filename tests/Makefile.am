@@ -137,6 +137,11 @@ plugin_tests = \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
 	names/test-by-hand.sh \
+	names/test-create.sh \
+	names/test-create-disks.sh \
+	names/test-many.sh \
+	names/test-named.sh \
+	names/test-user.sh \
 	plugin/test-device-names.sh \
 	plugin/test-dmioctl.sh \
 	plugin/test-legs-change.sh \
@@ -282,6 +287,8 @@ long_tests += \
 	compat/test-releases.sh \
 	crash/test-crash-log-servers.sh \
 	crash/test-life.sh \
+	names/test-create-disks.sh \
+	names/test-many.sh \
 	nbd/test-nbd-servers.sh \
 	plugin/test-legs-refused.sh \
 	plugin/test-names.sh \

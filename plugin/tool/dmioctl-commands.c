@@ -461,7 +461,7 @@ command_log (char **arguments)
 {
   g_autofree char *error = NULL;
 
-  if (!print_log_file (arguments[0], &error))
+  if (!print_log_of (arguments[0], &error))
     die ("%s: %s", arguments[0], error);
 }
 

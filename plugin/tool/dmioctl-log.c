@@ -19,8 +19,10 @@
 #include "base/clock.h"
 #include "block-device/block-device.h"
 #include "dm-log/log-describe.h"
+#include "tool/dmioctl-label.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-text.h"
+#include "volume/record.h"
 
 /* How often, and how many microseconds apart, a copy that a server has open is read until it is
  * valid.
@@ -82,9 +84,12 @@ print_description (const struct log_description *d)
   g_autofree char *chunk = text_size (d->chunk * DM_IO_SECTOR_SIZE);
   g_autofree char *dirty = text_size (MIN (d->dirty * d->chunk, d->volume) *
                                       DM_IO_SECTOR_SIZE);
+  g_autofree char *recorded = record_get (d->record, "name"), *name = shown (recorded, "");
   unsigned int i;
 
   printf ("log: %s, version %u\n", d->uuid, d->version);
+  if (recorded != NULL)
+    printf ("name: %s\n", name);
   printf ("volume: %s, %" PRIu64 " chunks of %s\n", volume, d->chunks, chunk);
   printf ("generation: %" PRIu64 ", sequence %" PRIu64 "\n", d->generation,
           d->sequence);
@@ -129,10 +134,10 @@ describe (const struct io_region *region, struct log_description *d,
 }
 
 static bool
-print_log (struct block_device *bdev, char **error)
+print_log (struct block_device *bdev, sector_t sector, char **error)
 {
   const struct io_region region = {
-    .bdev = bdev, .count = dm_bdev_sectors (bdev),
+    .bdev = bdev, .sector = sector, .count = dm_bdev_sectors (bdev) - sector,
   };
   struct log_description d;
   unsigned int wrong;
@@ -152,8 +157,8 @@ print_log (struct block_device *bdev, char **error)
   return wrong == 0;
 }
 
-bool
-print_log_file (const char *file, char **error)
+static bool
+print_log_at (const char *file, sector_t sector, char **error)
 {
   const struct dm_bdev_options options = {
     .flags = DM_BDEV_READ_ONLY | DM_BDEV_BUFFERED | BDEV_NO_LOCK,
@@ -168,7 +173,20 @@ print_log_file (const char *file, char **error)
     free (message);
     return false;
   }
-  ok = print_log (bdev, error);
+  ok = print_log (bdev, MIN (sector, dm_bdev_sectors (bdev)), error);
   dm_bdev_close (bdev);
   return ok;
+}
+
+bool
+print_log_of (const char *file, char **error)
+{
+  g_autofree char *text = spec_quote (file, ""), *place = NULL;
+  AUTO_SPEC *label = member_find_log (text);
+
+  if (label == NULL)
+    return print_log_at (file, 0, error);
+  place = shown (label->text, NULL);
+  printf ("a leg: this is its copy of the log, %s\n", place);
+  return print_log_at (label->absolute, label->sector, error);
 }

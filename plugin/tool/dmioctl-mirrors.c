@@ -14,12 +14,16 @@
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-label.h"
 #include "tool/dmioctl-mirrors.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-service.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "volume/label.h"
+#include "volume/record.h"
+#include "volume/sidecar.h"
 
 /* Another dmioctl may have destroyed it while this one waited. */
 static struct mirror *
@@ -81,4 +85,105 @@ command_uri (char **arguments)
   g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
 
   register_print_uri (mirror);
+}
+
+/*----------------------------------------------------------------------
+ * import
+ */
+
+/* A sidecar stands for its file, which may have been moved with it. */
+static void
+read_seed (struct member *seed, const char *text)
+{
+  g_autofree char *file = NULL, *leg = NULL;
+  const char *path;
+
+  member_read (seed, text);
+  path = seed->given->absolute;
+  if (seed->leg != NULL || !g_str_has_suffix (path, SIDECAR_LOG) ||
+      label_slot (&seed->description) < 0)
+    return;
+  file = g_strndup (path, strlen (path) - strlen (SIDECAR_LOG));
+  leg = spec_quote (file, "");
+  member_clear (seed);
+  member_read (seed, leg);
+}
+
+static char *
+choose_name (const struct member *seed, const char *given)
+{
+  char *recorded = given == NULL ? record_get (seed->description.record, "name") : NULL;
+  const char *why = recorded != NULL ? mirror_check_name (recorded) : NULL;
+
+  if (given != NULL)
+    return g_strdup (given);
+  if (recorded == NULL || why != NULL)
+    die ("%s: its mirror has no name%s%s; give one: dmioctl import LEG NAME", seed->given->text,
+         why != NULL ? " that dmioctl can use: " : "", why != NULL ? why : "");
+  return recorded;
+}
+
+/* A leg is enough, and the recorded places may be those of the original of a copy (M3).  Legs
+ * without labels are known only by these.
+ */
+static void
+add_seeds (struct registration *r, const struct member *seed)
+{
+  const struct log_description *d = &seed->description;
+
+  if (!seed->given->is_uri)
+    register_check_path (seed->given->absolute);
+  g_ptr_array_add (seed->leg != NULL ? r->legs : r->logs, spec_absolute_text (seed->given));
+  for (unsigned int i = 0; i < d->num_legs && seed->leg == NULL; i++) {
+    const struct log_names *names = &d->legs[i].names;
+
+    if (d->legs[i].state != DM_LOG_VACANT && names->id != NULL)
+      g_ptr_array_add (r->legs, g_strconcat (names->id, names->options, NULL));
+  }
+}
+
+/* Then the next start does not depend on one leg, even without the file of state=. */
+static void
+name_all_legs (const struct mirror *mirror, struct registration *r)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+  g_autoptr (GPtrArray) legs = status != NULL ? text_get_legs (status) : NULL;
+
+  if (legs == NULL)
+    die ("mirror '%s' does not answer after its start", mirror->name);
+  g_ptr_array_set_size (r->legs, 0);
+  for (unsigned int i = 0; i < legs->len; i++) {
+    const char *const spec = value_get_string (legs->pdata[i], "spec");
+
+    if (spec != NULL && g_strcmp0 (value_get_string (legs->pdata[i], "state"), "missing") != 0)
+      g_ptr_array_add (r->legs, escape_undo (spec));
+  }
+  register_write (mirror, r);
+}
+
+void
+command_import (char **arguments)
+{
+  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
+  struct member *seed = g_new (struct member, 1);
+  struct registration registration = { seed->description.uuid, legs, logs };
+  g_autoptr (Mirror) known = NULL, mirror = NULL;
+  g_autofree char *name = NULL, *path = NULL;
+
+  read_seed (seed, arguments[0]);
+  path = spec_quote (seed->given->absolute, "");
+  known = register_find (seed->description.uuid, path);
+  if (known != NULL)
+    die ("%s: belongs to mirror '%s', which is known here already; 'dmioctl start %s' starts it",
+         arguments[0], known->name, known->name);
+  name = choose_name (seed, arguments[1] != NULL ? arguments[1] : mirror_option);
+  mirror = register_reserve (name);
+  add_seeds (&registration, seed);
+  register_start (mirror, &registration);
+  if (seed->leg != NULL)
+    name_all_legs (mirror, &registration);
+  register_finish (mirror);
+  member_clear (seed);
+  g_free (seed);
 }

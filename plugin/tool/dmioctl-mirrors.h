@@ -13,6 +13,7 @@
 extern void command_start (char **arguments);
 extern void command_stop (char **arguments);
 extern void command_destroy (char **arguments);
+extern void command_import (char **arguments);
 extern void command_uri (char **arguments);
 
 #endif /* DMIOCTL_MIRRORS_H */

@@ -21,6 +21,8 @@
 #include "base/value.h"
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-create.h"
+#include "tool/dmioctl-examine.h"
 #include "tool/dmioctl-list.h"
 #include "tool/dmioctl-mirrors.h"
 #include "tool/dmioctl-names.h"
@@ -98,6 +100,20 @@ static void command_help (char **arguments);
 /*----------------------------------------------------------------------
  * The table of commands.  --help, 'help', messages and the completion of bash are made from it.
  */
+
+static const GOptionEntry create_options[] = {
+  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
+    "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
+  { "from", 0, 0, G_OPTION_ARG_FILENAME, &options.from,
+    "Copy this raw image to the volume", "IMAGE" },
+  { "log", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &options.logs,
+    "Keep a copy of the log there, and not beside the files; can be repeated", "SPEC" },
+  { "no-integrity", 0, 0, G_OPTION_ARG_NONE, &options.no_integrity,
+    "Keep no checksums", NULL },
+  { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
+    "Take legs that are not empty; what they hold is lost", NULL },
+  G_OPTION_ENTRY_NULL
+};
 
 static const GOptionEntry status_options[] = {
   { "check", 0, 0, G_OPTION_ARG_NONE, &options.check,
@@ -181,6 +197,10 @@ static const struct command {
   const char *summary;          /* a line of --help */
   const char *help;
 } commands[] = {
+  { "create", "NAME SPEC...", command_create, create_options,
+    "make a mirror of files, disks or NBD exports, and start it",
+    "Make a mirror with a leg on each SPEC: a file, which is made if it is missing; a whole disk;\n"
+    "or an NBD export.  All must be empty.  Start it, enable it for the next boot, and print its URI." },
   { "list", "", command_list, wait_options,
     "the mirrors that have a name",
     "Print a line for each mirror that has a name, whether it runs or not." },
@@ -205,6 +225,14 @@ static const struct command {
     "stop a mirror and forget it; the data stays",
     "Stop a mirror, and remove its configuration.  The legs stay as they are, and 'import' takes them\n"
     "again.  The mirror has to be named, here or with -m." },
+  { "import", "FILE [NAME]", command_import, NULL,
+    "take a mirror that exists, by one of its legs",
+    "Make the mirror known to which a file or disk belongs, start it, and enable it for the next boot.\n"
+    "Without NAME it keeps its name.  For legs without a label, name a copy of the log." },
+  { "examine", "FILE", command_examine, NULL,
+    "whose leg a file or disk is (needs no server)",
+    "Show to which mirror a file or disk belongs, whether it is in sync, how old it is, where its data\n"
+    "begins and where the other legs are.  Nothing is written." },
   { "status", "", command_status, status_options,
     "what state the mirror and its legs are in",
     "Show the state of the mirror and of each of its legs, how fast they are, and where the\n"
@@ -244,6 +272,16 @@ static const struct command {
     "a leg is at another place now",
     "The data of a leg is at another place now: its file was moved, or its disk copied.  That is\n"
     "checked, and only what the leg has missed is resynced." },
+  { "spare add", "SPEC", command_spare_add, log_options,
+    "keep a region ready to replace a leg that fails",
+    "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten." },
+  { "spare remove", "SPARE", command_spare_remove, NULL,
+    "forget a spare",
+    "Forget a spare, named as 'status' shows it or by another SPEC.  It is not changed." },
+  { "set", "KEY=VALUE", command_set, NULL,
+    "record a parameter in the log, for later starts",
+    "Record a parameter of nbdkit-dmio-plugin(1) in the log, such as quorum=2 or spare-after=1h.\n"
+    "KEY= alone forgets it." },
   { "rename", "LEG NAME", command_rename, NULL,
     "give a leg a name",
     "Give a leg a name, by which commands know it.  At the start ,name=NAME after a region\n"
@@ -471,7 +509,8 @@ expand_home (char **path)
 static bool
 is_about_name (const struct command *command)
 {
-  return strstr (command->arguments, "MIRROR") != NULL || command->run == command_list;
+  return strstr (command->arguments, "MIRROR") != NULL || command->run == command_create ||
+    command->run == command_import || command->run == command_list;
 }
 
 static void

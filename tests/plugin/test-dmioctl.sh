@@ -27,8 +27,8 @@ fails ()
 
 # Not understood, or nobody there.
 export DMIO_ROOT=$tmp/root
-all='list, start, stop, uri, attach, detach, destroy, '
-all+='status, events, metrics, wait, fail, add, remove, replace, move, '
+all='create, list, start, stop, uri, attach, detach, destroy, import, examine, '
+all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add, spare remove, set, '
 all+='rename, grow, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
 all+='integrity on, integrity off, scrub start, scrub pause, scrub resume, scrub stop, scrub status, help'

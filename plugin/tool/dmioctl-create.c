@@ -1,0 +1,404 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The order of the steps sees to it that a refusal loses nothing: all places are looked at; files
+ * are made; and only then is anything overwritten.  The mirror is made in this process, and the
+ * server starts it like any other.  If a step fails, die undoes those before.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/value.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-create.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-image.h"
+#include "tool/dmioctl-place.h"
+#include "tool/dmioctl-register.h"
+#include "tool/dmioctl-text.h"
+#include "volume/disk-label.h"
+
+/* Bytes at both ends of a volume in which an old file system would be recognised. */
+#define SIGNATURES ((uint64_t)2 << 20)
+
+struct creation {
+  struct mirror *mirror;
+  struct image image;      /* spec NULL: there is none */
+  struct devices *devices; /* of the places, while they are open */
+  GPtrArray *places;       /* struct place: the legs, then the copies of the log */
+  unsigned int num_legs;
+  uint64_t size; /* of the volume, in bytes */
+  struct registration registration;
+};
+
+#define PLACE(c, i) ((struct place *)(c)->places->pdata[i])
+
+/*----------------------------------------------------------------------
+ * The places
+ */
+
+static void
+close_places (struct creation *c)
+{
+  for (unsigned int i = 0; i < c->places->len && c->devices != NULL; i++)
+    place_close (PLACE (c, i), c->devices);
+  g_clear_pointer (&c->devices, devices_free);
+}
+
+static void
+undo_places (void *context)
+{
+  struct creation *c = context;
+
+  close_places (c);
+  for (unsigned int i = 0; i < c->places->len; i++)
+    place_undo (PLACE (c, i));
+}
+
+static bool
+is_same (const struct spec *a, const struct spec *b)
+{
+  struct stat one, other;
+
+  if (a->sector != b->sector)
+    return false;
+  if (a->is_uri || b->is_uri)
+    return strcmp (a->absolute, b->absolute) == 0;
+  return spec_is_same_path (a, b) ||
+         (stat (a->absolute, &one) == 0 && stat (b->absolute, &other) == 0 &&
+          one.st_dev == other.st_dev && one.st_ino == other.st_ino);
+}
+
+static void
+add_place (struct creation *c, const char *text, bool is_log)
+{
+  struct place *place = place_new (text, is_log);
+  const struct spec *spec = place->dev.spec;
+
+  g_ptr_array_add (c->places, place);
+  if (!spec->is_uri)
+    register_check_path (spec->absolute);
+  if (c->image.spec != NULL && is_same (spec, c->image.spec))
+    die ("'%s' is the image, which is copied and stays as it is; name other places", text);
+  for (unsigned int i = 0; i + 1 < c->places->len; i++) {
+    if (is_same (spec, PLACE (c, i)->dev.spec))
+      die ("'%s' and '%s' are the same place; name each once", PLACE (c, i)->dev.spec->text, text);
+    if (spec_names_clash (spec, PLACE (c, i)->dev.spec))
+      die ("'%s' and '%s' have the same name; give each its own", PLACE (c, i)->dev.spec->text,
+           text);
+  }
+}
+
+static bool
+has_leg (const struct creation *c, enum place_kind kind)
+{
+  for (unsigned int i = 0; i < c->num_legs; i++)
+    if (PLACE (c, i)->kind == kind)
+      return true;
+  return false;
+}
+
+static void
+name_places (struct creation *c, char **legs)
+{
+  g_autofree char *own_log = spec_quote (c->mirror->log, "");
+
+  c->num_legs = g_strv_length (legs);
+  if (c->num_legs > DM_IO_MAX_REGIONS ||
+      (options.logs != NULL && g_strv_length (options.logs) > DM_IO_MAX_REGIONS))
+    die ("a mirror can have at most %d legs, and as many copies of the log",
+         (int)DM_IO_MAX_REGIONS);
+  for (; *legs != NULL; legs++)
+    add_place (c, *legs, false);
+  for (char **log = options.logs; log != NULL && *log != NULL; log++) {
+    if (value_is_setting (*log))
+      die ("--log %s: name a file, a device or an NBD export; write ./%s for a file", *log, *log);
+    add_place (c, *log, true);
+  }
+  if (options.logs == NULL && !has_leg (c, PLACE_FILE) && !has_leg (c, PLACE_DISK))
+    add_place (c, own_log, true);
+}
+
+/*----------------------------------------------------------------------
+ * The size
+ */
+
+static uint64_t
+parse_size (void)
+{
+  uint64_t size = 0;
+  const char *why = options.size != NULL ? value_parse_size (options.size, &size) : NULL;
+
+  if (options.size != NULL && (why != NULL || size == 0))
+    die ("--size %s: %s; give a size such as 10G", options.size, why != NULL ? why : "it is 0");
+  return size;
+}
+
+/* How many bytes of the volume the leg can hold as it is. */
+static uint64_t
+room_of (const struct place *leg)
+{
+  const uint64_t head =
+    leg->kind == PLACE_DISK ?
+      disk_label_data_sector (leg->size / DM_IO_SECTOR_SIZE) * DM_IO_SECTOR_SIZE :
+      0;
+
+  return leg->size - MIN (head, leg->size);
+}
+
+/* The smallest of the files that have a size, or of the other legs; NULL if there is none. */
+static const struct place *
+smallest_leg (const struct creation *c, bool files)
+{
+  const struct place *smallest = NULL;
+
+  for (unsigned int i = 0; i < c->num_legs; i++) {
+    const struct place *leg = PLACE (c, i);
+
+    if ((leg->kind == PLACE_FILE) == files && leg->size >= DM_IO_SECTOR_SIZE &&
+        (smallest == NULL || room_of (leg) < room_of (smallest)))
+      smallest = leg;
+  }
+  return smallest;
+}
+
+/* WANTED is that of --size, or 0.  Without it the volume is as large as the legs allow. */
+static uint64_t
+choose_size (const struct creation *c, uint64_t wanted)
+{
+  const struct place *file = smallest_leg (c, true), *fixed = smallest_leg (c, false);
+  const uint64_t room = fixed != NULL ? room_of (fixed) : UINT64_MAX;
+  uint64_t unit = DM_IO_SECTOR_SIZE, least, size;
+
+  for (unsigned int i = 0; i < c->num_legs; i++)
+    unit = MAX (unit, PLACE (c, i)->block_size);
+  if (wanted != 0 && wanted < c->image.size)
+    die ("--size %s is less than the image, which has %" PRIu64 " bytes", options.size,
+         c->image.size);
+  least = (MAX (wanted, c->image.size) + unit - 1) / unit * unit;
+  if (fixed != NULL && room < MAX (least, unit))
+    die ("region '%s' is too small: it has room for a volume of %" PRIu64 " bytes%s",
+         fixed->dev.spec->text, room,
+         fixed->kind == PLACE_DISK ? ", beside label, log and checksums" : "");
+  if (wanted != 0 || (file == NULL && fixed == NULL))
+    size = least;
+  else
+    size = MAX (MIN (room, file != NULL ? file->size : room) / unit * unit, least);
+  if (size == 0)
+    die ("say how large the new files are to be, such as --size 10G, or give an image with --from");
+  return size;
+}
+
+/* With --size, the rest of a larger disk or export is not a part of the leg. */
+static char *
+spec_of (const struct creation *c, const struct place *place)
+{
+  const struct spec *spec = place->dev.spec;
+  g_autofree char *absolute = spec_absolute_text (spec);
+  GString *text = g_string_new (absolute);
+
+  if (options.size != NULL && !spec->is_log && place->kind != PLACE_FILE &&
+      room_of (place) > c->size) {
+    if (spec->has_count)
+      die ("region '%s' is larger than --size %s; leave out one of them", spec->text, options.size);
+    g_string_append_printf (text, ",count=%" PRIu64, c->size / DM_IO_SECTOR_SIZE);
+  }
+  return g_string_free (text, FALSE);
+}
+
+/*----------------------------------------------------------------------
+ * The mirror
+ */
+
+/* Warnings are kept for a failure.  Otherwise the server says again what still matters. */
+static void
+on_message (void *context, GLogLevelFlags level, const char *text)
+{
+  static GMutex lock;
+  GPtrArray *const said = context;
+
+  if (level & (G_LOG_LEVEL_CRITICAL | G_LOG_LEVEL_WARNING)) {
+    g_mutex_lock (&lock);
+    g_ptr_array_add (said, g_strdup (text));
+    g_mutex_unlock (&lock);
+  }
+}
+
+static void
+on_notice (void *context, const struct notice *notice)
+{
+  if (!notice->unlogged)
+    on_message (context, notice_level (notice->kind), notice->message);
+}
+
+static void
+on_takeover (void *context, const char *text)
+{
+  note ("%s", text);
+}
+
+static bool
+all_zero (const struct creation *c)
+{
+  for (unsigned int i = 0; i < c->num_legs; i++)
+    if (!PLACE (c, i)->is_zero)
+      return false;
+  return true;
+}
+
+static GStrv
+parameters_of (const struct creation *c)
+{
+  GPtrArray *all = g_ptr_array_new ();
+  const struct registration *r = &c->registration;
+
+  for (unsigned int i = 0; i < r->legs->len; i++)
+    g_ptr_array_add (all, g_strconcat ("region=", r->legs->pdata[i], NULL));
+  for (unsigned int i = 0; i < r->logs->len; i++)
+    g_ptr_array_add (all, g_strconcat ("log=", r->logs->pdata[i], NULL));
+  g_ptr_array_add (all, g_strconcat ("name=", c->mirror->name, NULL));
+  g_ptr_array_add (all, g_strdup ("label-disks=yes"));
+  g_ptr_array_add (all, g_strdup (all_zero (c) ? "init=clean" : "init=sync"));
+  g_ptr_array_add (all, g_strdup (options.no_integrity ? "integrity=off" : "integrity=on"));
+  g_ptr_array_add (all, NULL);
+  return (GStrv)g_ptr_array_free (all, FALSE);
+}
+
+/* The ends of a disk are not those of the volume on it. */
+static bool
+erase_signatures (struct volume *volume, char **error)
+{
+  const sector_t size = dm_mirror_sectors (volume_mirror (volume));
+  const sector_t count = MIN (size, SIGNATURES / DM_IO_SECTOR_SIZE);
+  struct volume_outcome outcome;
+
+  return (volume_io_write (volume, DM_IO_WRITE_ZEROES, 0, NULL, 0, count, &outcome) &&
+          volume_io_write (volume, DM_IO_WRITE_ZEROES, 0, NULL, size - count, count, &outcome)) ||
+         refuse (error, "the new volume cannot be written");
+}
+
+static bool
+check_legs (struct volume *volume, char **error)
+{
+  struct dm_mirror_status status;
+  bool ok = true;
+
+  dm_mirror_get_status (volume_mirror (volume), &status);
+  for (unsigned int i = 0; i < status.num_legs && ok; i++) {
+    const struct dm_mirror_leg_status *leg = &status.legs[i];
+
+    if (leg->state != DM_MIRROR_IN_SYNC && leg->state != DM_MIRROR_RECOVERING)
+      ok = refuse (error, "region '%s' has failed: %s", leg->name,
+                   leg->reason != NULL ? leg->reason : "it cannot be written");
+  }
+  dm_mirror_status_clear (&status);
+  return ok;
+}
+
+/* With init=sync the volume holds what the first leg does. */
+static bool
+fill (const struct creation *c, struct volume *volume, char **error)
+{
+  const bool is_zero = PLACE (c, 0)->is_zero;
+  struct dm_mirror_client client;
+  struct volume_outcome outcome;
+
+  if (is_zero && c->image.spec == NULL)
+    return true;
+  dm_mirror_client_init (volume_mirror (volume), &client);
+  return volume_start_jobs (volume, error) && (is_zero || erase_signatures (volume, error)) &&
+         (c->image.spec == NULL || image_copy (&c->image, volume, is_zero, error)) &&
+         (volume_io_flush (volume, &client, &outcome) ||
+          refuse (error, "the new volume cannot be flushed")) &&
+         check_legs (volume, error);
+}
+
+/* Returns its UUID. */
+static char *
+make_mirror (const struct creation *c)
+{
+  g_autoptr (GPtrArray) said = g_ptr_array_new_with_free_func (g_free);
+  const struct volume_owner owner = {
+    .notices = { .fn = on_notice, .context = said },
+    .message = on_message,
+    .taken_over = on_takeover,
+    .context = said,
+  };
+  g_auto (GStrv) parameters = parameters_of (c);
+  g_autofree char *error = NULL;
+  struct volume *volume = volume_from_args ((const char *const *)parameters, &owner, &error);
+  char *uuid = NULL;
+
+  if (volume != NULL && fill (c, volume, &error))
+    uuid = g_strdup (dm_log_uuid (volume_log (volume)));
+  volume_free (volume);
+  for (unsigned int i = 0; i < said->len && uuid == NULL; i++)
+    note ("%s", (const char *)said->pdata[i]);
+  if (uuid == NULL)
+    die ("%s", error);
+  return uuid;
+}
+
+/*----------------------------------------------------------------------
+ * The command
+ */
+
+static void
+prepare_places (struct creation *c, uint64_t wanted)
+{
+  c->devices = devices_new (0, false);
+  die_add_undo (undo_places, c);
+  for (unsigned int i = 0; i < c->places->len; i++)
+    place_open (PLACE (c, i), c->devices, options.overwrite);
+  c->size = choose_size (c, wanted);
+  for (unsigned int i = 0; i < c->places->len; i++) {
+    g_ptr_array_add (i < c->num_legs ? c->registration.legs : c->registration.logs,
+                     spec_of (c, PLACE (c, i)));
+    place_make (PLACE (c, i), c->size);
+  }
+  die_if_interrupted ();
+  for (unsigned int i = 0; i < c->places->len; i++)
+    place_take (PLACE (c, i), wanted != 0 ? c->size : 0);
+  close_places (c);
+}
+
+static void
+print_remarks (const struct creation *c)
+{
+  if (c->num_legs == 1)
+    note ("one leg protects nothing yet; 'dmioctl -m %s add SPEC' adds another", c->mirror->name);
+  else if (!all_zero (c))
+    note ("the legs are made equal in the background; 'dmioctl -m %s wait' waits for that",
+          c->mirror->name);
+}
+
+void
+command_create (char **arguments)
+{
+  g_autoptr (GPtrArray) places = g_ptr_array_new_with_free_func ((GDestroyNotify)place_free);
+  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
+  const uint64_t wanted = parse_size ();
+  g_autoptr (Mirror) mirror = register_reserve (arguments[0]);
+  struct creation c = { .mirror = mirror,
+                        .places = places,
+                        .registration = { .legs = legs, .logs = logs } };
+  g_autofree char *uuid = NULL;
+
+  if (options.from != NULL)
+    image_open (&c.image, options.from);
+  name_places (&c, arguments + 1);
+  prepare_places (&c, wanted);
+  uuid = make_mirror (&c);
+  c.registration.uuid = uuid;
+  image_close (&c.image);
+  register_start (mirror, &c.registration);
+  print_remarks (&c);
+  register_finish (mirror);
+}

@@ -1,0 +1,338 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A leg that has dropped out does not know that itself.  So the states are those of the newest copy
+ * of the log that is in a file or on a disk of this machine.  The findings are gathered as JSON,
+ * from which the text is made.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "base/escape.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-examine.h"
+#include "tool/dmioctl-label.h"
+#include "tool/dmioctl-register.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "volume/identity.h"
+#include "volume/label.h"
+#include "volume/record.h"
+
+struct examination {
+  struct member member;
+  struct log_description other;         /* a copy that rules over that of the member */
+  const struct log_description *newest; /* one of these two */
+  char *newest_place;
+  uint64_t unread; /* the copies in use that could not be read: a bit for each */
+};
+
+/*----------------------------------------------------------------------
+ * Finding out
+ */
+
+static void
+read_copy (struct examination *e, unsigned int number)
+{
+  const struct log_description *own = &e->member.description;
+  const char *const place = own->places[number];
+  AUTO_SPEC *spec = place != NULL ? spec_parse_log (place, NULL) : NULL;
+  struct log_description d;
+  const bool is_read = label_read (spec, &d);
+  const bool is_ours = is_read && strcmp (d.uuid, own->uuid) == 0;
+
+  if (!is_ours && (int)number != own->copy)
+    e->unread |= UINT64_C (1) << number;
+  if (is_ours && log_description_rules (&d, e->newest)) {
+    log_description_clear (&e->other);
+    e->other = d;
+    e->newest = &e->other;
+    g_free (e->newest_place);
+    e->newest_place = g_strdup (place);
+  }
+  else if (is_read)
+    log_description_clear (&d);
+}
+
+static bool
+is_leg (const struct log_leg_description *leg)
+{
+  return leg->state != DM_LOG_VACANT && leg->names.id != NULL;
+}
+
+/* The leg with that identity, or else the one at that place; or NULL.  Both may be NULL. */
+static const struct log_leg_description *
+find_leg (const struct log_description *d, const char *identity, const char *id)
+{
+  const struct log_leg_description *found = NULL;
+  int best = 0;
+
+  for (const struct log_leg_description *leg = d->legs; leg < d->legs + d->num_legs; leg++) {
+    const bool is_it = identity != NULL && g_strcmp0 (leg->names.identity, identity) == 0;
+    const bool is_there = g_strcmp0 (leg->names.id, id) == 0;
+    const int score = is_leg (leg) ? 2 * is_it + is_there : 0;
+
+    if (score > best) {
+      found = leg;
+      best = score;
+    }
+  }
+  return found;
+}
+
+/* As its own label has it.  A link in the place of the sidecar leads to that of another leg. */
+static const struct log_leg_description *
+own_leg (const struct member *m, const char *identity, const char *id)
+{
+  const int slot = label_slot (&m->description);
+
+  if (slot >= 0 && !g_file_test (m->log->absolute, G_FILE_TEST_IS_SYMLINK))
+    return &m->description.legs[slot];
+  return find_leg (&m->description, identity, id);
+}
+
+/* A server that has it open moves its time no further than the log says. */
+static bool
+was_changed (const struct spec *region, const struct log_leg_description *leg)
+{
+  struct stat st;
+  uint64_t mtime;
+
+  if (!leg->stamp.valid || stat (region->absolute, &st) == -1 || !S_ISREG (st.st_mode))
+    return false;
+  mtime = st.st_mtim.tv_sec * NSEC_PER_SEC + st.st_mtim.tv_nsec;
+  return (uint64_t)st.st_size != leg->stamp.size || mtime < leg->stamp.mtime ||
+         mtime > MAX (leg->stamp.mtime, leg->until);
+}
+
+/*----------------------------------------------------------------------
+ * JSON
+ */
+
+static void
+put_name (JsonObject *object, const char *key, const char *name)
+{
+  g_autofree char *text = name != NULL ? escape_name (name) : NULL;
+
+  if (text != NULL)
+    json_object_set_string_member (object, key, text);
+  else
+    json_object_set_null_member (object, key);
+}
+
+static void
+put_time (JsonObject *object, const char *key, uint64_t nsec)
+{
+  g_autoptr (GDateTime) time =
+    nsec != 0 ? g_date_time_new_from_unix_utc ((int64_t)(nsec / NSEC_PER_SEC)) : NULL;
+  g_autofree char *text = time != NULL ? g_date_time_format (time, "%FT%TZ") : NULL;
+
+  put_name (object, key, text);
+}
+
+static void
+put_members (JsonObject *object, const struct log_description *d)
+{
+  JsonArray *legs = json_array_new (), *copies = json_array_new ();
+
+  for (const struct log_leg_description *leg = d->legs; leg < d->legs + d->num_legs; leg++)
+    if (is_leg (leg)) {
+      JsonObject *each = json_object_new ();
+
+      json_object_set_int_member (each, "number", leg->number);
+      put_name (each, "name", leg->names.name);
+      put_name (each, "spec", leg->names.id);
+      put_name (each, "state", log_state_name (leg->state));
+      json_array_add_object_element (legs, each);
+    }
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if (d->copies >> i & 1) {
+      JsonObject *each = json_object_new ();
+
+      json_object_set_int_member (each, "number", i);
+      put_name (each, "place", d->places[i]);
+      json_array_add_object_element (copies, each);
+    }
+  json_object_set_array_member (object, "legs", legs);
+  json_object_set_array_member (object, "copies", copies);
+}
+
+static JsonObject *
+describe_leg (const struct examination *e)
+{
+  const struct spec *region = e->member.leg;
+  g_autofree char *identity = identity_of (region), *id = spec_id (region);
+  const struct log_leg_description *own = own_leg (&e->member, identity, id);
+  const struct log_leg_description *now =
+    own != NULL ? find_leg (e->newest, own->names.identity, own->names.id) : NULL;
+  const bool is_copy = own != NULL && identity != NULL && own->names.identity != NULL &&
+                       strcmp (identity, own->names.identity) != 0;
+  JsonObject *object = json_object_new ();
+
+  if (own != NULL)
+    json_object_set_int_member (object, "number", (now != NULL ? now : own)->number);
+  else
+    json_object_set_null_member (object, "number");
+  put_name (object, "state", now != NULL ? log_state_name (now->state) : "removed");
+  json_object_set_boolean_member (object, "is_copy", is_copy);
+  json_object_set_boolean_member (object, "changed", now != NULL && was_changed (region, now));
+  json_object_set_int_member (object, "data_offset", (int64_t)(region->sector * DM_IO_SECTOR_SIZE));
+  return object;
+}
+
+static JsonObject *
+describe (const struct examination *e)
+{
+  const struct member *m = &e->member;
+  g_autofree char *name = record_get (e->newest->record, "name");
+  g_autofree char *log = spec_absolute_text (m->log), *path = spec_quote (m->given->absolute, "");
+  g_autoptr (Mirror) known = register_find (m->description.uuid, path);
+  JsonObject *object = json_object_new ();
+
+  put_name (object, "name", name);
+  put_name (object, "uuid", m->description.uuid);
+  put_name (object, "known_as", known != NULL ? known->name : NULL);
+  json_object_set_int_member (object, "size", (int64_t)(e->newest->volume * DM_IO_SECTOR_SIZE));
+  if (m->leg != NULL)
+    json_object_set_object_member (object, "leg", describe_leg (e));
+  else
+    json_object_set_null_member (object, "leg");
+  put_name (object, "log", log);
+  put_time (object, "written", m->description.date);
+  put_name (object, "newer_log", e->newest_place);
+  put_time (object, "newer_written", e->newest_place != NULL ? e->newest->date : 0);
+  json_object_set_int_member (object, "unread_copies",
+                              __builtin_popcountll (e->unread & e->newest->copies));
+  put_members (object, e->newest);
+  return object;
+}
+
+/*----------------------------------------------------------------------
+ * Text
+ */
+
+static char *
+line_of (JsonObject *object, const char *key)
+{
+  const char *text = json_object_get_string_member (object, key);
+
+  return text != NULL ? escape_line (text) : NULL;
+}
+
+/* Such as "2026-03-01 09:14:02 (3 days ago)". */
+static char *
+text_of_date (uint64_t nsec)
+{
+  static const struct {
+    int64_t seconds;
+    const char *name;
+  } units[] = { { 86400, "days" }, { 3600, "hours" }, { 60, "minutes" }, { 1, "seconds" } };
+  const int64_t then = (int64_t)(nsec / NSEC_PER_SEC);
+  const int64_t age = g_get_real_time () / G_USEC_PER_SEC - then;
+  g_autoptr (GDateTime) time = nsec != 0 ? g_date_time_new_from_unix_local (then) : NULL;
+  g_autofree char *date = time != NULL ? g_date_time_format (time, "%F %T") : NULL;
+
+  if (date == NULL)
+    return g_strdup ("at a time that is not recorded");
+  for (size_t i = 0; i < G_N_ELEMENTS (units); i++)
+    if (age >= 2 * units[i].seconds)
+      return g_strdup_printf ("%s (%" PRId64 " %s ago)", date, age / units[i].seconds,
+                              units[i].name);
+  return g_strdup_printf ("%s (%s)", date, age >= 0 ? "just now" : "in the future");
+}
+
+static void
+print_leg (JsonObject *leg)
+{
+  const int64_t offset = json_object_get_int_member (leg, "data_offset");
+
+  if (json_object_get_null_member (leg, "number"))
+    printf ("leg:     none that the log knows\n");
+  else
+    printf ("leg:     %" PRId64 ", %s\n", (int64_t)json_object_get_int_member (leg, "number"),
+            json_object_get_string_member (leg, "state"));
+  if (json_object_get_boolean_member (leg, "is_copy"))
+    printf ("         but this is a copy of it, or was restored: the state is the original's\n");
+  else if (json_object_get_boolean_member (leg, "changed"))
+    printf ("         but its size or time has changed since a server had it\n");
+  printf ("data:    begins at byte %" PRId64 " (sector %" PRId64 ")\n", offset,
+          offset / DM_IO_SECTOR_SIZE);
+}
+
+static void
+print_members (JsonObject *all)
+{
+  JsonArray *legs = json_object_get_array_member (all, "legs");
+  JsonArray *copies = json_object_get_array_member (all, "copies");
+
+  for (unsigned int i = 0; i < json_array_get_length (legs); i++) {
+    JsonObject *leg = json_array_get_object_element (legs, i);
+    g_autofree char *spec = line_of (leg, "spec");
+
+    printf ("region %-2" PRId64 "  %s  %s\n", (int64_t)json_object_get_int_member (leg, "number"),
+            spec, json_object_get_string_member (leg, "state"));
+  }
+  for (unsigned int i = 0; i < json_array_get_length (copies); i++) {
+    JsonObject *copy = json_array_get_object_element (copies, i);
+    g_autofree char *place = line_of (copy, "place");
+
+    printf ("copy %-4" PRId64 "  %s\n", (int64_t)json_object_get_int_member (copy, "number"),
+            place != NULL ? place : TEXT_NO_PLACE);
+  }
+}
+
+static void
+print_text (const struct examination *e, JsonObject *all)
+{
+  g_autofree char *name = line_of (all, "name"), *known = line_of (all, "known_as");
+  g_autofree char *log = line_of (all, "log"), *newer = line_of (all, "newer_log");
+  g_autofree char *size = text_size (json_object_get_int_member (all, "size"));
+  g_autofree char *written = text_of_date (e->member.description.date);
+  g_autofree char *newer_written = text_of_date (e->newest->date);
+  const int64_t unread = json_object_get_int_member (all, "unread_copies");
+
+  printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)", e->member.description.uuid,
+          size);
+  if (known != NULL)
+    printf ("         known here as '%s'\n", known);
+  if (e->member.leg != NULL)
+    print_leg (json_object_get_object_member (all, "leg"));
+  printf ("%-8s %s, written %s\n", e->member.leg != NULL ? "label:" : "log:", log, written);
+  if (newer != NULL)
+    printf ("newer:   %s, written %s; the states are from there\n", newer, newer_written);
+  if (unread > 0)
+    printf ("unread:  %" PRId64 " of the other copies of the log, which may know better\n", unread);
+  print_members (all);
+}
+
+void
+command_examine (char **arguments)
+{
+  struct examination *e = g_new0 (struct examination, 1);
+  g_autoptr (JsonObject) all = NULL;
+  g_autoptr (JsonNode) node = NULL;
+
+  member_read (&e->member, arguments[0]);
+  e->newest = &e->member.description;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if (e->member.description.copies >> i & 1)
+      read_copy (e, i);
+  all = describe (e);
+  node = json_node_init_object (json_node_alloc (), all);
+  if (options.as_json)
+    value_print_node (node);
+  else
+    print_text (e, all);
+  member_clear (&e->member);
+  log_description_clear (&e->other);
+  g_free (e->newest_place);
+  g_free (e);
+}

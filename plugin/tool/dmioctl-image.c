@@ -1,0 +1,190 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See dmioctl-image.h.  The image goes through the volume, so that it gets its checksums at once.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "block-device/block-device.h"
+#include "block-device/file/open-file.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-image.h"
+#include "volume/contents.h"
+#include "volume/mounted.h"
+
+/* In bytes: the smallest hole, what is read at a time, and the most zeroes of one request. */
+#define BLOCK ((uint64_t)4096)
+#define PIECE ((uint64_t)4 << 20)
+#define MOST_ZEROES ((uint64_t)256 << 20)
+
+void
+image_open (struct image *image, const char *text)
+{
+  const struct dm_bdev_options options = { .flags = DM_BDEV_READ_ONLY | DM_BDEV_BUFFERED };
+  g_autofree char *error = NULL, *idle = NULL, *how = NULL;
+  struct block_device *bdev;
+  const char *format;
+  char *why = NULL;
+
+  image->spec = spec_parse_region (text, &error);
+  if (image->spec == NULL)
+    die ("--from: %s", error);
+  bdev = dm_bdev_open (image->spec->device, &options, &why);
+  if (bdev == NULL)
+    die ("--from %s: %s", text, why != NULL ? why : strerror (errno));
+  image->region = contents_whole (bdev);
+  image->size = bdev_size (bdev);
+  if (image->spec->has_sector || image->spec->has_count) {
+    if (!spec_resolve (image->spec, bdev, &image->region, &error))
+      die ("--from: %s", error);
+    image->size = image->region.count * DM_IO_SECTOR_SIZE;
+  }
+  if (bdev->endless || image->size == 0)
+    die ("--from %s: %s; name a raw image", text, bdev->endless ? "has no end" : "is empty");
+  format = contents_image_format (bdev, image->region.sector);
+  if (format != NULL)
+    die ("--from %s: is a %s image, not a raw one; make a raw copy with 'qemu-img convert -O raw', "
+         "or serve it with 'qemu-nbd -r -f %s' and name that NBD URI",
+         text, format, format);
+  how = mounted_how (image->spec, image->region.count, &idle);
+  if (how != NULL)
+    die ("--from %s: %s, so it may change while it is copied; end that first", text, how);
+}
+
+void
+image_close (struct image *image)
+{
+  dm_bdev_close (image->region.bdev);
+  spec_unref (image->spec);
+  *image = (struct image){ .spec = NULL };
+}
+
+struct copy {
+  const struct image *image;
+  struct volume *volume;
+  bool is_zero;
+  uint64_t end; /* of the image, in whole blocks unless the volume ends before */
+  char **error;
+};
+
+/* DATA NULL: zeroes. */
+static bool
+put (const struct copy *c, const char *data, uint64_t offset, uint64_t length)
+{
+  struct volume_outcome outcome;
+
+  if (data == NULL && c->is_zero)
+    return true;
+  return volume_io_write (c->volume, data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES, 0, data,
+                          offset / DM_IO_SECTOR_SIZE, length / DM_IO_SECTOR_SIZE, &outcome) ||
+         refuse (c->error, "the image cannot be written to all legs, at offset %" PRIu64, offset);
+}
+
+/* What is behind the end of the image is zero. */
+static bool
+get (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+{
+  const struct io_region *region = &c->image->region;
+  const uint64_t whole = MAX (MIN (region->count * DM_IO_SECTOR_SIZE, offset + length), offset);
+  const uint64_t tail = MIN (c->image->size, offset + length) - whole;
+  bool ok;
+
+  memset (buffer + (whole - offset), 0, length - (whole - offset));
+  ok = whole == offset ||
+       contents_read (region, offset / DM_IO_SECTOR_SIZE, (whole - offset) / DM_IO_SECTOR_SIZE,
+                      buffer) != CONTENTS_UNREADABLE;
+  if (ok && tail > 0)
+    ok = region->bdev->file != NULL && pread (region->bdev->file->fd, buffer + (whole - offset),
+                                              tail, (off_t)whole) == (ssize_t)tail;
+  return ok || refuse (c->error, "--from %s: cannot be read at offset %" PRIu64,
+                       c->image->spec->text, offset);
+}
+
+static bool
+is_zero_block (const char *buffer, uint64_t at, uint64_t length)
+{
+  return memory_is_zero (buffer + at, MIN (BLOCK, length - at));
+}
+
+/* One request for each run of data, and of zeroes. */
+static bool
+copy_piece (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+{
+  if (!get (c, buffer, offset, length))
+    return false;
+  for (uint64_t begin = 0, end; begin < length; begin = end) {
+    const bool zero = is_zero_block (buffer, begin, length);
+
+    for (end = begin + BLOCK; end < length && is_zero_block (buffer, end, length) == zero;)
+      end += BLOCK;
+    end = MIN (end, length);
+    if (!put (c, zero ? NULL : buffer + begin, offset + begin, end - begin))
+      return false;
+  }
+  return true;
+}
+
+/* How many bytes, in whole blocks, the image says are zero from OFFSET on. */
+static uint64_t
+hole_at (const struct copy *c, uint64_t offset)
+{
+  const struct io_region *region = &c->image->region;
+  const uint64_t size = region->count * DM_IO_SECTOR_SIZE;
+  const uint64_t most = offset < size ? MIN (size - offset, MOST_ZEROES) : 0;
+  struct bdev_extent extent;
+
+  if (most == 0 ||
+      bdev_extents (region->bdev, region->sector * DM_IO_SECTOR_SIZE + offset, most, &extent, 1) <
+        1 ||
+      !extent.zero)
+    return 0;
+  return MIN (extent.length, most) / BLOCK * BLOCK;
+}
+
+static void
+show_progress (const struct copy *c, uint64_t offset, int *shown)
+{
+  const int percent = (int)(100.0 * (double)offset / (double)c->end);
+
+  if (percent != *shown && isatty (STDERR_FILENO))
+    fprintf (stderr, offset < c->end ? "copying the image: %d %%\r" : "\033[K", percent);
+  *shown = percent;
+}
+
+bool
+image_copy (const struct image *image, struct volume *volume, bool is_zero, char **error)
+{
+  const uint64_t size = dm_mirror_sectors (volume_mirror (volume)) * DM_IO_SECTOR_SIZE;
+  const struct copy c = {
+    image, volume, is_zero, MIN ((image->size + BLOCK - 1) / BLOCK * BLOCK, size), error,
+  };
+  char *buffer = g_aligned_alloc (1, PIECE, BLOCK);
+  bool ok = size >= image->size ||
+            refuse (error, "--from %s: has %" PRIu64 " bytes, and the volume only %" PRIu64,
+                    image->spec->text, image->size, size);
+  int shown = -1;
+
+  for (uint64_t offset = 0, length; ok && offset < c.end; offset += length) {
+    const uint64_t hole = hole_at (&c, offset);
+
+    length = hole > 0 ? hole : MIN (PIECE, c.end - offset);
+    if (die_is_interrupted ())
+      ok = refuse (error, "interrupted");
+    else
+      ok = hole > 0 ? put (&c, NULL, offset, length) : copy_piece (&c, buffer, offset, length);
+    show_progress (&c, offset + length, &shown);
+  }
+  g_aligned_free (buffer);
+  return ok;
+}

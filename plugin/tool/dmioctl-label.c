@@ -1,0 +1,103 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See dmioctl-label.h. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "block-device/block-device.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-label.h"
+#include "volume/contents.h"
+#include "volume/foreign.h"
+#include "volume/label.h"
+
+static struct spec *
+region_of (struct spec *given)
+{
+  struct spec *on_disk = label_expand (given);
+
+  return on_disk != NULL ? on_disk : spec_ref (given);
+}
+
+struct spec *
+member_find_log (const char *text)
+{
+  AUTO_SPEC *given = spec_parse_region (text, NULL);
+  AUTO_SPEC *leg = given != NULL ? region_of (given) : NULL;
+
+  return leg != NULL ? label_find_log (leg) : NULL;
+}
+
+static struct io_region
+open_region (const struct spec *spec)
+{
+  const struct dm_bdev_options options = {
+    .flags = DM_BDEV_READ_ONLY | (spec->is_uri ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK),
+  };
+  g_autofree char *error = NULL;
+  char *why = NULL;
+  struct block_device *bdev = dm_bdev_open (spec->absolute, &options, &why);
+  struct io_region region;
+
+  if (bdev == NULL)
+    die ("%s: %s", spec->text, why != NULL ? why : strerror (errno));
+  if (!spec->has_sector && !spec->has_count)
+    return contents_whole (bdev);
+  if (!spec_resolve (spec, bdev, &region, &error))
+    die ("%s", error);
+  return region;
+}
+
+static void __attribute__ ((__noreturn__))
+die_of_stranger (const struct member *member, const struct io_region *region)
+{
+  const char *const text = member->given->text;
+  const struct foreign foreign = foreign_find (member->given, region, NULL);
+  const char *const holds = contents_describe (region);
+
+  if (member->log != NULL)
+    die ("%s: its label is damaged; 'dmioctl log %s' says how; try another leg", text, text);
+  if (foreign.evidence != NULL)
+    die ("%s: has no label, but %s", text, foreign.evidence);
+  die (
+    "%s: has no label of a mirror%s%s; if it is a leg whose log is elsewhere, name a copy of that "
+    "log",
+    text, holds != NULL ? ", and holds " : "", holds != NULL ? holds : "");
+}
+
+void
+member_read (struct member *member, const char *text)
+{
+  g_autofree char *error = NULL;
+  struct io_region region;
+
+  *member = (struct member){ .given = spec_parse_region (text, &error) };
+  if (member->given == NULL)
+    die ("%s", error);
+  region = open_region (member->given);
+  member->leg = region_of (member->given);
+  member->log = label_find_log (member->leg);
+  if (!label_read (member->log, &member->description)) {
+    if (member->log != NULL || region.count == 0 ||
+        !log_describe_members (&region, &member->description, &error))
+      die_of_stranger (member, &region);
+    g_clear_pointer (&member->leg, spec_unref);
+    member->log = spec_ref (member->given);
+  }
+  dm_bdev_close (region.bdev);
+}
+
+void
+member_clear (struct member *member)
+{
+  spec_unref (member->given);
+  spec_unref (member->leg);
+  spec_unref (member->log);
+  log_description_clear (&member->description);
+}
