@@ -41,7 +41,7 @@
 
 /* Shown by nbdkit dmio --help. */
 #define PARAMS_HELP                                                     \
-  "[region=]SPEC  (required) A region of the mirror, up to 64 times:\n" \
+  "[region=]SPEC  A region of the mirror, up to 64 times:\n" \
   "               PATH, NBD URI, UUID=, LABEL=, PARTUUID= or\n"         \
   "               PARTLABEL=, then any of\n"                            \
   "               ,sector=N ,count=N   from sector N on, N sectors of\n" \
@@ -70,6 +70,14 @@
   "               with init=.\n"                                        \
   "degraded=yes   Start although a region in sync is missing.\n"        \
   "readonly=yes   Write nothing: no region, no log, no checksums.\n"   \
+  "degraded=auto  The same after a wait, unless state= objects.\n"      \
+  "name=NAME      The name of the volume.\n"                            \
+  "volume=UUID    Start only this volume, and find its disks.\n"        \
+  "state=FILE     Keep the places of the members in FILE.\n"            \
+  "label-disks=yes\n"                                                   \
+  "               Whole disks get a label, log and checksums.\n"        \
+  "spare-after=TIME\n"                                                  \
+  "               A spare replaces a failed leg (default 10m).\n"       \
   "grow=yes       The volume becomes larger if all regions are.\n"      \
   "quorum=N       So many regions in sync must have a write (default\n" \
   "               1).\n"                                                \
