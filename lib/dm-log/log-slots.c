@@ -125,7 +125,7 @@ take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
 int
 dm_log_may_add_leg (struct dm_log *log, const struct dm_log_leg *leg)
 {
-  const struct log_names names = { leg->name, leg->id, leg->identity };
+  const struct log_names names = { leg->name, leg->id, leg->identity, leg->options };
   bool has_slot;
 
   if (!log_names_fit (&names))

@@ -6,8 +6,9 @@
 /* Nothing is written before all checks have passed.
  *
  * A leg can be read if it is in sync according to the log, is there, and is vouched: by its label
- * and identity (L3), and as it has not been changed since (S4).  At least one such leg is needed.  If another leg in sync is missing, it may be the only
- * one that got the last writes, so the user has to agree to a start without it (degraded=yes).
+ * and identity (L3), and as it has not been changed since (S4).  At least one such leg is needed.
+ * If another leg in sync is missing, it may be the only one that got the last writes, so the user
+ * has to agree to a start without it (degraded=yes).
  *
  * The same holds if a copy of the log that was in use is missing: a leg that is out of sync
  * according to the other copies may have been written alone meanwhile, and only the missing copy
@@ -16,8 +17,8 @@
  *
  * Neither needs the user's word if a majority of the copies vouches for the log (T4).
  *
- * If no leg is vouched, those in sync may be read all the same, each chunk after it has been compared
- * (L4).  Where samples differ, checksums decide if they can.
+ * If no leg is vouched, those in sync may be read all the same, each chunk after it has been
+ * compared (L4).  Where samples differ, checksums decide if they can.
  */
 
 #include <config.h>

@@ -4,9 +4,9 @@
  */
 
 /* Starts a volume.  The order of the steps sees to it that a start that is refused changes nothing:
- * find the members; open the regions; open and read the copies of the log that exist; and only when all of that fits,
- * create missing copies and write.  Only leg servers learn the new term before the log is read, as
- * an old server could change it until then.
+ * find the members; open the regions; open and read the copies of the log that exist; and only when
+ * all of that fits, create missing copies and write.  Only leg servers learn the new term before
+ * the log is read, as an old server could change it until then.
  *
  * All NBD servers are connected to at the same time, and are then waited for in the order of the
  * command line.  The start has one thread; jobs of the mirror call its callbacks later.
@@ -379,7 +379,8 @@ is_superseded (void *context)
 }
 
 static struct dm_mirror_verdict
-judge (void *context, const char *id, const struct io_region *region, const struct io_region *source)
+judge (void *context, const char *id, const struct io_region *region,
+       const struct io_region *source)
 {
   return legs_judge (((struct volume *)context)->legs, id, region, source);
 }

@@ -89,8 +89,12 @@ match (struct search *s, bool loosely)
     char *id = spec_id (region), *identity = identity_of (region);
     const char *place = loosely || label_knows (log, identity) ? recorded_place (log, id) : NULL;
 
-    given[i] = (struct given_region){ region->text, region->name, place != NULL ? place : "",
-                                      identity, .is_told = SLOT (s, i) >= 0, .told = SLOT (s, i) };
+    given[i] = (struct given_region){ region->text,
+                                      region->name,
+                                      place != NULL ? place : "",
+                                      identity,
+                                      .is_told = SLOT (s, i) >= 0,
+                                      .told = SLOT (s, i) };
     g_ptr_array_add (strings, id);
     g_ptr_array_add (strings, identity);
   }
@@ -122,11 +126,11 @@ take_named (struct search *s, char **error)
     if (is_left_behind (s, region))
       g_ptr_array_add (s->ignored, spec_ref (region));
     else if (original >= 0)
-      return spec_refuse (error, region,
-                          "is a copy of leg %u, which is still at %s; name only the mirror, or only "
-                          "the copy",
-                          s->where.log->legs[original].number,
-                          s->where.log->legs[original].names.id);
+      return spec_refuse (
+        error, region,
+        "is a copy of leg %u, which is still at %s; name only the mirror, or only "
+        "the copy",
+        s->where.log->legs[original].number, s->where.log->legs[original].names.id);
     else
       append (s, spec_ref (region), whereabouts_claim (&s->where, region));
   }
@@ -152,7 +156,7 @@ drop_retired (struct search *s)
 
 static void
 add_legs (struct search *s, struct spec *(*find) (const struct whereabouts *w, unsigned int slot,
-                                                   const GPtrArray *taken))
+                                                  const GPtrArray *taken))
 {
   if (s->params->degraded && s->seeds.regions->len > 0)
     return;
@@ -299,8 +303,8 @@ static bool
 is_named_log (const struct params *p, const struct spec *copy)
 {
   for (unsigned int i = 0; i < p->num_logs; i++)
-    if (p->logs[i]->sector == copy->sector &&
-        (strcmp (p->logs[i]->absolute, copy->absolute) == 0 || spec_is_same_path (p->logs[i], copy)))
+    if (p->logs[i]->sector == copy->sector && (strcmp (p->logs[i]->absolute, copy->absolute) == 0 ||
+                                               spec_is_same_path (p->logs[i], copy)))
       return true;
   return false;
 }
@@ -345,11 +349,12 @@ decide_degraded (struct params *p, const struct search *s, char **error)
     return true;
   p->degraded = s->where.log->generation >= state->generation;
   return p->degraded ||
-         refuse (error,
-                 "the members that are there are outdated: state=%s shows that the mirror went on "
-                 "without them (generation %" PRIu64 ", not %" PRIu64 "); bring back the others, or "
-                 "remove that file and start once with degraded=yes to give up what only these have",
-                 p->state, state->generation, s->where.log->generation);
+         refuse (
+           error,
+           "the members that are there are outdated: state=%s shows that the mirror went on "
+           "without them (generation %" PRIu64 ", not %" PRIu64 "); bring back the others, or "
+           "remove that file and start once with degraded=yes to give up what only these have",
+           p->state, state->generation, s->where.log->generation);
 }
 
 static bool
@@ -391,8 +396,8 @@ discover (struct discovery *found, struct params *p, const struct dm_log_copy *c
   struct search s = { .params = p };
   bool ok;
 
-  while ((ok = search_run (&s, copies, n, error)) && p->degraded_auto &&
-         p->init == INIT_NOT_SAID && s.is_waiting && clock_now () < until) {
+  while ((ok = search_run (&s, copies, n, error)) && p->degraded_auto && p->init == INIT_NOT_SAID &&
+         s.is_waiting && clock_now () < until) {
     search_clear (&s);
     g_usleep (WAIT_STEP_USEC);
   }

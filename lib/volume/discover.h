@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Completes a command line from the log, before anything is opened for writing: members that it does
- * not name are added, retired legs are taken out, and recorded options and settings apply where it
- * gives none (M1, M2).  For the one thread of a start.
+/* Completes a command line from the log, before anything is opened for writing: members that it
+ * does not name are added, retired legs are taken out, and recorded options and settings apply
+ * where it gives none (M1, M2).  For the one thread of a start.
  */
 
 #ifndef DMIO_VOLUME_DISCOVER_H
@@ -16,11 +16,11 @@
 
 /* All zero at first.  The sets are of indexes into params->regions. */
 struct discovery {
-  bool has_log;           /* one was found, and the rest is valid */
-  unsigned long unnamed;  /* regions that were added */
-  unsigned long members;  /* regions that have been taken for a leg: */
+  bool has_log;          /* one was found, and the rest is valid */
+  unsigned long unnamed; /* regions that were added */
+  unsigned long members; /* regions that have been taken for a leg: */
   int numbers[DM_IO_MAX_REGIONS];
-  unsigned long foreign;  /* of these: with the label of another mirror, so they are not opened */
+  unsigned long foreign; /* of these: with the label of another mirror, so they are not opened */
   struct relocation relocation;
 };
 

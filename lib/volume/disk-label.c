@@ -214,7 +214,8 @@ has_waiting_slave (struct udev_device *device, unsigned int depth) /* NOLINT(mis
 static bool
 may_wait_for_us (struct udev_device *device, unsigned int depth) /* NOLINT(misc-no-recursion) */
 {
-  struct udev_device *disk = udev_device_get_parent_with_subsystem_devtype (device, "block", "disk");
+  struct udev_device *disk =
+    udev_device_get_parent_with_subsystem_devtype (device, "block", "disk");
 
   disk = disk != NULL ? disk : device;
   return depth > MAX_DEPTH || g_str_has_prefix (udev_device_get_sysname (disk), "nbd") ||

@@ -218,7 +218,8 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
     dm_log_get_leg (log, c->slot, &f->known);
   find_foreign (f, command, &j);
   j.verdict = (struct dm_mirror_verdict){ .why = why_unverified (f),
-                                          .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_taken_place (f)),
+                                          .is_ambiguous = c->slot >= 0 &&
+                                                          (is_ambiguous (f) || has_taken_place (f)),
                                           .is_no_source = is_set_back (f) || is_other_disk (f) };
   if (j.foreign != NULL)
     j.verdict.kind = DM_MIRROR_FOREIGN;

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The one place that decides whether a region is a leg (L3): at a start, when a leg returns, and for
- * add, move and replace.  Times and samples can only take trust away, which the mirror does after
- * this (examine.h).  Only reads, and any thread can call it.
+/* The one place that decides whether a region is a leg (L3): at a start, when a leg returns, and
+ * for add, move and replace.  Times and samples can only take trust away, which the mirror does
+ * after this (examine.h).  Only reads, and any thread can call it.
  */
 
 #ifndef DMIO_VOLUME_JUDGE_H
@@ -25,9 +25,9 @@ struct candidate {
 
 struct judgement {
   struct dm_mirror_verdict verdict;
-  bool is_claimed;        /* foreign by a label, and not only by its data: add --full is not enough */
-  bool needs_samples;     /* it may be foreign: that could not be decided */
-  char *foreign;          /* a message with the remedy, or NULL */
+  bool is_claimed;    /* foreign by a label, and not only by its data: add --full is not enough */
+  bool needs_samples; /* it may be foreign: that could not be decided */
+  char *foreign;      /* a message with the remedy, or NULL */
 };
 
 /* COMMAND is that of dmioctl which the message advises.  The result is to be cleared. */

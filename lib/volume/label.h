@@ -3,10 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The label of a leg is the copy of the log that lives and dies with its data (L1): the sidecar of a
- * file, or the copy before the data on a labelled disk.  It names the volume and the leg, and its
- * sequence number shows how old it is.  These functions only read, without locks, and any thread can
- * call them.  Specs that they return are to be released with spec_unref.
+/* The label of a leg is the copy of the log that lives and dies with its data (L1): the sidecar of
+ * a file, or the copy before the data on a labelled disk.  It names the volume and the leg, and its
+ * sequence number shows how old it is.  These functions only read, without locks, and any thread
+ * can call them.  Specs that they return are to be released with spec_unref.
  */
 
 #ifndef DMIO_VOLUME_LABEL_H

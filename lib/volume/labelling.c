@@ -39,7 +39,8 @@ write_label (struct labelling *l, const struct spec *spec, char **error)
     l->heads[l->n++] = old;
   }
   if (leg == NULL)
-    spec_refuse (error, spec, "%s", ok ? "its label cannot be read back; name another disk" : *error);
+    spec_refuse (error, spec, "%s",
+                 ok ? "its label cannot be read back; name another disk" : *error);
   return leg;
 }
 

@@ -96,7 +96,8 @@ is_on_labelled (struct legs *legs, unsigned int slot, const struct spec *disk)
 
   if (legs->log != NULL)
     dm_log_get_leg (legs->log, slot, &known);
-  if (disk->has_sector || known.identity == NULL || !g_str_has_prefix (known.identity, IDENTITY_LABEL))
+  if (disk->has_sector || known.identity == NULL ||
+      !g_str_has_prefix (known.identity, IDENTITY_LABEL))
     return false;
   AUTO_SPEC *leg = spec_parse_region (known.id, NULL);
   return leg != NULL && spec_is_same_path (leg, disk);
@@ -408,9 +409,11 @@ may_overwrite (struct legs *legs, const struct leg_row *row, bool was_open,
   return may;
 }
 
-/* A device that the mirror has had open may be closed: then it is opened once more to be sampled. */
+/* A device that the mirror has had open may be closed: then it is opened once more to be sampled.
+ */
 static struct judgement
-judge_row (struct legs *legs, const struct leg_row *row, bool was_open, const struct legs_addition *a)
+judge_row (struct legs *legs, const struct leg_row *row, bool was_open,
+           const struct legs_addition *a)
 {
   const struct device *source = find_source (legs, get_slots (legs).in_sync);
   struct candidate c =

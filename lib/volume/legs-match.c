@@ -137,7 +137,8 @@ judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_reg
   const unsigned long bit = 1UL << (row - legs->rows);
   struct dm_log_leg known;
 
-  if (slot < 0 || (row->dev.region.bdev == NULL && (source != NULL || !(legs->found->foreign & bit))))
+  if (slot < 0 ||
+      (row->dev.region.bdev == NULL && (source != NULL || !(legs->found->foreign & bit))))
     return;
   if (sidecar_file_mode (row->dev.spec->absolute) == 0) {
     c.region = &row->dev.region;

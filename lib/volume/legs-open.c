@@ -148,7 +148,8 @@ remedy (const struct device *d, int err)
   return err == ENOENT ? ", or create it first, for example with truncate(1)" : "";
 }
 
-/* A start goes on without a leg that is there but unfit, if nobody has named it or degraded= says so.
+/* A start goes on without a leg that is there but unfit, if nobody has named it or degraded= says
+ * so.
  */
 static bool
 may_do_without (const struct legs *legs, const struct leg_row *row, int err)
@@ -171,8 +172,8 @@ legs_open (struct legs *legs, char **error)
     if (row->tried)
       continue;
     row->tried = true;
-    const int err =
-      device_end (legs->devices, &row->dev, p->log_none ? OPEN_READ_ONLY : OPEN_AT_START, NULL, &why);
+    const int err = device_end (legs->devices, &row->dev,
+                                p->log_none ? OPEN_READ_ONLY : OPEN_AT_START, NULL, &why);
 
     if (err == 0)
       row->identity = identity_of (row->dev.spec);
@@ -343,10 +344,11 @@ legs_record_identity (struct legs *legs, const struct spec *spec, unsigned int s
   if (identity != NULL && g_strcmp0 (known.identity, identity) != 0)
     r = dm_log_rename (legs->log, slot, &(struct dm_log_leg){ .identity = identity });
   if (r < 0)
-    owner_error (legs->owner,
-                 "region '%s': the log cannot record what it is (%s): it is compared in full at the "
-                 "next start, and is not recognised under another name",
-                 spec->text, g_strerror (-r));
+    owner_error (
+      legs->owner,
+      "region '%s': the log cannot record what it is (%s): it is compared in full at the "
+      "next start, and is not recognised under another name",
+      spec->text, g_strerror (-r));
 }
 
 /* Set *KNOWN to the verdict if a command has just judged the region, or it is the same stranger as
@@ -418,7 +420,8 @@ legs_is_unclaimed (struct legs *legs, const char *id, char **error)
   return !j.is_claimed || refuse (error, "%s", j.foreign);
 }
 
-/* What is foreign by its label is not even opened: the mirror that it belongs to may be starting. */
+/* What is foreign by its label is not even opened: the mirror that it belongs to may be starting.
+ */
 static bool
 reopen (struct legs *legs, struct leg_row *row, char **error)
 {

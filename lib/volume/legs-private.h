@@ -29,7 +29,7 @@ struct leg_row {
   bool tried;        /* by legs_open */
 
   /* Owned by who holds the row. */
-  char *identity; /* identity_of when it was opened; or NULL */
+  char *identity;                   /* identity_of when it was opened; or NULL */
   struct dm_mirror_verdict verdict; /* for the mirror, from the start or a command */
 
   /* Owned by lock. */

@@ -76,7 +76,8 @@ extern struct copy *copies_append (struct log_files *f, struct spec *spec, const
 extern void copies_drop (struct log_files *f, struct copy *c);
 /* The copy at the path or URI, and sector, of SPEC; or NULL. */
 extern struct copy *copies_find (struct log_files *f, const struct spec *spec);
-/* A new copy for the sidecar of REGION, or the one before it on a labelled disk; and the copy, new or not, to which a link there leads. */
+/* A new copy for the sidecar of REGION, or the one before it on a labelled disk; and the copy, new
+ * or not, to which a link there leads. */
 extern struct copy *copies_append_sidecar (struct log_files *f, const struct spec *region,
                                            const char *id);
 extern struct copy *copies_follow_link (struct log_files *f, const struct spec *region);

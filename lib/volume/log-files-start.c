@@ -29,14 +29,18 @@
   "no copy of the log can be reached, so nothing is known of the regions; make one reachable"
 
 struct log_files *
-log_files_new (const struct params *params, const struct discovery *found, const struct volume_owner *owner,
-               struct devices *devices, struct claim *claim, struct legs *legs)
+log_files_new (const struct params *params, const struct discovery *found,
+               const struct volume_owner *owner, struct devices *devices, struct claim *claim,
+               struct legs *legs)
 {
   struct log_files *f = g_new (struct log_files, 1);
 
-  *f = (struct log_files){
-    .params = params, .found = found, .owner = owner, .devices = devices, .claim = claim, .legs = legs
-  };
+  *f = (struct log_files){ .params = params,
+                           .found = found,
+                           .owner = owner,
+                           .devices = devices,
+                           .claim = claim,
+                           .legs = legs };
   f->in_sidecars = params->num_logs == 0;
   pthread_mutex_init (&f->lock, NULL);
   for (unsigned int i = 0; i < params->num_logs; i++) {
@@ -186,7 +190,10 @@ open_recorded (struct log_files *f, const struct log_description *d, const char 
   for (unsigned int i = 0; i < d->num_legs && leg == NULL; i++)
     if (d->legs[i].names.id != NULL && sidecar_is_log_of (place, d->legs[i].names.id))
       leg = &d->legs[i].names;
-  if (spec == NULL || (leg != NULL && (spec->has_sector || f->found->relocation.is_copy || !has_moved (f->legs, leg))) || copies_find (f, spec) != NULL ||
+  if (spec == NULL ||
+      (leg != NULL &&
+       (spec->has_sector || f->found->relocation.is_copy || !has_moved (f->legs, leg))) ||
+      copies_find (f, spec) != NULL ||
       (c = copies_append (f, spec, leg != NULL ? leg->id : NULL)) == NULL)
     return;
   if (copy_open (f, c, OPEN_AS_GIVEN, &why) != 0)
@@ -244,7 +251,8 @@ open_unnamed (struct log_files *f, char **error)
     return refuse (error, UNREACHABLE);
   return f->n > 0 ||
          refuse (error, "no region is a file, so there is no place for the log beside one: say "
-                        "label-disks=yes for empty disks; or log=FILE, best several times on different disks, or log=none if failed "
+                        "label-disks=yes for empty disks; or log=FILE, best several times on "
+                        "different disks, or log=none if failed "
                         "and interrupted writes need not be remembered");
 }
 

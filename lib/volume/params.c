@@ -263,8 +263,8 @@ set_spare_after (struct params *p, const char *value, char **error)
 static const struct {
   const char *key;
   bool (*set) (struct params *p, const char *value, char **error);
-  bool is_spec; /* can be given several times, and its messages name it */
-  bool of_log;  /* has no meaning without a log */
+  bool is_spec;    /* can be given several times, and its messages name it */
+  bool of_log;     /* has no meaning without a log */
   bool is_setting; /* the log records it */
 } known[] = {
   { "region", set_region, .is_spec = true },
@@ -346,7 +346,8 @@ params_check_members (const struct params *p, char **error)
 bool
 params_check (const struct params *p, char **error)
 {
-  const bool has_seed = p->num_regions > 0 || p->num_logs > 0 || p->volume != NULL || p->state != NULL;
+  const bool has_seed =
+    p->num_regions > 0 || p->num_logs > 0 || p->volume != NULL || p->state != NULL;
 
   if ((!has_seed || p->log_none || p->init != INIT_NOT_SAID) && !params_check_members (p, error))
     return false;
@@ -354,7 +355,8 @@ params_check (const struct params *p, char **error)
     return refuse (error, "degraded=auto: needs state=FILE, which shows if the members that are "
                           "there are outdated");
   if (p->volume != NULL && p->init != INIT_NOT_SAID)
-    return refuse (error, "volume=: a new mirror gets a UUID of its own; leave out init= or volume=");
+    return refuse (error,
+                   "volume=: a new mirror gets a UUID of its own; leave out init= or volume=");
   if (p->label_disks && p->num_logs > 0)
     return refuse (error, "label-disks=yes: puts the log on the disks; leave out log=, and use "
                           "'dmioctl log add' for further copies");
@@ -409,8 +411,8 @@ params_inherit (struct params *p, const char *record, const struct volume_owner 
     if (value != NULL && known[i].set (&trial, value, &why))
       known[i].set (p, value, &why);
     if (why != NULL)
-      owner_error (owner, "the log has the setting %s=%s, which is ignored: %s", known[i].key, value,
-                   why);
+      owner_error (owner, "the log has the setting %s=%s, which is ignored: %s", known[i].key,
+                   value, why);
     params_clear (&trial);
   }
 }
@@ -429,7 +431,8 @@ params_change_record (char **record, const char *setting, char **error)
     g_string_append_printf (keys, "%s%s", i > 0 ? ", " : "", key);
   }
   if (key == NULL)
-    return refuse (error, "'%s' is no setting; give KEY=VALUE, or KEY= for the default, with one of %s",
+    return refuse (error,
+                   "'%s' is no setting; give KEY=VALUE, or KEY= for the default, with one of %s",
                    setting, keys->str);
   if (words[1][0] == '\0' || params_set (&trial, key, words[1], error)) {
     record_remove (record, key, NULL);

@@ -54,9 +54,9 @@ extern bool params_check (const struct params *params, char **error);
 /* The same for what depends on the number of regions, when all members have been looked for. */
 extern bool params_check_members (const struct params *params, char **error);
 
-/* Settings are the parameters that the log records (M1).  params_record adds those that were given to
- * *RECORD; params_inherit takes the others from it.  params_change_record checks the SETTING, which
- * is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
+/* Settings are the parameters that the log records (M1).  params_record adds those that were given
+ * to *RECORD; params_inherit takes the others from it.  params_change_record checks the SETTING,
+ * which is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
  */
 extern void params_record (const struct params *params, char **record);
 extern void params_inherit (struct params *params, const char *record,

@@ -68,7 +68,8 @@ same_identity_and_place (const struct known_leg *leg, const struct given_region 
 }
 
 static rule *const rules[] = {
-  same_as_told, same_identity_and_name, same_identity_and_place, same_identity, same_name, same_place,
+  same_as_told, same_identity_and_name, same_identity_and_place, same_identity, same_name,
+  same_place,
 };
 
 static unsigned long

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which region is which leg of the mirror: by what its label says, then by what it is, then by its name, then by its
- * place.  These functions do no I/O, and any thread can call them.
+/* Which region is which leg of the mirror: by what its label says, then by what it is, then by its
+ * name, then by its place.  These functions do no I/O, and any thread can call them.
  */
 
 #ifndef DMIO_RECOGNISE_H

@@ -118,7 +118,7 @@ follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
  */
 static bool
 add_region (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
-     char **error)
+            char **error)
 {
   const enum dm_mirror_add copied = c->full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
   const struct legs_addition addition = { text,
@@ -132,8 +132,8 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
   return follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
 }
 
-/* The whole disk that TEXT means, if it has or is to get a label; else NULL.  By its number, the leg
- * on a labelled disk means the disk that is at its place now.
+/* The whole disk that TEXT means, if it has or is to get a label; else NULL.  By its number, the
+ * leg on a labelled disk means the disk that is at its place now.
  */
 static struct spec *
 find_disk (struct volume *v, const char *text, const struct volume_change *c)
@@ -163,7 +163,8 @@ find_disk (struct volume *v, const char *text, const struct volume_change *c)
  * it.
  */
 static bool
-add (struct volume *v, const char *text, const char *replaces, struct volume_change *c, char **error)
+add (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
+     char **error)
 {
   AUTO_SPEC *disk = find_disk (v, text, c);
   struct labelling labels = { .n = 0 };
@@ -302,7 +303,8 @@ volume_spare_add (struct volume *v, struct volume_change *c, char **error)
   AUTO_SPEC *spec = disk != NULL ?
                       labelling_add (&labels, v->devices, v->log, disk, &c->dialogue, error) :
                       spec_parse_region (c->what, error);
-  const bool ok = spec != NULL && spec_is_absolute (spec, error) && spares_add (v->spares, spec, error);
+  const bool ok =
+    spec != NULL && spec_is_absolute (spec, error) && spares_add (v->spares, spec, error);
   if (ok)
     overwrite_report (&v->owner, &c->dialogue, spec, labels.lost);
   labelling_end (&labels, ok, &v->owner);

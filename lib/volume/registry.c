@@ -64,8 +64,10 @@ registry_end (struct registry *r, char *record, char **error)
 
   pthread_mutex_unlock (&r->record_lock);
   if (err == ENOSPC)
-    return refuse (error, "with more than %d legs the log has no room for settings, spares and "
-                   "retired legs", DM_LOG_RECORD_LEGS);
+    return refuse (error,
+                   "with more than %d legs the log has no room for settings, spares and "
+                   "retired legs",
+                   DM_LOG_RECORD_LEGS);
   if (err == ENAMETOOLONG)
     return refuse (error, "the log has no room for more settings and spares; remove a spare");
   return err == 0 || refuse (error, "that cannot be recorded, as the log cannot be written");

@@ -16,13 +16,15 @@
 
 struct registry;
 
-/* Before legs_match and the start of the log, which makes it durable: record the places of the legs,
- * and the settings if none were ever recorded.  IS_COPY: see struct relocation.
+/* Before legs_match and the start of the log, which makes it durable: record the places of the
+ * legs, and the settings if none were ever recorded.  IS_COPY: see struct relocation.
  */
 extern struct registry *registry_new (struct dm_log *log, const struct params *params, bool is_copy,
-                                      struct scheduler *scheduler, const struct volume_owner *owner);
+                                      struct scheduler *scheduler,
+                                      const struct volume_owner *owner);
 
-/* The members may have changed: record that now, and report if that fails; or soon, without waiting.
+/* The members may have changed: record that now, and report if that fails; or soon, without
+ * waiting.
  */
 extern void registry_update (struct registry *r);
 extern void registry_wake (struct registry *r);

@@ -118,8 +118,8 @@ seeds_read (struct seeds *s, const struct params *p, const struct dm_log_copy *c
                        .logs = copy_specs (p->logs, p->num_logs) };
   if (!state_file_read (p->state, &s->state, error))
     return false;
-  if (s->state.uuid != NULL && (p->init != INIT_NOT_SAID ||
-                                (p->volume != NULL && strcmp (p->volume, s->state.uuid) != 0)))
+  if (s->state.uuid != NULL &&
+      (p->init != INIT_NOT_SAID || (p->volume != NULL && strcmp (p->volume, s->state.uuid) != 0)))
     return refuse (error, "state=%s: belongs to mirror %s; name another file, or remove that one",
                    p->state, s->state.uuid);
   for (unsigned int i = 0; i < n; i++)
@@ -133,7 +133,7 @@ seeds_read (struct seeds *s, const struct params *p, const struct dm_log_copy *c
   wanted = p->volume != NULL ? p->volume : s->state.uuid;
   if (wanted != NULL && p->num_logs == 0 && finds_ruling (s->finds, wanted) == NULL)
     finds_disks (s->finds);
-  s->uuid = wanted == NULL ? choose_volume (s) :
+  s->uuid = wanted == NULL                          ? choose_volume (s) :
             finds_ruling (s->finds, wanted) != NULL ? wanted :
                                                       NULL;
   return true;

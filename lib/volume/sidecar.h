@@ -63,8 +63,8 @@ extern void sidecar_remove_sums (const char *place);
  * then so may the region.
  */
 
-/* REGION has become a leg, though it was foreign: remove its sidecar, if that is still a log that knows what
- * LOG does not, and nobody has it open.
+/* REGION has become a leg, though it was foreign: remove its sidecar, if that is still a log that
+ * knows what LOG does not, and nobody has it open.
  */
 extern void sidecar_discard (const struct spec *region, struct dm_log *log,
                              const struct volume_owner *owner);

@@ -81,7 +81,8 @@ find (const char *record, const struct spec *spec)
     AUTO_SPEC *is = locate (record, *spare, NULL);
 
     if ((is != NULL && spec_is_same_path (is, spec)) ||
-        (was != NULL && (strcmp (was->absolute, spec->absolute) == 0 || spec_is_same_path (was, spec))))
+        (was != NULL &&
+         (strcmp (was->absolute, spec->absolute) == 0 || spec_is_same_path (was, spec))))
       return g_strdup (*spare);
   }
   return NULL;
@@ -264,7 +265,8 @@ spares_job (void *context)
 struct spares *
 spares_new (const struct spares_options *options, struct scheduler *scheduler)
 {
-  g_autofree char *record = dm_log_record (options->log), *first = record_get (record, RECORD_SPARE);
+  g_autofree char *record = dm_log_record (options->log),
+                  *first = record_get (record, RECORD_SPARE);
   struct spares *s = g_new0 (struct spares, 1);
 
   s->options = *options;

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Regions that wait to replace a leg which stays failed.  They are in the record of the volume, with
- * their identities, and are not kept open.  Any thread can call these functions, but for the first
- * and the last two.
+/* Regions that wait to replace a leg which stays failed.  They are in the record of the volume,
+ * with their identities, and are not kept open.  Any thread can call these functions, but for the
+ * first and the last two.
  */
 
 #ifndef DMIO_VOLUME_SPARES_H
@@ -29,7 +29,8 @@ struct spares_options {
   void *context;
 };
 
-extern struct spares *spares_new (const struct spares_options *options, struct scheduler *scheduler);
+extern struct spares *spares_new (const struct spares_options *options,
+                                  struct scheduler *scheduler);
 
 /* A leg may have failed.  Never waits. */
 extern void spares_wake (struct spares *s);

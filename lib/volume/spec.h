@@ -78,8 +78,8 @@ extern char *spec_absolute_text (const struct spec *spec);
 
 /* Those options of SPEC that the log records besides its id, to be freed with g_free. */
 extern char *spec_recorded_options (const struct spec *spec);
-/* Replace *SPEC by one that has those of these RECORDED options, which may be NULL, that it does not
- * give itself; count= only WITH_COUNT, as leaving that out means all of the device.
+/* Replace *SPEC by one that has those of these RECORDED options, which may be NULL, that it does
+ * not give itself; count= only WITH_COUNT, as leaving that out means all of the device.
  */
 extern void spec_inherit (struct spec **spec, const char *recorded, bool with_count);
 

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The file that state= names: where the members of a volume were last, and how far its log had come.
- * It lets a start find them after all that it names were replaced, and shows if those that are there
- * are outdated.  Any thread can call these functions.
+/* The file that state= names: where the members of a volume were last, and how far its log had
+ * come. It lets a start find them after all that it names were replaced, and shows if those that
+ * are there are outdated.  Any thread can call these functions.
  */
 
 #ifndef DMIO_VOLUME_STATE_FILE_H

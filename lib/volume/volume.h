@@ -55,7 +55,8 @@ extern void volume_free (struct volume *v);
 /* The absolute path of control=, or NULL.  Serving that socket is up to the owner. */
 extern const char *volume_control_path (const struct volume *v);
 
-/* After volume_assemble: the name of the volume, or NULL; and whether the leg in SLOT has a label. */
+/* After volume_assemble: the name of the volume, or NULL; and whether the leg in SLOT has a label.
+ */
 extern const char *volume_name (const struct volume *v);
 extern bool volume_is_labelled (const struct volume *v, unsigned int slot);
 

@@ -13,7 +13,7 @@
 #include "volume/whereabouts.h"
 
 #define FOR_EACH_SLOT(i, d)                                                                        \
-  for (unsigned int(i) = 0; (i) < (d)->num_legs; (i)++)                                            \
+  for (unsigned int (i) = 0; (i) < (d)->num_legs; (i)++)                                           \
     if ((d)->legs[i].names.id != NULL)
 
 static bool
@@ -32,7 +32,8 @@ is_same_file (const struct spec *a, const struct spec *b)
   if (a == NULL || b == NULL || a->is_uri || b->is_uri || stat (a->absolute, &x) == -1 ||
       stat (b->absolute, &y) == -1)
     return false;
-  return S_ISBLK (x.st_mode) ? x.st_rdev == y.st_rdev : x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+  return S_ISBLK (x.st_mode) ? x.st_rdev == y.st_rdev :
+                               x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
 /*----------------------------------------------------------------------
@@ -359,7 +360,8 @@ struct spec *
 whereabouts_place (const struct whereabouts *w, unsigned int slot, const GPtrArray *taken)
 {
   const char *id = w->log->legs[slot].names.id;
-  AUTO_SPEC *place = g_str_has_suffix (id, WHEREABOUTS_NOWHERE) ? NULL : spec_parse_region (id, NULL);
+  AUTO_SPEC *place =
+    g_str_has_suffix (id, WHEREABOUTS_NOWHERE) ? NULL : spec_parse_region (id, NULL);
   AUTO_SPEC *moved = follow (&w->relocation, place);
   struct spec **best = &place;
 

@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Where the legs that a log records are now, given where its seeds are: the regions and copies of the
- * log that the user has named.  They may be at home, have moved with their directory, or be copies,
- * for which nothing of the original is opened (M3).  These functions only read; for one thread.
+/* Where the legs that a log records are now, given where its seeds are: the regions and copies of
+ * the log that the user has named.  They may be at home, have moved with their directory, or be
+ * copies, for which nothing of the original is opened (M3).  These functions only read; for one
+ * thread.
  */
 
 #ifndef DMIO_VOLUME_WHEREABOUTS_H
