@@ -782,4 +782,6 @@ EXTRA_DIST = \
 	vm/build-initramfs.sh \
 	vm/functions.sh \
 	vm/init \
+	vm/reboots-guest.sh \
+	vm/reboots.sh \
 	vm/systemd.sh

@@ -7,7 +7,8 @@
 # and purged, which leaves nothing.
 #
 # That system also boots in a virtual machine, where systemd serves a mirror with the units of the packages: see
-# vm/systemd.sh.  DMIO_WITHOUT_VM=yes leaves this out.
+# vm/systemd.sh.  Then fstab mounts one there while its disks change: see vm/reboots.sh.  DMIO_WITHOUT_VM=yes leaves
+# both out.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -22,6 +23,8 @@ requires python3 python3
 if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
   # shellcheck source=vm/functions.sh
   . "$srcdir/vm/functions.sh"
+  # shellcheck source=vm/reboots.sh
+  . "$srcdir/vm/reboots.sh"
 fi
 set -x
 
@@ -35,10 +38,11 @@ release=$(. /etc/os-release && echo "$VERSION_CODENAME")
 make_release "$release" "$tmp/system" --include=man-db,systemd-sysv,udev > debootstrap.log 2>&1
 
 # inside COMMAND...: in the fresh system.
+system=system
 inside ()
 {
-  bounded unshare --mount --pid --fork --kill-child --mount-proc="$tmp/system/proc" \
-          chroot "$tmp/system" env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C \
+  bounded unshare --mount --pid --fork --kill-child --mount-proc="$tmp/$system/proc" \
+          chroot "$tmp/$system" env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C \
                  DEBIAN_FRONTEND=noninteractive "$@"
 }
 
@@ -106,6 +110,14 @@ UNIT
   start_vm user,id=net "dmio.scenario=system" -drive file=disk.img,format=raw,if=virtio,cache=unsafe
   end_vm
   rm -r system/etc/dmio/* system/etc/systemd/system{,/multi-user.target.wants}/dmio-test.service
+
+  cp -a system second
+  system=second inside sh -e -c "
+    systemctl disable ${units[*]:0:3}
+    apt-get install -y --no-install-recommends dma e2fsprogs kmod" > second.log 2>&1
+  prepare_reboots second
+  rm -r second
+  run_reboots
 fi
 
 inside dpkg -L nbdkit-plugin-dmio dmioctl libdmio0 libdmio-dev | sort -u > files

@@ -1,0 +1,61 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash
+#
+# The life of a mirror on two disks, which fstab mounts: the part of test-packages.sh that plugs disks into the
+# virtual machine and boots it.  What happens there is in reboots-guest.sh.
+
+# boot STEP DISK...: with these disks in this order.
+boot ()
+{
+  local disk drives=(-drive "file=disk.img,format=raw,if=none,id=root,cache=unsafe" -device "virtio-blk-pci,drive=root")
+
+  for disk in "${@:2}"; do
+    drives+=(-drive "file=$disk.disk,format=raw,if=none,id=$disk,cache=unsafe"
+             -device "virtio-blk-pci,drive=$disk,serial=$disk")
+  done
+  start_vm user,id=net,restrict=on "dmio.scenario=system dmio.step=$1 systemd.show_status=no ${more_parameters:-}" \
+           "${drives[@]}"
+  end_vm
+}
+
+# prepare_reboots SYSTEM: makes disk.img of that directory, where the packages and a mail server are installed.
+prepare_reboots ()
+{
+  local unit
+
+  # shellcheck disable=SC2154
+  cp -r --parents "/lib/modules/$version" "$1/usr"
+  # shellcheck disable=SC2154
+  cp "$srcdir/vm/reboots-guest.sh" "$1/root"
+  # It also runs if the boot fails.
+  cat > "$1/etc/systemd/system/reboots.service" <<'UNIT'
+[Unit]
+DefaultDependencies=no
+After=basic.target local-fs.target
+[Service]
+ExecStart=/bin/bash /root/reboots-guest.sh
+UNIT
+  ln -sf ../reboots.service "$1/etc/systemd/system/multi-user.target.wants"
+  # These would take the serial line, or only time.
+  for unit in getty.target emergency.service e2scrub_reap.service ldconfig.service apt-daily{,-upgrade}.timer; do
+    ln -sf /dev/null "$1/etc/systemd/system/$unit"
+  done
+  make_regions 2G disk.img
+  bounded mkfs.ext4 -q -d "$1" disk.img
+  make_regions 256M one.disk two.disk three.disk
+}
+
+run_reboots ()
+{
+  boot create one two
+  boot use one two
+  more_parameters=modprobe.blacklist=nbd boot swapped two one
+  boot pulled two
+  boot replace three two
+  boot replacing two three
+  boot replaced three two
+  boot without_disks
+  boot destroy three
+}
