@@ -86,7 +86,7 @@ holds b.img 0 1048576 7
 
 mkdir "$tmp/operating"
 cd "$tmp/operating"
-bounded "${run_page[@]}" "$top/docs/operating.md"
+DMIO_ROOT=$PWD bounded "${run_page[@]}" "$top/docs/operating.md"
 same a.img d.img
 holds d.img 0 4194304 1
 holds d.img 8388608 1048576 2
