@@ -332,10 +332,13 @@ whereabouts_find (const struct whereabouts *w, unsigned int slot, const GPtrArra
   if (w->relocation.is_copy)
     return NULL;
   for (unsigned int n = 0; n < d->num_legs; n++) {
-    const char *id = d->legs[(slot + n) % d->num_legs].names.id;
+    const unsigned int other = (slot + n) % d->num_legs;
+    const char *id = d->legs[other].names.id;
     AUTO_SPEC *place = id != NULL ? spec_parse_region (id, NULL) : NULL;
     AUTO_SPEC *moved = follow (&w->relocation, place);
 
+    if (n > 0 && id != NULL && (is_leg (w, d, other, moved) || is_leg (w, d, other, place)))
+      continue; /* a twin at its own place */
     if (is_leg (w, d, slot, moved) && is_free (moved, taken))
       return g_steal_pointer (&moved);
     if (is_leg (w, d, slot, place) && is_free (place, taken))

@@ -73,6 +73,7 @@ struct finds {
   unsigned int good;    /* a leg that was in sync, or a copy of one in the place of that */
   unsigned int altered; /* any other contents that the operator has put there */
   unsigned int leased;  /* of these */
+  unsigned int evident; /* it shows by itself which leg it is */
   unsigned int logs, old_logs, strange_logs, sums, old_sums;
   unsigned int whole_legs; /* by number: where a leg is there with its own copy of the log */
   unsigned int good_legs;  /* of these */
@@ -85,14 +86,13 @@ is_leased (const struct file *leg)
          leg->dev->mtime <= oracle.leased_until;
 }
 
-/* A file that is no leg any more is in the place of one. */
 static bool
-is_intruder (struct place place, const struct file *leg)
+is_member (int leg)
 {
   FOR_EACH_SLOT (slot, world.members)
-    if (world.leg_in[slot] == leg->leg)
-      return false;
-  return world.members & BIT (place.slot);
+    if (world.leg_in[slot] == leg)
+      return true;
+  return false;
 }
 
 static void
@@ -101,20 +101,24 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   const unsigned int bit = BIT (place.slot);
   const bool labelled = log != NULL && log->latest && (world.log_elsewhere || log->leg == leg->leg);
   const bool at_home = world.members & bit && world.leg_in[place.slot] == leg->leg;
+  const bool is_intruder = world.members & bit && !is_member (leg->leg);
   const bool good = leg->latest && (!leg->copied || at_home);
 
   found->legs |= bit;
   found->strange |= leg->strange ? bit : 0;
   found->good |= good ? bit : 0;
-  found->altered |= !good && (leg->copied || leg->strange || is_intruder (place, leg)) ? bit : 0;
+  found->altered |= !good && (leg->copied || leg->strange || is_intruder) ? bit : 0;
   found->leased |= !good && leg->copied && is_leased (leg) ? bit : 0;
   if (good && labelled && !leg->copied && !leg->touched && !(world.log_elsewhere && world.twins))
     found->vouched |= bit;
+  if ((!leg->copied || (leg->latest && labelled && !world.log_elsewhere)) && !leg->strange &&
+      is_member (leg->leg) && !(world.twins && (world.log_elsewhere || !labelled)))
+    found->evident |= bit;
   if (log == NULL || !log->latest || leg->strange)
     return;
-  const int number = !world.log_elsewhere ? log->leg :
-                     world.members & bit  ? world.leg_in[place.slot] :
-                                            leg->leg;
+  /* A copy stands for the leg in whose place it is. */
+  const int owner = world.members & bit ? world.leg_in[place.slot] : -1;
+  const int number = !leg->copied ? leg->leg : world.log_elsewhere || log->leg == owner ? owner : -1;
 
   found->whole_legs |= number >= 0 ? BIT (number) : 0;
   found->good_legs |= good && labelled && at_home ? BIT (number) : 0;
@@ -190,6 +194,16 @@ find_exception (const struct line *line)
                                                                  OP_EXCEPT_LISTED;
 }
 
+/* A new line that names something unknown may be a mistake. */
+static bool
+is_right (const struct line *line, const struct finds *named)
+{
+  const unsigned int recorded = line->tree == world.recorded_tree ? world.members : 0;
+
+  return (line->has_worked && line->tree == world.recorded_tree) ||
+         (!world.members_may_change && (line->slots & ~recorded & ~named->evident) == 0);
+}
+
 static enum operator_event
 find_promise (const struct line *line)
 {
@@ -198,11 +212,11 @@ find_promise (const struct line *line)
 
   FOR_EACH_SLOT (slot, world.members)
     legs |= BIT (world.leg_in[slot]);
-  if (oracle_is_in_doubt () || (!line->has_worked && world.members_may_change))
+  if (oracle_is_in_doubt () || !is_right (line, &named))
     return OP_NONE;
   if (line->degraded)
     return named.vouched != 0 ? OP_PROMISED_DEGRADED : OP_NONE;
-  if (!world.meddled && line->tree == world.tree && (line->slots & world.members) != 0)
+  if (!world.meddled && line->tree == world.tree && (line->slots & world.members) != 0 && (named.logs != 0 || world.whole))
     return OP_PROMISED;
   if (world.members_may_change || (named.logs & named.legs) == 0 || (legs & ~led.whole_legs) != 0 ||
       led.strange_logs != 0)
@@ -234,13 +248,24 @@ is_ahead (const struct file *leg)
          leg->dev->mtime > log->dev->mtime + 2 * LEASE && leg->dev->mtime < oracle.leased_until;
 }
 
+/* By its label, or by a comparison with a leg that is vouched.  Checksums are made anew anywhere. */
+static bool
+is_seen_to_be_strange (const struct file *f)
+{
+  g_autofree char *sidecar = g_strconcat (f->dev->name, ".dmlog", NULL);
+  const struct sim_device *label = sim_names_resolve (sidecar);
+
+  return f->dev->kind == SIM_COPY ||
+         (f->dev->kind == SIM_LEG && (!oracle_is_in_doubt () || (label != NULL && files[label->index].strange)));
+}
+
 static const char *
 why_off_limits (const struct file *f, const struct line *line)
 {
   if (line->readonly)
     return "readonly=yes";
   if (f->strange)
-    return "it is of another mirror";
+    return is_seen_to_be_strange (f) ? "it is of another mirror" : NULL;
   if (f->dev->exists && f->dev->name[1] != line->tree)
     return line->tree == world.tree ? "it is a backup" : "it is the original of what is started";
   if (is_ahead (f))
