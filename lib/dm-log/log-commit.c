@@ -74,14 +74,15 @@ is_changing (const struct dm_log *log)
 /* Begin a new epoch, since a copy that was in use no longer is.  The old epoch goes into the
  * history, by which copies that still have it are recognised as outdated.  The epoch before that
  * one leaves the history if no copy can have it any more: so the history does not grow while one
- * copy keeps failing and returning and another is missing.
+ * copy keeps failing and returning and another is missing.  A backup may have any epoch, so none
+ * leaves while there is much room.
  */
 static void
 new_epoch (struct dm_log *log)
 {
   struct log_super *super = &log->super;
 
-  if (super->num_history == 0 ||
+  if (super->num_history < LOG_HISTORY / 2 ||
       (log->may_have_heard_last & ~log->heard) != 0) {
     memmove (super->history + 1, super->history,
              sizeof super->history - sizeof super->history[0]);

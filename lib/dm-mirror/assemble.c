@@ -38,6 +38,8 @@
  * this has missed writes.
  */
 #define BEHIND_NSEC (60 * NSEC_PER_SEC)
+/* Legs that were stamped together differ by less, unless one was slow. */
+#define ALIKE_NSEC NSEC_PER_SEC
 
 /* If more samples than this are wrong on both legs, they are taken for other disks. */
 #define DAMAGED_SAMPLES 8
@@ -371,6 +373,8 @@ choose_behind (struct findings *f)
       written |= 1UL << i;
       newest = MAX (newest, f->now[i].mtime);
     }
+    else if (f->now[i].valid && f->now[i].mtime > ALIKE_NSEC) /* it may have been stamped alone */
+      newest = MAX (newest, f->now[i].mtime - ALIKE_NSEC);
   }
   FOR_EACH_LEG (i, stamped)
     if (f->now[i].mtime + (written & 1UL << i ? BEHIND_NSEC : 0) < newest)

@@ -37,8 +37,6 @@ struct search {
 static void
 append (struct search *s, struct spec *region, int slot)
 {
-  if (region == NULL)
-    return;
   g_ptr_array_add (s->regions, region);
   g_array_append_val (s->slots, slot);
 }
@@ -105,15 +103,20 @@ match (struct search *s, bool loosely)
   }
 }
 
+static bool
+is_at_old_place (const struct search *s, const struct spec *region)
+{
+  g_autofree char *id = spec_id (region);
+
+  return !s->where.relocation.is_copy && seeds_is_known_place (s->where.log, region) &&
+         recorded_place (s->where.log, id) == NULL;
+}
+
 /* At a place that its leg has left, a region is not that leg, whatever its name= and its label. */
 static bool
 is_left_behind (const struct search *s, const struct spec *region)
 {
-  g_autofree char *id = spec_id (region), *identity = identity_of (region);
-
-  return !s->where.relocation.is_copy && seeds_is_known_place (s->where.log, region) &&
-         recorded_place (s->where.log, id) == NULL &&
-         (!label_knows (s->where.log, identity) || whereabouts_original (&s->where, region) >= 0);
+  return is_at_old_place (s, region) && !whereabouts_has_returned (&s->where, region);
 }
 
 static bool
@@ -161,8 +164,12 @@ add_legs (struct search *s, struct spec *(*find) (const struct whereabouts *w, u
   if (s->params->degraded && s->seeds.regions->len > 0)
     return;
   for (unsigned int i = 0; i < s->where.log->num_legs; i++)
-    if (s->where.log->legs[i].names.id != NULL && !is_taken (s, i))
-      append (s, find (&s->where, i, s->regions), (int)i);
+    if (s->where.log->legs[i].names.id != NULL && !is_taken (s, i)) {
+      AUTO_SPEC *region = find (&s->where, i, s->regions);
+
+      if (region != NULL && !is_left_behind (s, region))
+        append (s, g_steal_pointer (&region), (int)i);
+    }
 }
 
 /* The leg itself, wherever it is, comes before what is at its place. */
@@ -293,6 +300,7 @@ take_regions (struct discovery *found, struct params *p, const struct search *s)
       continue;
     found->unnamed |= i >= s->num_named ? 1UL << i : 0;
     found->members |= 1UL << i;
+    found->returned |= is_at_old_place (s, p->regions[i]) ? 1UL << i : 0;
     found->numbers[i] = (int)leg->number;
     found->foreign |= label != NULL && strcmp (label->uuid, s->seeds.uuid) != 0 ? 1UL << i : 0;
     spec_inherit (&p->regions[i], leg->names.options, i >= s->num_named);

@@ -160,6 +160,8 @@ is_ambiguous (const struct facts *f)
   unsigned long stale;
   const unsigned long twins = legs_with (f->log, f->identity, &stale);
 
+  if (f->c->is_at_old_place && !f->is_labelled && sidecar_file_mode (f->c->spec->absolute) != 0)
+    return true;
   if ((twins & (twins - 1)) == 0 || stale == 0)
     return false;
   if (f->c->has_labels && f->is_labelled && f->label.leg >= 0)
@@ -199,7 +201,7 @@ why_unverified (const struct facts *f)
   if (is_other_thing (f))
     return "it is a copy of the leg, or something else in its place";
   if (is_ambiguous (f))
-    return "another leg has the same serial number or inode";
+    return "another leg has the same serial number or inode, or may have had";
   return lacks_label (f) ? "its label is missing" : NULL;
 }
 

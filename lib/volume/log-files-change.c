@@ -21,6 +21,7 @@
 
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
+#include "volume/label.h"
 #include "volume/log-files-private.h"
 #include "volume/overwrite.h"
 #include "volume/sidecar.h"
@@ -253,6 +254,19 @@ remove_path (struct log_files *f, const char *path)
                g_strerror (errno));
 }
 
+static bool
+is_of_another (const struct log_files *f, const struct copy *c)
+{
+  struct log_description d;
+
+  if (!label_read (c->dev.spec, &d))
+    return false;
+  const bool is_other = strcmp (d.uuid, dm_log_uuid (f->log)) != 0;
+
+  log_description_clear (&d);
+  return is_other;
+}
+
 /* The checksums can be removed only when the requests to them have ended; a file that hangs is
  * left. So is that of the copy if it may hold something else, or is a link now.
  */
@@ -266,6 +280,8 @@ remove_files (struct log_files *f, const struct copy *c)
 
   while (!dm_sum_close_unused (f->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
+  if (is_of_another (f, c)) /* somebody has put that in its place */
+    return;
   sum_store_remove (f->store, c->place);
   if (sums != NULL && access (sums, F_OK) == 0)
     shortfall (f, "%s is not used any more, but the server has not removed it", sums);

@@ -233,6 +233,7 @@ whereabouts_anchor (struct whereabouts *w, const GPtrArray *regions, const GPtrA
 {
   bool any_itself = false, any_copy = false;
 
+  w->named = regions;
   for (unsigned int i = 0; i < regions->len; i++) {
     const struct spec *region = regions->pdata[i];
     const struct log_description *label = label_of (w, region), *d = label != NULL ? label : w->log;
@@ -262,6 +263,32 @@ whereabouts_original (const struct whereabouts *w, const struct spec *region)
            -1;
 }
 
+/* A leg that has left may have had the identity of one that has stayed. */
+bool
+whereabouts_has_returned (const struct whereabouts *w, const struct spec *region)
+{
+  const struct log_description *label = label_of (w, region);
+
+  FOR_EACH_SLOT (i, w->log) {
+    AUTO_SPEC *place = spec_parse_region (w->log->legs[i].names.id, NULL);
+
+    if (is_leg (w, w->log, i, region) && !has_stayed (w, w->log, i, region) &&
+        (sidecar_file_mode (region->absolute) == 0 || !exists (place) ||
+         (label != NULL && label_slot (label) == (int)i)))
+      return true;
+  }
+  return false;
+}
+
+static bool
+is_named (const struct whereabouts *w, unsigned int slot)
+{
+  for (unsigned int i = 0; i < w->named->len; i++)
+    if (is_leg (w, w->log, slot, w->named->pdata[i]))
+      return true;
+  return false;
+}
+
 int
 whereabouts_claim (const struct whereabouts *w, const struct spec *region)
 {
@@ -272,11 +299,13 @@ whereabouts_claim (const struct whereabouts *w, const struct spec *region)
       has_twin (w->log, label->leg) && is_leg (w, w->log, label->leg, region))
     return label->leg;
   const enum standing standing = standing_of (w, w->log, region, &slot);
-  if (standing == DISPLACED && (w->relocation.is_copy || !has_stayed (w, w->log, slot, region)))
+  if (standing == DISPLACED &&
+      (w->relocation.is_copy || !(has_stayed (w, w->log, slot, region) || is_named (w, slot))))
     return slot;
   FOR_EACH_SLOT (i, w->log) {
     AUTO_SPEC *place = spec_parse_region (w->log->legs[i].names.id, NULL);
-    AUTO_SPEC *moved = standing == STRANGER ? follow (&w->relocation, place) : NULL;
+    AUTO_SPEC *moved =
+      standing == STRANGER || standing == DISPLACED ? follow (&w->relocation, place) : NULL;
 
     if (moved != NULL && moved->sector == region->sector && spec_is_same_path (moved, region) &&
         (w->relocation.is_copy || !exists (place)))

@@ -29,6 +29,7 @@ struct whereabouts {
   const struct log_description *log; /* the ruling one so far */
   bool has_labels;                   /* the log is beside the legs */
   struct relocation relocation;
+  const GPtrArray *named; /* the regions among the seeds */
 };
 
 /* Set w->relocation from these seeds.  False if they are a copy with the log of the original. */
@@ -39,6 +40,9 @@ extern bool whereabouts_anchor (struct whereabouts *w, const GPtrArray *regions,
 extern int whereabouts_claim (const struct whereabouts *w, const struct spec *region);
 /* The slot of the leg of which REGION is a copy, and which is still at its place; or -1. */
 extern int whereabouts_original (const struct whereabouts *w, const struct spec *region);
+
+/* REGION is where a leg once was, and none is recorded now.  True if one has come back there. */
+extern bool whereabouts_has_returned (const struct whereabouts *w, const struct spec *region);
 
 /* These return a region that is none of TAKEN, to be released, or NULL: the one that is the leg in
  * SLOT; and the place where it belongs, whatever is there.
