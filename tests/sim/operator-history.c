@@ -264,8 +264,10 @@ insist (struct line line)
   for (unsigned int tries = 0; tries < 2; tries++) {
     if (oracle_is_ours (&line) && run_server (line))
       return true;
-    if (tries == 0 && chance (50))
+    if (tries == 0 && chance (50)) {
       line.slots = world.lines[world.n_lines - 1].slots;
+      line.has_worked = world.lines[world.n_lines - 1].has_worked;
+    }
     line.degraded = true;
   }
   return false;

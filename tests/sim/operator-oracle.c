@@ -23,6 +23,7 @@
  * - LISTED: the same of one leg, and the block is listed as damaged; or a crash leaves it open
  *   which leg has the last write.
  * - LEASE: a leg was overwritten after a crash, and has a time that the lease covers.
+ * - TWINS: after a crash, a leg has the sidecar of another that has the same inode and birth.
  * - OLD_SUMS: checksums were restored, and no newer ones are left.
  */
 
@@ -70,10 +71,11 @@ oracle_is_in_doubt (void)
 /* Sets of slots. */
 struct finds {
   unsigned int legs, strange, vouched;
-  unsigned int good;    /* a leg that was in sync, or a copy of one in the place of that */
-  unsigned int altered; /* any other contents that the operator has put there */
-  unsigned int leased;  /* of these */
-  unsigned int evident; /* it shows by itself which leg it is */
+  unsigned int good;        /* a leg that was in sync, or a copy of one in the place of that */
+  unsigned int altered;     /* any other contents that the operator has put there */
+  unsigned int leased;      /* of these */
+  unsigned int evident;     /* it shows by itself which leg it is */
+  unsigned int mislabelled; /* with the label of its twin */
   unsigned int logs, old_logs, strange_logs, sums, old_sums;
   unsigned int whole_legs; /* by number: where a leg is there with its own copy of the log */
   unsigned int good_legs;  /* of these */
@@ -105,6 +107,9 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   const bool good = leg->latest && (!leg->copied || at_home);
 
   found->legs |= bit;
+  if (world.twins && !world.log_elsewhere && leg->known && log != NULL && log->leg >= 0 &&
+      log->leg != leg->leg)
+    found->mislabelled |= bit;
   found->strange |= leg->strange ? bit : 0;
   found->good |= good ? bit : 0;
   found->altered |= !good && (leg->copied || leg->strange || is_intruder) ? bit : 0;
@@ -118,7 +123,9 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
     return;
   /* A copy stands for the leg in whose place it is. */
   const int owner = world.members & bit ? world.leg_in[place.slot] : -1;
-  const int number = !leg->copied ? leg->leg : world.log_elsewhere || log->leg == owner ? owner : -1;
+  const int number = !leg->copied                             ? leg->leg :
+                     world.log_elsewhere || log->leg == owner ? owner :
+                                                                -1;
 
   found->whole_legs |= number >= 0 ? BIT (number) : 0;
   found->good_legs |= good && labelled && at_home ? BIT (number) : 0;
@@ -182,6 +189,8 @@ find_exception (const struct line *line)
     return named.old_logs != 0 ? OP_EXCEPT_OLD_LOG : OP_EXCEPT_DEGRADED;
   if (named.logs == 0 && all.old_logs != 0 && !(in_place && (all.logs & world.founders) != 0))
     return OP_EXCEPT_OLD_LOG;
+  if (led.mislabelled != 0 && oracle.crashed)
+    return OP_EXCEPT_TWINS;
   if (led.leased != 0)
     return OP_EXCEPT_LEASE;
   if (led.sums == 0 && led.old_sums != 0)
@@ -200,6 +209,8 @@ is_right (const struct line *line, const struct finds *named)
 {
   const unsigned int recorded = line->tree == world.recorded_tree ? world.members : 0;
 
+  if ((line->slots & recorded) == 0 && named->evident == 0)
+    return false;
   return (line->has_worked && line->tree == world.recorded_tree) ||
          (!world.members_may_change && (line->slots & ~recorded & ~named->evident) == 0);
 }
@@ -216,7 +227,8 @@ find_promise (const struct line *line)
     return OP_NONE;
   if (line->degraded)
     return named.vouched != 0 ? OP_PROMISED_DEGRADED : OP_NONE;
-  if (!world.meddled && line->tree == world.tree && (line->slots & world.members) != 0 && (named.logs != 0 || world.whole))
+  if (!world.meddled && line->tree == world.tree && (line->slots & world.members) != 0 &&
+      (named.logs != 0 || world.whole))
     return OP_PROMISED;
   if (world.members_may_change || (named.logs & named.legs) == 0 || (legs & ~led.whole_legs) != 0 ||
       led.strange_logs != 0)
@@ -248,7 +260,8 @@ is_ahead (const struct file *leg)
          leg->dev->mtime > log->dev->mtime + 2 * LEASE && leg->dev->mtime < oracle.leased_until;
 }
 
-/* By its label, or by a comparison with a leg that is vouched.  Checksums are made anew anywhere. */
+/* By its label, or by a comparison with a leg that is vouched.  Checksums are made anew anywhere.
+ */
 static bool
 is_seen_to_be_strange (const struct file *f)
 {
@@ -256,7 +269,8 @@ is_seen_to_be_strange (const struct file *f)
   const struct sim_device *label = sim_names_resolve (sidecar);
 
   return f->dev->kind == SIM_COPY ||
-         (f->dev->kind == SIM_LEG && (!oracle_is_in_doubt () || (label != NULL && files[label->index].strange)));
+         (f->dev->kind == SIM_LEG &&
+          (!oracle_is_in_doubt () || (label != NULL && files[label->index].strange)));
 }
 
 static const char *
@@ -270,7 +284,9 @@ why_off_limits (const struct file *f, const struct line *line)
     return line->tree == world.tree ? "it is a backup" : "it is the original of what is started";
   if (is_ahead (f))
     return "it was written after the only copy of the log";
-  return f->retired && !oracle_is_in_doubt () ? "it is no leg any more" : NULL;
+  return f->retired && !oracle_is_in_doubt () && !(world.twins && world.meddled) ?
+           "it is no leg any more" :
+           NULL;
 }
 
 static void
@@ -356,7 +372,7 @@ oracle_end (bool crashed)
     return;
   }
   if (!oracle.crashed)
-    oracle.leased_from = oracle.begun;
+    oracle.leased_from = oracle.begun - 2 * SECOND; /* times that close count as alike */
   oracle.leased_until = sim_date () + LEASE;
   oracle.crashed = crashed || (oracle.crashed && !world.whole) || world.troubled;
 }

@@ -51,6 +51,9 @@ confirm (struct file *f, int leg)
 {
   if (!is_served (f) || f->disturbed)
     return false;
+  FOR_EACH_FILE (former) /* a leg gets the number of the one that it has replaced */
+    if (former->leg == leg && !former->copied && former->dev->kind == f->dev->kind)
+      former->leg = -1;
   f->leg = leg;
   f->latest = f->known = true;
   f->copied = f->touched = false;

@@ -699,8 +699,11 @@ sim_await_in_sync (void)
       legs[i]->present = true;
   add_failed_legs ();
   read_all ();
-  for (i = 0; i < PATIENCE && !dm_mirror_is_in_sync (mirror); i++)
+  for (i = 0; i < PATIENCE && !dm_mirror_is_in_sync (mirror); i++) {
     sim_sleep (NSEC_PER_SEC);
+    if (i % 100 == 99)
+      sim_overwrite_foreign ();
+  }
   if (i == PATIENCE)
     sim_fail ("not in sync after %d seconds", PATIENCE);
   read_all ();

@@ -261,7 +261,7 @@ sim_edited_now (struct sim_device *dev)
   dev->mtime = dev->stable_mtime = sim_date ();
   dev->mtime_set_at = sim_now;
   dev->mtime_kept = false;
-  dev->edited = true;
+  dev->edited = dev->ever_edited = true;
 }
 
 void

@@ -123,6 +123,8 @@ extern void *sim_user (void *unused);
 extern bool sim_command (volume_command *command, const char *name, struct volume_change change);
 /* REPLACED: the leg whose place it takes, or NULL. */
 extern void sim_add_leg (struct sim_device *dev, struct sim_device *replaced);
+/* The user gives up what others have written to legs that the mirror does not use. */
+extern void sim_overwrite_foreign (void);
 
 /* sim-people.c.  Others write to legs while no server runs; IN_ORDER: the last one ended properly. */
 extern void sim_edit_unserved (bool in_order);

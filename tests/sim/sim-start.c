@@ -238,6 +238,12 @@ judge_start (const struct sim_record *seen, const char *error)
     phase.overwritten = (seen->in_sync & there & ~edited) == 0;
     return;
   }
+  /* The same holds without them if no leg in sync is vouched, and none is missing (L4). */
+  if (started && (seen->in_sync & there) != 0 && (seen->in_sync & there & ~edited) == 0 &&
+      ((seen->in_sync & ~there) == 0 || phase.degraded)) {
+    phase.over = phase.overwritten = true;
+    return;
+  }
   if (!started && sim_sums_are_faulty () && strstr (error, "the checksums beside") != NULL)
     return;
   before.in_sync = in_sync_before;

@@ -87,6 +87,17 @@ sim_add_leg (struct sim_device *dev, struct sim_device *replaced)
   dev->leg = dm_mirror_find_leg (mirror, dev->spec);
 }
 
+void
+sim_overwrite_foreign (void)
+{
+  unsigned int i;
+
+  for (i = 0; i < SIM_MAX_LEGS; i++)
+    if (legs[i] != NULL && legs[i]->ever_edited &&
+        (sim_has_state (legs[i], DM_MIRROR_FAILED) || sim_has_state (legs[i], DM_MIRROR_MISSING)))
+      SIM_COMMAND (volume_leg_add, "add", .what = legs[i]->spec, .dialogue.overwrite = true);
+}
+
 /* What is new may be zero, or anything. */
 static void
 lengthen (struct sim_device *dev, bool zero)

@@ -76,6 +76,7 @@ const char *const operator_event_names[OP_NONE + 1] = {
   [OP_EXCEPT_OVERWRITTEN] = "exception: the legs in sync were overwritten",
   [OP_EXCEPT_LISTED] = "exception: no leg is vouched, and the block is listed as damaged",
   [OP_EXCEPT_LEASE] = "exception: an edit within the lease after a crash",
+  [OP_EXCEPT_TWINS] = "exception: a leg has the sidecar of its twin after a crash",
   [OP_EXCEPT_OLD_SUMS] = "exception: all checksums were restored",
   [OP_NONE] = "none",
 };
