@@ -437,7 +437,8 @@ fuzz_test_fuzz_log_SOURCES = \
 	../plugin/tool/dmioctl-value.c \
 	$(mutate) \
 	$(log_image)
-fuzz_test_fuzz_log_LDADD = ../lib/libdmio-util.la $(LDADD)
+fuzz_test_fuzz_log_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
+fuzz_test_fuzz_log_LDADD = $(spec_libs) $(JSON_GLIB_LIBS)
 fuzz_test_fuzz_scrub_SOURCES = \
 	fuzz/test-fuzz-scrub.c \
 	fuzz/fuzz-scrub.c \

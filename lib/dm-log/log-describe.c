@@ -283,6 +283,12 @@ log_description_rules (const struct log_description *a, const struct log_descrip
   return log_rules_over (&a->super, &b->super);
 }
 
+bool
+log_descriptions_conflict (const struct log_description *a, const struct log_description *b)
+{
+  return !log_knows_no_more (&a->super, &b->super) && !log_knows_no_more (&b->super, &a->super);
+}
+
 void
 log_description_clear (struct log_description *d)
 {

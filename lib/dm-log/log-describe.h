@@ -57,6 +57,8 @@ extern bool log_describe_members (const struct io_region *region,
                                   struct log_description *d, char **error);
 /* True if a start believes A rather than B, which is of the same mirror (S2). */
 extern bool log_description_rules (const struct log_description *a, const struct log_description *b);
+/* True if each has recorded changes that the other has not (split brain). */
+extern bool log_descriptions_conflict (const struct log_description *a, const struct log_description *b);
 extern void log_description_clear (struct log_description *d);
 
 #endif /* DMIO_LOG_DESCRIBE_H */

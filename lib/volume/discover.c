@@ -24,6 +24,7 @@
 struct search {
   const struct params *params;
   struct seeds seeds;
+  const struct log_description *side; /* of the seeds: in a split brain, the user has chosen it */
   struct whereabouts where;
   GPtrArray *regions; /* the named ones first */
   GArray *slots;      /* for each of them: an int, or -1 */
@@ -246,7 +247,8 @@ search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, 
   s->is_waiting = s->params->num_logs == 0;
   if (s->seeds.uuid == NULL || s->params->init != INIT_NOT_SAID)
     return true;
-  s->where = (struct whereabouts){ s->seeds.finds, finds_ruling (s->seeds.finds, s->seeds.uuid),
+  s->side = finds_ruling (s->seeds.finds, s->seeds.uuid, NULL);
+  s->where = (struct whereabouts){ s->seeds.finds, s->side,
                                    .has_labels = is_in_sidecars (s) };
   if (!whereabouts_anchor (&s->where, s->seeds.regions, s->seeds.logs, error))
     return false;
@@ -255,7 +257,7 @@ search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, 
     if (!find_members (s, error))
       return false;
     read_members (s);
-    s->where.log = finds_ruling (s->seeds.finds, s->seeds.uuid);
+    s->where.log = finds_ruling (s->seeds.finds, s->seeds.uuid, s->side);
   }
   s->is_waiting = lacks_leg (s);
   return true;
@@ -286,6 +288,15 @@ set_regions (struct params *p, const GPtrArray *regions)
     p->regions[i] = spec_ref (regions->pdata[i]);
 }
 
+/* If both sides of a split brain are named, or state= names them, the log refuses the start. */
+static bool
+is_foreign (const struct search *s, const struct log_description *label, bool is_named)
+{
+  return label != NULL &&
+         (strcmp (label->uuid, s->seeds.uuid) != 0 ||
+          (!is_named && s->seeds.state.uuid == NULL && log_descriptions_conflict (label, s->side)));
+}
+
 static void
 take_regions (struct discovery *found, struct params *p, const struct search *s)
 {
@@ -302,7 +313,7 @@ take_regions (struct discovery *found, struct params *p, const struct search *s)
     found->members |= 1UL << i;
     found->returned |= is_at_old_place (s, p->regions[i]) ? 1UL << i : 0;
     found->numbers[i] = (int)leg->number;
-    found->foreign |= label != NULL && strcmp (label->uuid, s->seeds.uuid) != 0 ? 1UL << i : 0;
+    found->foreign |= is_foreign (s, label, i < s->num_named) ? 1UL << i : 0;
     spec_inherit (&p->regions[i], leg->names.options, i >= s->num_named);
   }
 }

@@ -20,7 +20,7 @@ struct discovery {
   unsigned long unnamed; /* regions that were added */
   unsigned long members; /* regions that have been taken for a leg: */
   int numbers[DM_IO_MAX_REGIONS];
-  unsigned long foreign;  /* of these: with the label of another mirror, so they are not opened */
+  unsigned long foreign;  /* of these: labelled for another mirror or history, and not opened */
   unsigned long returned; /* at a place that a leg had left */
   struct relocation relocation;
 };

@@ -27,7 +27,9 @@ extern const GPtrArray *finds_disks (struct finds *f);
 
 /* All that were found so far, one by one from 0; NULL at the end. */
 extern const struct log_description *finds_get (const struct finds *f, unsigned int i);
-/* The one of the mirror UUID that a start would believe, or NULL. */
-extern const struct log_description *finds_ruling (const struct finds *f, const char *uuid);
+/* The one of the mirror UUID that a start would believe, or NULL.  Those that are in a split brain
+ * with SIDE do not count; it may be NULL.
+ */
+extern const struct log_description *finds_ruling (const struct finds *f, const char *uuid, const struct log_description *side);
 
 #endif /* DMIO_VOLUME_FINDS_H */

@@ -116,6 +116,7 @@ static void
 find_foreign (const struct facts *f, const char *command, struct judgement *j)
 {
   g_autofree char *claim = f->place != NULL ? claim_of_label (f) : NULL;
+  const bool is_file = sidecar_file_mode (f->c->spec->absolute) != 0;
 
   if (claim == NULL && f->known.foreign)
     claim = g_strdup ("was written while a copy of the log was missing, so it may have writes "
@@ -126,9 +127,13 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
                  "%s; use 'dmioctl %s --overwrite' if what it holds may be lost", claim, command);
   else if (is_stranger (f, &j->needs_samples))
     spec_refuse (&j->foreign, f->c->spec,
-                 "is not leg %u of the mirror but another %s; if what it holds may be lost, use "
-                 "'dmioctl add --full'",
-                 f->known.number, sidecar_file_mode (f->c->spec->absolute) != 0 ? "file" : "disk");
+                 "is not leg %u of the mirror but another %s, and is not used (a start without the "
+                 "leg may need degraded=yes); if what it holds may be lost, use 'dmioctl add%s'",
+                 f->known.number, is_file ? "file" : "disk", is_file ? "" : " --full");
+  if (claim != NULL)
+    j->consent = DM_MIRROR_ADD_OVERWRITE;
+  else if (j->foreign != NULL && !is_file)
+    j->consent = DM_MIRROR_ADD_FULL;
 }
 
 /*----------------------------------------------------------------------

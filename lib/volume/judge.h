@@ -26,8 +26,9 @@ struct candidate {
 
 struct judgement {
   struct dm_mirror_verdict verdict;
-  bool is_claimed;    /* foreign by a label, and not only by its data: add --full is not enough */
+  bool is_claimed;    /* foreign by a label or the log, and not only by its data */
   bool needs_samples; /* it may be foreign: that could not be decided */
+  enum dm_mirror_add consent; /* with which a command may overwrite it */
   char *foreign;      /* a message with the remedy, or NULL */
 };
 

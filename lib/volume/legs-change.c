@@ -448,7 +448,7 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
   if (!legs_open_row (legs, row, NULL, error))
     return -1;
   AUTO_JUDGEMENT j = judge_row (legs, row, was_open, a);
-  if (j.foreign != NULL && a->add < (j.is_claimed ? DM_MIRROR_ADD_OVERWRITE : DM_MIRROR_ADD_FULL))
+  if (a->add < j.consent)
     refuse (error, "%s", j.foreign);
   if (*error != NULL || !may_overwrite (legs, row, was_open, a, &lost, error))
     return -1;

@@ -304,7 +304,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
   if (i == G_N_ELEMENTS (known))
     return refuse (error,
                    "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
-                   "chunk=SIZE, degraded=yes, grow=yes, log-quorum=any|majority, takeover=yes, "
+                   "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, "
                    "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
                    "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
                    "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "

@@ -89,7 +89,7 @@ choose_volume (const struct seeds *s)
   if (!several)
     return first != NULL ? first->uuid : NULL;
   for (unsigned int i = 0; (d = finds_get (s->finds, i)) != NULL; i++)
-    if (d == finds_ruling (s->finds, d->uuid) && knows_all (s, d)) {
+    if (d == finds_ruling (s->finds, d->uuid, NULL) && knows_all (s, d)) {
       if (fitting != NULL)
         return NULL;
       fitting = d;
@@ -131,10 +131,10 @@ seeds_read (struct seeds *s, const struct params *p, const struct dm_log_copy *c
   if (p->num_logs == 0)
     read_labels (s);
   wanted = p->volume != NULL ? p->volume : s->state.uuid;
-  if (wanted != NULL && p->num_logs == 0 && finds_ruling (s->finds, wanted) == NULL)
+  if (wanted != NULL && p->num_logs == 0 && finds_ruling (s->finds, wanted, NULL) == NULL)
     finds_disks (s->finds);
   s->uuid = wanted == NULL                          ? choose_volume (s) :
-            finds_ruling (s->finds, wanted) != NULL ? wanted :
+            finds_ruling (s->finds, wanted, NULL) != NULL ? wanted :
                                                       NULL;
   return true;
 }

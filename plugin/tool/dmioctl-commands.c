@@ -21,7 +21,7 @@
 #include "tool/dmioctl-confirm.h"
 #include "tool/dmioctl-events.h"
 #include "tool/dmioctl-health.h"
-#include "tool/dmioctl-log.h"
+#include "tool/dmioctl-label.h"
 #include "tool/dmioctl-metrics.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"

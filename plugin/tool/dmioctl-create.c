@@ -263,7 +263,8 @@ parameters_of (const struct creation *c)
   for (unsigned int i = 0; i < r->logs->len; i++)
     g_ptr_array_add (all, g_strconcat ("log=", r->logs->pdata[i], NULL));
   g_ptr_array_add (all, g_strconcat ("name=", c->mirror->name, NULL));
-  g_ptr_array_add (all, g_strdup ("label-disks=yes"));
+  if (r->logs->len == 0)
+    g_ptr_array_add (all, g_strdup ("label-disks=yes"));
   g_ptr_array_add (all, g_strdup (all_zero (c) ? "init=clean" : "init=sync"));
   g_ptr_array_add (all, g_strdup (options.no_integrity ? "integrity=off" : "integrity=on"));
   g_ptr_array_add (all, NULL);

@@ -7,12 +7,15 @@
 
 #include <config.h>
 
+#include <stdio.h>
 #include <errno.h>
 #include <string.h>
 
 #include "block-device/block-device.h"
+#include "base/escape.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
+#include "tool/dmioctl-log.h"
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/label.h"
@@ -100,4 +103,17 @@ member_clear (struct member *member)
   spec_unref (member->leg);
   spec_unref (member->log);
   log_description_clear (&member->description);
+}
+
+bool
+print_log_of (const char *file, char **error)
+{
+  g_autofree char *text = spec_quote (file, ""), *place = NULL;
+  AUTO_SPEC *label = member_find_log (text);
+
+  if (label == NULL)
+    return print_log_file (file, 0, error);
+  place = escape_line (label->text);
+  printf ("a leg: this is its copy of the log, %s\n", place);
+  return print_log_file (label->absolute, label->sector, error);
 }

@@ -27,4 +27,7 @@ extern struct spec *member_find_log (const char *text);
 extern void member_read (struct member *member, const char *text);
 extern void member_clear (struct member *member);
 
+/* As print_log_file; but if FILE is a leg, for its label. */
+extern bool print_log_of (const char *file, char **error);
+
 #endif /* DMIOCTL_LABEL_H */

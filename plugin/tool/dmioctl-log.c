@@ -19,7 +19,6 @@
 #include "base/clock.h"
 #include "block-device/block-device.h"
 #include "dm-log/log-describe.h"
-#include "tool/dmioctl-label.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-text.h"
 #include "volume/record.h"
@@ -157,8 +156,8 @@ print_log (struct block_device *bdev, sector_t sector, char **error)
   return wrong == 0;
 }
 
-static bool
-print_log_at (const char *file, sector_t sector, char **error)
+bool
+print_log_file (const char *file, sector_t sector, char **error)
 {
   const struct dm_bdev_options options = {
     .flags = DM_BDEV_READ_ONLY | DM_BDEV_BUFFERED | BDEV_NO_LOCK,
@@ -176,17 +175,4 @@ print_log_at (const char *file, sector_t sector, char **error)
   ok = print_log (bdev, MIN (sector, dm_bdev_sectors (bdev)), error);
   dm_bdev_close (bdev);
   return ok;
-}
-
-bool
-print_log_of (const char *file, char **error)
-{
-  g_autofree char *text = spec_quote (file, ""), *place = NULL;
-  AUTO_SPEC *label = member_find_log (text);
-
-  if (label == NULL)
-    return print_log_at (file, 0, error);
-  place = shown (label->text, NULL);
-  printf ("a leg: this is its copy of the log, %s\n", place);
-  return print_log_at (label->absolute, label->sector, error);
 }

@@ -9,10 +9,11 @@
 #define DMIOCTL_LOG_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
-/* Print what is in FILE, or in its label if it is a leg.  Returns false if it cannot be read, is no log or has blocks
+/* Print what is in FILE from SECTOR on.  Returns false if it cannot be read, is no log or has blocks
  * with a wrong checksum, with a message in *ERROR, to be freed with g_free.
  */
-extern bool print_log_of (const char *file, char **error);
+extern bool print_log_file (const char *file, uint64_t sector, char **error);
 
 #endif /* DMIOCTL_LOG_H */

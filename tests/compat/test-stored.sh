@@ -38,7 +38,7 @@ as_stored ()
 # upgrades: how many lines of the server say that.
 upgrades ()
 {
-  grep -c 'upgraded from format version 1 to 2' "$server_log" || true
+  grep -c 'upgraded from format version 1 to 4' "$server_log" || true
 }
 
 read_all ()
@@ -122,7 +122,7 @@ grow_stored ()
   is ".size == $larger and .legs[1].out_of_sync == $chunk"
   client "read $update_at $update_size $new_byte" "read $(( larger - 4096 )) 4096 $new_byte"
   stop_server
-  dmioctl log "$a.dmlog" | grep '^log: .*, version 3$'
+  dmioctl log "$a.dmlog" | grep '^log: .*, version 4$'
 }
 
 # A block of leg b that the log has as in sync gets other data, and keeps that unless it is copied.

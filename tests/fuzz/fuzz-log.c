@@ -136,7 +136,7 @@ print (const struct sparse_device *device, char **error)
     if (device->blocks[i] != NULL && sparse_peek (device, i) != NULL)
       g_assert_no_errno (pwrite (fd, device->blocks[i], LOG_BLOCK, (off_t)i * LOG_BLOCK));
   stdout = open_memstream (&text, &size);
-  ok = print_log_file (path, error);
+  ok = print_log_file (path, 0, error);
   fclose (stdout);
   stdout = real_stdout;
   close (fd);

@@ -97,7 +97,7 @@ jq -e --arg tmp "$tmp" --argjson idle "$idle" '
     {"number": 1, "place": "\($tmp)/b b.img.dmlog", "in_use": true, "reachable": true}]} and
   (.legs | length) == 2 and
   (.legs[1].since | test("^20[0-9]{2}-[0-9]{2}-[0-9]{2}T[0-9:]{8}[.][0-9]{3}Z$")) and
-  (.legs[1] | del(.since)) == {"number": 1, "spec": "b b.img", "state": "in sync",
+  (.legs[1] | del(.since)) == {"number": 1, "spec": "b b.img", "state": "in sync", "labelled": true,
     "out_of_sync": 0, "progress": 100, "reason": null, "by_user": false, "stuck": false,
     "name": null, "replaces": null, "repaired": 0, "wrong": 0, "reads": $idle, "writes": $idle,
     "flushes": $idle, "reachable": true, "oldest_request": 0, "faults": 0} and

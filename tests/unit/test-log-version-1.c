@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Logs of format version 1 are read, and written in version 2 by the first start.  tests/data has the
+/* Logs of format version 1 are read, and written in version 4 by the first start.  tests/data has the
  * first blocks of copies that commit 157d0a5 has made; the rest of them is zero.  In one chunks 7 and 9
  * are dirty, and leg 1 has missed them.
  */
@@ -71,7 +71,7 @@ test_clean (void)
   assert_legs (f.log);
   g_assert_false (dm_log_is_dirty (f.log));
   g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, 0);
-  log_lines_await_count ("*upgraded from format version 1 to 2: the older version of dmio*", 1);
+  log_lines_await_count ("*upgraded from format version 1 to 4: the older version of dmio*", 1);
   log_lines_clear ();
   logs_restart (&f, 1);
   g_assert_cmpuint (log_lines_count ("*older version of dmio*"), ==, 0);

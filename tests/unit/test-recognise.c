@@ -21,9 +21,8 @@
 enum outcome {
   NO_LEG,                       /* and nothing to be said: it is just another region */
   IGNORED,                      /* missing; its leg is elsewhere */
-  LEG,                          /* where it was */
+  LEG,                          /* where it was; or another disk there, which judge.c tells */
   MOVED,
-  OTHER_DISK,                   /* refused */
   ALIKE,                        /* refused: it is not known which leg it is */
 };
 
@@ -67,12 +66,12 @@ static const struct example examples[] = {
     { { NAMED ("left", "/dev/sda", "wwid:b"), MOVED, 4 },
       { NAMED ("right", "/dev/sdb", "wwid:a"), MOVED, 3 } } },
   { "disks/replaced", DISKS,
-    { { REGION ("/dev/sda", "wwid:c"), OTHER_DISK, 3 },
+    { { REGION ("/dev/sda", "wwid:c"), LEG, 3 },
       { REGION ("/dev/sdb", "wwid:b"), LEG, 4 } } },
   { "disks/replaced-named",
     { { .name = "left", .place = "/dev/sda", .identity = "wwid:a" },
       { .place = "/dev/sdb" } },
-    { { NAMED ("left", "/dev/sdb", "wwid:c"), OTHER_DISK, 3 } } },
+    { { NAMED ("left", "/dev/sdb", "wwid:c"), MOVED, 3 } } },
   { "disks/other-at-old-place", DISKS, /* whose leg is found elsewhere */
     { { REGION ("/dev/sda", "wwid:c"), NO_LEG, -1 },
       { REGION ("/dev/sdc", "wwid:a"), MOVED, 3 } } },
@@ -96,7 +95,7 @@ static const struct example examples[] = {
     { { REGION ("/dev/sda", "wwid:b"), LEG, 3 },
       { REGION ("/dev/sdb", "wwid:a"), LEG, 4 } } },
   { "disks/became-a-file", DISKS, /* dd wrote to a device that was not there */
-    { { REGION ("/dev/sda", "file:9"), OTHER_DISK, 3 } } },
+    { { REGION ("/dev/sda", "file:9"), LEG, 3 } } },
   { "disks/parts", /* of one disk */
     { { .place = "/dev/sda", .identity = "wwid:a" },
       { .place = "/dev/sda,sector=8", .identity = "wwid:a,sector=8" } },
@@ -153,7 +152,7 @@ static const struct example examples[] = {
     { { REGION ("/new/a.img", "file:8"), NO_LEG, -1 },
       { NAMED ("/old/b.img", "/new/b.img", "file:9"), MOVED, 4 } } },
   { "files/to-disk", FILES, /* not without "dmioctl" */
-    { { NAMED ("/old/a.img", "/dev/sda", "wwid:a"), OTHER_DISK, 3 } } },
+    { { NAMED ("/old/a.img", "/dev/sda", "wwid:a"), MOVED, 3 } } },
 
   { "names/before-places",
     { { .name = "left", .place = "/a.img" },
@@ -230,7 +229,6 @@ check (const struct expected *expected, struct recognised *result)
 {
   static const char *const says[] = {
     [MOVED] = "of the mirror, which has moved from ",
-    [OTHER_DISK] = "of the mirror but another disk; start without it",
     [ALIKE] = "say which leg it is with name=",
   };
   bool is_leg = expected->outcome == LEG || expected->outcome == MOVED;
@@ -303,7 +301,7 @@ test_random (void)
     for (i = 0; i < m; i++)
       regions[i] = (struct given_region) {
         "x", any_of (names, 4), any_of (names, 4), any_of (identities, 6),
-        false,
+        .missing = false,
       };
     recognise (n, legs, m, regions, results);
     for (i = 0; i < m; i++) {
