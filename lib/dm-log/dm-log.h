@@ -198,8 +198,11 @@ extern void dm_log_copy_sizes (struct dm_log *log, sector_t *least,
  * use the log.
  */
 extern void dm_log_listen (struct dm_log *log, void (*changed) (void *context), void *context);
-/* Of the last commit.  It grows whenever a copy goes out of use. */
-extern uint64_t dm_log_generation (struct dm_log *log);
+/* Of the superblock that all copies in use have.  The generation grows whenever a copy goes out of use. */
+struct dm_log_progress {
+  uint64_t generation, epoch, sequence;
+};
+extern struct dm_log_progress dm_log_progress (struct dm_log *log);
 
 /* The record is a text about the volume, which the log keeps and does not look at (M1).  Returns it, to be freed with
  * g_free; or NULL.

@@ -243,7 +243,7 @@ is_recovering (const struct dm_log *log)
 static void
 note_labels (struct dm_log *log)
 {
-  for (unsigned long copies = log->dead ? 0 : log->current; copies != 0; copies &= copies - 1) {
+  for (unsigned long copies = log->dead ? 0 : log->current | log->joining; copies != 0; copies &= copies - 1) {
     const int leg = log_leg_of (log, &log->copies[__builtin_ctzl (copies)]);
 
     if (leg >= 0)
@@ -330,6 +330,7 @@ copies_done (struct dm_log *log, unsigned long copies)
   if (log->changed != NULL && log->durable_sequence != log->super.sequence)
     log->changed (log->context);
   log->current = copies;
+  log->durable_epoch = log->super.epoch;
   log->durable_sequence = log->super.sequence;
   log->known = log_position_of (&log->super);
 }

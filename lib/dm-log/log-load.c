@@ -243,6 +243,7 @@ load (struct log_finds *f)
   log->may_have_heard = log->may_have_heard_last = ~UINT64_C (0);
   log->super_wanted++;
   log->durable_sequence = super->sequence;
+  log->durable_epoch = super->epoch;
   log->starting = true;
   log->loaded = f->disorderly ? clock_now () : 0;
   log->unseen = f->disorderly && log_has_not_seen_all (f);

@@ -452,15 +452,15 @@ dm_log_record (struct dm_log *log)
   return text;
 }
 
-uint64_t
-dm_log_generation (struct dm_log *log)
+struct dm_log_progress
+dm_log_progress (struct dm_log *log)
 {
-  uint64_t generation;
+  struct dm_log_progress progress;
 
   pthread_mutex_lock (&log->lock);
-  generation = log->known.generation;
+  progress = (struct dm_log_progress) { log->known.generation, log->durable_epoch, log->durable_sequence };
   pthread_mutex_unlock (&log->lock);
-  return generation;
+  return progress;
 }
 
 uint64_t

@@ -196,6 +196,7 @@ struct dm_log {
                                  * be used again: see log-commit.c */
   unsigned long before_death;   /* current, when the log died */
   uint64_t durable_sequence;    /* of the superblock that all copies in use have */
+  uint64_t durable_epoch;
   struct log_position known;    /* of the last commit; or of the superblock that was loaded */
 
   /* The rest, and the fields of copies in use, belong to the thread that has set leading; until

@@ -232,7 +232,7 @@ ask_judge (struct dm_mirror *m, unsigned int leg)
   const struct dm_mirror_verdict verdict = judge (m, leg, &members_leg (m, leg)->region);
 
   if (verdict.kind == DM_MIRROR_FOREIGN) {
-    members_hold (m, leg, "something else is in its place");
+    members_hold (m, leg, "something else is in its place: see the log of the server");
     return IN_USE_NSEC;
   }
   if (verdict.kind == DM_MIRROR_VOUCHED)

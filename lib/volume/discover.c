@@ -5,7 +5,6 @@
 
 #include <config.h>
 
-#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -64,6 +63,16 @@ recorded_place (const struct log_description *log, const char *id)
   return NULL;
 }
 
+static bool
+is_at_own_place (const struct log_description *log, const char *id, const char *identity)
+{
+  for (unsigned int i = 0; i < log->num_legs && identity != NULL; i++)
+    if (g_strcmp0 (log->legs[i].names.identity, identity) == 0 &&
+        spec_ids_meet (log->legs[i].names.id, id))
+      return true;
+  return false;
+}
+
 /* Set the slots by recognise, for which those so far are claims.  Unless LOOSELY, not by place. */
 static void
 match (struct search *s, bool loosely)
@@ -86,7 +95,8 @@ match (struct search *s, bool loosely)
   for (unsigned int i = 0; i < n; i++) {
     const struct spec *region = s->regions->pdata[i];
     char *id = spec_id (region), *identity = identity_of (region);
-    const char *place = loosely || label_knows (log, identity) ? recorded_place (log, id) : NULL;
+    const char *place =
+      loosely || is_at_own_place (log, id, identity) ? recorded_place (log, id) : NULL;
 
     given[i] = (struct given_region){ region->text,
                                       region->name,
@@ -142,6 +152,15 @@ take_named (struct search *s, char **error)
   return true;
 }
 
+static bool
+may_be_untaken (const struct search *s, const char *identity)
+{
+  for (unsigned int i = 0; i < s->where.log->num_legs && identity != NULL; i++)
+    if (g_strcmp0 (s->where.log->legs[i].names.identity, identity) == 0 && !is_taken (s, i))
+      return true;
+  return false;
+}
+
 /* A region that is no leg, and is not where one ever was, stays: the mirror refuses it. */
 static void
 drop_retired (struct search *s)
@@ -149,7 +168,7 @@ drop_retired (struct search *s)
   for (unsigned int i = s->num_named; i-- > 0;) {
     g_autofree char *identity = identity_of (s->regions->pdata[i]);
 
-    if (SLOT (s, i) < 0 && !s->where.relocation.is_copy && !label_knows (s->where.log, identity) &&
+    if (SLOT (s, i) < 0 && !s->where.relocation.is_copy && !may_be_untaken (s, identity) &&
         seeds_is_known_place (s->where.log, s->regions->pdata[i])) {
       g_ptr_array_add (s->ignored, g_ptr_array_steal_index (s->regions, i));
       g_array_remove_index (s->slots, i);
@@ -248,8 +267,7 @@ search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, 
   if (s->seeds.uuid == NULL || s->params->init != INIT_NOT_SAID)
     return true;
   s->side = finds_ruling (s->seeds.finds, s->seeds.uuid, NULL);
-  s->where = (struct whereabouts){ s->seeds.finds, s->side,
-                                   .has_labels = is_in_sidecars (s) };
+  s->where = (struct whereabouts){ s->seeds.finds, s->side, .has_labels = is_in_sidecars (s) };
   if (!whereabouts_anchor (&s->where, s->seeds.regions, s->seeds.logs, error))
     return false;
   while (s->where.log != before) {
@@ -297,6 +315,16 @@ is_foreign (const struct search *s, const struct log_description *label, bool is
           (!is_named && s->seeds.state.uuid == NULL && log_descriptions_conflict (label, s->side)));
 }
 
+/* The copy of the log on it is no label of that leg, and must not be written either. */
+static bool
+is_other_disk (const struct log_leg_description *leg, const struct spec *region)
+{
+  g_autofree char *identity = identity_of (region);
+
+  return identity != NULL && leg->names.identity != NULL &&
+         g_str_has_prefix (identity, IDENTITY_LABEL) && strcmp (identity, leg->names.identity) != 0;
+}
+
 static void
 take_regions (struct discovery *found, struct params *p, const struct search *s)
 {
@@ -314,6 +342,7 @@ take_regions (struct discovery *found, struct params *p, const struct search *s)
     found->returned |= is_at_old_place (s, p->regions[i]) ? 1UL << i : 0;
     found->numbers[i] = (int)leg->number;
     found->foreign |= is_foreign (s, label, i < s->num_named) ? 1UL << i : 0;
+    found->foreign |= is_other_disk (leg, p->regions[i]) ? 1UL << i : 0;
     spec_inherit (&p->regions[i], leg->names.options, i >= s->num_named);
   }
 }
@@ -358,22 +387,40 @@ take_logs (struct params *p, const struct search *s)
   }
 }
 
-/* Whenever the mirror goes on without a copy of the log, the others get a higher generation. */
+/* Whenever the mirror goes on without a copy of the log, the others get a higher generation; and an
+ * old image has a lower sequence number.  The newest superblock alone may be damaged.
+ */
 static bool
 decide_degraded (struct params *p, const struct search *s, char **error)
 {
-  const struct state_file *state = &s->seeds.state;
+  const struct dm_log_progress *last = &s->seeds.state.progress;
+  const struct log_description *log = s->where.log;
 
-  if (!p->degraded_auto || state->uuid == NULL)
+  if (!p->degraded_auto)
     return true;
-  p->degraded = s->where.log->generation >= state->generation;
+  p->degraded = log->sequence + 1 >= last->sequence &&
+                (log->generation > last->generation ||
+                 (log->generation == last->generation && log->epoch == last->epoch));
   return p->degraded ||
-         refuse (
-           error,
-           "the members that are there are outdated: state=%s shows that the mirror went on "
-           "without them (generation %" PRIu64 ", not %" PRIu64 "); bring back the others, or "
-           "remove that file and start once with degraded=yes to give up what only these have",
-           p->state, state->generation, s->where.log->generation);
+         refuse (error,
+                 "the members that are there are outdated: state=%s shows that the mirror went on "
+                 "without them, or they are old images; bring back the others, or remove that file "
+                 "to give up what only those have",
+                 p->state);
+}
+
+/* The plain name of a labelled disk that is missing: that is reported of its leg. */
+static bool
+is_disk_of_leg (const struct log_description *log, const struct spec *region)
+{
+  for (unsigned int i = 0; i < log->num_legs && !region->has_sector; i++) {
+    const char *id = log->legs[i].names.id;
+    AUTO_SPEC *leg = id != NULL ? spec_parse_region (id, NULL) : NULL;
+
+    if (leg != NULL && leg->has_sector && spec_is_same_path (leg, region))
+      return true;
+  }
+  return false;
 }
 
 static bool
@@ -385,14 +432,18 @@ conclude (struct discovery *found, struct params *p, struct search *s,
   if (s->where.log == NULL) {
     set_regions (p, s->seeds.regions);
     return wanted == NULL || p->num_logs > 0 ||
-           refuse (error,
-                   "no member of mirror %s was found; bring one back, or name its place.  'dmioctl "
-                   "examine' shows whose leg a file or disk is",
-                   wanted);
+           refuse (
+             error,
+             "no member of mirror %s was found%s%s; bring one back, or name its place "
+             "('dmioctl examine' shows whose leg a file or disk is).  If all copies of the log "
+             "are lost, 'dmioctl create --from LEG' makes a new mirror",
+             wanted, p->num_regions > 0 ? ", such as " : "",
+             p->num_regions > 0 ? p->regions[0]->text : "");
   }
   for (unsigned int i = 0; i < s->ignored->len; i++)
-    owner_message (owner, "region '%s': is no leg of the mirror any more, and is ignored",
-                   ((const struct spec *)s->ignored->pdata[i])->text);
+    if (!is_disk_of_leg (s->where.log, s->ignored->pdata[i]))
+      owner_message (owner, "region '%s': is no leg of the mirror any more, and is ignored",
+                     ((const struct spec *)s->ignored->pdata[i])->text);
   if (s->where.relocation.is_copy)
     owner_message (owner,
                    "this is a copy of mirror %s: only members in %s are used, and nothing of the "
@@ -402,6 +453,7 @@ conclude (struct discovery *found, struct params *p, struct search *s,
   take_logs (p, s);
   params_inherit (p, s->where.log->record, owner);
   found->has_log = true;
+  found->has_record = s->where.log->record != NULL;
   found->relocation = s->where.relocation;
   s->where.relocation = (struct relocation){ .from = NULL };
   return decide_degraded (p, s, error);

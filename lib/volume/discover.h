@@ -17,6 +17,7 @@
 /* All zero at first.  The sets are of indexes into params->regions. */
 struct discovery {
   bool has_log;          /* one was found, and the rest is valid */
+  bool has_record;       /* that log is not from before options and settings were recorded */
   unsigned long unnamed; /* regions that were added */
   unsigned long members; /* regions that have been taken for a leg: */
   int numbers[DM_IO_MAX_REGIONS];

@@ -15,9 +15,10 @@
 #include <xxhash.h>
 
 #include "block-device/block-device.h"
+#include "dm-log/dm-log.h"
+#include "dm-sum/dm-sum.h"
 #include "volume/disk-label.h"
 #include "volume/owner.h"
-#include "volume/sum-store.h"
 
 #define LABEL_BYTES 4096
 #define LABEL_VERSION 1
@@ -84,7 +85,8 @@ disk_label_read (const char *path, struct disk_label *label)
 sector_t
 disk_label_data_sector (sector_t sectors)
 {
-  const sector_t end = DISK_LABEL_LOG_SECTOR + sum_store_sectors (GROWTH * sectors);
+  const sector_t end =
+    DISK_LABEL_LOG_SECTOR + DM_LOG_MAX_SECTORS + dm_sum_sectors (GROWTH * sectors);
 
   return (end + MIB_SECTORS - 1) / MIB_SECTORS * MIB_SECTORS;
 }

@@ -114,7 +114,8 @@ finds_ruling (const struct finds *f, const char *uuid, const struct log_descript
   const struct log_description *ruling = NULL, *d;
 
   for (unsigned int i = 0; (d = finds_get (f, i)) != NULL; i++)
-    if (g_strcmp0 (d->uuid, uuid) == 0 && (side == NULL || !log_descriptions_conflict (d, side)) && (ruling == NULL || log_description_rules (d, ruling)))
+    if (g_strcmp0 (d->uuid, uuid) == 0 && (side == NULL || !log_descriptions_conflict (d, side)) &&
+        (ruling == NULL || log_description_rules (d, ruling)))
       ruling = d;
   return ruling;
 }

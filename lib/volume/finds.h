@@ -30,6 +30,7 @@ extern const struct log_description *finds_get (const struct finds *f, unsigned 
 /* The one of the mirror UUID that a start would believe, or NULL.  Those that are in a split brain
  * with SIDE do not count; it may be NULL.
  */
-extern const struct log_description *finds_ruling (const struct finds *f, const char *uuid, const struct log_description *side);
+extern const struct log_description *finds_ruling (const struct finds *f, const char *uuid,
+                                                   const struct log_description *side);
 
 #endif /* DMIO_VOLUME_FINDS_H */

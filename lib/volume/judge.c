@@ -6,7 +6,9 @@
 #include <config.h>
 
 #include <string.h>
+#include <sys/stat.h>
 
+#include "base/clock.h"
 #include "dm-io/samples.h"
 #include "volume/disk-label.h"
 #include "volume/identity.h"
@@ -14,6 +16,9 @@
 #include "volume/label.h"
 #include "volume/record.h"
 #include "volume/sidecar.h"
+
+/* So many superblocks can be written before the next one records that a label has them. */
+#define MOST_AHEAD 3
 
 struct facts {
   struct dm_log *log;
@@ -80,11 +85,42 @@ claim_of_label (const struct facts *f)
   return NULL;
 }
 
+/* Has the leg been written in a history that this log lacks, as after a start from an old image?
+ * The epochs do not show that if the image was of the same one.
+ */
+static bool
+is_ahead (const struct facts *f)
+{
+  if (f->c->slot < 0 || !f->is_labelled || f->label.leg != f->c->slot ||
+      strcmp (f->label.uuid, dm_log_uuid (f->log)) != 0)
+    return false;
+  const struct log_leg_description *own = &f->label.legs[f->c->slot];
+
+  if (f->label.generation >= dm_log_progress (f->log).generation ||
+      g_strcmp0 (own->names.identity, f->known.identity) != 0)
+    return false;
+  if (!f->known.stamp.valid)
+    return f->known.label != 0 && f->label.sequence > f->known.label + MOST_AHEAD;
+  return own->stamp.valid && own->stamp.mtime > MAX (f->known.stamp.mtime, f->known.until);
+}
+
 static bool
 is_other_thing (const struct facts *f)
 {
   return f->known.identity != NULL && f->identity != NULL &&
          strcmp (f->known.identity, f->identity) != 0;
+}
+
+/* A copy that has kept its times has the stamp that its label records. */
+static bool
+is_copied_with_label (const struct facts *f)
+{
+  const struct bdev_stamp *stamp = f->c->slot >= 0 ? &f->label.legs[f->c->slot].stamp : NULL;
+  struct stat st;
+
+  return is_other_thing (f) && f->is_labelled && stamp != NULL && stamp->valid &&
+         stat (f->c->spec->absolute, &st) == 0 && (uint64_t)st.st_size == stamp->size &&
+         st.st_mtim.tv_sec * NSEC_PER_SEC + st.st_mtim.tv_nsec == stamp->mtime;
 }
 
 static bool
@@ -105,7 +141,7 @@ is_stranger (const struct facts *f, bool *needs_samples)
   if (g_str_has_prefix (f->known.identity != NULL ? f->known.identity : "", IDENTITY_LABEL) &&
       g_strcmp0 (f->known.identity, f->identity) != 0)
     return !f->c->is_moving && disk_is_block_device (f->c->spec->absolute);
-  if (!is_other_thing (f))
+  if (!is_other_thing (f) || is_copied_with_label (f))
     return false;
   *needs_samples = f->c->region == NULL || f->c->source == NULL ||
                    samples_count (f->c->source, f->c->region, dm_log_volume (f->log), &all, &n) < 0;
@@ -118,7 +154,8 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
   g_autofree char *claim = f->place != NULL ? claim_of_label (f) : NULL;
   const bool is_file = sidecar_file_mode (f->c->spec->absolute) != 0;
 
-  if (claim == NULL && f->known.foreign)
+  j->is_ahead = claim == NULL && is_ahead (f);
+  if (j->is_ahead || (claim == NULL && f->known.foreign))
     claim = g_strdup ("was written while a copy of the log was missing, so it may have writes "
                       "that this mirror has not");
   j->is_claimed = claim != NULL;
@@ -224,6 +261,7 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
   if (c->slot >= 0)
     dm_log_get_leg (log, c->slot, &f->known);
   find_foreign (f, command, &j);
+  j.is_copy = is_copied_with_label (f);
   j.verdict = (struct dm_mirror_verdict){ .why = why_unverified (f),
                                           .is_ambiguous = c->slot >= 0 &&
                                                           (is_ambiguous (f) || has_taken_place (f)),

@@ -28,8 +28,10 @@ struct judgement {
   struct dm_mirror_verdict verdict;
   bool is_claimed;    /* foreign by a label or the log, and not only by its data */
   bool needs_samples; /* it may be foreign: that could not be decided */
+  bool is_ahead;      /* claimed by a label that the log takes for outdated, and would overwrite */
+  bool is_copy;       /* another file, but its label shows that it is a copy of the leg */
   enum dm_mirror_add consent; /* with which a command may overwrite it */
-  char *foreign;      /* a message with the remedy, or NULL */
+  char *foreign;              /* a message with the remedy, or NULL */
 };
 
 /* COMMAND is that of dmioctl which the message advises.  The result is to be cleared. */

@@ -224,6 +224,10 @@ find_or_append (struct legs *legs, const char *text, bool *is_new, char **error)
   if (slot < 0 && g_path_is_absolute (text) && (slot = legs_find_slot (legs, text)) >= 0 &&
       row_of (legs, slot) != NULL)
     slot = -1;
+  if (slot >= 0 && g_str_has_suffix (dm_mirror_leg_id (legs->mirror, slot), WHEREABOUTS_NOWHERE)) {
+    refuse (error, "leg '%s' has no place; name the file or disk that is to be that leg", text);
+    return NULL;
+  }
   spec = spec_parse_region (slot >= 0 ? dm_mirror_leg_id (legs->mirror, slot) : text, error);
   if (spec == NULL || !spec_is_absolute (spec, error))
     return NULL;

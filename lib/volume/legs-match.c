@@ -148,9 +148,12 @@ judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_reg
   dm_log_get_leg (legs->log, slot, &known);
   AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
   row->verdict = j.verdict;
+  row->is_copy = j.is_copy;
   if (j.foreign != NULL && has_log_too (legs, row))
     refuse_also (legs->owner, error, "%s (start without it, and without the log= on it, first)",
                  j.foreign);
+  else if (j.is_ahead)
+    dm_log_disown (legs->log, slot);
   else if (j.foreign != NULL && !known.foreign) {
     legs_report_foreign (legs, row->id, known.number, &j);
     row->stranger = j.is_claimed ? NULL : g_strdup (row->identity);
@@ -177,8 +180,18 @@ judge_rows (struct legs *legs, const int *slots, char **error)
       judge_row (legs, row, slots[row - legs->rows], source, error);
 }
 
-/* ROW is the leg in SLOT: record what differs.  Another identity is recorded only when the bitmap
- * is true for it.  A copy of a mirror forgets those of the original.
+/* Of spec_recorded_options; 0 if there is none. */
+static uint64_t
+count_in (const char *options)
+{
+  return g_str_has_prefix (options, ",count=") ?
+           g_ascii_strtoull (options + strlen (",count="), NULL, 10) :
+           0;
+}
+
+/* ROW is the leg in SLOT: record what differs, but for options that are only for this run.  That of
+ * another file is recorded only when samples have shown that it is not foreign.  A copy of a mirror
+ * forgets those of the original.
  */
 static bool
 adopt (const struct legs *legs, const struct leg_row *row, unsigned int slot, char **error)
@@ -187,15 +200,17 @@ adopt (const struct legs *legs, const struct leg_row *row, unsigned int slot, ch
   struct dm_log_leg known, names = { 0 };
 
   dm_log_get_leg (legs->log, slot, &known);
+  const char *options = known.options != NULL ? known.options : "";
   if (strcmp (known.id, row->id) != 0)
     names.id = row->id;
   if (g_strcmp0 (known.name, spec->name) != 0)
     names.name = spec->name;
-  if (strcmp (known.options != NULL ? known.options : "", row->options) != 0)
+  if (strcmp (options, row->options) != 0 &&
+      (!legs->found->has_record || count_in (options) != count_in (row->options)))
     names.options = row->options;
   if (legs->found->relocation.is_copy && row->dev.region.bdev == NULL)
     names.identity = (char *)"";
-  else if (known.identity == NULL && row->dev.region.bdev != NULL)
+  else if ((known.identity == NULL || row->is_copy) && row->dev.region.bdev != NULL)
     names.identity = row->identity;
   return (names.id == NULL && names.name == NULL && names.identity == NULL &&
           names.options == NULL) ||

@@ -10,9 +10,11 @@
 #include <errno.h>
 #include <string.h>
 
+#include "volume/disk-label.h"
 #include "volume/identity.h"
 #include "volume/legs-private.h"
 #include "volume/overwrite.h"
+#include "volume/sidecar.h"
 
 struct leg_row *
 legs_find_id (struct legs *legs, const char *id)
@@ -157,7 +159,9 @@ may_do_without (const struct legs *legs, const struct leg_row *row, int err)
   const unsigned long bit = 1UL << (row - legs->rows);
 
   return device_may_return (&row->dev, err) || legs->found->unnamed & bit ||
-         (legs->found->members & bit && legs->params->degraded && err != EBUSY);
+         (legs->found->members & bit && legs->params->degraded && err != EBUSY &&
+          (sidecar_file_mode (row->dev.spec->absolute) != 0 ||
+           disk_is_block_device (row->dev.spec->absolute)));
 }
 
 /* With a log, a region that cannot be written is not used: it could not be kept in sync. */
@@ -414,7 +418,9 @@ legs_is_unclaimed (struct legs *legs, const char *id, char **error)
   AUTO_SPEC *spec = legs_find_spec (legs, id);
   const struct candidate c = legs_candidate (legs, spec, dm_mirror_find_leg (legs->mirror, id));
 
-  if (spec == NULL || c.slot < 0)
+  struct dm_mirror_verdict verdict;
+
+  if (spec == NULL || c.slot < 0 || is_judged (legs, id, NULL, &verdict))
     return true;
   AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
   return !j.is_claimed || refuse (error, "%s", j.foreign);

@@ -30,6 +30,7 @@ struct leg_row {
 
   /* Owned by who holds the row. */
   char *identity;                   /* identity_of when it was opened; or NULL */
+  bool is_copy;                     /* at the start: see struct judgement */
   struct dm_mirror_verdict verdict; /* for the mirror, from the start or a command */
 
   /* Owned by lock. */

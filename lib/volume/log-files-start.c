@@ -319,6 +319,11 @@ check_remains (struct log_files *f, char **error)
   FOR_EACH_COPY (c, f)
     if (c->dev.remains == REMAINS_OF_LOG)
       cut = c;
+    else if (c->dev.remains == REMAINS_BLANK && f->params->init != INIT_NOT_SAID)
+      return spec_refuse (
+        error, c->dev.spec,
+        "is too small for a log; the file is blank: remove it to have it made, or "
+        "give it more room");
   FOR_EACH_COPY (c, f)
     if (cut != NULL && IS_OPEN (c) && device_remains (&c->dev) != REMAINS_BLANK)
       cut = NULL;

@@ -302,15 +302,16 @@ params_set (struct params *p, const char *key, const char *value, char **error)
   while (i < G_N_ELEMENTS (known) && !value_is (key, known[i].key))
     i++;
   if (i == G_N_ELEMENTS (known))
-    return refuse (error,
-                   "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
-                   "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, "
-                   "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
-                   "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
-                   "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
-                   "timeout=SECONDS (a file with '=' in its "
-                   "name needs region= before it)",
-                   key);
+    return refuse (
+      error,
+      "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
+      "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, "
+      "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
+      "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
+      "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
+      "timeout=SECONDS (a file with '=' in its "
+      "name needs region= before it)",
+      key);
   if (known[i].is_spec)
     return known[i].set (p, value, error);
   if (p->given & 1U << i)

@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <string.h>
 
 #include "volume/events.h"
 #include "volume/identity.h"
@@ -17,6 +18,7 @@
 #include "volume/labelling.h"
 #include "volume/log-files.h"
 #include "volume/overwrite.h"
+#include "volume/record.h"
 #include "volume/registry.h"
 #include "volume/spares.h"
 #include "volume/stats.h"
@@ -327,7 +329,17 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
   record = registry_begin (v->registry);
   if (!params_change_record (&record, c->what, error))
     g_clear_pointer (&record, g_free);
-  return registry_end (v->registry, record, error) && *error == NULL;
+  g_autofree char *quorum = record_get (record, "quorum");
+  if (quorum != NULL && g_ascii_strncasecmp (c->what, "quorum=", strlen ("quorum=")) == 0 &&
+      g_ascii_strtoull (quorum, NULL, 10) > dm_mirror_count_legs (v->mirror)) {
+    refuse (error, "quorum=%s: there are only %u legs, so no write could succeed", quorum,
+            dm_mirror_count_legs (v->mirror));
+    g_clear_pointer (&record, g_free);
+  }
+  if (!registry_end (v->registry, record, error) || *error != NULL)
+    return false;
+  remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE, "%s holds from the next start on", c->what);
+  return true;
 }
 
 /*----------------------------------------------------------------------

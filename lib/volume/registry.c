@@ -16,6 +16,8 @@
 #include "volume/state-file.h"
 
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
+/* The file is not written more often only because the log has a new sequence number. */
+#define SEQUENCE_NSEC (30 * NSEC_PER_SEC)
 
 struct registry {
   struct dm_log *log;
@@ -23,9 +25,10 @@ struct registry {
   const char *path; /* of the state file, or NULL */
   struct job *job;  /* if there is one */
 
-  pthread_mutex_t record_lock; /* from registry_begin to registry_end */
-  pthread_mutex_t file_lock;   /* owns the rest; held while the file is written */
-  char *written;               /* its text, or NULL */
+  pthread_mutex_t record_lock;    /* from registry_begin to registry_end */
+  pthread_mutex_t file_lock;      /* owns the rest; held while the file is written */
+  char *written;                  /* its text, or NULL */
+  uint64_t sequence, sequence_at; /* in it; and when that may change next */
   bool failing;
 };
 
@@ -73,14 +76,23 @@ registry_end (struct registry *r, char *record, char **error)
   return err == 0 || refuse (error, "that cannot be recorded, as the log cannot be written");
 }
 
-/* False if that has failed, which is reported once. */
-static bool
-write_file (struct registry *r)
+/* Returns when it is due again.  A failure is reported once.  EXACTLY: with the latest sequence. */
+static uint64_t
+write_file (struct registry *r, bool exactly)
 {
   g_autofree char *text = NULL, *why = NULL;
+  struct dm_log_progress progress;
+  uint64_t next;
 
   pthread_mutex_lock (&r->file_lock);
-  text = state_file_compose (r->log);
+  progress = dm_log_progress (r->log);
+  if (exactly || clock_now () >= r->sequence_at) {
+    r->sequence = progress.sequence;
+    r->sequence_at = clock_now () + SEQUENCE_NSEC;
+  }
+  next = r->sequence != progress.sequence ? r->sequence_at : JOB_NEVER;
+  progress.sequence = r->sequence;
+  text = state_file_compose (r->log, progress);
   if (g_strcmp0 (text, r->written) != 0 && state_file_write (r->path, text, &why)) {
     g_free (r->written);
     r->written = g_steal_pointer (&text);
@@ -90,13 +102,13 @@ write_file (struct registry *r)
                  why);
   r->failing = why != NULL;
   pthread_mutex_unlock (&r->file_lock);
-  return why == NULL;
+  return why == NULL ? next : clock_now () + RETRY_NSEC;
 }
 
 static uint64_t
 file_job (void *context)
 {
-  return write_file (context) ? JOB_NEVER : clock_now () + RETRY_NSEC;
+  return write_file (context, false);
 }
 
 struct registry *
@@ -139,7 +151,7 @@ registry_update (struct registry *r)
   if (!registry_end (r, record, &why)) /* the next start records them; the cause is known */
     owner_debug (r->owner, "the places of the legs: %s", why);
   if (r->path != NULL)
-    write_file (r);
+    write_file (r, true);
 }
 
 void
@@ -156,7 +168,7 @@ registry_stop (struct registry *r)
     return;
   job_stop (r->job);
   if (r->written != NULL) /* else the start was refused */
-    write_file (r);
+    write_file (r, true);
 }
 
 void

@@ -133,9 +133,9 @@ seeds_read (struct seeds *s, const struct params *p, const struct dm_log_copy *c
   wanted = p->volume != NULL ? p->volume : s->state.uuid;
   if (wanted != NULL && p->num_logs == 0 && finds_ruling (s->finds, wanted, NULL) == NULL)
     finds_disks (s->finds);
-  s->uuid = wanted == NULL                          ? choose_volume (s) :
+  s->uuid = wanted == NULL                                ? choose_volume (s) :
             finds_ruling (s->finds, wanted, NULL) != NULL ? wanted :
-                                                      NULL;
+                                                            NULL;
   return true;
 }
 

@@ -12,6 +12,8 @@
 
 #define VOLUME "volume "
 #define GENERATION "generation "
+#define EPOCH "epoch "
+#define SEQUENCE "sequence "
 #define LOG "log "
 
 static void
@@ -27,7 +29,11 @@ take_line (struct state_file *state, const char *line)
   g_autofree char *text = g_strcompress (line);
 
   if (g_str_has_prefix (text, GENERATION))
-    state->generation = g_ascii_strtoull (text + strlen (GENERATION), NULL, 10);
+    state->progress.generation = g_ascii_strtoull (text + strlen (GENERATION), NULL, 10);
+  else if (g_str_has_prefix (text, EPOCH))
+    state->progress.epoch = g_ascii_strtoull (text + strlen (EPOCH), NULL, 10);
+  else if (g_str_has_prefix (text, SEQUENCE))
+    state->progress.sequence = g_ascii_strtoull (text + strlen (SEQUENCE), NULL, 10);
   else if (g_str_has_prefix (text, LOG))
     add_spec (state->logs, spec_parse_log (text + strlen (LOG), NULL));
   else
@@ -85,14 +91,15 @@ append_place (GString *text, const char *prefix, const char *place)
 }
 
 char *
-state_file_compose (struct dm_log *log)
+state_file_compose (struct dm_log *log, struct dm_log_progress progress)
 {
   GString *text = g_string_new (NULL);
   struct dm_log_copy_status copy;
   struct dm_log_leg leg;
 
-  g_string_printf (text, VOLUME "%s\n" GENERATION "%" PRIu64 "\n", dm_log_uuid (log),
-                   dm_log_generation (log));
+  g_string_printf (
+    text, VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64 "\n" SEQUENCE "%" PRIu64 "\n",
+    dm_log_uuid (log), progress.generation, progress.epoch, progress.sequence);
   for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
     append_place (text, "", leg.id);
   for (unsigned int i = 0; dm_log_get_copy (log, i, &copy); i++)

@@ -16,7 +16,7 @@
 
 struct state_file {
   char *uuid; /* NULL: there is no such file */
-  uint64_t generation;
+  struct dm_log_progress progress;
   GPtrArray *regions, *logs; /* struct spec */
 };
 
@@ -24,8 +24,9 @@ struct state_file {
 extern bool state_file_read (const char *path, struct state_file *state, char **error);
 extern void state_file_clear (struct state_file *state);
 
-/* The text for LOG as it is now, to be freed with g_free; and replace the file by it, durably. */
-extern char *state_file_compose (struct dm_log *log);
+/* The text for the members that LOG has now, to be freed with g_free; and replace the file by it,
+ * durably. */
+extern char *state_file_compose (struct dm_log *log, struct dm_log_progress progress);
 extern bool state_file_write (const char *path, const char *text, char **error);
 
 #endif /* DMIO_VOLUME_STATE_FILE_H */

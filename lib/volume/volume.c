@@ -139,7 +139,8 @@ volume_is_labelled (const struct volume *v, unsigned int slot)
   if (v->log == NULL)
     return false;
   dm_log_get_leg (v->log, slot, &leg);
-  return leg.is_labelled || (v->params.num_logs == 0 && leg.state != DM_LOG_IN_SYNC && leg.stamp.valid);
+  return leg.is_labelled ||
+         (v->params.num_logs == 0 && leg.state != DM_LOG_IN_SYNC && leg.stamp.valid);
 }
 
 struct dm_mirror *

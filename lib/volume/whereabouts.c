@@ -175,7 +175,10 @@ standing_of (const struct whereabouts *w, const struct log_description *d,
   if (*slot < 0 && label != NULL && (*slot = label_slot (label)) >= 0 &&
       g_strcmp0 (label->legs[*slot].names.identity, d->legs[*slot].names.identity) != 0)
     *slot = -1; /* the slot has another leg now */
-  if (*slot >= 0 && d->legs[*slot].names.id != NULL)
+  AUTO_SPEC *place = *slot >= 0 && d->legs[*slot].names.id != NULL ?
+                       spec_parse_region (d->legs[*slot].names.id, NULL) :
+                       NULL;
+  if (place != NULL && place->sector == region->sector)
     return DISPLACED;
   return region->name != NULL && label == NULL ? AT_HOME : STRANGER;
 }

@@ -65,7 +65,9 @@ die_of_stranger (const struct member *member, const struct io_region *region)
   const char *const holds = contents_describe (region);
 
   if (member->log != NULL)
-    die ("%s: its label is damaged; 'dmioctl log %s' says how; try another leg", text, text);
+    die ("%s: its label has no valid log: it is a spare or a removed leg, or that is damaged "
+         "('dmioctl log %s' says how); try another leg",
+         text, text);
   if (foreign.evidence != NULL)
     die ("%s: has no label, but %s", text, foreign.evidence);
   die (

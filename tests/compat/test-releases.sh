@@ -411,29 +411,20 @@ check_leg_servers ()
 }
 
 #-----------------------------------------------------------------------
-# A log in a small place is of version 2 like any other: the first release with that can use it,
-# though it could not make it.
+# A release that does not know today's log refuses it, and leaves it as it is.
 
-check_small_logs ()
+check_new_log ()
 {
-  local end=$(( (1 << 40) - 4096 )) logs
-  for logs in log=v/place "log=v/roomy log=v/place"; do
-    new_files 1T
-    use_release today
-    start_mirror v/a v/b "${logs%% *}" init=clean
-    stop_server
-    # shellcheck disable=SC2086  # one or two words
-    start_mirror v/a v/b $logs
-    dmioctl fail 1
-    client "write $end 4096 0x61" flush
-    stop_server
-    use_release "$release"
-    start_mirror v/b v/a log=v/place degraded=yes read=first
-    client "read $end 4096 0x61"
-    [ "$(state 1)" = failed ]
-    stop_server
-  done > /dev/null
-  echo "$release: it opens today's logs in small places"
+  local before
+  new_files 4M
+  use_release today
+  start_mirror v/a v/b init=clean > /dev/null
+  stop_server > /dev/null
+  before=$(cksum v/*)
+  use_release "$release"
+  refused_mirror 'format version 4.*newer program' v/a v/b > /dev/null
+  [ "$(cksum v/*)" = "$before" ]
+  echo "$release: it refuses today's logs"
 }
 
 for release in "${releases[@]}"; do
@@ -443,5 +434,5 @@ for release in "${releases[@]}"; do
   check_dmioctl
   check_rpc
   [ "$release" = 157d0a5 ] || check_leg_servers
-  [ "$release" != 15858a9 ] || check_small_logs
+  [ "$release" != 15858a9 ] || check_new_log
 done

@@ -38,7 +38,7 @@ as_stored ()
 # upgrades: how many lines of the server say that.
 upgrades ()
 {
-  grep -c 'upgraded from format version 1 to 4' "$server_log" || true
+  grep -c 'the log is upgraded from format version [12] to 4' "$server_log" || true
 }
 
 read_all ()
@@ -64,11 +64,7 @@ open_stored ()
   [[ -n $DMIO_SHORT && $dir != *killed ]] || read_stored "$@"
   start_mirror "$@" read=first resync-rate=1
   as_stored '[.uuid, .size, .chunk_size]'
-  if [ "$release" = 157d0a5 ] || [ -e "$a.dmsum" ]; then
-    [ "$(upgrades)" -eq 1 ]
-  else
-    not_logged upgraded
-  fi
+  [ "$(upgrades)" -eq 1 ]
   read_all
 }
 

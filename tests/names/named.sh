@@ -70,7 +70,7 @@ refused ()
   local before
   before=$(inventory)
   exits 1 "$@"
-  diff <(echo "$before") <(inventory)
+  diff <(echo "$before") <(printf '%s\n' "$(inventory)")
 }
 
 # status NAME FILTER: of jq.

@@ -110,7 +110,8 @@ mv b.img b.img.dmlog turned-up
 start_mirror a.img b.img degraded=yes
 mv turned-up/b.img.dmlog .
 mv turned-up/b.img .
-wait_for has_state 1 failed
+logged "b.img.dmlog is the log of mirror .*--overwrite"
+has_state 1 missing
 holds b.img 0 65536 0x77
 dmioctl add --overwrite b.img
 wait_in_sync

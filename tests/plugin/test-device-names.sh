@@ -63,12 +63,12 @@ same a.disk b.disk
 make_regions 16M c.disk
 printf 'somebody else' | dd of=c.disk conv=notrunc status=none
 put c.disk "$a" a.disk "$b"
-refused_mirror "'$a': is not leg 1 .* but another disk; .*degraded=yes.*dmioctl add --full" \
+refused_mirror "'$a': is not leg 1 .* but another disk.*degraded=yes.*dmioctl add --full" \
                "$log" "$a" "$b"
 start_mirror "$log" "$b" degraded=yes
 ! dmioctl add "$a" 2> error.text || die "another disk was overwritten"
 cat error.text
-grep "'$a': is not leg 1 of the mirror but another disk; .*--full" error.text
+grep "'$a': is not leg 1 of the mirror but another disk.*--full" error.text
 [ "$(head -c 13 c.disk)" = 'somebody else' ]
 dmioctl add --full "$a"
 wait_in_sync

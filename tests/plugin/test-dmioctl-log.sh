@@ -67,7 +67,8 @@ grep -x "log: $uuid, version 4" description.text
 # No log at all.
 wrong 'No such file' missing.dmlog
 wrong 'directory' "$PWD"
-wrong '' a.img
+cp a.img stray.img
+wrong '' stray.img
 truncate -s 16M blank.dmlog
 wrong '' blank.dmlog
 : > empty.dmlog

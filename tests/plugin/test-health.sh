@@ -161,7 +161,7 @@ restart quorum=2
 shows leg-not-in-sync log-copy-unused writes-refused
 restart quorum=2
 shows leg-not-in-sync log-copy-unused writes-refused
-line=(a.img)
+line=(a.img degraded=yes)
 restart
 shows leg-stuck
 restart

@@ -150,15 +150,17 @@ mv a/a.img a/a.img.dmlog x1
 refused_mirror 'a\.img' "${arguments[@]}"
 
 #-----------------------------------------------------------------------
-# With log=, which the next start has to have as well
+# With log=, one of which is enough for the next start
 
 new log=x1/log
 dmioctl log add x2/log
 has_places x1/log x2/log
 client "write 65536 65536 0x22" flush "kill $server_pid"
 kill_server
+mv x2/log x2/away
 refused_mirror 'x2/log.*bring it back' "${arguments[@]}"
-start_mirror "${arguments[@]}" log=x2/log
+mv x2/away x2/log
+start_mirror "${arguments[@]}"
 has_places x1/log x2/log
 dmioctl log remove x1/log
 [ ! -e x1/log ]

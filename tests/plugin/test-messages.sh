@@ -54,8 +54,8 @@ rm ./*.dmlog
 make_regions 1T a.img b.img
 make_regions 1M log
 refused_mirror 'too small: it has 16 sectors.*count=' a.img b.img log=log,count=16 init=clean
-refused_mirror 'too small.*is blank: remove' a.img b.img log=log init=clean chunk=1M
 make_regions 4K log
+refused_mirror 'too small.*is blank: remove' a.img b.img log=log init=clean
 echo precious >> log
 refused_mirror 'too small.*not blank' a.img b.img log=log init=clean
 lacks remove refused.log

@@ -58,6 +58,14 @@ for what in "a.img a.img.dmlog" b.img c.img; do
   restored "${files[@]}"
   restart_remote b
   restart_remote c
+  if [ "${files[0]}" = a.img ]; then  # another file, which is unverified
+    start_mirror "${legs[@]}"
+    client "read 0 65536 0x22"
+    wait_in_sync
+    stop_server
+    same a.img b.img
+    continue
+  fi
   refused_mirror "regions '.*(a\.img|b\.sock|c\.sock).*' and '.*[bc]\.sock.*differ in the block at offset 0,.*add --full" \
                  "${legs[@]}"
 done

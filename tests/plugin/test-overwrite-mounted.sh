@@ -97,8 +97,18 @@ is_spared ()
   [ "$(grep -c "$mounted" "$server_log")" -eq 1 ]
   grep -qa precious-words "$1"
   umount mnt
+  if [ "$1" != two.img ]; then  # another file with other data is foreign
+    wait_for is_foreign
+    grep -qa precious-words "$1"
+    dmioctl add 1 2> added.text
+  fi
   wait_in_sync 120
   same one.img "$1"
+}
+
+is_foreign ()
+{
+  status '.legs[1].reason' | grep 'something else is in its place'
 }
 
 make_regions 8M one.img two.img other.img late.img

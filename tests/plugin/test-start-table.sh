@@ -124,7 +124,7 @@ accepted "${regions[@]}" "${logs[@]}" init=clean
 mv mirror later-log
 [ "$failures" -eq 0 ]
 
-# try REGION|COPY WHEN OPTIONS: with the arguments.  A copy that does not exist is
+# try REGION|COPY WHEN OPTIONS: with the arguments.  A copy that does not exist, or is cut short, is
 # made, if its place is known to be the log's.
 try ()
 {
@@ -137,7 +137,8 @@ try ()
     region:later*:missing:degraded=yes | \
       region:later*:unreadable:degraded=yes | \
       region:later*:read-only:degraded=yes | \
-      copy:later*:missing:* | copy:first:missing:init=* | \
+      copy:later*:missing:* | copy:later*:empty:* | copy:later*:small:* | \
+      copy:first:missing:init=* | \
       copy:later-log:unreadable:degraded=yes)
       accepted "${arguments[@]}" "${options[@]}" ;;
     *) refused "$file" "${arguments[@]}" "${options[@]}" ;;

@@ -76,7 +76,7 @@ test_clean (void)
   logs_restart (&f, 1);
   g_assert_cmpuint (log_lines_count ("*older version of dmio*"), ==, 0);
   assert_legs (f.log);
-  g_assert_cmpuint (copy_super (&f, 0).version, ==, 2);
+  g_assert_cmpuint (copy_super (&f, 0).version, ==, 4);
   logs_close (&f);
 }
 
