@@ -208,6 +208,7 @@ plugin_tests = \
 	plugin/test-readonly.sh \
 	plugin/test-recovery-all-dead.sh \
 	plugin/test-recovery-changed.sh \
+	plugin/test-members.sh \
 	plugin/test-messages.sh \
 	plugin/test-overwrite.sh \
 	plugin/test-overwrite-mounted.sh \

@@ -30,6 +30,12 @@ struct facts {
   struct log_description label;
 };
 
+static uint64_t
+mtime_of (const struct stat *st)
+{
+  return st->st_mtim.tv_sec * NSEC_PER_SEC + st->st_mtim.tv_nsec;
+}
+
 /* The slots of the legs that have this identity, and those of them that are not in sync. */
 static unsigned long
 legs_with (struct dm_log *log, const char *identity, unsigned long *stale)
@@ -53,6 +59,22 @@ is_known_only_there (const struct facts *f)
   unsigned long stale;
 
   return label_knows (&f->label, f->identity) && legs_with (f->log, f->identity, &stale) == 0;
+}
+
+/* A file that was renamed may have left its sidecar behind.  One with a link in place of a sidecar
+ * has no label, as the user wishes.
+ */
+static bool
+lacks_label (const struct facts *f)
+{
+  g_autofree char *link = sidecar_read_link (f->c->spec);
+  AUTO_SPEC *before = spec_parse_region (f->known.id, NULL);
+  AUTO_SPEC *left = before != NULL ? label_find_log (before) : NULL;
+
+  if (!f->c->has_labels || link != NULL || f->is_labelled ||
+      (f->place == NULL && sidecar_file_mode (f->c->spec->absolute) == 0))
+    return false;
+  return !label_is_of (f->place, dm_log_uuid (f->log)) && !label_is_of (left, dm_log_uuid (f->log));
 }
 
 /*----------------------------------------------------------------------
@@ -83,6 +105,18 @@ claim_of_label (const struct facts *f)
       !record_has_place (record, id) && label_is_at_home (&f->label, f->place))
     return g_strdup ("is a leg of a copy of this mirror, or of the one that this is a copy of");
   return NULL;
+}
+
+/* With its label may have gone all that showed a split brain. */
+static bool
+was_written_unlabelled (const struct facts *f)
+{
+  struct stat st;
+
+  return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC &&
+         g_strcmp0 (f->identity, f->known.identity) == 0 && lacks_label (f) &&
+         stat (f->c->spec->absolute, &st) == 0 && st.st_blocks > 0 &&
+         mtime_of (&st) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
 /* Has the leg been written in a history that this log lacks, as after a start from an old image?
@@ -120,7 +154,7 @@ is_copied_with_label (const struct facts *f)
 
   return is_other_thing (f) && f->is_labelled && stamp != NULL && stamp->valid &&
          stat (f->c->spec->absolute, &st) == 0 && (uint64_t)st.st_size == stamp->size &&
-         st.st_mtim.tv_sec * NSEC_PER_SEC + st.st_mtim.tv_nsec == stamp->mtime;
+         mtime_of (&st) == stamp->mtime;
 }
 
 static bool
@@ -154,7 +188,7 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
   g_autofree char *claim = f->place != NULL ? claim_of_label (f) : NULL;
   const bool is_file = sidecar_file_mode (f->c->spec->absolute) != 0;
 
-  j->is_ahead = claim == NULL && is_ahead (f);
+  j->is_ahead = claim == NULL && (is_ahead (f) || was_written_unlabelled (f));
   if (j->is_ahead || (claim == NULL && f->known.foreign))
     claim = g_strdup ("was written while a copy of the log was missing, so it may have writes "
                       "that this mirror has not");
@@ -176,22 +210,6 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
 /*----------------------------------------------------------------------
  * Unverified
  */
-
-/* A file that was renamed may have left its sidecar behind.  One with a link in place of a sidecar
- * has no label, as the user wishes.
- */
-static bool
-lacks_label (const struct facts *f)
-{
-  g_autofree char *link = sidecar_read_link (f->c->spec);
-  AUTO_SPEC *before = spec_parse_region (f->known.id, NULL);
-  AUTO_SPEC *left = before != NULL ? label_find_log (before) : NULL;
-
-  if (!f->c->has_labels || link != NULL || f->is_labelled ||
-      (f->place == NULL && sidecar_file_mode (f->c->spec->absolute) == 0))
-    return false;
-  return !label_is_of (f->place, dm_log_uuid (f->log)) && !label_is_of (left, dm_log_uuid (f->log));
-}
 
 /* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is
  * which does not matter while all are in sync.

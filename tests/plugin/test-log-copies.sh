@@ -181,6 +181,8 @@ stop_server
 refused_mirror 'log' a.img b.img log=one.dmlog log=other.dmlog
 mv other.dmlog b.img.dmlog
 start_mirror a.img b.img
+holds b.img 65536 4096 0x63
+dmioctl add --overwrite b.img
 wait_in_sync
 stop_server
 
