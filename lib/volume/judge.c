@@ -114,7 +114,7 @@ was_written_unlabelled (const struct facts *f)
   struct stat st;
 
   return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC &&
-         g_strcmp0 (f->identity, f->known.identity) == 0 && lacks_label (f) &&
+         g_strcmp0 (f->identity, f->known.identity) == 0 && f->place == NULL && lacks_label (f) &&
          stat (f->c->spec->absolute, &st) == 0 && st.st_blocks > 0 &&
          mtime_of (&st) > MAX (f->known.stamp.mtime, f->known.until);
 }
@@ -278,8 +278,13 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
   f->is_labelled = label_read (f->place, &f->label);
   if (c->slot >= 0)
     dm_log_get_leg (log, c->slot, &f->known);
-  find_foreign (f, command, &j);
   j.is_copy = is_copied_with_label (f);
+  if (c->is_upgrade && has_taken_place (f) && g_str_has_prefix (f->known.identity, IDENTITY_FILE) &&
+      g_str_has_prefix (f->identity, IDENTITY_FILE)) {
+    f->known.identity = f->identity;
+    j.is_copy = true;
+  }
+  find_foreign (f, command, &j);
   j.verdict = (struct dm_mirror_verdict){ .why = why_unverified (f),
                                           .is_ambiguous = c->slot >= 0 &&
                                                           (is_ambiguous (f) || has_taken_place (f)),

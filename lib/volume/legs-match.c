@@ -144,6 +144,7 @@ judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_reg
     c.region = &row->dev.region;
     c.source = source;
   }
+  c.is_upgrade = legs->found->has_log && !legs->found->has_record;
   c.is_at_old_place = legs->found->returned & bit;
   dm_log_get_leg (legs->log, slot, &known);
   AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");

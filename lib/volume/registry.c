@@ -125,8 +125,10 @@ registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct s
   if (r->path != NULL)
     r->job = job_new (scheduler, file_job, r);
   record = registry_begin (r);
-  if (record == NULL)
+  if (record == NULL) {
     params_record (p, &record);
+    record_remove (&record, "resync-rate", NULL); /* mostly meant for the resync at hand */
+  }
   if (is_copy)
     record_disinherit (&record);
   else

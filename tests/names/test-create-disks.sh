@@ -88,7 +88,7 @@ holds "$a" 0 209715200 0
 start_nbdkit -r --filter=log --filter=delay file big rdelay=200ms logfile="$tmp/reads.text"
 "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" create cut --from "$uri" "$a" legs/d 2> cut.text &
 pid=$!
-wait_for grep -s 'Read.*offset=0x500000' reads.text
+wait_for grep -s 'Read.*offset=0x800000' reads.text
 kill "$pid"
 ! wait "$pid" || die "it has gone on"
 grep interrupted cut.text

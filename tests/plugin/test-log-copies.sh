@@ -200,10 +200,14 @@ start_mirror c.img d.img log=logs/1,,one.dmlog log=logs/two.dmlog \
 [ "$(copies)" = "3 of 3" ]
 client "write 0 4096 0x71" flush "kill $server_pid"
 kill_server
+mv logs/two.dmlog away
 refused_mirror "is missing or not valid: $tmp/logs/two\.dmlog; " c.img d.img \
                log=logs/1,,one.dmlog log=logs/3.dmlog,sector=8
+mv away/two.dmlog logs
+mv logs/1,one.dmlog logs/3.dmlog away
 refused_mirror "is missing or not valid: $tmp/logs/1,,one\.dmlog, \
 $tmp/logs/3\.dmlog,sector=8; " c.img d.img log=logs/two.dmlog
+mv away/1,one.dmlog away/3.dmlog logs
 refused_mirror 'not valid: copy number 1, copy number 2; ' c.img d.img \
                log=logs/1,,one.dmlog
 start_mirror c.img d.img log=logs/1,,one.dmlog log=logs/two.dmlog \

@@ -58,9 +58,8 @@ client "write 65536 4096 0x63" flush
 stop_server
 same a.img b.img c.img
 
-# From now on it has to be named, or missing on purpose.
-refused_mirror 'c\.img.*in sync.*missing.*degraded=yes' a.img b.img
-start_mirror c.img a.img b.img
+# From now on it is found.
+start_mirror a.img b.img
 [ "$(status .in_sync)" -eq 3 ]
 [ -e c.img.dmlog ]
 stop_server

@@ -140,7 +140,13 @@ use late.img
 mv other.img gone.img
 start_mirror one.img current degraded=yes
 mv late.img other.img
-is_spared other.img
+logged "'current': is not leg 1 of the mirror but another file"
+has_state 1 missing
+grep -qa precious-words other.img
+umount mnt
+dmioctl add 1 2> added.text
+wait_in_sync 120
+same one.img other.img
 stop_server
 
 # The user keeps what it holds.
