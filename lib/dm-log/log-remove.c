@@ -46,13 +46,22 @@ may_go (const struct dm_log *log, unsigned long copy)
   return log->dead && !log->copies[__builtin_ctzl (copy)].superseded ? -EIO : 0;
 }
 
+/* While a copy was closed, somebody may have put another file in its place. */
+static bool
+is_of_another (struct dm_log *log, const struct log_copy *c)
+{
+  g_autofree char *whose = NULL;
+
+  return dm_log_look_at (log, &c->region, &whose) == DM_LOG_OF_OTHER;
+}
+
 /* False if the copy may still have a superblock. */
 static bool
 erase (struct dm_log *log, struct log_writer *writer, unsigned long copy)
 {
   const struct log_copy *c = &log->copies[__builtin_ctzl (copy)];
 
-  if (bdev_is_released (c->region.bdev))
+  if (bdev_is_released (c->region.bdev) || is_of_another (log, c))
     return false;
   if (log_erase (log, writer, copy))
     return true;

@@ -355,6 +355,14 @@ find_disk (const struct whereabouts *w, unsigned int slot, const GPtrArray *take
   return is_free (found, taken) ? spec_ref (found) : NULL;
 }
 
+/* REGION is at the place of leg OWNER.  If that is a twin, it stays there. */
+static bool
+is_leg_at (const struct whereabouts *w, unsigned int slot, unsigned int owner,
+           const struct spec *region)
+{
+  return is_leg (w, w->log, slot, region) && (owner == slot || !is_leg (w, w->log, owner, region));
+}
+
 /* Its own place comes first.  It may have changed places with another leg. */
 struct spec *
 whereabouts_find (const struct whereabouts *w, unsigned int slot, const GPtrArray *taken)
@@ -369,11 +377,9 @@ whereabouts_find (const struct whereabouts *w, unsigned int slot, const GPtrArra
     AUTO_SPEC *place = id != NULL ? spec_parse_region (id, NULL) : NULL;
     AUTO_SPEC *moved = follow (&w->relocation, place);
 
-    if (n > 0 && id != NULL && (is_leg (w, d, other, moved) || is_leg (w, d, other, place)))
-      continue; /* a twin at its own place */
-    if (is_leg (w, d, slot, moved) && is_free (moved, taken))
+    if (is_leg_at (w, slot, other, moved) && is_free (moved, taken))
       return g_steal_pointer (&moved);
-    if (is_leg (w, d, slot, place) && is_free (place, taken))
+    if (is_leg_at (w, slot, other, place) && is_free (place, taken))
       return g_steal_pointer (&place);
   }
   return find_disk (w, slot, taken);

@@ -442,6 +442,10 @@ test_lost_for_ever (gconstpointer first_back)
   logs_make (&f, 3);
   copy_fail (&f, 2, MOCK_WRITE);
   chunk_write (f.log, 1);
+  while (f.log->super.num_history < LOG_HISTORY / 2) { /* until then no epoch is dropped */
+    i = f.log->super.num_history++;
+    f.log->super.history[i] = i + 1;
+  }
   for (i = 0; i < 10; i++) {
     lose_all (&f, 2 + i, set);
     g_assert_true (dm_log_restore (f.log));
@@ -449,7 +453,7 @@ test_lost_for_ever (gconstpointer first_back)
     copy_mend (&f, 1);
     g_assert_true (dm_log_restore (f.log) == (set != 3));
   }
-  g_assert_cmpuint (f.log->super.num_history, <=, 3);
+  g_assert_cmpuint (f.log->super.num_history, <=, LOG_HISTORY / 2 + 3);
   copy_mend (&f, 2);
   log_lines_clear ();
   logs_load (&f, 7);
