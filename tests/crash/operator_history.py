@@ -39,6 +39,7 @@ class History:
         self.lines: list[set[int]] = []
         self.backups: list[tuple[int, Path]] = []
         self.vouched = 0
+        self.mistreated: set[int] = set()
         self.log_missing = self.crashed = False
         self.stranger: tuple[int, list[object]] | None = None
 
@@ -106,13 +107,14 @@ class History:
         self.server.control(*arguments)
 
     def add_again(self, slot: int) -> None:
-        """A file with another identity and other data is foreign, until the user says otherwise."""
+        """A file that was mistreated may be foreign, until the user says otherwise."""
         try:
             self.command("add", self.name(slot))
         except Refused as refusal:
-            if "--full" not in str(refusal):
+            advice = [flag for flag in ("--full", "--overwrite") if flag in str(refusal)]
+            if not advice or slot not in self.mistreated:
                 raise
-            self.command("add", "--full", self.name(slot))
+            self.command("add", advice[0], self.name(slot))
 
     def change_legs(self) -> None:
         free = set(range(SLOTS)) - self.members - {self.stranger[0] if self.stranger else -1}
@@ -178,6 +180,7 @@ class History:
     def swap(self, slot: int) -> None:
         self.say("swap", slot, self.vouched)
         self.shelf.swap(slot, self.vouched)
+        self.mistreated.add(self.vouched)
         self.vouched = slot
 
     def bring_stranger(self, slot: int) -> None:
@@ -201,6 +204,7 @@ class History:
             act = self.random.choice((self.restore, self.restore, self.restore, self.blank,
                                       self.touch, self.swap, self.bring_stranger,
                                       self.move_directory))
+            self.mistreated |= others
             act(self.pick(others))
         self.log_missing |= self.in_sync != self.members
 

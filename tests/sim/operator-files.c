@@ -175,6 +175,7 @@ copy_one (struct file *from, struct place place, enum copy_kind how)
     to->dev->file_system = 1 + to->dev->index;
     to->known = from->known;
   }
+  to->mixed |= to->known && to->leg != from->leg && how != SNAPSHOT;
   to->leg = from->leg;
   to->latest = from->latest && world.volume == NULL;
   to->copied = true;

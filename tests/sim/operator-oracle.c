@@ -23,7 +23,8 @@
  * - LISTED: the same of one leg, and the block is listed as damaged; or a crash leaves it open
  *   which leg has the last write.
  * - LEASE: a leg was overwritten after a crash, and has a time that the lease covers.
- * - TWINS: after a crash, a leg has the sidecar of another that has the same inode and birth.
+ * - TWINS: a leg has the sidecar of another that has the same inode and birth.  Reads may fail,
+ *   and after a crash be wrong.
  * - OLD_SUMS: checksums were restored, and no newer ones are left.
  */
 
@@ -116,19 +117,19 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   found->leased |= !good && leg->copied && is_leased (leg) ? bit : 0;
   if (good && labelled && !leg->copied && !leg->touched && !(world.log_elsewhere && world.twins))
     found->vouched |= bit;
-  if ((!leg->copied || (leg->latest && labelled && !world.log_elsewhere)) && !leg->strange &&
-      is_member (leg->leg) && !(world.twins && (world.log_elsewhere || !labelled)))
+  if ((!leg->copied || (good && labelled && !world.log_elsewhere && !leg->mixed)) &&
+      !leg->strange && is_member (leg->leg) && !(world.twins && (world.log_elsewhere || !labelled)))
     found->evident |= bit;
   if (log == NULL || !log->latest || leg->strange)
     return;
   /* A copy stands for the leg in whose place it is. */
   const int owner = world.members & bit ? world.leg_in[place.slot] : -1;
-  const int number = !leg->copied                             ? leg->leg :
-                     world.log_elsewhere || log->leg == owner ? owner :
-                                                                -1;
+  const bool is_placed =
+    world.log_elsewhere ? place.tree == world.recorded_tree : log->leg == owner;
+  const int number = !leg->copied ? leg->leg : is_placed && !leg->mixed ? owner : -1;
 
   found->whole_legs |= number >= 0 ? BIT (number) : 0;
-  found->good_legs |= good && labelled && at_home ? BIT (number) : 0;
+  found->good_legs |= good && labelled && at_home && number >= 0 ? BIT (number) : 0;
 }
 
 static struct finds
@@ -189,7 +190,7 @@ find_exception (const struct line *line)
     return named.old_logs != 0 ? OP_EXCEPT_OLD_LOG : OP_EXCEPT_DEGRADED;
   if (named.logs == 0 && all.old_logs != 0 && !(in_place && (all.logs & world.founders) != 0))
     return OP_EXCEPT_OLD_LOG;
-  if (led.mislabelled != 0 && oracle.crashed)
+  if (led.mislabelled != 0)
     return OP_EXCEPT_TWINS;
   if (led.leased != 0)
     return OP_EXCEPT_LEASE;
@@ -224,6 +225,10 @@ find_promise (const struct line *line)
   FOR_EACH_SLOT (slot, world.members)
     legs |= BIT (world.leg_in[slot]);
   if (oracle_is_in_doubt () || !is_right (line, &named))
+    return OP_NONE;
+  /* L4 allows a refusal if twins cannot be told apart. */
+  if (world.twins &&
+      (world.log_elsewhere ? !world.whole : (named.legs & ~named.evident) != 0 && world.meddled))
     return OP_NONE;
   if (line->degraded)
     return named.vouched != 0 ? OP_PROMISED_DEGRADED : OP_NONE;
@@ -400,6 +405,8 @@ oracle_wrong_data (uint32_t block, const char *what)
     sim_fail ("wrong data: block %u has %s", block, what);
   if (oracle.sums_protect)
     sim_fail ("wrong data in spite of complete checksums: block %u has %s", block, what);
+  if (oracle.exception == OP_EXCEPT_TWINS && !oracle.crashed)
+    sim_fail ("wrong data, although times tell the twins apart: block %u has %s", block, what);
   if (oracle.exception == OP_EXCEPT_LISTED && !oracle.crashed && !is_listed (block))
     sim_fail ("wrong data that is not listed as damage: block %u has %s", block, what);
   if (!oracle.counted)

@@ -46,6 +46,7 @@ pick_victim (void)
       file_at (here (slot), kind)->latest = false;
   world.members &= ~BIT (slot);
   world.whole = false;
+  world.members_may_change = true;
   return slot;
 }
 
@@ -103,13 +104,11 @@ add_again (void)
 {
   FOR_EACH_SLOT (slot, world.members) {
     const struct file *f = file_at (here (slot), SIM_LEG);
-    const bool full = chance (15);
 
     if (f == NULL || f->latest)
       continue;
-    if (full)
-      offer (slot);
-    if (RUN (volume_leg_add, .what = leg_path (slot), .full = full))
+    offer (slot);
+    if (RUN (volume_leg_add, .what = leg_path (slot), .full = chance (15)))
       sim_count (OP_ADD_AGAIN);
   }
 }

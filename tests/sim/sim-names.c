@@ -442,6 +442,7 @@ describe_device (const struct sim_device *dev, struct stat *st)
     .st_ino = dev->inode,
     .st_nlink = dev->exists,
     .st_size = sim_device_size (dev),
+    .st_blocks = !memory_is_zero (dev->flags, dev->sectors) || dev->kind != SIM_LEG,
     .st_mtim = time_of (dev->mtime),
     .st_ctim = time_of (MAX (dev->mtime, dev->ctime)),
   };
