@@ -128,6 +128,8 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
     world.log_elsewhere ? place.tree == world.recorded_tree : log->leg == owner;
   const int number = !leg->copied ? leg->leg : is_placed && !leg->mixed ? owner : -1;
 
+  if (log->copied && log->leg != number && !world.log_elsewhere)
+    return;
   found->whole_legs |= number >= 0 ? BIT (number) : 0;
   found->good_legs |= good && labelled && at_home && number >= 0 ? BIT (number) : 0;
 }

@@ -177,7 +177,7 @@ say_settings (struct command_line *line)
     say (line, "degraded=yes");
   if (phase.growing)
     say (line, "grow=yes");
-  if (plan.quorum > 1)
+  if (plan.quorum > 1 || phase.created) /* the log may have recorded a higher one (M1) */
     say (line, "quorum=%u", plan.quorum);
   if (plan.resync_rate != 0 && !phase.last)
     say (line, "resync-rate=%" PRIu64, plan.resync_rate);

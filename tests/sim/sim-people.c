@@ -298,6 +298,9 @@ blank_copy (struct sim_device *dev)
   if (!dev->exists || !can_do_without (dev) || any_needs_others ())
     return;
   phase.blank = true;
+  for (unsigned int i = 0; i < SIM_MAX_LEGS; i++)
+    if (legs[i] != NULL)        /* only this copy may have known that the mirror wrote it */
+      legs[i]->ever_edited = true;
   sim_trace ("%s is blank", dev->name);
   sim_count (SIM_BLANK_COPY);
   sim_device_blank (dev);
