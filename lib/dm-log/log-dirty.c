@@ -231,12 +231,14 @@ dm_log_set_unproven (struct dm_log *log)
 bool
 dm_log_is_unproven (struct dm_log *log, sector_t sector, sector_t count)
 {
+  uint64_t first, end;
   bool is;
 
+  log_get_chunks (log, sector, count, &first, &end);
   pthread_mutex_lock (&log->lock);
-  is = log->unproven;
+  is = log->unproven && log_next_bit (log->unreconciled, first, end) < end;
   pthread_mutex_unlock (&log->lock);
-  return is && !dm_log_was_written (log, sector, count);
+  return is;
 }
 
 /* Locked.  The copies in use that are labelled for another leg than they are beside now. */
