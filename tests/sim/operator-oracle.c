@@ -23,8 +23,8 @@
  * - LISTED: the same of one leg, and the block is listed as damaged; or a crash leaves it open
  *   which leg has the last write.
  * - LEASE: a leg was overwritten after a crash, and has a time that the lease covers.
- * - TWINS: a leg has the sidecar of another that has the same inode and birth.  Reads may fail,
- *   and after a crash be wrong.
+ * - TWINS: a leg has the sidecar of another that has the same inode and birth; or, with log=, one
+ *   that was removed has those of a leg.  Reads may fail, and after a crash be wrong.
  * - OLD_SUMS: checksums were restored, and no newer ones are left.
  */
 
@@ -110,6 +110,8 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   found->legs |= bit;
   if (world.twins && !world.log_elsewhere && leg->known && log != NULL && log->leg >= 0 &&
       log->leg != leg->leg)
+    found->mislabelled |= bit;
+  if (world.twins && world.log_elsewhere && leg->known && !is_member (leg->leg))
     found->mislabelled |= bit;
   found->strange |= leg->strange ? bit : 0;
   found->good |= good ? bit : 0;
