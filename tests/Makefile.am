@@ -406,7 +406,8 @@ unit_test_path_SOURCES = unit/test-path.c
 unit_test_path_LDADD = $(spec_libs)
 unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c \
 	../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
-unit_test_value_LDADD = $(spec_libs)
+unit_test_value_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
+unit_test_value_LDADD = $(spec_libs) $(JSON_GLIB_LIBS)
 unit_test_recognise_LDADD = $(spec_libs)
 
 unit_test_cache_SOURCES = unit/test-cache.c unit/loop-device.c unit/loop-device.h lib/test-files.h
