@@ -256,7 +256,7 @@ is_in_sidecars (const struct search *s)
 static bool
 search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, char **error)
 {
-  const struct log_description *before = NULL;
+  const struct log_description *before;
 
   s->regions = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref);
   s->ignored = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref);
@@ -270,13 +270,13 @@ search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, 
   s->where = (struct whereabouts){ s->seeds.finds, s->side, .has_labels = is_in_sidecars (s) };
   if (!whereabouts_anchor (&s->where, s->seeds.regions, s->seeds.logs, error))
     return false;
-  while (s->where.log != before) {
+  do {
     before = s->where.log;
     if (!find_members (s, error))
       return false;
     read_members (s);
     s->where.log = finds_ruling (s->seeds.finds, s->seeds.uuid, s->side);
-  }
+  } while (s->where.log != before);
   s->is_waiting = lacks_leg (s);
   return true;
 }

@@ -89,16 +89,16 @@ static bool
 keeps_label (struct dm_log *log, const struct spec *leg)
 {
   g_autofree char *identity = identity_of (leg);
-  g_autofree struct log_description *d = g_new (struct log_description, 1);
+  struct log_description d;
   AUTO_SPEC *copy = label_on_disk (leg);
   struct dm_log_leg known;
 
   for (unsigned int i = 0; dm_log_next_leg (log, &i, &known); i++)
     if (g_strcmp0 (known.identity, identity) == 0)
       return true;
-  if (!label_read (copy, d))
+  if (!label_read (copy, &d))
     return true;
-  log_description_clear (d);
+  log_description_clear (&d);
   return false;
 }
 

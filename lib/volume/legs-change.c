@@ -458,7 +458,9 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
     return -1;
   identify (row);
   leg = legs_describe (row);
-  leg.add = j.verdict.kind == DM_MIRROR_VOUCHED ? a->add : MAX (a->add, DM_MIRROR_ADD_FULL);
+  leg.add = a->add;
+  if (a->add == DM_MIRROR_ADD && j.verdict.kind != DM_MIRROR_VOUCHED)
+    leg.add = DM_MIRROR_ADD_FULL;
   leg.replaces = a->replaces;
   if ((!known && !dm_mirror_may_add (legs->mirror, &leg, error)) ||
       (!was_open && !legs_claim_row (legs, row, error)))

@@ -76,8 +76,6 @@ begin (struct volume *v, const struct volume_change *c, char **error)
 static bool
 end (struct volume *v, bool ok)
 {
-  if (ok)
-    registry_update (v->registry);
   dm_mirror_rouse (v->mirror);
   return ok;
 }
@@ -112,6 +110,7 @@ follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
     return false;
   log_files_add_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot), dialogue);
   log_files_remove_orphans (v->files, dialogue);
+  registry_update (v->registry);
   return true;
 }
 

@@ -111,6 +111,7 @@ state_file_compose (struct dm_log *log, struct dm_log_progress progress)
 bool
 state_file_write (const char *path, const char *text, char **error)
 {
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): they are bits */
   const GFileSetContentsFlags flags = G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE;
   g_autoptr (GError) why = NULL;
 

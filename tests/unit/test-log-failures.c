@@ -343,7 +343,7 @@ test_s2_flapping_copy (void)
     g_assert_cmpuint (copies_in_use (f.log), ==, 2);
     log_lines_clear ();
   }
-  g_assert_cmpuint (copy_super (&f, 0).num_history, <=, 3);
+  g_assert_cmpuint (copy_super (&f, 0).num_history, <=, LOG_HISTORY / 2);
   chunk_write (f.log, 2);
   copy_mend (&f, 2);
   logs_restart (&f, 7);
