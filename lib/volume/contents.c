@@ -102,7 +102,7 @@ bool
 contents_are_blank (const struct io_region *region)
 {
   const sector_t stride = MAX (region->count / BLANK_SAMPLES / MIB, 1) * MIB;
-  g_autofree void *buffer = g_malloc (MIB * DM_IO_SECTOR_SIZE);
+  g_autofree void *buffer = g_malloc0 (MIB * DM_IO_SECTOR_SIZE);
   sector_t at = 0, seen = 0;
 
   while (at < region->count && !region->bdev->endless) {

@@ -140,7 +140,8 @@ disk_label_write (const char *path, GBytes **old, char **error)
 {
   struct block_device *bdev = open_locked (path, error);
   const sector_t data = bdev != NULL ? disk_label_data_sector (dm_bdev_sectors (bdev)) : 0;
-  g_autoptr (GBytes) buffer = g_bytes_new_take (g_malloc (DISK_LABEL_HEAD_BYTES), DISK_LABEL_HEAD_BYTES);
+  g_autoptr (GBytes) buffer =
+    g_bytes_new_take (g_malloc (DISK_LABEL_HEAD_BYTES), DISK_LABEL_HEAD_BYTES);
   char *head = (char *)g_bytes_get_data (buffer, NULL);
 
   if (bdev == NULL)

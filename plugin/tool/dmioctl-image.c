@@ -17,6 +17,7 @@
 
 #include "base/memory.h"
 #include "block-device/block-device.h"
+#include "block-device/nbd/nbd-uri.h"
 #include "block-device/file/open-file.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
@@ -31,7 +32,9 @@
 void
 image_open (struct image *image, const char *text)
 {
-  const struct dm_bdev_options options = { .flags = DM_BDEV_READ_ONLY | DM_BDEV_BUFFERED };
+  const struct dm_bdev_options options = {
+    .flags = DM_BDEV_READ_ONLY | (nbdev_is_uri (text) ? 0 : DM_BDEV_BUFFERED),
+  };
   g_autofree char *error = NULL, *idle = NULL, *how = NULL;
   struct block_device *bdev;
   const char *format;

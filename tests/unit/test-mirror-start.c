@@ -415,6 +415,14 @@ test_s2_took_over (struct volume *v, unsigned int there)
     volume_start_quiet (v);
   }
   g_assert_cmpuint (leg_out_of_sync (v, 1), ==, SECTORS * SECTOR);
+  if (there) {                  /* it shows writes that the missing copies may know of (L3) */
+    struct dm_log_leg leg;
+
+    dm_log_get_leg (v->log, 1, &leg);
+    g_assert_true (leg.foreign);
+    g_assert_cmpint (leg_byte (v, 1, 0), ==, 7);
+    volume_add_leg (v, 1);
+  }
   assert_recovers (v, 2, 0);
 }
 
