@@ -591,7 +591,7 @@ dm_log_split_brain (struct dm_log *log, unsigned int leg,
   pthread_mutex_unlock (&log->lock);
   if (log_writer_init (&writer)) {
     r = seen_more (log, leg, bdev, &writer, &copies);
-    if (r == 0 && overwrite && !log_erase (log, &writer, copies))
+    if (r == 0 && overwrite && !log_erase (log, &writer, copies, LOG_LABEL_NEW))
       r = -EIO;
   }
   log_writer_fini (&writer);

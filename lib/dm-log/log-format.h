@@ -178,6 +178,7 @@ struct log_super {
 enum log_label_state {
   LOG_LABEL_NEW = 1,            /* a copy of a log that is being made, or one that was erased */
   LOG_LABEL_USED = 2,
+  LOG_LABEL_REMOVED = 3,        /* erased, and it may have known more than an outdated copy */
 };
 
 /* How far a log with a majority has come: superblocks of one era are in this order. */

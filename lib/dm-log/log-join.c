@@ -56,12 +56,12 @@ erase_copy (struct dm_log *log, struct log_writer *writer,
 
 bool
 log_erase (struct dm_log *log, struct log_writer *writer,
-           unsigned long copies)
+           unsigned long copies, enum log_label_state label)
 {
   bool ok = true;
 
   for (; copies != 0; copies &= copies - 1)
-    ok = erase_copy (log, writer, __builtin_ctzl (copies), LOG_LABEL_NEW) && ok;
+    ok = erase_copy (log, writer, __builtin_ctzl (copies), label) && ok;
   return ok;
 }
 

@@ -114,7 +114,7 @@ keep_layout (const struct log_finds *f, struct log_copy *c, const struct log_fin
 static bool
 knows_no_more (const struct log_find *find, const struct log_super *super)
 {
-  return log_is_unfinished (find, super->uuid) ||
+  return (log_is_unfinished (find, super->uuid) && !find->removed) ||
     (find->what == LOG_FIND_VALID && find->labelled &&
      memcmp (find->label_uuid, super->uuid, LOG_UUID) == 0);
 }

@@ -122,7 +122,7 @@ write_new (struct dm_log *log, char **error)
     log_put_labels (log, all);  /* until now they were labelled as LOG_LABEL_NEW */
     return true;
   }
-  log_erase (log, &log->writer, used);
+  log_erase (log, &log->writer, used, LOG_LABEL_NEW);
   log_refuse (error, "log copy %s: it cannot be written, so the new log was not "
               "made; leave it out, or mend what the warning before says",
               log->copies[__builtin_ctzl (all & ~used)].name);

@@ -506,7 +506,7 @@ extern void log_put_labels (struct dm_log *log, unsigned long copies);
  * cannot be written.  Needs no lock.
  */
 extern bool log_erase (struct dm_log *log, struct log_writer *writer,
-                       unsigned long copies);
+                       unsigned long copies, enum log_label_state label);
 
 /*----------------------------------------------------------------------
  * log-epochs.c

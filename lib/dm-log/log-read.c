@@ -130,8 +130,9 @@ log_find_copy (const struct io_region *region, unsigned char *buffer,
   find_super (buffer, checksum, find);
   find_unknown (buffer, checksum, find);
   find_label (buffer + LOG_LABEL_AT * LOG_BLOCK, checksum, find, &label);
+  find->removed = find->labelled && label == LOG_LABEL_REMOVED;
   if (find->what == LOG_FIND_CORRUPT &&
-      ((find->labelled && label == LOG_LABEL_NEW) ||
+      ((find->labelled && label == LOG_LABEL_NEW) || find->removed ||
        is_blank (region, buffer)))
     find->what = LOG_FIND_BLANK;
 }

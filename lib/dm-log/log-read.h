@@ -27,6 +27,7 @@ struct log_find {
   struct log_super super;
   unsigned int newest;
   bool has_magic;               /* in a superblock or the label, valid or not */
+  bool removed;                 /* its label says so */
   bool labelled;                /* the label is valid */
   unsigned int number;          /* of the copy, if it is labelled */
   int leg;                      /* see log_encode_label; -1 if it is not labelled */

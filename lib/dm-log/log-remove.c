@@ -63,7 +63,7 @@ erase (struct dm_log *log, struct log_writer *writer, unsigned long copy)
 
   if (bdev_is_released (c->region.bdev) || is_of_another (log, c))
     return false;
-  if (log_erase (log, writer, copy))
+  if (log_erase (log, writer, copy, LOG_LABEL_REMOVED))
     return true;
   g_warning ("log copy %s: it is removed, but cannot be erased", c->name);
   return false;

@@ -422,6 +422,26 @@ test_not_erased (void)
   logs_close (&f);
 }
 
+/* An outdated copy misses one that was erased: that knew what came later. */
+static void
+test_erased_is_missed (void)
+{
+  g_autofree char *missing = NULL;
+  struct logs f;
+
+  make_two (&f);
+  copy_fail (&f, 1, MOCK_WRITE);
+  chunk_write (f.log, 7);
+  g_assert_true (add (&f, 2));
+  g_assert_cmpint (remove_copy (&f, 0), ==, 0);
+  copy_mend (&f, 1);
+  logs_load (&f, 1 | 2);
+  missing = dm_log_missing_copies (f.log);
+  g_assert_nonnull (missing);
+  log_lines_clear ();
+  logs_close (&f);
+}
+
 /* A start may find only the new copy, and the others by its places, also after a power cut. */
 static void
 test_places_durable (void)
@@ -486,6 +506,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/log-remove/unnoticed/remove", NULL, test_unnoticed);
   g_test_add_data_func ("/log-remove/unnoticed/release", "", test_unnoticed);
   g_test_add_func ("/log-remove/all-fail", test_all_fail);
+  g_test_add_func ("/log-remove/erased-is-missed", test_erased_is_missed);
   g_test_add_func ("/log-remove/not-erased", test_not_erased);
   g_test_add_func ("/log-remove/unrecorded", test_unrecorded);
   g_test_add_func ("/log-remove/late", test_late);
