@@ -568,9 +568,18 @@ test_r16_all_changed (struct volume *v, unsigned int unused)
   g_assert_true (volume_write (v, 1, 0, 1));
   volume_stop (v);
   for (i = 0; i < LEGS; i++)
-    change_leg (v, i, 1);
+    change_leg (v, i, -1);
   volume_refused (v, "leg0, leg1, leg2: changed while the mirror was not "
                   "served");
+
+  /* Later times may be those of touch(1): all is compared before it is read (L4). */
+  for (i = 0; i < LEGS; i++)
+    change_leg (v, i, 2);
+  volume_start_quiet (v);
+  g_assert_cmpuint (volume_in_sync (v), ==, LEGS);
+  g_assert_true (dm_log_is_unproven (v->log, 0, SECTORS));
+  g_assert_cmpuint (dm_log_count_dirty (v->log), ==, SECTORS / CHUNK);
+  g_assert_cmpint (volume_read (v, 0), ==, 1);
 }
 
 /* After a crash the time of a leg may be any in the lease, since the server may have written until

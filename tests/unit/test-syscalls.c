@@ -732,7 +732,7 @@ test_odd_extents (struct files *f, gconstpointer unused)
 static void
 test_s4_no_locks (struct files *f, gconstpointer unused)
 {
-  inject_error (LOCK, 3, ENOLCK);
+  inject_error (LOCK, 100, ENOLCK);
   open_refused (f->path[0], 0, ENOLCK, "lock");
   inject_nothing ();
   dm_bdev_close (open_ok (f->path[0], 0));
