@@ -7,7 +7,6 @@ A slot is the place for one leg with its label: a file with its sidecars, or a w
 """
 
 import hashlib
-import os
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
@@ -76,17 +75,16 @@ class Disks(Files):
             self.blank(slot)
 
     def blank(self, slot: int, label: bool = True) -> None:
-        with self.path(slot).open("r+b") as disk:
-            size = disk.seek(0, os.SEEK_END)
-            disk.seek(0)
-            disk.write(bytes(size))
+        run("blkdiscard", "--force", "--quiet", self.path(slot))  # a loop device is zero then
 
     def save(self, slot: int, to: Path) -> None:
         to.mkdir()
         run("cp", "--sparse=always", self.path(slot), to / "leg")
 
     def restore(self, saved: Path, slot: int, label: bool, options: Sequence[str]) -> None:
-        run("dd", f"if={saved}/leg", f"of={self.path(slot)}", "bs=1M", "status=none")
+        self.blank(slot)
+        run("dd", f"if={saved}/leg", f"of={self.path(slot)}", "bs=64K", "conv=sparse,fsync",
+            "status=none")
 
     def touch(self, slot: int) -> None:
         """A disk has no time."""

@@ -167,6 +167,8 @@ copy_one (struct file *from, struct place place, enum copy_kind how)
   /* A file that is served is overwritten by act_overwrite_served alone. */
   if (to == NULL || how > CP_A || to->strange || (to->dev->is_open && !world.may_overwrite))
     to = file_new (kind);
+  to->same_time =
+    to->known && how == CP_A && to->dev->mtime == from->dev->mtime && to->leg != from->leg;
   sim_device_copy (to->dev, from->dev);
   set_times (to->dev, how == CP || how == RM_CP ? sim_date () : from->dev->mtime);
   if (how == SNAPSHOT) {
@@ -203,6 +205,7 @@ files_rename (struct place from, struct place to, unsigned int kinds)
     struct file *f = prepare ("mv", from, kind);
 
     prepare ("   to", to, kind);
+    f->mixed |= f->copied && from.slot != to.slot;
     /* Unless its whole disk goes with it. */
     if (kinds != ALL_KINDS || !world.own_disks)
       f->dev->ctime = sim_date ();

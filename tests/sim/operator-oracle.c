@@ -22,9 +22,10 @@
  *   the rest is not vouched.  Complete checksums still make such reads fail.
  * - LISTED: the same of one leg, and the block is listed as damaged; or a crash leaves it open
  *   which leg has the last write.
- * - LEASE: a leg was overwritten after a crash, and has a time that the lease covers.
- * - TWINS: a leg has the sidecar of another that has the same inode and birth; or, with log=, one
- *   that was removed has those of a leg.  Reads may fail, and after a crash be wrong.
+ * - LEASE: a leg was overwritten after a crash, and has a time that the lease covers; or at any
+ *   time, and has the very same time as before.
+ * - TWINS: a leg has the sidecar of another that has the same inode and birth; then reads may fail,
+ *   and after a crash be wrong.  Or, with log=, one of these is not in its own place.
  * - OLD_SUMS: checksums were restored, and no newer ones are left.
  */
 
@@ -85,6 +86,8 @@ struct finds {
 static bool
 is_leased (const struct file *leg)
 {
+  if (leg->same_time)
+    return true;
   return oracle.crashed && leg->known && leg->dev->mtime >= oracle.leased_from &&
          leg->dev->mtime <= oracle.leased_until;
 }
@@ -111,7 +114,7 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   if (world.twins && !world.log_elsewhere && leg->known && log != NULL && log->leg >= 0 &&
       log->leg != leg->leg)
     found->mislabelled |= bit;
-  if (world.twins && world.log_elsewhere && leg->known && !is_member (leg->leg))
+  if (world.twins && world.log_elsewhere && leg->known && !at_home)
     found->mislabelled |= bit;
   found->strange |= leg->strange ? bit : 0;
   found->good |= good ? bit : 0;
@@ -409,7 +412,7 @@ oracle_wrong_data (uint32_t block, const char *what)
     sim_fail ("wrong data: block %u has %s", block, what);
   if (oracle.sums_protect)
     sim_fail ("wrong data in spite of complete checksums: block %u has %s", block, what);
-  if (oracle.exception == OP_EXCEPT_TWINS && !oracle.crashed)
+  if (oracle.exception == OP_EXCEPT_TWINS && !oracle.crashed && !world.log_elsewhere)
     sim_fail ("wrong data, although times tell the twins apart: block %u has %s", block, what);
   if (oracle.exception == OP_EXCEPT_LISTED && !oracle.crashed && !is_listed (block))
     sim_fail ("wrong data that is not listed as damage: block %u has %s", block, what);

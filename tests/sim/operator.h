@@ -127,7 +127,8 @@ struct file {
     latest; /* it is in sync or in use, or was at the end of the last server; or a copy of that */
   bool copied;     /* the operator has made its contents */
   bool touched;    /* ... or only its time */
-  bool mixed;      /* it has the inode of one leg and the contents of another */
+  bool mixed;      /* it has the inode of one leg, and the contents or place of another */
+  bool same_time;  /* it was overwritten, and has kept its time */
   bool disturbed;  /* since the server has opened it: the status may lag behind */
   bool known;      /* a server has used this inode */
   bool strange;    /* of another mirror */
