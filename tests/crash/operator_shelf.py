@@ -75,7 +75,7 @@ class Disks(Files):
             self.blank(slot)
 
     def blank(self, slot: int, label: bool = True) -> None:
-        run("blkdiscard", "--force", "--quiet", self.path(slot))  # a loop device is zero then
+        run("blkdiscard", "--force", self.path(slot))  # a loop device is zero then
 
     def save(self, slot: int, to: Path) -> None:
         to.mkdir()

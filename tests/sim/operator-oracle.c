@@ -107,7 +107,9 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   const unsigned int bit = BIT (place.slot);
   const bool labelled = log != NULL && log->latest && (world.log_elsewhere || log->leg == leg->leg);
   const bool at_home = world.members & bit && world.leg_in[place.slot] == leg->leg;
-  const bool is_intruder = world.members & bit && !is_member (leg->leg);
+  const bool is_intruder =
+    (world.members & bit || (log != NULL && log->latest && !world.log_elsewhere)) &&
+    !is_member (leg->leg);
   const bool good = leg->latest && (!leg->copied || at_home);
 
   found->legs |= bit;

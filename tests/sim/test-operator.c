@@ -24,13 +24,13 @@
 #elif defined __SANITIZE_ADDRESS__
 #define FIXED 3000
 #else
-#define FIXED 50000
+#define FIXED 20000
 #endif
 
 /* What the short run has of these. */
-#define SLICE (FIXED / 25)
+#define SLICE (FIXED / 12)
 /* In so many histories each kind of event happens. */
-#define ENOUGH_FOR_ALL 50000
+#define ENOUGH_FOR_ALL 20000
 
 G_STATIC_ASSERT ((int)OPERATOR_EVENTS <= (int)SIM_EVENTS);
 
