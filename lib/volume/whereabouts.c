@@ -276,7 +276,7 @@ whereabouts_has_returned (const struct whereabouts *w, const struct spec *region
     AUTO_SPEC *place = spec_parse_region (w->log->legs[i].names.id, NULL);
 
     if (is_leg (w, w->log, i, region) && !has_stayed (w, w->log, i, region) &&
-        (sidecar_file_mode (region->absolute) == 0 || !exists (place) ||
+        (!w->has_labels || sidecar_file_mode (region->absolute) == 0 || !exists (place) ||
          (label != NULL && label_slot (label) == (int)i)))
       return true;
   }
