@@ -467,12 +467,11 @@ test_hang_ups (struct nbd *f, gconstpointer unused)
     check_hang_ups (f, &rng);
 }
 
-/* A server that is back as another one is not used. */
+/* A server that is back as another one, other than a larger one, is not used. */
 static void
 test_changed_server (struct nbd *f, gconstpointer unused)
 {
   const struct fake_server_options others[] = {
-    { SIZE + SECTOR, SERVER_CAN_ALL, 0, 0, true },
     { SIZE - SECTOR, SERVER_CAN_ALL, 0, 0, true },
     { SIZE, SERVER_CAN_ALL | SERVER_READ_ONLY, 0, 0, true },
     { SIZE, SERVER_CAN_ALL, 4096, 8192, true },
