@@ -398,6 +398,17 @@ sim_read_value (uint64_t begun, uint32_t sector, sim_value value,
  * Flushes and cuts
  */
 
+void
+sim_oracle_overruled (void)
+{
+  struct record *r;
+
+  for (uint32_t i = 0; i < num_listed; i++)
+    FOR_EACH (r, listed[i])
+      if (!r->gone)
+        r->dead = r->over = 0;
+}
+
 uint64_t
 sim_flush_begin (void)
 {

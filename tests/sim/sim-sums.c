@@ -32,6 +32,7 @@ static bool turned_off;                 /* by the user */
 static struct dm_sum *sums;
 static unsigned long at_start;          /* copies that were in use then */
 static bool overruled;                  /* in this phase: writes under way have failed */
+static bool journal_failed;             /* in this history */
 static bool all_at_start;               /* and none was failing */
 
 /*----------------------------------------------------------------------
@@ -41,11 +42,15 @@ static bool all_at_start;               /* and none was failing */
 void
 sim_judge_notice (const struct notice *notice)
 {
+  journal_failed |= notice->kind == NOTICE_SUMS_COPY_FAILED;
   if (notice->kind == NOTICE_SUMS_LOST)
     sim_count (SIM_SUMS_LOST);
   if (notice->kind == NOTICE_WRITES_LOST && strstr (notice->message, "was overruled after the crash") != NULL) {
     sim_news++;                 /* E2: clients are told */
     overruled = true;
+    /* Only a journal that could not be written may lack a write whose leg has kept it (E4). */
+    if (journal_failed)
+      sim_oracle_overruled ();
   }
   if (notice->kind == NOTICE_DATA_LOST && phase.overwritten)
     return;
@@ -62,6 +67,7 @@ sim_make_sums (const struct sim_device *copy, bool beside)
 {
   if (!sim_with_sums)
     return;
+  journal_failed = false;
   devices[copy->number] = sim_device_new (SIM_SUMS, copy->number,
                                           dm_sum_sectors (plan.larger), 0);
   sim_names_add (devices[copy->number], beside, false);

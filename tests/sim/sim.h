@@ -484,6 +484,8 @@ extern void sim_late_forget (const struct sim_device *dev);
 extern void sim_oracle_init (uint32_t sectors);
 /* What the volume holds at first. */
 extern void sim_oracle_set (uint32_t sector, sim_value value);
+/* Clients have been told that writes which were not flushed may be lost (E2). */
+extern void sim_oracle_overruled (void);
 
 /* A write of a range, from its beginning to its end.  Returns a handle. */
 extern sim_value sim_oracle_new_value (void);
