@@ -19,7 +19,7 @@ has_copies ()
 }
 
 # Any write would change the time.
-fingerprint ()
+sums_file_state ()
 {
   stat -c '%i %F %s %y' a.img.dmsum
 }
@@ -28,13 +28,13 @@ fingerprint ()
 left_alone ()
 {
   local before
-  before=$(fingerprint)
+  before=$(sums_file_state)
   start_mirror a.img b.img integrity=on
   logged "a\.img\.dmsum: .*$1.*; move it away"
   wait_for has_copies 1
   dmioctl integrity off
   stop_server
-  [ "$(fingerprint)" = "$before" ]
+  [ "$(sums_file_state)" = "$before" ]
   rm -d a.img.dmsum
   start_mirror a.img b.img integrity=on
   stop_server

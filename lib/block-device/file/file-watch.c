@@ -44,6 +44,7 @@ read_events (void)
   ssize_t n;
 
   do {
+    /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): it is IN_NONBLOCK */
     n = instance != -1 ? read (instance, buffer, sizeof buffer) : 0;
     for (ssize_t at = 0; at < n; at += sizeof event + event.len) {
       memcpy (&event, buffer + at, sizeof event);
