@@ -29,6 +29,7 @@ libdmio_core_la_SOURCES = \
 	base/path.h \
 	base/ratelimit.c \
 	base/ratelimit.h \
+	base/same-identity.h \
 	base/scheduler.c \
 	base/scheduler.h \
 	base/worker.c \

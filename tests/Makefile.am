@@ -563,7 +563,7 @@ unit_test_identity_SOURCES = \
 	unit/loop-device.h \
 	lib/test-files.h
 unit_test_identity_LDADD = $(spec_libs)
-unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) fstat statx)
+unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) fstat fstatfs statx)
 unit_test_volumes_SOURCES = unit/test-volumes.c $(nbdkit_server)
 unit_test_volumes_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DLEG_PLUGIN='"$(abs_top_builddir)/plugin/.libs/nbdkit-dmio-leg-plugin.so"'
@@ -596,8 +596,8 @@ simulated = pthread_mutex_init pthread_mutex_destroy pthread_mutex_lock \
 	g_malloc g_malloc0 g_malloc_n g_malloc0_n g_try_malloc \
 	g_try_malloc0 g_try_malloc_n g_try_malloc0_n g_strdup g_free \
 	posix_memalign free
-simulated_files = access close fstat ftruncate lstat memfd_create open pread read __read_chk realpath \
-	rename stat statx symlink truncate unlink g_file_read_link g_file_set_contents_full g_file_test
+simulated_files = access close fstat fstatfs ftruncate lstat memfd_create open pread read __read_chk \
+	realpath rename stat statx symlink truncate unlink g_file_read_link g_file_set_contents_full g_file_test
 sim_parts = \
 	sim/sim.h \
 	sim/sim-bdev.c \

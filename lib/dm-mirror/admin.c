@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "base/same-identity.h"
 #include "dm-mirror/admin.h"
 #include "dm-mirror/audit.h"
 #include "dm-mirror/edits.h"
@@ -165,7 +166,7 @@ is_same_thing (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg
   struct dm_log_leg known;
 
   dm_log_get_leg (m->log, leg, &known);
-  return known.identity != NULL && g_strcmp0 (known.identity, to->identity) == 0;
+  return same_identity (known.identity, to->identity);
 }
 
 /* Samples only keep somebody's data from being overwritten.  They never spare a comparison. */

@@ -66,8 +66,8 @@ recorded_place (const struct log_description *log, const char *id)
 static bool
 is_at_own_place (const struct log_description *log, const char *id, const char *identity)
 {
-  for (unsigned int i = 0; i < log->num_legs && identity != NULL; i++)
-    if (g_strcmp0 (log->legs[i].names.identity, identity) == 0 &&
+  for (unsigned int i = 0; i < log->num_legs; i++)
+    if (same_identity (log->legs[i].names.identity, identity) &&
         spec_ids_meet (log->legs[i].names.id, id))
       return true;
   return false;
@@ -155,8 +155,8 @@ take_named (struct search *s, char **error)
 static bool
 may_be_untaken (const struct search *s, const char *identity)
 {
-  for (unsigned int i = 0; i < s->where.log->num_legs && identity != NULL; i++)
-    if (g_strcmp0 (s->where.log->legs[i].names.identity, identity) == 0 && !is_taken (s, i))
+  for (unsigned int i = 0; i < s->where.log->num_legs; i++)
+    if (same_identity (s->where.log->legs[i].names.identity, identity) && !is_taken (s, i))
       return true;
   return false;
 }
@@ -321,8 +321,7 @@ is_other_disk (const struct log_leg_description *leg, const struct spec *region)
 {
   g_autofree char *identity = identity_of (region);
 
-  return identity != NULL && leg->names.identity != NULL &&
-         g_str_has_prefix (identity, IDENTITY_LABEL) && strcmp (identity, leg->names.identity) != 0;
+  return identity_is (identity, IDENTITY_LABEL) && other_identity (identity, leg->names.identity);
 }
 
 static void

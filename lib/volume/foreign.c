@@ -17,6 +17,7 @@
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/identity.h"
+#include "volume/label.h"
 #include "volume/mounted.h"
 #include "volume/sidecar.h"
 
@@ -170,12 +171,8 @@ static bool
 knows (const struct log_description *d, const struct spec *spec)
 {
   g_autofree char *identity = identity_of (spec);
-  unsigned int i;
 
-  for (i = 0; i < d->num_legs && identity != NULL; i++)
-    if (g_strcmp0 (d->legs[i].names.identity, identity) == 0)
-      return true;
-  return false;
+  return label_knows (d, identity);
 }
 
 static void

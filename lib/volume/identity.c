@@ -6,8 +6,8 @@
 /* Finds out what a region is.
  *
  * A file is its inode and its time of birth: so a new file that got the inode of a deleted one is
- * not taken for it.  The UUID of the file system would say less, as a copied file system has the
- * same, and often only root can read it.
+ * not taken for it.  Files that one command makes on two new file systems have these in common,
+ * so the UUID of the file system follows, where it can be had.
  *
  * A block device is what the kernel says in sysfs, and only if that is nothing, what udev has
  * recorded.  So it is the same in a container or rescue system without udev, and for every user.
@@ -17,8 +17,10 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/magic.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <glib.h>
@@ -30,6 +32,8 @@
 
 /* A longer value is replaced by its checksum. */
 #define MAX_VALUE 128
+
+#define ZFS_SUPER_MAGIC 0x2fc12fc1
 
 /* The attributes in sysfs that tell disks apart, from the best on. */
 static const struct {
@@ -127,19 +131,31 @@ partition_identity (struct udev_device *partition)
 }
 
 static char *
-device_identity (dev_t number_of_device)
+device_identity (struct udev_device *device)
+{
+  return g_strcmp0 (udev_device_get_devtype (device), "partition") == 0 ?
+           partition_identity (device) :
+           disk_identity (device);
+}
+
+static char *
+recorded_file_system (struct udev_device *device)
+{
+  const char *uuid = udev_device_get_property_value (device, "ID_FS_UUID");
+
+  return uuid != NULL ? make (IDENTITY_FILE_SYSTEM, uuid) : NULL;
+}
+
+static char *
+ask_udev (dev_t number_of_device, char *(*question) (struct udev_device *device))
 {
   struct udev *udev = udev_new ();
   struct udev_device *device = udev_device_new_from_devnum (udev, 'b', number_of_device);
-  char *identity = NULL;
+  char *answer = device != NULL ? question (device) : NULL;
 
-  if (device != NULL)
-    identity = g_strcmp0 (udev_device_get_devtype (device), "partition") == 0 ?
-                 partition_identity (device) :
-                 disk_identity (device);
   udev_device_unref (device);
   udev_unref (udev);
-  return identity;
+  return answer;
 }
 
 /*----------------------------------------------------------------------*/
@@ -155,6 +171,33 @@ file_identity (int fd)
   return g_strdup_printf (IDENTITY_FILE "%" PRIu64 ",born=%" PRId64 ".%09" PRIu32,
                           (uint64_t)st.stx_ino, (int64_t)st.stx_btime.tv_sec,
                           (uint32_t)st.stx_btime.tv_nsec);
+}
+
+/* The end of an identity, or NULL.  Other types than these make f_fsid of the number of their
+ * device, which a reboot can change.
+ */
+static char *
+file_system_of (int fd, dev_t number_of_device)
+{
+  struct statfs fs;
+  uint64_t id;
+
+  if (fstatfs (fd, &fs) == -1)
+    return NULL;
+  memcpy (&id, &fs.f_fsid, sizeof id);
+  if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == (__typeof__ (fs.f_type))BTRFS_SUPER_MAGIC ||
+      fs.f_type == ZFS_SUPER_MAGIC)
+    return g_strdup_printf (IDENTITY_FILE_SYSTEM "%016" PRIx64, id);
+  return ask_udev (number_of_device, recorded_file_system);
+}
+
+static char *
+with_file_system (char *identity, int fd, dev_t number_of_device)
+{
+  g_autofree char *shorter = identity;
+  g_autofree char *uuid = identity != NULL ? file_system_of (fd, number_of_device) : NULL;
+
+  return uuid != NULL ? g_strconcat (shorter, uuid, NULL) : g_steal_pointer (&shorter);
 }
 
 /* Of a URI that GLib does not understand, it is not known what in it is secret. */
@@ -183,9 +226,10 @@ identity_of (const struct spec *spec)
   if (fd == -1)
     return NULL;
   if (fstat (fd, &st) == 0 && S_ISREG (st.st_mode))
-    identity = file_identity (fd);
+    identity =
+      with_file_system (with_option (file_identity (fd), "sector", spec->sector), fd, st.st_dev);
   else if (fstat (fd, &st) == 0 && S_ISBLK (st.st_mode))
-    identity = device_identity (st.st_rdev);
+    identity = with_option (ask_udev (st.st_rdev, device_identity), "sector", spec->sector);
   close (fd);
-  return with_option (identity, "sector", spec->sector);
+  return identity;
 }

@@ -10,21 +10,15 @@
 #ifndef DMIO_IDENTITY_H
 #define DMIO_IDENTITY_H
 
+#include "base/same-identity.h"
 #include "volume/spec.h"
-
-/* With these begins the identity of a file, an export and a leg on a labelled disk; all others are
- * of bare block devices.
- */
-#define IDENTITY_FILE "file:"
-#define IDENTITY_EXPORT "nbd:"
-#define IDENTITY_LABEL "label:"
 
 /* No identity is longer, in bytes. */
 #define IDENTITY_MAX 250
 
 /* The identity of the region that SPEC names: printable ASCII, to be freed with g_free.  NULL: none
  * can be had.  Two regions can have the same identity, such as disks without a serial number of
- * their own, or a file and its copy in a snapshot.  Any thread can call it.  It asks no NBD server.
+ * their own, or files on cloned file systems.  Any thread can call it.  It asks no NBD server.
  */
 extern char *identity_of (const struct spec *spec);
 

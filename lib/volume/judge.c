@@ -44,12 +44,18 @@ legs_with (struct dm_log *log, const char *identity, unsigned long *stale)
   struct dm_log_leg leg;
 
   *stale = 0;
-  for (unsigned int i = 0; identity != NULL && dm_log_next_leg (log, &i, &leg); i++)
-    if (g_strcmp0 (leg.identity, identity) == 0) {
+  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
+    if (same_identity (leg.identity, identity)) {
       legs |= 1UL << i;
       *stale |= leg.state != DM_LOG_IN_SYNC ? 1UL << i : 0;
     }
   return legs;
+}
+
+static bool
+is_other_thing (const struct facts *f)
+{
+  return other_identity (f->known.identity, f->identity);
 }
 
 /* Is it a leg of the log that its label is a copy of, and none of ours? */
@@ -113,10 +119,9 @@ was_written_unlabelled (const struct facts *f)
 {
   struct stat st;
 
-  return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC &&
-         g_strcmp0 (f->identity, f->known.identity) == 0 && f->place == NULL && lacks_label (f) &&
-         stat (f->c->spec->absolute, &st) == 0 && st.st_blocks > 0 &&
-         mtime_of (&st) > MAX (f->known.stamp.mtime, f->known.until);
+  return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC && !is_other_thing (f) &&
+         f->place == NULL && lacks_label (f) && stat (f->c->spec->absolute, &st) == 0 &&
+         st.st_blocks > 0 && mtime_of (&st) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
 /* Has the leg been written in a history that this log lacks, as after a start from an old image?
@@ -131,18 +136,11 @@ is_ahead (const struct facts *f)
   const struct log_leg_description *own = &f->label.legs[f->c->slot];
 
   if (f->label.generation >= dm_log_progress (f->log).generation ||
-      g_strcmp0 (own->names.identity, f->known.identity) != 0)
+      other_identity (own->names.identity, f->known.identity))
     return false;
   if (!f->known.stamp.valid)
     return f->known.label != 0 && f->label.sequence > f->known.label + MOST_AHEAD;
   return own->stamp.valid && own->stamp.mtime > MAX (f->known.stamp.mtime, f->known.until);
-}
-
-static bool
-is_other_thing (const struct facts *f)
-{
-  return f->known.identity != NULL && f->identity != NULL &&
-         strcmp (f->known.identity, f->identity) != 0;
 }
 
 /* A copy that has kept its times has the stamp that its label records. */
@@ -172,8 +170,8 @@ is_stranger (const struct facts *f, bool *needs_samples)
   const struct samples_filter all = { is_always, NULL };
   struct samples_tally n;
 
-  if (g_str_has_prefix (f->known.identity != NULL ? f->known.identity : "", IDENTITY_LABEL) &&
-      g_strcmp0 (f->known.identity, f->identity) != 0)
+  if (identity_is (f->known.identity, IDENTITY_LABEL) &&
+      !same_identity (f->known.identity, f->identity))
     return !f->c->is_moving && disk_is_block_device (f->c->spec->absolute);
   if (!is_other_thing (f) || is_copied_with_label (f))
     return false;

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "base/same-identity.h"
 #include "volume/disk-label.h"
 #include "volume/label.h"
 #include "volume/sidecar.h"
@@ -114,8 +115,8 @@ label_is_at_home (const struct log_description *d, const struct spec *log)
 bool
 label_knows (const struct log_description *d, const char *identity)
 {
-  for (unsigned int i = 0; i < d->num_legs && identity != NULL; i++)
-    if (g_strcmp0 (d->legs[i].names.identity, identity) == 0)
+  for (unsigned int i = 0; i < d->num_legs; i++)
+    if (same_identity (d->legs[i].names.identity, identity))
       return true;
   return false;
 }

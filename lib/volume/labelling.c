@@ -94,7 +94,7 @@ keeps_label (struct dm_log *log, const struct spec *leg)
   struct dm_log_leg known;
 
   for (unsigned int i = 0; dm_log_next_leg (log, &i, &known); i++)
-    if (g_strcmp0 (known.identity, identity) == 0)
+    if (same_identity (known.identity, identity))
       return true;
   if (!label_read (copy, &d))
     return true;

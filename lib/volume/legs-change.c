@@ -96,8 +96,7 @@ is_on_labelled (struct legs *legs, unsigned int slot, const struct spec *disk)
 
   if (legs->log != NULL)
     dm_log_get_leg (legs->log, slot, &known);
-  if (disk->has_sector || known.identity == NULL ||
-      !g_str_has_prefix (known.identity, IDENTITY_LABEL))
+  if (disk->has_sector || !identity_is (known.identity, IDENTITY_LABEL))
     return false;
   AUTO_SPEC *leg = spec_parse_region (known.id, NULL);
   return leg != NULL && spec_is_same_path (leg, disk);

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "base/same-identity.h"
 #include "volume/legs-private.h"
 #include "volume/recognise.h"
 #include "volume/sidecar.h"
@@ -211,7 +212,8 @@ adopt (const struct legs *legs, const struct leg_row *row, unsigned int slot, ch
     names.options = row->options;
   if (legs->found->relocation.is_copy && row->dev.region.bdev == NULL)
     names.identity = (char *)"";
-  else if ((known.identity == NULL || row->is_copy) && row->dev.region.bdev != NULL)
+  else if (row->dev.region.bdev != NULL && (known.identity == NULL || row->is_copy ||
+                                            identity_completes (row->identity, known.identity)))
     names.identity = row->identity;
   return (names.id == NULL && names.name == NULL && names.identity == NULL &&
           names.options == NULL) ||

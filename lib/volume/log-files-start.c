@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/same-identity.h"
 #include "dm-log/log-describe.h"
 #include "volume/contents.h"
 #include "volume/label.h"
@@ -169,8 +170,8 @@ open_linked (struct log_files *f, const struct spec *region, char **error)
 static bool
 has_moved (const struct legs *legs, const struct log_names *names)
 {
-  for (unsigned int i = 0; i < legs_count (legs) && names->identity != NULL; i++)
-    if (g_strcmp0 (legs_get (legs, i).identity, names->identity) == 0 &&
+  for (unsigned int i = 0; i < legs_count (legs); i++)
+    if (same_identity (legs_get (legs, i).identity, names->identity) &&
         strcmp (legs_get (legs, i).id, names->id) != 0)
       return true;
   return false;

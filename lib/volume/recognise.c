@@ -38,9 +38,9 @@ same_as_told (const struct known_leg *leg, const struct given_region *region)
 }
 
 static bool
-same_identity (const struct known_leg *leg, const struct given_region *region)
+same_thing (const struct known_leg *leg, const struct given_region *region)
 {
-  return leg->identity != NULL && g_strcmp0 (leg->identity, region->identity) == 0;
+  return same_identity (leg->identity, region->identity);
 }
 
 static bool
@@ -56,20 +56,19 @@ same_place (const struct known_leg *leg, const struct given_region *region)
 }
 
 static bool
-same_identity_and_name (const struct known_leg *leg, const struct given_region *region)
+same_thing_and_name (const struct known_leg *leg, const struct given_region *region)
 {
-  return same_identity (leg, region) && same_name (leg, region);
+  return same_thing (leg, region) && same_name (leg, region);
 }
 
 static bool
-same_identity_and_place (const struct known_leg *leg, const struct given_region *region)
+same_thing_and_place (const struct known_leg *leg, const struct given_region *region)
 {
-  return same_identity (leg, region) && same_place (leg, region);
+  return same_thing (leg, region) && same_place (leg, region);
 }
 
 static rule *const rules[] = {
-  same_as_told, same_identity_and_name, same_identity_and_place, same_identity, same_name,
-  same_place,
+  same_as_told, same_thing_and_name, same_thing_and_place, same_thing, same_name, same_place,
 };
 
 static unsigned long
@@ -119,7 +118,7 @@ static bool
 has_moved (const struct known_leg *leg, const struct given_region *region)
 {
   return !region->missing && !same_place (leg, region) &&
-         !(same_identity (leg, region) && g_str_has_prefix (leg->identity, IDENTITY_EXPORT));
+         !(same_thing (leg, region) && g_str_has_prefix (leg->identity, IDENTITY_EXPORT));
 }
 
 static void
@@ -150,7 +149,7 @@ static void
 give_up (const struct search *s, unsigned int region)
 {
   unsigned long found = ~s->legs_left & first_members (s->num_legs);
-  int first = g_bit_nth_lsf (legs_for (s, s->legs_left, same_identity, region), -1);
+  int first = g_bit_nth_lsf (legs_for (s, s->legs_left, same_thing, region), -1);
 
   s->results[region].ignored =
     s->regions[region].missing &&

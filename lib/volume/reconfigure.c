@@ -147,8 +147,8 @@ find_disk (struct volume *v, const char *text, const struct volume_change *c)
   AUTO_SPEC *spec = spec_parse_region (leg.id, NULL);
   if (spec != NULL && slot >= 0) {
     g_autofree char *whole = spec_quote (spec->absolute, leg.options != NULL ? leg.options : "");
-    const bool is_wanted = (c->full || c->dialogue.overwrite) && leg.identity != NULL &&
-                           g_str_has_prefix (leg.identity, IDENTITY_LABEL);
+    const bool is_wanted =
+      (c->full || c->dialogue.overwrite) && identity_is (leg.identity, IDENTITY_LABEL);
 
     spec_unref (spec);
     spec = is_wanted ? spec_parse_region (whole, NULL) : NULL;

@@ -39,7 +39,7 @@ add_place (char **record, const char *id, const char *identity)
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
 
   record_add_place (record, id);
-  if (disk != NULL && identity != NULL && g_str_has_prefix (identity, IDENTITY_LABEL))
+  if (disk != NULL && identity_is (identity, IDENTITY_LABEL))
     record_add_place (record, disk);
 }
 

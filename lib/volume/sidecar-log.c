@@ -61,7 +61,7 @@ objection (struct dm_log *log, const struct spec *region, bool alone)
     all |= 1UL << i;
     if (leg.state != DM_LOG_IN_SYNC)
       stale |= 1UL << i;
-    if (spec_ids_meet (leg.id, id) || (identity != NULL && g_strcmp0 (leg.identity, identity) == 0))
+    if (spec_ids_meet (leg.id, id) || same_identity (leg.identity, identity))
       found |= 1UL << i;
   }
   /* If it has been moved or copied with its sidecar, it may be any leg. */

@@ -48,7 +48,7 @@ locate (const char *record, const char *spare, char **error)
   g_autofree char *identity = spec != NULL ? identity_of (spec) : NULL;
   struct spec *found = NULL;
 
-  if (spec == NULL || known == NULL || g_strcmp0 (identity, known) == 0)
+  if (spec == NULL || known == NULL || same_identity (identity, known))
     return g_steal_pointer (&spec);
   if (g_str_has_prefix (known, IDENTITY_LABEL)) {
     struct finds *finds = finds_new ();
@@ -57,7 +57,7 @@ locate (const char *record, const char *spare, char **error)
     for (unsigned int i = 0; i < disks->len && found == NULL; i++) {
       g_autofree char *other = identity_of (disks->pdata[i]);
 
-      found = g_strcmp0 (other, known) == 0 ? spec_ref (disks->pdata[i]) : NULL;
+      found = same_identity (other, known) ? spec_ref (disks->pdata[i]) : NULL;
     }
     finds_free (finds);
   }

@@ -109,7 +109,7 @@ static bool
 has_twin (const struct log_description *d, unsigned int slot)
 {
   FOR_EACH_SLOT (i, d)
-    if (i != slot && g_strcmp0 (d->legs[i].names.identity, d->legs[slot].names.identity) == 0)
+    if (i != slot && same_identity (d->legs[i].names.identity, d->legs[slot].names.identity))
       return true;
   return false;
 }
@@ -122,7 +122,7 @@ is_leg (const struct whereabouts *w, const struct log_description *d, unsigned i
   g_autofree char *identity = region != NULL ? identity_of (region) : NULL;
   const struct log_description *label;
 
-  if (identity == NULL || g_strcmp0 (identity, d->legs[slot].names.identity) != 0)
+  if (!same_identity (identity, d->legs[slot].names.identity))
     return false;
   label = has_twin (d, slot) ? label_of (w, region) : NULL;
   return label == NULL || label->leg < 0 || label->leg == (int)slot;
@@ -152,6 +152,14 @@ enum standing {
   DISPLACED, /* not the leg itself, but it has its label or its identity */
 };
 
+static bool
+has_same_leg (const struct log_description *a, const struct log_description *b, int slot)
+{
+  const char *x = a->legs[slot].names.identity, *y = b->legs[slot].names.identity;
+
+  return x == y || same_identity (x, y); /* or both are not known */
+}
+
 /* By what D records.  Sets *SLOT for MOVED and DISPLACED. */
 static enum standing
 standing_of (const struct whereabouts *w, const struct log_description *d,
@@ -173,7 +181,7 @@ standing_of (const struct whereabouts *w, const struct log_description *d,
         return MOVED;
     }
   if (*slot < 0 && label != NULL && (*slot = label_slot (label)) >= 0 &&
-      g_strcmp0 (label->legs[*slot].names.identity, d->legs[*slot].names.identity) != 0)
+      !has_same_leg (label, d, *slot))
     *slot = -1; /* the slot has another leg now */
   AUTO_SPEC *place = *slot >= 0 && d->legs[*slot].names.id != NULL ?
                        spec_parse_region (d->legs[*slot].names.id, NULL) :
@@ -343,7 +351,7 @@ find_disk (const struct whereabouts *w, unsigned int slot, const GPtrArray *take
   const GPtrArray *disks;
   struct spec *found = NULL;
 
-  if (identity == NULL || !g_str_has_prefix (identity, IDENTITY_LABEL))
+  if (!identity_is (identity, IDENTITY_LABEL))
     return NULL;
   disks = finds_disks (w->finds);
   for (unsigned int i = 0; i < disks->len; i++)

@@ -76,7 +76,7 @@ find_leg (const struct log_description *d, const char *identity, const char *id)
   int best = 0;
 
   for (const struct log_leg_description *leg = d->legs; leg < d->legs + d->num_legs; leg++) {
-    const bool is_it = identity != NULL && g_strcmp0 (leg->names.identity, identity) == 0;
+    const bool is_it = same_identity (leg->names.identity, identity);
     const bool is_there = g_strcmp0 (leg->names.id, id) == 0;
     const int score = is_leg (leg) ? 2 * is_it + is_there : 0;
 
@@ -173,8 +173,7 @@ describe_leg (const struct examination *e)
   const struct log_leg_description *own = own_leg (&e->member, identity, id);
   const struct log_leg_description *now =
     own != NULL ? find_leg (e->newest, own->names.identity, own->names.id) : NULL;
-  const bool is_copy = own != NULL && identity != NULL && own->names.identity != NULL &&
-                       strcmp (identity, own->names.identity) != 0;
+  const bool is_copy = own != NULL && other_identity (identity, own->names.identity);
   JsonObject *object = json_object_new ();
 
   if (own != NULL)

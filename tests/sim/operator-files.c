@@ -174,6 +174,7 @@ copy_one (struct file *from, struct place place, enum copy_kind how)
   if (how == SNAPSHOT) {
     to->dev->inode = from->dev->inode;
     to->dev->ctime = from->dev->ctime;
+    to->dev->file_system_uuid = from->dev->file_system_uuid;
     to->dev->file_system = 1 + to->dev->index;
     to->known = from->known;
   }

@@ -309,7 +309,8 @@ plan (void)
   sim_style = (struct sim_style){ .yield = yields[pick (0, 3)] };
   sim_style.io = ios[pick (0, 3)];
   world = (struct world){ .tree = 'm', .own_disks = chance (50) };
-  world.twins = world.own_disks && chance (40);
+  world.same_inode = world.own_disks && chance (50);
+  world.twins = world.same_inode && chance (50);
   world.log_elsewhere = chance (12);
   world.integrity = chance (30);
   course = (struct course){ 0 };
@@ -327,10 +328,11 @@ make_legs (void)
     client_fill (leg);
     leg->copied = false;
     first = first != NULL ? first : leg;
-    if (world.twins) {
+    if (world.same_inode) {
       leg->dev->inode = first->dev->inode;
       leg->dev->mtime = leg->dev->stable_mtime = first->dev->mtime;
       leg->dev->file_system = 1 + leg->dev->index;
+      leg->dev->file_system_uuid = world.twins ? 0 : leg->dev->file_system;
     }
   }
   if (world.log_elsewhere) /* so that its directory exists */

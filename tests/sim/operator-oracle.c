@@ -24,8 +24,8 @@
  *   which leg has the last write.
  * - LEASE: a leg was overwritten after a crash, and has a time that the lease covers; or at any
  *   time, and has the very same time as before.
- * - TWINS: a leg has the sidecar of another that has the same inode and birth; then reads may fail,
- *   and after a crash be wrong.  Or, with log=, one of these is not in its own place.
+ * - TWINS: on cloned file systems, a leg has the sidecar of another with the same inode and birth;
+ *   then reads may fail, and after a crash be wrong.  Or, with log=, one is not in its own place.
  * - OLD_SUMS: checksums were restored, and no newer ones are left.
  */
 

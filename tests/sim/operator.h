@@ -192,7 +192,8 @@ struct line {
 struct world {
   bool own_disks;     /* see operator-files.c */
   bool log_elsewhere; /* log=, so the legs have no labels (L5) */
-  bool twins;         /* the first legs have the same inode */
+  bool same_inode;    /* the first legs have */
+  bool twins;         /* ... on file systems that are clones of one another */
   bool integrity;
 
   tree_name tree;          /* where the mirror is */

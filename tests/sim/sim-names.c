@@ -11,10 +11,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <glib.h>
@@ -394,6 +396,7 @@ open_file_sync_directory (const char *path)
 WRAP (access);
 WRAP (close);
 WRAP (fstat);
+WRAP (fstatfs);
 WRAP (ftruncate);
 WRAP (g_file_read_link);
 WRAP (g_file_set_contents_full);
@@ -510,6 +513,17 @@ __wrap_statx (int fd, const char *path, int flags, unsigned int mask, struct sta
   *st = (struct statx){
     .stx_mask = mask, .stx_mode = old.st_mode, .stx_ino = old.st_ino, .stx_btime.tv_sec = old.st_ino
   };
+  return 0;
+}
+
+int
+__wrap_fstatfs (int fd, struct statfs *st)
+{
+  const struct sim_device *dev = device_of (fd) != NULL ? device_of (fd) : entry_of (fd)->now.dev;
+
+  *st = (struct statfs){ .f_type = EXT4_SUPER_MAGIC };
+  if (dev != NULL)
+    memcpy (&st->f_fsid, &dev->file_system_uuid, sizeof dev->file_system_uuid);
   return 0;
 }
 

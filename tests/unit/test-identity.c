@@ -13,8 +13,10 @@
 
 #include <fcntl.h>
 #include <libudev.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/vfs.h>
 
 #include "loop-device.h"
 #include "test-files.h"
@@ -35,6 +37,7 @@ struct disk {
 
 /* Instead of the real devices; NULL: those. */
 static const struct disk *disk;
+static const struct statfs *file_system; /* of all files; NULL: the real one */
 static bool no_birth;           /* the file system knows of none */
 
 static const char *
@@ -100,9 +103,20 @@ __wrap_fstat (int fd, struct stat *st)
 {
   int r = __real_fstat (fd, st);
 
-  if (disk != NULL)
+  if (disk != NULL && file_system == NULL)
     st->st_mode = S_IFBLK;
   return r;
+}
+
+extern int __real_fstatfs (int fd, struct statfs *st);
+extern int __wrap_fstatfs (int fd, struct statfs *st);
+int
+__wrap_fstatfs (int fd, struct statfs *st)
+{
+  if (file_system == NULL)
+    return __real_fstatfs (fd, st);
+  *st = *file_system;
+  return 0;
 }
 
 /*----------------------------------------------------------------------*/
@@ -167,8 +181,44 @@ test_part (struct files *f, gconstpointer unused)
   g_autofree char *part = identity_at (text);
 
   if (whole != NULL)
-    g_assert_true (g_str_has_prefix (part, whole) &&
-                   g_str_has_suffix (part, ",sector=8"));
+    g_assert_true (other_identity (part, whole) && strstr (part, ",sector=8") != NULL);
+}
+
+/* The identity of one inode on a file system of this type.  UUID is what udev says, or NULL. */
+static char *
+identity_on (const char *path, long type, int fsid, const char *uuid)
+{
+  const struct disk below = { .properties = { { "ID_FS_UUID", uuid } } };
+  struct statfs fs = { .f_type = type };
+  char *identity;
+
+  memcpy (&fs.f_fsid, &fsid, sizeof fsid);
+  disk = &below;
+  file_system = &fs;
+  identity = identity_at (path);
+  disk = NULL;
+  file_system = NULL;
+  return identity;
+}
+
+static void
+test_file_systems (struct files *f, gconstpointer unused)
+{
+  g_autofree char *ext4 = identity_on (f->path[0], EXT4_SUPER_MAGIC, 1, NULL);
+  g_autofree char *other_ext4 = identity_on (f->path[0], EXT4_SUPER_MAGIC, 2, NULL);
+  g_autofree char *xfs = identity_on (f->path[0], XFS_SUPER_MAGIC, 1, "a");
+  g_autofree char *renumbered_xfs = identity_on (f->path[0], XFS_SUPER_MAGIC, 2, "a");
+  g_autofree char *other_xfs = identity_on (f->path[0], XFS_SUPER_MAGIC, 1, "b");
+  g_autofree char *without_udev = identity_on (f->path[0], XFS_SUPER_MAGIC, 1, NULL);
+
+  if (ext4 == NULL) {
+    g_test_skip ("this file system does not know when a file was born");
+    return;
+  }
+  g_assert_true (other_identity (ext4, other_ext4));
+  g_assert_true (other_identity (xfs, other_xfs));
+  g_assert_cmpstr (xfs, ==, renumbered_xfs);
+  g_assert_true (same_identity (xfs, without_udev) && same_identity (without_udev, xfs));
 }
 
 /* Identities follow the files, whatever name the kernel gives the devices; also for a process
@@ -315,6 +365,7 @@ main (int argc, char *argv[])
   add_files_test ("/identity/file", test_file);
   add_files_test ("/identity/no-birth", test_no_birth);
   add_files_test ("/identity/part", test_part);
+  add_files_test ("/identity/file-systems", test_file_systems);
   add_files_test ("/identity/loop", test_loop);
   g_test_add_func ("/identity/disks", test_disks);
   g_test_add_func ("/identity/exports", test_exports);
