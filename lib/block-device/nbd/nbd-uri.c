@@ -164,7 +164,8 @@ nbdev_is_uri (const char *name)
   size_t length = strcspn (name, ":");
   g_autofree char *scheme = g_strndup (name, length + 1), *lower = g_ascii_strdown (scheme, -1);
 
-  if (!g_str_is_ascii (lower) || !g_regex_match_simple ("^nbds?(\\+[a-z]+)?:", lower, 0, 0))
+  if (!g_str_has_prefix (lower, "nbd") || !g_str_is_ascii (lower) ||
+      !g_regex_match_simple ("^nbds?(\\+[a-z]+)?:", lower, 0, 0))
     return false;
   return strcmp (scheme, lower) == 0 ||
     (g_str_has_prefix (name + length, "://") && !g_file_test (scheme, G_FILE_TEST_IS_DIR));
