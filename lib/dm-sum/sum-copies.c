@@ -359,11 +359,13 @@ revive (struct dm_sum *s)
 
   if (clock_now () < s->retry_at)
     return;
-  s->retry_at = clock_now () + RETRY_NSEC;
   sum_reap (s, false);
-  FOR_EACH_COPY (i, s->failing & ~sum_follow_log (s))
+  FOR_EACH_COPY (i, s->failing & ~sum_follow_log (s)) {
+    if (s->copies[i].retry_at != 0) /* else it has only waited for its copy of the log */
+      s->retry_at = clock_now () + RETRY_NSEC;
     if (s->copies[i].users == 0 && prepare (s, i))
       revived |= 1UL << i;
+  }
   s->failing &= ~revived;
 }
 
