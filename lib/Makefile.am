@@ -290,6 +290,8 @@ libdmio_volume_la_SOURCES = \
 	volume/record.h \
 	volume/registry.c \
 	volume/registry.h \
+	volume/returns.c \
+	volume/returns.h \
 	volume/scrub-file.c \
 	volume/scrub-file.h \
 	volume/scrub-record.c \

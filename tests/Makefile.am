@@ -138,6 +138,7 @@ plugin_tests = \
 	plugin/test-completion.sh \
 	names/test-by-hand.sh \
 	names/test-create.sh \
+	names/test-clones.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \
 	names/test-named.sh \
@@ -288,6 +289,7 @@ long_tests += \
 	compat/test-releases.sh \
 	crash/test-crash-log-servers.sh \
 	crash/test-life.sh \
+	names/test-clones.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \
 	nbd/test-nbd-servers.sh \

@@ -184,7 +184,8 @@ check_relation (struct log_finds *f, struct log_find *find)
                 "(split brain), so each has changes that the other has not; decide which "
                 "is right, move the other copy away, and leave out a region that "
                 "was used with that one alone ('dmioctl add --overwrite' takes it "
-                "back when the mirror runs)", log_name_of_find (f, find),
+                "back when the mirror runs); if dmioctl starts this mirror, use 'dmioctl destroy' "
+                "instead, and 'dmioctl import' with the right leg", log_name_of_find (f, find),
                 log_name_of_find (f, f->ruling));
     return false;
   default:

@@ -259,6 +259,36 @@ refuse_all (struct dm_mirror *m, const struct findings *f, const char *copies, c
                  names, hint);
 }
 
+/* After a crash, find the legs in sync that were last written earlier than others.  Such a file may
+ * have been restored, with its times, to its state when the mirror was quiet last; or the last
+ * writes have reached only other legs.  Either way the leg is no source, and the dirty chunks are
+ * copied to it.
+ */
+static void
+choose_behind (struct dm_mirror *m, struct findings *f)
+{
+  unsigned long stamped = 0, written = 0;
+  uint64_t newest = 0;
+
+  if (!dm_log_is_dirty (m->log) || f->unproven & f->changed)
+    return;
+  FOR_EACH_LEG (i, f->in_sync & f->stamped) {
+    stamped |= f->now[i].valid ? 1UL << i : 0;
+    if (f->now[i].valid && f->now[i].mtime != f->then[i].mtime) {
+      written |= 1UL << i;
+      newest = MAX (newest, f->now[i].mtime);
+    }
+    else if (f->now[i].valid && f->now[i].mtime > ALIKE_NSEC) /* it may have been stamped alone */
+      newest = MAX (newest, f->now[i].mtime - ALIKE_NSEC);
+  }
+  FOR_EACH_LEG (i, stamped)
+    if (f->now[i].mtime + (written & 1UL << i ? BEHIND_NSEC : 0) < newest)
+      f->behind |= 1UL << i;
+  if ((f->in_sync & ~stamped) != 0) /* those without times may have the last writes */
+    f->behind |= stamped & ~written;
+  f->in_sync &= ~f->behind;
+}
+
 static bool
 choose_legs (struct dm_mirror *m, struct findings *f, char **error)
 {
@@ -283,6 +313,7 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
                    "recorded writes that the other copies have not; bring it back, or say "
                    "degraded=yes to rely on the others (it is written again)",
                    copies);
+  choose_behind (m, f);
   trust_one (m, f);
   return true;
 }
@@ -354,34 +385,6 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
                      first, l->name, BYTES (at));
   }
   return true;
-}
-
-/* After a crash, find the legs in sync that were last written earlier than others.  Such a file may
- * have been restored, with its times, to its state when the mirror was quiet last; or the last
- * writes have reached only other legs.  Either way the leg is no source, and the dirty chunks are
- * copied to it.
- */
-static void
-choose_behind (struct findings *f)
-{
-  unsigned long stamped = 0, written = 0;
-  uint64_t newest = 0;
-
-  FOR_EACH_LEG (i, f->in_sync & f->stamped) {
-    stamped |= f->now[i].valid ? 1UL << i : 0;
-    if (f->now[i].valid && f->now[i].mtime != f->then[i].mtime) {
-      written |= 1UL << i;
-      newest = MAX (newest, f->now[i].mtime);
-    }
-    else if (f->now[i].valid && f->now[i].mtime > ALIKE_NSEC) /* it may have been stamped alone */
-      newest = MAX (newest, f->now[i].mtime - ALIKE_NSEC);
-  }
-  FOR_EACH_LEG (i, stamped)
-    if (f->now[i].mtime + (written & 1UL << i ? BEHIND_NSEC : 0) < newest)
-      f->behind |= 1UL << i;
-  if ((f->in_sync & ~stamped) != 0) /* those without times may have the last writes */
-    f->behind |= stamped & ~written;
-  f->in_sync &= ~f->behind;
 }
 
 /* After a crash, writes of the last server may still land on some legs (S5).  If enough other legs
@@ -511,8 +514,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
       return false;
   if (!check_legs (m, f, error) || !choose_legs (m, f, error) || !legs_are_alike (m, f, error))
     return false;
-  if (dm_log_is_dirty (m->log) && !(f->unproven & f->changed))
-    choose_behind (f);
+  choose_behind (m, f);
   choose_doubtful (m, f);
   if (!start_log (m, f, error))
     return false;

@@ -27,7 +27,7 @@ examine_geometry (struct dm_mirror *m, const char *name, const struct io_region 
                    "; give it its size back, unless it was truncated: then start without it, and "
                    "use 'dmioctl add --full'",
                    name, BYTES (region->count), BYTES (mirror_sectors (m)));
-  if (region->count < before)
+  if (bdev_has_shrunk (region, before))
     return REFUSE (
       error, "region '%s' had %" PRIu64 " bytes and has %" PRIu64 " now; give it its size back",
       name, BYTES (before), BYTES (region->count));

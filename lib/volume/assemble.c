@@ -27,6 +27,7 @@
 #include "volume/reader.h"
 #include "volume/registry.h"
 #include "volume/sidecar.h"
+#include "volume/returns.h"
 #include "volume/spares.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -524,6 +525,7 @@ log_has_changed (void *context)
 
   registry_wake (v->registry);
   spares_wake (v->spares);
+  returns_wake (v->returns);
 }
 
 static void
@@ -541,6 +543,8 @@ follow_log (struct volume *v)
   };
 
   v->spares = spares_new (&options, v->scheduler);
+  v->returns = returns_new (
+    &(struct returns_options){ v->mirror, v->log, &v->owner, volume_take_back, v }, v->scheduler);
   dm_log_listen (v->log, log_has_changed, v);
   registry_update (v->registry);
 }

@@ -127,7 +127,8 @@ is_at_old_place (const struct search *s, const struct spec *region)
 static bool
 is_left_behind (const struct search *s, const struct spec *region)
 {
-  return is_at_old_place (s, region) && !whereabouts_has_returned (&s->where, region);
+  return (is_at_old_place (s, region) && !whereabouts_has_returned (&s->where, region)) ||
+         whereabouts_cloned (&s->where, region) != NULL;
 }
 
 static bool
@@ -169,7 +170,8 @@ drop_retired (struct search *s)
     g_autofree char *identity = identity_of (s->regions->pdata[i]);
 
     if (SLOT (s, i) < 0 && !s->where.relocation.is_copy && !may_be_untaken (s, identity) &&
-        seeds_is_known_place (s->where.log, s->regions->pdata[i])) {
+        (seeds_is_known_place (s->where.log, s->regions->pdata[i]) ||
+         whereabouts_moved_place (&s->where, s->regions->pdata[i]) >= 0)) {
       g_ptr_array_add (s->ignored, g_ptr_array_steal_index (s->regions, i));
       g_array_remove_index (s->slots, i);
       s->num_named--;
@@ -266,8 +268,8 @@ search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, 
   s->is_waiting = s->params->num_logs == 0;
   if (s->seeds.uuid == NULL || s->params->init != INIT_NOT_SAID)
     return true;
-  s->side = finds_ruling (s->seeds.finds, s->seeds.uuid, NULL);
-  s->where = (struct whereabouts){ s->seeds.finds, s->side, .has_labels = is_in_sidecars (s) };
+  s->where = (struct whereabouts){ s->seeds.finds, .has_labels = is_in_sidecars (s) };
+  s->where.log = s->side = seeds_side (&s->seeds, &s->where.is_side_sure);
   if (!whereabouts_anchor (&s->where, s->seeds.regions, s->seeds.logs, error))
     return false;
   do {
@@ -386,20 +388,12 @@ take_logs (struct params *p, const struct search *s)
   }
 }
 
-/* Whenever the mirror goes on without a copy of the log, the others get a higher generation; and an
- * old image has a lower sequence number.  The newest superblock alone may be damaged.
- */
 static bool
 decide_degraded (struct params *p, const struct search *s, char **error)
 {
-  const struct dm_log_progress *last = &s->seeds.state.progress;
-  const struct log_description *log = s->where.log;
-
   if (!p->degraded_auto)
     return true;
-  p->degraded = log->sequence + 1 >= last->sequence &&
-                (log->generation > last->generation ||
-                 (log->generation == last->generation && log->epoch == last->epoch));
+  p->degraded = state_file_is_reached (&s->seeds.state, s->where.log);
   return p->degraded ||
          refuse (error,
                  "the members that are there are outdated: state=%s shows that the mirror went on "
@@ -422,6 +416,19 @@ is_disk_of_leg (const struct log_description *log, const struct spec *region)
   return false;
 }
 
+static void
+tell_ignored (const struct search *s, const struct spec *region, const struct volume_owner *owner)
+{
+  const struct spec *disk = whereabouts_cloned (&s->where, region);
+
+  if (disk != NULL)
+    owner_message (owner, "region '%s': is a clone of the leg that is on %s now, and is ignored",
+                   region->text, disk->absolute);
+  else if (!is_disk_of_leg (s->where.log, region))
+    owner_message (owner, "region '%s': is no leg of the mirror any more, and is ignored",
+                   region->text);
+}
+
 static bool
 conclude (struct discovery *found, struct params *p, struct search *s,
           const struct volume_owner *owner, char **error)
@@ -440,9 +447,7 @@ conclude (struct discovery *found, struct params *p, struct search *s,
              p->num_regions > 0 ? p->regions[0]->text : "");
   }
   for (unsigned int i = 0; i < s->ignored->len; i++)
-    if (!is_disk_of_leg (s->where.log, s->ignored->pdata[i]))
-      owner_message (owner, "region '%s': is no leg of the mirror any more, and is ignored",
-                     ((const struct spec *)s->ignored->pdata[i])->text);
+    tell_ignored (s, s->ignored->pdata[i], owner);
   if (s->where.relocation.is_copy)
     owner_message (owner,
                    "this is a copy of mirror %s: only members in %s are used, and nothing of the "

@@ -209,6 +209,18 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
  * Unverified
  */
 
+/* Is it a file without a label that may be a leg which has left, with the identity of this one? */
+static bool
+may_have_left (const struct facts *f)
+{
+  g_autofree char *record = dm_log_record (f->log), *id = spec_id (f->c->spec);
+  g_autofree char *place = record_place_with (id, f->identity);
+
+  return f->c->is_at_old_place && !f->is_labelled &&
+         sidecar_file_mode (f->c->spec->absolute) != 0 &&
+         (f->c->has_labels || record_has_place (record, place));
+}
+
 /* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is
  * which does not matter while all are in sync.
  */
@@ -218,7 +230,7 @@ is_ambiguous (const struct facts *f)
   unsigned long stale;
   const unsigned long twins = legs_with (f->log, f->identity, &stale);
 
-  if (f->c->is_at_old_place && !f->is_labelled && sidecar_file_mode (f->c->spec->absolute) != 0)
+  if (may_have_left (f))
     return true;
   if ((twins & (twins - 1)) == 0 || stale == 0)
     return false;
@@ -247,6 +259,21 @@ has_taken_place (const struct facts *f)
   g_autofree char *id = spec_id (f->c->spec);
 
   return is_other_thing (f) && spec_ids_meet (id, f->known.id);
+}
+
+/* Is it, or a copy of it, another leg, or one that has left?  Their times may be alike by chance.
+ */
+static bool
+is_other_leg (const struct facts *f)
+{
+  unsigned long stale;
+  struct stat st;
+
+  if (is_other_thing (f))
+    return legs_with (f->log, f->identity, &stale) != 0 ||
+           (f->is_labelled && f->label.leg >= 0 && f->label.leg != f->c->slot);
+  return may_have_left (f) &&
+         (stat (f->c->spec->absolute, &st) == -1 || mtime_of (&st) != f->known.stamp.mtime);
 }
 
 static const char *
@@ -283,10 +310,11 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
     j.is_copy = true;
   }
   find_foreign (f, command, &j);
-  j.verdict = (struct dm_mirror_verdict){ .why = why_unverified (f),
-                                          .is_ambiguous = c->slot >= 0 &&
-                                                          (is_ambiguous (f) || has_taken_place (f)),
-                                          .is_no_source = is_set_back (f) || is_other_disk (f) };
+  j.verdict = (struct dm_mirror_verdict){
+    .why = why_unverified (f),
+    .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_taken_place (f)),
+    .is_no_source = is_set_back (f) || is_other_disk (f) || is_other_leg (f)
+  };
   if (j.foreign != NULL)
     j.verdict.kind = DM_MIRROR_FOREIGN;
   else if (j.verdict.why != NULL)

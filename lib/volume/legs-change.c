@@ -469,7 +469,7 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
   slot = dm_mirror_add (legs->mirror, &leg, error);
   if (slot >= 0) {
     overwrite_report (legs->owner, a->dialogue, row->dev.spec, lost);
-    legs_record_identity (legs, row->dev.spec, slot);
+    legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, slot);
     if (forced)
       sidecar_discard (row->dev.spec, legs->log, legs->owner);
   }

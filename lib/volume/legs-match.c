@@ -161,7 +161,7 @@ judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_reg
     row->stranger = j.is_claimed ? NULL : g_strdup (row->identity);
     device_close (legs->devices, &row->dev);
   }
-  else if (row->dev.region.bdev != NULL && row->dev.region.count < known.sectors &&
+  else if (row->dev.region.bdev != NULL && bdev_has_shrunk (&row->dev.region, known.sectors) &&
            (legs->found->unnamed & bit || legs->params->degraded)) {
     owner_error (legs->owner, "region '%s': is smaller than it was, and is not used",
                  row->dev.spec->text);

@@ -211,7 +211,7 @@ legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror)
     if (slot >= 0)
       dm_log_get_leg (log, slot, &known);
     if (slot >= 0 && known.state == DM_LOG_IN_SYNC && row->verdict.kind == DM_MIRROR_UNVERIFIED)
-      legs_record_identity (legs, row->dev.spec, slot);
+      legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, slot);
     row->verdict = (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
   }
 }
@@ -338,14 +338,16 @@ legs_report_foreign (struct legs *legs, const char *id, unsigned int number,
 }
 
 void
-legs_record_identity (struct legs *legs, const struct spec *spec, unsigned int slot)
+legs_record_identity (struct legs *legs, const struct spec *spec, struct block_device *bdev,
+                      unsigned int slot)
 {
   g_autofree char *identity = identity_of (spec);
   struct dm_log_leg known;
   int r = 0;
 
   dm_log_get_leg (legs->log, slot, &known);
-  if (identity != NULL && g_strcmp0 (known.identity, identity) != 0)
+  if (identity != NULL && g_strcmp0 (known.identity, identity) != 0 && bdev != NULL &&
+      bdev_place (bdev) == BDEV_IN_PLACE)
     r = dm_log_rename (legs->log, slot, &(struct dm_log_leg){ .identity = identity });
   if (r < 0)
     owner_error (
@@ -494,7 +496,7 @@ legs_before_recovery (struct legs *legs, const char *id, const struct io_region 
   pthread_mutex_unlock (&legs->lock);
   if (spec == NULL || source == NULL || slot < 0)
     return;
-  legs_record_identity (legs, spec, slot);
+  legs_record_identity (legs, spec, region->bdev, slot);
   if (!announced && !spec->is_uri)
     overwrite_report_resync (legs->owner, spec, region, source);
 }

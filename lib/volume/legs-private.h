@@ -85,8 +85,10 @@ extern struct candidate legs_candidate (const struct legs *legs, const struct sp
 /* Report once that the leg with this NUMBER, whose row has this id, is foreign. */
 extern void legs_report_foreign (struct legs *legs, const char *id, unsigned int number,
                                  const struct judgement *j);
-/* Record the identity that SPEC has now for the leg in SLOT, whose bitmap is true for that. */
-extern void legs_record_identity (struct legs *legs, const struct spec *spec, unsigned int slot);
+/* Record the identity of BDEV, opened from SPEC, for the leg in SLOT, whose bitmap is true for it.
+ */
+extern void legs_record_identity (struct legs *legs, const struct spec *spec,
+                                  struct block_device *bdev, unsigned int slot);
 
 /* For the mirror; strings belong to the row. */
 extern struct dm_mirror_leg legs_describe (const struct leg_row *row);

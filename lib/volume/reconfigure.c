@@ -20,6 +20,7 @@
 #include "volume/overwrite.h"
 #include "volume/record.h"
 #include "volume/registry.h"
+#include "volume/returns.h"
 #include "volume/spares.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
@@ -111,6 +112,7 @@ follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
   log_files_add_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot), dialogue);
   log_files_remove_orphans (v->files, dialogue);
   registry_update (v->registry);
+  returns_review (v->returns);
   return true;
 }
 
@@ -290,6 +292,14 @@ volume_use_spare (void *context, unsigned int number, const char *spec, char **e
   struct volume_change change = { .what = leg, .to = (char *)spec, .dialogue.ask = true };
 
   return volume_leg_replace (context, &change, error);
+}
+
+bool
+volume_take_back (void *context, const char *spec, char **error)
+{
+  struct volume_change change = { .what = (char *)spec, .dialogue.ask = true };
+
+  return volume_leg_add (context, &change, error);
 }
 
 /* A disk gets its label now, by which it is found under any name. */

@@ -21,6 +21,8 @@ extern char *record_get (const char *record, const char *key);
 extern char **record_spares (const char *record);
 /* True if a leg is or was at the place ID, a spec_id. */
 extern bool record_has_place (const char *record, const char *id);
+/* A place for these functions that stands for ID with that IDENTITY at it. */
+extern char *record_place_with (const char *id, const char *identity);
 
 /* These replace *RECORD.  record_remove takes out the lines with KEY; only that with VALUE, unless
  * it is NULL.

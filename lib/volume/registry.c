@@ -24,7 +24,9 @@ struct registry {
   const struct volume_owner *owner;
   const char *path; /* of the state file, or NULL */
   struct job *job;  /* if there is one */
+  bool is_log_elsewhere;
 
+  /* Either comes before the lock of the log; nobody holds both. */
   pthread_mutex_t record_lock;    /* from registry_begin to registry_end */
   pthread_mutex_t file_lock;      /* owns the rest; held while the file is written */
   char *written;                  /* its text, or NULL */
@@ -33,23 +35,26 @@ struct registry {
 };
 
 static void
-add_place (char **record, const char *id, const char *identity)
+add_place (const struct registry *r, char **record, const char *id, const char *identity)
 {
+  g_autofree char *with = record_place_with (id, identity);
   AUTO_SPEC *spec = spec_parse_region (id, NULL);
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
 
   record_add_place (record, id);
   if (disk != NULL && identity_is (identity, IDENTITY_LABEL))
     record_add_place (record, disk);
+  if (r->is_log_elsewhere && identity_is (identity, IDENTITY_FILE))
+    record_add_place (record, with);
 }
 
 static void
-add_places (char **record, struct dm_log *log)
+add_places (const struct registry *r, char **record)
 {
   struct dm_log_leg leg;
 
-  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
-    add_place (record, leg.id, leg.identity);
+  for (unsigned int i = 0; dm_log_next_leg (r->log, &i, &leg); i++)
+    add_place (r, record, leg.id, leg.identity);
 }
 
 char *
@@ -119,7 +124,9 @@ registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct s
   g_autofree char *why = NULL;
   char *record;
 
-  *r = (struct registry){ .log = log, .owner = owner, .path = p->state };
+  *r = (struct registry){
+    .log = log, .owner = owner, .path = p->state, .is_log_elsewhere = p->num_logs > 0
+  };
   pthread_mutex_init (&r->record_lock, NULL);
   pthread_mutex_init (&r->file_lock, NULL);
   if (r->path != NULL)
@@ -132,11 +139,11 @@ registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct s
   if (is_copy)
     record_disinherit (&record);
   else
-    add_places (&record, log);
+    add_places (r, &record);
   for (unsigned int i = 0; i < p->num_regions; i++) {
     g_autofree char *id = spec_id (p->regions[i]), *identity = identity_of (p->regions[i]);
 
-    add_place (&record, id, identity);
+    add_place (r, &record, id, identity);
   }
   if (!registry_end (r, record, &why))
     owner_message (owner, "%s", why);
@@ -149,7 +156,7 @@ registry_update (struct registry *r)
   g_autofree char *why = NULL;
   char *record = registry_begin (r);
 
-  add_places (&record, r->log);
+  add_places (r, &record);
   if (!registry_end (r, record, &why)) /* the next start records them; the cause is known */
     owner_debug (r->owner, "the places of the legs: %s", why);
   if (r->path != NULL)

@@ -139,6 +139,43 @@ seeds_read (struct seeds *s, const struct params *p, const struct dm_log_copy *c
   return true;
 }
 
+/* A copy of the log as the last server with this state= has left it, or NULL. */
+static const struct log_description *
+find_own (const struct seeds *s)
+{
+  const struct log_description *d;
+
+  for (unsigned int i = 0; (d = finds_get (s->finds, i)) != NULL; i++)
+    if (g_strcmp0 (d->uuid, s->state.uuid) == 0 && d->epoch == s->state.progress.epoch &&
+        state_file_is_reached (&s->state, d))
+      return d;
+  return NULL;
+}
+
+static bool
+had_disks (const struct seeds *s)
+{
+  for (unsigned int i = 0; i < s->state.regions->len; i++)
+    if (((const struct spec *)s->state.regions->pdata[i])->has_sector)
+      return true;
+  return false;
+}
+
+/* Clones may have taken the names of all disks. */
+const struct log_description *
+seeds_side (struct seeds *s, bool *is_sure)
+{
+  if (find_own (s) == NULL && had_disks (s))
+    finds_disks (s->finds);
+  const struct log_description *own = find_own (s), *d;
+  const struct log_description *side = finds_ruling (s->finds, s->uuid, own);
+
+  *is_sure = true;
+  for (unsigned int i = 0; own == NULL && (d = finds_get (s->finds, i)) != NULL; i++)
+    *is_sure &= strcmp (d->uuid, s->uuid) != 0 || !log_descriptions_conflict (d, side);
+  return side;
+}
+
 void
 seeds_clear (struct seeds *s)
 {

@@ -25,6 +25,10 @@ struct seeds {
 /* COPIES: N further copies of the log, which are open.  *SEEDS is to be cleared in any case. */
 extern bool seeds_read (struct seeds *seeds, const struct params *params,
                         const struct dm_log_copy *copies, unsigned int n, char **error);
+/* The ruling copy of the log of s->uuid.  In a split brain it is of the side that state= shows;
+ * without that, *IS_SURE is cleared.
+ */
+extern const struct log_description *seeds_side (struct seeds *s, bool *is_sure);
 extern void seeds_clear (struct seeds *seeds);
 
 /* True if LOG says that a leg is or was at the place of REGION. */

@@ -11,7 +11,7 @@
 #ifndef DMIO_VOLUME_STATE_FILE_H
 #define DMIO_VOLUME_STATE_FILE_H
 
-#include "dm-log/dm-log.h"
+#include "dm-log/log-describe.h"
 #include "volume/spec.h"
 
 struct state_file {
@@ -23,6 +23,9 @@ struct state_file {
 /* A file that does not exist is no error.  *STATE is to be cleared in any case. */
 extern bool state_file_read (const char *path, struct state_file *state, char **error);
 extern void state_file_clear (struct state_file *state);
+/* False if LOG is an old image, or the mirror has gone on without it. */
+extern bool state_file_is_reached (const struct state_file *state,
+                                   const struct log_description *log);
 
 /* The text for the members that LOG has now, to be freed with g_free; and replace the file by it,
  * durably. */

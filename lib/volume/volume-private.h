@@ -28,9 +28,10 @@ struct volume {
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
-  struct log_files *files; /* NULL with log=none, as are the next four */
+  struct log_files *files; /* NULL with log=none, as are the next five */
   struct registry *registry;
   struct spares *spares;
+  struct returns *returns;
   struct dm_log *log;
   struct dm_sum *sums;
   struct dm_mirror *mirror;
@@ -42,7 +43,8 @@ struct volume {
 extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);
 /* The slot of the leg that the user calls TEXT, or -1. */
 extern int volume_find_leg (struct volume *v, const char *text, char **error);
-/* For struct spares_options, with V as CONTEXT. */
+/* For struct spares_options and returns_options, with V as CONTEXT. */
+extern bool volume_take_back (void *context, const char *spec, char **error);
 extern bool volume_use_spare (void *context, unsigned int number, const char *spec, char **error);
 /* Remove a leg, and the copy of the log that is its sidecar. */
 extern bool volume_remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialogue,

@@ -15,6 +15,7 @@
 #include "volume/log-files.h"
 #include "volume/reader.h"
 #include "volume/registry.h"
+#include "volume/returns.h"
 #include "volume/spares.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
@@ -97,11 +98,13 @@ volume_free (struct volume *v)
   if (v->scrub != NULL)
     scrub_close (v->scrub);
   spares_stop (v->spares);
+  returns_stop (v->returns);
   dm_mirror_free (v->mirror);
   dm_sum_free (v->sums);
   registry_stop (v->registry);
   dm_log_free (v->log);
   spares_free (v->spares);
+  returns_free (v->returns);
   registry_free (v->registry);
   log_files_free (v->files);
   legs_free (v->legs);

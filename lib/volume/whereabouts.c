@@ -114,7 +114,38 @@ has_twin (const struct log_description *d, unsigned int slot)
   return false;
 }
 
-/* Does REGION have the identity of the leg in this SLOT of D, and not the label of its twin? */
+static bool
+is_current (const struct whereabouts *w, unsigned int slot, const struct spec *disk)
+{
+  const struct log_description *label = label_of (w, disk);
+
+  return label != NULL && label->sequence >= w->log->legs[slot].label &&
+         !(w->is_side_sure && log_descriptions_conflict (label, w->log));
+}
+
+/* The other disks are read only if there is a reason. */
+const struct spec *
+whereabouts_cloned (const struct whereabouts *w, const struct spec *region)
+{
+  g_autofree char *identity = region->is_uri || region->sector == 0 ? NULL : identity_of (region);
+
+  FOR_EACH_SLOT (i, w->log) {
+    if (!identity_is (identity, IDENTITY_LABEL) ||
+        !same_identity (identity, w->log->legs[i].names.identity) || is_current (w, i, region))
+      continue;
+    const GPtrArray *disks = finds_disks (w->finds);
+
+    for (unsigned int k = 0; k < disks->len; k++) {
+      g_autofree char *other = identity_of (disks->pdata[k]);
+
+      if (same_identity (other, identity) && is_current (w, i, disks->pdata[k]))
+        return disks->pdata[k];
+    }
+  }
+  return NULL;
+}
+
+/* Does REGION have the identity of the leg in this SLOT of D, and is not its twin or clone? */
 static bool
 is_leg (const struct whereabouts *w, const struct log_description *d, unsigned int slot,
         const struct spec *region)
@@ -122,7 +153,8 @@ is_leg (const struct whereabouts *w, const struct log_description *d, unsigned i
   g_autofree char *identity = region != NULL ? identity_of (region) : NULL;
   const struct log_description *label;
 
-  if (!same_identity (identity, d->legs[slot].names.identity))
+  if (!same_identity (identity, d->legs[slot].names.identity) ||
+      whereabouts_cloned (w, region) != NULL)
     return false;
   label = has_twin (d, slot) ? label_of (w, region) : NULL;
   return label == NULL || label->leg < 0 || label->leg == (int)slot;
@@ -291,15 +323,34 @@ whereabouts_has_returned (const struct whereabouts *w, const struct spec *region
   return false;
 }
 
+/* Is the leg itself among the named regions, or at a place where it is looked for? */
 static bool
-is_named (const struct whereabouts *w, unsigned int slot)
+is_around (const struct whereabouts *w, unsigned int slot)
 {
+  g_autoptr (GPtrArray) none = g_ptr_array_new ();
+  AUTO_SPEC *found = whereabouts_find (w, slot, none);
+
   for (unsigned int i = 0; i < w->named->len; i++)
     if (is_leg (w, w->log, slot, w->named->pdata[i]))
       return true;
-  return false;
+  return found != NULL;
 }
 
+int
+whereabouts_moved_place (const struct whereabouts *w, const struct spec *region)
+{
+  FOR_EACH_SLOT (i, w->log) {
+    AUTO_SPEC *place = spec_parse_region (w->log->legs[i].names.id, NULL);
+    AUTO_SPEC *moved = follow (&w->relocation, place);
+
+    if (moved != NULL && moved->sector == region->sector && spec_is_same_path (moved, region) &&
+        (w->relocation.is_copy || !exists (place)))
+      return (int)i;
+  }
+  return -1;
+}
+
+/* What is not the leg itself stands for it only if that cannot be found. */
 int
 whereabouts_claim (const struct whereabouts *w, const struct spec *region)
 {
@@ -311,18 +362,10 @@ whereabouts_claim (const struct whereabouts *w, const struct spec *region)
     return label->leg;
   const enum standing standing = standing_of (w, w->log, region, &slot);
   if (standing == DISPLACED &&
-      (w->relocation.is_copy || !(has_stayed (w, w->log, slot, region) || is_named (w, slot))))
+      (w->relocation.is_copy || !(has_stayed (w, w->log, slot, region) || is_around (w, slot))))
     return slot;
-  FOR_EACH_SLOT (i, w->log) {
-    AUTO_SPEC *place = spec_parse_region (w->log->legs[i].names.id, NULL);
-    AUTO_SPEC *moved =
-      standing == STRANGER || standing == DISPLACED ? follow (&w->relocation, place) : NULL;
-
-    if (moved != NULL && moved->sector == region->sector && spec_is_same_path (moved, region) &&
-        (w->relocation.is_copy || !exists (place)))
-      return (int)i;
-  }
-  return -1;
+  slot = standing == STRANGER || standing == DISPLACED ? whereabouts_moved_place (w, region) : -1;
+  return slot >= 0 && (w->relocation.is_copy || !is_around (w, slot)) ? slot : -1;
 }
 
 /*----------------------------------------------------------------------
@@ -343,7 +386,7 @@ is_free (const struct spec *region, const GPtrArray *taken)
   return id != NULL;
 }
 
-/* A disk that was cloned may be there twice: then neither is taken. */
+/* If nothing tells a disk from its clone, neither is taken. */
 static struct spec *
 find_disk (const struct whereabouts *w, unsigned int slot, const GPtrArray *taken)
 {

@@ -27,6 +27,7 @@ extern void relocation_clear (struct relocation *r);
 struct whereabouts {
   struct finds *finds;
   const struct log_description *log; /* the ruling one so far */
+  bool is_side_sure;                 /* a log that conflicts with that is of no other seed */
   bool has_labels;                   /* the log is beside the legs */
   struct relocation relocation;
   const GPtrArray *named; /* the regions among the seeds */
@@ -38,8 +39,14 @@ extern bool whereabouts_anchor (struct whereabouts *w, const GPtrArray *regions,
 
 /* The slot of the leg that REGION says it is, where its identity does not tell that; or -1. */
 extern int whereabouts_claim (const struct whereabouts *w, const struct spec *region);
+/* The slot of the leg whose place has moved to REGION with its directory; or -1. */
+extern int whereabouts_moved_place (const struct whereabouts *w, const struct spec *region);
 /* The slot of the leg of which REGION is a copy, and which is still at its place; or -1. */
 extern int whereabouts_original (const struct whereabouts *w, const struct spec *region);
+
+/* If REGION is an outdated or used clone of a labelled disk that is there, that disk; else NULL. */
+extern const struct spec *whereabouts_cloned (const struct whereabouts *w,
+                                              const struct spec *region);
 
 /* REGION is where a leg once was, and none is recorded now.  True if one has come back there. */
 extern bool whereabouts_has_returned (const struct whereabouts *w, const struct spec *region);

@@ -68,7 +68,7 @@ is_leg (const struct log_leg_description *leg)
   return leg->state != DM_LOG_VACANT && leg->names.id != NULL;
 }
 
-/* The leg with that identity, or else the one at that place; or NULL.  Both may be NULL. */
+/* The leg with that identity, or else one without at that place; or NULL.  Both may be NULL. */
 static const struct log_leg_description *
 find_leg (const struct log_description *d, const char *identity, const char *id)
 {
@@ -77,8 +77,9 @@ find_leg (const struct log_description *d, const char *identity, const char *id)
 
   for (const struct log_leg_description *leg = d->legs; leg < d->legs + d->num_legs; leg++) {
     const bool is_it = same_identity (leg->names.identity, identity);
+    const bool is_other = other_identity (leg->names.identity, identity);
     const bool is_there = g_strcmp0 (leg->names.id, id) == 0;
-    const int score = is_leg (leg) ? 2 * is_it + is_there : 0;
+    const int score = is_leg (leg) && !is_other ? 2 * is_it + is_there : 0;
 
     if (score > best) {
       found = leg;
@@ -96,7 +97,9 @@ own_leg (const struct member *m, const char *identity, const char *id)
 
   if (slot >= 0 && !g_file_test (m->log->absolute, G_FILE_TEST_IS_SYMLINK))
     return &m->description.legs[slot];
-  return find_leg (&m->description, identity, id);
+  const struct log_leg_description *leg = find_leg (&m->description, identity, id);
+
+  return leg != NULL ? leg : find_leg (&m->description, NULL, id);
 }
 
 /* A server that has it open moves its time no further than the log says. */

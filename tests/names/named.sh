@@ -87,4 +87,14 @@ serves ()
   cmp -n "$(stat -c %s "$2")" "$2" volume.copy
 }
 
+# new_disk VARIABLE FILE
+new_disk ()
+{
+  local device
+  device=$(losetup --find --show "$2") || skip "this machine has no loop devices"
+  at_exit "[ \"\$(losetup -nO BACK-FILE $device)\" != $(printf %q "$tmp/$2") ] || losetup -d $device"
+  at_exit end_named_servers
+  printf -v "$1" %s "$device"
+}
+
 mkdir legs "$DMIO_ROOT"

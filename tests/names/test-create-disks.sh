@@ -16,16 +16,6 @@ requires mkfs.ext4 e2fsprogs
 requires blkid util-linux
 set -x
 
-# new_disk VARIABLE FILE
-new_disk ()
-{
-  local device
-  device=$(losetup --find --show "$2") || skip "this machine has no loop devices"
-  at_exit "[ \"\$(losetup -nO BACK-FILE $device)\" != $(printf %q "$tmp/$2") ] || losetup -d $device"
-  at_exit end_named_servers
-  printf -v "$1" %s "$device"
-}
-
 a='' b='' again=''
 make_regions 200M a.disk b.disk
 new_disk a a.disk

@@ -122,6 +122,8 @@ write_spot (struct spot *s, bool flush)
   s->busy = world.n_servers;
   for (unsigned int i = 0; i < BLOCK_SECTORS; i++)
     sim_encode (data[i], value, sector + i);
+  const unsigned int heard = world.losses_heard;
+
   dm_mirror_client_init (volume_mirror (world.volume), &client);
   sim_trace ("client: writes %u to block %u", value, s->block);
   const bool ok =
@@ -129,8 +131,10 @@ write_spot (struct spot *s, bool flush)
     (!flush || volume_io_flush (world.volume, &client, &outcome));
 
   sim_trace ("client: %u is %s", value, !ok ? "REFUSED" : flush ? "flushed" : "written");
-  if (!ok && !world.troubled && !oracle_is_in_doubt ())
+  if (!ok && heard == world.losses && !world.troubled && !oracle_is_in_doubt ())
     sim_fail ("a write fails, although nothing has happened to a file that is served");
+  if (!ok)
+    world.losses_heard = world.losses;
   if (ok && flush)
     s->flushed = value;
   s->busy = 0;

@@ -78,7 +78,7 @@ file_new (enum sim_kind kind)
   struct sim_device *dev = sim_device_new (kind, 0, sectors, 0);
 
   dev->write_back = write_back[pick (0, 2)];
-  dev->caches_lost = sim_devices[0]->caches_lost; /* all have the cache of one machine */
+  dev->first_cache = dev->index << 8;
   sim_names_renew (dev);
   files[dev->index] = (struct file){ .dev = dev, .leg = -1 };
   return &files[dev->index];

@@ -81,6 +81,7 @@ struct finds {
   unsigned int logs, old_logs, strange_logs, sums, old_sums;
   unsigned int whole_legs; /* by number: where a leg is there with its own copy of the log */
   unsigned int good_legs;  /* of these */
+  unsigned int labels;     /* by number: the legs whose copy of the log is somewhere */
 };
 
 static bool
@@ -156,6 +157,7 @@ find (tree_name tree, unsigned int slots)
       find_leg (&found, place, leg, log);
     if (log != NULL) {
       found.logs |= log->latest ? BIT (slot) : 0;
+      found.labels |= log->latest && log->leg >= 0 ? BIT (log->leg) : 0;
       found.old_logs |= log->copied && !log->latest ? BIT (slot) : 0;
       found.strange_logs |= log->strange ? BIT (slot) : 0;
     }
@@ -213,6 +215,20 @@ find_exception (const struct line *line)
                                                                  OP_EXCEPT_LISTED;
 }
 
+/* Nothing tells a leg that was renamed from a snapshot of it, if one is in its old place (M3). */
+static bool
+is_snapshot (const struct file *leg)
+{
+  FOR_EACH_SLOT (slot, world.members) {
+    const struct file *other = file_at (here (slot), SIM_LEG);
+
+    if (leg != NULL && other != NULL && other->dev->inode == leg->dev->inode &&
+        other->dev->file_system_uuid == leg->dev->file_system_uuid)
+      return true;
+  }
+  return false;
+}
+
 /* A new line that names something unknown may be a mistake. */
 static bool
 is_right (const struct line *line, const struct finds *named)
@@ -221,6 +237,9 @@ is_right (const struct line *line, const struct finds *named)
 
   if ((line->slots & recorded) == 0 && named->evident == 0)
     return false;
+  FOR_EACH_SLOT (slot, line->has_worked ? 0 : line->slots & ~world.members)
+    if (is_snapshot (file_at (here (slot), SIM_LEG)))
+      return false;
   return (line->has_worked && line->tree == world.recorded_tree) ||
          (!world.members_may_change && (line->slots & ~recorded & ~named->evident) == 0);
 }
@@ -245,7 +264,7 @@ find_promise (const struct line *line)
       (named.logs != 0 || world.whole))
     return OP_PROMISED;
   if (world.members_may_change || (named.logs & named.legs) == 0 || (legs & ~led.whole_legs) != 0 ||
-      led.strange_logs != 0)
+      led.strange_logs != 0 || (!world.log_elsewhere && (legs & ~led.labels) != 0))
     return OP_NONE;
   if (led.vouched != 0)
     return OP_PROMISED;
@@ -287,6 +306,13 @@ is_seen_to_be_strange (const struct file *f)
           (!oracle_is_in_doubt () || (label != NULL && files[label->index].strange)));
 }
 
+/* A power cut may bring a deleted sidecar back, where the mirror was before it was moved. */
+static bool
+is_left_behind (const struct file *f)
+{
+  return f->dev->kind != SIM_LEG && f->dev->name[1] >= 'm' && f->dev->name[1] < world.tree;
+}
+
 static const char *
 why_off_limits (const struct file *f, const struct line *line)
 {
@@ -294,7 +320,7 @@ why_off_limits (const struct file *f, const struct line *line)
     return "readonly=yes";
   if (f->strange)
     return is_seen_to_be_strange (f) ? "it is of another mirror" : NULL;
-  if (f->dev->exists && f->dev->name[1] != line->tree)
+  if (f->dev->exists && f->dev->name[1] != line->tree && !is_left_behind (f))
     return line->tree == world.tree ? "it is a backup" : "it is the original of what is started";
   if (is_ahead (f))
     return "it was written after the only copy of the log";
@@ -388,6 +414,8 @@ oracle_end (bool crashed)
   if (!oracle.crashed)
     oracle.leased_from = oracle.begun - 2 * SECOND; /* times that close count as alike */
   oracle.leased_until = sim_date () + LEASE;
+  FOR_EACH_FILE (f)
+    f->known |= f->dev->is_open;
   oracle.crashed = crashed || (oracle.crashed && !world.whole) || world.troubled;
 }
 

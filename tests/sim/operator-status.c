@@ -40,6 +40,9 @@ status_notice (void *context, const struct notice *notice)
     if (world.volume != NULL)
       doubt (notice->name);
     break;
+  case NOTICE_WRITES_LOST:
+    world.losses++;
+    break;
   default:
     break;
   }

@@ -218,9 +218,11 @@ struct world {
   bool troubled;      /* requests may fail, until this server ends */
   bool may_overwrite; /* files that are served; else they are replaced by new ones */
 
-  unsigned int n_servers; /* so far */
-  struct volume *volume;  /* NULL unless it is served */
-  struct line line;       /* by which */
+  unsigned int losses_heard; /* by a client */
+  unsigned int losses;       /* that were told: each may fail one write or flush (F1) */
+  unsigned int n_servers;    /* so far */
+  struct volume *volume;     /* NULL unless it is served */
+  struct line line;          /* by which */
 };
 extern struct world world;
 

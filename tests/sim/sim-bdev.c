@@ -271,7 +271,7 @@ bdev_cache_id (struct block_device *bdev)
 {
   const struct sim_device *dev = sim_device_of (bdev);
 
-  return dev->remote || bdev->released ? 0 : 1 + dev->caches_lost;
+  return dev->remote || bdev->released ? 0 : 1 + dev->caches_lost + dev->first_cache;
 }
 
 bool

@@ -300,6 +300,7 @@ struct sim_device {
   uint64_t inode;               /* and its time of birth */
   unsigned int file_system;     /* on two of them, files may have the same inode */
   unsigned int file_system_uuid; /* which a clone keeps */
+  unsigned int first_cache; /* for bdev_cache_id, which no two files share */
   uint64_t ctime;               /* when others last changed its file or its name */
   bool renewed;                 /* it was opened in place of another, and not stamped since */
   bool is_overlay;              /* a copy in memory for readonly=yes: its time never changes */
