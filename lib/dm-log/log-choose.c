@@ -196,7 +196,9 @@ check_relation (struct log_finds *f, struct log_find *find)
   }
 }
 
-/* If two files have the same copy number, one is a copy of the other: use only the newer. */
+/* If two files have the same copy number, one is a copy of the other: use only the newer.  Bitmaps and checksums
+ * change without a new superblock; so if that is the same, both are merged, and one gets another number.  Never a voter.
+ */
 static void
 find_twins (struct log_finds *f)
 {
@@ -208,6 +210,8 @@ find_twins (struct log_finds *f)
           a->number == b->number) {
         if (log_is_newer (&a->super, &b->super))
           b->current = false;
+        else if (!log_is_newer (&b->super, &a->super) && a->super.voters == 0)
+          a->labelled = false;
         else
           a->current = false;
       }

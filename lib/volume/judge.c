@@ -218,7 +218,7 @@ may_have_left (const struct facts *f)
 
   return f->c->is_at_old_place && !f->is_labelled &&
          sidecar_file_mode (f->c->spec->absolute) != 0 &&
-         (f->c->has_labels || record_has_place (record, place));
+         (f->c->has_labels || f->identity == NULL || record_has_place (record, place));
 }
 
 /* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is

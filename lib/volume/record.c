@@ -11,7 +11,6 @@
 #include <glib.h>
 #include <xxhash.h>
 
-#include "base/same-identity.h"
 #include "volume/record.h"
 
 #define PLACE "at"
@@ -124,14 +123,8 @@ record_disinherit (char **record)
   record_remove (record, RECORD_SPARE, NULL);
 }
 
-/* Without the file system, which is not always known. */
 char *
 record_place_with (const char *id, const char *identity)
 {
-  char *place = g_strconcat (id, "\n", identity, NULL);
-  char *file_system = strstr (place + strlen (id), IDENTITY_FILE_SYSTEM);
-
-  if (file_system != NULL)
-    *file_system = '\0';
-  return place;
+  return g_strconcat (id, "\n", identity, NULL);
 }

@@ -35,17 +35,14 @@ struct registry {
 };
 
 static void
-add_place (const struct registry *r, char **record, const char *id, const char *identity)
+add_place (char **record, const char *id, const char *identity)
 {
-  g_autofree char *with = record_place_with (id, identity);
   AUTO_SPEC *spec = spec_parse_region (id, NULL);
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
 
   record_add_place (record, id);
   if (disk != NULL && identity_is (identity, IDENTITY_LABEL))
     record_add_place (record, disk);
-  if (r->is_log_elsewhere && identity_is (identity, IDENTITY_FILE))
-    record_add_place (record, with);
 }
 
 static void
@@ -53,8 +50,13 @@ add_places (const struct registry *r, char **record)
 {
   struct dm_log_leg leg;
 
-  for (unsigned int i = 0; dm_log_next_leg (r->log, &i, &leg); i++)
-    add_place (r, record, leg.id, leg.identity);
+  for (unsigned int i = 0; dm_log_next_leg (r->log, &i, &leg); i++) {
+    g_autofree char *with = record_place_with (leg.id, leg.identity);
+
+    add_place (record, leg.id, leg.identity);
+    if (r->is_log_elsewhere && identity_is (leg.identity, IDENTITY_FILE))
+      record_add_place (record, with);
+  }
 }
 
 char *
@@ -143,7 +145,7 @@ registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct s
   for (unsigned int i = 0; i < p->num_regions; i++) {
     g_autofree char *id = spec_id (p->regions[i]), *identity = identity_of (p->regions[i]);
 
-    add_place (r, &record, id, identity);
+    add_place (&record, id, identity);
   }
   if (!registry_end (r, record, &why))
     owner_message (owner, "%s", why);

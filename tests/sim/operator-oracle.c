@@ -134,7 +134,8 @@ find_leg (struct finds *found, struct place place, const struct file *leg, const
   const int owner = world.members & bit ? world.leg_in[place.slot] : -1;
   const bool is_placed =
     world.log_elsewhere ? place.tree == world.recorded_tree : log->leg == owner;
-  const int number = !leg->copied ? leg->leg : is_placed && !leg->mixed ? owner : -1;
+  const bool is_mixed = leg->mixed || (leg->known && leg->leg >= 0 && leg->leg != owner);
+  const int number = !leg->copied ? leg->leg : is_placed && !is_mixed ? owner : -1;
 
   if (log->copied && log->leg != number && !world.log_elsewhere)
     return;
@@ -201,9 +202,9 @@ find_exception (const struct line *line)
     return named.old_logs != 0 ? OP_EXCEPT_OLD_LOG : OP_EXCEPT_DEGRADED;
   if (named.logs == 0 && all.old_logs != 0 && !(in_place && (all.logs & world.founders) != 0))
     return OP_EXCEPT_OLD_LOG;
-  if (led.mislabelled != 0)
+  if (led.mislabelled != 0 && (led.good != 0 || led.altered == 0))
     return OP_EXCEPT_TWINS;
-  if (led.leased != 0)
+  if (led.leased != 0 || (world.members_may_change && !line->degraded && all.leased != 0))
     return OP_EXCEPT_LEASE;
   if (led.sums == 0 && led.old_sums != 0)
     return OP_EXCEPT_OLD_SUMS;
