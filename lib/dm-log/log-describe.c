@@ -253,7 +253,8 @@ describe (const struct io_region *region, struct log_description *d, bool bitmap
     log_layout_init (&r.g, r.find.super.volume, r.find.super.chunk, r.find.super.map_blocks);
     describe_super (&r);
     describe_blocks (&r, bitmaps);
-    log_read_where (&r.g, r.find.super.uuid, region, &r.writer, d->places);
+    log_read_where (&r.g, r.find.super.uuid, region, &r.writer, d->places,
+                    bitmaps ? LOG_MAX_COPIES : MAX (g_bit_storage (d->copies), (unsigned int) (d->copy + 1)));
   }
   log_writer_fini (&r.writer);
   g_ptr_array_add (r.invalid, NULL);

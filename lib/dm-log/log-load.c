@@ -199,12 +199,12 @@ load_where (struct log_finds *f, struct dm_log *log)
 
   log_read_where (&layout, log->uuid,
                   &f->copies[f->ruling - f->find].region, &f->writer,
-                  log->places);
+                  log->places, LOG_MAX_COPIES);
   for (i = 0; i < f->n; i++)
     if (f->find[i].current) {
       layout = log_layout_of_find (f, &f->find[i]);
       log_read_where (&layout, log->uuid, &f->copies[i].region, &f->writer,
-                      log->places);
+                      log->places, LOG_MAX_COPIES);
     }
 }
 

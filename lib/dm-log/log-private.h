@@ -444,12 +444,12 @@ extern uint64_t log_late_until (const struct dm_log *log, uint64_t late);
  * log-where.c
  */
 
-/* Fill in those of PLACES that are NULL, as far as this copy of the log records them. */
+/* Fill in those of the first N PLACES that are NULL, as far as this copy of the log records them. */
 extern void log_read_where (const struct log_geometry *g,
                             const unsigned char *uuid,
                             const struct io_region *region,
                             const struct log_writer *writer,
-                            char *places[LOG_MAX_COPIES]);
+                            char *places[LOG_MAX_COPIES], unsigned int n);
 /* Write the places of all copies to COPIES, not durably.  The caller has set leading or restoring,
  * or is the only user of the log, so that no copy is added meanwhile.  Needs no lock.
  */

@@ -27,12 +27,12 @@ has_room (const struct log_geometry *g, const struct io_region *region)
     (sector_t) log_where_at (g, LOG_MAX_COPIES) * LOG_BLOCK_SECTORS;
 }
 
-/* Read a buffer full of places, from copy number FIRST on; zeroes if they cannot be read. */
+/* Read a buffer full of places, from copy number FIRST on and before END; zeroes if they cannot be read. */
 static void
 read_run (const struct log_geometry *g, const struct io_region *region,
-          const struct log_writer *writer, unsigned int first)
+          const struct log_writer *writer, unsigned int first, unsigned int end)
 {
-  if (log_read_blocks (region, log_where_at (g, first), LOG_BUFFER_BLOCKS,
+  if (log_read_blocks (region, log_where_at (g, first), MIN (LOG_BUFFER_BLOCKS, end - first),
                        writer->buffer) != 0)
     memset (writer->buffer, 0, LOG_BUFFER_BLOCKS * LOG_BLOCK);
 }
@@ -42,16 +42,16 @@ G_STATIC_ASSERT (LOG_MAX_COPIES % LOG_BUFFER_BLOCKS == 0);
 void
 log_read_where (const struct log_geometry *g, const unsigned char *uuid,
                 const struct io_region *region,
-                const struct log_writer *writer, char *places[LOG_MAX_COPIES])
+                const struct log_writer *writer, char *places[LOG_MAX_COPIES], unsigned int n)
 {
   unsigned int i, at;
 
   if (!has_room (g, region))
     return;
-  for (i = 0; i < LOG_MAX_COPIES; i++) {
+  for (i = 0; i < n; i++) {
     at = i % LOG_BUFFER_BLOCKS;
     if (at == 0)
-      read_run (g, region, writer, i);
+      read_run (g, region, writer, i, n);
     if (places[i] == NULL)
       places[i] = log_decode_where (writer->buffer + at * LOG_BLOCK, uuid, i,
                                     writer->checksum);
@@ -108,7 +108,7 @@ write_all (struct dm_log *log, const struct log_copy *copy,
   for (i = 0; i < LOG_MAX_COPIES; i++) {
     at = i % LOG_BUFFER_BLOCKS;
     if (at == 0)
-      read_run (&copy->layout, &copy->region, writer, i);
+      read_run (&copy->layout, &copy->region, writer, i, LOG_MAX_COPIES);
     write_one (log, copy, writer, i, writer->buffer + at * LOG_BLOCK);
   }
 }

@@ -384,11 +384,11 @@ keep_sums_failure (void *context, const struct event *event)
     g_string_printf (context, " (last report: %s)", event->message);
 }
 
-/* Checksums that are on protect nothing without a copy.  The mirror keeps trying to make one, and
- * tells of each place only once, so the cause may be in an event of before this command.
+/* Checksums protect nothing without a copy.  The mirror tells of each place only once, so the cause
+ * may be in an event of before this command.
  */
 static bool
-check_sums_have_copy (struct volume *v, char **error)
+check_sums_have_copy (struct volume *v, bool were_on, char **error)
 {
   g_autoptr (GString) cause = g_string_new (NULL);
   struct dm_sum_status sums;
@@ -398,6 +398,11 @@ check_sums_have_copy (struct volume *v, char **error)
   if (sums.copies > 0)
     return true;
   events_visit (v->events, 0, EVENTS_KEPT, keep_sums_failure, cause, &last);
+  if (!were_on)
+    return refuse (error,
+                   "checksums stay off, since no copy of them can be made%s; mend the cause, or "
+                   "give them another place with 'dmioctl log add FILE'",
+                   cause->str);
   return refuse (
     error,
     "checksums are on, but no copy of them is in use%s; %s until one is: mend the "
@@ -409,22 +414,25 @@ check_sums_have_copy (struct volume *v, char **error)
 static bool
 set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **error)
 {
-  int r;
+  const bool were_on = dm_sum_is_on (v->sums);
 
   if (on && !log_files_check_sums (v->files, error))
     return refuse (error, "%s, or make another copy with 'dmioctl log add FILE'", *error);
   if (on)
     log_files_report_no_sums (v->files, dialogue);
-  r = dm_mirror_set_integrity (v->mirror, on);
+  const int r = dm_mirror_set_integrity (v->mirror, on);
+  if (r == 0 && (!on || check_sums_have_copy (v, were_on, error)))
+    return true;
+  if (on && !were_on)
+    dm_mirror_set_integrity (v->mirror, false);
   if (r == -EIO)
-    return refuse (
-      error, "%s",
-      on ? "checksums are on, but no copy of the log can be written: that is forgotten if the "
-           "server ends before one can" :
-           "checksums stay on, since no copy of the log can be written; try again when one can");
+    return refuse (error, "%s, since no copy of the log can be written; try again when one can",
+                   !on                    ? "checksums stay on" :
+                   dm_sum_is_on (v->sums) ? "checksums are on only until the server ends" :
+                                            "checksums stay off");
   if (r < 0)
     return refuse (error, "checksums cannot be turned on: %s; try again", g_strerror (-r));
-  return !on || check_sums_have_copy (v, error);
+  return false;
 }
 
 bool

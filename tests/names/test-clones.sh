@@ -12,6 +12,7 @@
 . "$srcdir/names/named.sh"
 is_root || skip "loop devices need root"
 requires losetup mount
+requires qemu-io qemu-utils
 set -x
 
 # plug DEVICE FILE: that disk has this name now.
@@ -21,19 +22,24 @@ plug ()
   wait_for losetup "$1" "$2"
 }
 
-# put PATTERN: a write that is flushed; then the mirror is stopped.
+# put PATTERN: a write that is flushed, to a block that no sample is taken of; then the mirror is stopped.
 put ()
 {
-  head -c 65536 /dev/zero | tr '\0' "$1" > expected
-  bounded nbdcopy --flush expected "$(dmioctl uri m)"
+  pattern=$1
+  bounded qemu-io -f raw -c "write -P $1 53248 4096" -c flush "$(dmioctl uri m)"
   dmioctl stop m
+}
+
+has_it ()
+{
+  bounded qemu-io -f raw -c "read -P $pattern 53248 4096" "$(dmioctl uri m)"
 }
 
 start_whole ()
 {
   dmioctl start m
   dmioctl -m m wait --timeout 120
-  serves m expected
+  has_it
 }
 
 # elsewhere ARGUMENT...: on another machine.
@@ -47,9 +53,9 @@ make_regions 100M a.disk b.disk c.disk blank
 new_disk a a.disk
 new_disk b b.disk
 new_disk c c.disk
-dmioctl create m --size 4M "$a" "$b"
+random_file image 4194304
+dmioctl create m --from image "$a" "$b"
 put 1
-cp --sparse=always a.disk a.old
 cp --sparse=always b.disk b.old
 
 # An image of the disk in its place is not believed, although nothing but its label shows its age.
@@ -59,10 +65,7 @@ cp --sparse=always b.old b.restored
 plug "$b" b.restored
 dmioctl start m
 dmioctl -m m wait --timeout 120
-dmioctl -m m fail "$a"
-serves m expected
-dmioctl -m m add "$a"
-dmioctl -m m wait --timeout 120
+cmp -n 4M -i "$(dmioctl examine --json "$a" | jq .leg.data_offset)" "$a" "$b"
 put 3
 mv b.restored b.disk
 
@@ -133,7 +136,7 @@ plug "$a" a.disk
 exits 1 'split brain.*dmioctl import' start m
 dmioctl destroy m
 dmioctl import "$a"
-serves m expected
+has_it
 refused 'overwrite' -m m add "$b"
 dmioctl -m m add --overwrite "$b"
 dmioctl -m m wait --timeout 120

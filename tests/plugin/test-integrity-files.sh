@@ -162,10 +162,14 @@ start_mirror c.img d.img integrity=off
 stop_server
 cmp -n 1048576 random c.img.dmsum
 
-# No copy can be made: the command fails with the cause, and writes go on until there is one.
+# No copy can be made: the command fails with the cause and changes nothing; a start goes on without.
 make_regions 1M i.img j.img
 mkdir sole.dmsum
 start_mirror i.img j.img log=sole init=clean read=first
+fails 'checksums stay off, since no copy of them .*sole\.dmsum' integrity on
+dmioctl status --check
+stop_server
+start_mirror i.img j.img log=sole read=first integrity=on
 fails 'checksums are on, but no copy of them .*sole\.dmsum' integrity on
 client "write 0 4096 1" flush
 dmioctl status | grep "no copy of the checksums .* nothing is verified, and writes go on.*'dmioctl log add"

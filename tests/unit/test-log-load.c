@@ -89,6 +89,24 @@ test_twins (void)
   logs_close (&f);
 }
 
+/* It has the same superblock as its original, but not the last marks. */
+static void
+test_older_twin (void)
+{
+  struct logs f;
+
+  for (unsigned int twin = 0; twin < 2; twin++) {
+    logs_make (&f, 2);
+    logs_restart (&f, 1U << !twin);
+    chunk_write (f.log, 3);
+    memcpy (mock_data (f.where[twin].bdev), mock_data (f.where[!twin].bdev), f.where[0].count * SECTOR);
+    chunk_write (f.log, 7);
+    logs_load (&f, 3);
+    g_assert_true (chunk_is_dirty (f.log, 7));
+    logs_close (&f);
+  }
+}
+
 /*----------------------------------------------------------------------
  * Which copy rules
  */
@@ -367,6 +385,7 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-load/s2-missing-copy-replaced", test_s2_missing_copy_replaced);
   g_test_add_func ("/log-load/s2-too-old", test_s2_too_old);
   g_test_add_func ("/log-load/twins", test_twins);
+  g_test_add_func ("/log-load/older-twin", test_older_twin);
   g_test_add_func ("/log-load/bitmaps-are-ored", test_bitmaps_are_ored);
   g_test_add_func ("/log-load/s3-what-is-read-is-flushed", test_s3_what_is_read_is_flushed);
   g_test_add_data_func ("/log-load/flushed-first/orderly", NULL, test_flushed_first);
