@@ -61,6 +61,8 @@ extern bool log_describe_members (const struct io_region *region,
 extern bool log_description_rules (const struct log_description *a, const struct log_description *b);
 /* True if each has recorded changes that the other has not (split brain). */
 extern bool log_descriptions_conflict (const struct log_description *a, const struct log_description *b);
+/* True if D is in this EPOCH, whose generation that is, or has been, or may have forgotten it. */
+extern bool log_description_follows (const struct log_description *d, uint64_t generation, uint64_t epoch);
 extern void log_description_clear (struct log_description *d);
 
 #endif /* DMIO_LOG_DESCRIBE_H */

@@ -18,6 +18,7 @@
 
 #include <string.h>
 
+#include "dm-log/log-describe.h"
 #include "dm-log/log-private.h"
 
 /* How far back in a superblock an epoch is: 0: its own, 1: the one before it, ...; -1: unknown. */
@@ -52,6 +53,14 @@ log_knows_no_more (const struct log_super *super,
     own++;
   /* Both have history[own].  SUPER alone has the OWN epochs since, and its present one. */
   return own < super->num_history && own + 1 <= super->quiet;
+}
+
+/* See new_epoch for when one is forgotten. */
+bool
+log_description_follows (const struct log_description *d, uint64_t generation, uint64_t epoch)
+{
+  return find_epoch (&d->super, epoch) >= 0 ||
+    (d->generation > generation && d->super.num_history >= LOG_HISTORY / 2);
 }
 
 bool

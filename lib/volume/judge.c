@@ -266,12 +266,14 @@ has_taken_place (const struct facts *f)
 static bool
 is_other_leg (const struct facts *f)
 {
+  const int owner = f->is_labelled && f->label.leg != f->c->slot ? f->label.leg : -1;
   unsigned long stale;
   struct stat st;
 
   if (is_other_thing (f))
-    return legs_with (f->log, f->identity, &stale) != 0 ||
-           (f->is_labelled && f->label.leg >= 0 && f->label.leg != f->c->slot);
+    return owner >= 0 || legs_with (f->log, f->identity, &stale) != 0;
+  if (owner >= 0 && f->c->has_labels)
+    return same_identity (f->label.legs[owner].names.identity, f->identity);
   return may_have_left (f) &&
          (stat (f->c->spec->absolute, &st) == -1 || mtime_of (&st) != f->known.stamp.mtime);
 }
@@ -285,7 +287,7 @@ why_unverified (const struct facts *f)
     return "it was set back to an older state, as its label was";
   if (is_other_thing (f))
     return "it is a copy of the leg, or something else in its place";
-  if (is_ambiguous (f))
+  if (is_ambiguous (f) || is_other_leg (f))
     return "another leg has the same serial number or inode, or may have had";
   return lacks_label (f) ? "its label is missing" : NULL;
 }

@@ -254,6 +254,7 @@ remove_path (struct log_files *f, const char *path)
                g_strerror (errno));
 }
 
+/* Is what is at its place now a copy of another log, or another copy of this one? */
 static bool
 is_of_another (const struct log_files *f, const struct copy *c)
 {
@@ -261,8 +262,11 @@ is_of_another (const struct log_files *f, const struct copy *c)
 
   if (!label_read (c->dev.spec, &d))
     return false;
-  const bool is_other = strcmp (d.uuid, dm_log_uuid (f->log)) != 0;
+  bool is_other = strcmp (d.uuid, dm_log_uuid (f->log)) != 0;
+  struct dm_log_copy_status other;
 
+  for (unsigned int i = 0; dm_log_get_copy (f->log, i, &other); i++)
+    is_other |= (int)other.number == d.copy;
   log_description_clear (&d);
   return is_other;
 }

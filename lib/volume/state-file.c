@@ -90,17 +90,16 @@ append_place (GString *text, const char *prefix, const char *place)
   g_string_append_c (text, '\n');
 }
 
-/* Whenever the mirror goes on without a copy of the log, the others get a higher generation; and an
- * old image has a lower sequence number.  The newest superblock alone may be damaged.
+/* Whenever the mirror goes on without a copy of the log, the others begin an epoch; and an old
+ * image has a lower sequence number.  The newest superblock alone may be damaged.
  */
 bool
 state_file_is_reached (const struct state_file *state, const struct log_description *log)
 {
   const struct dm_log_progress *last = &state->progress;
 
-  return log->sequence + 1 >= last->sequence &&
-         (log->generation > last->generation ||
-          (log->generation == last->generation && log->epoch == last->epoch));
+  return state->uuid == NULL || (log->sequence + 1 >= last->sequence &&
+                                 log_description_follows (log, last->generation, last->epoch));
 }
 
 char *

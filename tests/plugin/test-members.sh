@@ -115,3 +115,19 @@ start_mirror m/a
 has_state 1 failed
 stop_server
 holds m/c 0 65536 0x55
+
+# degraded=auto does not take the other side of a split brain, however far that has come.
+mkdir split
+make_regions 4M split/a split/b split/c
+start_mirror split/a split/b split/c init=clean state=split/state
+stop_server
+start_mirror split/a degraded=yes state=split/state
+client "write 0 4096 0x66" flush
+stop_server
+rm split/a split/a.dmlog
+start_mirror split/b split/c degraded=yes
+client "write 0 4096 0x77" flush
+stop_server
+start_mirror split/b degraded=yes
+stop_server
+refused_mirror 'outdated: state=' split/b state=split/state degraded=auto
