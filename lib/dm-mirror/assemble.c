@@ -212,6 +212,20 @@ are_peers (struct dm_mirror *m, const struct findings *f, unsigned long legs)
   return legs == members_all (m);
 }
 
+/* Could LEG, by its stamp, be no leg that is stale? */
+static bool
+has_own_stamp (struct dm_mirror *m, const struct findings *f, unsigned int leg)
+{
+  struct dm_log_leg stale;
+
+  FOR_EACH_LEG (i, members_all (m) & ~f->recorded) {
+    dm_log_get_leg (m->log, i, &stale);
+    if (stale.stamp.valid && stale.stamp.mtime == f->now[leg].mtime)
+      return false;
+  }
+  return f->unchanged & 1UL << leg;
+}
+
 /* No leg in sync is vouched (L4).  Those are taken whose stamps tell them from the others, as in a
  * copy that has kept its times; else all, if they are peers, or if checksums decide.  IS_WHOLE: no
  * copy of the log is missing.  False if the checksums cannot be loaded.
@@ -224,7 +238,9 @@ take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **er
   FOR_EACH_LEG (i, legs)
     if (f->verdicts[i].is_no_source)
       legs &= ~(1UL << i);
-    else if (f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i : !(f->changed & 1UL << i))
+    else if (f->verdicts[i].is_twin      ? has_own_stamp (m, f, i) :
+             f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i :
+                                           !(f->changed & 1UL << i))
       told |= 1UL << i;
   if (told == 0 && legs != 0 && is_whole && (f->recorded & ~f->there) == 0 &&
       (are_peers (m, f, legs) || sums_decide (m, f, error)))
@@ -232,6 +248,15 @@ take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **er
   f->in_sync = f->unproven = told;
   f->lost &= ~told;
   return *error == NULL;
+}
+
+static const char *
+name_in_log (struct dm_mirror *m, unsigned int leg)
+{
+  struct dm_log_leg known;
+
+  dm_log_get_leg (m->log, leg, &known);
+  return known.name != NULL ? known.name : known.id;
 }
 
 /* No leg can be read.  COPIES: those of the log that are missing, or NULL. */
@@ -252,10 +277,19 @@ refuse_all (struct dm_mirror *m, const struct findings *f, const char *copies, c
                    "no region that is in sync is there: in sync is %s, but these are there: %s; "
                    "name one that is in sync",
                    names, *there != '\0' ? there : "none");
+  FOR_EACH_LEG (i, changed)
+    if (f->verdicts[i].is_twin)
+      return REFUSE (
+        error,
+        "%s: cannot be told from a leg that is stale, which has the same serial number "
+        "or inode, and they may have been swapped; find out which has the last writes, "
+        "and start with that one alone, with degraded=yes and ,name=%s after it",
+        members_leg (m, i)->name, name_in_log (m, i));
   return REFUSE (error,
                  "%s: changed while the mirror was not served, and no other region is in sync%s if "
                  "the contents are what you want, " DM_LOG_SET_ASIDE " and start with init=sync "
-                 "and the right region first",
+                 "and the right region first; for a named mirror, 'dmioctl destroy' it and use "
+                 "'dmioctl create --from LEG'",
                  names, hint);
 }
 

@@ -62,6 +62,7 @@ struct dm_mirror_verdict {
   enum dm_mirror_kind { DM_MIRROR_VOUCHED, DM_MIRROR_UNVERIFIED, DM_MIRROR_FOREIGN } kind;
   const char *why;              /* it is UNVERIFIED; a constant */
   bool is_ambiguous;            /* it may just as well be another leg */
+  bool is_twin;                 /* ... which has the same identity */
   bool is_no_source;            /* not even if no leg is vouched: it is old, or another disk */
 };
 

@@ -24,6 +24,7 @@ struct search {
   const struct params *params;
   struct seeds seeds;
   const struct log_description *side; /* of the seeds: in a split brain, the user has chosen it */
+  enum seeds_certainty certainty;
   struct whereabouts where;
   GPtrArray *regions; /* the named ones first */
   GArray *slots;      /* for each of them: an int, or -1 */
@@ -269,7 +270,9 @@ search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, 
   if (s->seeds.uuid == NULL || s->params->init != INIT_NOT_SAID)
     return true;
   s->where = (struct whereabouts){ s->seeds.finds, .has_labels = is_in_sidecars (s) };
-  s->where.log = s->side = seeds_side (&s->seeds, &s->where.is_side_sure);
+  s->side = seeds_side (&s->seeds, &s->certainty);
+  s->where.side = s->certainty != SEEDS_BOTH_SIDES ? s->side : NULL;
+  s->where.log = finds_ruling (s->seeds.finds, s->seeds.uuid, s->side);
   if (!whereabouts_anchor (&s->where, s->seeds.regions, s->seeds.logs, error))
     return false;
   do {
@@ -308,13 +311,15 @@ set_regions (struct params *p, const GPtrArray *regions)
     p->regions[i] = spec_ref (regions->pdata[i]);
 }
 
-/* If both sides of a split brain are named, or state= names them, the log refuses the start. */
+/* If nothing says which side of a split brain is wanted, the log refuses the start. */
 static bool
 is_foreign (const struct search *s, const struct log_description *label, bool is_named)
 {
-  return label != NULL &&
-         (strcmp (label->uuid, s->seeds.uuid) != 0 ||
-          (!is_named && s->seeds.state.uuid == NULL && log_descriptions_conflict (label, s->side)));
+  if (label == NULL || strcmp (label->uuid, s->seeds.uuid) != 0)
+    return label != NULL;
+  if (log_descriptions_conflict (label, s->side))
+    return s->certainty == SEEDS_OWN_SIDE || (!is_named && s->seeds.state.uuid == NULL);
+  return finds_is_other_side (s->seeds.finds, label, s->side);
 }
 
 /* The copy of the log on it is no label of that leg, and must not be written either. */
@@ -398,7 +403,8 @@ decide_degraded (struct params *p, const struct search *s, char **error)
          refuse (error,
                  "the members that are there are outdated: state=%s shows that the mirror went on "
                  "without them, or they are old images; bring back the others, or remove that file "
-                 "to give up what only those have",
+                 "to give up what only those have (for a named mirror: 'dmioctl destroy', and "
+                 "'dmioctl import' of a leg that is there)",
                  p->state);
 }
 

@@ -5,15 +5,17 @@
 
 #include <config.h>
 
-#include <inttypes.h>
+#include <string.h>
 
+#include "base/same-identity.h"
 #include "volume/disk-label.h"
 #include "volume/finds.h"
 
 struct finds {
-  GPtrArray *logs;    /* struct log_description */
-  GHashTable *places; /* that were tried -> one of logs, or NULL */
-  GPtrArray *disks;   /* struct spec; NULL until they are needed */
+  GPtrArray *logs;                   /* struct log_description */
+  GHashTable *places;                /* that were tried -> one of logs, or NULL */
+  GPtrArray *disks;                  /* struct spec; NULL until they are needed */
+  const struct log_description *own; /* one of logs, or NULL */
 };
 
 static void
@@ -108,13 +110,87 @@ finds_get (const struct finds *f, unsigned int i)
   return i < f->logs->len ? f->logs->pdata[i] : NULL;
 }
 
+/*----------------------------------------------------------------------
+ * Histories
+ */
+
+typedef bool relation (struct finds *f, const struct log_description *a,
+                       const struct log_description *b);
+
+/* Does that hold for B and any copy that was last in use together with A? */
+static bool
+holds_in_epoch (struct finds *f, relation *holds, const struct log_description *a,
+                const struct log_description *b)
+{
+  const struct log_description *d;
+
+  for (unsigned int i = 0; (d = finds_get (f, i)) != NULL; i++)
+    if (d->epoch == a->epoch && strcmp (d->uuid, a->uuid) == 0 && holds (f, d, b))
+      return true;
+  return false;
+}
+
+static bool
+is_ahead (struct finds *f, const struct log_description *label, const struct log_description *log)
+{
+  return label->leg >= 0 && label_is_ahead (label, log->generation, &log->legs[label->leg]);
+}
+
+static const char *
+identity_in (const struct log_description *label)
+{
+  return label->leg >= 0 ? label->legs[label->leg].names.identity : NULL;
+}
+
+static bool
+is_original (struct finds *f, const struct log_description *label,
+             const struct log_description *clone)
+{
+  return same_identity (identity_in (label), identity_in (clone)) &&
+         label->sequence + 1 >= f->own->sequence;
+}
+
+/* D has gone on from OWN.  So does a leg that was used elsewhere and is back.  But a copy forgets
+ * the legs of its original (M3); and of two disks that are one leg, ours has stayed as it was.
+ */
+static bool
+is_of_clone (struct finds *f, const struct log_description *d, const struct log_description *own)
+{
+  for (unsigned int i = 0; i < own->num_legs; i++)
+    if (own->legs[i].names.identity != NULL && d->legs[i].names.id != NULL &&
+        d->legs[i].number == own->legs[i].number && d->legs[i].names.identity == NULL)
+      return true;
+  if (!identity_is (identity_in (d), IDENTITY_LABEL))
+    return false;
+  finds_disks (f);
+  return holds_in_epoch (f, is_original, own, d);
+}
+
+void
+finds_set_own (struct finds *f, const struct log_description *own)
+{
+  f->own = own;
+}
+
+bool
+finds_is_other_side (struct finds *f, const struct log_description *d,
+                     const struct log_description *side)
+{
+  if (d->epoch == side->epoch)
+    return false;
+  return log_descriptions_conflict (d, side) || holds_in_epoch (f, is_ahead, side, d) ||
+         holds_in_epoch (f, is_ahead, d, side) ||
+         (f->own != NULL && d->generation > f->own->generation &&
+          holds_in_epoch (f, is_of_clone, d, f->own));
+}
+
 const struct log_description *
-finds_ruling (const struct finds *f, const char *uuid, const struct log_description *side)
+finds_ruling (struct finds *f, const char *uuid, const struct log_description *side)
 {
   const struct log_description *ruling = NULL, *d;
 
   for (unsigned int i = 0; (d = finds_get (f, i)) != NULL; i++)
-    if (g_strcmp0 (d->uuid, uuid) == 0 && (side == NULL || !log_descriptions_conflict (d, side)) &&
+    if (g_strcmp0 (d->uuid, uuid) == 0 && (side == NULL || !finds_is_other_side (f, d, side)) &&
         (ruling == NULL || log_description_rules (d, ruling)))
       ruling = d;
   return ruling;

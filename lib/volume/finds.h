@@ -27,10 +27,17 @@ extern const GPtrArray *finds_disks (struct finds *f);
 
 /* All that were found so far, one by one from 0; NULL at the end. */
 extern const struct log_description *finds_get (const struct finds *f, unsigned int i);
-/* The one of the mirror UUID that a start would believe, or NULL.  Those that are in a split brain
- * with SIDE do not count; it may be NULL.
+/* OWN is as the last server on this machine has left the log. */
+extern void finds_set_own (struct finds *f, const struct log_description *own);
+/* True if D, of the same mirror, is of another history than SIDE: after a split brain, or as it is
+ * of a clone that has been used.  The labels of all disks may be read for that.
  */
-extern const struct log_description *finds_ruling (const struct finds *f, const char *uuid,
+extern bool finds_is_other_side (struct finds *f, const struct log_description *d,
+                                 const struct log_description *side);
+/* The one of the mirror UUID that a start would believe, or NULL.  Those of another history than
+ * SIDE do not count; it may be NULL.
+ */
+extern const struct log_description *finds_ruling (struct finds *f, const char *uuid,
                                                    const struct log_description *side);
 
 #endif /* DMIO_VOLUME_FINDS_H */

@@ -19,6 +19,7 @@
 #include <inttypes.h>
 #include <linux/magic.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -34,6 +35,14 @@
 #define MAX_VALUE 128
 
 #define ZFS_SUPER_MAGIC 0x2fc12fc1
+
+/* XFS_IOC_FSGEOMETRY_V4, which any user may ask; its header is in a package of its own. */
+struct xfs_geometry {
+  uint64_t before[8];
+  uint8_t uuid[16];
+  uint64_t after[4];
+};
+#define XFS_GET_GEOMETRY _IOR ('X', 124, struct xfs_geometry)
 
 /* The attributes in sysfs that tell disks apart, from the best on. */
 static const struct {
@@ -173,11 +182,28 @@ file_identity (int fd)
                           (uint32_t)st.stx_btime.tv_nsec);
 }
 
+/* The file is opened for this alone, and not if another program has a lease on it. */
+static char *
+ask_xfs (const char *path)
+{
+  const int fd = open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  struct xfs_geometry geometry;
+  GString *uuid = NULL;
+
+  if (fd != -1 && ioctl (fd, XFS_GET_GEOMETRY, &geometry) == 0)
+    uuid = g_string_new (IDENTITY_FILE_SYSTEM);
+  for (size_t i = 0; uuid != NULL && i < sizeof geometry.uuid; i++)
+    g_string_append_printf (uuid, "%02x", geometry.uuid[i]);
+  if (fd != -1)
+    close (fd);
+  return uuid != NULL ? g_string_free (uuid, FALSE) : NULL;
+}
+
 /* The end of an identity, or NULL.  Other types than these make f_fsid of the number of their
  * device, which a reboot can change.
  */
 static char *
-file_system_of (int fd, dev_t number_of_device)
+file_system_of (const char *path, int fd, dev_t number_of_device)
 {
   struct statfs fs;
   uint64_t id;
@@ -188,14 +214,15 @@ file_system_of (int fd, dev_t number_of_device)
   if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == (__typeof__ (fs.f_type))BTRFS_SUPER_MAGIC ||
       fs.f_type == ZFS_SUPER_MAGIC)
     return g_strdup_printf (IDENTITY_FILE_SYSTEM "%016" PRIx64, id);
-  return ask_udev (number_of_device, recorded_file_system);
+  return fs.f_type == XFS_SUPER_MAGIC ? ask_xfs (path) :
+                                        ask_udev (number_of_device, recorded_file_system);
 }
 
 static char *
-with_file_system (char *identity, int fd, dev_t number_of_device)
+with_file_system (char *identity, const char *path, int fd, dev_t number_of_device)
 {
   g_autofree char *shorter = identity;
-  g_autofree char *uuid = identity != NULL ? file_system_of (fd, number_of_device) : NULL;
+  g_autofree char *uuid = identity != NULL ? file_system_of (path, fd, number_of_device) : NULL;
 
   return uuid != NULL ? g_strconcat (shorter, uuid, NULL) : g_steal_pointer (&shorter);
 }
@@ -226,8 +253,8 @@ identity_of (const struct spec *spec)
   if (fd == -1)
     return NULL;
   if (fstat (fd, &st) == 0 && S_ISREG (st.st_mode))
-    identity =
-      with_file_system (with_option (file_identity (fd), "sector", spec->sector), fd, st.st_dev);
+    identity = with_file_system (with_option (file_identity (fd), "sector", spec->sector),
+                                 spec->absolute, fd, st.st_dev);
   else if (fstat (fd, &st) == 0 && S_ISBLK (st.st_mode))
     identity = with_option (ask_udev (st.st_rdev, device_identity), "sector", spec->sector);
   close (fd);

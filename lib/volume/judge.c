@@ -17,9 +17,6 @@
 #include "volume/record.h"
 #include "volume/sidecar.h"
 
-/* So many superblocks can be written before the next one records that a label has them. */
-#define MOST_AHEAD 3
-
 struct facts {
   struct dm_log *log;
   const struct candidate *c;
@@ -104,7 +101,7 @@ claim_of_label (const struct facts *f)
   if (content == DM_LOG_OF_OTHER && (is_new || f->c->has_labels || is_known_only_there (f)))
     return g_strdup_printf ("%s is the log of %s, so this may be a leg of that", f->place->text,
                             whose);
-  if (content == DM_LOG_SPLIT && f->c->slot < 0)
+  if (content == DM_LOG_SPLIT && is_new)
     return g_strdup_printf ("%s has seen changes that this mirror has not (split brain)",
                             f->place->text);
   if (content == DM_LOG_OLDER && is_new && is_known_only_there (f) && record != NULL &&
@@ -124,23 +121,17 @@ was_written_unlabelled (const struct facts *f)
          st.st_blocks > 0 && mtime_of (&st) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
-/* Has the leg been written in a history that this log lacks, as after a start from an old image?
- * The epochs do not show that if the image was of the same one.
- */
 static bool
 is_ahead (const struct facts *f)
 {
-  if (f->c->slot < 0 || !f->is_labelled || f->label.leg != f->c->slot ||
-      strcmp (f->label.uuid, dm_log_uuid (f->log)) != 0)
-    return false;
-  const struct log_leg_description *own = &f->label.legs[f->c->slot];
+  const struct log_leg_description known = { .names.identity = f->known.identity,
+                                             .stamp = f->known.stamp,
+                                             .until = f->known.until,
+                                             .label = f->known.label };
 
-  if (f->label.generation >= dm_log_progress (f->log).generation ||
-      other_identity (own->names.identity, f->known.identity))
-    return false;
-  if (!f->known.stamp.valid)
-    return f->known.label != 0 && f->label.sequence > f->known.label + MOST_AHEAD;
-  return own->stamp.valid && own->stamp.mtime > MAX (f->known.stamp.mtime, f->known.until);
+  return f->c->slot >= 0 && f->is_labelled && f->label.leg == f->c->slot &&
+         strcmp (f->label.uuid, dm_log_uuid (f->log)) == 0 &&
+         label_is_ahead (&f->label, dm_log_progress (f->log).generation, &known);
 }
 
 /* A copy that has kept its times has the stamp that its label records. */
@@ -236,7 +227,7 @@ is_ambiguous (const struct facts *f)
     return false;
   if (f->c->has_labels && f->is_labelled && f->label.leg >= 0)
     return f->label.leg != f->c->slot;
-  return f->c->spec->name == NULL || g_strcmp0 (f->c->spec->name, f->known.name) != 0;
+  return g_strcmp0 (f->c->spec->name, f->known.name != NULL ? f->known.name : f->known.id) != 0;
 }
 
 static bool
@@ -315,6 +306,7 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
   j.verdict = (struct dm_mirror_verdict){
     .why = why_unverified (f),
     .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_taken_place (f)),
+    .is_twin = is_ambiguous (f),
     .is_no_source = is_set_back (f) || is_other_disk (f) || is_other_leg (f)
   };
   if (j.foreign != NULL)

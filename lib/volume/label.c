@@ -12,6 +12,9 @@
 #include "volume/label.h"
 #include "volume/sidecar.h"
 
+/* So many superblocks can be written before the next one records that a label has them. */
+#define MOST_AHEAD 3
+
 struct spec *
 label_expand (const struct spec *spec)
 {
@@ -110,6 +113,19 @@ label_is_at_home (const struct log_description *d, const struct spec *log)
   AUTO_SPEC *place = text != NULL ? spec_parse_log (text, NULL) : NULL;
 
   return place != NULL && place->sector == log->sector && spec_is_same_path (place, log);
+}
+
+bool
+label_is_ahead (const struct log_description *d, uint64_t generation,
+                const struct log_leg_description *known)
+{
+  const struct log_leg_description *own = &d->legs[d->leg];
+
+  if (d->generation >= generation || other_identity (own->names.identity, known->names.identity))
+    return false;
+  if (!known->stamp.valid)
+    return known->label != 0 && d->sequence > known->label + MOST_AHEAD;
+  return own->stamp.valid && own->stamp.mtime > MAX (known->stamp.mtime, known->until);
 }
 
 bool

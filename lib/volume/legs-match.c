@@ -154,8 +154,11 @@ judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_reg
   if (j.foreign != NULL && has_log_too (legs, row))
     refuse_also (legs->owner, error, "%s (start without it, and without the log= on it, first)",
                  j.foreign);
-  else if (j.is_ahead)
+  else if (j.is_ahead) {
     dm_log_disown (legs->log, slot);
+    if (row->dev.region.bdev == NULL)
+      legs_report_foreign (legs, row->id, known.number, &j);
+  }
   else if (j.foreign != NULL && !known.foreign) {
     legs_report_foreign (legs, row->id, known.number, &j);
     row->stranger = j.is_claimed ? NULL : g_strdup (row->identity);

@@ -360,6 +360,7 @@ bool
 volume_log_add (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v, volume_may_change (v, false, error) &&
+                   spares_allow_log (v->spares, c->what, error) &&
                    log_files_change (v->files, NULL, c->what, &c->dialogue, error));
 }
 
@@ -373,7 +374,7 @@ volume_log_remove (struct volume *v, struct volume_change *c, char **error)
 bool
 volume_log_move (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) &&
+  return end (v, volume_may_change (v, true, error) && spares_allow_log (v->spares, c->to, error) &&
                    log_files_change (v->files, c->what, c->to, &c->dialogue, error));
 }
 

@@ -163,16 +163,18 @@ had_disks (const struct seeds *s)
 
 /* Clones may have taken the names of all disks. */
 const struct log_description *
-seeds_side (struct seeds *s, bool *is_sure)
+seeds_side (struct seeds *s, enum seeds_certainty *certainty)
 {
   if (find_own (s) == NULL && had_disks (s))
     finds_disks (s->finds);
   const struct log_description *own = find_own (s), *d;
-  const struct log_description *side = finds_ruling (s->finds, s->uuid, own);
+  const struct log_description *side = own != NULL ? own : finds_ruling (s->finds, s->uuid, NULL);
 
-  *is_sure = true;
+  finds_set_own (s->finds, own);
+  *certainty = own != NULL ? SEEDS_OWN_SIDE : SEEDS_ONE_SIDE;
   for (unsigned int i = 0; own == NULL && (d = finds_get (s->finds, i)) != NULL; i++)
-    *is_sure &= strcmp (d->uuid, s->uuid) != 0 || !log_descriptions_conflict (d, side);
+    if (strcmp (d->uuid, s->uuid) == 0 && finds_is_other_side (s->finds, d, side))
+      *certainty = SEEDS_BOTH_SIDES;
   return side;
 }
 

@@ -25,10 +25,15 @@ struct seeds {
 /* COPIES: N further copies of the log, which are open.  *SEEDS is to be cleared in any case. */
 extern bool seeds_read (struct seeds *seeds, const struct params *params,
                         const struct dm_log_copy *copies, unsigned int n, char **error);
-/* The ruling copy of the log of s->uuid.  In a split brain it is of the side that state= shows;
- * without that, *IS_SURE is cleared.
- */
-extern const struct log_description *seeds_side (struct seeds *s, bool *is_sure);
+
+enum seeds_certainty {
+  SEEDS_OWN_SIDE,   /* state= shows which history is this machine's */
+  SEEDS_ONE_SIDE,   /* else all seeds are of one */
+  SEEDS_BOTH_SIDES, /* or they are not */
+};
+
+/* A copy of the log of s->uuid that stands for the history which is to be started. */
+extern const struct log_description *seeds_side (struct seeds *s, enum seeds_certainty *certainty);
 extern void seeds_clear (struct seeds *seeds);
 
 /* True if LOG says that a leg is or was at the place of REGION. */

@@ -162,6 +162,17 @@ spares_remove (struct spares *s, const char *text, char **error)
   return spare != NULL && forget (s, spare, error);
 }
 
+bool
+spares_allow_log (struct spares *s, const char *text, char **error)
+{
+  g_autofree char *record = dm_log_record (s->options.log);
+  AUTO_SPEC *spec = spec_parse_log (text, NULL);
+  g_autofree char *spare = spec != NULL && !spec->has_count ? find (record, spec) : NULL;
+
+  return spare == NULL ||
+         spec_refuse (error, spec, "is a spare; name another place, or 'dmioctl spare remove' it");
+}
+
 /*----------------------------------------------------------------------
  * The job
  */

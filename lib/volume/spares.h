@@ -37,6 +37,8 @@ extern void spares_wake (struct spares *s);
 
 /* Durable if they return true.  A spare must hold nothing that is recognised. */
 extern bool spares_add (struct spares *s, struct spec *spec, char **error);
+/* False if TEXT, the SPEC of a copy of the log, is on a spare. */
+extern bool spares_allow_log (struct spares *s, const char *text, char **error);
 extern bool spares_remove (struct spares *s, const char *text, char **error);
 
 /* S may be NULL. */

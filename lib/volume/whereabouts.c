@@ -115,19 +115,27 @@ has_twin (const struct log_description *d, unsigned int slot)
 }
 
 static bool
+is_other_side (const struct whereabouts *w, const struct spec *region)
+{
+  const struct log_description *label = label_of (w, region);
+
+  return label != NULL && w->side != NULL && finds_is_other_side (w->finds, label, w->side);
+}
+
+static bool
 is_current (const struct whereabouts *w, unsigned int slot, const struct spec *disk)
 {
   const struct log_description *label = label_of (w, disk);
 
-  return label != NULL && label->sequence >= w->log->legs[slot].label &&
-         !(w->is_side_sure && log_descriptions_conflict (label, w->log));
+  return label != NULL && label->sequence >= w->log->legs[slot].label && !is_other_side (w, disk);
 }
 
 /* The other disks are read only if there is a reason. */
 const struct spec *
 whereabouts_cloned (const struct whereabouts *w, const struct spec *region)
 {
-  g_autofree char *identity = region->is_uri || region->sector == 0 ? NULL : identity_of (region);
+  g_autofree char *identity =
+    w->relocation.is_copy || region->is_uri || region->sector == 0 ? NULL : identity_of (region);
 
   FOR_EACH_SLOT (i, w->log) {
     if (!identity_is (identity, IDENTITY_LABEL) ||
@@ -398,7 +406,7 @@ find_disk (const struct whereabouts *w, unsigned int slot, const GPtrArray *take
     return NULL;
   disks = finds_disks (w->finds);
   for (unsigned int i = 0; i < disks->len; i++)
-    if (is_leg (w, w->log, slot, disks->pdata[i])) {
+    if (is_leg (w, w->log, slot, disks->pdata[i]) && !is_other_side (w, disks->pdata[i])) {
       if (found != NULL)
         return NULL;
       found = disks->pdata[i];

@@ -26,9 +26,9 @@ extern void relocation_clear (struct relocation *r);
 
 struct whereabouts {
   struct finds *finds;
-  const struct log_description *log; /* the ruling one so far */
-  bool is_side_sure;                 /* a log that conflicts with that is of no other seed */
-  bool has_labels;                   /* the log is beside the legs */
+  const struct log_description *log;  /* the ruling one so far */
+  const struct log_description *side; /* see seeds_side; NULL if the seeds are of two */
+  bool has_labels;                    /* the log is beside the legs */
   struct relocation relocation;
   const GPtrArray *named; /* the regions among the seeds */
 };

@@ -23,6 +23,8 @@
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
 #include "volume/disk-label.h"
+#include "volume/params.h"
+#include "volume/sidecar.h"
 
 /* Bytes at both ends of a volume in which an old file system would be recognised. */
 #define SIGNATURES ((uint64_t)2 << 20)
@@ -75,6 +77,14 @@ is_same (const struct spec *a, const struct spec *b)
           one.st_dev == other.st_dev && one.st_ino == other.st_ino);
 }
 
+static bool
+is_sidecar (const struct spec *file, const struct spec *owner)
+{
+  g_autofree char *log = owner->is_log || file->is_log ? NULL : sidecar_log_path (owner);
+
+  return sidecar_has_name (file, owner) || g_strcmp0 (log, file->absolute) == 0;
+}
+
 static void
 add_place (struct creation *c, const char *text, bool is_log)
 {
@@ -89,6 +99,10 @@ add_place (struct creation *c, const char *text, bool is_log)
   for (unsigned int i = 0; i + 1 < c->places->len; i++) {
     if (is_same (spec, PLACE (c, i)->dev.spec))
       die ("'%s' and '%s' are the same place; name each once", PLACE (c, i)->dev.spec->text, text);
+    if (is_sidecar (spec, PLACE (c, i)->dev.spec) || is_sidecar (PLACE (c, i)->dev.spec, spec))
+      die ("one of '%s' and '%s' has the name of a file that belongs beside the other; choose "
+           "another name",
+           PLACE (c, i)->dev.spec->text, text);
     if (spec_names_clash (spec, PLACE (c, i)->dev.spec))
       die ("'%s' and '%s' have the same name; give each its own", PLACE (c, i)->dev.spec->text,
            text);
@@ -350,6 +364,25 @@ make_mirror (const struct creation *c)
  * The command
  */
 
+/* All that the volume can refuse without opening anything. */
+static void
+check_parameters (const struct creation *c)
+{
+  g_auto (GStrv) parameters = parameters_of (c);
+  g_autofree char *error = NULL;
+  struct params params = { .given = 0 };
+
+  for (char **key = parameters; *key != NULL && error == NULL; key++) {
+    char *value = strchr (*key, '=');
+
+    *value++ = '\0';
+    params_set (&params, *key, value, &error);
+  }
+  if (error != NULL || !params_check (&params, &error) || !params_check_members (&params, &error))
+    die ("%s", error);
+  params_clear (&params);
+}
+
 static void
 prepare_places (struct creation *c, uint64_t wanted)
 {
@@ -363,6 +396,7 @@ prepare_places (struct creation *c, uint64_t wanted)
                      spec_of (c, PLACE (c, i)));
     place_make (PLACE (c, i), c->size);
   }
+  check_parameters (c);
   die_if_interrupted ();
   for (unsigned int i = 0; i < c->places->len; i++)
     place_take (PLACE (c, i), wanted != 0 ? c->size : 0);

@@ -308,7 +308,12 @@ make_file (struct place *place, uint64_t size)
 void
 place_make (struct place *place, uint64_t size)
 {
-  if (place->kind != PLACE_FILE || place->dev.spec->is_log || place->size >= size)
+  const bool is_log = place->dev.spec->is_log;
+
+  /* The volume makes the file of a log, but only after the legs have been emptied. */
+  if (is_log && place->is_missing && !make_file (place, 0))
+    die_of (place, "cannot be made: %m");
+  if (place->kind != PLACE_FILE || is_log || place->size >= size)
     return;
   place->is_resized = !place->is_missing;
   if (place->is_missing ? !make_file (place, size) :

@@ -275,6 +275,8 @@ use_dmioctl ()
   while read -r expected line; do
     read -r -a words <<< "$line"
     status=0
+    # No release reads the format of a later one: see check_new_log.
+    [[ $1 != today || $2 = today || $line != log\ v/a.dmlog ]] || expected=1
     dmioctl "${words[@]}" < /dev/null > out.text 2> error.log || status=$?
     [ $status -eq "$expected" ] || die "dmioctl of $2, server of $1: '$line' exits with $status"
     facts_of "$line" | prefixed "$step $line"

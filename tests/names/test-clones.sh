@@ -81,33 +81,65 @@ done
 grep 'is a clone of the leg' "$(find "$DMIO_ROOT" -name '*.messages')"
 [ "$(cksum b.old)" = "$before" ]
 
-# So has one that was used.
-plug "$a" c.disk
-plug "$c" c.disk
+# So has a clone that was used: whether the mirror has gone on meanwhile or not, and with or without its original.
+use_clone_of_a ()
+{
+  cp --sparse=always a.disk a.used
+  plug "$a" a.used
+  plug "$b" blank
+  plug "$c" blank
+  elsewhere import "$a"
+  bounded qemu-io -f raw -c "write -P 99 53248 4096" -c flush "$(elsewhere uri m)"
+  elsewhere destroy m
+  before=$(cksum a.used)
+  plug "$b" b.disk
+}
 mkdir other
-elsewhere import "$b"
-bounded nbdcopy --flush <(head -c 4096 /dev/urandom) "$(elsewhere uri m)"
-elsewhere destroy m
-before=$(cksum b.old)
-plug "$a" a.disk
-plug "$c" b.old
-plug "$b" b.disk
+use_clone_of_a
+plug "$c" a.disk
 start_whole
 put 5
-[ "$(cksum b.old)" = "$before" ]
+plug "$c" blank
+plug "$a" a.disk
+start_whole
+put 6
+[ "$(cksum a.used)" = "$before" ]
 
-# A disk is missing, and comes back under another name.
-plug "$b" c.disk
-plug "$c" c.disk
+use_clone_of_a
+plug "$a" a.disk
+start_whole
+put 7
+plug "$a" a.used
 dmioctl start m
-put 5
+has_it
+put 8
+plug "$a" a.disk
+start_whole
+put 9
+[ "$(cksum a.used)" = "$before" ]
+
+# An old image is imported beside its original, which then loses that disk.
+plug "$c" b.old
+dmioctl import "$c" old
+bounded qemu-io -f raw -c "read -P 1 53248 4096" -c "write -P 98 53248 4096" "$(dmioctl uri old)"
+dmioctl destroy old
+
+# It comes back under another name; and does so again after it has failed.
+plug "$b" blank
 dmioctl start m
+has_it
 plug "$c" b.disk
 dmioctl -m m wait --timeout 120
 [ "$(status m '.legs[1].spec | sub(",.*"; "")')" = "$c" ]
-put 5
-plug "$c" c.disk
+cp --sparse=always b.disk b.back
+truncate -s 0 b.disk
+losetup --set-capacity "$c"
+bounded qemu-io -f raw -c "write 0 4096" -c flush "$(dmioctl uri m)"
+mv b.back b.disk
 plug "$b" b.disk
+dmioctl -m m wait --timeout 120
+put 10
+plug "$c" c.disk
 
 # A disk that was replaced is not called a leg, although the new one has its name and number.
 start_whole
@@ -115,28 +147,31 @@ dmioctl -m m fail "$b"
 plug "$b" blank
 dmioctl -m m replace "$b" "$c"
 dmioctl -m m wait --timeout 120
-put 6
+put 11
 plug "$b" c.disk
 plug "$c" b.disk
 start_whole
-put 7
+put 12
 exits 0 '^leg: +1, removed$' examine "$c"
 
-# Split brain, and what its message advises.
+# Split brain: this machine goes on with its own side.  The other is given up, or imported.
 plug "$c" blank
 plug "$b" blank
 dmioctl start m
-put 8
+put 13
 plug "$a" c.disk
 elsewhere import "$a"
-bounded nbdcopy --flush <(head -c 4096 /dev/urandom) "$(elsewhere uri m)"
+bounded qemu-io -f raw -c "write -P 97 53248 4096" -c flush "$(elsewhere uri m)"
 elsewhere destroy m
+before=$(cksum c.disk)
 plug "$b" c.disk
 plug "$a" a.disk
-exits 1 'split brain.*dmioctl import' start m
-dmioctl destroy m
-dmioctl import "$a"
+dmioctl start m
 has_it
 refused 'overwrite' -m m add "$b"
-dmioctl -m m add --overwrite "$b"
+dmioctl destroy m
+[ "$(cksum c.disk)" = "$before" ]
+dmioctl import "$b"
+pattern=97 has_it
+dmioctl -m m add --overwrite "$a"
 dmioctl -m m wait --timeout 120

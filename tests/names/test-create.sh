@@ -27,6 +27,9 @@ refused 'no-such-disk.*No such file' create m --size 1M legs/a /dev/dmio-no-such
 truncate -s 3M legs/used
 printf x >> legs/used
 refused 'legs/used.*not empty.*--overwrite' create m --size 1M legs/a legs/used
+refused 'nowhere/log.*No such file' create m --overwrite --log legs/nowhere/log legs/a legs/used
+refused 'belongs beside' create m --overwrite --log legs/used.dmsum legs/a legs/used
+refused 'belongs beside' create m --overwrite legs/used.dmlog legs/used
 rm legs/used
 
 # The image has holes, blocks of zeroes, and an odd size.

@@ -65,6 +65,7 @@ wait_in_sync 120
 # A spare replaces a leg that stays away.  The first command line goes on working.
 dmioctl spare add "$tmp/m/d"
 dmioctl spare add "$tmp/m/c"
+! dmioctl log add "$tmp/m/d" || die "a spare was taken for the log"
 dmioctl spare remove "$tmp/m/d"
 stop_server
 mv m/b m/b.dead
@@ -96,8 +97,10 @@ cp -a c away
 mv away m/c
 cp -a c.dmlog m
 start_mirror m/a m/c
-wait_for has_state 1 failed
+has_state 1 missing
+logged 'm/c.*written while a copy of the log was missing.*add --overwrite'
 holds m/c 0 65536 0x44
+same c.dmlog m/c.dmlog
 ! dmioctl add 1 || die "newer data was given up"
 dmioctl add --overwrite 1
 wait_in_sync 120

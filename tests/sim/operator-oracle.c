@@ -196,7 +196,8 @@ find_exception (const struct line *line)
 {
   const struct finds named = find (line->tree, line->slots), led = find (line->tree, reach (line));
   const struct finds all = find (line->tree, world.used_slots);
-  const bool in_place = line->tree == world.recorded_tree && !line->degraded;
+  const bool in_place =
+    line->tree == world.recorded_tree && !line->degraded && (line->slots & world.members) != 0;
 
   if (named.logs == 0 && line->degraded)
     return named.old_logs != 0 ? OP_EXCEPT_OLD_LOG : OP_EXCEPT_DEGRADED;

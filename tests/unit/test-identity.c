@@ -206,19 +206,19 @@ test_file_systems (struct files *f, gconstpointer unused)
 {
   g_autofree char *ext4 = identity_on (f->path[0], EXT4_SUPER_MAGIC, 1, NULL);
   g_autofree char *other_ext4 = identity_on (f->path[0], EXT4_SUPER_MAGIC, 2, NULL);
-  g_autofree char *xfs = identity_on (f->path[0], XFS_SUPER_MAGIC, 1, "a");
-  g_autofree char *renumbered_xfs = identity_on (f->path[0], XFS_SUPER_MAGIC, 2, "a");
-  g_autofree char *other_xfs = identity_on (f->path[0], XFS_SUPER_MAGIC, 1, "b");
-  g_autofree char *without_udev = identity_on (f->path[0], XFS_SUPER_MAGIC, 1, NULL);
+  g_autofree char *f2fs = identity_on (f->path[0], F2FS_SUPER_MAGIC, 1, "a");
+  g_autofree char *renumbered_f2fs = identity_on (f->path[0], F2FS_SUPER_MAGIC, 2, "a");
+  g_autofree char *other_f2fs = identity_on (f->path[0], F2FS_SUPER_MAGIC, 1, "b");
+  g_autofree char *without_udev = identity_on (f->path[0], F2FS_SUPER_MAGIC, 1, NULL);
 
   if (ext4 == NULL) {
     g_test_skip ("this file system does not know when a file was born");
     return;
   }
   g_assert_true (other_identity (ext4, other_ext4));
-  g_assert_true (other_identity (xfs, other_xfs));
-  g_assert_cmpstr (xfs, ==, renumbered_xfs);
-  g_assert_true (same_identity (xfs, without_udev) && same_identity (without_udev, xfs));
+  g_assert_true (other_identity (f2fs, other_f2fs));
+  g_assert_cmpstr (f2fs, ==, renumbered_f2fs);
+  g_assert_true (same_identity (f2fs, without_udev) && same_identity (without_udev, f2fs));
 }
 
 /* Identities follow the files, whatever name the kernel gives the devices; also for a process
