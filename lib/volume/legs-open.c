@@ -409,7 +409,8 @@ legs_judge (struct legs *legs, const char *id, const struct io_region *region,
   if (j.foreign != NULL || source != NULL)
     legs_report_foreign (legs, id, dm_mirror_leg_number (legs->mirror, c.slot), &j);
   set_stranger (legs, id, j.foreign != NULL && !j.is_claimed ? identity : NULL);
-  if (j.needs_samples && region != NULL) /* no leg in sync can be read now */
+  /* No leg in sync can be read now; or what is open is not what has been judged. */
+  if (region != NULL && (j.needs_samples || bdev_place (region->bdev) != BDEV_IN_PLACE))
     j.verdict.kind = DM_MIRROR_FOREIGN;
   return j.verdict;
 }

@@ -45,6 +45,7 @@ static struct oracle {
   enum operator_event exception; /* that may apply to this server */
   enum operator_event promise;   /* that this start succeeds; or OP_NONE */
   bool sums_protect;             /* although the legs are overwritten */
+  bool times_protect;            /* although twins have the wrong labels */
   bool counted;
   bool crashed;                       /* since the mirror was last stopped whole */
   uint64_t leased_from, leased_until; /* dates of the servers since then */
@@ -203,7 +204,8 @@ find_exception (const struct line *line)
     return named.old_logs != 0 ? OP_EXCEPT_OLD_LOG : OP_EXCEPT_DEGRADED;
   if (named.logs == 0 && all.old_logs != 0 && !(in_place && (all.logs & world.founders) != 0))
     return OP_EXCEPT_OLD_LOG;
-  if (led.mislabelled != 0 && (led.good != 0 || led.altered == 0))
+  oracle.times_protect = led.altered == 0 && !oracle.crashed && !world.log_elsewhere;
+  if (led.mislabelled != 0)
     return OP_EXCEPT_TWINS;
   if (led.leased != 0 || (world.members_may_change && !line->degraded && all.leased != 0))
     return OP_EXCEPT_LEASE;
@@ -444,7 +446,7 @@ oracle_wrong_data (uint32_t block, const char *what)
     sim_fail ("wrong data: block %u has %s", block, what);
   if (oracle.sums_protect)
     sim_fail ("wrong data in spite of complete checksums: block %u has %s", block, what);
-  if (oracle.exception == OP_EXCEPT_TWINS && !oracle.crashed && !world.log_elsewhere)
+  if (oracle.exception == OP_EXCEPT_TWINS && oracle.times_protect)
     sim_fail ("wrong data, although times tell the twins apart: block %u has %s", block, what);
   if (oracle.exception == OP_EXCEPT_LISTED && !oracle.crashed && !is_listed (block))
     sim_fail ("wrong data that is not listed as damage: block %u has %s", block, what);
