@@ -244,6 +244,8 @@ libdmio_volume_la_SOURCES = \
 	volume/discover.h \
 	volume/disk-label.c \
 	volume/disk-label.h \
+	volume/disk-list.c \
+	volume/disk-list.h \
 	volume/events.c \
 	volume/events.h \
 	volume/finds.c \

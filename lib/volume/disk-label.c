@@ -18,6 +18,7 @@
 #include "dm-log/dm-log.h"
 #include "dm-sum/dm-sum.h"
 #include "volume/disk-label.h"
+#include "volume/disk-list.h"
 #include "volume/owner.h"
 
 #define LABEL_BYTES 4096
@@ -227,29 +228,16 @@ may_wait_for_us (struct udev_device *device, unsigned int depth) /* NOLINT(misc-
          has_value (disk, "dm/suspended", "1") || has_waiting_slave (disk, depth);
 }
 
+static bool
+is_labelled (struct udev_device *device, const void *unused)
+{
+  struct disk_label label;
+
+  return !may_wait_for_us (device, 0) && disk_label_read (udev_device_get_devnode (device), &label);
+}
+
 char **
 disk_label_scan (void)
 {
-  struct udev *udev = udev_new ();
-  struct udev_enumerate *all = udev_enumerate_new (udev);
-  GPtrArray *paths = g_ptr_array_new ();
-
-  udev_enumerate_add_match_subsystem (all, "block");
-  udev_enumerate_scan_devices (all);
-  for (struct udev_list_entry *entry = udev_enumerate_get_list_entry (all); entry != NULL;
-       entry = udev_list_entry_get_next (entry)) {
-    struct udev_device *device =
-      udev_device_new_from_syspath (udev, udev_list_entry_get_name (entry));
-    const char *path = device != NULL ? udev_device_get_devnode (device) : NULL;
-    struct disk_label label;
-
-    if (path != NULL && !has_value (device, "size", "0") && !may_wait_for_us (device, 0) &&
-        disk_label_read (path, &label))
-      g_ptr_array_add (paths, g_strdup (path));
-    udev_device_unref (device);
-  }
-  udev_enumerate_unref (all);
-  udev_unref (udev);
-  g_ptr_array_add (paths, NULL);
-  return (char **)g_ptr_array_free (paths, FALSE);
+  return disk_list (is_labelled, NULL);
 }

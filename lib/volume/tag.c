@@ -20,6 +20,7 @@
 #include <libudev.h>
 
 #include "base/value.h"
+#include "volume/disk-list.h"
 #include "volume/tag.h"
 
 static const struct kind {
@@ -101,43 +102,26 @@ value_of (const struct kind *kind, struct udev_device *device)
   return encoded;
 }
 
-static bool
-has_value (const struct kind *kind, struct udev_device *device, const char *wanted)
-{
-  char *value;
-  bool has;
+struct tag {
+  const struct kind *kind;
+  const char *value;
+};
 
-  if (device == NULL || udev_device_get_devnode (device) == NULL ||
-      g_strcmp0 (udev_device_get_sysattr_value (device, "size"), "0") == 0)
-    return false;
-  value = value_of (kind, device);
-  has = value != NULL && (kind->is_uuid ? value_is (value, wanted) : strcmp (value, wanted) == 0);
-  g_free (value);
-  return has;
+static bool
+has_tag (struct udev_device *device, const void *context)
+{
+  const struct tag *tag = context;
+  g_autofree char *value = value_of (tag->kind, device);
+
+  return value != NULL &&
+         (tag->kind->is_uuid ? value_is (value, tag->value) : strcmp (value, tag->value) == 0);
 }
 
 /* Returns the nodes of all devices that have the value WANTED. */
 static GStrv
 find_devices (const struct kind *kind, const char *wanted)
 {
-  g_autoptr (GStrvBuilder) nodes = g_strv_builder_new ();
-  struct udev *udev = udev_new ();
-  struct udev_enumerate *all = udev_enumerate_new (udev);
-
-  udev_enumerate_add_match_subsystem (all, "block");
-  udev_enumerate_scan_devices (all);
-  for (struct udev_list_entry *entry = udev_enumerate_get_list_entry (all); entry != NULL;
-       entry = udev_list_entry_get_next (entry)) {
-    struct udev_device *device =
-      udev_device_new_from_syspath (udev, udev_list_entry_get_name (entry));
-
-    if (has_value (kind, device, wanted))
-      g_strv_builder_add (nodes, udev_device_get_devnode (device));
-    udev_device_unref (device);
-  }
-  udev_enumerate_unref (all);
-  udev_unref (udev);
-  return g_strv_builder_end (nodes);
+  return disk_list (has_tag, &(struct tag){ kind, wanted });
 }
 
 /* The link of a partition outlasts a reboot.  That of a file system can turn to any other leg. */

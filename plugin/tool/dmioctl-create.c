@@ -94,7 +94,9 @@ add_place (struct creation *c, const char *text, bool is_log)
   g_ptr_array_add (c->places, place);
   if (!spec->is_uri)
     register_check_path (spec->absolute);
-  if (c->image.spec != NULL && is_same (spec, c->image.spec))
+  if (c->image.spec != NULL &&
+      (is_same (spec, c->image.spec) ||
+       (place->kind == PLACE_DISK && spec_is_same_path (spec, c->image.spec))))
     die ("'%s' is the image, which is copied and stays as it is; name other places", text);
   for (unsigned int i = 0; i + 1 < c->places->len; i++) {
     if (is_same (spec, PLACE (c, i)->dev.spec))

@@ -22,12 +22,31 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
 #include "volume/contents.h"
+#include "volume/label.h"
 #include "volume/mounted.h"
 
 /* In bytes: the smallest hole, what is read at a time, and the most zeroes of one request. */
 #define BLOCK ((uint64_t)4096)
 #define PIECE ((uint64_t)4 << 20)
 #define MOST_ZEROES ((uint64_t)256 << 20)
+
+/* Of a labelled disk it is the volume, as large as its log says if that can be read. */
+static struct spec *
+parse_image (const char *text, char **error)
+{
+  AUTO_SPEC *given = spec_parse_region (text, error);
+  AUTO_SPEC *leg = given != NULL ? label_expand (given) : NULL;
+  AUTO_SPEC *log = leg != NULL && !leg->has_count ? label_on_disk (leg) : NULL;
+  struct log_description d;
+
+  if (label_read (log, &d)) {
+    g_autofree char *count = g_strdup_printf (",count=%" PRIu64, d.volume);
+
+    spec_inherit (&leg, count, true);
+    log_description_clear (&d);
+  }
+  return leg != NULL ? g_steal_pointer (&leg) : g_steal_pointer (&given);
+}
 
 void
 image_open (struct image *image, const char *text)
@@ -40,7 +59,7 @@ image_open (struct image *image, const char *text)
   const char *format;
   char *why = NULL;
 
-  image->spec = spec_parse_region (text, &error);
+  image->spec = parse_image (text, &error);
   if (image->spec == NULL)
     die ("--from: %s", error);
   bdev = dm_bdev_open (image->spec->device, &options, &why);

@@ -46,6 +46,11 @@ cmp -n 16M -i "0:$(dmioctl examine --json "$b" | jq .leg.data_offset)" image "$b
 exits 0 '^leg: +1, in sync$' examine "$b"
 exits 0 '^name: m$' log "$b"
 refused 'label of a mirror' create n "$a" "$b"
+refused 'is the image' create n --overwrite --from "$b" "$a" "$b"
+dmioctl create n --from "$b" legs/n1 legs/n2
+cmp legs/n1 legs/c
+dmioctl destroy n
+rm legs/n[12]*
 
 # A disk has another name by now.
 new_disk again b.disk
