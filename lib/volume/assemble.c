@@ -298,7 +298,7 @@ add_copies (struct volume *v, char **error)
   return true;
 }
 
-/* If all copies of the log are on NBD servers, they could not be read before they were open. */
+/* Copies of the log on NBD servers could not be read before they were open. */
 static bool
 discover_late (struct volume *v, char **error)
 {
@@ -308,7 +308,7 @@ discover_late (struct volume *v, char **error)
 
   for (unsigned int i = 0; i < n; i++)
     any |= bdev_is_on_server (copies[i].region.bdev);
-  if (v->found.has_log || !any || v->params.init != INIT_NOT_SAID)
+  if ((!v->found.is_provisional && (v->found.has_log || !any)) || v->params.init != INIT_NOT_SAID)
     return true;
   if (!discover (&v->found, &v->params, copies, n, &v->owner, error))
     return false;

@@ -30,6 +30,7 @@ struct search {
   GArray *slots;      /* for each of them: an int, or -1 */
   unsigned int num_named;
   GPtrArray *ignored; /* named ones that are retired */
+  bool is_late;       /* copies of the log are open */
   bool is_waiting;    /* for a leg in sync that is not there */
 };
 
@@ -261,6 +262,7 @@ search_run (struct search *s, const struct dm_log_copy *copies, unsigned int n, 
 {
   const struct log_description *before;
 
+  s->is_late = copies != NULL;
   s->regions = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref);
   s->ignored = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref);
   s->slots = g_array_new (FALSE, FALSE, sizeof (int));
@@ -422,6 +424,15 @@ is_disk_of_leg (const struct log_description *log, const struct spec *region)
   return false;
 }
 
+static bool
+has_remote_log (const struct params *p)
+{
+  for (unsigned int i = 0; i < p->num_logs; i++)
+    if (p->logs[i]->is_uri)
+      return true;
+  return false;
+}
+
 static void
 tell_ignored (const struct search *s, const struct spec *region, const struct volume_owner *owner)
 {
@@ -454,19 +465,25 @@ conclude (struct discovery *found, struct params *p, struct search *s,
   }
   for (unsigned int i = 0; i < s->ignored->len; i++)
     tell_ignored (s, s->ignored->pdata[i], owner);
-  if (s->where.relocation.is_copy)
+  if (s->where.relocation.is_copy && !found->relocation.is_copy)
     owner_message (owner,
                    "this is a copy of mirror %s: only members in %s are used, and nothing of the "
                    "original",
                    s->seeds.uuid, s->where.relocation.to != NULL ? s->where.relocation.to : "it");
+  relocation_clear (&found->relocation);
+  *found = (struct discovery){ .epoch = s->where.log->epoch };
+  if (!s->is_late)
+    take_logs (p, s);
+  found->is_provisional = !s->is_late && has_remote_log (p);
+  if (found->is_provisional)
+    g_ptr_array_set_size (s->regions, (int)s->num_named);
   take_regions (found, p, s);
-  take_logs (p, s);
   params_inherit (p, s->where.log->record, owner);
   found->has_log = true;
   found->has_record = s->where.log->record != NULL;
   found->relocation = s->where.relocation;
   s->where.relocation = (struct relocation){ .from = NULL };
-  return decide_degraded (p, s, error);
+  return found->is_provisional || decide_degraded (p, s, error);
 }
 
 bool

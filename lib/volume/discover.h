@@ -17,6 +17,8 @@
 /* All zero at first.  The sets are of indexes into params->regions. */
 struct discovery {
   bool has_log;          /* one was found, and the rest is valid */
+  bool is_provisional;   /* an NBD server may have a newer one: no leg has been added yet */
+  uint64_t epoch;        /* of that log */
   bool has_record;       /* that log is not from before options and settings were recorded */
   unsigned long unnamed; /* regions that were added */
   unsigned long members; /* regions that have been taken for a leg: */
@@ -26,7 +28,9 @@ struct discovery {
   struct relocation relocation;
 };
 
-/* Changes PARAMS.  If no log was found, that can be done again with N COPIES that are open. */
+/* Changes PARAMS.  If no log was found, or the result is provisional, that is done again with N
+ * COPIES that are open; at first they are NULL.
+ */
 extern bool discover (struct discovery *found, struct params *params,
                       const struct dm_log_copy *copies, unsigned int n,
                       const struct volume_owner *owner, char **error);

@@ -233,7 +233,7 @@ is_ambiguous (const struct facts *f)
 static bool
 is_set_back (const struct facts *f)
 {
-  return f->is_labelled && f->label.sequence < f->known.label;
+  return f->is_labelled && !f->known.stamp.valid && f->label.sequence < f->known.label;
 }
 
 /* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */

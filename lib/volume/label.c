@@ -123,9 +123,10 @@ label_is_ahead (const struct log_description *d, uint64_t generation,
 
   if (d->generation >= generation || other_identity (own->names.identity, known->names.identity))
     return false;
-  if (!known->stamp.valid)
-    return known->label != 0 && d->sequence > known->label + MOST_AHEAD;
-  return own->stamp.valid && own->stamp.mtime > MAX (known->stamp.mtime, known->until);
+  if (known->label == 0 || d->sequence <= known->label + MOST_AHEAD)
+    return false;
+  return !known->stamp.valid ||
+         (own->stamp.valid && own->stamp.mtime > MAX (known->stamp.mtime, known->until));
 }
 
 bool

@@ -270,6 +270,8 @@ legs_match (struct legs *legs, struct dm_log *log, char **error)
   struct given_region given[DM_IO_MAX_REGIONS] = { 0 };
   struct recognised results[DM_IO_MAX_REGIONS];
   const unsigned int n = legs->n;
+  /* A copy on an NBD server may know better than the labels. */
+  const bool is_as_found = legs->found->epoch == dm_log_progress (log).epoch;
   struct known_legs known;
   int slots[DM_IO_MAX_REGIONS];
   unsigned long found = 0;
@@ -278,7 +280,7 @@ legs_match (struct legs *legs, struct dm_log *log, char **error)
   get_known (log, ~0UL, &known);
   for (unsigned int i = 0; i < n; i++) {
     given[i] = get_given (&known, &legs->rows[i]);
-    given[i].is_told = legs->found->members & 1UL << i;
+    given[i].is_told = is_as_found && legs->found->members & 1UL << i;
     given[i].told = legs->found->numbers[i];
   }
   recognise (known.n, known.legs, n, given, results);
@@ -286,6 +288,7 @@ legs_match (struct legs *legs, struct dm_log *log, char **error)
     g_autofree char *message = results[i].message;
 
     slots[i] = slot_of (&known, results[i].leg);
+    results[i].ignored |= slots[i] < 0 && legs->found->unnamed & 1UL << i;
     if (message != NULL && results[i].leg >= 0)
       notice (dm_log_sink (log), NOTICE_LEG_MOVED, results[i].leg, given[i].text, "%s", message);
     else if (message != NULL)

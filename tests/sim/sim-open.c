@@ -94,7 +94,7 @@ open_device (const char *name, unsigned int flags, int if_absent, char **error)
 
   if (dev == NULL)
     return refuse_open (name, if_absent, error);
-  if (flags & BDEV_NO_LOCK || (dev->is_open && dev->bdev.released))
+  if (flags & BDEV_NO_LOCK || (dev->is_open && dev->bdev.released && dev->kind != SIM_SUMS))
     return sim_open_to_read (dev);
   if (dev->is_open)
     return refuse_open (name, EBUSY, error);
