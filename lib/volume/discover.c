@@ -164,7 +164,19 @@ may_be_untaken (const struct search *s, const char *identity)
   return false;
 }
 
-/* A region that is no leg, and is not where one ever was, stays: the mirror refuses it. */
+/* Is it where a leg once was?  With degraded=yes, which needs no other, a label will do. */
+static bool
+has_belonged (const struct search *s, const struct spec *region)
+{
+  const struct log_description *label =
+    s->where.has_labels && s->params->degraded ? finds_label (s->seeds.finds, region) : NULL;
+
+  return seeds_is_known_place (s->where.log, region) ||
+         whereabouts_moved_place (&s->where, region) >= 0 ||
+         (label != NULL && strcmp (label->uuid, s->seeds.uuid) == 0);
+}
+
+/* Any other region that is no leg stays: the mirror refuses it. */
 static void
 drop_retired (struct search *s)
 {
@@ -172,8 +184,7 @@ drop_retired (struct search *s)
     g_autofree char *identity = identity_of (s->regions->pdata[i]);
 
     if (SLOT (s, i) < 0 && !s->where.relocation.is_copy && !may_be_untaken (s, identity) &&
-        (seeds_is_known_place (s->where.log, s->regions->pdata[i]) ||
-         whereabouts_moved_place (&s->where, s->regions->pdata[i]) >= 0)) {
+        has_belonged (s, s->regions->pdata[i])) {
       g_ptr_array_add (s->ignored, g_ptr_array_steal_index (s->regions, i));
       g_array_remove_index (s->slots, i);
       s->num_named--;
@@ -439,7 +450,7 @@ tell_ignored (const struct search *s, const struct spec *region, const struct vo
   const struct spec *disk = whereabouts_cloned (&s->where, region);
 
   if (disk != NULL)
-    owner_message (owner, "region '%s': is a clone of the leg that is on %s now, and is ignored",
+    owner_message (owner, "region '%s': is a clone of the leg that is at %s now, and is ignored",
                    region->text, disk->absolute);
   else if (!is_disk_of_leg (s->where.log, region))
     owner_message (owner, "region '%s': is no leg of the mirror any more, and is ignored",

@@ -257,13 +257,15 @@ has_taken_place (const struct facts *f)
 static bool
 is_other_leg (const struct facts *f)
 {
-  const int owner = f->is_labelled && f->label.leg != f->c->slot ? f->label.leg : -1;
+  const bool is_ours =
+    f->c->has_labels && f->is_labelled && strcmp (f->label.uuid, dm_log_uuid (f->log)) == 0;
+  const int owner = is_ours && f->label.leg != f->c->slot ? f->label.leg : -1;
   unsigned long stale;
   struct stat st;
 
   if (is_other_thing (f))
     return owner >= 0 || legs_with (f->log, f->identity, &stale) != 0;
-  if (owner >= 0 && f->c->has_labels)
+  if (owner >= 0)
     return same_identity (f->label.legs[owner].names.identity, f->identity);
   return may_have_left (f) &&
          (stat (f->c->spec->absolute, &st) == -1 || mtime_of (&st) != f->known.stamp.mtime);

@@ -123,33 +123,33 @@ is_other_side (const struct whereabouts *w, const struct spec *region)
 }
 
 static bool
-is_current (const struct whereabouts *w, unsigned int slot, const struct spec *disk)
+is_current (const struct whereabouts *w, int slot, const struct spec *region)
 {
-  const struct log_description *label = label_of (w, disk);
+  const struct log_description *label = label_of (w, region);
+  g_autofree char *identity = label != NULL ? identity_of (region) : NULL;
 
-  return label != NULL && label->sequence >= w->log->legs[slot].label && !is_other_side (w, disk);
+  return same_identity (identity, w->log->legs[slot].names.identity) && label->leg == slot &&
+         label->sequence >= w->log->legs[slot].label && !is_other_side (w, region);
 }
 
-/* The other disks are read only if there is a reason. */
+/* The other disks are read only if there is a reason.  A file's clone is a snapshot. */
 const struct spec *
 whereabouts_cloned (const struct whereabouts *w, const struct spec *region)
 {
-  g_autofree char *identity =
-    w->relocation.is_copy || region->is_uri || region->sector == 0 ? NULL : identity_of (region);
+  const struct log_description *label = w->relocation.is_copy ? NULL : label_of (w, region);
+  g_autofree char *identity = label != NULL ? identity_of (region) : NULL;
 
-  FOR_EACH_SLOT (i, w->log) {
-    if (!identity_is (identity, IDENTITY_LABEL) ||
-        !same_identity (identity, w->log->legs[i].names.identity) || is_current (w, i, region))
-      continue;
-    const GPtrArray *disks = finds_disks (w->finds);
+  if (label == NULL || label->leg < 0 ||
+      !same_identity (identity, w->log->legs[label->leg].names.identity))
+    return NULL;
+  const bool current = is_current (w, label->leg, region);
+  const GPtrArray *others =
+    !current && identity_is (identity, IDENTITY_LABEL) ? finds_disks (w->finds) : w->named;
 
-    for (unsigned int k = 0; k < disks->len; k++) {
-      g_autofree char *other = identity_of (disks->pdata[k]);
-
-      if (same_identity (other, identity) && is_current (w, i, disks->pdata[k]))
-        return disks->pdata[k];
-    }
-  }
+  for (unsigned int i = 0; i < others->len; i++)
+    if (is_current (w, label->leg, others->pdata[i]) &&
+        (!current || label_of (w, others->pdata[i])->sequence > label->sequence))
+      return others->pdata[i];
   return NULL;
 }
 

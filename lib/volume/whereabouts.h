@@ -44,7 +44,7 @@ extern int whereabouts_moved_place (const struct whereabouts *w, const struct sp
 /* The slot of the leg of which REGION is a copy, and which is still at its place; or -1. */
 extern int whereabouts_original (const struct whereabouts *w, const struct spec *region);
 
-/* If REGION is an outdated or used clone of a labelled disk that is there, that disk; else NULL. */
+/* If REGION is an outdated or used clone of a leg that is there, that leg; else NULL. */
 extern const struct spec *whereabouts_cloned (const struct whereabouts *w,
                                               const struct spec *region);
 

@@ -192,6 +192,20 @@ oracle_is_ours (const struct line *line)
  * Exceptions and promises
  */
 
+static bool
+have_one_time (tree_name tree, unsigned int slots)
+{
+  FOR_EACH_SLOT (slot, slots)
+    FOR_EACH_FILE (other) {
+      const struct file *leg = file_at ((struct place){ tree, slot }, SIM_LEG);
+
+      if (leg != NULL && other != leg && other->known && other->dev->kind == SIM_LEG &&
+          other->dev->mtime == leg->dev->mtime)
+        return true;
+    }
+  return false;
+}
+
 static enum operator_event
 find_exception (const struct line *line)
 {
@@ -204,7 +218,8 @@ find_exception (const struct line *line)
     return named.old_logs != 0 ? OP_EXCEPT_OLD_LOG : OP_EXCEPT_DEGRADED;
   if (named.logs == 0 && all.old_logs != 0 && !(in_place && (all.logs & world.founders) != 0))
     return OP_EXCEPT_OLD_LOG;
-  oracle.times_protect = led.altered == 0 && !oracle.crashed && !world.log_elsewhere;
+  oracle.times_protect = led.altered == 0 && !oracle.crashed && !world.log_elsewhere &&
+                         !have_one_time (line->tree, led.mislabelled);
   if (led.mislabelled != 0)
     return OP_EXCEPT_TWINS;
   if (led.leased != 0 || (world.members_may_change && !line->degraded && all.leased != 0))

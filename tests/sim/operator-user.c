@@ -108,8 +108,13 @@ add_again (void)
     if (f == NULL || f->latest)
       continue;
     offer (slot);
-    if (RUN (volume_leg_add, .what = leg_path (slot), .full = chance (15)))
-      sim_count (OP_ADD_AGAIN);
+    if (!RUN (volume_leg_add, .what = leg_path (slot), .full = chance (15)))
+      continue;
+    sim_count (OP_ADD_AGAIN);
+    FOR_EACH_FILE (former)
+      if (former != f && former->leg == world.leg_in[slot] && former->dev->kind == SIM_LEG &&
+          !former->copied)
+        former->leg = -1;
   }
 }
 

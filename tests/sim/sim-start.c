@@ -420,7 +420,9 @@ sim_start (void)
 
   if (!prepare_start ())
     return false;
-  phase.over = phase.stale;
+  /* A start that is cut short may have taken legs that were all edited: see judge_start. */
+  phase.over = phase.stale || (phase.created && (loaded.in_sync & legs_present ()) != 0 &&
+                               (loaded.in_sync & legs_present () & ~sim_edited ()) == 0);
   phase.assembling = true;
   sim_set_volume (sim_assemble (&error));
   /* The first superblock of a server that was killed may arrive while the next one waits for it,
@@ -431,6 +433,7 @@ sim_start (void)
     sim_set_volume (sim_assemble (&error));
   }
   phase.assembling = false;
+  phase.over = phase.stale;
   if (volume == NULL) {
     judge_refusal (error, names);
     return false;

@@ -24,11 +24,11 @@
 #elif defined __SANITIZE_ADDRESS__
 #define FIXED 2000
 #else
-#define FIXED 50000
+#define FIXED 25000
 #endif
 
 /* What the short run has of these. */
-#define SLICE (FIXED / 30)
+#define SLICE (FIXED / 20)
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 20000
 

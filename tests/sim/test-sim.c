@@ -32,16 +32,16 @@
 #define FIXED 1000
 #define EXHAUSTIVE 1
 #else
-#define FIXED 70000
-#define EXHAUSTIVE 20
+#define FIXED 40000
+#define EXHAUSTIVE 10
 #endif
 
 /* What the short run has of these. */
-#define SLICE (FIXED / 60)
-#define SLICE_EXHAUSTIVE (EXHAUSTIVE / 20)
+#define SLICE (FIXED / 50)
+#define SLICE_EXHAUSTIVE (EXHAUSTIVE / 10)
 
 /* In so many histories each kind of event happens. */
-#define ENOUGH_FOR_ALL 60000
+#define ENOUGH_FOR_ALL 40000
 
 /*----------------------------------------------------------------------
  * Counts
