@@ -373,13 +373,6 @@ bdev_is_unclaimed (const struct block_device *bdev)
   return bdev->leg_server != NULL && bdev->read_only;
 }
 
-/* True if the device has no room any more for the BEFORE sectors that REGION had. */
-static inline bool
-bdev_has_shrunk (const struct io_region *region, sector_t before)
-{
-  return region->count < before && dm_bdev_sectors (region->bdev) - region->sector < before;
-}
-
 /* True if it can be written, at least after bdev_claim. */
 static inline bool
 bdev_can_be_written (const struct block_device *bdev)
@@ -404,6 +397,13 @@ static inline uint64_t
 bdev_size (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev->size, __ATOMIC_RELAXED);
+}
+
+/* True if the device has no room any more for the BEFORE sectors that REGION had. */
+static inline bool
+bdev_has_shrunk (const struct io_region *region, sector_t before)
+{
+  return region->count < before && bdev_size (region->bdev) / DM_IO_SECTOR_SIZE < region->sector + before;
 }
 
 /* If the device has become larger, use its new size from now on.  An NBD server tells a new size only

@@ -213,6 +213,22 @@ checkpoint_lease_job (struct dm_mirror *m)
   return clock_now () + CHECKPOINT_NSEC;
 }
 
+/* Chunks stay dirty, so the stamps have to stay.  But the mirror has made no later time. */
+static void
+end_leases (struct dm_mirror *m)
+{
+  struct bdev_stamp now;
+
+  FOR_EACH_LEG (i, members_written (m)) {
+    const int r = bdev_stamp (members_bdev (m, i), &now);
+
+    if (r < 0)
+      members_drop_unflushed (m, i, -r);
+    else if (now.valid)
+      dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, now.mtime);
+  }
+}
+
 void
 checkpoint_final (struct dm_mirror *m)
 {
@@ -222,7 +238,9 @@ checkpoint_final (struct dm_mirror *m)
   checkpoint_clean (m);
   if (dm_sum_is_on (m->sums))
     dm_sum_sync (m->sums); /* those that were taken of clean chunks */
-  if (!dm_log_is_dirty (m->log))
+  if (dm_log_is_dirty (m->log))
+    end_leases (m);
+  else
     checkpoint_stamp (m);
   follow_edits (m);
   members_stop_recovering (m);

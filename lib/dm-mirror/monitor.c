@@ -371,6 +371,13 @@ monitor_retry_job (struct dm_mirror *m)
     else if (!m->options.read_only && members_begin_retry (m, i, false))
       retry (m, i);
   }
+  /* No leg gives way to one whose file has just been deleted. */
+  FOR_EACH_LEG (i, m->options.read_only || members_replaced (m) == 0 ? 0 : members_in_sync (m)) {
+    const enum bdev_place place = bdev_place (members_bdev (m, i));
+
+    if (place != BDEV_IN_PLACE && !(members_replaced (m) & 1UL << i))
+      members_displace (m, i, place);
+  }
   FOR_EACH_LEG (i, m->options.read_only ? 0 : members_replaced (m)) {
     g_autofree char *error = NULL;
     const int r = m->options.remove != NULL ? m->options.remove (m->options.context, i, &error) :

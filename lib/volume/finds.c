@@ -11,8 +11,13 @@
 #include "volume/disk-label.h"
 #include "volume/finds.h"
 
+struct find {
+  struct log_description log; /* first */
+  uint64_t mtime;             /* of the leg that it was found with, or 0 */
+};
+
 struct finds {
-  GPtrArray *logs;                   /* struct log_description */
+  GPtrArray *logs;                   /* struct find */
   GHashTable *places;                /* that were tried -> one of logs, or NULL */
   GPtrArray *disks;                  /* struct spec; NULL until they are needed */
   const struct log_description *own; /* one of logs, or NULL */
@@ -55,7 +60,7 @@ finds_read (struct finds *f, const struct spec *log)
   place = spec_id (log);
   if (g_hash_table_lookup_extended (f->places, place, NULL, &d))
     return d;
-  d = g_new (struct log_description, 1);
+  d = g_new0 (struct find, 1);
   if (label_read (log, d))
     g_ptr_array_add (f->logs, d);
   else
@@ -68,17 +73,20 @@ const struct log_description *
 finds_label (struct finds *f, const struct spec *region)
 {
   AUTO_SPEC *log = label_find_log (region);
+  struct find *find = (struct find *)finds_read (f, log);
 
-  return finds_read (f, log);
+  if (find != NULL)
+    find->mtime = label_mtime (region);
+  return (const struct log_description *)find;
 }
 
 void
 finds_add (struct finds *f, const struct io_region *copy)
 {
-  g_autofree struct log_description *d = g_new (struct log_description, 1);
+  g_autofree struct find *d = g_new0 (struct find, 1);
   g_autofree char *why = NULL;
 
-  if (log_describe_members (copy, d, &why))
+  if (log_describe_members (copy, &d->log, &why))
     g_ptr_array_add (f->logs, g_steal_pointer (&d));
 }
 
@@ -133,7 +141,8 @@ holds_in_epoch (struct finds *f, relation *holds, const struct log_description *
 static bool
 is_ahead (struct finds *f, const struct log_description *label, const struct log_description *log)
 {
-  return label->leg >= 0 && label_is_ahead (label, log->generation, &log->legs[label->leg]);
+  return label->leg >= 0 && label_is_ahead (label, ((const struct find *)label)->mtime,
+                                            log->generation, &log->legs[label->leg]);
 }
 
 static const char *

@@ -27,12 +27,6 @@ struct facts {
   struct log_description label;
 };
 
-static uint64_t
-mtime_of (const struct stat *st)
-{
-  return st->st_mtim.tv_sec * NSEC_PER_SEC + st->st_mtim.tv_nsec;
-}
-
 /* The slots of the legs that have this identity, and those of them that are not in sync. */
 static unsigned long
 legs_with (struct dm_log *log, const char *identity, unsigned long *stale)
@@ -118,7 +112,7 @@ was_written_unlabelled (const struct facts *f)
 
   return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC && !is_other_thing (f) &&
          f->place == NULL && lacks_label (f) && stat (f->c->spec->absolute, &st) == 0 &&
-         st.st_blocks > 0 && mtime_of (&st) > MAX (f->known.stamp.mtime, f->known.until);
+         st.st_blocks > 0 && clock_nsec (st.st_mtim) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
 static bool
@@ -131,7 +125,8 @@ is_ahead (const struct facts *f)
 
   return f->c->slot >= 0 && f->is_labelled && f->label.leg == f->c->slot &&
          strcmp (f->label.uuid, dm_log_uuid (f->log)) == 0 &&
-         label_is_ahead (&f->label, dm_log_progress (f->log).generation, &known);
+         label_is_ahead (&f->label, label_mtime (f->c->spec), dm_log_progress (f->log).generation,
+                         &known);
 }
 
 /* A copy that has kept its times has the stamp that its label records. */
@@ -143,7 +138,7 @@ is_copied_with_label (const struct facts *f)
 
   return is_other_thing (f) && f->is_labelled && stamp != NULL && stamp->valid &&
          stat (f->c->spec->absolute, &st) == 0 && (uint64_t)st.st_size == stamp->size &&
-         mtime_of (&st) == stamp->mtime;
+         clock_nsec (st.st_mtim) == stamp->mtime;
 }
 
 static bool
@@ -231,9 +226,16 @@ is_ambiguous (const struct facts *f)
 }
 
 static bool
+has_old_label (const struct facts *f)
+{
+  return f->c->has_labels && f->is_labelled && f->label.sequence < f->known.label;
+}
+
+/* Of a file, the label alone may have been. */
+static bool
 is_set_back (const struct facts *f)
 {
-  return f->is_labelled && !f->known.stamp.valid && f->label.sequence < f->known.label;
+  return has_old_label (f) && !f->known.stamp.valid;
 }
 
 /* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
@@ -261,14 +263,12 @@ is_other_leg (const struct facts *f)
     f->c->has_labels && f->is_labelled && strcmp (f->label.uuid, dm_log_uuid (f->log)) == 0;
   const int owner = is_ours && f->label.leg != f->c->slot ? f->label.leg : -1;
   unsigned long stale;
-  struct stat st;
 
   if (is_other_thing (f))
     return owner >= 0 || legs_with (f->log, f->identity, &stale) != 0;
   if (owner >= 0)
     return same_identity (f->label.legs[owner].names.identity, f->identity);
-  return may_have_left (f) &&
-         (stat (f->c->spec->absolute, &st) == -1 || mtime_of (&st) != f->known.stamp.mtime);
+  return may_have_left (f) && label_mtime (f->c->spec) != f->known.stamp.mtime;
 }
 
 static const char *
@@ -276,7 +276,7 @@ why_unverified (const struct facts *f)
 {
   if (f->c->slot < 0)
     return "it is new";
-  if (is_set_back (f))
+  if (is_set_back (f) || (has_old_label (f) && label_mtime (f->c->spec) != f->known.stamp.mtime))
     return "it was set back to an older state, as its label was";
   if (is_other_thing (f))
     return "it is a copy of the leg, or something else in its place";

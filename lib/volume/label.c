@@ -6,7 +6,9 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/same-identity.h"
 #include "volume/disk-label.h"
 #include "volume/label.h"
@@ -115,18 +117,26 @@ label_is_at_home (const struct log_description *d, const struct spec *log)
   return place != NULL && place->sector == log->sector && spec_is_same_path (place, log);
 }
 
+uint64_t
+label_mtime (const struct spec *region)
+{
+  struct stat st;
+
+  return !region->is_uri && stat (region->absolute, &st) == 0 ? clock_nsec (st.st_mtim) : 0;
+}
+
 bool
-label_is_ahead (const struct log_description *d, uint64_t generation,
+label_is_ahead (const struct log_description *d, uint64_t mtime, uint64_t generation,
                 const struct log_leg_description *known)
 {
   const struct log_leg_description *own = &d->legs[d->leg];
 
   if (d->generation >= generation || other_identity (own->names.identity, known->names.identity))
     return false;
-  if (known->label == 0 || d->sequence <= known->label + MOST_AHEAD)
-    return false;
-  return !known->stamp.valid ||
-         (own->stamp.valid && own->stamp.mtime > MAX (known->stamp.mtime, known->until));
+  if (!known->stamp.valid)
+    return known->label != 0 && d->sequence > known->label + MOST_AHEAD;
+  /* Not by its label alone: the time of a file that has lost its cache goes back. */
+  return own->stamp.valid && MIN (own->stamp.mtime, mtime) > MAX (known->stamp.mtime, known->until);
 }
 
 bool

@@ -34,11 +34,13 @@ extern bool label_is_of (const struct spec *log, const char *uuid);
 extern int label_slot (const struct log_description *d);
 /* True if LOG, which D describes, is where D says that it is: so it is no copy of a copy. */
 extern bool label_is_at_home (const struct log_description *d, const struct spec *log);
+/* Of the file of REGION, in nsec since 1970; 0 if there is none. */
+extern uint64_t label_mtime (const struct spec *region);
 /* Has the leg whose label D is been written in a history that a log of this GENERATION lacks, as
  * after a start from an old image?  The epochs do not show that if the image was of the same one.
- * KNOWN is what that log records for its slot.
+ * KNOWN is what that log records for its slot; MTIME is label_mtime of the leg.
  */
-extern bool label_is_ahead (const struct log_description *d, uint64_t generation,
+extern bool label_is_ahead (const struct log_description *d, uint64_t mtime, uint64_t generation,
                             const struct log_leg_description *known);
 /* True if D records a leg with this IDENTITY, which may be NULL. */
 extern bool label_knows (const struct log_description *d, const char *identity);

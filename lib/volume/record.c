@@ -117,6 +117,14 @@ record_add_place (char **record, const char *id)
 }
 
 void
+record_remove_place (char **record, const char *id)
+{
+  g_autofree char *digest = digest_of (id);
+
+  record_remove (record, PLACE, digest);
+}
+
+void
 record_disinherit (char **record)
 {
   record_remove (record, PLACE, NULL);

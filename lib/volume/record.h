@@ -30,6 +30,7 @@ extern char *record_place_with (const char *id, const char *identity);
 extern void record_add (char **record, const char *key, const char *value);
 extern void record_remove (char **record, const char *key, const char *value);
 extern void record_add_place (char **record, const char *id);
+extern void record_remove_place (char **record, const char *id);
 /* Forget all places and spares: they are those of another mirror, of which this one is a copy. */
 extern void record_disinherit (char **record);
 

@@ -59,6 +59,35 @@ add_places (const struct registry *r, char **record)
   }
 }
 
+static bool
+has_twins (struct dm_log *log)
+{
+  struct dm_log_leg a, b;
+
+  for (unsigned int i = 0; dm_log_next_leg (log, &i, &a); i++)
+    for (unsigned int k = i + 1; dm_log_next_leg (log, &k, &b); k++)
+      if (same_identity (a.identity, b.identity))
+        return true;
+  return false;
+}
+
+/* A file that has been renamed to ID has left no twin behind. */
+static void
+forget_former_place (const struct registry *r, char **record, const char *id, const char *identity)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_next_leg (r->log, &i, &leg); i++)
+    if (same_identity (leg.identity, identity) && !spec_ids_meet (leg.id, id)) {
+      AUTO_SPEC *place = spec_parse_region (leg.id, NULL);
+      g_autofree char *there = place != NULL ? identity_of (place) : NULL;
+      g_autofree char *with = record_place_with (leg.id, leg.identity);
+
+      if (!same_identity (there, identity))
+        record_remove_place (record, with);
+    }
+}
+
 char *
 registry_begin (struct registry *r)
 {
@@ -146,6 +175,8 @@ registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct s
     g_autofree char *id = spec_id (p->regions[i]), *identity = identity_of (p->regions[i]);
 
     add_place (&record, id, identity);
+    if (r->is_log_elsewhere && !has_twins (log))
+      forget_former_place (r, &record, id, identity);
   }
   if (!registry_end (r, record, &why))
     owner_message (owner, "%s", why);

@@ -414,6 +414,28 @@ find_disk (const struct whereabouts *w, unsigned int slot, const GPtrArray *take
   return is_free (found, taken) ? spec_ref (found) : NULL;
 }
 
+static bool
+is_any_original (const struct log_description *d, const struct spec *region)
+{
+  FOR_EACH_SLOT (i, d) {
+    AUTO_SPEC *place = spec_parse_region (d->legs[i].names.id, NULL);
+
+    if (is_same_file (place, region))
+      return true;
+  }
+  return false;
+}
+
+/* In a copy, only its label says which leg a region is. */
+static bool
+is_copy_of (const struct whereabouts *w, unsigned int slot, const struct spec *region)
+{
+  const struct log_description *label =
+    region != NULL && !is_any_original (w->log, region) ? label_of (w, region) : NULL;
+
+  return label != NULL && label->leg == (int)slot;
+}
+
 /* REGION is at the place of leg OWNER.  If that is a twin, it stays there. */
 static bool
 is_leg_at (const struct whereabouts *w, unsigned int slot, unsigned int owner,
@@ -427,33 +449,21 @@ struct spec *
 whereabouts_find (const struct whereabouts *w, unsigned int slot, const GPtrArray *taken)
 {
   const struct log_description *d = w->log;
+  const bool is_copy = w->relocation.is_copy;
 
-  if (w->relocation.is_copy)
-    return NULL;
   for (unsigned int n = 0; n < d->num_legs; n++) {
     const unsigned int other = (slot + n) % d->num_legs;
     const char *id = d->legs[other].names.id;
     AUTO_SPEC *place = id != NULL ? spec_parse_region (id, NULL) : NULL;
     AUTO_SPEC *moved = follow (&w->relocation, place);
 
-    if (is_leg_at (w, slot, other, moved) && is_free (moved, taken))
+    if ((is_copy ? is_copy_of (w, slot, moved) : is_leg_at (w, slot, other, moved)) &&
+        is_free (moved, taken))
       return g_steal_pointer (&moved);
-    if (is_leg_at (w, slot, other, place) && is_free (place, taken))
+    if (!is_copy && is_leg_at (w, slot, other, place) && is_free (place, taken))
       return g_steal_pointer (&place);
   }
-  return find_disk (w, slot, taken);
-}
-
-static bool
-is_any_original (const struct log_description *d, const struct spec *region)
-{
-  FOR_EACH_SLOT (i, d) {
-    AUTO_SPEC *place = spec_parse_region (d->legs[i].names.id, NULL);
-
-    if (is_same_file (place, region))
-      return true;
-  }
-  return false;
+  return is_copy ? NULL : find_disk (w, slot, taken);
 }
 
 struct spec *

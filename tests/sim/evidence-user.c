@@ -66,14 +66,16 @@ take_out (volume_command *command, const char *name, struct disk *d)
   return ok;
 }
 
-/* With --overwrite if it has to be: after degraded=yes, that is no mistake. */
+/* With --overwrite if it has to be: after degraded=yes, or if it was touched and has lost its
+ * label, that is no mistake. */
 static void
 add_again (struct disk *d, bool full)
 {
   if (full)
     d->missed = ALL_CHUNKS;
   d->joining = true;
-  if (!COMMAND (volume_leg_add, .what = d->leg->name, .full = full) && history.was_degraded) {
+  if (!COMMAND (volume_leg_add, .what = d->leg->name, .full = full) &&
+      (history.was_degraded || d->touched)) {
     d->missed = ALL_CHUNKS;
     COMMAND (volume_leg_add, .what = d->leg->name, .dialogue.overwrite = true);
   }

@@ -248,6 +248,21 @@ is_snapshot (const struct file *leg)
   return false;
 }
 
+/* Or a leg and a snapshot of it that nothing has changed since. */
+static bool
+names_one_file_twice (const struct line *line)
+{
+  FOR_EACH_SLOT (one, line->slots)
+    FOR_EACH_SLOT (other, line->slots & ~BIT (one)) {
+      const struct file *a = file_at (here (one), SIM_LEG), *b = file_at (here (other), SIM_LEG);
+
+      if (a != NULL && b != NULL && a->leg == b->leg && a->latest && b->latest &&
+          a->dev->inode == b->dev->inode)
+        return true;
+    }
+  return false;
+}
+
 /* A new line that names something unknown may be a mistake. */
 static bool
 is_right (const struct line *line, const struct finds *named)
@@ -255,6 +270,8 @@ is_right (const struct line *line, const struct finds *named)
   const unsigned int recorded = line->tree == world.recorded_tree ? world.members : 0;
 
   if ((line->slots & recorded) == 0 && named->evident == 0)
+    return false;
+  if (names_one_file_twice (line))
     return false;
   FOR_EACH_SLOT (slot, line->has_worked ? 0 : line->slots & ~world.members)
     if (is_snapshot (file_at (here (slot), SIM_LEG)))

@@ -59,7 +59,7 @@ confirm (struct file *f, int leg)
       former->leg = -1;
   f->leg = leg;
   f->latest = f->known = true;
-  f->copied = f->touched = f->mixed = f->same_time = false;
+  f->copied = f->touched = f->mixed = f->same_time = f->retired = false;
   return true;
 }
 

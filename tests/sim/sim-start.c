@@ -421,8 +421,8 @@ sim_start (void)
   if (!prepare_start ())
     return false;
   /* A start that is cut short may have taken legs that were all edited: see judge_start. */
-  phase.over = phase.stale || (phase.created && (loaded.in_sync & legs_present ()) != 0 &&
-                               (loaded.in_sync & legs_present () & ~sim_edited ()) == 0);
+  phase.over = phase.stale || (phase.created && (in_sync_before & legs_present ()) != 0 &&
+                               (in_sync_before & legs_present () & ~sim_edited ()) == 0);
   phase.assembling = true;
   sim_set_volume (sim_assemble (&error));
   /* The first superblock of a server that was killed may arrive while the next one waits for it,
