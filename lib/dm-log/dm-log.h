@@ -80,7 +80,7 @@ struct dm_log_leg {
   struct bdev_stamp stamp;      /* not valid: none is known */
   uint64_t until;               /* nsec since 1970; 0: not written since */
 
-  /* The copy beside it, its label, has had a superblock with this sequence number.  For a leg without a stamp that
+  /* For a leg without a stamp: the copy beside it, its label, has had a superblock with this sequence number.  That
    * advances before dirty bits are cleared, so a lower one shows an old image of the leg (L2).  0: not known.
    */
   uint64_t label;

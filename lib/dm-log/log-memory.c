@@ -430,7 +430,7 @@ dm_log_get_leg (struct dm_log *log, unsigned int leg,
   pthread_mutex_lock (&log->lock);
   *info = (struct dm_log_leg) {
     .id = l->names.id, .name = l->names.name, .identity = l->names.identity,
-    .options = l->names.options, .label = l->info.label,
+    .options = l->names.options, .label = l->info.stamp.valid ? 0 : l->info.label,
     .number = l->info.number, .replaces = l->info.replaces,
     .state = l->info.state, .sectors = l->info.sectors,
     .stamp = l->info.stamp, .until = l->info.until, .cache = l->info.cache,

@@ -226,16 +226,9 @@ is_ambiguous (const struct facts *f)
 }
 
 static bool
-has_old_label (const struct facts *f)
-{
-  return f->c->has_labels && f->is_labelled && f->label.sequence < f->known.label;
-}
-
-/* Of a file, the label alone may have been. */
-static bool
 is_set_back (const struct facts *f)
 {
-  return has_old_label (f) && !f->known.stamp.valid;
+  return f->is_labelled && f->label.sequence < f->known.label;
 }
 
 /* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
@@ -276,7 +269,7 @@ why_unverified (const struct facts *f)
 {
   if (f->c->slot < 0)
     return "it is new";
-  if (is_set_back (f) || (has_old_label (f) && label_mtime (f->c->spec) != f->known.stamp.mtime))
+  if (is_set_back (f))
     return "it was set back to an older state, as its label was";
   if (is_other_thing (f))
     return "it is a copy of the leg, or something else in its place";
