@@ -170,10 +170,12 @@ has_belonged (const struct search *s, const struct spec *region)
 {
   const struct log_description *label =
     s->where.has_labels && s->params->degraded ? finds_label (s->seeds.finds, region) : NULL;
+  const int slot = label != NULL ? label_slot (label) : -1;
+  AUTO_SPEC *leg = slot >= 0 ? spec_parse_region (label->legs[slot].names.id, NULL) : NULL;
 
   return seeds_is_known_place (s->where.log, region) ||
          whereabouts_moved_place (&s->where, region) >= 0 ||
-         (label != NULL && strcmp (label->uuid, s->seeds.uuid) == 0);
+         (leg != NULL && leg->sector == region->sector && strcmp (label->uuid, s->seeds.uuid) == 0);
 }
 
 /* Any other region that is no leg stays: the mirror refuses it. */

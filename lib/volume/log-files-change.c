@@ -266,7 +266,8 @@ is_of_another (const struct log_files *f, const struct copy *c)
   struct dm_log_copy_status other;
 
   for (unsigned int i = 0; dm_log_get_copy (f->log, i, &other); i++)
-    is_other |= (int)other.number == d.copy;
+    is_other |=
+      (int)other.number == d.copy && !g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
   log_description_clear (&d);
   return is_other;
 }
