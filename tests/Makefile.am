@@ -293,10 +293,21 @@ long_tests += \
 	names/test-create-disks.sh \
 	names/test-many.sh \
 	nbd/test-nbd-servers.sh \
+	nbd/test-netns-cable.sh \
+	nbd/test-other-servers.sh \
+	plugin/test-added-log.sh \
+	plugin/test-fail-closes.sh \
+	plugin/test-integrity-servers.sh \
 	plugin/test-legs-refused.sh \
+	plugin/test-links.sh \
+	plugin/test-log-first-start.sh \
+	plugin/test-log-geometry.sh \
 	plugin/test-names.sh \
+	plugin/test-other-disk.sh \
 	plugin/test-parts.sh \
 	plugin/test-recovery-changed.sh \
+	plugin/test-recovery-hang.sh \
+	plugin/test-recovery-interrupted.sh \
 	plugin/test-recovery-last-chunk.sh \
 	plugin/test-start-table.sh
 

@@ -92,7 +92,7 @@ new_disk ()
 {
   local device
   device=$(losetup --find --show "$2") || skip "this machine has no loop devices"
-  at_exit "[ \"\$(losetup -nO BACK-FILE $device)\" != $(printf %q "$tmp/$2") ] || losetup -d $device"
+  at_exit "[[ \$(losetup -nO BACK-FILE $device) != $(printf %q "$tmp")/* ]] || losetup -d $device"
   at_exit end_named_servers
   printf -v "$1" %s "$device"
 }

@@ -162,7 +162,7 @@ run_test (void)
 
   run_tests (n, cut);
   sim_with_sums = true;
-  run_tests (n / 4, (cut + 1) / 2);
+  run_tests (n / 4, cut / 2);
   sim_with_wide = true;
   run_tests (n / 10, cut / 2);
   run_rare ();
