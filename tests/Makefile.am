@@ -336,15 +336,19 @@ thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-m
 	unit/test-ring-errors \
 	unit/test-volumes
 
+# Of these, the short run has some only under ASan.
+slow_thread_tests = unit/test-mirror-pace unit/test-mirror-sums unit/test-mirror-user \
+	unit/test-mirror-wrong unit/test-reserve-chains unit/test-volumes
+
 # What run.sh runs in each build.  What is not in a short set is in the long one.
 all_tests = $(unit_tests) $(plugin_tests) $(plain_tests) $(vm_tests)
 set_short_plain = $(filter-out $(long_tests) $(sanitized_tests),$(all_tests))
 set_short_asan = $(unit_tests)
-set_short_tsan = $(thread_tests)
+set_short_tsan = $(filter-out $(slow_thread_tests),$(thread_tests))
 set_long_plain = $(long_tests) $(sliced_tests) $(sort $(fast_clock_tests) $(sanitized_tests))
 set_long_asan = $(plugin_tests) sim/test-evidence sim/test-operator sim/test-sim \
 	unit/test-log-power-cuts
-set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests) \
+set_long_tsan = $(filter-out $(set_short_tsan),$(unit_tests)) $(plugin_tests) \
 	unit/test-mirror-crash
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
 

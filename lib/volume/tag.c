@@ -111,10 +111,12 @@ static bool
 has_tag (struct udev_device *device, const void *context)
 {
   const struct tag *tag = context;
-  g_autofree char *value = value_of (tag->kind, device);
+  char *value = value_of (tag->kind, device);
+  const bool has = value != NULL && (tag->kind->is_uuid ? value_is (value, tag->value) :
+                                                          strcmp (value, tag->value) == 0);
 
-  return value != NULL &&
-         (tag->kind->is_uuid ? value_is (value, tag->value) : strcmp (value, tag->value) == 0);
+  g_free (value);
+  return has;
 }
 
 /* Returns the nodes of all devices that have the value WANTED. */
