@@ -407,9 +407,11 @@ check_leg_servers ()
   local legs
   for legs in "$release" today; do
     take_over "$legs" "$release" today
-    take_over "$legs" today "$release"
   done > /dev/null
-  echo "$release: old and new mirrors take old and new leg servers from each other"
+  # Not from a new mirror: see check_new_log.
+  take_over today "$release" "$release" > /dev/null
+  take_over "$release" today today > /dev/null
+  echo "$release: old and new mirrors take old and new leg servers over"
 }
 
 #-----------------------------------------------------------------------
