@@ -45,7 +45,7 @@ means "a #x\nb \n c\n\"d\"\nit's\ne = f\ng#h\nregion=i=j\nk\\\\x20l\nlog=none\n"
       "a #x|b | c|\"d\"|it's|e = f|g#h|i=j|k\\x5cx20l"
 means './i=j\nlog=none' './i=j'
 wrong 'a.img,name="a" #1\nb.img,name="a" #1 # too' "m.conf:2: region 'b.img,name=\"a\" #1': .* same name"
-start_nbdkit memory 1M
+start_nbdkit null 1M
 means "$uri # remote\nlog=none" "$uri"
 stop_server
 wrong 'a.img\n/no/disk #2/b.img\nlog=none' "m.conf:2: region '/no/disk #2/b.img'"

@@ -93,7 +93,8 @@ sim_overwrite_foreign (void)
   unsigned int i;
 
   for (i = 0; i < SIM_MAX_LEGS; i++)
-    if (legs[i] != NULL && legs[i]->ever_edited &&
+    /* After the clock was set back, a leg may seem to have been written later than the log. */
+    if (legs[i] != NULL && (legs[i]->ever_edited || plan.clock_jumps) &&
         (sim_has_state (legs[i], DM_MIRROR_FAILED) || sim_has_state (legs[i], DM_MIRROR_MISSING)))
       SIM_COMMAND (volume_leg_add, "add", .what = legs[i]->spec, .dialogue.overwrite = true);
 }
