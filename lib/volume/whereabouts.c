@@ -372,7 +372,9 @@ whereabouts_claim (const struct whereabouts *w, const struct spec *region)
   if (standing == DISPLACED &&
       (w->relocation.is_copy || !(has_stayed (w, w->log, slot, region) || is_around (w, slot))))
     return slot;
-  slot = standing == STRANGER || standing == DISPLACED ? whereabouts_moved_place (w, region) : -1;
+  slot = standing != AT_HOME ? whereabouts_moved_place (w, region) : -1;
+  if (standing == MOVED) /* of twins, the one whose place this is */
+    return slot >= 0 && is_leg (w, w->log, slot, region) ? slot : -1;
   return slot >= 0 && (w->relocation.is_copy || !is_around (w, slot)) ? slot : -1;
 }
 
