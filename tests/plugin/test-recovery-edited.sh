@@ -4,8 +4,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # Files that are legs are changed while nobody serves them.  One of them: it is
-# out of sync, and recovered from the others.  All of them: the mirror does not
-# start, as nobody can know what is right.  And one that is changed while the
+# out of sync, and recovered from the others.  All of them: they are compared,
+# and if they differ the mirror does not start, as nobody can know what is right.  And one that is changed while the
 # server runs, but does not use it.  (R16, S4)
 
 # shellcheck source=lib/functions.sh
@@ -13,6 +13,7 @@
 # shellcheck source=lib/mirror.sh
 . "$srcdir/lib/mirror.sh"
 requires_python_nbd
+requires nbdcopy libnbd-bin
 set -x
 
 # edit FILE...: as an editor does that knows nothing of mirrors.
@@ -129,13 +130,27 @@ PYTHON
 same a.img b.img c.img
 stop_server
 
-# All.
-cp a.img before.img
+# All, in the same way (L4).  The close of b.img may have been noticed, but not yet looked into.
+start_mirror a.img b.img c.img
+wait_in_sync
+stop_server
 edit a.img b.img c.img
-cp a.img after.img
+start_mirror a.img b.img c.img
+logged 'a\.img.* is unverified'
+bounded nbdcopy "$uri" served.img
+wait_in_sync
+stop_server
+same a.img b.img c.img served.img
+[ "$(dd if=served.img bs=1 skip=70000 count=1 status=none)" = x ]
+
+# All, each in its own way.
+for file in a.img b.img c.img; do
+  head -c 1M /dev/urandom | dd of=$file conv=notrunc status=none
+done
+before=$(cksum a.img b.img c.img)
 refused_mirror 'changed|modified' a.img b.img c.img
 refused_mirror 'changed|modified' degraded=yes a.img b.img c.img
-same a.img b.img c.img after.img
+[ "$(cksum a.img b.img c.img)" = "$before" ]
 
 # A new one that has got a part of what it lacks, before a restart.
 gets_some ()
