@@ -201,6 +201,7 @@ extern void dm_log_listen (struct dm_log *log, void (*changed) (void *context), 
 /* Of the superblock that all copies in use have.  The generation grows whenever a copy goes out of use. */
 struct dm_log_progress {
   uint64_t generation, epoch, sequence;
+  char owner[TERM_OWNER];       /* of this server's term */
 };
 extern struct dm_log_progress dm_log_progress (struct dm_log *log);
 

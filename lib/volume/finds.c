@@ -21,6 +21,7 @@ struct finds {
   GHashTable *places;                /* that were tried -> one of logs, or NULL */
   GPtrArray *disks;                  /* struct spec; NULL until they are needed */
   const struct log_description *own; /* one of logs, or NULL */
+  bool is_exact;                     /* see finds_set_own */
 };
 
 static void
@@ -152,11 +153,17 @@ identity_in (const struct log_description *label)
 }
 
 static bool
+has_same_term (const struct log_description *a, const struct log_description *b)
+{
+  return strcmp (a->term.owner, b->term.owner) == 0;
+}
+
+static bool
 is_original (struct finds *f, const struct log_description *label,
              const struct log_description *clone)
 {
   return same_identity (identity_in (label), identity_in (clone)) &&
-         label->sequence + 1 >= f->own->sequence;
+         label->sequence + 1 >= f->own->sequence && has_same_term (label, f->own);
 }
 
 /* D has gone on from OWN.  So does a leg that was used elsewhere and is back.  But a copy forgets
@@ -175,10 +182,25 @@ is_of_clone (struct finds *f, const struct log_description *d, const struct log_
   return holds_in_epoch (f, is_original, own, d);
 }
 
+/* Clones of all disks miss none when they are used together, so their epoch stays.  Only the terms
+ * show them: of two servers, the later one has both the higher term and the higher sequence.
+ */
+static bool
+has_forked (struct finds *f, const struct log_description *d)
+{
+  if (f->own == NULL || !f->is_exact || d->epoch != f->own->epoch || has_same_term (d, f->own) ||
+      !identity_is (identity_in (d), IDENTITY_LABEL))
+    return false;
+  if (d->term.number > f->own->term.number)
+    return d->sequence <= f->own->sequence || is_of_clone (f, d, f->own);
+  return d->term.number == f->own->term.number || log_description_rules (d, f->own);
+}
+
 void
-finds_set_own (struct finds *f, const struct log_description *own)
+finds_set_own (struct finds *f, const struct log_description *own, bool is_exact)
 {
   f->own = own;
+  f->is_exact = is_exact;
 }
 
 bool
@@ -186,7 +208,7 @@ finds_is_other_side (struct finds *f, const struct log_description *d,
                      const struct log_description *side)
 {
   if (d->epoch == side->epoch)
-    return false;
+    return has_forked (f, d);
   return log_descriptions_conflict (d, side) || holds_in_epoch (f, is_ahead, side, d) ||
          holds_in_epoch (f, is_ahead, d, side) ||
          (f->own != NULL && d->generation > f->own->generation &&

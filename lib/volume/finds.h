@@ -27,8 +27,10 @@ extern const GPtrArray *finds_disks (struct finds *f);
 
 /* All that were found so far, one by one from 0; NULL at the end. */
 extern const struct log_description *finds_get (const struct finds *f, unsigned int i);
-/* OWN is as the last server on this machine has left the log. */
-extern void finds_set_own (struct finds *f, const struct log_description *own);
+/* OWN is in the epoch in which the last server on this machine has left the log.  IS_EXACT: no
+ * other server has written it since.
+ */
+extern void finds_set_own (struct finds *f, const struct log_description *own, bool is_exact);
 /* True if D, of the same mirror, is of another history than SIDE: after a split brain, or as it is
  * of a clone that has been used.  The labels of all disks may be read for that.
  */

@@ -139,15 +139,18 @@ seeds_read (struct seeds *s, const struct params *p, const struct dm_log_copy *c
   return true;
 }
 
-/* A copy of the log as the last server with this state= has left it, or NULL. */
+/* A copy of the log as the last server with this state= has left it, or NULL.  Unless EXACTLY,
+ * others may have gone on from there in the same epoch.
+ */
 static const struct log_description *
-find_own (const struct seeds *s)
+find_own (const struct seeds *s, bool exactly)
 {
   const struct log_description *d;
 
   for (unsigned int i = 0; (d = finds_get (s->finds, i)) != NULL; i++)
     if (g_strcmp0 (d->uuid, s->state.uuid) == 0 && d->epoch == s->state.progress.epoch &&
-        state_file_is_reached (&s->state, d))
+        state_file_is_reached (&s->state, d) &&
+        (!exactly || strcmp (d->term.owner, s->state.progress.owner) == 0))
       return d;
   return NULL;
 }
@@ -165,12 +168,13 @@ had_disks (const struct seeds *s)
 const struct log_description *
 seeds_side (struct seeds *s, enum seeds_certainty *certainty)
 {
-  if (find_own (s) == NULL && had_disks (s))
+  if (find_own (s, true) == NULL && had_disks (s))
     finds_disks (s->finds);
-  const struct log_description *own = find_own (s), *d;
+  const struct log_description *exact = find_own (s, true), *d;
+  const struct log_description *own = exact != NULL ? exact : find_own (s, false);
   const struct log_description *side = own != NULL ? own : finds_ruling (s->finds, s->uuid, NULL);
 
-  finds_set_own (s->finds, own);
+  finds_set_own (s->finds, own, own == exact);
   *certainty = own != NULL ? SEEDS_OWN_SIDE : SEEDS_ONE_SIDE;
   for (unsigned int i = 0; own == NULL && (d = finds_get (s->finds, i)) != NULL; i++)
     if (strcmp (d->uuid, s->uuid) == 0 && finds_is_other_side (s->finds, d, side))

@@ -14,6 +14,7 @@
 #define GENERATION "generation "
 #define EPOCH "epoch "
 #define SEQUENCE "sequence "
+#define OWNER "owner "
 #define LOG "log "
 
 static void
@@ -34,6 +35,8 @@ take_line (struct state_file *state, const char *line)
     state->progress.epoch = g_ascii_strtoull (text + strlen (EPOCH), NULL, 10);
   else if (g_str_has_prefix (text, SEQUENCE))
     state->progress.sequence = g_ascii_strtoull (text + strlen (SEQUENCE), NULL, 10);
+  else if (g_str_has_prefix (text, OWNER))
+    g_strlcpy (state->progress.owner, text + strlen (OWNER), sizeof state->progress.owner);
   else if (g_str_has_prefix (text, LOG))
     add_spec (state->logs, spec_parse_log (text + strlen (LOG), NULL));
   else
@@ -112,6 +115,7 @@ state_file_compose (struct dm_log *log, struct dm_log_progress progress)
   g_string_printf (
     text, VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64 "\n" SEQUENCE "%" PRIu64 "\n",
     dm_log_uuid (log), progress.generation, progress.epoch, progress.sequence);
+  append_place (text, OWNER, progress.owner);
   for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
     append_place (text, "", leg.id);
   for (unsigned int i = 0; dm_log_get_copy (log, i, &copy); i++)

@@ -87,11 +87,17 @@ serves ()
   cmp -n "$(stat -c %s "$2")" "$2" volume.copy
 }
 
-# new_disk VARIABLE FILE
+# new_disk VARIABLE FILE [--lasting]: others take the lowest device that is free, so a lasting one,
+# which is detached at times, is the highest.
 new_disk ()
 {
-  local device
-  device=$(losetup --find --show "$2") || skip "this machine has no loop devices"
+  local device=''
+  if [ $# -gt 2 ]; then
+    for device in $(printf '%s\n' /dev/loop[0-9]* | grep -v 'p[0-9]*p' | sort -rV) ''; do
+      ! losetup "$device" "$2" 2>/dev/null || break
+    done
+  fi
+  [ -n "$device" ] || device=$(losetup --find --show "$2") || skip "this machine has no loop devices"
   at_exit "[[ \$(losetup -nO BACK-FILE $device) != $(printf %q "$tmp")/* ]] || losetup -d $device"
   at_exit end_named_servers
   printf -v "$1" %s "$device"

@@ -50,9 +50,9 @@ elsewhere ()
 
 a='' b='' c=''
 make_regions 100M a.disk b.disk c.disk blank
-new_disk a a.disk
-new_disk b b.disk
-new_disk c c.disk
+new_disk a a.disk --lasting
+new_disk b b.disk --lasting
+new_disk c c.disk --lasting
 random_file image 4194304
 dmioctl create m --from image "$a" "$b"
 put 1
@@ -117,6 +117,52 @@ plug "$a" a.disk
 start_whole
 put 9
 [ "$(cksum a.used)" = "$before" ]
+
+# Clones of all disks are used together, and so miss none.
+use_clones_of_both ()
+{
+  cp --sparse=always a.disk a.used
+  cp --sparse=always b.disk b.used
+  plug "$a" a.used
+  plug "$b" b.used
+  plug "$c" blank
+  elsewhere import "$a"
+  for offset in 53248 2097152 3145728; do
+    bounded qemu-io -f raw -c "write -P 99 $offset 4096" -c flush "$(elsewhere uri m)"
+    elsewhere stop m
+    [ "$1" = once ] && break
+    elsewhere start m
+  done
+  elsewhere destroy m
+  before=$(cksum a.used)
+  plug "$b" b.disk
+}
+for used in once often; do
+  use_clones_of_both $used
+  plug "$c" a.disk
+  start_whole
+  put 20
+  plug "$c" blank
+  plug "$a" a.disk
+  start_whole
+  put 21
+  [ "$(cksum a.used)" = "$before" ]
+done
+
+# Without its original, one whose label is no newer than the leg's is taken for an old image.
+use_clones_of_both once
+plug "$a" a.disk
+start_whole
+put 22
+plug "$a" a.used
+for next in 23 24; do
+  dmioctl start m
+  has_it
+  put $next
+done
+plug "$a" a.disk
+start_whole
+put 25
 
 # An old image is imported beside its original, which then loses that disk.
 plug "$c" b.old
