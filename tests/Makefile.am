@@ -292,64 +292,66 @@ long_tests += \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \
+	nbd/test-late-write.sh \
 	nbd/test-nbd-servers.sh \
 	nbd/test-netns-cable.sh \
 	nbd/test-other-servers.sh \
 	plugin/test-added-log.sh \
+	plugin/test-displaced.sh \
 	plugin/test-fail-closes.sh \
+	plugin/test-health.sh \
+	plugin/test-integrity-files.sh \
 	plugin/test-integrity-servers.sh \
 	plugin/test-legs-refused.sh \
 	plugin/test-links.sh \
+	plugin/test-log-change.sh \
+	plugin/test-log-copies.sh \
 	plugin/test-log-first-start.sh \
 	plugin/test-log-geometry.sh \
 	plugin/test-names.sh \
 	plugin/test-other-disk.sh \
+	plugin/test-overwrite.sh \
 	plugin/test-parts.sh \
 	plugin/test-recovery-changed.sh \
 	plugin/test-recovery-hang.sh \
 	plugin/test-recovery-interrupted.sh \
 	plugin/test-recovery-last-chunk.sh \
+	plugin/test-scrub.sh \
 	plugin/test-start-table.sh
 
-# The short run has these only under sanitizers, where they do the same.
-sanitized_tests = $(filter unit/test-kinds unit/test-log% unit/test-mirror%,$(unit_tests))
+# The short run has the C tests only under ASan, where they do the same; but these take long there,
+# or cannot do all.
+quicker_plain = sim/test-evidence sim/test-sim sim/test-takeover unit/test-kinds unit/test-log-epochs \
+	unit/test-volumes
+sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
-sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh plugin/test-health.sh sim/test-sim \
+sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
 	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
 	plugin/test-layers.sh
 
-# The C tests in which threads meet.
-thread_tests = $(filter nbd/% unit/test-recovery% unit/test-reserve% unit/test-mirror%,$(unit_tests)) \
-	unit/test-async \
+# Of the C tests in which threads meet, the short run has these under TSan, too.
+thread_tests = \
+	nbd/test-nbd \
+	nbd/test-nbd-faults \
 	unit/test-locks \
 	unit/test-log \
-	unit/test-log-failures \
-	unit/test-log-remove \
-	unit/test-log-verify \
+	unit/test-mirror \
+	unit/test-mirror-flush \
+	unit/test-mirror-loss \
+	unit/test-mirror-remove \
 	unit/test-ordering \
-	unit/test-quiesce \
 	unit/test-range-lock \
-	unit/test-scheduler \
-	unit/test-sums-copies \
-	unit/test-read-balance \
-	unit/test-ring-errors \
-	unit/test-volumes
-
-# Of these, the short run has some only under ASan.
-slow_thread_tests = unit/test-mirror-pace unit/test-mirror-sums unit/test-mirror-user \
-	unit/test-mirror-wrong unit/test-reserve-chains unit/test-volumes
+	unit/test-scheduler
 
 # What run.sh runs in each build.  What is not in a short set is in the long one.
 all_tests = $(unit_tests) $(plugin_tests) $(plain_tests) $(vm_tests)
 set_short_plain = $(filter-out $(long_tests) $(sanitized_tests),$(all_tests))
-set_short_asan = $(unit_tests)
-set_short_tsan = $(filter-out $(slow_thread_tests),$(thread_tests))
-set_long_plain = $(long_tests) $(sliced_tests) $(sort $(fast_clock_tests) $(sanitized_tests))
-set_long_asan = $(plugin_tests) sim/test-evidence sim/test-operator sim/test-sim \
-	unit/test-log-power-cuts
-set_long_tsan = $(filter-out $(set_short_tsan),$(unit_tests)) $(plugin_tests) \
-	unit/test-mirror-crash
+set_short_asan = $(sanitized_tests)
+set_short_tsan = $(thread_tests)
+set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sanitized_tests))
+set_long_asan = $(plugin_tests) $(quicker_plain) sim/test-operator unit/test-log-power-cuts
+set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
 
 # 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
@@ -367,7 +369,8 @@ in_order = $(filter $(lengthy),$(chosen)) \
 
 .PHONY: build-set check-set
 build-set:
-	for dir in lib $(if $(chosen_scripts)$(filter unit/test-volumes,$(SET)),plugin examples); do \
+	$(MAKE) -C ../lib $(if $(filter short_tsan,$(SET)),libdmio-core.la)
+	for dir in $(if $(chosen_scripts)$(filter unit/test-volumes,$(SET)),plugin examples); do \
 	  $(MAKE) -C ../$$dir || exit; \
 	done
 	$(MAKE) $(chosen_programs)

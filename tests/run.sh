@@ -193,10 +193,23 @@ configure_build ()
   "$work/source/configure" --enable-gcc-warnings --disable-dependency-tracking "${options[@]}"
 }
 
+# GLib's headers are a third of what it takes to compile a file.  GCC uses what is in config.h.gch in
+# place of config.h, which all files include first, if it was compiled with the same options.
+precompile ()
+{
+  printf '#include <config.h>\n#include <glib.h>\n' >headers.h
+  mkdir precompiled
+  # shellcheck disable=SC2016 # these are make's
+  make -s -C lib headers --eval 'headers: ; $(COMPILE) -fPIC -DPIC ../headers.h -o ../precompiled/pic; \
+                                            $(COMPILE) ../headers.h -o ../precompiled/pie' &&
+    mv precompiled config.h.gch
+}
+
 # build NAME SET: what these tests need.
 build ()
 {
-  configure_build "$1" && make -j"$(nproc)" -C tests build-set SET="$2"
+  configure_build "$1" && { [ -z "${DMIO_SHORT:-}" ] || precompile; } &&
+    make -j"$(nproc)" -C tests build-set SET="$2"
 }
 
 # build_and_check NAME SET JOBS: SET is one of tests/Makefile.am, or names of tests.  JOBS of them

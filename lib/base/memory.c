@@ -13,9 +13,9 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "base/memory.h"
+#include <glib.h>
 
-#define MIN(a, b) ((a) < (b) ? (a) : (b))
+#include "base/memory.h"
 
 static bool
 misaligned (uintptr_t value, unsigned int alignment)

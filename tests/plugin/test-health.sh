@@ -17,7 +17,7 @@
 . "$srcdir/lib/scrub.sh"
 requires nbdfuse libnbd-bin
 requires fusermount3 fuse3
-[ -n "$DMIO_SHORT" ] || requires promtool prometheus
+requires promtool prometheus
 [ -w /dev/fuse ] || skip "no access to /dev/fuse"
 $python -c 'import prometheus_client' || skip "install python3-prometheus-client"
 rules=$srcdir/../examples/monitoring/dmio.rules.yml
@@ -154,7 +154,7 @@ shows leg-not-in-sync log-copy-unused
 bounded "$python" "$srcdir/plugin/check-metrics.py" formats "${moments[-1]}" "$port"
 end_by_signal "$listener"
 dmioctl metrics --classic > classic.text
-[ -n "$DMIO_SHORT" ] || bounded promtool check metrics < classic.text
+bounded promtool check metrics < classic.text
 
 # States of legs.
 restart quorum=2
@@ -402,4 +402,4 @@ sed -n 's/^  \[HEALTH_[A-Z_]*\] = { "\([a-z-]*\)",.*/\1/p' "$srcdir/../lib/dm-mi
   sort | diff - <(printf '%s\n' "${!seen[@]}" | sort)
 
 bounded "$python" "$srcdir/plugin/check-metrics.py" alerts "$rules" "${moments[@]}" > alerts.yml
-[ -n "$DMIO_SHORT" ] || bounded promtool test rules alerts.yml
+bounded promtool test rules alerts.yml
