@@ -128,8 +128,9 @@ is_current (const struct whereabouts *w, int slot, const struct spec *region)
   const struct log_description *label = label_of (w, region);
   g_autofree char *identity = label != NULL ? identity_of (region) : NULL;
 
-  return same_identity (identity, w->log->legs[slot].names.identity) && label->leg == slot &&
-         label->sequence >= w->log->legs[slot].label && !is_other_side (w, region);
+  return label != NULL && same_identity (identity, w->log->legs[slot].names.identity) &&
+         label->leg == slot && label->sequence >= w->log->legs[slot].label &&
+         !is_other_side (w, region);
 }
 
 /* The other disks are read only if there is a reason.  A file's clone is a snapshot. */

@@ -111,7 +111,7 @@ extern struct dm_log *sim_read_log (unsigned long set, char **error);
  * ended; a crash.
  */
 extern void sim_plan_wide (uint64_t seed);
-extern void sim_wide_assembled (void);
+extern void sim_wide_assembled (bool unproven); /* then all chunks are to be compared (L4) */
 extern void sim_wide_look (void);
 extern void sim_wide_pause (void);
 extern void sim_wide_cut (bool power);

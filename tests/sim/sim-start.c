@@ -363,6 +363,15 @@ judge_copies (void)
   }
 }
 
+/* L3: while a copy of the log is missing, no lease explains a write after the stamp of a leg. */
+static void
+note_unexplained (void)
+{
+  for (unsigned int i = 0; phase.degraded && loaded.missing && i < SIM_MAX_LEGS; i++)
+    if (legs[i] != NULL && !legs[i]->remote && legs[i]->mtime > loaded.stamp[i])
+      legs[i]->ever_edited = true;
+}
+
 static void
 note_start (void)
 {
@@ -377,6 +386,7 @@ note_start (void)
       legs[i]->leg = dm_mirror_find_leg (mirror, legs[i]->spec);
   if (sim_late_super)
     sim_note_late (loaded.in_sync & ~in_sync_before, phase.killed_at);
+  note_unexplained ();
   judge_start (&loaded, NULL);
   judge_copies ();
   if (phase.growing && dm_mirror_sectors (mirror) > plan.sectors)
@@ -400,6 +410,13 @@ check_locks (const char *why)
     sim_fail ("the lock of the legs' states is held during a wait for %s", why);
 }
 
+static bool
+are_all_edited (void)
+{
+  return phase.created && (in_sync_before & legs_present ()) != 0 &&
+         (in_sync_before & legs_present () & ~sim_edited ()) == 0;
+}
+
 void
 sim_set_volume (struct volume *v)
 {
@@ -408,7 +425,7 @@ sim_set_volume (struct volume *v)
   mirror = v != NULL ? volume_mirror (v) : NULL;
   sim_follow_sums ();
   if (v != NULL)
-    sim_wide_assembled ();
+    sim_wide_assembled (are_all_edited ());
 }
 
 /* If it starts with outdated copies, the others will contradict them from now on. */
@@ -421,8 +438,7 @@ sim_start (void)
   if (!prepare_start ())
     return false;
   /* A start that is cut short may have taken legs that were all edited: see judge_start. */
-  phase.over = phase.stale || (phase.created && (in_sync_before & legs_present ()) != 0 &&
-                               (in_sync_before & legs_present () & ~sim_edited ()) == 0);
+  phase.over = phase.stale || are_all_edited ();
   phase.assembling = true;
   sim_set_volume (sim_assemble (&error));
   /* The first superblock of a server that was killed may arrive while the next one waits for it,
@@ -433,8 +449,8 @@ sim_start (void)
     sim_set_volume (sim_assemble (&error));
   }
   phase.assembling = false;
-  phase.over = phase.stale;
   if (volume == NULL) {
+    phase.over = phase.stale;
     judge_refusal (error, names);
     return false;
   }

@@ -50,16 +50,16 @@ count_caches_lost (void)
 }
 
 void
-sim_wide_assembled (void)
+sim_wide_assembled (bool unproven)
 {
   if (!sim_with_wide)
     return;
   const struct marks_view now = inspect_marks (mirror);
 
   inspect_widen_after (mirror, 1 + sim_below (&wide.rng, 3));
-  const bool exact = wide.exact && count_caches_lost () == wide.caches_lost && !phase.trouble &&
-                     !phase.blank && !phase.growing && (wide.copies & ~phase.copies) == 0 &&
-                     sim_beside_old_copies () == 0;
+  const bool exact = wide.exact && !unproven && count_caches_lost () == wide.caches_lost &&
+                     !phase.trouble && !phase.blank && !phase.growing &&
+                     (wide.copies & ~phase.copies) == 0 && sim_beside_old_copies () == 0;
 
   if (exact)
     sim_count (SIM_WIDE_EXACT);

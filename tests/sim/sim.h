@@ -343,7 +343,7 @@ struct sim_device {
   bool lost;                    /* its cache, and the mirror goes on with it */
   unsigned int losses;          /* how often */
   bool edited;                  /* by others, since the mirror looked at it */
-  bool ever_edited;             /* or a copy of the log was: it may be taken for foreign (L3) */
+  bool ever_edited;             /* or the log cannot tell: it may be taken for foreign (L3) */
   bool was_used;                /* by a server, for more than a moment */
   bool set_back;                /* a copy, and it has got no superblock since */
   uint64_t set_back_to;         /* the number of the one that it had */
