@@ -23,6 +23,18 @@ struct undo {
   void *context;
 };
 static GSList *undos;
+static bool is_dying;
+
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/lsan_interface.h>
+
+/* The callers of die free nothing, and the compiler need not keep their pointers. */
+__attribute__ ((visibility ("default"))) int
+__lsan_is_turned_off (void)
+{
+  return is_dying;
+}
+#endif
 
 static int interrupted; /* atomic */
 
@@ -43,11 +55,9 @@ die_forget_undo (void)
 static void
 undo_all (void)
 {
-  static bool begun;
-
-  if (begun)
+  if (is_dying)
     return;
-  begun = true;
+  is_dying = true;
   for (const GSList *each = undos; each != NULL; each = each->next) {
     const struct undo *undo = each->data;
 
