@@ -174,8 +174,9 @@ if [ -n "$DMIO_PRELOAD" ]; then
   export UBSAN_OPTIONS="log_path=$tmp/sanitizer:print_stacktrace=1:${UBSAN_OPTIONS:-}"
   export LSAN_OPTIONS="exitcode=0:${LSAN_OPTIONS:-}"
   # The C library frees the thread-local data of threads that have ended under locks of its own,
-  # which ThreadSanitizer does not see.
-  echo 'race:_dl_deallocate_tls' > "$tmp/tsan.supp"
+  # which ThreadSanitizer does not see.  libudev draws the seeds of its hash tables into one
+  # buffer without a lock; each table keeps its own copy, and any value will do.
+  printf 'race:%s\n' _dl_deallocate_tls libudev.so > "$tmp/tsan.supp"
   export TSAN_OPTIONS="log_path=$tmp/sanitizer:suppressions=$tmp/tsan.supp:print_suppressions=0:${TSAN_OPTIONS:-}"
   # ThreadSanitizer cannot cope with all random layouts of memory.
   case $DMIO_PRELOAD in

@@ -13,6 +13,7 @@
 requires curl curl
 requires python3 python3
 count=${DMIO_MIRRORS:-200}
+[ -z "$DMIO_PRELOAD" ] || count=${DMIO_MIRRORS:-40}     # a sanitizer makes each answer ten times as slow
 
 for (( i = 0; i < count; i++ )); do
   dmioctl create "m$i" --size 1M "legs/$i-a" "legs/$i-b" > /dev/null 2> create.log

@@ -12,6 +12,8 @@
 . "$srcdir/lib/mirror.sh"
 # shellcheck source=lib/remotes.sh
 . "$srcdir/lib/remotes.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
 set -x
 
 # new SIZE REGION...: a mirror of regions of that size, which hold 0x11.
@@ -203,10 +205,10 @@ stop_server
 # A leg server in use, by another name.
 rm ./*.img*
 make_regions 2M a.img b.img
-start_remote b nbdkit "${DMIO_PLUGIN%/*}/nbdkit-dmio-leg-plugin.so" "$tmp/b.img"
-start_mirror a.img "${remote_uri[b]}" init=clean
+start_leg b
+start_mirror a.img "$(uri_of b)" init=clean
 client "write 0 65536 0x19" flush
-dmioctl move 1 "$(sed 's|///?|///other?|' <<< "${remote_uri[b]}")"
+dmioctl move 1 "$(uri_of b other)"
 wait_in_sync
 status '.legs[1].spec' | grep other
 same a.img b.img
@@ -215,6 +217,7 @@ same a.img b.img
 # There are more changes than the log has slots.
 
 new 1M a.img b.img
+stop_named b
 make_regions 1M c.img
 dmioctl pause
 for ((i = 0; i < 66; i++)); do
