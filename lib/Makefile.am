@@ -42,6 +42,8 @@ libdmio_core_la_SOURCES = \
 	block-device/run.c \
 	block-device/sparse-zero.c \
 	block-device/sparse-zero.h \
+	block-device/replica.c \
+	block-device/replica.h \
 	block-device/term.c \
 	block-device/term.h \
 	block-device/transfer.c \
@@ -82,6 +84,7 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/nbd-losses.c \
 	block-device/nbd/nbd-reconnect.c \
 	block-device/nbd/nbd-release.c \
+	block-device/nbd/nbd-replica.c \
 	block-device/nbd/nbd-terms.c \
 	block-device/nbd/nbd-uri.c \
 	block-device/nbd/nbd-uri.h \
@@ -222,14 +225,17 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/wrong-places.h
 libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 
-# What the leg server needs, too.  It can do without libblkid and libudev.
+# What the leg server needs, too.  It can do without libblkid.
 libdmio_util_la_SOURCES = \
 	base/escape.c \
 	base/escape.h \
 	base/value.c \
 	base/value.h \
+	volume/identity.c \
+	volume/identity.h \
 	volume/mounted.c \
 	volume/mounted.h
+libdmio_util_la_LIBADD = $(LIBUDEV_LIBS)
 
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
@@ -254,8 +260,7 @@ libdmio_volume_la_SOURCES = \
 	volume/foreign.h \
 	volume/health-events.c \
 	volume/health-events.h \
-	volume/identity.c \
-	volume/identity.h \
+	volume/identity-spec.c \
 	volume/judge.c \
 	volume/judge.h \
 	volume/label.c \
@@ -283,6 +288,8 @@ libdmio_volume_la_SOURCES = \
 	volume/params-source.h \
 	volume/params.c \
 	volume/params.h \
+	volume/precheck.c \
+	volume/precheck.h \
 	volume/reader.c \
 	volume/reader.h \
 	volume/recognise.c \

@@ -25,6 +25,8 @@ plugin_ldflags = $(SANITIZER_CFLAGS) \
 
 nbdkit_dmio_plugin_la_SOURCES = \
 	dmio.c \
+	listen-probe.c \
+	listen-probe.h \
 	$(in_both_plugins) \
 	control/control-socket.c \
 	control/control-socket.h \
@@ -51,8 +53,12 @@ nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
 nbdkit_dmio_leg_plugin_la_SOURCES = \
+	leg/admission.c \
+	leg/admission.h \
 	leg/fence.c \
 	leg/fence.h \
+	leg/label-file.c \
+	leg/label-file.h \
 	leg/leg.c \
 	$(in_both_plugins)
 nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS)

@@ -33,6 +33,7 @@
 #include "block-device/file/ring.h"
 #include "control/control-socket.h"
 #include "control/control.h"
+#include "listen-probe.h"
 #include "request/reply.h"
 #include "request/request.h"
 #include "volume/volume.h"
@@ -223,6 +224,8 @@ dmio_get_ready (void)
   const char *path = volume_control_path (dmio.volume);
   char *error = NULL;
 
+  if (volume_takes_over (dmio.volume) && !listen_probe ())
+    return -1;
   if (path != NULL && (dmio.socket = control_socket_new (path)) == NULL)
     return -1;
   if (check (volume_assemble (dmio.volume, &error), &error) == -1) {

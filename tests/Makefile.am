@@ -130,6 +130,8 @@ plugin_tests = \
 	crash/test-rot.sh \
 	crash/test-failover.sh \
 	nbd/test-terms.sh \
+	nbd/test-replicas-back.sh \
+	nbd/test-replicas-start.sh \
 	nbd/test-term-file.sh \
 	crash/test-crash-log-servers.sh \
 	crash/test-crash-remotes.sh \
@@ -775,6 +777,7 @@ EXTRA_DIST = \
 	lint/lint.sh \
 	lib/loops.sh \
 	lib/leg-servers.sh \
+	lib/machines.sh \
 	lib/mirror.sh \
 	names/named.sh \
 	lib/own-mounts.sh \

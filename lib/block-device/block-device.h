@@ -111,6 +111,8 @@ struct bdev_ops {
 
   /* Needed if leg_server is set.  See bdev_claim. */
   int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
+  /* Optional.  See bdev_welcome. */
+  void (*welcome) (struct block_device *bdev, bool overwrite);
 
   /* Optional.  See bdev_grown. */
   void (*grown) (struct block_device *bdev);
@@ -186,6 +188,8 @@ struct block_device {
                                  * connection has ended; 0: no server, or a leg server (T2) */
   const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
   uint64_t term_count;          /* atomic: of the term in its last connections to a leg server */
+  uint64_t replica;             /* atomic: see bdev_replica */
+  bool has_met_other;           /* atomic: see bdev_has_met_other */
   struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
                                  * see sparse-zero.c */
@@ -364,6 +368,7 @@ extern void bdev_quiesce (struct block_device *bdev);
  * When it returns 0, no request of an earlier term can land there any more (T2).  To be called once, with no operation
  * in flight; for other devices it does nothing.  Else it returns a negative errno, with a message in *ERROR, to be
  * freed with g_free, and the device has to be closed.  -EBUSY: bdev->leg_server has a term that supersedes this one.
+ * -EXDEV: it has the label of something else than CLAIM is for, and has not been touched (Q1).
  */
 extern int bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **error);
 
@@ -371,6 +376,33 @@ static inline bool
 bdev_is_unclaimed (const struct block_device *bdev)
 {
   return bdev->leg_server != NULL && bdev->read_only;
+}
+
+/* The id in the label of its leg server, or 0. */
+static inline uint64_t
+bdev_replica (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev_whole (bdev)->replica, __ATOMIC_RELAXED);
+}
+
+/* True if its leg server was back with another label, or with none.  The device has failed then, and bdev_revive waits
+ * for the replica that it had.
+ */
+static inline bool
+bdev_has_met_other (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev->has_met_other, __ATOMIC_ACQUIRE);
+}
+
+/* For one who does not rely on what the device held: let it go on with the replica that it has met, unless somebody
+ * uses that.  OVERWRITE: even if that is for something else; also for bdev_claim.  The server of a released device is
+ * asked what it has, which may take two seconds.
+ */
+static inline void
+bdev_welcome (struct block_device *bdev, bool overwrite)
+{
+  if (bdev->ops != NULL && bdev->ops->welcome != NULL)
+    bdev->ops->welcome (bdev, overwrite);
 }
 
 /* True if it can be written, at least after bdev_claim. */

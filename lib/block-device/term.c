@@ -86,19 +86,26 @@ char *
 term_describe (const struct term_report *report)
 {
   g_autofree char *term = term_format (&report->term);
+  g_autofree char *label = replica_format (&(struct replica_wish) { .replica = report->replica });
+  const bool has_label = report->replica.id != 0;
 
-  return g_strconcat (DESCRIPTION, term, report->in_use ? IN_USE : "", NULL);
+  return g_strconcat (DESCRIPTION, term, has_label ? " " : "", has_label ? label : "", report->in_use ? IN_USE : "",
+                      NULL);
 }
 
 bool
 term_parse_description (const char *text, struct term_report *report)
 {
-  g_autofree char *term = NULL;
+  struct replica_wish label = { .replica.id = 0 };
+  g_auto (GStrv) words = NULL;
 
   if (!g_str_has_prefix (text, DESCRIPTION))
     return false;
   text += strlen (DESCRIPTION);
-  term = g_strndup (text, strcspn (text, " "));
+  words = g_strsplit (text, " ", 3);
+  if (words[0] != NULL && words[1] != NULL)
+    replica_parse (words[1], &label);
+  report->replica = label.replica;
   report->in_use = g_str_has_suffix (text, IN_USE);
-  return term_parse (term, &report->term);
+  return words[0] != NULL && term_parse (words[0], &report->term);
 }

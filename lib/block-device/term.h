@@ -16,6 +16,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "block-device/replica.h"
+
 #define TERM_OWNER 96           /* bytes, with the NUL */
 #define TERM_MAX INT64_MAX      /* the highest number, and count */
 
@@ -49,6 +51,7 @@ extern enum term_verdict term_judge (const struct term *term, const struct term 
 struct term_report {
   struct term term;             /* the one that it obeys */
   bool in_use;                  /* a connection of that term is open */
+  struct replica replica;       /* its label */
 };
 /* The description of the export, to be freed with g_free; and back, false if it is not that of a leg server. */
 extern char *term_describe (const struct term_report *report);
@@ -56,12 +59,14 @@ extern bool term_parse_description (const char *text, struct term_report *report
 
 /* The term of a mirror's server, for bdev_claim.
  *
- * superseded: a leg server that had obeyed TERM, on the device with this NAME, obeys OTHER now.  Called by any thread,
- *   with locks held, and before the requests end that the leg server has refused.  It need not return.
+ * use: what the device is for, see struct replica; empty if the mirror has no log, and so no UUID.
+ * superseded: a leg server that had obeyed TERM, on the device with this NAME, obeys another now, says OTHER.  Called by
+ *   any thread, with locks held, and before the requests end that the leg server has refused.  It need not return.
  */
 struct term_claim {
   struct term term;
-  void (*superseded) (void *context, const char *name, const struct term *other);
+  char use[REPLICA_USE];
+  void (*superseded) (void *context, const char *name, const struct term_report *other);
   void *context;
 };
 

@@ -120,7 +120,8 @@ extern sector_t dm_log_new_copy_sectors (sector_t volume, sector_t chunk);
  * are out of sync.  The caller frees the log with dm_log_free.  NULL on error, with a message in
  * *ERROR to be freed with g_free.
  */
-extern struct dm_log *dm_log_new (unsigned int num_copies,
+extern struct dm_log *dm_log_new (const unsigned char *uuid, /* of 16 bytes; NULL: a random one */
+                                  unsigned int num_copies,
                                   const struct dm_log_copy *copies,
                                   sector_t volume, sector_t chunk,
                                   unsigned int num_legs,
@@ -280,16 +281,31 @@ struct dm_log_rules {
   bool may_change, degraded, takeover, is_new;
 };
 
-/* The first step of a start, before the log is loaded or made, also for a mirror without one.  Sets CLAIM->term to a
- * term of HOST above all that these copies and the leg servers know.  Then has all leg servers obey it (bdev_claim),
- * those of copies first: so what is read from them afterwards is final.  Refuses before that if another server is
- * connected to one, if no majority is there, or if a takeover could not be certain.  False with a message in *ERROR, to
- * be freed with g_free.  Leg servers that the start can do without may be left unclaimed (bdev_is_unclaimed): the
- * caller has to close these, as if they were missing.
+/* What a start has seen before it has changed anything.  The old server may still be writing. */
+struct dm_log_outlook {
+  struct term term;             /* above all that the copies and leg servers of this mirror know */
+  bool has_leg_servers;
+  const char *copy;             /* the name of a valid copy; NULL: there is no log.  Else: */
+  sector_t chunk;
+  bool may_omit;                /* the start can do without some leg servers */
+  unsigned char uuid[16];       /* of that log; of a new one if it is to have leg servers */
+  char uuid_string[37];         /* or empty if there is none */
+};
+
+/* The first step of a start, before the log is loaded or made, also for a mirror without one.  It only reads (Q5), and
+ * chooses a term of HOST.  Refuses if another server is connected to a leg server, if no majority is there, or if a
+ * takeover could not be certain.  False with a message in *ERROR, to be freed with g_free.
  */
-extern bool dm_log_take_term (struct term_claim *claim, const char *host, const struct dm_log_rules *rules,
-                              unsigned int num_copies, const struct dm_log_copy *copies,
-                              unsigned int num_legs, struct block_device *const *legs, char **error);
+extern bool dm_log_look_ahead (struct dm_log_outlook *outlook, const char *host, const struct dm_log_rules *rules,
+                               unsigned int num_copies, const struct dm_log_copy *copies,
+                               unsigned int num_legs, struct block_device *const *legs, char **error);
+
+/* Have the leg server of BDEV, if any, obey CLAIM: first those of all copies, so that what is read from them afterwards
+ * is final.  False as above.  One that the start can do without may be left unclaimed
+ * (bdev_is_unclaimed): the caller has to close it, as if it were missing.
+ */
+extern bool dm_log_claim (const struct dm_log_outlook *outlook, const struct term_claim *claim,
+                          struct block_device *bdev, char **error);
 
 /* Before dm_log_start, which records them.  False with a message in *ERROR, to be freed with g_free, if too few copies
  * were loaded for RULES, or if another server has taken a term meanwhile.

@@ -373,6 +373,23 @@ record_places (struct dm_log *log)
   log_writer_fini (&writer);
 }
 
+/* Q4: what has taken the place of a voter has no vote until a majority without it has been seen since.  This server
+ * may be cut off from one that has taken over with what was there before.
+ */
+static void
+welcome (struct dm_log *log, const struct log_copy *copy)
+{
+  bool may;
+
+  pthread_mutex_lock (&log->lock);
+  if (log->voters != 0)
+    log_try_copies (log);
+  may = log->voters == 0 || !log->dead;
+  pthread_mutex_unlock (&log->lock);
+  if (may)
+    bdev_welcome (copy->region.bdev, false);
+}
+
 /* For a copy that is not in use.  The checksums may be on its device, too. */
 static int
 revive (const struct log_copy *copy)
@@ -394,6 +411,8 @@ restore (struct dm_log *log, unsigned long copies)
     copy = &log->copies[i];
     if (bdev_place (copy->region.bdev) != BDEV_IN_PLACE)
       copy->displaced = true;
+    if (bdev_has_met_other (copy->region.bdev))
+      welcome (log, copy);
     if (revive (copy) < 0 || !may_overwrite (log, copy))
       copies &= ~(1UL << i);
     else if (copy->unplaced) {

@@ -71,8 +71,8 @@ dm_log_copy_sizes (struct dm_log *log, sector_t *least, sector_t *whole)
  * A new log
  */
 
-static void
-random_uuid (unsigned char uuid[LOG_UUID])
+void
+log_random_uuid (unsigned char uuid[LOG_UUID])
 {
   uint64_t random[2] = { log_random (), log_random () };
 
@@ -165,11 +165,11 @@ check_new (unsigned int num_copies, const struct dm_log_copy *copies,
 }
 
 struct dm_log *
-dm_log_new (unsigned int num_copies, const struct dm_log_copy *copies,
+dm_log_new (const unsigned char *uuid, unsigned int num_copies, const struct dm_log_copy *copies,
             sector_t volume, sector_t chunk, unsigned int num_legs,
             const struct dm_log_leg *legs, char **error)
 {
-  unsigned char uuid[LOG_UUID];
+  unsigned char random[LOG_UUID];
   struct log_geometry g;
   struct dm_log *log;
   unsigned int i;
@@ -187,8 +187,9 @@ dm_log_new (unsigned int num_copies, const struct dm_log_copy *copies,
   if (!check_new (num_copies, copies, &g, num_legs, legs, error))
     return NULL;
 
-  random_uuid (uuid);
-  log = log_alloc (&g, uuid);
+  if (uuid == NULL)
+    log_random_uuid (random);
+  log = log_alloc (&g, uuid != NULL ? uuid : random);
   if (log == NULL)
     goto no_memory;
   for (i = 0; i < num_copies; i++)

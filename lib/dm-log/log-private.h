@@ -291,6 +291,8 @@ log_has_record (const struct dm_log *log)
   return log->legs[LOG_RECORD].info.revision != 0;
 }
 
+extern void log_random_uuid (unsigned char uuid[LOG_UUID]);
+
 /* What the log records for a bdev_cache_id. */
 static inline uint32_t
 log_cache_id (uint64_t id)

@@ -31,18 +31,61 @@ struct glance {
   struct term ended;            /* the highest in a local copy: its server has ended, or it would have that locked */
 };
 
+/* The first valid copy of the mirror that has the most; or -1. */
+static int
+choose_mirror (const struct log_find *finds, unsigned int n)
+{
+  unsigned int most = 0, same, i, k;
+  int chosen = -1;
+
+  for (i = 0; i < n; i++) {
+    for (same = k = 0; k < n && finds[i].what == LOG_FIND_VALID; k++)
+      same += finds[k].what == LOG_FIND_VALID && memcmp (finds[i].super.uuid, finds[k].super.uuid, LOG_UUID) == 0;
+    if (same > most) {
+      most = same;
+      chosen = i;
+    }
+  }
+  return chosen;
+}
+
+/* False if it is on a leg server whose label is for something else: then its term counts for nothing here (Q1). */
 static bool
-glance_at_copies (struct glance *g, unsigned int n, const struct dm_log_copy *copies)
+glance_at_device (struct glance *g, struct dm_log_outlook *o, struct block_device *bdev, bool is_copy)
+{
+  char use[REPLICA_USE];
+
+  replica_set_use (use, is_copy, o->uuid_string);
+  o->has_leg_servers |= bdev->leg_server != NULL;
+  if (bdev->leg_server != NULL && o->copy != NULL && replica_is_foreign (&bdev->leg_server->replica, use))
+    return false;
+  g->bdevs[g->n++] = bdev;
+  return true;
+}
+
+static bool
+glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, const struct dm_log_copy *copies)
 {
   g_autofree struct log_find *finds = g_new (struct log_find, n);
   const struct log_super *newest = NULL;
   struct log_writer writer = { 0 };
   bool ok = log_writer_init (&writer);
   unsigned int i;
+  int chosen;
 
-  for (i = 0; ok && i < n; i++) {
-    g->bdevs[g->n++] = copies[i].region.bdev;
+  for (i = 0; ok && i < n; i++)
     log_find_copy (&copies[i].region, writer.buffer, writer.checksum, &finds[i]);
+  log_writer_fini (&writer);
+  chosen = ok ? choose_mirror (finds, n) : -1;
+  if (chosen >= 0) {
+    o->copy = copies[chosen].name;
+    o->chunk = finds[chosen].super.chunk;
+    memcpy (o->uuid, finds[chosen].super.uuid, LOG_UUID);
+    log_uuid_string (o->uuid, o->uuid_string);
+  }
+  for (i = 0; ok && i < n; i++) {
+    if (!glance_at_device (g, o, copies[i].region.bdev, true))
+      finds[i] = (struct log_find) { .what = LOG_FIND_UNREADABLE };
     if (finds[i].what != LOG_FIND_VALID)
       continue;
     if (finds[i].super.term.number == TERM_MAX)
@@ -52,7 +95,6 @@ glance_at_copies (struct glance *g, unsigned int n, const struct dm_log_copy *co
     if (copies[i].region.bdev->file != NULL && finds[i].super.term.number > g->ended.number)
       g->ended = finds[i].super.term;
   }
-  log_writer_fini (&writer);
   if (newest != NULL) {
     g->highest = newest->term.number;
     g->voters = newest->voters;
@@ -154,54 +196,56 @@ check_unused (const struct glance *g, const struct dm_log_rules *rules, char **e
   return *error == NULL;
 }
 
-/* One after another: of two servers that start at the same time with the same names, the one that loses the first leg
- * server leaves the others to the winner.  A leg server whose disk has failed cannot record a term, and must not keep a
- * mirror from starting that could do without it.
- */
-static bool
-claim_all (const struct glance *g, const struct dm_log_rules *rules, const struct term_claim *claim, char **error)
-{
-  bool dispensable = g->votes > 0 && (rules->degraded || (rules->voters != 0 && rules->voters == g->voters));
-  unsigned int i;
-  int r;
-
-  for (i = 0; *error == NULL && i < g->n; i++) {
-    g_autofree char *why = NULL;
-
-    r = bdev_claim (g->bdevs[i], claim, &why);
-    if (r < 0 && r != -EBUSY && dispensable)
-      g_warning ("%s: does not take the term, and is not used for now: %s", g->bdevs[i]->name, why);
-    else if (r < 0)
-      log_refuse (error, "%s: cannot be taken for term %" PRIu64 ": %s", g->bdevs[i]->name, claim->term.number, why);
-  }
-  return *error == NULL;
-}
-
 bool
-dm_log_take_term (struct term_claim *claim, const char *host, const struct dm_log_rules *rules,
-                  unsigned int num_copies, const struct dm_log_copy *copies,
-                  unsigned int num_legs, struct block_device *const *legs, char **error)
+dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_log_rules *rules,
+                   unsigned int num_copies, const struct dm_log_copy *copies,
+                   unsigned int num_legs, struct block_device *const *legs, char **error)
 {
   struct glance g = { 0 };
   unsigned int i;
 
   *error = NULL;
-  if (!glance_at_copies (&g, num_copies, copies)) {
+  *o = (struct dm_log_outlook) { .copy = NULL };
+  if (!glance_at_copies (&g, o, num_copies, copies)) {
     log_refuse (error, "not enough memory for the log");
     return false;
   }
   for (i = 0; i < num_legs; i++)
-    g.bdevs[g.n++] = legs[i];
+    glance_at_device (&g, o, legs[i], false);
   for (i = 0; i < g.n; i++)
     if (g.bdevs[i]->leg_server != NULL)
       g.highest = MAX (g.highest, g.bdevs[i]->leg_server->term.number);
   if (!check_term_left (&g, error))
     return false;
-  term_init (&claim->term, g.highest, log_random (), host);
+  term_init (&o->term, g.highest, log_random (), host);
+  o->may_omit = g.votes > 0 && (rules->degraded || (rules->voters != 0 && rules->voters == g.voters));
+  if (o->copy == NULL && rules->is_new && o->has_leg_servers) {
+    log_random_uuid (o->uuid);
+    log_uuid_string (o->uuid, o->uuid_string);
+  }
   return check_voters (rules, g.voters, g.votes, error) && check_any_there (&g, rules, error) &&
     check_all_there (&g, rules, num_copies, error) &&
-    (rules->takeover ? check_takeover (&g, rules, error) : check_unused (&g, rules, error)) &&
-    claim_all (&g, rules, claim, error);
+    (rules->takeover ? check_takeover (&g, rules, error) : check_unused (&g, rules, error));
+}
+
+/* Of two servers that start at the same time with the same names, the one that loses the first leg server leaves the
+ * others to the winner.  A leg server whose disk has failed cannot record a term, and must not keep a mirror from
+ * starting that could do without it; nor must one that has something else (L4).
+ */
+bool
+dm_log_claim (const struct dm_log_outlook *o, const struct term_claim *claim, struct block_device *bdev, char **error)
+{
+  g_autofree char *why = NULL;
+  const int r = bdev_claim (bdev, claim, &why);
+
+  *error = NULL;
+  if (r == -EXDEV && o->copy != NULL)
+    g_warning ("%s: is not used: %s", bdev->name, why);
+  else if (r < 0 && r != -EBUSY && o->may_omit)
+    g_warning ("%s: does not take the term, and is not used for now: %s", bdev->name, why);
+  else if (r < 0)
+    log_refuse (error, "%s: cannot be taken for term %" PRIu64 ": %s", bdev->name, claim->term.number, why);
+  return *error == NULL;
 }
 
 bool

@@ -62,6 +62,7 @@ struct findings {
   bool sums_loaded;
   unsigned long unproven;               /* in sync although nothing vouches for them */
   unsigned long outvoted;               /* of the lost ones: a sample has not had its checksum */
+  unsigned long unreadable;             /* no sample could be read */
   unsigned long kept_cache, lost_cache; /* since the last server used them (Q3) */
   unsigned long in_doubt;               /* writes of the last server may still land there (S5) */
   uint64_t late;                        /* how long after the start they may */
@@ -84,6 +85,19 @@ names_of (const struct dm_mirror *m, unsigned long legs)
  * Looking at the legs, and choosing those in sync
  */
 
+char *
+dm_mirror_no_leg (const struct dm_mirror_leg *leg, const char *legs)
+{
+  const bool is_open = leg->region.bdev != NULL;
+
+  return g_strdup_printf (
+    "region '%s' %sis not a leg of this mirror, whose legs are %s; %s", leg->name,
+    is_open ? "" : "cannot be opened, and ", legs,
+    is_open ? "to add it or to replace one, start without it and use 'dmioctl add', which copies "
+              "the volume to it; if it is one of them at a new place, add ,name=OLD-PLACE to it" :
+              "correct its name, or leave it out");
+}
+
 static bool
 take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct findings *f, char **error)
 {
@@ -93,12 +107,8 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct finding
   if (i < 0) {
     g_autofree char *all = names_of (m, members_all (m));
 
-    return REFUSE (error, "region '%s' %sis not a leg of this mirror, whose legs are %s; %s",
-                   leg->name, is_open ? "" : "cannot be opened, and ", all,
-                   is_open ? "to add it or to replace one, start without it and use 'dmioctl add', "
-                             "which copies the volume to it; if it is one of them at a new place, "
-                             "add ,name=OLD-PLACE to it" :
-                             "correct its name, or leave it out");
+    *error = dm_mirror_no_leg (leg, all);
+    return false;
   }
   if (f->given & 1UL << i)
     return REFUSE (error, "region '%s' is given twice", leg->name);
@@ -207,7 +217,10 @@ static bool
 are_peers (struct dm_mirror *m, const struct findings *f, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs & f->stamped)
-    if (f->now[i].mtime < f->then[i].mtime || f->now[i].size != f->then[i].size || is_blank (m, i))
+    if (f->now[i].mtime < f->then[i].mtime || f->now[i].size != f->then[i].size)
+      return false;
+  FOR_EACH_LEG (i, legs)
+    if ((f->stamped & 1UL << i || bdev_replica (members_bdev (m, i)) != 0) && is_blank (m, i))
       return false;
   return legs == members_all (m);
 }
@@ -373,6 +386,26 @@ find_telling_sample (struct dm_mirror *m, unsigned int source, unsigned int leg,
   return r;
 }
 
+static bool
+is_unreadable (struct dm_mirror *m, unsigned int leg)
+{
+  sector_t at;
+
+  return examine_samples (m, leg, leg, &members_leg (m, leg)->region, 0, &at) < 0;
+}
+
+/* Q5: with a majority, a leg that cannot be read is no more in the way than one that is missing. */
+static bool
+leave_unreadable (struct dm_mirror *m, struct findings *f, unsigned int source, unsigned int leg)
+{
+  if (!dm_log_is_vouched (m->log) || f->unproven != 0)
+    return false;
+  const unsigned long bad = 1UL << (is_unreadable (m, source) ? source : leg);
+  f->unreadable |= bad;
+  f->in_sync &= ~bad;
+  return true;
+}
+
 /* Compare samples of the legs in sync: one may have been restored from a backup, or be another disk
  * in its place.  Legs whose stamps show that nobody has written them are not compared with each
  * other.  A bad sector is repaired when it is read.
@@ -394,6 +427,8 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
       return false;
     if (r > 0 && has_sums (m))
       r = find_telling_sample (m, source, i, &at, &right);
+    if (r < 0 && r != -EIO && leave_unreadable (m, f, source, i))
+      return legs_are_alike (m, f, error);
     if (r < 0 && r != -EIO)
       return REFUSE (error,
                      "regions '%s' and '%s' cannot be compared: %s; make both reachable, or start "
@@ -461,6 +496,8 @@ why_out_of_sync (const struct findings *f, unsigned int i)
   if (f->lost & leg)
     return f->changed & leg || f->verdicts[i].why == NULL ? "it changed while it was not served" :
                                                             f->verdicts[i].why;
+  if (f->unreadable & leg)
+    return "it cannot be read";
   if (f->behind & leg)
     return "it was written last before others were, so it may be an old copy";
   if (f->recorded & leg)

@@ -169,6 +169,8 @@ struct dm_mirror_options {
 extern struct dm_mirror *
 dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
                const struct dm_mirror_options *options, char **error);
+/* Its message for a region that is none of LEGS, which is a list of names.  To be freed with g_free. */
+extern char *dm_mirror_no_leg (const struct dm_mirror_leg *leg, const char *legs);
 
 /* Who follows the health of a mirror (health.h).  LOOK is called by jobs of the mirror, with no lock held: about
  * every second, more seldom while the mirror is idle, and never for local legs without a log.

@@ -322,13 +322,17 @@ ask_log_copies (struct dm_mirror *m, unsigned int leg)
   return is_split ? JOB_NEVER : RETRY_LAST_DELAY;
 }
 
-/* A file is short for a while when another is copied over it.  Returns what bdev_revive does. */
+/* A file is short for a while when another is copied over it, and a leg server may be back with
+ * another disk: the judge sees both.  Returns what bdev_revive does.
+ */
 static int
 revive (struct dm_mirror *m, unsigned int leg)
 {
   struct block_device *bdev = members_bdev (m, leg);
 
   bdev_untruncate (bdev);
+  if (bdev_has_met_other (bdev) && !bdev_is_released (bdev))
+    bdev_welcome (bdev, false);
   const int r = bdev_revive (bdev);
   if (r == 0 || !bdev_is_truncated (bdev))
     return r;

@@ -6,7 +6,8 @@
 /* Starts a volume.  The order of the steps sees to it that a start that is refused changes nothing:
  * find the members; open the regions; open and read the copies of the log that exist; and only when
  * all of that fits, create missing copies and write.  Only leg servers learn the new term before
- * the log is read, as an old server could change it until then.
+ * the log is loaded, as an old server could change it until then: but after all checks that can do
+ * with a glance at it (Q5).
  *
  * All NBD servers are connected to at the same time, and are then waited for in the order of the
  * command line.  The start has one thread; jobs of the mirror call its callbacks later.
@@ -24,6 +25,7 @@
 #include "volume/log-files.h"
 #include "volume/mounted.h"
 #include "volume/overwrite.h"
+#include "volume/precheck.h"
 #include "volume/reader.h"
 #include "volume/registry.h"
 #include "volume/sidecar.h"
@@ -34,8 +36,9 @@
 
 #define SPARE_AFTER_NSEC (600 * NSEC_PER_SEC)
 
-/* What is reported only if the start succeeds. */
+/* What the start has seen; that is reported only if it succeeds. */
 struct findings {
+  const struct dm_log_outlook *outlook;
   bool loaded;                   /* the log was there before */
   char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
 };
@@ -52,19 +55,39 @@ rules_of (const struct params *p)
   };
 }
 
+static void
+get_devices (const struct volume *v, struct claim_devices *d)
+{
+  d->num_copies = v->files != NULL ? log_files_get (v->files, false, d->copies) : 0;
+  d->num_legs = 0;
+  for (unsigned int i = 0; i < legs_count (v->legs); i++)
+    if ((d->legs[d->num_legs] = legs_device (v->legs, i)->region.bdev) != NULL)
+      d->num_legs++;
+}
+
+static bool
+choose_term (struct volume *v, struct findings *found, char **error)
+{
+  const struct dm_log_rules rules = rules_of (&v->params);
+  struct claim_devices devices;
+
+  get_devices (v, &devices);
+  found->outlook = claim_look (v->claim, &rules, &devices, error);
+  return found->outlook != NULL;
+}
+
 static bool
 take_term (struct volume *v, char **error)
 {
-  const struct dm_log_rules rules = rules_of (&v->params);
-  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
-  struct block_device *legs[DM_IO_MAX_REGIONS];
-  const unsigned int num_copies = v->files != NULL ? log_files_get (v->files, false, copies) : 0;
-  unsigned int n = 0;
+  struct claim_devices devices;
 
-  for (unsigned int i = 0; i < legs_count (v->legs); i++)
-    if ((legs[n] = legs_device (v->legs, i)->region.bdev) != NULL)
-      n++;
-  return claim_take (v->claim, &rules, num_copies, copies, n, legs, error);
+  get_devices (v, &devices);
+  if (!claim_take (v->claim, &devices, error))
+    return false;
+  legs_close_unclaimed (v->legs);
+  if (v->files != NULL)
+    log_files_close_unclaimed (v->files);
+  return true;
 }
 
 /* The log has just been loaded or made. */
@@ -244,14 +267,20 @@ make_log (struct volume *v, struct findings *found, char **error)
     return false;
   sectors = smallest_leg (v->legs);
   if ((v->params.init == INIT_CLEAN && !check_alike (v, sectors, error)) ||
-      !choose_chunk (v, sectors, &chunk, error) || !describe_legs (v, legs, error) ||
+      !choose_chunk (v, sectors, &chunk, error) || !take_term (v, error) ||
+      !describe_legs (v, legs, error) ||
       !log_files_create (v->files, dm_log_least_sectors (sectors, chunk),
                          dm_log_new_copy_sectors (sectors, chunk), error))
     return false;
   n = log_files_get (v->files, false, copies);
   n += log_files_get (v->files, true, copies + n);
-  v->log = dm_log_new (n, copies, sectors, chunk, legs_count (v->legs), legs, error);
-  return v->log != NULL && adopt_log (v, error);
+  v->log = dm_log_new (found->outlook->has_leg_servers ? found->outlook->uuid : NULL, n, copies,
+                       sectors, chunk, legs_count (v->legs), legs, error);
+  if (v->log == NULL)
+    return false;
+  if (!found->outlook->has_leg_servers)
+    claim_set_mirror (v->claim, dm_log_uuid (v->log));
+  return adopt_log (v, error);
 }
 
 /*----------------------------------------------------------------------
@@ -259,18 +288,19 @@ make_log (struct volume *v, struct findings *found, char **error)
  */
 
 static bool
-check_params (const struct volume *v, const char *first_copy, char **error)
+check_params (const struct volume *v, const char *first_copy, const char *uuid, sector_t sectors,
+              char **error)
 {
-  const uint64_t chunk = dm_log_chunk (v->log) * DM_IO_SECTOR_SIZE;
+  const uint64_t chunk = sectors * DM_IO_SECTOR_SIZE;
 
-  if (v->params.volume != NULL && strcmp (v->params.volume, dm_log_uuid (v->log)) != 0)
+  if (v->params.volume != NULL && strcmp (v->params.volume, uuid) != 0)
     return refuse (error, "volume=%s: %s is the log of mirror %s; correct one of them",
-                   v->params.volume, first_copy, dm_log_uuid (v->log));
+                   v->params.volume, first_copy, uuid);
   if (v->params.init != INIT_NOT_SAID)
     return refuse (error,
                    "init=: the mirror has a log already (%s, mirror %s); leave out init= to start "
                    "it.  To make a new mirror of its regions, first " DM_LOG_SET_ASIDE,
-                   first_copy, dm_log_uuid (v->log));
+                   first_copy, uuid);
   return v->params.chunk == 0 || v->params.chunk == chunk ||
          refuse (error,
                  "chunk=%" PRIu64 ": the log has chunks of %" PRIu64 " bytes, which cannot be "
@@ -317,6 +347,17 @@ discover_late (struct volume *v, char **error)
 }
 
 static bool
+precheck (struct volume *v, const struct dm_log_outlook *o, char **error)
+{
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  const unsigned int n = log_files_get (v->files, false, copies);
+
+  return !o->has_leg_servers ||
+         (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
+          precheck_legs (v->legs, &v->found, o->uuid_string, n, copies, error));
+}
+
+static bool
 open_log (struct volume *v, struct findings *found, char **error)
 {
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
@@ -329,10 +370,14 @@ open_log (struct volume *v, struct findings *found, char **error)
   if (v->params.integrity == INTEGRITY_ON && !v->params.readonly &&
       !log_files_check_sums (v->files, error))
     return refuse (error, "integrity=on: %s, or say log=FILE, too", *error);
-  if (!take_term (v, error))
+  if (!choose_term (v, found, error))
     return false;
-  legs_close_unclaimed (v->legs);
-  if (!log_files_check (v->files, error))
+  const bool has_log = found->outlook->copy != NULL;
+  if (has_log && (!precheck (v, found->outlook, error) || !take_term (v, error)))
+    return false;
+  if (!log_files_check (
+        v->files,
+        has_log && found->outlook->may_omit && v->params.log_quorum == LOG_QUORUM_MAJORITY, error))
     return false;
   n = log_files_get (v->files, false, copies);
   if (v->params.readonly &&
@@ -340,10 +385,14 @@ open_log (struct volume *v, struct findings *found, char **error)
     return false;
   v->log = n > 0 ? dm_log_load (n, copies, error) : NULL;
   found->loaded = v->log != NULL;
+  if (*error == NULL && found->loaded != has_log)
+    return refuse (
+      error,
+      "the log has changed while it was read, as if another server had just started; try again");
   if (!found->loaded)
     return *error == NULL && make_log (v, found, error);
-  return check_params (v, copies[0].name, error) && adopt_log (v, error) &&
-         legs_match (v->legs, v->log, error) && add_copies (v, error);
+  return check_params (v, copies[0].name, dm_log_uuid (v->log), dm_log_chunk (v->log), error) &&
+         adopt_log (v, error) && legs_match (v->legs, v->log, error) && add_copies (v, error);
 }
 
 /*----------------------------------------------------------------------
@@ -609,7 +658,7 @@ open_members (struct volume *v, struct findings *found, char **error)
   if (p->log_none)
     return legs_open (v->legs, error) &&
            sidecar_allows_no_log (p->regions, p->num_regions, &v->owner, error) &&
-           take_term (v, error);
+           choose_term (v, found, error) && take_term (v, error);
   v->files = log_files_new (p, &v->found, &v->owner, v->devices, v->claim, v->legs);
   return legs_open (v->legs, error) && open_log (v, found, error);
 }

@@ -16,7 +16,9 @@
 #include "volume/claim.h"
 
 struct claim {
-  struct term_claim claim;
+  struct dm_log_outlook outlook;
+  struct term_claim of_copies, of_legs;
+  bool has_majority;
   const struct volume_owner *owner;
   pthread_mutex_t lock;
   bool lost; /* atomic; set under the lock */
@@ -32,14 +34,26 @@ claim_lose (struct claim *c, const char *text)
 }
 
 static void
-superseded (void *context, const char *name, const struct term *other)
+superseded (void *context, const char *name, const struct term_report *other)
 {
   struct claim *c = context;
   g_autofree char *text = g_strdup_printf ("host %s has taken over the volume, with term %" PRIu64
                                            ", says %s: this server ends",
-                                           term_host (other), other->number, name);
+                                           term_host (&other->term), other->term.number, name);
 
   claim_lose (c, text);
+}
+
+/* Q5: whoever takes over with a majority says so to the copies of the log.  One who has named no
+ * mirror to a leg has only spoilt that.
+ */
+static void
+leg_superseded (void *context, const char *name, const struct term_report *other)
+{
+  const struct claim *c = context;
+
+  if (!c->has_majority || other->replica.id != 0)
+    superseded (context, name, other);
 }
 
 bool
@@ -57,7 +71,9 @@ claim_new (const struct volume_owner *owner)
 {
   struct claim *c = g_new (struct claim, 1);
 
-  *c = (struct claim){ .claim = { .superseded = superseded, .context = c }, .owner = owner };
+  *c = (struct claim){ .of_copies = { .superseded = superseded, .context = c },
+                       .of_legs = { .superseded = leg_superseded, .context = c },
+                       .owner = owner };
   pthread_mutex_init (&c->lock, NULL);
   return c;
 }
@@ -69,18 +85,49 @@ claim_free (struct claim *c)
   g_free (c);
 }
 
+const struct dm_log_outlook *
+claim_look (struct claim *c, const struct dm_log_rules *rules, const struct claim_devices *d,
+            char **error)
+{
+  if (!dm_log_look_ahead (&c->outlook, g_get_host_name (), rules, d->num_copies, d->copies,
+                          d->num_legs, d->legs, error))
+    return NULL;
+  c->has_majority = rules->voters != 0;
+  c->of_copies.term = c->of_legs.term = c->outlook.term;
+  claim_set_mirror (c, c->outlook.uuid_string);
+  return &c->outlook;
+}
+
+void
+claim_set_mirror (struct claim *c, const char *uuid)
+{
+  if (*uuid == '\0')
+    return;
+  replica_set_use (c->of_copies.use, true, uuid);
+  replica_set_use (c->of_legs.use, false, uuid);
+}
+
+static bool
+take (struct claim *c, const struct term_claim *claim, struct block_device *bdev, char **error)
+{
+  if (bdev->leg_server != NULL)
+    bdev_welcome (bdev, c->outlook.copy == NULL);
+  return dm_log_claim (&c->outlook, claim, bdev, error);
+}
+
 bool
-claim_take (struct claim *c, const struct dm_log_rules *rules, unsigned int num_copies,
-            const struct dm_log_copy *copies, unsigned int num_legs,
-            struct block_device *const *legs, char **error)
+claim_take (struct claim *c, const struct claim_devices *d, char **error)
 {
   unsigned int unfenced = 0;
 
-  if (!dm_log_take_term (&c->claim, g_get_host_name (), rules, num_copies, copies, num_legs, legs,
-                         error))
-    return false;
-  for (unsigned int i = 0; i < num_legs; i++)
-    unfenced += legs[i]->late > 0;
+  for (unsigned int i = 0; i < d->num_copies; i++)
+    if (!take (c, &c->of_copies, d->copies[i].region.bdev, error))
+      return false;
+  for (unsigned int i = 0; i < d->num_legs; i++) {
+    if (!take (c, &c->of_legs, d->legs[i], error))
+      return false;
+    unfenced += d->legs[i]->late > 0;
+  }
   if (unfenced > 0)
     owner_message (c->owner,
                    "nothing keeps a second server away from %u of the regions, whose NBD servers "
@@ -92,30 +139,32 @@ claim_take (struct claim *c, const struct dm_log_rules *rules, unsigned int num_
 const struct term *
 claim_term (const struct claim *c)
 {
-  return &c->claim.term;
+  return &c->outlook.term;
 }
 
 bool
 claim_device (struct claim *c, const struct spec *spec, struct block_device *bdev, bool is_ours,
-              char **error)
+              bool overwrite, char **error)
 {
+  const struct term_claim *claim = spec->is_log ? &c->of_copies : &c->of_legs;
   const struct term_report *server = bdev->leg_server;
-  const struct term *own = &c->claim.term;
 
   if (server == NULL)
     return true;
+  const bool is_foreign = replica_is_foreign (&server->replica, claim->use);
+  bdev_welcome (bdev, overwrite);
   if (!is_ours && server->in_use)
     refuse (error, "a server on host %s is using it; stop that, or name another",
             term_host (&server->term));
-  else if (!is_ours && term_supersedes (&server->term, own))
+  else if (!is_ours && !is_foreign && term_supersedes (&server->term, &claim->term))
     refuse (error,
             "it was last used on host %s, with term %" PRIu64 ", and this server has only term "
             "%" PRIu64 "; if what it holds may be lost, start its server again without its file of "
             "terms",
-            term_host (&server->term), server->term.number, own->number);
-  else if (bdev_claim (bdev, &c->claim, error) == 0)
+            term_host (&server->term), server->term.number, claim->term.number);
+  else if (bdev_claim (bdev, claim, error) == 0)
     return true;
-  if (is_ours && term_supersedes (&bdev->leg_server->term, own))
-    superseded (c, bdev->name, &bdev->leg_server->term);
+  if (is_ours && !is_foreign && term_supersedes (&server->term, &claim->term))
+    claim->superseded (c, bdev->name, server);
   return spec_refuse (error, spec, "%s", *error);
 }

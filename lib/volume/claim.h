@@ -18,19 +18,32 @@ struct claim;
 extern struct claim *claim_new (const struct volume_owner *owner);
 extern void claim_free (struct claim *claim);
 
-/* At the start, before anything is written: see dm_log_take_term. */
-extern bool claim_take (struct claim *claim, const struct dm_log_rules *rules,
-                        unsigned int num_copies, const struct dm_log_copy *copies,
-                        unsigned int num_legs, struct block_device *const *legs, char **error);
+/* At the start: what it has open. */
+struct claim_devices {
+  unsigned int num_copies, num_legs;
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  struct block_device *legs[DM_IO_MAX_REGIONS];
+};
+
+/* Choose the term, and change nothing: see dm_log_look_ahead.  NULL if the start is refused. */
+extern const struct dm_log_outlook *claim_look (struct claim *claim,
+                                                const struct dm_log_rules *rules,
+                                                const struct claim_devices *devices, char **error);
+/* Before anything is written: see dm_log_claim.  A new mirror takes what others have had. */
+extern bool claim_take (struct claim *claim, const struct claim_devices *devices, char **error);
+
+/* A new mirror without leg servers gets its UUID later, and may get such a leg later, too. */
+extern void claim_set_mirror (struct claim *claim, const char *uuid);
 
 /* After that the term does not change, and any thread can call the rest. */
 extern const struct term *claim_term (const struct claim *claim);
 
 /* Claim a device that was opened later.  IS_OURS: it was named at the start, so a higher term there
- * is a takeover; else the user is adding it, and it is refused if it is another's.
+ * is a takeover; else the user is adding it, and it is refused if it is another's.  OVERWRITE:
+ * not if that other is idle, and the user gives it up.
  */
 extern bool claim_device (struct claim *claim, const struct spec *spec, struct block_device *bdev,
-                          bool is_ours, char **error);
+                          bool is_ours, bool overwrite, char **error);
 
 /* Another server has taken over: tell the owner TEXT, unless it has been told. */
 extern void claim_lose (struct claim *claim, const char *text);

@@ -28,7 +28,6 @@
 #include <libudev.h>
 
 #include "block-device/nbd/nbd-uri.h"
-#include "volume/disk-label.h"
 #include "volume/identity.h"
 
 /* A longer value is replaced by its checksum. */
@@ -228,35 +227,33 @@ with_file_system (char *identity, const char *path, int fd, dev_t number_of_devi
 }
 
 /* Of a URI that GLib does not understand, it is not known what in it is secret. */
-static char *
-export_identity (const char *uri)
+char *
+identity_of_export (const char *uri, sector_t sector, uint64_t replica)
 {
   g_autofree char *export = nbdev_export_of_uri (uri);
 
-  return g_uri_is_valid (uri, G_URI_FLAGS_NON_DNS, NULL) ? make (IDENTITY_EXPORT, export) : NULL;
+  if (!g_uri_is_valid (uri, G_URI_FLAGS_NON_DNS, NULL))
+    return NULL;
+  g_autofree char *place = with_option (make (IDENTITY_EXPORT, export), "sector", sector);
+  return replica == 0 ? g_steal_pointer (&place) :
+                        g_strdup_printf ("%s" IDENTITY_REPLICA "%016" PRIx64 "+%" PRIu64, place,
+                                         replica, sector);
 }
 
 char *
-identity_of (const struct spec *spec)
+identity_of_path (const char *path, sector_t sector)
 {
+  const int fd = open (path, O_PATH | O_CLOEXEC);
   char *identity = NULL;
-  struct disk_label label;
   struct stat st;
-  int fd;
 
-  if (spec->is_uri)
-    return with_option (export_identity (spec->absolute), "sector", spec->sector);
-  if (spec->sector != 0 && disk_label_read (spec->absolute, &label) &&
-      label.data_sector == spec->sector)
-    return g_strconcat (IDENTITY_LABEL, label.id, NULL);
-  fd = open (spec->absolute, O_PATH | O_CLOEXEC);
   if (fd == -1)
     return NULL;
   if (fstat (fd, &st) == 0 && S_ISREG (st.st_mode))
-    identity = with_file_system (with_option (file_identity (fd), "sector", spec->sector),
-                                 spec->absolute, fd, st.st_dev);
+    identity =
+      with_file_system (with_option (file_identity (fd), "sector", sector), path, fd, st.st_dev);
   else if (fstat (fd, &st) == 0 && S_ISBLK (st.st_mode))
-    identity = with_option (ask_udev (st.st_rdev, device_identity), "sector", spec->sector);
+    identity = with_option (ask_udev (st.st_rdev, device_identity), "sector", sector);
   close (fd);
   return identity;
 }

@@ -21,5 +21,11 @@
  * their own, or files on cloned file systems.  Any thread can call it.  It asks no NBD server.
  */
 extern char *identity_of (const struct spec *spec);
+/* The same with the label of its leg server, which BDEV knows unless it is NULL. */
+extern char *identity_of_open (const struct spec *spec, const struct block_device *bdev);
+
+/* What those are made of.  The first does not look for the label of a disk. */
+extern char *identity_of_path (const char *path, sector_t sector);
+extern char *identity_of_export (const char *uri, sector_t sector, uint64_t replica);
 
 #endif /* DMIO_IDENTITY_H */

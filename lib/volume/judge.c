@@ -43,10 +43,13 @@ legs_with (struct dm_log *log, const char *identity, unsigned long *stale)
   return legs;
 }
 
+/* A server that has no label for it is not the one that had. */
 static bool
 is_other_thing (const struct facts *f)
 {
-  return other_identity (f->known.identity, f->identity);
+  return other_identity (f->known.identity, f->identity) ||
+         (f->c->bdev != NULL && identity_replica (f->known.identity) != NULL &&
+          identity_replica (f->identity) == NULL);
 }
 
 /* Is it a leg of the log that its label is a copy of, and none of ours? */
@@ -102,6 +105,19 @@ claim_of_label (const struct facts *f)
       !record_has_place (record, id) && label_is_at_home (&f->label, f->place))
     return g_strdup ("is a leg of a copy of this mirror, or of the one that this is a copy of");
   return NULL;
+}
+
+static char *
+claim_of_replica (const struct facts *f)
+{
+  const struct term_report *server = f->c->bdev != NULL ? f->c->bdev->leg_server : NULL;
+  char use[REPLICA_USE];
+
+  replica_set_use (use, false, dm_log_uuid (f->log));
+  if (server == NULL || !replica_is_foreign (&server->replica, use))
+    return NULL;
+  g_autofree char *what = replica_describe (&server->replica);
+  return g_strconcat ("is ", what, NULL);
 }
 
 /* With its label may have gone all that showed a split brain. */
@@ -169,8 +185,9 @@ is_stranger (const struct facts *f, bool *needs_samples)
 static void
 find_foreign (const struct facts *f, const char *command, struct judgement *j)
 {
-  g_autofree char *claim = f->place != NULL ? claim_of_label (f) : NULL;
+  g_autofree char *claim = f->place != NULL ? claim_of_label (f) : claim_of_replica (f);
   const bool is_file = sidecar_file_mode (f->c->spec->absolute) != 0;
+  const char *kind = is_file ? "file" : f->c->spec->is_uri ? "export" : "disk";
 
   j->is_ahead = claim == NULL && (is_ahead (f) || was_written_unlabelled (f));
   if (j->is_ahead || (claim == NULL && f->known.foreign))
@@ -184,7 +201,7 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
     spec_refuse (&j->foreign, f->c->spec,
                  "is not leg %u of the mirror but another %s, and is not used (a start without the "
                  "leg may need degraded=yes); if what it holds may be lost, use 'dmioctl add%s'",
-                 f->known.number, is_file ? "file" : "disk", is_file ? "" : " --full");
+                 f->known.number, kind, is_file ? "" : " --full");
   if (claim != NULL)
     j->consent = DM_MIRROR_ADD_OVERWRITE;
   else if (j->foreign != NULL && !is_file)
@@ -286,7 +303,7 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
 
   f->log = log;
   f->c = c;
-  f->identity = identity_of (c->spec);
+  f->identity = identity_of_open (c->spec, c->bdev);
   f->place = label_find_log (c->spec);
   f->is_labelled = label_read (f->place, &f->label);
   if (c->slot >= 0)

@@ -16,9 +16,10 @@
 
 struct candidate {
   const struct spec *spec;
-  int slot;             /* of the leg that it is meant to be; -1: a new one */
-  bool is_moving;       /* the user says that the leg is there now */
-  bool has_labels;      /* the log is beside the legs, not where log= says */
+  const struct block_device *bdev; /* NULL, or what has it open, or had until it failed */
+  int slot;                        /* of the leg that it is meant to be; -1: a new one */
+  bool is_moving;                  /* the user says that the leg is there now */
+  bool has_labels;                 /* the log is beside the legs, not where log= says */
   bool is_upgrade;      /* the log is of a release to which a file at its place was the leg */
   bool is_at_old_place; /* which a leg has left: that may have had the same identity */
   /* If both are given, samples are compared: the region, open; and a leg in sync. */

@@ -256,11 +256,14 @@ release (struct legs *legs, struct leg_row *row, int slot, bool was_open, bool i
   legs_set (legs, &row->held, false);
 }
 
+/* A command has judged what ROW has open, so the mirror need not. */
 static void
-identify (struct leg_row *row)
+announce (struct legs *legs, struct leg_row *row, uint64_t replica)
 {
-  g_free (row->identity);
-  row->identity = identity_of (row->dev.spec);
+  pthread_mutex_lock (&legs->lock);
+  row->announced = true;
+  row->judged_replica = replica;
+  pthread_mutex_unlock (&legs->lock);
 }
 
 /*----------------------------------------------------------------------
@@ -286,7 +289,6 @@ static bool
 may_move (struct legs *legs, struct leg_row *row, unsigned int slot, const struct block_device *old,
           char **error)
 {
-  struct candidate c = legs_candidate (legs, row->dev.spec, (int)slot);
   struct dm_mirror_leg leg;
 
   device_begin (legs->devices, &row->dev, 0);
@@ -295,12 +297,13 @@ may_move (struct legs *legs, struct leg_row *row, unsigned int slot, const struc
     return refuse (error, "%s (if it is the leg itself, use 'dmioctl fail' first)", *error);
   if (err != 0 || !overwrite_is_unused (&row->dev, error))
     return false;
+  struct candidate c = legs_candidate (legs, row->dev.spec, row->dev.region.bdev, (int)slot);
   c.is_moving = true;
   AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
   if (j.is_claimed)
     return refuse (error, "%s", j.foreign);
   row->verdict = j.verdict;
-  identify (row);
+  legs_identify (row);
   leg = legs_describe (row);
   return dm_mirror_may_move (legs->mirror, slot, &leg, error);
 }
@@ -326,14 +329,15 @@ move_to (struct legs *legs, struct leg_row *row, unsigned int slot, char **error
   const bool reopens = is_other_way (legs, bdev, row->dev.region.bdev);
   if (reopens)
     device_close (legs->devices, &row->dev);
-  else if (!legs_claim_row (legs, row, error))
+  else if (!legs_claim_row (legs, row, false, error))
     return -1;
   if (!was_closed && !check_failed (legs, slot, dm_mirror_set_aside (legs->mirror, slot), error))
     return -1;
-  if (!reopens || (legs_open_row (legs, row, bdev, error) && legs_claim_row (legs, row, error))) {
-    identify (row);
+  if (!reopens ||
+      (legs_open_row (legs, row, bdev, error) && legs_claim_row (legs, row, false, error))) {
+    legs_identify (row);
     leg = legs_describe (row);
-    legs_set (legs, &row->announced, true);
+    announce (legs, row, bdev_replica (row->dev.region.bdev));
     new = dm_mirror_move (legs->mirror, slot, &leg, error);
   }
   if (new >= 0)
@@ -419,8 +423,8 @@ judge_row (struct legs *legs, const struct leg_row *row, bool was_open,
            const struct legs_addition *a)
 {
   const struct device *source = find_source (legs, get_slots (legs).in_sync);
-  struct candidate c =
-    legs_candidate (legs, row->dev.spec, dm_mirror_find_leg (legs->mirror, row->id));
+  struct candidate c = legs_candidate (legs, row->dev.spec, row->dev.region.bdev,
+                                       dm_mirror_find_leg (legs->mirror, row->id));
   struct io_region region = row->dev.region;
   struct judgement j;
 
@@ -433,6 +437,14 @@ judge_row (struct legs *legs, const struct leg_row *row, bool was_open,
   if (was_open)
     dm_bdev_close (region.bdev);
   return j;
+}
+
+static bool
+is_used (struct legs *legs, const struct leg_row *row)
+{
+  const int slot = dm_mirror_find_leg (legs->mirror, row->id);
+
+  return slot >= 0 && get_slots (legs).used & 1UL << slot;
 }
 
 /* The mirror examines a leg as soon as it has it, and may begin to recover it.  It must not find a
@@ -450,26 +462,32 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
 
   if (!legs_open_row (legs, row, NULL, error))
     return -1;
+  if (was_open && known && !is_used (legs, row))
+    bdev_welcome (row->dev.region.bdev, forced);
+  uint64_t replica = bdev_replica (row->dev.region.bdev);
   AUTO_JUDGEMENT j = judge_row (legs, row, was_open, a);
   if (a->add < j.consent)
     refuse (error, "%s", j.foreign);
   if (*error != NULL || !may_overwrite (legs, row, was_open, a, &lost, error))
     return -1;
-  identify (row);
+  legs_identify (row);
   leg = legs_describe (row);
   leg.add = a->add;
   if (a->add == DM_MIRROR_ADD && j.verdict.kind != DM_MIRROR_VOUCHED)
     leg.add = DM_MIRROR_ADD_FULL;
   leg.replaces = a->replaces;
   if ((!known && !dm_mirror_may_add (legs->mirror, &leg, error)) ||
-      (!was_open && !legs_claim_row (legs, row, error)))
+      (!was_open && !legs_claim_row (legs, row, forced, error)))
     return -1;
+  if (!was_open)
+    replica = bdev_replica (row->dev.region.bdev);
   legs_set (legs, &row->discarding, forced && (!known || j.is_claimed));
-  legs_set (legs, &row->announced, true);
+  announce (legs, row, replica);
   slot = dm_mirror_add (legs->mirror, &leg, error);
   if (slot >= 0) {
     overwrite_report (legs->owner, a->dialogue, row->dev.spec, lost);
-    legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, slot);
+    if (bdev_replica (row->dev.region.bdev) == replica)
+      legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, slot);
     if (forced)
       sidecar_discard (row->dev.spec, legs->log, legs->owner);
   }
@@ -486,7 +504,7 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
   int moved = -1;
 
   if (!known && a->add == DM_MIRROR_ADD && a->replaces == NULL) {
-    identify (row);
+    legs_identify (row);
     moved = legs_match_moved (legs, row, ~get_slots (legs).used);
   }
   return moved >= 0 ? move_to (legs, row, moved, error) : add_here (legs, row, known, a, error);

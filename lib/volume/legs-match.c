@@ -134,7 +134,7 @@ static void
 judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_region *source,
            char **error)
 {
-  struct candidate c = legs_candidate (legs, row->dev.spec, slot);
+  struct candidate c = legs_candidate (legs, row->dev.spec, row->dev.region.bdev, slot);
   const unsigned long bit = 1UL << (row - legs->rows);
   struct dm_log_leg known;
 
@@ -165,7 +165,8 @@ judge_row (struct legs *legs, struct leg_row *row, int slot, const struct io_reg
     device_close (legs->devices, &row->dev);
   }
   else if (row->dev.region.bdev != NULL && bdev_has_shrunk (&row->dev.region, known.sectors) &&
-           (legs->found->unnamed & bit || legs->params->degraded)) {
+           (legs->found->unnamed & bit || legs->params->degraded ||
+            dm_log_is_vouched (legs->log))) {
     owner_error (legs->owner, "region '%s': is smaller than it was, and is not used",
                  row->dev.spec->text);
     device_close (legs->devices, &row->dev);
@@ -194,6 +195,12 @@ count_in (const char *options)
            0;
 }
 
+static bool
+is_readdressed (const char *now, const char *known)
+{
+  return identity_replica (now) != NULL && same_identity (now, known) && strcmp (now, known) != 0;
+}
+
 /* ROW is the leg in SLOT: record what differs, but for options that are only for this run.  That of
  * another file is recorded only when samples have shown that it is not foreign.  A copy of a mirror
  * forgets those of the original.
@@ -216,7 +223,8 @@ adopt (const struct legs *legs, const struct leg_row *row, unsigned int slot, ch
   if (legs->found->relocation.is_copy && row->dev.region.bdev == NULL)
     names.identity = (char *)"";
   else if (row->dev.region.bdev != NULL && (known.identity == NULL || row->is_copy ||
-                                            identity_completes (row->identity, known.identity)))
+                                            identity_completes (row->identity, known.identity) ||
+                                            is_readdressed (row->identity, known.identity)))
     names.identity = row->identity;
   return (names.id == NULL && names.name == NULL && names.identity == NULL &&
           names.options == NULL) ||
@@ -264,6 +272,13 @@ leave_out (struct legs *legs, const struct recognised *results)
   legs->n = n;
 }
 
+/* Has region I been taken for a leg by its address alone, where labels may know better? */
+static bool
+is_by_address (const struct legs *legs, unsigned int i)
+{
+  return legs->found->members & 1UL << i && legs->rows[i].dev.spec->is_uri;
+}
+
 bool
 legs_match (struct legs *legs, struct dm_log *log, char **error)
 {
@@ -280,7 +295,7 @@ legs_match (struct legs *legs, struct dm_log *log, char **error)
   get_known (log, ~0UL, &known);
   for (unsigned int i = 0; i < n; i++) {
     given[i] = get_given (&known, &legs->rows[i]);
-    given[i].is_told = is_as_found && legs->found->members & 1UL << i;
+    given[i].is_told = is_as_found && legs->found->members & 1UL << i && !is_by_address (legs, i);
     given[i].told = legs->found->numbers[i];
   }
   recognise (known.n, known.legs, n, given, results);
@@ -288,7 +303,8 @@ legs_match (struct legs *legs, struct dm_log *log, char **error)
     g_autofree char *message = results[i].message;
 
     slots[i] = slot_of (&known, results[i].leg);
-    results[i].ignored |= slots[i] < 0 && legs->found->unnamed & 1UL << i;
+    results[i].ignored |=
+      slots[i] < 0 && (legs->found->unnamed & 1UL << i || is_by_address (legs, i));
     if (message != NULL && results[i].leg >= 0)
       notice (dm_log_sink (log), NOTICE_LEG_MOVED, results[i].leg, given[i].text, "%s", message);
     else if (message != NULL)

@@ -83,6 +83,13 @@ legs_set (struct legs *legs, bool *flag, bool value)
   return was;
 }
 
+void
+legs_identify (struct leg_row *row)
+{
+  g_free (row->identity);
+  row->identity = identity_of_open (row->dev.spec, row->dev.region.bdev);
+}
+
 struct dm_mirror_leg
 legs_describe (const struct leg_row *row)
 {
@@ -180,7 +187,7 @@ legs_open (struct legs *legs, char **error)
                                 p->log_none ? OPEN_READ_ONLY : OPEN_AT_START, NULL, &why);
 
     if (err == 0)
-      row->identity = identity_of (row->dev.spec);
+      legs_identify (row);
     else if (p->log_none || p->init != INIT_NOT_SAID)
       return refuse (error, "%s%s", why, remedy (&row->dev, err));
     else if (!may_do_without (legs, row, err))
@@ -194,9 +201,15 @@ legs_open (struct legs *legs, char **error)
 void
 legs_close_unclaimed (struct legs *legs)
 {
-  FOR_EACH (row, legs)
-    if (row->dev.region.bdev != NULL && bdev_is_unclaimed (row->dev.region.bdev))
+  FOR_EACH (row, legs) {
+    if (row->dev.region.bdev == NULL || row->dev.region.bdev->leg_server == NULL)
+      continue;
+    if (bdev_is_unclaimed (row->dev.region.bdev))
       device_close (legs->devices, &row->dev);
+    g_clear_pointer (&row->identity, g_free);
+    if (row->dev.region.bdev != NULL)
+      legs_identify (row);
+  }
 }
 
 void
@@ -300,9 +313,9 @@ legs_open_row (struct legs *legs, struct leg_row *row, const struct block_device
 }
 
 bool
-legs_claim_row (struct legs *legs, struct leg_row *row, char **error)
+legs_claim_row (struct legs *legs, struct leg_row *row, bool overwrite, char **error)
 {
-  if (claim_device (legs->claim, row->dev.spec, row->dev.region.bdev, row->named, error))
+  if (claim_device (legs->claim, row->dev.spec, row->dev.region.bdev, row->named, overwrite, error))
     return true;
   device_close (legs->devices, &row->dev);
   return false;
@@ -313,9 +326,10 @@ legs_claim_row (struct legs *legs, struct leg_row *row, char **error)
  */
 
 struct candidate
-legs_candidate (const struct legs *legs, const struct spec *spec, int slot)
+legs_candidate (const struct legs *legs, const struct spec *spec, const struct block_device *bdev,
+                int slot)
 {
-  return (struct candidate){ spec, slot, .has_labels = legs->params->num_logs == 0 };
+  return (struct candidate){ spec, bdev, slot, .has_labels = legs->params->num_logs == 0 };
 }
 
 void
@@ -341,7 +355,7 @@ void
 legs_record_identity (struct legs *legs, const struct spec *spec, struct block_device *bdev,
                       unsigned int slot)
 {
-  g_autofree char *identity = identity_of (spec);
+  g_autofree char *identity = identity_of_open (spec, bdev);
   struct dm_log_leg known;
   int r = 0;
 
@@ -361,14 +375,15 @@ legs_record_identity (struct legs *legs, const struct spec *spec, struct block_d
  * before, which is then not opened or read again.
  */
 static bool
-is_judged (struct legs *legs, const char *id, const char *identity, struct dm_mirror_verdict *known)
+is_judged (struct legs *legs, const char *id, const char *identity, uint64_t replica,
+           struct dm_mirror_verdict *known)
 {
   const struct leg_row *row;
   bool is = true;
 
   pthread_mutex_lock (&legs->lock);
   row = legs_find_id (legs, id);
-  if (row != NULL && row->announced)
+  if (row != NULL && row->announced && (replica == 0 || replica == row->judged_replica))
     *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
   else if (row == NULL || (identity != NULL && g_strcmp0 (row->stranger, identity) == 0))
     *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_FOREIGN };
@@ -397,11 +412,13 @@ legs_judge (struct legs *legs, const char *id, const struct io_region *region,
             const struct io_region *source)
 {
   AUTO_SPEC *spec = legs_find_spec (legs, id);
-  g_autofree char *identity = spec != NULL ? identity_of (spec) : NULL;
-  struct candidate c = legs_candidate (legs, spec, dm_mirror_find_leg (legs->mirror, id));
+  const struct block_device *bdev = region != NULL ? region->bdev : NULL;
+  g_autofree char *identity = spec != NULL ? identity_of_open (spec, bdev) : NULL;
+  struct candidate c = legs_candidate (legs, spec, bdev, dm_mirror_find_leg (legs->mirror, id));
   struct dm_mirror_verdict verdict = { .kind = DM_MIRROR_FOREIGN };
 
-  if (spec == NULL || c.slot < 0 || is_judged (legs, id, identity, &verdict))
+  if (spec == NULL || c.slot < 0 ||
+      is_judged (legs, id, identity, bdev != NULL ? bdev_replica (bdev) : 0, &verdict))
     return verdict;
   c.region = region;
   c.source = source;
@@ -419,11 +436,11 @@ bool
 legs_is_unclaimed (struct legs *legs, const char *id, char **error)
 {
   AUTO_SPEC *spec = legs_find_spec (legs, id);
-  const struct candidate c = legs_candidate (legs, spec, dm_mirror_find_leg (legs->mirror, id));
-
+  const struct candidate c =
+    legs_candidate (legs, spec, NULL, dm_mirror_find_leg (legs->mirror, id));
   struct dm_mirror_verdict verdict;
 
-  if (spec == NULL || c.slot < 0 || is_judged (legs, id, NULL, &verdict))
+  if (spec == NULL || c.slot < 0 || is_judged (legs, id, NULL, 0, &verdict))
     return true;
   AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
   return !j.is_claimed || refuse (error, "%s", j.foreign);
@@ -437,7 +454,7 @@ reopen (struct legs *legs, struct leg_row *row, char **error)
   if (legs_judge (legs, row->id, NULL, NULL).kind == DM_MIRROR_FOREIGN)
     return refuse (error, "region '%s': is foreign", row->dev.spec->text);
   return row->dev.region.bdev != NULL ||
-         (legs_open_row (legs, row, NULL, error) && legs_claim_row (legs, row, error));
+         (legs_open_row (legs, row, NULL, error) && legs_claim_row (legs, row, false, error));
 }
 
 bool

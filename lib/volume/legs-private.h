@@ -38,9 +38,10 @@ struct leg_row {
   bool added;      /* after the start: the mirror uses it */
   bool discarding; /* see legs_is_discarding */
   bool announced;  /* it has been judged, and what its next recovery overwrites has been named */
-  char *refusal;   /* the last report that it is foreign, which is not repeated; or NULL */
-  char *stranger;  /* the identity of what samples have shown to be foreign; or NULL */
-  bool removed;    /* from the mirror, which has not closed it yet; it was in this slot: */
+  uint64_t judged_replica; /* which it had then: see bdev_replica */
+  char *refusal;           /* the last report that it is foreign, which is not repeated; or NULL */
+  char *stranger;          /* the identity of what samples have shown to be foreign; or NULL */
+  bool removed;            /* from the mirror, which has not closed it yet; it was in this slot: */
   unsigned int slot;
 };
 
@@ -79,9 +80,12 @@ extern bool legs_set (struct legs *legs, bool *flag, bool value);
  */
 extern bool legs_open_row (struct legs *legs, struct leg_row *row,
                            const struct block_device *instead, char **error);
-extern bool legs_claim_row (struct legs *legs, struct leg_row *row, char **error);
+extern bool legs_claim_row (struct legs *legs, struct leg_row *row, bool overwrite, char **error);
+/* Set its identity. */
+extern void legs_identify (struct leg_row *row);
 /* What a region is for the leg in SLOT, or as a new one (-1), by label and identity alone. */
-extern struct candidate legs_candidate (const struct legs *legs, const struct spec *spec, int slot);
+extern struct candidate legs_candidate (const struct legs *legs, const struct spec *spec,
+                                        const struct block_device *bdev, int slot);
 /* Report once that the leg with this NUMBER, whose row has this id, is foreign. */
 extern void legs_report_foreign (struct legs *legs, const char *id, unsigned int number,
                                  const struct judgement *j);

@@ -105,7 +105,8 @@ begin_to_use (struct log_files *f, struct copy *c, char **error)
 
   if (!copy_open_or_create (f, c, error) ||
       !overwrite_may_add_copy (&c->dev, f->log, f->dialogue, &lost, error) ||
-      !claim_device (f->claim, spec, c->dev.region.bdev, false, error))
+      !claim_device (f->claim, spec, c->dev.region.bdev, false,
+                     f->dialogue != NULL && f->dialogue->overwrite, error))
     return false;
   overwrite_report (f->owner, f->dialogue, spec, lost);
   if (lost != NULL && !zero_start (&c->dev, error))

@@ -226,7 +226,7 @@ open_late (struct log_files *f, struct copy *c, char **error)
 {
   int err = copy_open (f, c, 0, error);
 
-  if (err == 0 && !claim_device (f->claim, c->dev.spec, c->dev.region.bdev, true, error)) {
+  if (err == 0 && !claim_device (f->claim, c->dev.spec, c->dev.region.bdev, true, false, error)) {
     device_close (f->devices, &c->dev);
     err = EBUSY;
   }

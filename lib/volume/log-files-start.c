@@ -334,18 +334,30 @@ check_remains (struct log_files *f, char **error)
                       "its size with truncate(1), or move it away to make a new mirror with init=");
 }
 
-bool
-log_files_check (struct log_files *f, char **error)
+void
+log_files_close_unclaimed (struct log_files *f)
 {
-  const sector_t least = dm_log_least_sectors (DM_LOG_MIN_CHUNK, DM_LOG_MIN_CHUNK);
-
   FOR_EACH_COPY (c, f)
     if (IS_OPEN (c) && bdev_is_unclaimed (c->dev.region.bdev))
       device_close (f->devices, &c->dev);
-  FOR_EACH_COPY (c, f)
-    if (!check_new_name (f, c, error) || !device_has_room (&c->dev, least, error) ||
-        (IS_OPEN (c) && !overwrite_may_start_copy (&c->dev, &c->lost, error)))
-      return false;
+}
+
+bool
+log_files_check (struct log_files *f, bool by_majority, char **error)
+{
+  const sector_t least = dm_log_least_sectors (DM_LOG_MIN_CHUNK, DM_LOG_MIN_CHUNK);
+
+  FOR_EACH_COPY (c, f) {
+    g_autofree char *why = NULL;
+
+    if (check_new_name (f, c, &why) && device_has_room (&c->dev, least, &why) &&
+        (!IS_OPEN (c) || overwrite_may_start_copy (&c->dev, &c->lost, &why)))
+      continue;
+    if (!by_majority || !c->dev.spec->is_uri)
+      return refuse (error, "%s", why);
+    owner_error (f->owner, "%s", why);
+    device_close (f->devices, &c->dev);
+  }
   return check_remains (f, error);
 }
 

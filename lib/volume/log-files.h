@@ -29,10 +29,12 @@ extern bool log_files_open (struct log_files *f, char **error);
  * to F.  Returns how many.
  */
 extern unsigned int log_files_get (struct log_files *f, bool created, struct dm_log_copy *list);
-/* After the term was taken: close those on leg servers that have not taken it, and refuse those
- * that must not be overwritten with a log.
+/* After the term was taken: close those on leg servers that have not taken it. */
+extern void log_files_close_unclaimed (struct log_files *f);
+/* Refuse those that must not be overwritten with a log.  If the start goes BY_MAJORITY, it does
+ * without such a copy on a server (Q5).
  */
-extern bool log_files_check (struct log_files *f, char **error);
+extern bool log_files_check (struct log_files *f, bool by_majority, char **error);
 /* The names of all copies, for a message, to be freed with g_free. */
 extern char *log_files_names (struct log_files *f);
 /* The sectors of the smallest place that has a size of its own; UINT64_MAX if none has. */

@@ -111,14 +111,20 @@ regions_for (const struct search *s, rule *fits, unsigned int leg)
 
 /*----------------------------------------------------------------------*/
 
-/* An export with the same identity is at the same place, though its URI is written another way.
- * Of a missing region it is not known whether the leg is there.
- */
+/* Though their URIs may be written in two ways. */
+static bool
+is_same_export (const char *a, const char *b)
+{
+  return identity_is (a, IDENTITY_EXPORT) && b != NULL &&
+         (strcmp (a, b) == 0 || identity_completes (a, b) || identity_completes (b, a));
+}
+
+/* Of a missing region it is not known whether the leg is there. */
 static bool
 has_moved (const struct known_leg *leg, const struct given_region *region)
 {
   return !region->missing && !same_place (leg, region) &&
-         !(same_thing (leg, region) && g_str_has_prefix (leg->identity, IDENTITY_EXPORT));
+         !is_same_export (leg->identity, region->identity);
 }
 
 static void

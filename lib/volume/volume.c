@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/same-identity.h"
 #include "base/worker.h"
 #include "volume/health-events.h"
 #include "volume/log-files.h"
@@ -128,6 +129,12 @@ volume_control_path (const struct volume *v)
   return v->params.control;
 }
 
+bool
+volume_takes_over (const struct volume *v)
+{
+  return v->params.takeover;
+}
+
 const char *
 volume_name (const struct volume *v)
 {
@@ -142,7 +149,7 @@ volume_is_labelled (const struct volume *v, unsigned int slot)
   if (v->log == NULL)
     return false;
   dm_log_get_leg (v->log, slot, &leg);
-  return leg.is_labelled ||
+  return leg.is_labelled || identity_replica (leg.identity) != NULL ||
          (v->params.num_logs == 0 && leg.state != DM_LOG_IN_SYNC && leg.stamp.valid);
 }
 

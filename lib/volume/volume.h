@@ -54,6 +54,7 @@ extern void volume_free (struct volume *v);
 
 /* The absolute path of control=, or NULL.  Serving that socket is up to the owner. */
 extern const char *volume_control_path (const struct volume *v);
+extern bool volume_takes_over (const struct volume *v);
 
 /* After volume_assemble: the name of the volume, or NULL; and whether the leg in SLOT has a label.
  */

@@ -100,7 +100,7 @@ fence_close (void)
 static bool
 obey (const struct term *term)
 {
-  if (term->number != fence.highest.number) {
+  if (term->number != fence.highest.number || strcmp (term->owner, fence.highest.owner) != 0) {
     if (!record (term))
       return false;
     g_message ("host %s has term %" PRIu64 " now", term_host (term), term->number);
@@ -122,6 +122,17 @@ fence_connect (const struct term *term, fence_pass *pass)
   ok = verdict != TERM_RAISE || obey (term);
   *pass = ok && verdict != TERM_REFUSE ? fence.pass : FENCE_NO_PASS;
   fence.connections += *pass == fence.pass;
+  pthread_rwlock_unlock (&fence.lock);
+  return ok;
+}
+
+bool
+fence_hand_over (const struct term *term)
+{
+  bool ok;
+
+  pthread_rwlock_wrlock (&fence.lock);
+  ok = obey (term);
   pthread_rwlock_unlock (&fence.lock);
   return ok;
 }

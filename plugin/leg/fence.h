@@ -14,6 +14,8 @@
 
 #include "block-device/term.h"
 
+#define FENCE_SUFFIX ".dmterm"
+
 /* The largest file that is read, in bytes.  A term has at most 136. */
 #define FENCE_MAX_FILE 4096
 
@@ -32,6 +34,8 @@ typedef uint64_t fence_pass;
  * if it cannot be recorded; then nothing has changed.
  */
 extern bool fence_connect (const struct term *term, fence_pass *pass);
+/* Obey TERM from now on even if it is lower.  False as above. */
+extern bool fence_hand_over (const struct term *term);
 extern void fence_disconnect (fence_pass pass);
 
 /* A request begins.  False if it must be refused; else fence_leave has to be called when it has ended. */

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The plugin dmio-leg: serves one file or block device to a mirror, and obeys terms (fence.h).
+/* The plugin dmio-leg: serves one file or block device to a mirror, and obeys labels and terms (admission.h).
  *
  * Threads: as in dmio.c, what .config to .get_ready set does not change while clients are served.
  */
@@ -21,7 +21,7 @@
 #include "base/failure-log.h"
 #include "base/path.h"
 #include "base/worker.h"
-#include "leg/fence.h"
+#include "leg/admission.h"
 #include "request/reply.h"
 #include "request/request.h"
 #include "text/log.h"
@@ -37,17 +37,16 @@
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
 #endif
 
-#define TERMS_SUFFIX ".dmterm"
-
 #define HELP                                                                              \
   "[file=]PATH    (required) The file or block device.\n"                                 \
   "direct=on|off  Past the page cache or through it; default on for block\n"              \
   "               devices, off for files.\n"                                              \
-  "terms=FILE     Where the highest term is kept (default PATH" TERMS_SUFFIX ";\n"        \
+  "terms=FILE     Where the highest term is kept (default PATH" FENCE_SUFFIX ";\n"        \
   "               required for a block device)."
 
 struct client {
   bool has_term;                /* else it can only read, and needs no pass */
+  bool knows_labels;
   fence_pass pass;
 };
 
@@ -76,11 +75,17 @@ leg_load (void)
 }
 
 static void
+leg_cleanup (void)
+{
+  admission_seal (leg.bdev);
+}
+
+static void
 leg_unload (void)
 {
   g_clear_pointer (&leg.failures, ratelimit_free);
   dm_bdev_close (leg.bdev);
-  fence_close ();
+  admission_close ();
   unaligned_end ();
   g_hash_table_destroy (leg.clients);
   g_free (leg.file);
@@ -187,9 +192,9 @@ open_terms (void)
                     "machine", leg.file);
       return false;
     }
-    leg.terms = g_strconcat (real, TERMS_SUFFIX, NULL);
+    leg.terms = g_strconcat (real, FENCE_SUFFIX, NULL);
   }
-  return fence_open (leg.terms);
+  return admission_open (leg.terms, leg.file, leg.bdev);
 }
 
 /* The device is locked first: that keeps a second server from the file of the term, too. */
@@ -208,15 +213,35 @@ leg_get_ready (void)
  * Connections
  */
 
+/* The export name ends in "@TERM", or in "@LABEL@TERM".  False if there is no term. */
+static bool
+parse_export_name (const char *text, struct replica_wish *wish, struct term *term)
+{
+  g_autofree char *name = g_strdup (text);
+  char *at = strrchr (name, '@');
+
+  if (at == NULL || !term_parse (at + 1, term) || term->number == 0)
+    return false;
+  *at = '\0';
+  at = strrchr (name, '@');
+  if (at != NULL)
+    replica_parse (at + 1, wish);
+  return true;
+}
+
 static void *
 leg_open (int readonly)
 {
-  const char *name = nbdkit_export_name (), *at = name != NULL ? strrchr (name, '@') : NULL;
   g_autofree struct client *client = g_new0 (struct client, 1);
+  const char *name = nbdkit_export_name ();
+  struct replica_wish wish = { .replica.id = 0 };
   struct term term;
 
-  client->has_term = !readonly && at != NULL && term_parse (at + 1, &term) && term.number > 0;
-  if (client->has_term && !fence_connect (&term, &client->pass))
+  if (name == NULL)
+    return NULL;
+  client->has_term = parse_export_name (name, &wish, &term) && !readonly;
+  client->knows_labels = wish.replica.id != 0 || g_str_has_suffix (name, REPLICA_QUESTION);
+  if (client->has_term && !admission_connect (&wish, &term, &client->pass))
     return NULL;
   pthread_mutex_lock (&leg.lock);
   g_hash_table_add (leg.clients, client);
@@ -242,7 +267,9 @@ leg_export_description (void *handle)
   g_autofree char *text = NULL;
   struct term_report report;
 
-  fence_report (&report);
+  admission_report (&report);
+  if (!((const struct client *) handle)->knows_labels)
+    report.replica.id = 0;
   text = term_describe (&report);
   return nbdkit_strdup_intern (text);
 }
@@ -404,6 +431,7 @@ static struct nbdkit_plugin plugin = {
   .version            = PACKAGE_VERSION,
   .description        = "serve a file or block device to one mirror at a time",
   .load               = leg_load,
+  .cleanup            = leg_cleanup,
   .unload             = leg_unload,
   .config             = leg_config,
   .config_complete    = leg_config_complete,

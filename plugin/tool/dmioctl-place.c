@@ -374,9 +374,9 @@ take_file (struct place *place, uint64_t size)
  */
 
 static void
-superseded (void *context, const char *name, const struct term *other)
+superseded (void *context, const char *name, const struct term_report *other)
 {
-  note ("%s: a server on host %s has taken it", name, term_host (other));
+  note ("%s: a server on host %s has taken it", name, term_host (&other->term));
 }
 
 /* A leg server lets only the one with the highest term write. */

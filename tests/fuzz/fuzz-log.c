@@ -288,17 +288,17 @@ start (struct dm_log *log, const struct image *image)
 {
   const struct dm_log_rules rules = { log->super.voters, .may_change = true, .degraded = true };
   g_autofree char *error = NULL, *text = NULL;
-  struct term_claim claim;
+  struct dm_log_outlook outlook;
   unsigned long absent = 0;
   struct term term;
 
-  if (!dm_log_take_term (&claim, "host", &rules, image->num_copies, image->copies, 0, NULL,
-                         &error) ||
-      !dm_log_set_term (log, &claim.term, &rules, &error)) {
+  if (!dm_log_look_ahead (&outlook, "host", &rules, image->num_copies, image->copies, 0, NULL,
+                          &error) ||
+      !dm_log_set_term (log, &outlook.term, &rules, &error)) {
     g_assert_nonnull (error);
     return false;
   }
-  g_assert_true (term_parse (text = term_format (&claim.term), &term));
+  g_assert_true (term_parse (text = term_format (&outlook.term), &term));
   for (unsigned int i = 0; i < log->num_legs; i++)
     absent |= (unsigned long)(log->legs[i].info.state != DM_LOG_IN_SYNC) << i;
   if (dm_log_start (log, absent, 0) == 0)

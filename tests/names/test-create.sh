@@ -91,7 +91,7 @@ refused 'not empty' create e "$one" "$two"
 refused 'too small' create e --overwrite --size 10M "$one" "$two"
 dmioctl create e --overwrite --from image "$one" "$two"
 dmioctl wait --timeout 120
-dmioctl status | grep -c unlabelled | grep -x 2
+dmioctl status | grep -c unlabelled | grep -x 1
 exits 0 'e\.dmlog stays' destroy e
 cmp -n 8M one.img two.img
 dmioctl import "$DMIO_ROOT/var/lib/dmio/e.dmlog"

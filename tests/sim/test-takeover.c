@@ -150,7 +150,7 @@ new_log (const struct dm_log_copy *copies, char **error)
     legs[i] = (struct dm_log_leg) {
       .id = (char *) net_name (machines + i), .state = DM_LOG_IN_SYNC, .sectors = SECTORS,
     };
-  return dm_log_new (machines, copies, SECTORS, DM_LOG_MIN_CHUNK, num_legs, legs, error);
+  return dm_log_new (NULL, machines, copies, SECTORS, DM_LOG_MIN_CHUNK, num_legs, legs, error);
 }
 
 /* Returns how many are open. */
@@ -171,13 +171,18 @@ open_log (struct server *s, char **error)
   const struct dm_log_rules rules = { .voters = machines, .may_change = true, .takeover = s->takeover };
   struct dm_log_copy copies[MAX_MACHINES];
   struct block_device *legs[MAX_LEGS];
+  struct dm_log_outlook outlook;
   unsigned int n = 0, i;
 
   for (i = 0; i < machines + num_legs; i++)
     if (net_open (s, i) && i >= machines)
       legs[n++] = &s->links[i]->bdev;
-  if (!dm_log_take_term (&s->claim, "host", &rules, get_copies (s, copies), copies, n, legs, error))
+  if (!dm_log_look_ahead (&outlook, "host", &rules, get_copies (s, copies), copies, n, legs, error))
     return false;
+  s->claim.term = outlook.term;
+  for (i = 0; i < machines + num_legs; i++)
+    if (s->links[i] != NULL && !dm_log_claim (&outlook, &s->claim, &s->links[i]->bdev, error))
+      return false;
   for (i = 0; i < machines + num_legs; i++)
     if (s->links[i] != NULL && bdev_is_unclaimed (&s->links[i]->bdev))
       net_close (s, i);

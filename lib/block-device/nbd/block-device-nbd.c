@@ -350,10 +350,15 @@ check_claimed (struct nbdev *nbd, const struct term_claim *claim, const struct n
 {
   const struct term *term = &export->report.term;
 
-  if (export->is_leg_server && term_supersedes (term, &claim->term)) {
+  if (export->is_leg_server && term_supersedes (term, &claim->term) &&
+      !replica_is_foreign (&export->report.replica, claim->use)) {
     nbd->export.report = export->report;
     *error = g_strdup_printf ("a server on host %s has taken it, with term %" PRIu64, term_host (term), term->number);
     return EBUSY;
+  }
+  if (export->is_leg_server && !nbdev_is_wished (nbd, &export->report)) {
+    *error = nbdev_meet_other (nbd, &export->report);
+    return EXDEV;
   }
   if (export->is_leg_server && term->number == claim->term.number && !export->read_only &&
       export->size >= nbd->export.size && export->block_size == nbd->export.block_size)
@@ -371,6 +376,9 @@ nbdev_claim (struct block_device *bdev, const struct term_claim *claim, char **e
   int err;
 
   nbdev_quiesce (bdev);
+  *error = nbdev_choose_replica (nbd, claim);
+  if (*error != NULL)
+    return -EXDEV;
   nbdev_connections_close (&nbd->connections);
   err = nbdev_connect (nbd, claim, &nbd->connections, error);
   if (err == 0)
@@ -432,6 +440,7 @@ free_nbd (struct nbdev *nbd)
   ratelimit_free (nbd->lines);
   g_free (nbd->export_name);
   g_free (nbd->uri);
+  g_free (nbd->asking_uri);
   g_free (nbd);
 }
 
@@ -460,6 +469,7 @@ static const struct bdev_ops ops = {
   .release = nbdev_release,
   .locked_out = nbdev_locked_out,
   .reopen = nbdev_reopen,
+  .welcome = nbdev_welcome,
   .revive = nbdev_revive,
   .flush_again = nbdev_flush_again,
   .extents = nbdev_extents,
@@ -567,6 +577,12 @@ take_first_attempt (struct nbdev *nbd, char **error)
   int err = nbdev_attempt_end (nbd->attempt, &nbd->connections, error);
 
   nbd->attempt = NULL;
+  /* Only now is it known that the server takes any export name.  If it is writable, the URI has a term. */
+  if (err == 0 && nbd->connections.export.is_leg_server && nbd->connections.export.read_only) {
+    nbd->asking_uri = nbdev_uri_with_suffix (nbd->uri, REPLICA_QUESTION);
+    nbdev_connections_close (&nbd->connections);
+    err = nbdev_connect (nbd, NULL, &nbd->connections, error);
+  }
   nbd->export = nbd->connections.export;
   return err;
 }

@@ -13,6 +13,8 @@
 
 #include "block-device/nbd/nbd-bdev.h"
 
+const char nbdev_other_replica[] = "the server is back with another replica";
+
 const char *
 nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export)
 {
@@ -20,6 +22,8 @@ nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export)
 
   if (nbdev_is_superseded (nbd, export))
     return NBD_SUPERSEDED;
+  if (export->is_leg_server && !nbdev_is_wished (nbd, &export->report))
+    return nbdev_other_replica;
   if (export->size < old->size)
     return "the server is back with another size, which is too small";
   if (export->block_size > old->block_size || export->can.max_transfer < old->block_size)
@@ -49,6 +53,7 @@ nbdev_take_abilities (struct nbdev *nbd)
   __atomic_store_n (&bdev->cannot_zero, !can->zero, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->has_punched, false, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->term_count, nbd->connections.export.report.term.count, __ATOMIC_RELAXED);
+  nbdev_take_replica (nbd);
 
   cannot_flush = writable && !can->flush && !can->fua;
   if (!__atomic_exchange_n (&bdev->cannot_flush, cannot_flush, __ATOMIC_RELAXED) && cannot_flush)

@@ -10,6 +10,7 @@
  * nbd-connect.c         makes connections
  * nbd-disconnect.c      watches connections that were given up until the server has ended them
  * nbd-terms.c           names the term to a leg server, and finds out if another has taken over
+ * nbd-replica.c         which label a leg server has to have
  * nbd-abilities.c       takes note of what the server offers, with each new connection
  * nbd-losses.c          notes from the ends of commands which changes may be lost
  * nbd-commands.c        turns operations into commands
@@ -93,6 +94,7 @@ struct nbdev_command_list {
 struct nbdev {
   struct block_device common;
   char *uri;
+  char *asking_uri;             /* of a leg server, for connections without a term; or NULL */
   char *export_name;            /* from nbdev_export_of_uri */
   unsigned int timeout;         /* seconds */
   struct nbdev *next_open;      /* owned by open_lock */
@@ -133,6 +135,10 @@ struct nbdev {
   char *why;                    /* the reason for the log; or NULL */
   bool shut_out;                /* a command was answered with ESHUTDOWN */
   struct nbdev_disconnect disconnect; /* connections given up that the server has not ended */
+
+  struct replica_wish wish;     /* what connections have to lead to; id 0: anything */
+  struct term_report other;     /* what they have led to, if common.has_met_other */
+  bool may_overwrite;           /* for bdev_claim */
 
   struct nbdev_attempt *attempt; /* to connect again; or NULL */
   uint64_t delay, attempt_at;   /* nsec between attempts; clock_now of the next one */
@@ -265,21 +271,39 @@ extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *
  * that shuts out all earlier connections (T2).  NULL with errno set if that cannot be begun.
  */
 extern struct nbdev_attempt *nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim);
-/* Connect so, and wait for it.  Returns as nbdev_attempt_end does. */
+/* Wait for its result, also if that is NULL.  Returns as nbdev_attempt_end does. */
+extern int nbdev_await (struct nbdev_attempt *attempt, struct nbdev_connections *connections, char **error);
+/* Both. */
 extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_connections *connections,
                           char **error);
 /* True if the device was claimed, and its server says that it obeys another now; that has then been told (T3). */
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
-/* The same, but ask the server for that, and wait a short time for its answer. */
-extern bool nbdev_ask_if_superseded (struct nbdev *nbd);
+/* Ask the server what it has, without a term, and wait a short time for its answer. */
+extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);
+
+/*----------------------------------------------------------------------
+ * nbd-replica.c: but for the last, called with nbd->lock held, or when no other thread uses the device.  Messages are
+ * to be freed with g_free.
+ */
+
+/* Before the device is claimed.  NULL, or why it must not be. */
+extern char *nbdev_choose_replica (struct nbdev *nbd, const struct term_claim *claim);
+/* May connections to a server that says this be used?  If not, the second takes note of it, and says why. */
+extern bool nbdev_is_wished (const struct nbdev *nbd, const struct term_report *report);
+extern char *nbdev_meet_other (struct nbdev *nbd, const struct term_report *report);
+/* Later connections have to lead where nbd->connections do. */
+extern void nbdev_take_replica (struct nbdev *nbd);
+/* See bdev_welcome. */
+extern void nbdev_welcome (struct block_device *bdev, bool overwrite);
 
 /*----------------------------------------------------------------------
  * nbd-abilities.c
  */
 
-/* NULL if new connections to this export can take the place of the old ones; else why not.  Needs
- * no lock.
+/* NULL if new connections to this export can take the place of the old ones; else why not.  Called
+ * with nbd->lock held.  Only nbdev_other_replica is a reason that can pass.
  */
+extern const char nbdev_other_replica[];
 extern const char *nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export);
 /* Use what the server of nbd->connections offers from now on.  Called with nbd->lock held, or when
  * no other thread uses the device.

@@ -34,7 +34,7 @@ struct nbdev_export {
   struct term_report report;
 };
 
-/* True if the exports are alike in all but rotational and report. */
+/* True if the exports are alike in all but rotational and the term. */
 extern bool nbdev_same_export (const struct nbdev_export *a,
                                const struct nbdev_export *b);
 

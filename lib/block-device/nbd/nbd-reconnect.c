@@ -151,11 +151,12 @@ report_lost (struct nbdev *nbd, const char *why)
 static void
 look_into_shutdown (struct nbdev *nbd)
 {
+  struct nbdev_export export;
   unsigned int i;
 
   for (i = 0; i < nbd->connections.n; i++)
     shutdown (nbd->connections.fds[i], SHUT_WR);
-  if (nbdev_ask_if_superseded (nbd))
+  if (nbdev_ask (nbd, &export) && nbdev_is_superseded (nbd, &export))
     fail_for_good (nbd, NBD_SUPERSEDED);
 }
 
@@ -231,6 +232,20 @@ probation_until (const struct nbdev *nbd)
                          nbd->timeout * NSEC_PER_SEC : SETTLE_NSEC);
 }
 
+/* The device fails, so that its user does without it, and goes on looking for its replica. */
+static void
+turn_away (struct nbdev *nbd, struct nbdev_connections *connections)
+{
+  g_autofree char *why = nbdev_meet_other (nbd, &connections->export.report);
+
+  nbdev_connections_abort (connections);
+  set_failed (nbd, true);
+  if (g_strcmp0 (why, nbd->last_error) != 0)
+    g_warning ("%s: its server is back with something else: %s", nbd->common.name, why);
+  g_free (nbd->last_error);
+  nbd->last_error = g_steal_pointer (&why);
+}
+
 /* Use these connections from now on, or as soon as the device is revived. */
 static void
 take_connections (struct nbdev *nbd,
@@ -238,6 +253,10 @@ take_connections (struct nbdev *nbd,
 {
   const char *unfit = nbdev_why_unfit (nbd, &connections->export);
 
+  if (unfit == nbdev_other_replica) {
+    turn_away (nbd, connections);
+    return;
+  }
   g_clear_pointer (&nbd->last_error, g_free);
   if (unfit != NULL) {
     nbdev_connections_abort (connections);

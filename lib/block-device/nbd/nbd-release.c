@@ -67,13 +67,25 @@ have_old_ended (struct nbdev *nbd)
 static int
 connect_again (struct nbdev *nbd, struct nbdev_connections *connections, char **message)
 {
-  int err = nbdev_connect (nbd, nbd->claim, connections, message);
-  const char *unfit = err == 0 ? nbdev_why_unfit (nbd, &connections->export) : NULL;
+  struct nbdev_attempt *attempt;
+  const char *unfit;
+  int err;
 
-  if (unfit == NULL)
+  pthread_mutex_lock (&nbd->lock);
+  attempt = nbdev_begin_attempt (nbd, nbd->claim);
+  pthread_mutex_unlock (&nbd->lock);
+  err = nbdev_await (attempt, connections, message);
+  if (err != 0)
     return err;
+  pthread_mutex_lock (&nbd->lock);
+  unfit = nbdev_why_unfit (nbd, &connections->export);
+  if (unfit != NULL)
+    *message = unfit == nbdev_other_replica ? nbdev_meet_other (nbd, &connections->export.report) :
+      g_strdup_printf ("%s; it can be used after a restart", unfit);
+  pthread_mutex_unlock (&nbd->lock);
+  if (unfit == NULL)
+    return 0;
   nbdev_connections_abort (connections);
-  *message = g_strdup_printf ("%s; it can be used after a restart", unfit);
   return EINVAL;
 }
 

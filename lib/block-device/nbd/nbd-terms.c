@@ -21,24 +21,31 @@
 /* Atomic.  One for all devices, since an export may be closed and opened again. */
 static uint64_t last_count;
 
+static const char *
+uri_without_term (const struct nbdev *nbd)
+{
+  return nbd->asking_uri != NULL ? nbd->asking_uri : nbd->uri;
+}
+
 struct nbdev_attempt *
 nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim)
 {
-  g_autofree char *text = NULL, *suffix = NULL, *uri = NULL;
+  g_autofree char *text = NULL, *label = NULL, *suffix = NULL, *uri = NULL;
   struct term term;
 
   if (claim == NULL)
-    return nbdev_attempt_begin (nbd->uri, nbd->timeout, nbd->wake_fd);
+    return nbdev_attempt_begin (uri_without_term (nbd), nbd->timeout, nbd->wake_fd);
   term = claim->term;
   term.count = __atomic_add_fetch (&last_count, 1, __ATOMIC_RELAXED);
   text = term_format (&term);
-  suffix = g_strconcat ("@", text, NULL);
+  label = replica_format (&nbd->wish);
+  suffix = nbd->wish.replica.id != 0 ? g_strconcat ("@", label, "@", text, NULL) : g_strconcat ("@", text, NULL);
   uri = nbdev_uri_with_suffix (nbd->uri, suffix);
   return nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd);
 }
 
-static int
-await (struct nbdev_attempt *attempt, struct nbdev_connections *connections, char **error)
+int
+nbdev_await (struct nbdev_attempt *attempt, struct nbdev_connections *connections, char **error)
 {
   int err = errno;
 
@@ -53,26 +60,29 @@ await (struct nbdev_attempt *attempt, struct nbdev_connections *connections, cha
 int
 nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_connections *connections, char **error)
 {
-  return await (nbdev_begin_attempt (nbd, claim), connections, error);
+  return nbdev_await (nbdev_begin_attempt (nbd, claim), connections, error);
 }
 
 bool
 nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export)
 {
-  if (nbd->claim == NULL || !export->is_leg_server || !term_supersedes (&export->report.term, &nbd->claim->term))
+  if (nbd->claim == NULL || !export->is_leg_server || !term_supersedes (&export->report.term, &nbd->claim->term) ||
+      replica_is_foreign (&export->report.replica, nbd->claim->use))
     return false;
-  nbd->claim->superseded (nbd->claim->context, nbd->common.name, &export->report.term);
+  nbd->claim->superseded (nbd->claim->context, nbd->common.name, &export->report);
   return true;
 }
 
 bool
-nbdev_ask_if_superseded (struct nbdev *nbd)
+nbdev_ask (struct nbdev *nbd, struct nbdev_export *export)
 {
   struct nbdev_connections connections;
   g_autofree char *error = NULL;
 
-  if (await (nbdev_attempt_begin (nbd->uri, MIN (nbd->timeout, ASK_SECONDS), nbd->wake_fd), &connections, &error) != 0)
+  if (nbdev_await (nbdev_attempt_begin (uri_without_term (nbd), MIN (nbd->timeout, ASK_SECONDS), nbd->wake_fd),
+                   &connections, &error) != 0)
     return false;
   nbdev_connections_close (&connections);
-  return nbdev_is_superseded (nbd, &connections.export);
+  *export = connections.export;
+  return true;
 }

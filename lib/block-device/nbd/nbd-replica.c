@@ -1,0 +1,136 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Labels of leg servers on the side of the client: see replica.h.  A device never comes to use
+ * another replica by itself: it fails, and its user decides (bdev_welcome).
+ */
+
+#include <config.h>
+
+#include <string.h>
+#include <sys/eventfd.h>
+
+#include <glib.h>
+
+#include "block-device/nbd/nbd-bdev.h"
+
+/* Name what is THERE if it is for USE, and else a new label. */
+static void
+wish_for (struct nbdev *nbd, const struct replica *there, const char *use)
+{
+  struct replica_wish *wish = &nbd->wish;
+  const bool is_foreign = replica_is_foreign (there, use);
+
+  *wish = (struct replica_wish){ .replica = *there };
+  if (there->id != 0 && !is_foreign)
+    return;
+  wish->take = is_foreign ? REPLICA_TAKE_ANY : REPLICA_TAKE_UNLABELLED;
+  wish->replica.id = (uint64_t)g_random_int () << 32 | g_random_int () | 1;
+  g_strlcpy (wish->replica.use, use, sizeof wish->replica.use);
+}
+
+static char *
+why_foreign (const struct term_report *report)
+{
+  g_autofree char *what = replica_describe (&report->replica);
+
+  if (report->in_use)
+    return g_strdup_printf ("it is %s, and a server on host %s is using it; correct the address",
+                            what, term_host (&report->term));
+  return g_strdup_printf ("it is %s; correct the address, or say --overwrite to dmioctl if what it "
+                          "holds may be lost",
+                          what);
+}
+
+char *
+nbdev_choose_replica (struct nbdev *nbd, const struct term_claim *claim)
+{
+  const struct term_report *report = &nbd->export.report;
+
+  if (replica_is_foreign (&report->replica, claim->use) && (!nbd->may_overwrite || report->in_use))
+    return why_foreign (report);
+  if (claim->use[0] != '\0')
+    wish_for (nbd, &report->replica, claim->use);
+  else
+    nbd->wish = (struct replica_wish){ .replica.id = 0 };
+  return NULL;
+}
+
+/* A server that knows no labels is taken for one that has none yet. */
+bool
+nbdev_is_wished (const struct nbdev *nbd, const struct term_report *report)
+{
+  return nbd->wish.replica.id == 0 || replica_equal (&nbd->wish.replica, &report->replica) ||
+         (report->replica.id == 0 && nbd->wish.take == REPLICA_TAKE_UNLABELLED);
+}
+
+char *
+nbdev_meet_other (struct nbdev *nbd, const struct term_report *report)
+{
+  nbd->other = *report;
+  __atomic_store_n (&nbd->common.has_met_other, true, __ATOMIC_RELEASE);
+  if (replica_is_foreign (&report->replica, nbd->wish.replica.use))
+    return why_foreign (report);
+  return g_strdup (report->replica.id == 0 ? "it has no label: its disk is new, or was changed" :
+                                             "it has the label of another member of the mirror");
+}
+
+void
+nbdev_take_replica (struct nbdev *nbd)
+{
+  const struct replica *there = &nbd->connections.export.report.replica;
+
+  if (there->id != 0)
+    nbd->wish = (struct replica_wish){ .replica = *there };
+  nbd->may_overwrite = false;
+  __atomic_store_n (&nbd->common.replica, there->id, __ATOMIC_RELAXED);
+  __atomic_store_n (&nbd->common.has_met_other, false, __ATOMIC_RELAXED);
+}
+
+/* What is released has no connections, and so has met nothing. */
+static void
+look (struct nbdev *nbd)
+{
+  struct nbdev_export export;
+
+  if (!nbdev_ask (nbd, &export) || !export.is_leg_server)
+    return;
+  pthread_mutex_lock (&nbd->lock);
+  if (!nbdev_is_wished (nbd, &export.report))
+    g_free (nbdev_meet_other (nbd, &export.report));
+  pthread_mutex_unlock (&nbd->lock);
+}
+
+/* Even if by this mirror: it may be a member at another address, whose connections would be shut
+ * out (T2).  But a server that knows no labels has counted the connection that has met it.
+ */
+static bool
+is_other_in_use (const struct nbdev *nbd)
+{
+  return nbd->other.in_use && (nbd->other.replica.id != 0 ||
+                               strcmp (nbd->other.term.owner, nbd->claim->term.owner) != 0);
+}
+
+void
+nbdev_welcome (struct block_device *bdev, bool overwrite)
+{
+  struct nbdev *nbd = (struct nbdev *)bdev;
+
+  if (bdev_is_released (bdev))
+    look (nbd);
+  pthread_mutex_lock (&nbd->lock);
+  if (nbd->claim == NULL)
+    nbd->may_overwrite = overwrite;
+  else if (bdev_has_met_other (bdev) && !is_other_in_use (nbd) &&
+           (overwrite || !replica_is_foreign (&nbd->other.replica, nbd->claim->use))) {
+    wish_for (nbd, &nbd->other.replica, nbd->claim->use);
+    __atomic_store_n (&bdev->replica, nbd->wish.replica.id, __ATOMIC_RELAXED);
+    __atomic_store_n (&bdev->has_met_other, false, __ATOMIC_RELAXED);
+    nbd->delay = NBD_FIRST_DELAY;
+    nbd->attempt_at = 0;
+    eventfd_write (nbd->wake_fd, 1);
+  }
+  pthread_mutex_unlock (&nbd->lock);
+}

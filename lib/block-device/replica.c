@@ -1,0 +1,96 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <glib.h>
+
+#include "block-device/replica.h"
+
+#define ID "replica="
+#define ID_DIGITS 16
+#define ROLE_LENGTH 4 /* of "leg=" and "log=" */
+
+static const char *const takes[] = {
+  [REPLICA_TAKE_NONE] = "",
+  [REPLICA_TAKE_UNLABELLED] = ",new",
+  [REPLICA_TAKE_ANY] = ",overwrite",
+};
+
+void
+replica_set_use (char use[REPLICA_USE], bool is_log, const char *uuid)
+{
+  g_snprintf (use, REPLICA_USE, "%s=%s", is_log ? "log" : "leg", uuid);
+}
+
+char *
+replica_describe (const struct replica *replica)
+{
+  return g_strdup_printf ("%s of mirror %s",
+                          g_str_has_prefix (replica->use, "leg=") ? "a leg" : "a copy of the log",
+                          replica->use + ROLE_LENGTH);
+}
+
+bool
+replica_equal (const struct replica *a, const struct replica *b)
+{
+  return a->id == b->id && strcmp (a->use, b->use) == 0;
+}
+
+bool
+replica_is_foreign (const struct replica *replica, const char *use)
+{
+  return replica->id != 0 && *use != '\0' && strcmp (replica->use, use) != 0;
+}
+
+char *
+replica_format (const struct replica_wish *wish)
+{
+  return g_strdup_printf (ID "%0*" PRIx64 ",%s%s", ID_DIGITS, wish->replica.id, wish->replica.use,
+                          takes[wish->take]);
+}
+
+bool
+replica_parse (const char *text, struct replica_wish *wish)
+{
+  struct replica_wish found = { .take = REPLICA_TAKE_NONE };
+
+  if (!g_str_has_prefix (text, ID))
+    return false;
+  text += strlen (ID);
+  if (strspn (text, "0123456789abcdef") != ID_DIGITS || text[ID_DIGITS] != ',')
+    return false;
+  found.replica.id = strtoull (text, NULL, 16);
+  text += ID_DIGITS + 1;
+  g_strlcpy (found.replica.use, text, REPLICA_USE);
+  if (found.replica.id == 0 ||
+      (!g_str_has_prefix (text, "leg=") && !g_str_has_prefix (text, "log=")) ||
+      !g_uuid_string_is_valid (found.replica.use + ROLE_LENGTH))
+    return false;
+  for (; found.take < G_N_ELEMENTS (takes); found.take++)
+    if (strcmp (text + REPLICA_USE - 1, takes[found.take]) == 0) {
+      *wish = found;
+      return true;
+    }
+  return false;
+}
+
+enum replica_verdict
+replica_judge (const struct replica_wish *wish, const struct replica *there, bool in_use)
+{
+  if (replica_equal (&wish->replica, there))
+    return REPLICA_SERVE;
+  /* A client that names no label may write anything, so it takes the label away. */
+  if (wish->replica.id == 0 || (there->id == 0 && wish->take != REPLICA_TAKE_NONE))
+    return REPLICA_LABEL;
+  return wish->take == REPLICA_TAKE_ANY && !in_use &&
+             replica_is_foreign (there, wish->replica.use) ?
+           REPLICA_HAND_OVER :
+           REPLICA_REFUSE;
+}

@@ -1,0 +1,58 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The label of what a leg server serves, and who may use that (Q1).  Nothing here does I/O or takes
+ * a lock.
+ *
+ * A mirror gives the label, and names it in each connection, before its term: the export name ends
+ * in "@replica=ID,leg=UUID@TERM".  Leg servers that know no labels ignore that, and report none.
+ * Others report theirs to a client that names one, or whose export name ends in REPLICA_QUESTION.
+ */
+
+#ifndef DMIO_REPLICA_H
+#define DMIO_REPLICA_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define REPLICA_USE 41 /* bytes, with the NUL */
+#define REPLICA_QUESTION "@replica"
+
+struct replica {
+  uint64_t id;           /* random; 0: there is no label */
+  char use[REPLICA_USE]; /* "leg=UUID" or "log=UUID", with the UUID of the mirror */
+};
+
+/* What else than the replica that it names a client takes, and gives that label. */
+enum replica_take { REPLICA_TAKE_NONE, REPLICA_TAKE_UNLABELLED, REPLICA_TAKE_ANY };
+
+struct replica_wish {
+  struct replica replica;
+  enum replica_take take;
+};
+
+extern void replica_set_use (char use[REPLICA_USE], bool is_log, const char *uuid);
+/* "a leg of mirror UUID" or the like, to be freed with g_free. */
+extern char *replica_describe (const struct replica *replica);
+
+extern bool replica_equal (const struct replica *a, const struct replica *b);
+/* True if it has a label, and that is for something else than USE, which is not empty. */
+extern bool replica_is_foreign (const struct replica *replica, const char *use);
+
+/* One word, to be freed with g_free; and back, false if TEXT is something else. */
+extern char *replica_format (const struct replica_wish *wish);
+extern bool replica_parse (const char *text, struct replica_wish *wish);
+
+/* What a leg server that has THERE does with a connection, before it looks at its term. */
+enum replica_verdict {
+  REPLICA_REFUSE, /* as if its term were too low */
+  REPLICA_SERVE,
+  REPLICA_LABEL,     /* if its term is obeyed, it gives the label */
+  REPLICA_HAND_OVER, /* the same whatever its term is, since that counts within another mirror */
+};
+extern enum replica_verdict replica_judge (const struct replica_wish *wish,
+                                           const struct replica *there, bool in_use);
+
+#endif /* DMIO_REPLICA_H */

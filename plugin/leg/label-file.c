@@ -1,0 +1,146 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <glib.h>
+
+#include "leg/fence.h"
+#include "leg/label-file.h"
+#include "text/log.h"
+#include "volume/identity.h"
+
+#define GROUP "dmio-leg"
+#define SUFFIX ".dmlabel"
+
+struct label_file {
+  char *path;
+  char *identity; /* of what is served; NULL: it has none */
+};
+
+/* STAMP is valid only while no request can come. */
+static bool
+record (const struct label_file *file, const struct replica *label, const struct bdev_stamp *stamp)
+{
+  g_autoptr (GKeyFile) keys = g_key_file_new ();
+  g_autofree char *word = replica_format (&(struct replica_wish){ .replica = *label });
+  g_autoptr (GError) error = NULL;
+
+  g_key_file_set_string (keys, GROUP, "label", label->id != 0 ? word : "");
+  if (file->identity != NULL)
+    g_key_file_set_string (keys, GROUP, "identity", file->identity);
+  if (stamp->valid) {
+    g_key_file_set_uint64 (keys, GROUP, "size", stamp->size);
+    g_key_file_set_uint64 (keys, GROUP, "mtime", stamp->mtime);
+  }
+  g_autofree char *text = g_key_file_to_data (keys, NULL, NULL);
+  if (g_file_set_contents_full (file->path, text, -1,
+                                G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE, 0644,
+                                &error))
+    return true;
+  report_error ("the label cannot be kept in %s: %s; make its directory writable", file->path,
+                error->message);
+  return false;
+}
+
+bool
+label_file_set (const struct label_file *file, const struct replica *label)
+{
+  return record (file, label, &(struct bdev_stamp){ .valid = false });
+}
+
+bool
+label_file_seal (const struct label_file *file, const struct replica *label,
+                 struct block_device *bdev)
+{
+  struct bdev_stamp stamp;
+  const int r = label->id != 0 ? bdev_stamp (bdev, &stamp) : 0;
+
+  if (r < 0)
+    report_error ("%s: cannot be flushed: %s", bdev->name, g_strerror (-r));
+  return r == 0 && (label->id == 0 || record (file, label, &stamp));
+}
+
+/* The time of a file that was made larger shows nothing. */
+static const char *
+why_void (const struct label_file *file, GKeyFile *keys, struct block_device *bdev)
+{
+  g_autofree char *identity = g_key_file_get_string (keys, GROUP, "identity", NULL);
+  const uint64_t size = g_key_file_get_uint64 (keys, GROUP, "size", NULL);
+  const uint64_t mtime = g_key_file_get_uint64 (keys, GROUP, "mtime", NULL);
+  struct bdev_stamp now;
+
+  if (other_identity (identity, file->identity))
+    return "it is another file or disk";
+  bdev_glance (bdev, &now);
+  if (size != 0 && now.valid && (now.size < size || (now.size == size && now.mtime != mtime)))
+    return "it was changed while it was not served";
+  return NULL;
+}
+
+/* Only a regular file is opened: a FIFO would wait for a writer. */
+static bool
+load (const struct label_file *file, GKeyFile *keys, struct replica *label)
+{
+  struct replica_wish found = { .replica.id = 0 };
+  g_autoptr (GError) error = NULL;
+  g_autofree char *word = NULL;
+  struct stat st;
+  const bool exists = stat (file->path, &st) == 0;
+
+  if (!exists && errno == ENOENT)
+    return true;
+  if (exists && S_ISREG (st.st_mode) && st.st_size <= FENCE_MAX_FILE &&
+      g_key_file_load_from_file (keys, file->path, G_KEY_FILE_NONE, &error))
+    word = g_key_file_get_string (keys, GROUP, "label", NULL);
+  if (word != NULL && (*word == '\0' || replica_parse (word, &found))) {
+    *label = found.replica;
+    return true;
+  }
+  report_error ("%s: %s; move it away, and the mirror compares all of what is served here",
+                file->path,
+                error != NULL && error->domain == G_FILE_ERROR ? error->message : "holds no label");
+  return false;
+}
+
+struct label_file *
+label_file_open (const char *terms, bool has_term, const char *served, struct block_device *bdev,
+                 struct replica *label)
+{
+  const size_t stem =
+    strlen (terms) - (g_str_has_suffix (terms, FENCE_SUFFIX) ? strlen (FENCE_SUFFIX) : 0);
+  struct label_file *file = g_new (struct label_file, 1);
+  g_autoptr (GKeyFile) keys = g_key_file_new ();
+
+  file->path = g_strdup_printf ("%.*s" SUFFIX, (int)stem, terms);
+  file->identity = identity_of_path (served, 0);
+  *label = (struct replica){ .id = 0 };
+  bool ok = load (file, keys, label);
+  if (ok && label->id != 0) {
+    const char *why = has_term ? why_void (file, keys, bdev) : "its file of terms was removed";
+    g_autofree char *what = replica_describe (label);
+
+    if (why != NULL) {
+      g_message ("%s: no longer passes for %s, as %s", served, what, why);
+      *label = (struct replica){ .id = 0 };
+    }
+    ok = label_file_set (file, label);
+  }
+  if (!ok)
+    g_clear_pointer (&file, label_file_free);
+  return file;
+}
+
+void
+label_file_free (struct label_file *file)
+{
+  g_free (file->path);
+  g_free (file->identity);
+  g_free (file);
+}

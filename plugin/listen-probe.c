@@ -1,0 +1,131 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <netdb.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <glib.h>
+
+#include "listen-probe.h"
+#include "text/log.h"
+
+#define DEFAULT_PORT "10809"
+/* nbdkit's short options that have no value, and can stand before another in one word. */
+#define FLAGS "46fnorv"
+
+struct address {
+  const char *path, *host, *port;
+  bool is_other; /* it is none of these kinds */
+  bool runs;     /* with --run, the default depends on the version of nbdkit */
+};
+
+/* If WORD is this option, set *VALUE, which may be NEXT.  nbdkit takes the start of a NAME, too. */
+static void
+take (const char *word, const char *next, char letter, const char *name, const char **value)
+{
+  const char *rest = word + 1 + strspn (word + 1, FLAGS);
+
+  if (word[1] == '-' && g_str_has_prefix (word + 2, name))
+    *value = strchr (word, '=') != NULL ? strchr (word, '=') + 1 : next;
+  else if (*rest == letter)
+    *value = rest[1] != '\0' ? rest + 1 : next;
+}
+
+static struct address
+find_address (const char *words, size_t size)
+{
+  struct address a = { .is_other = g_getenv ("LISTEN_FDS") != NULL };
+  const char *single = NULL;
+
+  for (const char *w = words, *next; w < words + size && strcmp (w, "--") != 0; w = next) {
+    next = w + strlen (w) + 1;
+    if (w[0] != '-')
+      continue;
+    const char *value = next < words + size ? next : "";
+    take (w, value, 'U', "un", &a.path);
+    take (w, value, 'i', "ip", &a.host);
+    take (w, value, 'p', "po", &a.port);
+    take (w, value, 's', "si", &single);
+    a.is_other |= single != NULL || g_str_has_prefix (w, "--std") || g_str_has_prefix (w, "--vs");
+    a.runs |= g_str_has_prefix (w, "--ru");
+  }
+  return a;
+}
+
+/* Returns 0 or an errno. */
+static int
+try_to_bind (const struct sockaddr *address, socklen_t length)
+{
+  const int fd = socket (address->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+
+  if (fd == -1)
+    return errno;
+  setsockopt (fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  if (address->sa_family == AF_INET6)
+    setsockopt (fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
+  const int err = bind (fd, address, length) == 0 ? 0 : errno;
+  close (fd);
+  return err;
+}
+
+static int
+try_path (const char *path)
+{
+  struct sockaddr_un address = { .sun_family = AF_UNIX };
+
+  if (g_strlcpy (address.sun_path, path, sizeof address.sun_path) >= sizeof address.sun_path)
+    return ENAMETOOLONG;
+  const int err = try_to_bind ((const struct sockaddr *)&address, sizeof address);
+  if (err == 0)
+    unlink (path);
+  return err;
+}
+
+/* One address of the host is enough for nbdkit. */
+static int
+try_port (const char *host, const char *port)
+{
+  const struct addrinfo hints = { .ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM };
+  struct addrinfo *all;
+  int err = EADDRNOTAVAIL;
+
+  if (getaddrinfo (host, port, &hints, &all) != 0)
+    return err;
+  for (const struct addrinfo *a = all; a != NULL && err != 0; a = a->ai_next) {
+    const int r = try_to_bind (a->ai_addr, a->ai_addrlen);
+
+    err = r == EAFNOSUPPORT ? err : r;
+  }
+  freeaddrinfo (all);
+  return err;
+}
+
+bool
+listen_probe (void)
+{
+  g_autofree char *words = NULL;
+  gsize size;
+
+  if (!g_file_get_contents ("/proc/self/cmdline", &words, &size, NULL))
+    return true;
+  const struct address a = find_address (words, size);
+  const char *port = a.port != NULL ? a.port : DEFAULT_PORT;
+  if (a.is_other || g_strcmp0 (a.path, "-") == 0 ||
+      (a.runs && a.path == NULL && a.host == NULL && a.port == NULL))
+    return true;
+  const int err = a.path != NULL ? try_path (a.path) : try_port (a.host, port);
+  if (err != 0)
+    report_error (
+      "takeover=yes: nbdkit cannot listen at %s%s (%s), so the old server is left alone; "
+      "free that address, or name another",
+      a.path != NULL ? "" : "port ", a.path != NULL ? a.path : port, g_strerror (err));
+  return err == 0;
+}
