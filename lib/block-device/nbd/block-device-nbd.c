@@ -449,11 +449,15 @@ nbdev_close (struct block_device *bdev)
 {
   struct nbdev *nbd = (struct nbdev *) bdev;
   g_autofree char *error = NULL;
+  bool was_connected;
 
   end_thread (nbd);
   if (nbd->attempt != NULL)
     nbdev_attempt_end (nbd->attempt, &nbd->connections, &error);
+  was_connected = nbd->connections.n > 0;
   nbdev_connections_close (&nbd->connections);
+  if (was_connected && nbd->claim != NULL)
+    nbdev_await_free (nbd);
   nbdev_disconnect_end (&nbd->disconnect);
   remove_open (nbd);
   bdev_fini (bdev);

@@ -280,6 +280,10 @@ extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, str
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
 /* Ask the server what it has, without a term, and wait a short time for its answer. */
 extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);
+/* Connections with a term have just been closed.  Wait a little until the leg server has noticed: else whoever opens it
+ * next is told that it is in use.  Without the lock.
+ */
+extern void nbdev_await_free (struct nbdev *nbd);
 
 /*----------------------------------------------------------------------
  * nbd-replica.c: but for the last, called with nbd->lock held, or when no other thread uses the device.  Messages are

@@ -23,8 +23,10 @@ int
 nbdev_release (struct block_device *bdev)
 {
   struct nbdev *nbd = (struct nbdev *) bdev;
+  bool was_connected;
 
   pthread_mutex_lock (&nbd->lock);
+  was_connected = nbd->connections.n > 0;
   if (!bdev_is_released (bdev))
     nbdev_begin_to_leave (nbd);
   if (nbd->leaving && !nbd->has_thread)
@@ -33,6 +35,8 @@ nbdev_release (struct block_device *bdev)
   while (nbd->leaving)
     pthread_cond_wait (&nbd->has_left, &nbd->lock);
   pthread_mutex_unlock (&nbd->lock);
+  if (was_connected && nbd->claim != NULL)
+    nbdev_await_free (nbd);
   return 0;
 }
 

@@ -18,6 +18,10 @@
 /* How long a server may take to say which term it obeys.  One that is shutting down does not answer at all. */
 #define ASK_SECONDS 2
 
+/* How long one gets to notice that connections have ended, and how often it is asked. */
+#define FREE_NSEC NSEC_PER_SEC
+#define FREE_USEC 5000
+
 /* Atomic.  One for all devices, since an export may be closed and opened again. */
 static uint64_t last_count;
 
@@ -85,4 +89,16 @@ nbdev_ask (struct nbdev *nbd, struct nbdev_export *export)
   nbdev_connections_close (&connections);
   *export = connections.export;
   return true;
+}
+
+void
+nbdev_await_free (struct nbdev *nbd)
+{
+  const uint64_t end = clock_now () + FREE_NSEC;
+  struct nbdev_export export;
+
+  while (nbdev_ask (nbd, &export) && export.is_leg_server && export.report.in_use &&
+         strcmp (export.report.term.owner, nbd->claim->term.owner) == 0 &&
+         export.report.term.count == __atomic_load_n (&nbd->common.term_count, __ATOMIC_RELAXED) && clock_now () < end)
+    g_usleep (FREE_USEC);
 }
