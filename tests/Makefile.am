@@ -354,7 +354,8 @@ set_short_tsan = $(thread_tests)
 set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sanitized_tests))
 set_long_asan = $(plugin_tests) $(quicker_plain) sim/test-operator unit/test-log-power-cuts
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
-set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh,$(all_tests)) vm/test-packages.sh
+# The simulators use nothing of the machine, so they would only repeat their histories on another release.
+set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh sim/%,$(all_tests)) vm/test-packages.sh
 
 # 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
 chosen = $(or $(set_$(SET)),$(SET))

@@ -337,7 +337,7 @@ without_vm ()
 {
   step "quickstart"
   one_test "$work/quickstart.log" quickstart
-  DMIO_WITHOUT_VM=yes build_and_check plain without_vm 5
+  DMIO_WITHOUT_VM=yes build_and_check plain without_vm 3
   step "distcheck"
   one_test "$work/distcheck.log" distcheck
 }
