@@ -35,7 +35,9 @@ identity_is (const char *identity, const char *kind)
 static inline const char *
 identity_replica (const char *identity)
 {
-  return identity_is (identity, IDENTITY_EXPORT) ? strstr (identity, IDENTITY_REPLICA) : NULL;
+  if (identity == NULL || !identity_is (identity, IDENTITY_EXPORT))
+    return NULL;
+  return strstr (identity, IDENTITY_REPLICA);
 }
 
 /* Is LONGER the same as SHORTER, and names the file system or the replica as well? */

@@ -18,7 +18,7 @@
 struct claim {
   struct dm_log_outlook outlook;
   struct term_claim of_copies, of_legs;
-  bool has_majority;
+  bool can_spare_a_leg;
   const struct volume_owner *owner;
   pthread_mutex_t lock;
   bool lost; /* atomic; set under the lock */
@@ -52,7 +52,7 @@ leg_superseded (void *context, const char *name, const struct term_report *other
 {
   const struct claim *c = context;
 
-  if (!c->has_majority || other->replica.id != 0)
+  if (!c->can_spare_a_leg || other->replica.id != 0)
     superseded (context, name, other);
 }
 
@@ -92,7 +92,7 @@ claim_look (struct claim *c, const struct dm_log_rules *rules, const struct clai
   if (!dm_log_look_ahead (&c->outlook, g_get_host_name (), rules, d->num_copies, d->copies,
                           d->num_legs, d->legs, error))
     return NULL;
-  c->has_majority = rules->voters != 0;
+  c->can_spare_a_leg = rules->voters != 0 && d->num_legs > 1;
   c->of_copies.term = c->of_legs.term = c->outlook.term;
   claim_set_mirror (c, c->outlook.uuid_string);
   return &c->outlook;

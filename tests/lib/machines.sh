@@ -1,7 +1,7 @@
 # dmio
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154  # the variables of functions.sh and leg-servers.sh
 #
 # Machines without a network: machine M has the leg servers M and Mlog.  Sourced after
 # leg-servers.sh.

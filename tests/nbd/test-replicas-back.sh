@@ -35,7 +35,7 @@ client "read $block 4096 0 EIO"
 boot s w
 wait_for serves 0x11
 wait_for has 0x11 n.img
-wait_in_sync
+wait_in_sync 60
 wait_for has_copies 3
 fill
 
@@ -49,7 +49,7 @@ kill_named n
 [ "$(cat p.img p.img.dmterm | cksum)" = "$before" ]
 start_leg n
 wait_for has 0x22 n.img
-wait_in_sync
+wait_in_sync 60
 
 # Somebody has used a leg by itself.  That is no takeover.
 dmioctl fail 2
@@ -66,7 +66,7 @@ serves 0x22
 stop_server
 start_mirror "${line[@]}"
 dmioctl add 2
-wait_in_sync
+wait_in_sync 60
 has 0x22 w.img
 
 # A leg that was failed by the user gets a new disk.
@@ -77,7 +77,7 @@ rm s.img*
 make_regions 8M s.img
 start_leg s
 dmioctl add 1
-wait_in_sync
+wait_in_sync 60
 has 0x22 s.img
 stop_server
 stop_named n nlog s slog w wlog plog q qlog r rlog

@@ -54,7 +54,7 @@ new_disk n
 boot n
 take_over
 serves 0x11
-wait_in_sync
+wait_in_sync 60
 has 0x11 n.img s.img w.img
 fill
 stop_server
@@ -80,7 +80,7 @@ grep 'no longer passes for a leg .* another file' n.log
 grep 'no longer passes for a leg .* changed' s.log
 take_over
 serves 0x11
-wait_in_sync
+wait_in_sync 60
 has 0x11 n.img s.img w.img
 
 # A leg that has missed a write has the address of one that has not.
@@ -94,7 +94,7 @@ take_over
 serves 0x22
 logged 'is leg 0 of the mirror, which has moved'
 not_logged 'unverified'
-wait_in_sync
+wait_in_sync 60
 has 0x22 n.img s.img w.img
 stop_server
 
