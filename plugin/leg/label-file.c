@@ -40,9 +40,9 @@ record (const struct label_file *file, const struct replica *label, const struct
     g_key_file_set_uint64 (keys, GROUP, "mtime", stamp->mtime);
   }
   g_autofree char *text = g_key_file_to_data (keys, NULL, NULL);
-  if (g_file_set_contents_full (file->path, text, -1,
-                                G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE, 0644,
-                                &error))
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): they are bits */
+  const GFileSetContentsFlags flags = G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE;
+  if (g_file_set_contents_full (file->path, text, -1, flags, 0644, &error))
     return true;
   report_error ("the label cannot be kept in %s: %s; make its directory writable", file->path,
                 error->message);
