@@ -45,7 +45,8 @@ superseded (void *context, const char *name, const struct term_report *other)
 }
 
 /* Q5: whoever takes over with a majority says so to the copies of the log.  One who has named no
- * mirror to a leg has only spoilt that.
+ * mirror to a leg has only spoilt that.  But it may be a server of a release without labels, and
+ * the voters are asked only when a leg is dropped, which the only one never is.
  */
 static void
 leg_superseded (void *context, const char *name, const struct term_report *other)
