@@ -128,17 +128,21 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-merge.c \
 	dm-log/log-new.c \
 	dm-log/log-private.h \
+	dm-log/log-quorum.c \
 	dm-log/log-read.c \
 	dm-log/log-read.h \
 	dm-log/log-reconcile.c \
 	dm-log/log-recovery.c \
 	dm-log/log-release.c \
 	dm-log/log-remove.c \
+	dm-log/log-seats.c \
 	dm-log/log-slots.c \
 	dm-log/log-stamps.c \
+	dm-log/log-succession.c \
 	dm-log/log-sums.c \
 	dm-log/log-term.c \
 	dm-log/log-verify.c \
+	dm-log/log-voters.c \
 	dm-log/log-where.c \
 	dm-log/log-wide.c \
 	dm-log/log-wide.h \
@@ -182,12 +186,15 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/examine.h \
 	dm-mirror/health.c \
 	dm-mirror/health.h \
+	dm-mirror/hold.c \
+	dm-mirror/hold.h \
 	dm-mirror/jobs.c \
 	dm-mirror/jobs.h \
 	dm-mirror/leg-io.c \
 	dm-mirror/leg-io.h \
 	dm-mirror/lifecycle.c \
 	dm-mirror/members-drop.c \
+	dm-mirror/members-loss.c \
 	dm-mirror/members-private.h \
 	dm-mirror/members-report.c \
 	dm-mirror/members-return.c \
@@ -217,6 +224,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/resync.h \
 	dm-mirror/scan.c \
 	dm-mirror/scan.h \
+	dm-mirror/sieve.c \
+	dm-mirror/sieve.h \
 	dm-mirror/status.c \
 	dm-mirror/verify.c \
 	dm-mirror/verify.h \

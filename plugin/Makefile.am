@@ -12,6 +12,8 @@ plugin_LTLIBRARIES = nbdkit-dmio-plugin.la nbdkit-dmio-leg-plugin.la
 volume_libs = ../lib/libdmio-volume.la ../lib/libdmio-core.la $(GLIB_LIBS)
 
 in_both_plugins = \
+	request/listener.c \
+	request/listener.h \
 	request/reply.c \
 	request/reply.h \
 	request/request.h \
@@ -25,8 +27,8 @@ plugin_ldflags = $(SANITIZER_CFLAGS) \
 
 nbdkit_dmio_plugin_la_SOURCES = \
 	dmio.c \
-	listen-probe.c \
-	listen-probe.h \
+	farewell.c \
+	farewell.h \
 	$(in_both_plugins) \
 	control/control-socket.c \
 	control/control-socket.h \
@@ -53,13 +55,19 @@ nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
 nbdkit_dmio_leg_plugin_la_SOURCES = \
-	leg/admission.c \
-	leg/admission.h \
+	leg/digests.c \
+	leg/digests.h \
+	leg/directory.c \
+	leg/directory.h \
+	leg/export.c \
+	leg/export.h \
 	leg/fence.c \
 	leg/fence.h \
 	leg/label-file.c \
 	leg/label-file.h \
 	leg/leg.c \
+	leg/options.c \
+	leg/options.h \
 	$(in_both_plugins)
 nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS)
 nbdkit_dmio_leg_plugin_la_LDFLAGS = $(plugin_ldflags)

@@ -33,7 +33,8 @@
 #include "block-device/file/ring.h"
 #include "control/control-socket.h"
 #include "control/control.h"
-#include "listen-probe.h"
+#include "farewell.h"
+#include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"
 #include "volume/volume.h"
@@ -79,9 +80,12 @@
   "               Whole disks get a label, log and checksums.\n"        \
   "spare-after=TIME\n"                                                  \
   "               A spare replaces a failed leg (default 10m).\n"       \
+  "reconnect-window=TIME\n"                                            \
+  "               Clients that connect so soon after a takeover hear\n" \
+  "               of lost writes (default 120s).\n"                     \
   "grow=yes       The volume becomes larger if all regions are.\n"      \
   "quorum=N       So many regions in sync must have a write (default\n" \
-  "               1).\n"                                                \
+  "               1; with log-quorum=majority, most of three or more).\n"                                              \
   "resync-rate=SIZE\n"                                                  \
   "               Copy at most SIZE per second to regions that are\n"   \
   "               out of sync (default: no limit).\n"                   \
@@ -136,7 +140,7 @@ static void
 dmio_load (void)
 {
   const struct volume_owner owner = {
-    .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover,
+    .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover, .pause = farewell_pause,
   };
 
   log_route ();
@@ -150,13 +154,20 @@ dmio_load (void)
  * also waits until the log is written.
  */
 static void
-dmio_cleanup (void)
+end_volume (void)
 {
   control_stop (dmio.control);
   control_socket_free (dmio.socket);
   g_clear_pointer (&dmio.volume, volume_free);
   dmio.control = NULL;
   dmio.socket = NULL;
+}
+
+static void
+dmio_cleanup (void)
+{
+  farewell_cancel ();
+  end_volume ();
 }
 
 static void
@@ -224,7 +235,7 @@ dmio_get_ready (void)
   const char *path = volume_control_path (dmio.volume);
   char *error = NULL;
 
-  if (volume_takes_over (dmio.volume) && !listen_probe ())
+  if (volume_takes_over (dmio.volume) && !listener_probe ())
     return -1;
   if (path != NULL && (dmio.socket = control_socket_new (path)) == NULL)
     return -1;
@@ -238,17 +249,28 @@ dmio_get_ready (void)
   return 0;
 }
 
+static bool
+has_clients (void)
+{
+  pthread_mutex_lock (&dmio.lock);
+  const bool has = g_hash_table_size (dmio.clients) > 0;
+  pthread_mutex_unlock (&dmio.lock);
+  return has;
+}
+
 static int
 dmio_after_fork (void)
 {
+  const struct dm_log *log = volume_log (dmio.volume);
   char *error = NULL;
-  int r;
+  int r = 0;
 
   if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
     return -1;
-  if (dmio.socket == NULL)
-    return 0;
-  r = control_start (dmio.socket, dmio.volume, &dmio.control);
+  if (dmio.socket != NULL)
+    r = control_start (dmio.socket, dmio.volume, &dmio.control);
+  if (r == 0 && log != NULL && dm_log_voters (log) != 0)
+    r = -farewell_prepare (has_clients, end_volume);
   if (r < 0)
     report_error ("cannot start a thread: %s", strerror (-r));
   return r < 0 ? -1 : 0;
@@ -258,11 +280,17 @@ dmio_after_fork (void)
  * Connections
  */
 
+/* Ask the mirror something for a client. */
+#define ASK(question) ({                                    \
+      farewell_enter ();                                    \
+      const __auto_type answer = question (dmio.mirror);    \
+      farewell_leave (true);                                \
+      answer; })
+
 static const char *
 dmio_export_description (void *handle)
 {
-  return nbdkit_printf_intern ("dmio mirror of %u regions",
-                               dm_mirror_count_legs (dmio.mirror));
+  return nbdkit_printf_intern ("dmio mirror of %u regions", ASK (dm_mirror_count_legs));
 }
 
 static int
@@ -286,7 +314,9 @@ dmio_open (int readonly)
     report_error ("no memory for another client");
     return NULL;
   }
+  farewell_enter ();
   dm_mirror_client_init (dmio.mirror, client);
+  farewell_leave (true);
   pthread_mutex_lock (&dmio.lock);
   g_hash_table_add (dmio.clients, client);
   pthread_mutex_unlock (&dmio.lock);
@@ -296,6 +326,9 @@ dmio_open (int readonly)
 static void
 dmio_close (void *handle)
 {
+  farewell_enter ();
+  dm_mirror_client_end (dmio.mirror, handle);
+  farewell_leave (true);
   pthread_mutex_lock (&dmio.lock);
   g_hash_table_remove (dmio.clients, handle);
   pthread_mutex_unlock (&dmio.lock);
@@ -304,14 +337,14 @@ dmio_close (void *handle)
 static int64_t
 dmio_get_size (void *handle)
 {
-  return dm_mirror_sectors (dmio.mirror) * DM_IO_SECTOR_SIZE;
+  return ASK (dm_mirror_sectors) * DM_IO_SECTOR_SIZE;
 }
 
 static int
 dmio_block_size (void *handle, uint32_t *minimum, uint32_t *preferred,
                  uint32_t *maximum)
 {
-  *minimum = dm_mirror_block_size (dmio.mirror);
+  *minimum = ASK (dm_mirror_block_size);
   *preferred = DM_IO_PAGE_SIZE;
   *maximum = REQUEST_MAX_SIZE;
   return 0;
@@ -320,13 +353,13 @@ dmio_block_size (void *handle, uint32_t *minimum, uint32_t *preferred,
 static int
 dmio_can_write (void *handle)
 {
-  return !dm_mirror_read_only (dmio.mirror);
+  return !ASK (dm_mirror_read_only);
 }
 
 static int
 dmio_is_rotational (void *handle)
 {
-  return dm_mirror_rotational (dmio.mirror);
+  return ASK (dm_mirror_rotational);
 }
 
 /* All connections use the same mirror, and a flush covers the writes of all. */
@@ -357,17 +390,22 @@ dmio_can_cache (void *handle)
 static int
 dmio_can_fast_zero (void *handle)
 {
-  return dm_mirror_fast_zero (dmio.mirror);
+  return ASK (dm_mirror_fast_zero);
 }
 
 /*----------------------------------------------------------------------
  * Requests
  */
 
+/* Begins a request.  If it returns true, farewell_leave has to follow. */
 static bool
 check_aligned (const char *op, uint32_t count, uint64_t offset)
 {
-  return request_is_aligned (op, count, offset, dm_mirror_block_size (dmio.mirror));
+  farewell_enter ();
+  if (request_is_aligned (op, count, offset, dm_mirror_block_size (dmio.mirror)))
+    return true;
+  farewell_leave (true);
+  return false;
 }
 
 /* True if the request was sent to this leg.  Results of other legs are zero. */
@@ -406,6 +444,7 @@ reply (bool ok, enum dm_io_op op, uint32_t count, uint64_t offset,
 {
   if (dmio_debug_io)
     trace (op, count, offset, flags, outcome);
+  farewell_leave (ok);
   if (ok)
     return 0;
   nbdkit_set_error (reply_errno (outcome->results, outcome->num_legs));
@@ -466,7 +505,7 @@ dmio_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 {
   unsigned int io_flags;
 
-  if (!request_zero_flags (flags, flags & NBDKIT_FLAG_FAST_ZERO && dm_mirror_fast_zero (dmio.mirror), &io_flags))
+  if (!request_zero_flags (flags, flags & NBDKIT_FLAG_FAST_ZERO && ASK (dm_mirror_fast_zero), &io_flags))
     return -1;
   return change (DM_IO_WRITE_ZEROES, NULL, count, offset, fua (flags) | io_flags);
 }
@@ -475,8 +514,10 @@ static int
 dmio_flush (void *handle, uint32_t flags)
 {
   struct volume_outcome outcome;
-  bool ok = volume_io_flush (dmio.volume, handle, &outcome);
+  bool ok;
 
+  farewell_enter ();
+  ok = volume_io_flush (dmio.volume, handle, &outcome);
   return reply (ok, DM_IO_FLUSH, 0, 0, 0, &outcome);
 }
 
@@ -493,6 +534,7 @@ dmio_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags,
     return -1;
   n = volume_io_extents (dmio.volume, offset / DM_IO_SECTOR_SIZE,
                          count / DM_IO_SECTOR_SIZE, extent, max);
+  farewell_leave (n >= 0);
   if (n < 0) {
     report_error ("block status at offset %" PRIu64 ": %s",
                   offset, strerror (-n));
@@ -510,6 +552,7 @@ dmio_cache (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
     return -1;
   volume_io_prefetch (dmio.volume, offset / DM_IO_SECTOR_SIZE,
                       count / DM_IO_SECTOR_SIZE);
+  farewell_leave (true);
   return 0;
 }
 

@@ -111,6 +111,8 @@ struct bdev_ops {
 
   /* Needed if leg_server is set.  See bdev_claim. */
   int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
+  /* Optional.  See bdev_set_mark. */
+  int (*set_mark) (struct block_device *bdev, uint64_t mark);
   /* Optional.  See bdev_welcome. */
   void (*welcome) (struct block_device *bdev, bool overwrite);
 
@@ -189,6 +191,10 @@ struct block_device {
   const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
   uint64_t term_count;          /* atomic: of the term in its last connections to a leg server */
   uint64_t replica;             /* atomic: see bdev_replica */
+  uint64_t mark;                /* atomic: see bdev_mark */
+  uint64_t heard_at;            /* atomic: see bdev_heard_at */
+  bool has_old_changes;         /* atomic: set if the cache of its leg server may have writes of an earlier user.  Until
+                                 * a flush resets it, the device fails if that server is back with another cache */
   bool has_met_other;           /* atomic: see bdev_has_met_other */
   struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
@@ -385,7 +391,30 @@ bdev_replica (const struct block_device *bdev)
   return __atomic_load_n (&bdev_whole (bdev)->replica, __ATOMIC_RELAXED);
 }
 
-/* True if its leg server was back with another label, or with none.  The device has failed then, and bdev_revive waits
+/* The number of the last checkpoint in that label (L2), from 1 on; 0 if its server keeps none. */
+static inline uint64_t
+bdev_mark (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev_whole (bdev)->mark, __ATOMIC_RELAXED);
+}
+
+/* Raise that durably, on a device that has one, and is claimed.  Returns 0; or a negative errno, also if the server may
+ * have lost its cache since the device was connected.  Waits for the server.
+ */
+static inline int
+bdev_set_mark (struct block_device *bdev, uint64_t mark)
+{
+  return bdev->ops->set_mark (bdev, mark);
+}
+
+/* When (clock_now) the last request was sent that its server has done; 0: none yet.  An idle one is probed. */
+static inline uint64_t
+bdev_heard_at (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev_whole (bdev)->heard_at, __ATOMIC_RELAXED);
+}
+
+/* True if its leg server was back with another label, an older one, or none.  The device has failed then, and bdev_revive waits
  * for the replica that it had.
  */
 static inline bool
@@ -576,7 +605,8 @@ extern bool bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t l
 
 /* Identifies the cache that holds the device's unflushed writes.  If two processes get the same id, the second
  * sees all that the first wrote: it is the same boot, and the same file in a file system that has stayed
- * mounted, or a disk that has stayed attached.  0 if nothing can be said, as of a server or a released device.
+ * mounted, or a disk that has stayed attached; or one process of a leg server has had it open, and no flush has failed.
+ * 0 if nothing can be said, as of another server or a released device.
  * Ids are hashes, of as many bits as the log has room for.  Waits no longer than fstat.
  */
 #define BDEV_MAX_CACHE_ID UINT32_MAX

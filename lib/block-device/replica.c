@@ -23,6 +23,14 @@ static const char *const takes[] = {
   [REPLICA_TAKE_ANY] = ",overwrite",
 };
 
+size_t
+replica_name_length (const char *text)
+{
+  const size_t n = strspn (text, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-");
+
+  return g_ascii_isalnum (text[0]) && n <= REPLICA_MAX_NAME ? n : 0;
+}
+
 void
 replica_set_use (char use[REPLICA_USE], bool is_log, const char *uuid)
 {

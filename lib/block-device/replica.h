@@ -15,10 +15,37 @@
 #define DMIO_REPLICA_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
+#define REPLICA_MAX_NAME 64
 #define REPLICA_USE 41 /* bytes, with the NUL */
 #define REPLICA_QUESTION "@replica"
+
+/* Before the label: "@mark=NUMBER.CACHE" sets bdev_mark, if the server still has that
+ * bdev_cache_id. */
+#define REPLICA_MARK "@mark="
+
+/* This export has dm_sum_of each whole block, in 8 bytes, little-endian; in its second half the
+ * same of what the medium has, or 0 where that cannot be read past the cache.  Each half has a
+ * multiple of REPLICA_DIGEST_UNIT.
+ */
+#define REPLICA_DIGESTS "@digests"
+#define REPLICA_DIGEST_UNIT 64 /* blocks */
+
+/* A server with dir= has the exports NAME/leg and NAME/log for each volume.  These ask it
+ * something; the answer is the content of the export: REPLICA_ANSWER, and lines that begin with one
+ * of the words below.
+ */
+#define REPLICA_LEG "/leg"
+#define REPLICA_LOG "/log"
+#define REPLICA_CREATE "@create="  /* after an export, and before its size in bytes */
+#define REPLICA_DISCARD "@discard" /* after an export that no mirror has used yet */
+#define REPLICA_LIST "@list"       /* lines of REPLICA_DONE, an export and its size */
+#define REPLICA_ANSWER "dmio-leg answers\n"
+#define REPLICA_DONE "done "
+#define REPLICA_EXISTS "exists "
+#define REPLICA_REFUSED "refused "
 
 struct replica {
   uint64_t id;           /* random; 0: there is no label */
@@ -32,6 +59,10 @@ struct replica_wish {
   struct replica replica;
   enum replica_take take;
 };
+
+/* How many bytes of TEXT are the name of a volume: up to 64 letters, digits, '.', '_' and '-', of
+ * which the first is a letter or digit.  0 if it does not begin with one. */
+extern size_t replica_name_length (const char *text);
 
 extern void replica_set_use (char use[REPLICA_USE], bool is_log, const char *uuid);
 /* "a leg of mirror UUID" or the like, to be freed with g_free. */

@@ -18,6 +18,8 @@
 #define OWNER_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "-."
 #define DESCRIPTION "dmio-leg term "
 #define IN_USE " in use"
+#define MARK " mark="
+#define CACHE " cache="
 
 void
 term_init (struct term *term, uint64_t highest, uint64_t id, const char *host)
@@ -87,10 +89,20 @@ term_describe (const struct term_report *report)
 {
   g_autofree char *term = term_format (&report->term);
   g_autofree char *label = replica_format (&(struct replica_wish) { .replica = report->replica });
+  g_autofree char *state = g_strdup_printf (MARK "%" PRIu64 CACHE "%" PRIu32, report->mark, report->cache);
   const bool has_label = report->replica.id != 0;
 
-  return g_strconcat (DESCRIPTION, term, has_label ? " " : "", has_label ? label : "", report->in_use ? IN_USE : "",
+  return g_strconcat (DESCRIPTION, term, has_label ? " " : "", has_label ? label : "",
+                      report->mark != 0 ? state : "", report->in_use ? IN_USE : "",
                       NULL);
+}
+
+static uint64_t
+number_after (const char *text, const char *key)
+{
+  const char *found = strstr (text, key);
+
+  return found != NULL ? MIN (strtoull (found + strlen (key), NULL, 10), TERM_MAX) : 0;
 }
 
 bool
@@ -106,6 +118,8 @@ term_parse_description (const char *text, struct term_report *report)
   if (words[0] != NULL && words[1] != NULL)
     replica_parse (words[1], &label);
   report->replica = label.replica;
+  report->mark = number_after (text, MARK);
+  report->cache = number_after (text, CACHE);
   report->in_use = g_str_has_suffix (text, IN_USE);
   return words[0] != NULL && term_parse (words[0], &report->term);
 }

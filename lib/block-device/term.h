@@ -52,6 +52,8 @@ struct term_report {
   struct term term;             /* the one that it obeys */
   bool in_use;                  /* a connection of that term is open */
   struct replica replica;       /* its label */
+  uint64_t mark;                /* see bdev_mark; 0: an older release, which has neither that nor the next, nor digests */
+  uint32_t cache;               /* see bdev_cache_id */
 };
 /* The description of the export, to be freed with g_free; and back, false if it is not that of a leg server. */
 extern char *term_describe (const struct term_report *report);

@@ -81,7 +81,8 @@ struct dm_log_leg {
   uint64_t until;               /* nsec since 1970; 0: not written since */
 
   /* For a leg without a stamp: the copy beside it, its label, has had a superblock with this sequence number.  That
-   * advances before dirty bits are cleared, so a lower one shows an old image of the leg (L2).  0: not known.
+   * advances before dirty bits are cleared, so a lower one shows an old image of the leg (L2).  On a leg server: bdev_mark.  0:
+   * not known.
    */
   uint64_t label;
   bool is_labelled;             /* a copy is beside it, or was when it left */
@@ -313,8 +314,17 @@ extern bool dm_log_claim (const struct dm_log_outlook *outlook, const struct ter
 extern bool dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_log_rules *rules,
                              char **error);
 
-/* See struct dm_log_rules. */
+/* See struct dm_log_rules.  It is 0 for ever, or never. */
 extern unsigned int dm_log_voters (const struct dm_log *log);
+
+#define DM_LOG_LEAST_VOTERS 3
+
+/* The vote at the place FROM is taken away, or the place TO gets one, or both (Q4); the other is NULL.  Durable when
+ * it returns 0.  Then the copy at FROM is to be removed, and one at TO to be added.  -ENODEV: FROM has no vote;
+ * -EBUSY: too few copies are in use; -EDOM: too few voters would be left; -ENOSPC: there would be too many; -EFBIG: a
+ * copy has no room for their places; -ENOMEM; -EIO: there is no majority, and the change may be made when there is.
+ */
+extern int dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool only_check);
 /* True if a majority of the copies vouches that no other has recorded more.  Then no copy counts as missing, and any
  * leg in sync has all that was acknowledged.
  */
@@ -327,6 +337,45 @@ extern int dm_log_watch (struct dm_log *log);
  * legs here have old data.  Does not wait.
  */
 extern bool dm_log_is_cut_off (struct dm_log *log);
+
+/*----------------------------------------------------------------------
+ * With a majority: the quorum of the data (Q2), losses (Q3) and the lease for reads (Q6).  None of these waits.
+ */
+
+/* So many legs have to be in sync; 0: with a majority and three legs or more most of them, else one.  To be set before
+ * dm_log_start.
+ */
+extern void dm_log_set_quorum (struct dm_log *log, unsigned int quorum);
+extern unsigned int dm_log_quorum (struct dm_log *log);
+
+/* True if there is a majority log, and fewer legs are in sync than that.  Then nothing may be acknowledged, and no
+ * chunk becomes clean.  dm_log_kept: the legs that were dropped, but are still recorded as in sync for that reason.
+ */
+extern bool dm_log_is_short (struct dm_log *log);
+extern unsigned long dm_log_kept (struct dm_log *log);
+
+/* A kept leg is in sync again, as it is.  For dm_log_commit.  False if it is not kept. */
+extern bool dm_log_reinstate (struct dm_log *log, unsigned int leg);
+
+#define DM_LOG_READ_LEASE UINT64_C (3000000000) /* nsec */
+
+/* True if what has just been read of these sectors can be given to a client: no other server has written yet, and
+ * none would find other data there on a kept leg.
+ */
+extern bool dm_log_may_read (struct dm_log *log, sector_t sector, sector_t count);
+
+/* Until then (clock_now) the last server may answer reads, so that no client may write.  dm_log_end_old_lease, before
+ * other threads use the log: it cannot, since all legs obey this one.
+ */
+extern uint64_t dm_log_old_lease_ends (const struct dm_log *log);
+extern void dm_log_end_old_lease (struct dm_log *log);
+
+/* Until when the last server may have written, in nsec since 1970. */
+extern uint64_t dm_log_last_sign (const struct dm_log *log);
+
+/* A client that was connected at this DATE may not have heard of a loss; 0: none.  It only grows.  For dm_log_commit. */
+extern uint64_t dm_log_loss (struct dm_log *log);
+extern void dm_log_set_loss (struct dm_log *log, uint64_t date);
 
 /*----------------------------------------------------------------------
  * Writes
@@ -391,6 +440,9 @@ extern void dm_log_left (struct dm_log *log, unsigned int leg,
  * before dm_log_start.  If the log has that id already, there is nothing to commit.  A leg that is added has 0.
  */
 extern void dm_log_set_cache (struct dm_log *log, unsigned int leg, uint64_t id);
+
+/* The label of a leg on a leg server has this NUMBER now (L2).  For dm_log_commit. */
+extern void dm_log_set_label (struct dm_log *log, unsigned int leg, uint64_t number);
 
 /* Extend the lease if it ends soon.  The lease is the time until which the mirror may write to the
  * legs that are not absent.  After a crash, a leg that was changed later was changed by another

@@ -38,6 +38,7 @@ log_set_all_out_of_sync (struct dm_log *log, unsigned int leg)
 {
   uint64_t bit, end = log->g.chunks;
 
+  log->lacking |= 1UL << leg;
   for (bit = 0; bit < end; bit = (bit | 63) + 1)
     log_set_word (log, &log->out_of_sync[leg], bit / 64, log_bits (bit, end));
 }

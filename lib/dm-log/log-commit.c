@@ -48,17 +48,6 @@
  * The superblock
  */
 
-static uint64_t
-copy_numbers (struct dm_log *log, unsigned long copies)
-{
-  uint64_t numbers = 0;
-
-  for (; copies != 0; copies &= copies - 1)
-    numbers |= UINT64_C (1) <<
-      log->copies[__builtin_ctzl (copies)].number;
-  return numbers;
-}
-
 /* True if a copy that misses this commit may miss a change of the legs: chunks are dirty, or see
  * legs_change.
  */
@@ -104,7 +93,7 @@ put_super (struct dm_log *log, unsigned long copies)
 {
   unsigned long failed = 0, left, same;
 
-  log->may_have_heard |= copy_numbers (log, copies);
+  log->may_have_heard |= log_numbers (log, copies);
   for (left = copies; left != 0; left &= ~same) {
     same = log_same_layout (log, left);
     log->super.map_blocks = log->copies[__builtin_ctzl (same)].layout.map_blocks;
@@ -155,7 +144,7 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bo
     if ((left & *copies) == 0 || (is_commit && !log_are_enough (log, left)))
       return false;
     log->last = left & *copies;
-    numbers = copy_numbers (log, left);
+    numbers = log_numbers (log, left);
     is_new = missing || (log->super.copies & ~numbers) != 0;
     if (is_new)
       new_epoch (log);
@@ -163,13 +152,15 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bo
     log->super.copies = numbers;
     log->super.term = log->term;
     log->super.orderly = log->ended && !log->unseen && !log_is_doubtful (log);
+    if (log->ended && clock_now () >= log->old_lease_ends)
+      log->super.read_lease = 0;
     log->super.sequence++;
     log->super.date = clock_date ();
     failed = put_super (log, left & *copies);
     if (failed == 0)
       failed = put_super (log, left & ~*copies);
   } while (failed != 0 || is_new);
-  log->heard |= copy_numbers (log, left);
+  log->heard |= log_numbers (log, left);
   mark_superseded (log, left);
   *copies = left;
   __atomic_store_n (&log->joining, 0, __ATOMIC_RELAXED);
@@ -256,6 +247,7 @@ static void
 snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
 {
   size_t bytes = log->block_words * sizeof *log->sets;
+  const unsigned long kept = log_kept (log);
   unsigned int i;
 
   memset (log->set_blocks, 0, bytes);
@@ -276,12 +268,17 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   log->super.exact = log->exact.token;
   log->super.damage = log->damage;
   log->super.unproven = log->unproven;
+  log->super.seats = log->seats;
+  log->super.voters = log_count_voters (log);
+  log->super.loss = log->loss;
   log->super.legs[LOG_RECORD] = log->legs[LOG_RECORD].info;
   log->super.num_legs = log->num_legs;
   note_labels (log);
   for (i = 0; i < log->num_legs; i++) {
     log->super.legs[i] = log->legs[i].info;
-    if (log->legs[i].info.state == DM_LOG_IN_SYNC)
+    if (kept & 1UL << i)
+      log->super.legs[i].state = DM_LOG_IN_SYNC;
+    if (log->super.legs[i].state == DM_LOG_IN_SYNC)
       log->maybe_in_sync |= 1UL << i;
   }
 }
@@ -320,6 +317,7 @@ super_done (struct dm_log *log, uint64_t version)
     if (log->super.legs[i].state == DM_LOG_IN_SYNC)
       log->maybe_in_sync |= 1UL << i;
   }
+  log->recorded = log->maybe_in_sync;
   log_recompute_lease (log);
 }
 
@@ -357,6 +355,7 @@ commit_sets (struct dm_log *log, unsigned long *copies, uint64_t version)
   copies_done (log, *copies);
   blocks_done (log, log->set_blocks, false);
   super_done (log, version);
+  log_seats_done (log, *copies);
   return true;
 }
 
@@ -417,7 +416,7 @@ log_died (struct dm_log *log)
   forget_disk (log);
   notice (&log->sink, NOTICE_LOG_LOST, -1, NULL, "%s", log->voters == 0 ?
           "no copy of the log can be written: all writes to the volume are refused until one can be" :
-          "no majority of the copies of the log can be written: all writes to the volume are refused until it can be");
+          "no majority of the copies of the log can be written: requests to the volume wait until it can be");
 }
 
 /* Locked, but for the I/O. */

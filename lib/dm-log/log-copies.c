@@ -70,6 +70,8 @@ log_unused_copies (struct dm_log *log)
         !log->copies[i].region.bdev->read_only &&
         !log_is_in_doubt (&log->copies[i]))
       copies |= 1UL << i;
+  if (log->dead && log->seats != 0)     /* which of them have a vote shows when they are read */
+    return copies;
   return log->dead ? log_revivers (log, copies) : copies & ~copies_away (log);
 }
 
@@ -149,6 +151,8 @@ may_overwrite (struct dm_log *log, struct log_copy *copy)
       (came_late (copy) &&
        memcmp (find.super.uuid, log->uuid, LOG_UUID) == 0)));
   later = is_evidence (log, copy, &find);
+  if (may)
+    log_identify (log, copy, find.labelled && log_has_vote (&find, &log->super) ? (int) find.number : -1);
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);
   if (!may && !copy->foreign && find.what != LOG_FIND_UNREADABLE)

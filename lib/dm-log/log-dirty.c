@@ -56,7 +56,7 @@ mark_word (struct dm_log *log, uint64_t word, uint64_t bits)
 static bool
 mark (struct dm_log *log, uint64_t first, uint64_t end, uint64_t now)
 {
-  bool durable = (log->absent & log->maybe_in_sync) == 0 && log->quiet == 0;
+  bool durable = (log->absent & log->maybe_in_sync & ~(log->voters != 0 ? log_kept (log) : 0)) == 0 && log->quiet == 0;
 
   for (; first < end; first = (first | 63) + 1)
     if (!mark_word (log, first / 64, log_bits (first, end)))
@@ -153,10 +153,11 @@ dm_log_clean_begin (struct dm_log *log)
   unsigned int i;
 
   pthread_mutex_lock (&log->lock);
+  const bool is_short = log_is_short (log);
   for (i = 0; i < log->g.map_words; i++) {
     bits = log->dirty.wanted[i] & ~log->unreconciled[i] & ~log->touched[i] &
       ~doubtful_bits (log, i);
-    bits = idle_bits (log, i, bits);
+    bits = is_short ? 0 : idle_bits (log, i, bits);
     log->chosen[i] = bits;
     log->touched[i] &= log->unreconciled[i];    /* see dm_log_was_written */
     n += __builtin_popcountll (bits);
@@ -173,8 +174,9 @@ dm_log_clean_end (struct dm_log *log)
   int r = 0;
 
   pthread_mutex_lock (&log->lock);
+  const bool is_short = log_is_short (log);
   for (i = 0; i < log->g.map_words; i++) {
-    bits = log->chosen[i] & ~log->touched[i] & ~log->unreconciled[i];
+    bits = is_short ? 0 : log->chosen[i] & ~log->touched[i] & ~log->unreconciled[i];
     log->chosen[i] = 0;
     log_clear_word (log, &log->dirty, i, bits);
     n += __builtin_popcountll (bits);
@@ -192,6 +194,8 @@ dm_log_clean_end (struct dm_log *log)
     log->unproven = false;
     log->super_wanted++;
   }
+  for (i = 0; n > 0 && i < log->num_legs; i++)
+    log->lacking |= log->legs[i].info.state != DM_LOG_IN_SYNC ? 1UL << i : 0;
   if (n > 0)
     log_advance_labels (log);
   if (n > 0)
@@ -283,6 +287,8 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   if (copies != 0)
     log_bring_in (log, copies, LOG_LABEL_USED);
   r = log_commit (log, true);
+  if (r == 0 && log->seats != log->super.seats)
+    r = log_commit (log, false);
   log->starting = false;
   pthread_mutex_unlock (&log->lock);
   log_put_labels (log, log->unlabelled & log->current);

@@ -28,6 +28,8 @@
 #define CHECKSUM_SIZE 32
 
 /* The superblock. */
+#define AT_LOSS 48
+#define AT_SEATS 56
 #define AT_GENERATION 64
 #define AT_EPOCH 72
 #define AT_VOLUME 80
@@ -38,6 +40,7 @@
 #define AT_QUIET 112
 #define AT_ORDERLY 116
 #define AT_MAP_BLOCKS 120
+#define AT_READ_LEASE 124
 #define AT_HISTORY 128
 #define AT_LEGS 640
 #define AT_SUMS 3712
@@ -51,6 +54,8 @@
 #define AT_EXACT 4040
 #define AT_RECORD_BLOCK 4048
 #define AT_UNPROVEN 4049
+#define AT_NEXT_SEAT 4050
+#define AT_APPOINTED 4051
 #define AT_RECORD_REVISION 4052
 #define AT_DATE 4056
 
@@ -71,6 +76,7 @@
 #define LEG_FLAG_CONDEMNED 2
 #define LEG_FLAG_LABEL 4        /* LEG_STAMP_SIZE has the number of its label */
 #define LEG_FLAG_FOREIGN 8
+#define LEG_FLAG_NEW 16
 
 /* The label, and a block with a string. */
 #define AT_LABEL_STATE 64
@@ -241,7 +247,7 @@ put_leg (void *block, size_t at, const struct log_super_leg *leg)
     return;
   put32 (block, at + LEG_STATE, leg->state);
   bytes[at + LEG_FLAGS] = (leg->stamp.valid ? LEG_FLAG_STAMP : 0) | (leg->condemned ? LEG_FLAG_CONDEMNED : 0) |
-    (has_label ? LEG_FLAG_LABEL : 0) | (leg->foreign ? LEG_FLAG_FOREIGN : 0);
+    (has_label ? LEG_FLAG_LABEL : 0) | (leg->foreign ? LEG_FLAG_FOREIGN : 0) | (leg->is_new ? LEG_FLAG_NEW : 0);
   bytes[at + LEG_NUMBER] = leg->number;
   bytes[at + LEG_DESCRIBED] = leg->described;
   bytes[at + LEG_REPLACES] = leg->replaces + 1;
@@ -266,6 +272,7 @@ get_leg (const void *block, unsigned int slot, struct log_super_leg *leg)
   leg->replaces = bytes[at + LEG_REPLACES] - 1;
   leg->stamp.valid = bytes[at + LEG_FLAGS] & LEG_FLAG_STAMP;
   leg->condemned = leg->state == DM_LOG_FAILED && bytes[at + LEG_FLAGS] & LEG_FLAG_CONDEMNED;
+  leg->is_new = leg->state != DM_LOG_IN_SYNC && bytes[at + LEG_FLAGS] & LEG_FLAG_NEW;
   leg->sectors = get64 (block, at + LEG_SECTORS);
   leg->foreign = leg->state == DM_LOG_FAILED && bytes[at + LEG_FLAGS] & LEG_FLAG_FOREIGN;
   *(bytes[at + LEG_FLAGS] & LEG_FLAG_LABEL ? &leg->label : &leg->stamp.size) = get64 (block, at + LEG_STAMP_SIZE);
@@ -337,6 +344,11 @@ log_encode_super (void *block, const struct log_super *super,
   put64 (block, AT_TERM, super->term.number);
   put64 (block, AT_ERA, super->era);
   put32 (block, AT_VOTERS, super->voters);
+  put64 (block, AT_SEATS, super->seats);
+  ((unsigned char *) block)[AT_NEXT_SEAT] = super->next_seat;
+  ((unsigned char *) block)[AT_APPOINTED] = super->appointed;
+  put32 (block, AT_READ_LEASE, super->read_lease);
+  put64 (block, AT_LOSS, super->loss);
   memcpy ((char *) block + AT_OWNER, super->term.owner, TERM_OWNER);
   put_damage (block, &super->damage);
   for (i = 0; i < super->num_history; i++)
@@ -418,6 +430,13 @@ log_decode_super (const void *block, struct log_super *super,
   super->term.number = get64 (block, AT_TERM);
   super->era = get64 (block, AT_ERA);
   super->voters = get32 (block, AT_VOTERS);
+  super->seats = get64 (block, AT_SEATS);
+  if ((unsigned int) __builtin_popcountll (super->seats) != super->voters)
+    super->seats = 0;
+  super->next_seat = ((const unsigned char *) block)[AT_NEXT_SEAT] % LOG_MAX_COPIES;
+  super->appointed = super->seats != 0 && ((const unsigned char *) block)[AT_APPOINTED] != 0;
+  super->read_lease = MIN (get32 (block, AT_READ_LEASE), LOG_MAX_READ_LEASE);
+  super->loss = get64 (block, AT_LOSS);
   memcpy (super->term.owner, (const char *) block + AT_OWNER, TERM_OWNER - 1);
   get_damage (block, super->volume, &super->damage);
   super->quiet = get32 (block, AT_QUIET);

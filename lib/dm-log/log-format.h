@@ -27,6 +27,7 @@
 #define LOG_MAX_COPIES 64
 #define LOG_HISTORY 64
 #define LOG_UUID 16
+#define LOG_MAX_READ_LEASE 600000 /* msec */
 
 /* The part of a bitmap that one block holds. */
 #define LOG_BLOCK_WORDS 500
@@ -135,6 +136,7 @@ struct log_super_leg {
   uint64_t until;
   uint32_t cache;
   bool condemned, foreign;
+  bool is_new;                  /* it has never been in sync */
   uint64_t label;               /* see struct dm_log_leg; not stored beside a valid stamp */
 };
 
@@ -167,6 +169,11 @@ struct log_super {
   struct term term;             /* of the server that wrote it; the count is 0 */
   unsigned int voters;          /* see struct dm_log_rules */
   uint64_t era;                 /* a random number, new whenever voters changes; 0 if that is 0 */
+  uint64_t seats;               /* the numbers of the voters, see log-voters.c; 0: only how many they are is known */
+  unsigned int next_seat;       /* from which number on the next voter gets one */
+  bool appointed;               /* the voters have been changed while the mirror ran, so log= does not name them */
+  uint32_t read_lease;          /* msec for which its server may read after it has last heard a majority (Q6) */
+  uint64_t loss;                /* see dm_log_set_loss */
   bool unproven;                /* see dm_log_set_unproven */
   uint64_t date;                /* when it was written, in nsec since 1970; 0: not known */
   struct log_super_leg legs[LOG_MAX_LEGS + 1]; /* of LOG_RECORD only described and revision, which is 0 if there is none */

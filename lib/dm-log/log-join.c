@@ -24,7 +24,7 @@ encode_label (struct dm_log *log, struct log_writer *writer, unsigned int at, un
   int leg;
 
   pthread_mutex_lock (&log->lock);
-  if (log->voters != 0)
+  if (log->voters != 0 && log_seated (log, 1UL << copy) != 0)
     known = log->known;
   leg = log_leg_of (log, &log->copies[copy]);
   pthread_mutex_unlock (&log->lock);
@@ -100,13 +100,14 @@ write_all (struct dm_log *log, struct log_writer *writer,
            unsigned long copies, enum log_label_state label,
            uint64_t *blocks)
 {
+  const unsigned long told = log_seated (log, copies) != copies ? log->current : 0; /* of a new voter's place */
   unsigned long failed;
 
   memset (log->missed, 0, log->block_words * sizeof *log->missed);
   log_flag_all (log, blocks);
   pthread_mutex_unlock (&log->lock);
   failed = erase_copies (log, writer, copies, label);
-  log_write_where (log, writer, copies & ~failed);
+  log_write_where (log, writer, told | (copies & ~failed));
   failed |= log_write_blocks (log, writer, copies & ~failed, blocks, LOG_AS_ON_DISK);
   pthread_mutex_lock (&log->lock);
   return failed;
@@ -126,6 +127,9 @@ join_copies (struct dm_log *log, struct log_writer *writer,
   copies &= ~log_released (log);
   if (log->dead)                /* it may have died since write_all began */
     copies = log_revivers (log, copies);
+  if (log->dead && log->seats != 0)
+    log->last |= log_seated (log, copies);
+  copies = log_seat (log, copies);
   if (copies == 0)
     return 0;
   if (log->current == 0)        /* a new log, or one that was dead */
@@ -146,7 +150,13 @@ log_bring_in (struct dm_log *log, unsigned long copies,
     log_writer_fini (&writer);
     return 0;
   }
-  copies &= ~write_all (log, &writer, copies, label, blocks);
+  if (log_seated (log, copies) != copies) {
+    log_wait_to_lead (log);
+    copies = log_nominate (log, copies);
+    log_end_to_lead (log);
+  }
+  if (copies != 0)
+    copies &= ~write_all (log, &writer, copies, label, blocks);
   if (copies != 0) {
     log_wait_to_lead (log);
     copies = join_copies (log, &writer, copies, blocks);

@@ -25,6 +25,10 @@ log_set_state (struct dm_log *log, unsigned int leg, enum dm_log_state state)
     return;
   log->legs[leg].info.state = state;
   log->legs[leg].info.condemned = log->legs[leg].info.foreign = false;
+  if (state == DM_LOG_IN_SYNC) {
+    log->legs[leg].info.is_new = false;
+    log->lacking &= ~(1UL << leg);
+  }
   log->super_wanted++;
 }
 

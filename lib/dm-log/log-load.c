@@ -76,6 +76,8 @@ add_legs (struct dm_log *log)
     log->legs[i].info = log->super.legs[i];
     if (log->legs[i].info.state == DM_LOG_VACANT)
       log->vacant |= 1UL << i;
+    if (log->legs[i].info.state == DM_LOG_IN_SYNC)
+      log->recorded |= 1UL << i;
     log->legs[i].until = log->legs[i].info.until;
     log->legs[i].stamp = log_stamp_time (&log->legs[i].info);
     if (!log_map_init (log, &log->out_of_sync[i]))
@@ -154,7 +156,8 @@ add_copies (struct log_finds *f, struct dm_log *log)
     for (i = 0; i < f->n; i++) {
       if (rank_of (log, &f->find[i]) != pass)
         continue;
-      keep = pass < 2 && is_free (log, f->find[i].number);
+      keep = pass < 2 && is_free (log, f->find[i].number) &&
+        (log->seats == 0 || log_has_vote (&f->find[i], &log->super));
       c = log_new_copy (log, &f->copies[i]);
       if (keep)
         c->number = f->find[i].number;
@@ -235,6 +238,8 @@ load (struct log_finds *f)
     return NULL;
   }
   log->super = *super;
+  log->seats = super->seats;
+  log->loss = super->loss;
   log->sums = super->sums;
   log->damage = super->damage;
   log->term = super->term;

@@ -282,7 +282,7 @@ free_number (const struct dm_log *log)
   for (i = 0; i < log->num_copies; i++)
     if (log_is_there (&log->copies[i]))
       used |= UINT64_C (1) << log->copies[i].number;
-  return __builtin_ctzll (~used);
+  return __builtin_ctzll (~(used | log->seats) != 0 ? ~(used | log->seats) : ~used);
 }
 
 void

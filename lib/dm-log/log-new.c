@@ -95,7 +95,7 @@ new_legs (struct dm_log *log, unsigned int num_legs,
       .state = legs[i].state, .sectors = legs[i].sectors,
       .stamp = legs[i].stamp, .until = legs[i].until,
       .cache = log_cache_id (legs[i].cache),
-      .number = i, .described = i, .replaces = -1,
+      .number = i, .described = i, .replaces = -1, .is_new = legs[i].state != DM_LOG_IN_SYNC,
     };
     map = &log->out_of_sync[i];
     if (!log_map_init (log, map))

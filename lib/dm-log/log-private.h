@@ -9,6 +9,8 @@
  * log-bits.c       changes bitmaps in memory
  * log-lease.c      changes leases and stamps in memory
  * log-io.c         writes to copies and flushes them, but does not wait for one that hangs and is to go
+ * log-quorum.c     which legs stay recorded as in sync
+ * log-voters.c     which copies have a vote
  * log-write.c      writes blocks to copies
  * log-where.c      records the places of all copies
  * log-commit.c     makes the state in memory durable on all copies in use
@@ -22,7 +24,8 @@
  * log-release.c    closes copies, and opens them again
  *
  * Above them are the functions that a running mirror calls: log-stamps.c, log-legs.c,
- * log-recovery.c, log-reconcile.c, log-sums.c, log-term.c and log-dirty.c (writes, cleaning, the start).
+ * log-recovery.c, log-reconcile.c, log-sums.c, log-term.c, log-succession.c, log-seats.c
+ * and log-dirty.c (writes, cleaning, the start).
  *
  * log-new.c makes a new log.  log-load.c loads an old one: log-choose.c decides which copies can
  * be believed (log-epochs.c compares two of them), and log-merge.c merges their bitmaps.
@@ -113,7 +116,10 @@ struct dm_log {
   char *places[LOG_MAX_COPIES]; /* by number of the copy, as recorded when it was loaded */
   unsigned int votes;           /* log_count_votes then */
   /* Nor these, after dm_log_set_term. */
-  unsigned int voters;          /* see struct dm_log_rules */
+  unsigned int voters;          /* see struct dm_log_rules; as many as there were then */
+  uint64_t last_sign;           /* see dm_log_last_sign */
+  uint64_t old_lease_ends;      /* clock_now: see dm_log_old_lease_ends */
+  unsigned int quorum;          /* see dm_log_set_quorum */
   struct term term;             /* for new superblocks; an old one that is given to another copy keeps its own */
   bool vouched;                 /* see dm_log_is_vouched */
 
@@ -159,6 +165,15 @@ struct dm_log {
   /* The same for drops of legs. */
   uint64_t drops_wanted, drops_durable;
   unsigned long maybe_in_sync;  /* legs that some copy may record as in sync */
+
+  /* Legs that the last commit has recorded as in sync; and legs that may lack more than dirty chunks. */
+  unsigned long recorded, lacking;
+
+  /* As in struct log_super; and the seats before a change that is not durable yet, or 0.  They are changed by a
+   * thread that has set restoring and leading, or by the commit that it leads.  seats is atomic for others.
+   */
+  uint64_t seats, former_seats;
+  uint64_t loss;                /* for the next superblock */
   /* Over all legs that are not absent, as the copies have it: the earliest end of a lease, and the
    * latest time of a stamp.
    */
@@ -318,22 +333,53 @@ log_free_slot (const struct dm_log *log)
   return i;
 }
 
-/* True if a commit counts that so many copies have (T4). */
+/* The numbers of these copies.  Locked or leading. */
+static inline uint64_t
+log_numbers (const struct dm_log *log, unsigned long copies)
+{
+  uint64_t numbers = 0;
+
+  for (; copies != 0; copies &= copies - 1)
+    numbers |= UINT64_C (1) << log->copies[__builtin_ctzl (copies)].number;
+  return numbers;
+}
+
+static inline bool
+log_is_majority (uint64_t numbers, uint64_t seats)
+{
+  return 2 * __builtin_popcountll (numbers & seats) > __builtin_popcountll (seats);
+}
+
+/* How many voters there are now.  Needs no lock. */
+static inline unsigned int
+log_count_voters (const struct dm_log *log)
+{
+  const uint64_t seats = __atomic_load_n (&log->seats, __ATOMIC_RELAXED);
+
+  return seats != 0 && log->voters != 0 ? (unsigned int) __builtin_popcountll (seats) : log->voters;
+}
+
+/* Locked or leading.  True if a commit counts that these copies have (T4, Q4). */
 static inline bool
 log_are_enough (const struct dm_log *log, unsigned long copies)
 {
-  return (unsigned int) __builtin_popcountl (copies) > log->voters / 2;
+  const uint64_t numbers = log_numbers (log, copies);
+
+  if (log->voters == 0 || log->seats == 0)
+    return (unsigned int) __builtin_popcountl (copies) > log->voters / 2;
+  return log_is_majority (numbers, log->seats) && (log->former_seats == 0 || log_is_majority (numbers, log->former_seats));
 }
 
 /* Locked.  Those of COPIES with which a dead log can be written again.  One of those that were in use last has to take
- * part: any other has recorded less, and the last ones could not record that it came into use.
+ * part: any other has recorded less, and the last ones could not record that it came into use.  But any majority of
+ * the seats will do, as no start believes fewer.
  */
 static inline unsigned long
 log_revivers (const struct dm_log *log, unsigned long copies)
 {
   if (log->voters == 0)
     return copies & log->last;
-  return (copies & log->last) != 0 && log_are_enough (log, copies) ? copies : 0;
+  return (log->seats != 0 || (copies & log->last) != 0) && log_are_enough (log, copies) ? copies : 0;
 }
 
 /* Locked.  The legs that there are. */
@@ -421,6 +467,41 @@ extern unsigned long log_hanging (struct dm_log *log);
 extern void log_await_hanging (struct dm_log *log, unsigned long copies);
 
 /*----------------------------------------------------------------------
+ * log-quorum.c.  Locked.
+ */
+
+/* See dm_log_is_short and dm_log_kept. */
+extern bool log_is_short (const struct dm_log *log);
+extern unsigned long log_kept (const struct dm_log *log);
+
+/*----------------------------------------------------------------------
+ * log-voters.c.  Locked and leading; but for the first and the last, restoring is set, too.
+ */
+
+/* Those of COPIES that count for a majority.  Need not be leading. */
+extern unsigned long log_seated (const struct dm_log *log, unsigned long copies);
+
+/* A number that no voter has, or has had lately. */
+extern unsigned int log_fresh_number (const struct dm_log *log);
+
+/* The place of COPY, which is not in use, holds a copy with a vote that has this NUMBER; or -1. */
+extern void log_identify (struct dm_log *log, struct log_copy *copy, int number);
+
+/* Those of COPIES that can come into use together: at most one of them has no seat yet. */
+extern unsigned long log_nominate (struct dm_log *log, unsigned long copies);
+
+/* The next commit brings COPIES into use, and gives a seat to the one that has none.  Returns them, but for that one
+ * if it cannot have a seat now.
+ */
+extern unsigned long log_seat (struct dm_log *log, unsigned long copies);
+
+/* The next commit changes the seats to these. */
+extern void log_set_seats (struct dm_log *log, uint64_t seats);
+
+/* A commit has ended on COPIES. */
+extern void log_seats_done (struct dm_log *log, unsigned long copies);
+
+/*----------------------------------------------------------------------
  * log-write.c
  */
 
@@ -452,6 +533,12 @@ extern void log_read_where (const struct log_geometry *g,
                             const struct io_region *region,
                             const struct log_writer *writer,
                             char *places[LOG_MAX_COPIES], unsigned int n);
+/* The place of the copy with this number, or NULL.  Locked, or as for log_write_where. */
+extern const char *log_place_of (const struct dm_log *log, unsigned int number);
+
+/* True if the copy is long enough for the blocks with places. */
+extern bool log_records_places (const struct log_copy *copy);
+
 /* Write the places of all copies to COPIES, not durably.  The caller has set leading or restoring,
  * or is the only user of the log, so that no copy is added meanwhile.  Needs no lock.
  */

@@ -144,17 +144,26 @@ log_is_unfinished (const struct log_find *find, const unsigned char *uuid)
     (find->supers[0] == LOG_BLANK || find->supers[1] == LOG_BLANK);
 }
 
+bool
+log_has_vote (const struct log_find *find, const struct log_super *ruling)
+{
+  if (find->what == LOG_FIND_VALID)
+    return !find->set_back;
+  return log_is_unfinished (find, ruling->uuid) && find->known.era == ruling->era &&
+    !log_is_before (log_position_of (ruling), find->known);
+}
+
 unsigned int
 log_count_votes (const struct log_find *finds, unsigned int n, const struct log_super *ruling)
 {
   const struct log_find *find;
   unsigned int votes = 0;
+  uint64_t numbers = 0;
 
   for (find = finds; find < finds + n; find++)
-    if (find->what == LOG_FIND_VALID)
-      votes += !find->set_back;
-    else
-      votes += log_is_unfinished (find, ruling->uuid) && find->known.era == ruling->era &&
-        !log_is_before (log_position_of (ruling), find->known);
-  return votes;
+    if (log_has_vote (find, ruling)) {
+      votes++;
+      numbers |= find->labelled ? UINT64_C (1) << find->number : 0;
+    }
+  return ruling->seats != 0 ? (unsigned int) __builtin_popcountll (numbers & ruling->seats) : votes;
 }

@@ -58,4 +58,7 @@ extern bool log_is_unfinished (const struct log_find *find, const unsigned char 
  */
 extern unsigned int log_count_votes (const struct log_find *finds, unsigned int n, const struct log_super *ruling);
 
+/* True if it is one of these, provided that it has a seat. */
+extern bool log_has_vote (const struct log_find *find, const struct log_super *ruling);
+
 #endif /* DMIO_LOG_READ_H */

@@ -247,3 +247,19 @@ dm_log_join (struct dm_log *log, unsigned int leg,
   pthread_mutex_unlock (&log->lock);
   return joins;
 }
+
+bool
+dm_log_reinstate (struct dm_log *log, unsigned int leg)
+{
+  pthread_mutex_lock (&log->lock);
+  const bool is_kept = log_kept (log) & 1UL << leg;
+  if (is_kept) {
+    log->absent &= ~(1UL << leg);
+    for (unsigned int i = 0; i < log->g.map_words; i++)
+      log_clear_word (log, &log->out_of_sync[leg], i, ~UINT64_C (0));
+    log_set_state (log, leg, DM_LOG_IN_SYNC);
+    log_recompute_lease (log);
+  }
+  pthread_mutex_unlock (&log->lock);
+  return is_kept;
+}

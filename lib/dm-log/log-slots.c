@@ -111,7 +111,7 @@ take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
   leg->info = (struct log_super_leg) {
     .state = DM_LOG_OUT_OF_SYNC, .sectors = given->sectors,
     .number = __builtin_ctzll (~used_numbers (log)), .described = block,
-    .revision = new_revision (), .replaces = replaces,
+    .revision = new_revision (), .replaces = replaces, .is_new = true,
   };
   log->absent |= 1UL << slot;
   log->vacant &= ~(1UL << slot);
@@ -277,6 +277,7 @@ dm_log_take_over (struct dm_log *log, unsigned int new, unsigned int old)
   if (!log->dead) {
     info->stamp = log->legs[old].info.stamp;
     info->until = log->legs[old].info.until;
+    info->is_new = log->legs[old].info.is_new;
     copy_map (log, new, old);
     r = vacate (log, old);
   }

@@ -75,6 +75,15 @@ dm_log_set_cache (struct dm_log *log, unsigned int leg, uint64_t id)
 }
 
 void
+dm_log_set_label (struct dm_log *log, unsigned int leg, uint64_t number)
+{
+  pthread_mutex_lock (&log->lock);
+  log->legs[leg].info.label = number;
+  log->super_wanted++;
+  pthread_mutex_unlock (&log->lock);
+}
+
+void
 dm_log_note_late (struct dm_log *log, uint64_t until)
 {
   pthread_mutex_lock (&log->lock);

@@ -18,6 +18,7 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -26,6 +27,7 @@ struct glance {
   unsigned int n;
   struct block_device *bdevs[LOG_MAX_COPIES + LOG_MAX_LEGS];
   uint64_t highest;             /* term of a copy, and then also of a leg server */
+  bool appointed;               /* see struct log_super */
   unsigned int voters, votes;   /* by the newest copy; no votes: there is no log */
   const char *last;             /* the name of one that has TERM_MAX, or NULL */
   struct term ended;            /* the highest in a local copy: its server has ended, or it would have that locked */
@@ -98,9 +100,21 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
   if (newest != NULL) {
     g->highest = newest->term.number;
     g->voters = newest->voters;
+    g->appointed = newest->appointed;
     g->votes = log_count_votes (finds, n, newest);
   }
   return ok;
+}
+
+/* Once voters have been changed while the mirror ran, log= only leads to them (Q4). */
+static struct dm_log_rules
+follow_appointed (const struct dm_log_rules *said, bool appointed, unsigned int recorded)
+{
+  struct dm_log_rules rules = *said;
+
+  if (appointed && rules.voters != 0)
+    rules.voters = recorded;
+  return rules;
 }
 
 /* The log has RECORDED voters, and VALID copies have been found. */
@@ -197,7 +211,7 @@ check_unused (const struct glance *g, const struct dm_log_rules *rules, char **e
 }
 
 bool
-dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_log_rules *rules,
+dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_log_rules *said,
                    unsigned int num_copies, const struct dm_log_copy *copies,
                    unsigned int num_legs, struct block_device *const *legs, char **error)
 {
@@ -217,6 +231,8 @@ dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_l
       g.highest = MAX (g.highest, g.bdevs[i]->leg_server->term.number);
   if (!check_term_left (&g, error))
     return false;
+
+  const struct dm_log_rules followed = follow_appointed (said, g.appointed, g.voters), *rules = &followed;
   term_init (&o->term, g.highest, log_random (), host);
   o->may_omit = g.votes > 0 && (rules->degraded || (rules->voters != 0 && rules->voters == g.voters));
   if (o->copy == NULL && rules->is_new && o->has_leg_servers) {
@@ -248,10 +264,27 @@ dm_log_claim (const struct dm_log_outlook *o, const struct term_claim *claim, st
   return *error == NULL;
 }
 
-bool
-dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_log_rules *rules, char **error)
+/* The clock of the last server may be a little slower. */
+static void
+succeed (struct dm_log *log)
 {
   struct log_super *super = &log->super;
+  const uint64_t lease = super->read_lease * (NSEC_PER_SEC / 1000);
+
+  log->old_lease_ends = lease != 0 && log->voters != 0 ? clock_now () + lease + lease / 32 : 0;
+  super->read_lease = log->voters != 0 ? MAX (lease, DM_LOG_READ_LEASE) / (NSEC_PER_SEC / 1000) : 0;
+
+  log->last_sign = super->date;
+  for (unsigned int i = 0; i < super->num_legs && !super->orderly; i++)
+    log->last_sign = MAX (log->last_sign, super->legs[i].until);
+  log->last_sign = MIN (log->last_sign, clock_date ());
+}
+
+bool
+dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_log_rules *said, char **error)
+{
+  struct log_super *super = &log->super;
+  const struct dm_log_rules followed = follow_appointed (said, super->appointed, super->voters), *rules = &followed;
 
   *error = NULL;
   if (term_supersedes (&super->term, term)) {
@@ -265,8 +298,14 @@ dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_lo
   log->vouched = log->voters != 0 && log->voters == super->voters;
   if (log->vouched)
     log->unaccounted = 0;
-  else
+  else {
     super->era = log->voters != 0 ? log_random () | 1 : 0;
+    super->seats = log->seats = 0;
+    super->appointed = false;
+  }
+  log->current = log_seated (log, log->current);
+  log->behind &= log->current;
+  succeed (log);
   super->voters = log->voters;
   log->term = *term;
   log->super_wanted++;
@@ -276,7 +315,7 @@ dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_lo
 unsigned int
 dm_log_voters (const struct dm_log *log)
 {
-  return log->voters;
+  return log_count_voters (log);
 }
 
 bool
@@ -309,6 +348,7 @@ dm_log_is_cut_off (struct dm_log *log)
   for (i = 0; i < log->num_copies; i++)
     if (log_is_there (&log->copies[i]) && !bdev_is_away (log->copies[i].region.bdev))
       reached |= 1UL << i;
+  const bool are_enough = log_are_enough (log, reached);
   pthread_mutex_unlock (&log->lock);
-  return !log_are_enough (log, reached);
+  return !are_enough;
 }

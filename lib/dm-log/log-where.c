@@ -61,8 +61,8 @@ log_read_where (const struct log_geometry *g, const unsigned char *uuid,
 /* The place of the copy with this number.  A copy there is now comes before a recorded one, which
  * may have had the number earlier.
  */
-static const char *
-place_of (const struct dm_log *log, unsigned int number)
+const char *
+log_place_of (const struct dm_log *log, unsigned int number)
 {
   unsigned int i;
 
@@ -88,7 +88,7 @@ write_one (struct dm_log *log, const struct log_copy *copy,
     .op = DM_IO_WRITE, .flags = DM_IO_FUA,
     .mem = { .type = DM_IO_VM, .length = LOG_BLOCK, .ptr.vm = block },
   };
-  const char *place = place_of (log, number);
+  const char *place = log_place_of (log, number);
   g_autofree char *known = log_decode_where (block, log->uuid, number,
                                              writer->checksum);
 
@@ -113,6 +113,12 @@ write_all (struct dm_log *log, const struct log_copy *copy,
   }
 }
 
+bool
+log_records_places (const struct log_copy *copy)
+{
+  return has_room (&copy->layout, &copy->region);
+}
+
 void
 log_write_where (struct dm_log *log, const struct log_writer *writer,
                  unsigned long copies)
@@ -121,7 +127,7 @@ log_write_where (struct dm_log *log, const struct log_writer *writer,
 
   for (; copies != 0; copies &= copies - 1) {
     copy = &log->copies[__builtin_ctzl (copies)];
-    if (has_room (&copy->layout, &copy->region))
+    if (log_records_places (copy))
       write_all (log, copy, writer);
   }
 }

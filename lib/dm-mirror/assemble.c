@@ -135,6 +135,9 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     f->recorded |= known.state == DM_LOG_IN_SYNC ? 1UL << i : 0;
     if (!(f->there & 1UL << i))
       continue;
+    if (m->has_majority && dm_log_is_dirty (m->log))
+      STORE (l->region.bdev->has_old_changes, true);
+
     const uint64_t cache = bdev_cache_id (l->region.bdev);
     if (cache != 0 && known.cache != 0)
       *(cache == known.cache ? &f->kept_cache : &f->lost_cache) |= 1UL << i;
@@ -456,6 +459,14 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
   return true;
 }
 
+/* Q3: a leg that has lost its cache would have to be trusted after the next crash. */
+static void
+prefer_kept_caches (const struct dm_mirror *m, struct findings *f)
+{
+  if (m->has_majority && dm_log_is_dirty (m->log) && (f->in_sync & f->kept_cache) != 0)
+    f->in_sync &= ~f->lost_cache;
+}
+
 /* After a crash, writes of the last server may still land on some legs (S5).  If enough other legs
  * are in sync, the dirty chunks are out of sync on the doubtful legs, and are copied to them when
  * the doubt has ended.  Else all legs in sync are in doubt, and reads and writes of dirty chunks
@@ -472,7 +483,7 @@ choose_doubtful (struct dm_mirror *m, struct findings *f)
     }
   if (!dm_log_is_dirty (m->log))
     f->in_doubt &= ~f->in_sync;
-  else if (COUNT (f->in_sync & ~f->in_doubt) >= m->quorum)
+  else if (COUNT (f->in_sync & ~f->in_doubt) >= mirror_quorum (m))
     f->in_sync &= ~f->in_doubt;
   else if ((f->in_sync & f->in_doubt) != 0)
     f->in_doubt |= f->in_sync;
@@ -500,6 +511,8 @@ why_out_of_sync (const struct findings *f, unsigned int i)
     return "it cannot be read";
   if (f->behind & leg)
     return "it was written last before others were, so it may be an old copy";
+  if (f->recorded & f->lost_cache & ~f->in_doubt & leg)
+    return "it has lost its cache, and another has not";
   if (f->recorded & leg)
     return "writes from before the crash may still reach it";
   /* Else it has missed writes, or its first resync was interrupted. */
@@ -550,6 +563,21 @@ note_caches (struct dm_mirror *m, const struct findings *f)
                       f->lost_cache & crashed);
 }
 
+/* What is left of the last server: its clients may have lost writes (Q3), and it may still be
+ * reading a leg that does not obey this one (Q6). */
+static void
+succeed (struct dm_mirror *m, const struct findings *f)
+{
+  unsigned long unfenced = members_all (m);
+
+  members_inherit_loss (m, dm_log_is_dirty (m->log) && (f->in_sync & ~f->lost_cache) == 0);
+  FOR_EACH_LEG (i, f->there & ~f->lost)
+    if (members_bdev (m, i)->leg_server != NULL)
+      unfenced &= ~(1UL << i);
+  if (unfenced == 0)
+    dm_log_end_old_lease (m->log);
+}
+
 /* All checks have passed: the checksums and the log are written for the first time. */
 static bool
 start_log (struct dm_mirror *m, struct findings *f, char **error)
@@ -559,6 +587,7 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   if (m->sums != NULL)
     dm_sum_start (m->sums);
   note_caches (m, f);
+  succeed (m, f);
   if (f->unproven != 0)
     dm_log_set_unproven (m->log);
   FOR_EACH_LEG (i, f->foreign)
@@ -586,6 +615,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
   if (!check_legs (m, f, error) || !choose_legs (m, f, error) || !legs_are_alike (m, f, error))
     return false;
   choose_behind (m, f);
+  prefer_kept_caches (m, f);
   choose_doubtful (m, f);
   if (!start_log (m, f, error))
     return false;

@@ -107,7 +107,9 @@ clean (struct dm_mirror *m, bool thorough)
     audit_retake_sums (m);
   if (chosen == 0 || (!thorough && !is_worthwhile (m, chosen)))
     return;
-  if (leg_io_flush_with_sums (m, members_snapshot (m).written) < 0 || !checkpoint_stamp (m) ||
+
+  const unsigned long legs = members_snapshot (m).written;
+  if (leg_io_flush_with_sums (m, legs) < 0 || !leg_io_mark (m, legs) || !checkpoint_stamp (m) ||
       members_unflushed (m) != 0)
     return;
   if (m->sums == NULL)
@@ -210,6 +212,10 @@ checkpoint_lease_job (struct dm_mirror *m)
 {
   if (dm_log_is_dirty (m->log) || members_recovering (m) != 0)
     dm_log_keep_lease (m->log);
+  if (m->has_majority) {
+    members_record_loss (m);
+    dm_log_commit (m->log);
+  }
   return clock_now () + CHECKPOINT_NSEC;
 }
 
@@ -232,6 +238,7 @@ end_leases (struct dm_mirror *m)
 void
 checkpoint_final (struct dm_mirror *m)
 {
+  members_record_loss (m);
   leg_io_flush_with_sums (m, members_written (m));
   mirror_damage_record (m);
   checkpoint_clean (m);

@@ -102,7 +102,10 @@ enum dm_mirror_read {
  *   their sizes are to be recorded with dm_mirror_grow.
  * quorum: with a log, a write or flush succeeds only if it has succeeded on so many legs.  Legs in
  *   sync count.  For a write, a recovering leg counts, too, if only chunks in doubt (S5) are out of
- *   sync on it and the write is to none of these.  0 is 1.
+ *   sync on it and the write is to none of these.  0 is 1; with a majority log, see dm_log_set_quorum.
+ * reconnect_window: in nsec: see struct dm_mirror_client.
+ * pause: with a majority log, requests that lack a majority or the quorum wait instead of failing (Q6).
+ *   Their threads call this to wait for a moment; if it returns false the request fails.  NULL: none waits.
  * resync_rate: what dm_mirror_set_rate would set.
  * reopen: called regularly, by a job of the mirror, for each leg that is missing, with the name
  *   it was given.  Opens the leg and sets *REGION, or returns false.  May be NULL.
@@ -124,6 +127,8 @@ enum dm_mirror_read {
  *   sync.  Reports a FOREIGN one itself.  NULL: all are VOUCHED.
  * before_recovery: called by that job just before a recovery begins.  If all of the leg is to be
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
+ * open_digests: called by a job of the mirror with the id of a leg on a leg server.  Opens its export
+ *   REPLICA_DIGESTS, for close_digests; or returns NULL.  Both may be NULL.
  * is_superseded: true once another server has taken over (T3).  From then on no job runs, and dm_mirror_free
  *   writes nothing.  Called by any thread, with locks held.  May be NULL.
  * context: the first argument of these functions.
@@ -139,7 +144,8 @@ struct dm_mirror_options {
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
   unsigned int quorum;
-  uint64_t resync_rate;
+  uint64_t resync_rate, reconnect_window;
+  bool (*pause) (void *context);
   bool (*reopen) (void *context, const char *name, struct io_region *region);
   void (*unopen) (void *context, struct io_region *region);
   int (*open_copies) (void *context, const char *id, char **error);
@@ -151,6 +157,8 @@ struct dm_mirror_options {
                                      const struct io_region *source);
   void (*before_recovery) (void *context, const char *id, const struct io_region *region,
                            const struct io_region *source);
+  struct block_device *(*open_digests) (void *context, const char *id);
+  void (*close_digests) (struct block_device *bdev);
   bool (*is_superseded) (void *context);
   void *context;
   struct scheduler *scheduler;
@@ -233,13 +241,16 @@ extern bool dm_mirror_write (struct dm_mirror *mirror, enum dm_io_op op,
 /* A client of the mirror, such as a connection.  If a leg that stays in sync may have lost writes
  * that were not flushed, the next flush of each client fails, once (F1).  If no client has been
  * told of a loss yet, one that is new is told, too: it may be an earlier client that has
- * connected again.
+ * connected again.  With a majority log, so is one that connects within reconnect_window after a
+ * client of an earlier server may have missed a loss (Q3).
  */
 struct dm_mirror_client {
   unsigned int told;            /* atomic: the last loss that was reported to it */
 };
 extern void dm_mirror_client_init (struct dm_mirror *mirror,
                                    struct dm_mirror_client *client);
+
+extern void dm_mirror_client_end (struct dm_mirror *mirror, const struct dm_mirror_client *client);
 
 /* Make durable all writes that have ended.  Without a log, a leg whose flush has failed fails
  * every flush after that.
@@ -352,7 +363,7 @@ extern int dm_mirror_find_leg (struct dm_mirror *mirror, const char *text);
 
 /* Stop using a leg until dm_mirror_add, and release its device; both are only for a mirror with a log.
  * Waits until that is recorded.  Returns 0; -EBUSY if the leg is in sync and no other such leg can be
- * reached; -ENODEV if it is missing; -ENOENT if it was removed; -EIO if the log cannot be written.  If
+ * reached; -EDOM if a majority log needs it for the quorum; -ENODEV if it is missing; -ENOENT if it was removed; -EIO if the log cannot be written.  If
  * somebody else changes the leg after this, all of it is compared when it is added.
  */
 extern int dm_mirror_fail (struct dm_mirror *mirror, unsigned int leg);

@@ -269,7 +269,8 @@ health_assess (const struct dm_mirror_status *status, struct health *health)
   };
   g_array_set_clear_func (health->problems, clear_problem);
   if (status->refusing != NULL)
-    add (health, HEALTH_WRITES_REFUSED, the_volume, "writes are refused: %s", status->refusing);
+    add (health, HEALTH_WRITES_REFUSED, the_volume, "writes %s: %s",
+         status->log_voters != 0 ? "wait" : "are refused", status->refusing);
   assess_legs (health, status);
   assess_log (health, status);
   if (status->integrity)

@@ -206,10 +206,36 @@ leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
   dm_sum_begin_flush (m->sums, &sums);
   const int r = leg_io_flush (m, legs);
   /* A leg that has left must be out of sync in the log, or the next start would blame it. */
-  const bool all = r == 0 && (members_in_sync (m) & ~legs) == 0 && members_await_drops (m) == 0;
+  const bool all = r == 0 && (members_in_sync (m) & ~legs) == 0 && members_await_drops (m) == 0 &&
+                   !dm_log_is_short (m->log);
 
   dm_sum_end_flush (m->sums, &sums, all && members_unflushed (m) == 0);
   return r;
+}
+
+bool
+leg_io_mark (struct dm_mirror *m, unsigned long legs)
+{
+  struct dm_log_leg known;
+  bool ok = true;
+
+  FOR_EACH_LEG (i, legs) {
+    struct block_device *bdev = members_bdev (m, i);
+
+    if (bdev_mark (bdev) == 0)
+      continue;
+    dm_log_get_leg (m->log, i, &known);
+
+    const uint64_t mark = MAX (bdev_mark (bdev), known.label) + 1;
+    const int r = bdev_is_away (bdev) ? -ENOTCONN : bdev_set_mark (bdev, mark);
+    if (r == 0)
+      dm_log_set_label (m->log, i, mark);
+    else {
+      members_drop_unflushed (m, i, -r);
+      ok = false;
+    }
+  }
+  return ok;
 }
 
 /* Finding that out changes the times of a file for a moment. */

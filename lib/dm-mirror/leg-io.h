@@ -55,6 +55,10 @@ extern int leg_io_flush (struct dm_mirror *m, unsigned long legs);
 /* The same, and the journal of the checksums at the same time, which learns that writes are durable
  * if these are all legs in sync. */
 extern int leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs);
+/* LEGS have been flushed, and the log is about to forget what they had lacked: advance the labels
+ * of those on leg servers (L2).  For dm_log_commit.  False if any has failed. */
+extern bool leg_io_mark (struct dm_mirror *m, unsigned long legs);
+
 /* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the
  * warning if that is not possible.
  */

@@ -20,6 +20,7 @@
 #include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
+#include "dm-mirror/sieve.h"
 
 /* A mirror without a log has at most the first, and one that is read-only the first two. */
 static const struct mirror_job jobs[] = {
@@ -65,11 +66,14 @@ free_parts (struct dm_mirror *m)
   reconcile_free (m->reconcile);
   scan_throttle_free (m->throttle);
   repair_counts_free (m->repair_counts);
+  sieve_rest (m);
+  sieve_free (m->sieve);
   mend_free (m->mend);
   mirror_damage_fini (m);
   leg_io_free (m->leg_io);
   edits_free (m->edits);
   members_fini (m);
+  range_locks_fini (m->held);
   range_locks_fini (m->ranges);
   g_free (m);
 }
@@ -85,9 +89,13 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->log = options->log;
   m->sums = options->sums;
   m->quorum = MAX (options->quorum, 1);
+  m->has_majority = m->log != NULL && dm_log_voters (m->log) != 0;
+  if (m->has_majority)
+    dm_log_set_quorum (m->log, options->quorum);
   set_geometry (m, num_legs, legs);
   m->sectors_at_start = m->sectors;
   range_locks_init (m->ranges);
+  range_locks_init (m->held);
   m->jobs = jobs_new ();
   members_init (m, num_legs, legs);
   m->edits = edits_new ();
@@ -95,6 +103,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   mirror_damage_init (m);
   m->repair_counts = repair_counts_new ();
   m->mend = mend_new ();
+  m->sieve = sieve_new ();
   m->throttle = scan_throttle_new (options->resync_rate);
   m->reconcile = reconcile_new ();
   m->resync = resync_new ();

@@ -261,6 +261,9 @@ members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
   struct leg *l = &members_lock_now (m)->legs[leg];
   int r = l->state == DM_MIRROR_MISSING ? -ENODEV : l->state == DM_MIRROR_REMOVED ? -ENOENT : 0;
 
+  if (m->has_majority && lasting && l->state == DM_MIRROR_IN_SYNC &&
+      COUNT (members_in_sync (m)) <= mirror_quorum (m))
+    r = -EDOM;
   if (members_is_last (m, leg))
     r = -EBUSY;
   if (r < 0) {
@@ -355,6 +358,75 @@ members_stop_recovering (struct dm_mirror *m)
  * Outages (W4)
  */
 
+#define MAY_HAVE_LOST " (a flush of each client will fail, since writes may have been lost)"
+
+static bool
+compare_caches (const struct dm_mirror *m, unsigned int leg, bool same)
+{
+  const uint64_t cache = bdev_cache_id (members_bdev (m, leg));
+  struct dm_log_leg known;
+
+  dm_log_get_leg (m->log, leg, &known);
+  return members_bdev (m, leg)->leg_server != NULL && cache != 0 && (cache == known.cache) == same;
+}
+
+bool
+members_has_same_cache (const struct dm_mirror *m, unsigned int leg)
+{
+  return compare_caches (m, leg, true);
+}
+
+bool
+members_has_other_cache (const struct dm_mirror *m, unsigned int leg)
+{
+  return compare_caches (m, leg, false);
+}
+
+/* With the lock, so that members_resume_alone does not find the new one. */
+void
+members_accept_cache (struct dm_mirror *m, unsigned int leg)
+{
+  const uint64_t cache = bdev_cache_id (members_bdev (m, leg));
+  const struct members *ms = members_lock (m);
+
+  if (ms->in_sync & ~ms->lost_cache & 1UL << leg && !bdev_is_away (members_bdev (m, leg)))
+    dm_log_set_cache (m->log, leg, cache);
+  members_unlock (m);
+}
+
+/* What only the others have was neither acknowledged nor read.  The log has the leg as in sync
+ * already, so this need not wait for a commit. */
+bool
+members_resume_kept (struct dm_mirror *m, unsigned int leg)
+{
+  const bool is_whole = members_has_same_cache (m, leg) || !dm_log_is_dirty (m->log);
+  struct members *ms = members_lock (m);
+  const unsigned long others = members_written (m) & ~(1UL << leg);
+  const bool resumes = members_is_outage (m) && !bdev_is_away (members_bdev (m, leg)) &&
+                       (ms->recovering & 1UL << leg || members_may_return (&ms->legs[leg])) &&
+                       dm_log_reinstate (m->log, leg);
+
+  if (resumes) {
+    members_set_state (m, leg, DM_MIRROR_IN_SYNC, NULL);
+    members_set_failed (m, others, "another was back before it");
+    if (m->sums != NULL)
+      dm_sum_doubt (m->sums);
+  }
+  if (resumes && !is_whole) {
+    members_note_loss (m);
+    set_unflushed (ms, 1UL << leg);
+  }
+  members_unlock (m);
+  if (!resumes)
+    return false;
+
+  dm_log_await_drops (m->log);
+  members_report_failed (m, others);
+  members_report (m, leg, NOTICE_LEG_USED, "is used again, as no other in sync can be reached%s",
+                  is_whole ? "" : MAY_HAVE_LOST);
+  return true;
+}
+
 static void
 set_unverified (struct members *ms, unsigned int leg, unsigned long in_sync)
 {
@@ -387,9 +459,15 @@ members_resume_alone (struct dm_mirror *m, unsigned int leg)
 
   const bool revived = bdev_revive (members_bdev (m, leg)) == 0;
 
+  const bool is_whole = revived && members_has_same_cache (m, leg);
+
   members_lock_now (m);
   const unsigned long others = (in_sync | ms->recovering) & ~(1UL << leg);
-  if (revived) {
+  if (is_whole) {
+    members_mark_changed (ms, leg);
+    members_set_failed (m, others, "another was back before it");
+  }
+  else if (revived) {
     members_note_loss (m);
     set_unverified (ms, leg, in_sync);
     members_mark_changed (ms, leg); /* who compares others with it begins again */
@@ -407,9 +485,8 @@ members_resume_alone (struct dm_mirror *m, unsigned int leg)
     return;
   dm_log_await_drops (m->log);
   members_report_failed (m, others);
-  members_report (m, leg, NOTICE_LEG_USED,
-                  "is used again, the first in sync that is back (a flush of each client will "
-                  "fail, since writes may have been lost)");
+  members_report (m, leg, NOTICE_LEG_USED, "is used again, the first in sync that is back%s",
+                  is_whole ? "" : MAY_HAVE_LOST);
 }
 
 void
@@ -497,6 +574,7 @@ members_note_undone (struct dm_mirror *m, unsigned int leg, sector_t sector)
   members_lock (m);
   members_announce_loss (m);
   members_unlock (m);
+  members_inherit_loss (m, true);
   members_tell (
     m, leg, NOTICE_WRITES_LOST,
     ": its data at offset %" PRIu64

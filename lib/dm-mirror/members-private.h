@@ -67,10 +67,12 @@ struct members {
   bool told_refusal; /* the last that was told is that writes are refused */
 
   pthread_mutex_t admission, lock;
-  pthread_cond_t changed; /* a state has changed, or a doubt or resuming has ended */
-  uint64_t version;       /* counts changes of legs */
-  uint64_t join_barrier;  /* a leg that was stamped before this version must not join */
-  bool resuming;          /* see members_resume_alone */
+  pthread_cond_t changed;       /* a state has changed, or a doubt or resuming has ended */
+  unsigned int clients, untold; /* all; with a majority, those still to be told of a loss */
+  uint64_t tell_until;          /* clock_now: who connects earlier is told of an inherited one */
+  uint64_t version;             /* counts changes of legs */
+  uint64_t join_barrier;        /* a leg that was stamped before this version must not join */
+  bool resuming;                /* see members_resume_alone */
   /* The leg that went on after an outage, which may be another disk, and those copied from it; and
    * its peers that were in sync, too, and still away.  A peer that differs is not overwritten
    * without the user's word.

@@ -35,7 +35,7 @@ why_refusing (const struct dm_mirror *m)
     return NULL;
   }
   if (dm_log_is_cut_off (m->log))
-    return "no majority of the copies of the log can be reached, so reads fail, too";
+    return "no majority of the copies of the log can be reached, so reads wait, too";
   if (dm_log_copies (m->log, &all) == 0)
     return dm_log_voters (m->log) == 0 ? "no copy of the log can be written" :
                                          "no majority of the copies of the log can be written";
@@ -45,7 +45,7 @@ why_refusing (const struct dm_mirror *m)
     return "no copy of the checksums can be written";
   if (members_is_outage (m))
     return "no region in sync can be reached";
-  if (COUNT (legs & ~members_offline (m)) < m->quorum)
+  if (COUNT (legs & ~members_offline (m)) < mirror_quorum (m) || dm_log_is_short (m->log))
     return "fewer regions can be relied on than quorum= wants";
   return NULL;
 }
@@ -117,9 +117,10 @@ members_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, co
   va_start (args, fmt);
   g_autofree char *what = g_strdup_vprintf (fmt, args);
   va_end (args);
-  if (usable < m->quorum)
-    meaning = "these are fewer than quorum=, so writes are refused";
-  else if (usable < m->quorum + COUNT (members_unflushed (m)))
+  if (usable < mirror_quorum (m))
+    meaning = m->has_majority ? "these are fewer than quorum=, so writes wait" :
+                                "these are fewer than quorum=, so writes are refused";
+  else if (usable < mirror_quorum (m) + COUNT (members_unflushed (m)))
     meaning = "legs that may have lost writes do not count for quorum= until these have been "
               "written again";
   else if (in_sync == all)

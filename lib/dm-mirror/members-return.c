@@ -76,7 +76,8 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
     l->tenths = 0;
     members_set_state (m, leg, DM_MIRROR_RECOVERING, NULL);
     dm_log_recover (m->log, leg, stamp);
-    dm_log_set_cache (m->log, leg, cache);
+    if (!(dm_log_kept (m->log) & 1UL << leg)) /* else a start would believe what that has */
+      dm_log_set_cache (m->log, leg, cache);
     if (members_commit (m) < 0 && l->state == DM_MIRROR_RECOVERING)
       members_set_failed (m, 1UL << leg, "the log cannot be written");
   }

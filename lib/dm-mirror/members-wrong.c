@@ -52,8 +52,9 @@ is_needed (const struct dm_mirror *m, unsigned int leg)
   const struct members *ms = m->members;
   const unsigned long others = ms->in_sync & ~(1UL << leg | ms->unflushed | members_offline (m));
 
-  return COUNT (others) < m->quorum || (others & ~find_with_places (ms, DOUBTFUL_PLACES)) == 0 ||
-         ms->may_differ || ms->recovering != 0 || (ms->in_doubt & others) != 0;
+  return COUNT (others) < mirror_quorum (m) ||
+         (others & ~find_with_places (ms, DOUBTFUL_PLACES)) == 0 || ms->may_differ ||
+         ms->recovering != 0 || (ms->in_doubt & others) != 0;
 }
 
 /* Called with the lock.  What was found is only a sample, so all of the leg is compared if it

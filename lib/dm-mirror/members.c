@@ -32,9 +32,10 @@ static const struct {
   [DM_MIRROR_IN_SYNC] = { "in sync", TO (FAILED) | TO (OUT_OF_SYNC) },
   /* Out of sync only when the mirror ends. */
   [DM_MIRROR_RECOVERING] = { "recovering", TO (IN_SYNC) | TO (FAILED) | TO (OUT_OF_SYNC) },
-  [DM_MIRROR_OUT_OF_SYNC] = { "out of sync", TO (RECOVERING) | TO (FAILED) | TO (REMOVED) },
-  /* Failed again, for another reason. */
-  [DM_MIRROR_FAILED] = { "failed", TO (RECOVERING) | TO (FAILED) | TO (REMOVED) },
+  [DM_MIRROR_OUT_OF_SYNC] = { "out of sync",
+                              TO (IN_SYNC) | TO (RECOVERING) | TO (FAILED) | TO (REMOVED) },
+  /* Failed again, for another reason.  In sync only if it was kept (Q2). */
+  [DM_MIRROR_FAILED] = { "failed", TO (IN_SYNC) | TO (RECOVERING) | TO (FAILED) | TO (REMOVED) },
   [DM_MIRROR_MISSING] = { "missing", TO (OUT_OF_SYNC) | TO (REMOVED) },
   /* The first state of a slot's leg. */
   [DM_MIRROR_REMOVED] = { "removed", TO (IN_SYNC) | TO (OUT_OF_SYNC) | TO (FAILED) | TO (MISSING) },
@@ -86,27 +87,6 @@ members_set_partial (struct members *ms, unsigned long legs)
     return;
   STORE (ms->partial, legs);
   STORE (ms->partial_changes, ms->partial_changes + 1);
-}
-
-void
-members_announce_loss (struct dm_mirror *m)
-{
-  const struct notice lost = {
-    NOTICE_WRITES_LOST, .leg = -1, .unlogged = true, /* the cause is logged */
-    .message = "writes that were not flushed may be lost: the next flush of each client fails"
-  };
-
-  STORE (m->members->losses, m->members->losses + 1);
-  notice_tell (&m->options.sink, &lost);
-}
-
-/* The checksums are invalidated before the count is published, so no reader trusts a stale one. */
-void
-members_note_loss (struct dm_mirror *m)
-{
-  if (m->sums != NULL)
-    dm_sum_doubt (m->sums);
-  members_announce_loss (m);
 }
 
 /* A leg that joins enters in_sync before it leaves partial and recovering, so that who reads these
@@ -234,6 +214,8 @@ members_have_quorum (const struct dm_mirror *m, unsigned long legs, sector_t sec
 {
   legs &= members_readable (m, sector, count);
   legs &= ~members_unflushed (m);
+  if (m->has_majority)
+    return COUNT (legs) >= mirror_quorum (m) && !dm_log_is_short (m->log);
   return m->quorum == 1 ? legs != 0 : COUNT (legs) >= m->quorum;
 }
 
@@ -410,11 +392,13 @@ members_await_doubt (struct dm_mirror *m, sector_t sector, sector_t count)
 bool
 members_expect_quorum (struct dm_mirror *m, unsigned long stuck, sector_t sector, sector_t count)
 {
-  if (LOAD (m->members->partial) == 0 || COUNT (members_readable (m, sector, count)) >= m->quorum)
+  if (LOAD (m->members->partial) == 0 ||
+      COUNT (members_readable (m, sector, count)) >= mirror_quorum (m))
     return false;
   const struct members *ms = members_lock (m);
   const unsigned long in_time = clock_now () < ms->doubt_ended + COPY_NSEC ? ~stuck : 0;
-  const bool will = COUNT (ms->in_sync | (ms->partial & (ms->in_doubt | in_time))) >= m->quorum;
+  const bool will =
+    COUNT (ms->in_sync | (ms->partial & (ms->in_doubt | in_time))) >= mirror_quorum (m);
 
   members_unlock (m);
   return will;
@@ -423,22 +407,7 @@ members_expect_quorum (struct dm_mirror *m, unsigned long stuck, sector_t sector
 unsigned long
 members_needed_for_quorum (const struct dm_mirror *m)
 {
-  return COUNT (members_in_sync (m)) < m->quorum ? LOAD (m->members->partial) : 0;
-}
-
-void
-dm_mirror_client_init (struct dm_mirror *m, struct dm_mirror_client *client)
-{
-  client->told = LOAD (m->members->losses_told);
-}
-
-bool
-members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *client)
-{
-  const unsigned int losses = members_losses (m);
-
-  if (__atomic_exchange_n (&client->told, losses, __ATOMIC_ACQ_REL) == losses)
-    return false;
-  STORE (m->members->losses_told, losses);
-  return true;
+  if (m->has_majority && dm_log_is_short (m->log))
+    return members_recovering (m);
+  return COUNT (members_in_sync (m)) < mirror_quorum (m) ? LOAD (m->members->partial) : 0;
 }

@@ -139,6 +139,11 @@ extern void members_note_changed (struct dm_mirror *m, unsigned long legs);
 extern unsigned int members_losses (const struct dm_mirror *m);
 extern bool members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *client);
 
+/* Q3: tell clients of the last server, who return, of a loss that the log has, or that IS_NEW.  And
+ * every second: see to it that the next server would.  Both are for dm_log_commit. */
+extern void members_inherit_loss (struct dm_mirror *m, bool is_new);
+extern void members_record_loss (struct dm_mirror *m);
+
 /* True if chunks may differ between legs in sync; how many writes all of these have refused. */
 extern bool members_may_differ (const struct dm_mirror *m);
 extern unsigned int members_differences (const struct dm_mirror *m);
@@ -197,6 +202,16 @@ extern void members_stop_recovering (struct dm_mirror *m);
  */
 extern void members_resume_alone (struct dm_mirror *m, unsigned int leg);
 extern void members_resume_unverified (struct dm_mirror *m, unsigned int leg);
+
+/* Or go on with one that was dropped, but is kept (Q2), and can be reached.  False if it is not. */
+extern bool members_resume_kept (struct dm_mirror *m, unsigned int leg);
+
+/* True if a leg is known to have kept, or to have lost, the cache that the log knows (Q3). */
+extern bool members_has_same_cache (const struct dm_mirror *m, unsigned int leg);
+extern bool members_has_other_cache (const struct dm_mirror *m, unsigned int leg);
+
+/* A leg in sync has another cache, and has lost nothing that this server has written. */
+extern void members_accept_cache (struct dm_mirror *m, unsigned int leg);
 /* Samples of LEG and of SOURCE are EQUAL, or not.  False if the source may be the wrong disk. */
 extern bool members_trust_source (struct dm_mirror *m, unsigned int source, unsigned int leg,
                                   bool equal);

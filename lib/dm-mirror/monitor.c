@@ -64,6 +64,16 @@ may_resume (const struct dm_mirror *m)
   return true;
 }
 
+/* The same for a leg that is kept (Q2). */
+static bool
+may_reinstate (const struct dm_mirror *m, unsigned int leg)
+{
+  const uint64_t since = LOAD (m->monitor->outage_since);
+
+  return since != 0 && dm_log_kept (m->log) & 1UL << leg &&
+         (members_has_same_cache (m, leg) || clock_now () - since >= OUTAGE_NSEC);
+}
+
 static void
 watch_legs (struct dm_mirror *m)
 {
@@ -72,9 +82,9 @@ watch_legs (struct dm_mirror *m)
     if (members_is_outage (m) && bdev_has_returned (members_bdev (m, i)))
       members_resume_unverified (m, i);
   if (!members_is_outage (m))
-    m->monitor->outage_since = 0;
+    STORE (m->monitor->outage_since, 0);
   else if (m->monitor->outage_since == 0)
-    m->monitor->outage_since = clock_now ();
+    STORE (m->monitor->outage_since, clock_now ());
   FOR_EACH_LEG (i, members_written (m))
     if (!(members_written (m) & 1UL << i) || !members_device_has_failed (m, i))
       continue;
@@ -82,6 +92,20 @@ watch_legs (struct dm_mirror *m)
       members_drop_unflushed (m, i, ENOTCONN);
     else if (may_resume (m))
       members_resume_alone (m, i);
+  FOR_EACH_LEG (i, members_recovering (m))
+    if (may_reinstate (m, i))
+      members_resume_kept (m, i);
+}
+
+/* A leg server may have been restarted while it had nothing to lose. */
+static void
+watch_caches (struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, m->options.read_only ? 0 : members_in_sync (m) & ~members_offline (m))
+    if (members_has_other_cache (m, i)) {
+      members_accept_cache (m, i);
+      jobs_wake (m, JOB_LEASE);
+    }
 }
 
 /* A leg stays, however wrong it is, while it may have a block that the others are known to lack. */
@@ -107,6 +131,7 @@ monitor_watch_job (struct dm_mirror *m)
 {
   if (m->log != NULL) {
     watch_legs (m);
+    watch_caches (m);
     watch_wrong_data (m);
   }
   monitor_report_health (m);
@@ -172,6 +197,14 @@ check_reconnected (struct dm_mirror *m, unsigned int leg)
   STORE (bdev_whole (bdev)->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
   if (!bdev_has_returned (bdev) || members_is_outage (m))
     return;
+  /* Its label says nothing of dirty chunks, nor do samples. */
+  if (m->has_majority && members_has_other_cache (m, leg) && dm_log_is_dirty (m->log)) {
+    if (members_reject (m, leg, REJECT_FOR_NOW, "its server was restarted"))
+      members_report (m, leg, NOTICE_LEG_FAILED, "is recovered, as its server was restarted");
+    bdev_revive (bdev);
+    return;
+  }
+
   bdev_examining = true;
   const int r = find_difference (m, leg, true);
   bdev_examining = false;
@@ -357,6 +390,8 @@ retry (struct dm_mirror *m, unsigned int leg)
       m, leg, NOTICE_LEG_STUCK,
       "cannot be used (%s): repair it and use 'dmioctl add', or start the server again",
       g_strerror (-r));
+  if (delay == 0 && may_reinstate (m, leg) && members_resume_kept (m, leg))
+    return;
   if (delay == 0 && !members_get (m, leg).by_user && begin_recovery (m, leg, version))
     dm_log_restore (m->log); /* the copy beside the leg may have been away with it */
 }

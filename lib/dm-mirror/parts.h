@@ -22,10 +22,12 @@ struct dm_mirror {
   struct dm_mirror_watcher watcher;
   struct dm_log *log;  /* or NULL */
   struct dm_sum *sums; /* or NULL */
+  bool has_majority;   /* the log has voters */
   unsigned int quorum, block_size;
   sector_t sectors, sectors_at_start;
 
   struct range_locks ranges[1]; /* sectors that are being written or copied (W5, S1) */
+  struct range_locks held[1];   /* the same of clients' writes, while they wait: see hold.h */
   struct jobs *jobs;
   struct members *members;
   struct edits *edits;
@@ -33,6 +35,7 @@ struct dm_mirror {
   struct mirror_damage *damage;
   struct repair_counts *repair_counts;
   struct mend *mend;
+  struct sieve *sieve;
   struct throttle *throttle;
   struct reconcile *reconcile;
   struct resync *resync;
@@ -67,6 +70,13 @@ static inline sector_t
 mirror_sectors (const struct dm_mirror *m)
 {
   return LOAD (m->sectors);
+}
+
+/* With a majority it follows the number of legs (Q2). */
+static inline unsigned int
+mirror_quorum (const struct dm_mirror *m)
+{
+  return m->has_majority ? dm_log_quorum (m->log) : m->quorum;
 }
 
 static inline uint64_t

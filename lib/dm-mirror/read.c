@@ -23,6 +23,7 @@
 #include <string.h>
 
 #include "dm-mirror/edits.h"
+#include "dm-mirror/hold.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
@@ -176,7 +177,11 @@ read_reconciled (struct dm_mirror *m, void *data, sector_t sector, sector_t coun
   if (reconcile_for_read (m, sector, count) < 0)
     return false;
   range_wait (m->ranges, sector, count);
-  return read_parts (m, data, sector, count, results);
+
+  const bool ok = read_parts (m, data, sector, count, results);
+  if (m->has_majority) /* a write that has come between may never reach the quorum */
+    range_wait (m->ranges, sector, count);
+  return ok;
 }
 
 /* If a write to these chunks has failed on all legs in sync meanwhile, what was read may include a
@@ -219,15 +224,6 @@ read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
   return ok;
 }
 
-/* Asked after a read: a server that is cut off from the majority may have legs that the next one
- * has left behind.
- */
-static bool
-may_be_stale (struct dm_mirror *m)
-{
-  return m->log != NULL && dm_log_is_cut_off (m->log);
-}
-
 /* These sectors have been read.  Where the list of damage says that they cannot be, survey the legs
  * again (H3).
  */
@@ -242,9 +238,9 @@ recheck_damage (struct dm_mirror *m, sector_t sector, sector_t end)
       repair_read (m, NULL, d.sector, d.count, false);
 }
 
-bool
-dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
-                struct dm_io_result *results)
+static bool
+read_checked (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
+              struct dm_io_result *results)
 {
   JOBS_VISIT (m);
   jobs_note_request (m);
@@ -255,7 +251,26 @@ dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count
     recheck_damage (m, sector, sector + count);
   else
     mirror_damage_record (m);
-  return ok && !may_be_stale (m);
+  return ok;
+}
+
+bool
+dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
+                struct dm_io_result *results)
+{
+  struct hold hold = { m, DM_IO_READ, sector, count, .results = results };
+  bool ok = false;
+
+  if (!m->has_majority)
+    return read_checked (m, data, sector, count, results);
+  while (!ok && hold_next_try (&hold)) {
+    const unsigned long in_sync = members_in_sync (m);
+
+    /* A kept leg that has been reinstated meanwhile lacks what only the others had. */
+    ok = read_checked (m, data, sector, count, results) && hold_is_ready (&hold) &&
+         (in_sync & members_in_sync (m)) != 0;
+  }
+  return ok;
 }
 
 /*----------------------------------------------------------------------
@@ -319,7 +334,8 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
     tried |= 1UL << leg;
     read = members_begin_read (m, sector, count);
   } while (r < 0 && (read.legs & ~tried) != 0);
-  if (differences != members_differences (m) || may_be_stale (m))
+  if (differences != members_differences (m) || (r < 0 && m->has_majority) ||
+      !hold_is_ready (&(struct hold){ m, DM_IO_READ, sector, .count = count }))
     return all_data (extents, count);
   if (r < 0)
     return r;

@@ -27,6 +27,7 @@
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/repair.h"
+#include "dm-mirror/sieve.h"
 #include "dm-mirror/verify.h"
 
 /* How often a survey is tried while the legs keep changing. */
@@ -394,6 +395,39 @@ prepare_survey (struct repair *r)
   s->targets = (equalizes (r) ? ~0UL : r->targets) & members_recovering (r->mirror);
 }
 
+/* Blocks that are known to differ need not be read from the targets. */
+static int
+repair_sieved (struct repair *r, sector_t sector, sector_t count, const unsigned long *lacking)
+{
+  struct survey *s = &r->survey;
+  const unsigned long targets = s->targets, forced = s->forced;
+  const uint64_t n = count / DM_SUM_SECTORS;
+  int result = 0;
+
+  for (uint64_t i = 0, end = 0; i < n; i = end) {
+    while (end < n && lacking[end] == lacking[i])
+      end++;
+    s->targets = targets & lacking[i];
+    s->forced = lacking[i] == SIEVE_UNKNOWN ? forced : s->targets;
+    if (lacking[i] != 0)
+      result = worse_result (
+        result, repair_part (r, sector + i * DM_SUM_SECTORS, (end - i) * DM_SUM_SECTORS));
+  }
+  return result;
+}
+
+static int
+repair_resync (struct repair *r, sector_t sector, sector_t count)
+{
+  unsigned long lacking[SURVEY_BLOCKS];
+  const unsigned long sources = members_in_sync (r->mirror) & ~members_offline (r->mirror);
+
+  if (!sieve_run (r->mirror, r->survey.targets, sector, count, lacking))
+    return repair_part (r, sector, count);
+  r->sources |= sources;
+  return repair_sieved (r, sector, count, lacking);
+}
+
 static int
 repair_piece (struct repair *r, sector_t sector, sector_t count)
 {
@@ -406,7 +440,7 @@ repair_piece (struct repair *r, sector_t sector, sector_t count)
   r->survey.forced = expose_media (r, sector, count);
   if (equalizes (r) && dm_log_begin (m->log, sector, count, &absent) < 0)
     return -EIO;
-  const int result = repair_part (r, sector, count);
+  const int result = (r->kind == REPAIR_RESYNC ? repair_resync : repair_part) (r, sector, count);
   if (equalizes (r))
     dm_log_end (m->log, sector, count);
   if (r->kind >= REPAIR_RESYNC)

@@ -18,6 +18,7 @@
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
+#include "dm-mirror/sieve.h"
 
 /* How much one job takes at once: so many bytes, or this part of the volume if that is more.
  * Otherwise the holes of a large volume would fill thousands of batches, each with its flushes.
@@ -255,6 +256,7 @@ end_batch (struct batch *b)
     legs |= b->runs[i].targets != 0 ? b->runs[i].targets : members_in_sync (m);
   const bool flushed =
     reconcile_flush (m, legs & members_written (m)) && members_await_drops (m) == 0;
+  leg_io_mark (m, legs & members_recovering (m));
   for (unsigned int i = 0; i < b->n && !offline; i++)
     if (flushed || b->runs[i].targets != 0)
       members_end_copy (m, b->version, b->repair.sources, &b->runs[i]);
@@ -424,6 +426,7 @@ end_pass (struct dm_mirror *m, bool stuck)
     try_to_join (m, i);
     members_use_in_part (m, i);
   }
+  sieve_rest (m);
   repair_tell_chosen (m);
   members_end_reconcile (m);
 }

@@ -71,7 +71,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   edits_glance (m);
   memset (s, 0, sizeof *s);
   s->size = BYTES (mirror_sectors (m));
-  s->quorum = m->quorum;
+  s->quorum = mirror_quorum (m);
   s->compared = repair_compared (m);
   s->copied = leg_io_copied (m);
   s->rate = resync_rate (m);

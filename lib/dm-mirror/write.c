@@ -23,6 +23,7 @@
 
 #include <string.h>
 
+#include "dm-mirror/hold.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
@@ -128,7 +129,7 @@ regain_quorum (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   if (members_have_quorum (m, ~0UL, sector, count))
     return;
-  if (COUNT (members_in_sync (m)) >= m->quorum)
+  if (COUNT (members_in_sync (m)) >= mirror_quorum (m))
     reconcile_rewrite (m);
   resync_await_quorum (m, sector, count);
 }
@@ -272,9 +273,9 @@ reconcile_ends (struct dm_mirror *m, sector_t sector, sector_t end)
     reconcile_chunks (m, end - 1, 1);
 }
 
-bool
-dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
-                 sector_t sector, sector_t count, struct dm_io_result *results)
+static bool
+write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
+            sector_t sector, sector_t count, struct dm_io_result *results)
 {
   JOBS_VISIT (m);
   /* A discard has to say if it does nothing, for the checksums and the list of damage. */
@@ -313,7 +314,24 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
 }
 
 bool
-dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm_io_result *results)
+dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
+                 sector_t sector, sector_t count, struct dm_io_result *results)
+{
+  struct hold hold = { m, op, sector, count, .results = results };
+  struct range_lock turn;
+  bool ok = false;
+
+  if (!m->has_majority)
+    return write_once (m, op, flags, data, sector, count, results);
+  range_lock (m->held, &turn, sector, count);
+  while (!ok && hold_next_try (&hold))
+    ok = write_once (m, op, flags, data, sector, count, results);
+  range_unlock (m->held, &turn);
+  return ok;
+}
+
+static bool
+flush_once (struct dm_mirror *m, struct dm_io_result *results)
 {
   JOBS_VISIT (m);
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
@@ -330,10 +348,23 @@ dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm
   if (m->log == NULL)
     return ok;
   /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
-  ok = ok && members_await_drops (m) == 0 && losses == members_losses (m);
+  ok =
+    ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) && losses == members_losses (m);
   if (with_sums)
     ok = dm_sum_end_flush (m->sums, &sums, ok && members_unflushed (m) == 0) == 0 && ok;
-  return !members_tell_of_loss (m, client) && ok;
+  return ok;
+}
+
+bool
+dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm_io_result *results)
+{
+  struct hold hold = { m, DM_IO_FLUSH, .results = results };
+  bool ok = false;
+
+  while (!ok && hold_next_try (&hold))
+    ok = flush_once (m, results);
+  /* One that has given up waiting gets no answer, so it has not been told. */
+  return (ok || !hold.is_excused) && !members_tell_of_loss (m, client) && ok;
 }
 
 bool

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "block-device/nbd/nbd-uri.h"
 #include "dm-io/samples.h"
 #include "volume/labelling.h"
 #include "volume/log-files.h"
@@ -35,6 +36,7 @@
 #include "volume/volume.h"
 
 #define SPARE_AFTER_NSEC (600 * NSEC_PER_SEC)
+#define RECONNECT_WINDOW_NSEC (120 * NSEC_PER_SEC)
 
 /* What the start has seen; that is reported only if it succeeds. */
 struct findings {
@@ -428,6 +430,26 @@ is_superseded (void *context)
   return claim_is_lost (((struct volume *)context)->claim);
 }
 
+static struct block_device *
+open_digests (void *context, const char *id)
+{
+  const struct volume *v = context;
+  const struct dm_bdev_options options = { DM_BDEV_READ_ONLY, .timeout = v->params.timeout };
+  AUTO_SPEC *spec = legs_find_spec (v->legs, id);
+  g_autofree char *uri =
+    spec != NULL ? nbdev_uri_with_suffix (spec->absolute, REPLICA_DIGESTS) : NULL;
+
+  return uri != NULL ? dm_bdev_open (uri, &options, NULL) : NULL;
+}
+
+static bool
+pause_request (void *context)
+{
+  const struct volume_owner *owner = &((struct volume *)context)->owner;
+
+  return owner->pause (owner->context);
+}
+
 static struct dm_mirror_verdict
 judge (void *context, const char *id, const struct io_region *region,
        const struct io_region *source)
@@ -493,6 +515,8 @@ make_mirror (struct volume *v, char **error)
     .read_only = p->readonly,
     .quorum = p->quorum,
     .resync_rate = p->resync_rate,
+    .reconnect_window = p->has_reconnect_window ? p->reconnect_window : RECONNECT_WINDOW_NSEC,
+    .pause = v->owner.pause != NULL && !p->readonly ? pause_request : NULL,
     .reopen = reopen,
     .unopen = unopen,
     .open_copies = open_copies,
@@ -501,6 +525,8 @@ make_mirror (struct volume *v, char **error)
     .how_used = how_used,
     .judge = judge,
     .before_recovery = before_recovery,
+    .open_digests = open_digests,
+    .close_digests = dm_bdev_close,
     .is_superseded = is_superseded,
     .context = v,
     .sink = v->reader != NULL ? reader_sink (v->reader) : v->owner.notices,

@@ -18,7 +18,7 @@
 struct claim {
   struct dm_log_outlook outlook;
   struct term_claim of_copies, of_legs;
-  bool can_spare_a_leg;
+  bool has_majority;
   const struct volume_owner *owner;
   pthread_mutex_t lock;
   bool lost; /* atomic; set under the lock */
@@ -45,15 +45,13 @@ superseded (void *context, const char *name, const struct term_report *other)
 }
 
 /* Q5: whoever takes over with a majority says so to the copies of the log.  One who has named no
- * mirror to a leg has only spoilt that.  But it may be a server of a release without labels, and
- * the voters are asked only when a leg is dropped, which the only one never is.
- */
+ * mirror to a leg has only spoilt that. */
 static void
 leg_superseded (void *context, const char *name, const struct term_report *other)
 {
   const struct claim *c = context;
 
-  if (!c->can_spare_a_leg || other->replica.id != 0)
+  if (!c->has_majority || other->replica.id != 0)
     superseded (context, name, other);
 }
 
@@ -93,7 +91,7 @@ claim_look (struct claim *c, const struct dm_log_rules *rules, const struct clai
   if (!dm_log_look_ahead (&c->outlook, g_get_host_name (), rules, d->num_copies, d->copies,
                           d->num_legs, d->legs, error))
     return NULL;
-  c->can_spare_a_leg = rules->voters != 0 && d->num_legs > 1;
+  c->has_majority = rules->voters != 0;
   c->of_copies.term = c->of_legs.term = c->outlook.term;
   claim_set_mirror (c, c->outlook.uuid_string);
   return &c->outlook;

@@ -245,7 +245,9 @@ is_ambiguous (const struct facts *f)
 static bool
 is_set_back (const struct facts *f)
 {
-  return f->is_labelled && f->label.sequence < f->known.label;
+  const uint64_t mark = f->c->bdev != NULL && !is_other_thing (f) ? bdev_mark (f->c->bdev) : 0;
+
+  return mark != 0 ? mark < f->known.label : f->is_labelled && f->label.sequence < f->known.label;
 }
 
 /* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */

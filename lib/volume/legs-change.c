@@ -161,6 +161,11 @@ check_failed (struct legs *legs, unsigned int slot, int r, char **error)
                    "region '%s' is the last in sync: it holds what no other does; add another "
                    "first with 'dmioctl add', and wait until that is in sync",
                    id);
+  if (r == -EDOM)
+    return refuse (error,
+                   "region '%s' is needed for quorum=, so writes would wait; bring back or remove "
+                   "a leg that is not in sync first, or use 'dmioctl replace'",
+                   id);
   if (r == -ENODEV)
     return refuse (error, "region '%s' is missing, so it is not used; 'dmioctl remove' forgets it",
                    id);

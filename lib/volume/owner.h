@@ -24,6 +24,9 @@ struct volume_owner {
    * returns, and none succeeds after.  It need not return; if it does, the volume is to be freed.
    */
   void (*taken_over) (void *context, const char *text);
+  /* A request has to wait for a majority (Q6): its thread calls this, with no lock held that others
+   * need, to wait for a moment.  If it returns false the request fails.  NULL: none waits. */
+  bool (*pause) (void *context);
   void *context;
 };
 

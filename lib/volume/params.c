@@ -18,7 +18,6 @@
 #include "volume/tag.h"
 
 #define MAX_TIMEOUT 86400 /* seconds */
-#define MAX_NAME 64
 #define MIN_CACHE_KIB 16
 #define MIN_CHUNK (DM_LOG_MIN_CHUNK * DM_IO_SECTOR_SIZE)
 #define MAX_CHUNK (DM_LOG_MAX_CHUNK * DM_IO_SECTOR_SIZE)
@@ -217,14 +216,14 @@ set_integrity_cache (struct params *p, const char *value, char **error)
 static bool
 set_name (struct params *p, const char *value, char **error)
 {
-  const size_t n = strspn (value, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-");
+  const size_t n = replica_name_length (value);
 
   p->name = g_strdup (value);
-  return (g_ascii_isalnum (value[0]) && value[n] == '\0' && n <= MAX_NAME) ||
+  return (n > 0 && value[n] == '\0') ||
          refuse (error,
                  "give the volume a name of up to %d letters, digits, '.', '_' and '-' that begins "
                  "with a letter or digit; that of a leg follows its SPEC, after a comma",
-                 MAX_NAME);
+                 REPLICA_MAX_NAME);
 }
 
 static bool
@@ -260,6 +259,26 @@ set_spare_after (struct params *p, const char *value, char **error)
   return why == NULL || refuse (error, "%s; give a time such as 90s or 10m", why);
 }
 
+/* Up to a year, in nsec. */
+static bool
+parse_time (const char *value, uint64_t *nsec, char **error)
+{
+  uint64_t usec = 0;
+  const char *why = value_parse_duration (value, &usec);
+
+  if (why == NULL && usec / G_USEC_PER_SEC > UINT64_C (366) * MAX_TIMEOUT)
+    why = "it is out of range";
+  *nsec = usec * 1000;
+  return why == NULL || refuse (error, "%s; give a time such as 90s or 10m, or 0", why);
+}
+
+static bool
+set_reconnect_window (struct params *p, const char *value, char **error)
+{
+  p->has_reconnect_window = true;
+  return parse_time (value, &p->reconnect_window, error);
+}
+
 static const struct {
   const char *key;
   bool (*set) (struct params *p, const char *value, char **error);
@@ -287,6 +306,7 @@ static const struct {
   { "state", set_state, .of_log = true },
   { "label-disks", set_label_disks, .of_log = true, .is_setting = true },
   { "spare-after", set_spare_after, .of_log = true, .is_setting = true },
+  { "reconnect-window", set_reconnect_window, .of_log = true, .is_setting = true },
   { "readonly", set_readonly, .of_log = false },
 };
 
@@ -307,6 +327,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
       "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, "
       "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
+      "reconnect-window=TIME, "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
       "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
       "timeout=SECONDS (a file with '=' in its "

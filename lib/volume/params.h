@@ -45,7 +45,9 @@ struct params {
   char *state;              /* absolute path, or NULL */
   bool label_disks;
   uint64_t spare_after; /* nsec; 0: not said */
-  char *settings;       /* a record (record.h) of those that were given */
+  bool has_reconnect_window;
+  uint64_t reconnect_window; /* nsec */
+  char *settings;            /* a record (record.h) of those that were given */
 };
 
 /* Check and store one parameter; and when all have been set, check that they go together. */

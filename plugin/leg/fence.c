@@ -5,7 +5,7 @@
 
 /* The fence: see fence.h.  Its file has one line, NUMBER.OWNER.COUNT, and is replaced as a whole.
  *
- * Locks: fence.lock owns the fields below it.  Requests hold it for reading while they run, so a new term, which takes
+ * Locks: fence->lock owns the fields below it.  Requests hold it for reading while they run, so a new term, which takes
  * it for writing, waits for their end (T2).  Writers come first, or an old server that keeps sending would keep the new
  * one out.  No other lock is held when it is taken.
  */
@@ -24,147 +24,162 @@
 #include "leg/fence.h"
 #include "text/log.h"
 
-static struct {
+struct fence {
   char *path;
   pthread_rwlock_t lock;
   struct term highest;
   fence_pass pass;              /* of that term */
   unsigned int connections;     /* that have this pass */
-} fence = { .lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP, .pass = FENCE_NO_PASS + 1 };
+};
 
 static bool
-record (const struct term *term)
+record (struct fence *fence, const struct term *term)
 {
   g_autofree char *text = term_format (term), *line = g_strconcat (text, "\n", NULL);
   g_autoptr (GError) error = NULL;
 
-  if (g_file_set_contents_full (fence.path, line, -1, G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
+  if (g_file_set_contents_full (fence->path, line, -1, G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
                                 0644, &error))
     return true;
   report_error ("the term cannot be kept in %s: %s; make its directory writable, or name another file with terms=",
-                fence.path, error->message);
+                fence->path, error->message);
   return false;
 }
 
 /* Read the file, which is regular.  False after report_error. */
 static bool
-load (void)
+load (struct fence *fence)
 {
   char text[FENCE_MAX_FILE + 2];
-  FILE *file = fopen (fence.path, "re");
+  FILE *file = fopen (fence->path, "re");
   size_t size = file != NULL ? fread (text, 1, FENCE_MAX_FILE + 1, file) : 0;
   bool ok = file != NULL && !ferror (file);
 
   if (!ok)
-    report_error ("%s: %s; make it readable, or name another file with terms=", fence.path, g_strerror (errno));
+    report_error ("%s: %s; make it readable, or name another file with terms=", fence->path, g_strerror (errno));
   if (file != NULL)
     fclose (file);
   text[size] = '\0';
-  if (ok && (size > FENCE_MAX_FILE || strlen (text) != size || !term_parse (g_strchomp (text), &fence.highest))) {
+  if (ok && (size > FENCE_MAX_FILE || strlen (text) != size || !term_parse (g_strchomp (text), &fence->highest))) {
     report_error ("%s: holds no term, which is one line in a file of at most %d bytes; name another file with terms=, "
-                  "or move this one away if no old server of the mirror can be running", fence.path, FENCE_MAX_FILE);
+                  "or move this one away if no old server of the mirror can be running", fence->path, FENCE_MAX_FILE);
     return false;
   }
   return ok;
 }
 
 /* Only a regular file is opened: a FIFO would wait for a writer, and a device may never end. */
-bool
-fence_open (const char *path)
+static bool
+open_file (struct fence *fence, const char *path)
 {
   struct stat st;
   bool exists;
 
-  fence.path = g_strdup (path);
-  fence.highest = (struct term) { 0 };
   exists = stat (path, &st) == 0;
   if (!exists && errno == ENOENT)
-    return record (&fence.highest);
+    return record (fence, &fence->highest);
   if (exists && !S_ISREG (st.st_mode)) {
     report_error ("%s: holds no term, since it is no regular file; name a regular file with terms=, the one that this "
                   "server had before if there is one", path);
     return false;
   }
-  return load () && record (&fence.highest);
+  return load (fence) && record (fence, &fence->highest);
+}
+
+struct fence *
+fence_open (const char *path)
+{
+  struct fence *fence = g_new (struct fence, 1);
+
+  *fence = (struct fence) {
+    .path = g_strdup (path), .lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP, .pass = FENCE_NO_PASS + 1,
+  };
+  if (!open_file (fence, path))
+    g_clear_pointer (&fence, fence_close);
+  return fence;
 }
 
 void
-fence_close (void)
+fence_close (struct fence *fence)
 {
-  g_clear_pointer (&fence.path, g_free);
+  if (fence == NULL)
+    return;
+  pthread_rwlock_destroy (&fence->lock);
+  g_free (fence->path);
+  g_free (fence);
 }
 
 /* Called with the lock.  A count need not be durable, as the connections that it shuts out end with this process: so
  * the owner can connect again when the file system is full.
  */
 static bool
-obey (const struct term *term)
+obey (struct fence *fence, const struct term *term)
 {
-  if (term->number != fence.highest.number || strcmp (term->owner, fence.highest.owner) != 0) {
-    if (!record (term))
+  if (term->number != fence->highest.number || strcmp (term->owner, fence->highest.owner) != 0) {
+    if (!record (fence, term))
       return false;
     g_message ("host %s has term %" PRIu64 " now", term_host (term), term->number);
   }
-  fence.highest = *term;
-  fence.pass++;
-  fence.connections = 0;
+  fence->highest = *term;
+  fence->pass++;
+  fence->connections = 0;
   return true;
 }
 
 bool
-fence_connect (const struct term *term, fence_pass *pass)
+fence_connect (struct fence *fence, const struct term *term, fence_pass *pass)
 {
   enum term_verdict verdict;
   bool ok;
 
-  pthread_rwlock_wrlock (&fence.lock);
-  verdict = term_judge (term, &fence.highest);
-  ok = verdict != TERM_RAISE || obey (term);
-  *pass = ok && verdict != TERM_REFUSE ? fence.pass : FENCE_NO_PASS;
-  fence.connections += *pass == fence.pass;
-  pthread_rwlock_unlock (&fence.lock);
+  pthread_rwlock_wrlock (&fence->lock);
+  verdict = term_judge (term, &fence->highest);
+  ok = verdict != TERM_RAISE || obey (fence, term);
+  *pass = ok && verdict != TERM_REFUSE ? fence->pass : FENCE_NO_PASS;
+  fence->connections += *pass == fence->pass;
+  pthread_rwlock_unlock (&fence->lock);
   return ok;
 }
 
 bool
-fence_hand_over (const struct term *term)
+fence_hand_over (struct fence *fence, const struct term *term)
 {
   bool ok;
 
-  pthread_rwlock_wrlock (&fence.lock);
-  ok = obey (term);
-  pthread_rwlock_unlock (&fence.lock);
+  pthread_rwlock_wrlock (&fence->lock);
+  ok = obey (fence, term);
+  pthread_rwlock_unlock (&fence->lock);
   return ok;
 }
 
 void
-fence_disconnect (fence_pass pass)
+fence_disconnect (struct fence *fence, fence_pass pass)
 {
-  pthread_rwlock_wrlock (&fence.lock);
-  fence.connections -= pass == fence.pass;
-  pthread_rwlock_unlock (&fence.lock);
+  pthread_rwlock_wrlock (&fence->lock);
+  fence->connections -= pass == fence->pass;
+  pthread_rwlock_unlock (&fence->lock);
 }
 
 bool
-fence_enter (fence_pass pass)
+fence_enter (struct fence *fence, fence_pass pass)
 {
-  pthread_rwlock_rdlock (&fence.lock);
-  if (pass == fence.pass)
+  pthread_rwlock_rdlock (&fence->lock);
+  if (pass == fence->pass)
     return true;
-  pthread_rwlock_unlock (&fence.lock);
+  pthread_rwlock_unlock (&fence->lock);
   return false;
 }
 
 void
-fence_leave (void)
+fence_leave (struct fence *fence)
 {
-  pthread_rwlock_unlock (&fence.lock);
+  pthread_rwlock_unlock (&fence->lock);
 }
 
 void
-fence_report (struct term_report *report)
+fence_report (struct fence *fence, struct term_report *report)
 {
-  pthread_rwlock_rdlock (&fence.lock);
-  *report = (struct term_report) { .term = fence.highest, .in_use = fence.connections > 0 };
-  pthread_rwlock_unlock (&fence.lock);
+  pthread_rwlock_rdlock (&fence->lock);
+  *report = (struct term_report) { .term = fence->highest, .in_use = fence->connections > 0 };
+  pthread_rwlock_unlock (&fence->lock);
 }

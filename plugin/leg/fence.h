@@ -14,16 +14,18 @@
 
 #include "block-device/term.h"
 
+struct fence;
+
 #define FENCE_SUFFIX ".dmterm"
 
 /* The largest file that is read, in bytes.  A term has at most 136. */
 #define FENCE_MAX_FILE 4096
 
 /* Read the highest term from the file at the absolute PATH, which is made if it does not exist.  Nobody else may write
- * that file.  False after report_error; what is no regular file with a term is left as it is.
+ * that file.  NULL after report_error; what is no regular file with a term is left as it is.
  */
-extern bool fence_open (const char *path);
-extern void fence_close (void);
+extern struct fence *fence_open (const char *path);
+extern void fence_close (struct fence *fence);
 
 /* What a connection has to show for each request.  It is good until a higher term connects. */
 typedef uint64_t fence_pass;
@@ -33,15 +35,15 @@ typedef uint64_t fence_pass;
  * records its number and owner durably.  Sets *PASS; to FENCE_NO_PASS if the term is too low.  False after report_error
  * if it cannot be recorded; then nothing has changed.
  */
-extern bool fence_connect (const struct term *term, fence_pass *pass);
+extern bool fence_connect (struct fence *fence, const struct term *term, fence_pass *pass);
 /* Obey TERM from now on even if it is lower.  False as above. */
-extern bool fence_hand_over (const struct term *term);
-extern void fence_disconnect (fence_pass pass);
+extern bool fence_hand_over (struct fence *fence, const struct term *term);
+extern void fence_disconnect (struct fence *fence, fence_pass pass);
 
 /* A request begins.  False if it must be refused; else fence_leave has to be called when it has ended. */
-extern bool fence_enter (fence_pass pass);
-extern void fence_leave (void);
+extern bool fence_enter (struct fence *fence, fence_pass pass);
+extern void fence_leave (struct fence *fence);
 
-extern void fence_report (struct term_report *report);
+extern void fence_report (struct fence *fence, struct term_report *report);
 
 #endif /* DMIO_FENCE_H */

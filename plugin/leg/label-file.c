@@ -17,16 +17,17 @@
 #include "volume/identity.h"
 
 #define GROUP "dmio-leg"
-#define SUFFIX ".dmlabel"
 
 struct label_file {
   char *path;
   char *identity; /* of what is served; NULL: it has none */
+  uint64_t mark;
 };
 
 /* STAMP is valid only while no request can come. */
 static bool
-record (const struct label_file *file, const struct replica *label, const struct bdev_stamp *stamp)
+record (const struct label_file *file, const struct replica *label, uint64_t mark,
+        const struct bdev_stamp *stamp)
 {
   g_autoptr (GKeyFile) keys = g_key_file_new ();
   g_autofree char *word = replica_format (&(struct replica_wish){ .replica = *label });
@@ -35,6 +36,7 @@ record (const struct label_file *file, const struct replica *label, const struct
   g_key_file_set_string (keys, GROUP, "label", label->id != 0 ? word : "");
   if (file->identity != NULL)
     g_key_file_set_string (keys, GROUP, "identity", file->identity);
+  g_key_file_set_uint64 (keys, GROUP, "mark", mark);
   if (stamp->valid) {
     g_key_file_set_uint64 (keys, GROUP, "size", stamp->size);
     g_key_file_set_uint64 (keys, GROUP, "mtime", stamp->mtime);
@@ -50,9 +52,18 @@ record (const struct label_file *file, const struct replica *label, const struct
 }
 
 bool
-label_file_set (const struct label_file *file, const struct replica *label)
+label_file_set (struct label_file *file, const struct replica *label, uint64_t mark)
 {
-  return record (file, label, &(struct bdev_stamp){ .valid = false });
+  if (!record (file, label, mark, &(struct bdev_stamp){ .valid = false }))
+    return false;
+  file->mark = mark;
+  return true;
+}
+
+uint64_t
+label_file_mark (const struct label_file *file)
+{
+  return file->mark;
 }
 
 bool
@@ -64,7 +75,7 @@ label_file_seal (const struct label_file *file, const struct replica *label,
 
   if (r < 0)
     report_error ("%s: cannot be flushed: %s", bdev->name, g_strerror (-r));
-  return r == 0 && (label->id == 0 || record (file, label, &stamp));
+  return r == 0 && (label->id == 0 || record (file, label, file->mark, &stamp));
 }
 
 /* The time of a file that was made larger shows nothing. */
@@ -118,9 +129,11 @@ label_file_open (const char *terms, bool has_term, const char *served, struct bl
   struct label_file *file = g_new (struct label_file, 1);
   g_autoptr (GKeyFile) keys = g_key_file_new ();
 
-  file->path = g_strdup_printf ("%.*s" SUFFIX, (int)stem, terms);
+  file->path = g_strdup_printf ("%.*s" LABEL_FILE_SUFFIX, (int)stem, terms);
   file->identity = identity_of_path (served, 0);
+  file->mark = 1;
   *label = (struct replica){ .id = 0 };
+
   bool ok = load (file, keys, label);
   if (ok && label->id != 0) {
     const char *why = has_term ? why_void (file, keys, bdev) : "its file of terms was removed";
@@ -130,7 +143,8 @@ label_file_open (const char *terms, bool has_term, const char *served, struct bl
       g_message ("%s: no longer passes for %s, as %s", served, what, why);
       *label = (struct replica){ .id = 0 };
     }
-    ok = label_file_set (file, label);
+    const uint64_t mark = why == NULL ? g_key_file_get_uint64 (keys, GROUP, "mark", NULL) : 0;
+    ok = label_file_set (file, label, MAX (mark, 1));
   }
   if (!ok)
     g_clear_pointer (&file, label_file_free);

@@ -13,6 +13,8 @@
 
 #include "block-device/block-device.h"
 
+#define LABEL_FILE_SUFFIX ".dmlabel"
+
 struct label_file;
 
 /* TERMS is the file of the term, SERVED what BDEV has open.  Sets *LABEL, to none unless HAS_TERM.
@@ -23,7 +25,10 @@ extern struct label_file *label_file_open (const char *terms, bool has_term, con
 extern void label_file_free (struct label_file *file);
 
 /* Durably.  A label whose id is 0 removes the one that is there. */
-extern bool label_file_set (const struct label_file *file, const struct replica *label);
+extern bool label_file_set (struct label_file *file, const struct replica *label, uint64_t mark);
+
+/* See bdev_mark. */
+extern uint64_t label_file_mark (const struct label_file *file);
 
 /* After the last request: record how BDEV is left. */
 extern bool label_file_seal (const struct label_file *file, const struct replica *label,

@@ -3,7 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The plugin dmio-leg: serves one file or block device to a mirror, and obeys labels and terms (admission.h).
+/* The plugin dmio-leg: serves a file, a block device or a directory of replicas to mirrors, and obeys labels and
+ * terms (export.h).
  *
  * Threads: as in dmio.c, what .config to .get_ready set does not change while clients are served.
  */
@@ -14,19 +15,18 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <sys/resource.h>
 
 #include <glib.h>
 
 #include "base/failure-log.h"
-#include "base/path.h"
 #include "base/worker.h"
-#include "leg/admission.h"
+#include "leg/digests.h"
+#include "leg/options.h"
+#include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"
 #include "text/log.h"
-#include "base/value.h"
-#include "volume/mounted.h"
 
 /* nbdkit 1.32.4 to 1.33.9 aborts if a client hangs up while several threads answer it.  An old server does just that
  * when another takes over.  So there each connection has one thread; a mirror makes several connections.
@@ -37,23 +37,24 @@
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
 #endif
 
-#define HELP                                                                              \
-  "[file=]PATH    (required) The file or block device.\n"                                 \
-  "direct=on|off  Past the page cache or through it; default on for block\n"              \
-  "               devices, off for files.\n"                                              \
-  "terms=FILE     Where the highest term is kept (default PATH" FENCE_SUFFIX ";\n"        \
-  "               required for a block device)."
+#define ANSWER_DESCRIPTION "the answer of a leg server"
 
+/* A connection.  It has an export, or an answer. */
 struct client {
+  struct export *export;
+  struct block_device *bdev;    /* of that */
+  char *name;                   /* of that, with dir= */
+  char *answer;
   bool has_term;                /* else it can only read, and needs no pass */
   bool knows_labels;
+  bool is_digests, is_mark;     /* see replica.h */
   fence_pass pass;
 };
 
 static struct {
-  char *file, *terms;           /* absolute */
-  unsigned int direct;          /* DM_BDEV_DIRECT, DM_BDEV_BUFFERED, or 0 */
-  struct block_device *bdev;
+  struct options options;
+  struct export *export;        /* without dir= */
+  struct directory *directory;  /* with it */
   struct ratelimit *failures;
 
   /* .unload frees the clients that were still connected: nbdkit does not call .close for them. */
@@ -66,146 +67,89 @@ static struct {
  */
 
 static void
+free_client (void *data)
+{
+  struct client *client = data;
+
+  g_free (client->name);
+  g_free (client->answer);
+  g_free (client);
+}
+
+static void
 leg_load (void)
 {
   log_route ();
   unaligned_begin ();
   request_ignore_file_size_signal ();
-  leg.clients = g_hash_table_new_full (NULL, NULL, g_free, NULL);
+  leg.clients = g_hash_table_new_full (NULL, NULL, free_client, NULL);
 }
 
 static void
 leg_cleanup (void)
 {
-  admission_seal (leg.bdev);
+  if (leg.export != NULL)
+    export_seal (leg.export);
+  directory_seal (leg.directory);
 }
 
 static void
 leg_unload (void)
 {
   g_clear_pointer (&leg.failures, ratelimit_free);
-  dm_bdev_close (leg.bdev);
-  admission_close ();
+  export_close (leg.export);
+  directory_close (leg.directory);
   unaligned_end ();
   g_hash_table_destroy (leg.clients);
-  g_free (leg.file);
-  g_free (leg.terms);
+  options_clear (&leg.options);
   log_unroute ();
-}
-
-static int
-set_path (const char *key, const char *value, char **path)
-{
-  if (*path != NULL) {
-    report_error ("%s= is given twice; each file needs a server of its own", key);
-    return -1;
-  }
-  *path = path_absolute (value, NULL);
-  return 0;
-}
-
-static int
-set_terms (const char *value)
-{
-  if (!value_is_setting (value))
-    return set_path ("terms", value, &leg.terms);
-  report_error ("terms=%s: this looks like a setting, but the term is always kept; name a file (./%s is one of that "
-                "name), or leave out terms= to keep it beside the file that is served", value, value);
-  return -1;
-}
-
-static int
-set_direct (const char *value)
-{
-  bool on;
-  const char *why = value_parse_bool (value, &on);
-
-  if (why != NULL) {
-    report_error ("direct=%s: %s", value, why);
-    return -1;
-  }
-  leg.direct = on ? DM_BDEV_DIRECT : DM_BDEV_BUFFERED;
-  return 0;
 }
 
 static int
 leg_config (const char *key, const char *value)
 {
-  if (value_is (key, "file"))
-    return set_path ("file", value, &leg.file);
-  if (value_is (key, "terms"))
-    return set_terms (value);
-  if (value_is (key, "direct"))
-    return set_direct (value);
-  report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE", key);
-  return -1;
+  return options_set (&leg.options, key, value) ? 0 : -1;
 }
 
 static int
 leg_config_complete (void)
 {
-  if (leg.file != NULL)
-    return 0;
-  report_error ("no file was given; name a file or block device, for example: nbdkit dmio-leg a.img");
-  return -1;
+  return options_complete (&leg.options) ? 0 : -1;
 }
 
-static bool
-open_device (void)
+/* Each volume needs some tens of descriptors. */
+static void
+allow_many_files (void)
 {
-  const struct dm_bdev_options options = { .flags = leg.direct };
-  char *error = NULL;
+  struct rlimit limit;
 
-  leg.bdev = dm_bdev_open (leg.file, &options, &error);
-  if (leg.bdev == NULL)
-    report_error ("%s", error != NULL ? error : strerror (errno));
-  else if (leg.bdev->read_only)
-    report_error ("%s: cannot be written; make it writable for the user of this process", leg.file);
-  free (error);
-  return leg.bdev != NULL && !leg.bdev->read_only;
+  if (getrlimit (RLIMIT_NOFILE, &limit) == 0)
+    setrlimit (RLIMIT_NOFILE, &(struct rlimit) { limit.rlim_max, limit.rlim_max });
 }
 
-/* The mirror cannot see this from its end of the connection. */
-static bool
-is_unused (void)
-{
-  g_autofree char *idle = NULL;
-  g_autofree char *how = mounted_how_path (leg.file, 0, bdev_size (leg.bdev), &idle);
-
-  if (how != NULL)
-    report_error ("%s: %s; end that first, or name another", leg.file, how);
-  return how == NULL;
-}
-
-/* Beside the file itself, so that all of its names lead to the same term.  What is beside a device is gone at a reboot.
- */
-static bool
-open_terms (void)
-{
-  g_autofree char *real = NULL;
-  struct stat st;
-
-  if (leg.terms == NULL) {
-    real = realpath (leg.file, NULL);
-    if (real == NULL || stat (real, &st) == -1 || !S_ISREG (st.st_mode)) {
-      report_error ("%s: is no regular file, so its term cannot be kept beside it; say terms=FILE, on a disk of this "
-                    "machine", leg.file);
-      return false;
-    }
-    leg.terms = g_strconcat (real, FENCE_SUFFIX, NULL);
-  }
-  return admission_open (leg.terms, leg.file, leg.bdev);
-}
-
-/* The device is locked first: that keeps a second server from the file of the term, too. */
 static int
 leg_get_ready (void)
 {
-  if (!open_device () || !is_unused () || !open_terms ())
-    return -1;
+  const struct options *o = &leg.options;
+
   leg.failures = failure_log_new ();
-  bdev_quiesce (leg.bdev);
+  if (o->dir.path != NULL) {
+    allow_many_files ();
+    leg.directory = directory_open (&o->dir);
+    return leg.directory != NULL ? 0 : -1;
+  }
+  leg.export = export_open (o->file, o->terms, o->dir.direct);
+  if (leg.export == NULL)
+    return -1;
+  bdev_quiesce (export_bdev (leg.export));
   workers_quiesce ();
+  return 0;
+}
+
+static int
+leg_after_fork (void)
+{
+  listener_keep_alive ();
   return 0;
 }
 
@@ -229,24 +173,48 @@ parse_export_name (const char *text, struct replica_wish *wish, struct term *ter
   return true;
 }
 
-static void *
-leg_open (int readonly)
+/* TEXT follows REPLICA_MARK. */
+static void
+set_mark (const struct client *client, const char *text)
 {
-  g_autofree struct client *client = g_new0 (struct client, 1);
-  const char *name = nbdkit_export_name ();
+  char *end;
+  const uint64_t mark = strtoull (text, &end, 10);
+
+  if (*end == '.' && mark < TERM_MAX)
+    export_set_mark (client->export, client->pass, mark, strtoul (end + 1, NULL, 10));
+}
+
+/* False after an error. */
+static bool
+connect_client (struct client *client, const char *name, bool readonly)
+{
+  const char *mark = strstr (name, REPLICA_MARK);
   struct replica_wish wish = { .replica.id = 0 };
   struct term term;
 
-  if (name == NULL)
-    return NULL;
+  client->export = leg.export;
+  if (leg.directory != NULL) {
+    client->name = g_strndup (name, strcspn (name, "@"));
+    client->export = directory_get (leg.directory, client->name);
+  }
+  if (client->export == NULL) {
+    nbdkit_debug ("there is no export '%s'", client->name); /* its mirror asks every second */
+    return false;
+  }
+
+  client->bdev = export_bdev (client->export);
+  client->is_digests = g_str_has_suffix (name, REPLICA_DIGESTS) ||
+    g_str_has_suffix (name, REPLICA_DIGESTS REPLICA_QUESTION);
   client->has_term = parse_export_name (name, &wish, &term) && !readonly;
   client->knows_labels = wish.replica.id != 0 || g_str_has_suffix (name, REPLICA_QUESTION);
-  if (client->has_term && !admission_connect (&wish, &term, &client->pass))
-    return NULL;
-  pthread_mutex_lock (&leg.lock);
-  g_hash_table_add (leg.clients, client);
-  pthread_mutex_unlock (&leg.lock);
-  return g_steal_pointer (&client);
+  client->is_mark = mark != NULL && client->has_term && wish.replica.id != 0;
+  if (client->has_term && !export_connect (client->export, &wish, &term, &client->pass)) {
+    client->pass = FENCE_NO_PASS;
+    return false;
+  }
+  if (client->is_mark)
+    set_mark (client, mark + strlen (REPLICA_MARK));
+  return true;
 }
 
 static void
@@ -255,37 +223,97 @@ leg_close (void *handle)
   const struct client *client = handle;
 
   if (client->pass != FENCE_NO_PASS)
-    fence_disconnect (client->pass);
+    fence_disconnect (export_fence (client->export), client->pass);
+  if (client->export != NULL && leg.directory != NULL)
+    directory_put (leg.directory, client->name);
   pthread_mutex_lock (&leg.lock);
   g_hash_table_remove (leg.clients, handle);
   pthread_mutex_unlock (&leg.lock);
 }
 
+static void *
+leg_open (int readonly)
+{
+  const char *name = nbdkit_export_name ();
+  struct client *client;
+
+  if (name == NULL || !options_admit (&leg.options))
+    return NULL;
+  client = g_new0 (struct client, 1);
+  pthread_mutex_lock (&leg.lock);
+  g_hash_table_add (leg.clients, client);
+  pthread_mutex_unlock (&leg.lock);
+
+  client->answer = leg.directory != NULL ? directory_answer (leg.directory, name, !readonly) : NULL;
+  if (client->answer != NULL || connect_client (client, name, readonly))
+    return client;
+  leg_close (client);
+  return NULL;
+}
+
+static int
+leg_list_exports (int readonly, int is_tls, struct nbdkit_exports *exports)
+{
+  g_autoptr (GPtrArray) names = NULL;
+  int r = 0;
+
+  if (leg.directory == NULL)
+    return nbdkit_use_default_export (exports);
+  if (!options_admit (&leg.options))
+    return -1;
+  names = directory_names (leg.directory);
+  for (unsigned int i = 0; i < names->len && r == 0; i++)
+    r = nbdkit_add_export (exports, names->pdata[i], NULL);
+  return r;
+}
+
 static const char *
 leg_export_description (void *handle)
 {
+  const struct client *client = handle;
   g_autofree char *text = NULL;
   struct term_report report;
 
-  admission_report (&report);
-  if (!((const struct client *) handle)->knows_labels)
-    report.replica.id = 0;
+  if (client->answer != NULL)
+    return ANSWER_DESCRIPTION;
+  export_report (client->export, &report);
+  if (!client->knows_labels)
+    report.replica.id = report.mark = 0;
   text = term_describe (&report);
   return nbdkit_strdup_intern (text);
+}
+
+/* Is it for the data of an export? */
+static bool
+is_plain (const struct client *client)
+{
+  return client->answer == NULL && !client->is_digests;
+}
+
+static unsigned int
+block_size_of (const struct client *client)
+{
+  return is_plain (client) ? client->bdev->block_size : DM_IO_SECTOR_SIZE;
 }
 
 static int64_t
 leg_get_size (void *handle)
 {
-  return bdev_size (leg.bdev) - bdev_size (leg.bdev) % leg.bdev->block_size;
+  const struct client *client = handle;
+
+  if (client->answer != NULL)
+    return (strlen (client->answer) / DM_IO_SECTOR_SIZE + 1) * DM_IO_SECTOR_SIZE;
+  if (client->is_digests)
+    return digests_size (client->bdev);
+  return bdev_size (client->bdev) - bdev_size (client->bdev) % client->bdev->block_size;
 }
 
 static int
 leg_block_size (void *handle, uint32_t *minimum, uint32_t *preferred, uint32_t *maximum)
 {
-  *minimum = leg.bdev->block_size;
+  *minimum = block_size_of (handle);
   *preferred = DM_IO_PAGE_SIZE;
-  *maximum = REQUEST_MAX_SIZE;
+  *maximum = ((const struct client *) handle)->is_digests ? DIGESTS_MAX_REQUEST : REQUEST_MAX_SIZE;
   return 0;
 }
 
@@ -299,7 +327,7 @@ leg_has_term (void *handle)
 static int
 leg_can_punch (void *handle)
 {
-  return bdev_can_punch (leg.bdev);
+  return is_plain (handle) && bdev_can_punch (((const struct client *) handle)->bdev);
 }
 
 /* By a flush, as the device would do it: so leg_flush sees each loss. */
@@ -309,16 +337,23 @@ leg_can_fua (void *handle)
   return NBDKIT_FUA_EMULATE;
 }
 
+/* What needs only one connection is spared the others. */
 static int
 leg_can_multi_conn (void *handle)
 {
-  return 1;
+  return is_plain (handle) && !((const struct client *) handle)->is_mark;
+}
+
+static int
+leg_can_extents (void *handle)
+{
+  return is_plain (handle);
 }
 
 static int
 leg_is_rotational (void *handle)
 {
-  return leg.bdev->rotational;
+  return is_plain (handle) && ((const struct client *) handle)->bdev->rotational;
 }
 
 /*----------------------------------------------------------------------
@@ -329,28 +364,40 @@ static void
 end (const struct client *client)
 {
   if (client->has_term)
-    fence_leave ();
+    fence_leave (export_fence (client->export));
 }
 
 /* False after an error has been set; else end has to follow. */
 static bool
 begin (const struct client *client, const char *op, uint32_t count, uint64_t offset)
 {
-  if (client->has_term && !fence_enter (client->pass)) {
+  if (client->has_term && !fence_enter (export_fence (client->export), client->pass)) {
     nbdkit_set_error (ESHUTDOWN);
     return false;
   }
-  if (request_is_aligned (op, count, offset, leg.bdev->block_size))
+  if (request_is_aligned (op, count, offset, block_size_of (client)))
     return true;
   end (client);
   return false;
+}
+
+/* A replica that was deleted must not pass for a copy.  Flushes look, and the probes of an idle mirror. */
+static bool
+is_gone (const struct client *client)
+{
+  if (leg.directory == NULL || bdev_place (client->bdev) == BDEV_IN_PLACE)
+    return false;
+  report_error ("%s: was deleted or moved while it was in use", client->bdev->name);
+  nbdkit_set_error (ESHUTDOWN);
+  return true;
 }
 
 /* Like other NBD servers this one reports a loss once, with EIO; the mirror then writes again what may be lost. */
 static int
 run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint32_t count, uint64_t offset)
 {
-  const struct io_region where = { leg.bdev, offset / DM_IO_SECTOR_SIZE, count / DM_IO_SECTOR_SIZE };
+  const struct client *client = handle;
+  const struct io_region where = { client->bdev, offset / DM_IO_SECTOR_SIZE, count / DM_IO_SECTOR_SIZE };
   struct dm_io_result result = { 0 };
   const struct dm_io_request request = {
     .op = op, .flags = flags, .results = &result,
@@ -361,13 +408,15 @@ run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint3
   if (!begin (handle, failure_log_op_name (op), count, offset))
     return -1;
   r = dm_io (&request, 1, &where, NULL);
-  if (r < 0 && op == DM_IO_FLUSH)
-    bdev_flush_again (leg.bdev);
+  if (r < 0 && op == DM_IO_FLUSH) {
+    export_note_loss (client->export);
+    bdev_flush_again (client->bdev);
+  }
   end (handle);
   if (r == 0)
     return 0;
   failure_log_add (leg.failures, &(struct failure) {
-    .name = leg.file, .op = op, .offset = offset, .length = count, .error = result.error,
+    .name = client->bdev->name, .op = op, .offset = offset, .length = count, .error = result.error,
     .consequence = "the client is told",
   });
   nbdkit_set_error (op == DM_IO_FLUSH ? EIO : reply_errno (&result, 1));
@@ -377,7 +426,21 @@ run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint3
 static int
 leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t flags)
 {
-  return run (handle, DM_IO_READ, 0, buf, count, offset);
+  const struct client *client = handle;
+  int err;
+
+  if (is_plain (client))
+    return run (handle, DM_IO_READ, 0, buf, count, offset);
+  if (client->answer != NULL) {
+    strncpy (buf, client->answer + MIN (offset, strlen (client->answer)), count);
+    return 0;
+  }
+  if (!request_is_aligned ("read", count, offset, DM_IO_SECTOR_SIZE))
+    return -1;
+  err = digests_read (client->bdev, buf, count, offset);
+  if (err != 0)
+    nbdkit_set_error (err);
+  return err != 0 ? -1 : 0;
 }
 
 static int
@@ -389,7 +452,7 @@ leg_pwrite (void *handle, const void *buf, uint32_t count, uint64_t offset, uint
 static int
 leg_flush (void *handle, uint32_t flags)
 {
-  return run (handle, DM_IO_FLUSH, 0, NULL, 0, 0);
+  return is_gone (handle) ? -1 : run (handle, DM_IO_FLUSH, 0, NULL, 0, 0);
 }
 
 static int
@@ -403,7 +466,7 @@ leg_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 {
   unsigned int io_flags;
 
-  if (!request_zero_flags (flags, bdev_can_punch (leg.bdev), &io_flags))
+  if (!request_zero_flags (flags, leg_can_punch (handle), &io_flags))
     return -1;
   return run (handle, DM_IO_WRITE_ZEROES, io_flags, NULL, count, offset);
 }
@@ -411,16 +474,17 @@ leg_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 static int
 leg_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags, struct nbdkit_extents *extents)
 {
+  const struct client *client = handle;
   struct bdev_extent extent[REQUEST_MAX_EXTENTS];
   int n;
 
-  if (!begin (handle, "block status", count, offset))
+  if ((offset == 0 && is_gone (client)) || !begin (handle, "block status", count, offset))
     return -1;
-  n = bdev_extents (leg.bdev, offset, count, extent, flags & NBDKIT_FLAG_REQ_ONE ? 1 : REQUEST_MAX_EXTENTS);
+  n = bdev_extents (client->bdev, offset, count, extent, flags & NBDKIT_FLAG_REQ_ONE ? 1 : REQUEST_MAX_EXTENTS);
   end (handle);
   if (n > 0)
-    return request_add_extents (extents, offset, extent, bdev_round_extents (extent, n, leg.bdev->block_size));
-  report_error ("%s: block status at offset %" PRIu64 ": %s", leg.file, offset, g_strerror (-n));
+    return request_add_extents (extents, offset, extent, bdev_round_extents (extent, n, client->bdev->block_size));
+  report_error ("%s: block status at offset %" PRIu64 ": %s", client->bdev->name, offset, g_strerror (-n));
   nbdkit_set_error (EIO);
   return -1;
 }
@@ -435,9 +499,11 @@ static struct nbdkit_plugin plugin = {
   .unload             = leg_unload,
   .config             = leg_config,
   .config_complete    = leg_config_complete,
-  .config_help        = HELP,
+  .config_help        = OPTIONS_HELP,
   .magic_config_key   = "file",
   .get_ready          = leg_get_ready,
+  .after_fork         = leg_after_fork,
+  .list_exports       = leg_list_exports,
   .open               = leg_open,
   .close              = leg_close,
   .export_description = leg_export_description,
@@ -449,6 +515,7 @@ static struct nbdkit_plugin plugin = {
   .can_fast_zero      = leg_can_punch,
   .can_fua            = leg_can_fua,
   .can_multi_conn     = leg_can_multi_conn,
+  .can_extents        = leg_can_extents,
   .is_rotational      = leg_is_rotational,
   .pread              = leg_pread,
   .pwrite             = leg_pwrite,

@@ -102,12 +102,14 @@ check_text (const char *text)
   assert_parses_back (&term);
 }
 
+static struct fence *fence;
+
 static struct term
 obeyed (void)
 {
   struct term_report report;
 
-  fence_report (&report);
+  fence_report (fence, &report);
   return report.term;
 }
 
@@ -124,7 +126,8 @@ check_file (const char *content, size_t size)
   unlink (path); /* some versions of GLib do not truncate */
   g_assert_true (
     g_file_set_contents_full (path, content, size, G_FILE_SET_CONTENTS_NONE, 0600, NULL));
-  g_assert_cmpint (fence_open (path), ==, valid);
+  fence = fence_open (path);
+  g_assert_cmpint (fence != NULL, ==, valid);
   if (valid) {
     term = obeyed ();
     assert_same_term (&term, &expected);
@@ -155,7 +158,7 @@ connect_as (const char *name, struct connection *c)
     return false;
   assert_same_term (&c->term, &expected);
   assert_parses_back (&c->term);
-  g_assert_true (fence_connect (&c->term, &c->pass));
+  g_assert_true (fence_connect (fence, &c->term, &c->pass));
   after = obeyed ();
   if (c->term.number > before.number ||
       (c->term.number == before.number && strcmp (c->term.owner, before.owner) == 0 &&
@@ -179,14 +182,14 @@ check_connections (char **names)
   }
   highest = obeyed ();
   for (const struct connection *c = all; c < end; c++) {
-    served = fence_enter (c->pass);
+    served = fence_enter (fence, c->pass);
     if (served)
-      fence_leave ();
+      fence_leave (fence);
     g_assert_cmpint (served, ==,
                      c->term.number == highest.number && c->term.count == highest.count &&
                        strcmp (c->term.owner, highest.owner) == 0);
     if (c->pass != FENCE_NO_PASS)
-      fence_disconnect (c->pass);
+      fence_disconnect (fence, c->pass);
   }
 }
 
@@ -195,11 +198,12 @@ check_restart (void)
 {
   struct term_report before, after;
 
-  fence_report (&before);
+  fence_report (fence, &before);
   g_assert_false (before.in_use);
-  fence_close ();
-  g_assert_true (fence_open (path));
-  fence_report (&after);
+  fence_close (fence);
+  fence = fence_open (path);
+  g_assert_nonnull (fence);
+  fence_report (fence, &after);
   g_assert_cmpuint (after.term.number, ==, before.term.number);
   g_assert_cmpstr (after.term.owner, ==, before.term.owner);
 }
@@ -219,7 +223,7 @@ LLVMFuzzerTestOneInput (const uint8_t *data, size_t size)
     check_connections (names);
     check_restart ();
   }
-  fence_close ();
+  fence_close (fence);
   return 0;
 }
 

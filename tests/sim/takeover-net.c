@@ -33,6 +33,9 @@ struct export {
   struct term highest;
   uint64_t pass;
   uint64_t down_until;
+  sim_value *durable;           /* of a leg: what a power cut leaves at least */
+  uint64_t replica, mark;       /* its label */
+  uint32_t cache;
 };
 
 /* A call of dm_io. */
@@ -63,30 +66,34 @@ struct message {
 struct sim_rng sim_media;
 __thread bool bdev_examining;
 
-static struct export exports[MAX_EXPORTS];
+static struct export exports[MAX_EXPORTS], images[MAX_EXPORTS];
 static unsigned int num_exports, num_copies, late;
 static uint64_t cut_until[MAX_MACHINES][MAX_MACHINES], next_probe;
 static struct message messages[MAX_MESSAGES];
 static unsigned int num_messages;
 
 void
-net_init (unsigned int machines, unsigned int legs)
+net_init (unsigned int machines, unsigned int legs, bool with_places)
 {
   struct export *e;
 
   memset (cut_until, 0, sizeof cut_until);
+  memset (images, 0, sizeof images);
   late = 0;
   num_copies = machines;
   num_messages = next_probe = 0;
   bdev_examining = false;
   for (num_exports = 0; num_exports < machines + legs; num_exports++) {
     e = &exports[num_exports];
-    *e = (struct export) { .machine = num_exports % machines, .pass = 1, .sectors = SECTORS };
+    *e = (struct export) { .machine = num_exports % machines, .pass = 1, .sectors = SECTORS, .replica = 1, .mark = 1,
+                           .cache = 1 };
     g_snprintf (e->name, sizeof e->name, "/%s%u", num_exports < machines ? "log" : "leg", e->machine);
-    if (num_exports >= machines)
+    if (num_exports >= machines) {
       e->values = g_new0 (sim_value, SECTORS);
+      e->durable = g_new0 (sim_value, SECTORS);
+    }
     else {
-      e->sectors = dm_log_copy_sectors (SECTORS, DM_LOG_MIN_CHUNK);
+      e->sectors = (with_places ? dm_log_new_copy_sectors : dm_log_copy_sectors) (SECTORS, DM_LOG_MIN_CHUNK);
       e->blocks = g_new0 (unsigned char *, e->sectors / LOG_BLOCK_SECTORS);
     }
   }
@@ -166,6 +173,8 @@ serve (struct message *m)
     write_export (m);
   else if (m->op == DM_IO_READ && m->link != NULL)
     read_export (m, m->call->request.mem.ptr.vm);
+  if (m->error == 0 && m->export->values != NULL && (m->op == DM_IO_FLUSH || m->fua))
+    memcpy (m->export->durable, m->export->values, SECTORS * sizeof (sim_value));
   sim_trace ("%s: op %d of %u+%u from server %u: %d", m->export->name, m->op, m->sector, m->count, m->sender->number,
              m->error);
 }
@@ -199,6 +208,44 @@ is_reachable (const struct link *l)
   return reachable_at (l->server, l->export) <= sim_now;
 }
 
+static void
+take_label (struct link *l)
+{
+  l->bdev.replica = l->export->replica;
+  l->bdev.mark = l->export->mark;
+  l->bdev.has_met_other = false;
+}
+
+/* As in nbd-replica.c. */
+static bool
+meets_other (struct link *l)
+{
+  l->bdev.has_met_other = l->export->replica != l->bdev.replica || l->export->mark < l->bdev.mark;
+  l->bdev.failed = l->bdev.failed || l->bdev.has_met_other;
+  return l->bdev.has_met_other;
+}
+
+static void
+welcome (struct block_device *bdev, bool overwrite)
+{
+  if (bdev->has_met_other)
+    take_label ((struct link *) bdev);
+}
+
+static int
+set_mark (struct block_device *bdev, uint64_t mark)
+{
+  const struct link *l = (struct link *) bdev;
+
+  sim_yield ();
+  if (!l->connected || !is_reachable (l) || l->pass != l->export->pass || l->cache != l->export->cache)
+    return -ESTALE;
+  bdev->mark = l->export->mark = mark;
+  return 0;
+}
+
+static const struct bdev_ops ops = { .welcome = welcome, .set_mark = set_mark };
+
 /* With the server's term.  False if the leg server does not obey that. */
 static bool
 connect_link (struct link *l)
@@ -214,6 +261,8 @@ connect_link (struct link *l)
   report (l);
   l->connected = !term_supersedes (&e->highest, &term);
   l->pass = e->pass;
+  l->bdev.failed = l->bdev.failed || (l->bdev.has_old_changes && l->cache != e->cache);
+  l->cache = e->cache;
   l->heard_at = sim_now;
   sim_trace ("server %u: %s %s", l->server->number, e->name, l->connected ? "is connected" : "obeys another");
   return l->connected;
@@ -298,11 +347,13 @@ look_after (struct link *l)
 {
   if (l->connected && is_reachable (l)) {
     l->heard_at = sim_now;
+    if (l->pass == l->export->pass)
+      l->bdev.heard_at = sim_now;
     stop_if_superseded (l);
   }
   else if (l->connected && sim_now - l->heard_at > TIMEOUT)
     give_up (l, ETIMEDOUT);
-  else if (!l->connected && l->claimed && is_reachable (l) && (!l->bdev.failed || l->reviving)) {
+  else if (!l->connected && l->claimed && is_reachable (l) && (!l->bdev.failed || l->reviving) && !meets_other (l)) {
     if (!connect_link (l))
       stop_if_superseded (l);
     else if (!l->bdev.failed) {
@@ -346,6 +397,7 @@ net_kill_leg_servers (unsigned int machine, uint64_t until)
     if (exports[i].machine != machine)
       continue;
     exports[i].down_until = until;
+    exports[i].cache++;
     for (s = servers; s < servers + num_servers; s++)
       if (s->alive && s->links[i] != NULL && s->links[i]->connected)
         give_up (s->links[i], ENOTCONN);
@@ -353,6 +405,69 @@ net_kill_leg_servers (unsigned int machine, uint64_t until)
       if (m->export == &exports[i])
         m->op = DM_IO_FLUSH;
   }
+}
+
+void
+net_lose_caches (unsigned int machine)
+{
+  for (struct export *e = exports; e < exports + num_exports; e++)
+    for (unsigned int i = 0; e->machine == machine && e->values != NULL && i < SECTORS; i++)
+      if (e->values[i] != e->durable[i])
+        e->values[i] = e->durable[i] = sim_chance (&sim_media, 70) ? e->durable[i] : e->values[i];
+}
+
+void
+net_blank (unsigned int machine)
+{
+  for (struct export *e = exports; e < exports + num_exports; e++) {
+    if (e->machine != machine)
+      continue;
+    e->highest = (struct term) { 0 };
+    e->replica++;
+    e->mark = 1;
+    if (e->values != NULL) {
+      memset (e->values, 0, SECTORS * sizeof (sim_value));
+      memset (e->durable, 0, SECTORS * sizeof (sim_value));
+    }
+    else
+      memset (e->blocks, 0, e->sectors / LOG_BLOCK_SECTORS * sizeof *e->blocks);
+  }
+}
+
+static void *
+duplicate (const void *data, size_t size)
+{
+  return data != NULL ? memcpy (g_malloc (size), data, size) : NULL;
+}
+
+void
+net_take_image (unsigned int machine)
+{
+  for (unsigned int i = 0; i < num_exports; i++) {
+    const unsigned int n = exports[i].sectors / LOG_BLOCK_SECTORS;
+    struct export *e = &images[i];
+
+    if (exports[i].machine != machine)
+      continue;
+    *e = exports[i];
+    e->values = duplicate (exports[i].durable, SECTORS * sizeof (sim_value));
+    e->durable = duplicate (exports[i].durable, SECTORS * sizeof (sim_value));
+    e->blocks = duplicate (e->blocks, n * sizeof *e->blocks);
+    for (unsigned int k = 0; e->blocks != NULL && k < n; k++)
+      e->blocks[k] = duplicate (e->blocks[k], LOG_BLOCK);
+  }
+}
+
+void
+net_roll_back (void)
+{
+  for (unsigned int i = 0; i < num_exports; i++)
+    if (images[i].sectors != 0) {
+      images[i].pass = exports[i].pass + 1;
+      images[i].cache = exports[i].cache;
+      images[i].down_until = exports[i].down_until;
+      exports[i] = images[i];
+    }
 }
 
 void
@@ -391,11 +506,12 @@ net_open (struct server *s, unsigned int export)
   if (!reach (s, e))
     return false;
   l = s->links[export] = g_new0 (struct link, 1);
-  *l = (struct link) { .server = s, .export = e, .connected = true, .heard_at = sim_now };
+  *l = (struct link) { .server = s, .export = e, .connected = true, .heard_at = sim_now, .cache = e->cache };
   l->bdev = (struct block_device) {
     .name = e->name, .size = (uint64_t) e->sectors * SECTOR, .block_size = SECTOR, .read_only = true,
-    .leg_server = &l->report,
+    .leg_server = &l->report, .ops = &ops,
   };
+  take_label (l);
   report (l);
   return true;
 }
@@ -510,8 +626,11 @@ receive (struct message *m)
     net_end_server (l->server);
     return;
   }
-  if (m->op == DM_IO_FLUSH)
+  l->bdev.heard_at = MAX (l->bdev.heard_at, m->deadline - TIMEOUT);
+  if (m->op == DM_IO_FLUSH) {
     l->flushed = MAX (l->flushed, m->covers);
+    l->bdev.has_old_changes = false;
+  }
   else
     l->changes += m->op != DM_IO_READ && !m->fua;
   end_part (m->call, m->region, 0);
@@ -578,7 +697,7 @@ int
 bdev_claim (struct block_device *bdev, const struct term_claim *claim, char **error)
 {
   struct link *l = (struct link *) bdev;
-  bool reached = reach (l->server, l->export);
+  bool reached = reach (l->server, l->export) && !meets_other (l);
 
   oracle_claim (l->server, num_copies);
   if (!reached || !connect_link (l)) {
@@ -667,5 +786,5 @@ enum bdev_place bdev_place (struct block_device *bdev) { return BDEV_IN_PLACE; }
 int bdev_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length) { return 0; }
 bool bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t length) { return false; }
 bool bdev_is_thick (struct block_device *bdev) { return false; }
-uint64_t bdev_cache_id (struct block_device *bdev) { return 0; }
+uint64_t bdev_cache_id (struct block_device *bdev) { return ((struct link *) bdev)->cache; }
 void bdev_flush_again (struct block_device *bdev) { }

@@ -30,7 +30,7 @@
 #elif defined __SANITIZE_ADDRESS__
 #define FIXED 300
 #else
-#define FIXED 15000
+#define FIXED 6000
 #endif
 
 #define MSEC (NSEC_PER_SEC / 1000)
@@ -48,13 +48,23 @@ static const char *const event_names[TAKEOVER_EVENTS] = {
   [ZOMBIE_WRITE_FAILS] = "a client of an old server is refused a write",
   [ZOMBIE_READ_FAILS] = "a client of an old server that is cut off is refused a read",
   [DIED_ERASING] = "a server dies when it has erased a copy of the log to write it anew",
+  [REQUEST_WAITS] = "a request waits",
+  [LEG_KEPT] = "it waits while a leg is kept",
+  [LOSS_TOLD] = "a flush tells of a loss",
+  [WRITE_LOST] = "a write that was not flushed is lost",
+  [DISK_BLANK] = "a machine is back with a blank disk",
+  [DISK_ROLLED_BACK] = "a machine is back with an old image of its disk",
+  [VOTERS_CHANGED] = "a voter is added, removed or moved",
 };
 
 struct server servers[MAX_SERVERS];
 unsigned int num_servers;
 
 static struct sim_rng rng;
-static unsigned int machines, num_legs;
+static unsigned int machines, voters, num_legs; /* voters: at first */
+static bool with_power_cuts;
+static enum { NO_BAD_DISK, BLANK, ROLLED_BACK } bad_disk; /* that is still to come */
+static unsigned int bad_machine;
 static bool calm;               /* the history ends */
 
 static uint32_t
@@ -87,7 +97,8 @@ region_of (const struct server *s, unsigned int export)
 static struct dm_log_copy
 copy_of (const struct server *s, unsigned int export)
 {
-  return (struct dm_log_copy) { .region = region_of (s, export), .name = net_name (export) };
+  return (struct dm_log_copy) { .region = region_of (s, export), .name = net_name (export),
+                                .place = machines > voters ? net_name (export) : NULL };
 }
 
 static bool
@@ -106,6 +117,34 @@ open_later (struct server *s, unsigned int export)
   if (r < 0)
     net_close (s, export);
   return r == 0;
+}
+
+/* What lib/volume does with labels. */
+
+static struct dm_mirror_verdict
+judge_leg (struct server *s, unsigned int leg, const struct block_device *bdev)
+{
+  struct dm_log_leg known;
+
+  dm_log_get_leg (s->log, leg, &known);
+  if (bdev == NULL || (bdev_replica (bdev) == strtoull (known.identity, NULL, 10) && bdev_mark (bdev) >= known.label))
+    return (struct dm_mirror_verdict) { .kind = DM_MIRROR_VOUCHED };
+  return (struct dm_mirror_verdict) { DM_MIRROR_UNVERIFIED, "it has another label", .is_no_source = true };
+}
+
+static struct dm_mirror_verdict
+judge (void *server, const char *id, const struct io_region *region, const struct io_region *source)
+{
+  return judge_leg (server, id[strlen (id) - 1] - '0', region->bdev);
+}
+
+static void
+before_recovery (void *server, const char *id, const struct io_region *region, const struct io_region *source)
+{
+  char identity[] = { '0' + bdev_replica (region->bdev), '\0' };
+
+  if (source != NULL && bdev_replica (region->bdev) > 1)
+    dm_log_rename (((struct server *) server)->log, id[strlen (id) - 1] - '0', &(struct dm_log_leg) { .identity = identity });
 }
 
 static bool
@@ -133,7 +172,7 @@ find_copies (void *server)
   unsigned int i;
 
   for (i = 0; i < machines; i++)
-    if (s->links[i] == NULL && open_later (s, i)) {
+    if (s->named & 1 << i && s->links[i] == NULL && open_later (s, i)) {
       copy = copy_of (s, i);
       dm_log_add_copy (s->log, &copy);
     }
@@ -148,9 +187,9 @@ new_log (const struct dm_log_copy *copies, char **error)
 
   for (i = 0; i < num_legs; i++)
     legs[i] = (struct dm_log_leg) {
-      .id = (char *) net_name (machines + i), .state = DM_LOG_IN_SYNC, .sectors = SECTORS,
+      .id = (char *) net_name (machines + i), .identity = (char *) "1", .state = DM_LOG_IN_SYNC, .sectors = SECTORS,
     };
-  return dm_log_new (NULL, machines, copies, SECTORS, DM_LOG_MIN_CHUNK, num_legs, legs, error);
+  return dm_log_new (NULL, voters, copies, SECTORS, DM_LOG_MIN_CHUNK, num_legs, legs, error);
 }
 
 /* Returns how many are open. */
@@ -168,17 +207,21 @@ get_copies (const struct server *s, struct dm_log_copy *copies)
 static bool
 open_log (struct server *s, char **error)
 {
-  const struct dm_log_rules rules = { .voters = machines, .may_change = true, .takeover = s->takeover };
+  const struct dm_log_rules rules = { .voters = voters, .may_change = true, .takeover = s->takeover };
   struct dm_log_copy copies[MAX_MACHINES];
   struct block_device *legs[MAX_LEGS];
   struct dm_log_outlook outlook;
   unsigned int n = 0, i;
 
   for (i = 0; i < machines + num_legs; i++)
-    if (net_open (s, i) && i >= machines)
+    if ((i >= machines || s->named & 1 << i) && net_open (s, i) && i >= machines)
       legs[n++] = &s->links[i]->bdev;
   if (!dm_log_look_ahead (&outlook, "host", &rules, get_copies (s, copies), copies, n, legs, error))
     return false;
+  if (s != servers && outlook.copy == NULL) {
+    *error = g_strdup ("there is no log");
+    return false;
+  }
   s->claim.term = outlook.term;
   for (i = 0; i < machines + num_legs; i++)
     if (s->links[i] != NULL && !dm_log_claim (&outlook, &s->claim, &s->links[i]->bdev, error))
@@ -194,7 +237,10 @@ open_log (struct server *s, char **error)
 static bool
 assemble (struct server *s, char **error)
 {
-  struct dm_mirror_options options = { .reopen = reopen, .unopen = unopen, .find_copies = find_copies, .context = s };
+  struct dm_mirror_options options = {
+    .reopen = reopen, .unopen = unopen, .find_copies = find_copies, .judge = judge, .before_recovery = before_recovery,
+    .pause = oracle_pause, .reconnect_window = 120 * NSEC_PER_SEC, .context = s,
+  };
   struct dm_mirror_leg legs[MAX_LEGS];
   unsigned int i;
 
@@ -202,7 +248,8 @@ assemble (struct server *s, char **error)
     return false;
   options.log = s->log;
   for (i = 0; i < num_legs; i++)
-    legs[i] = (struct dm_mirror_leg) { .region = region_of (s, machines + i), .name = net_name (machines + i) };
+    legs[i] = (struct dm_mirror_leg) { .region = region_of (s, machines + i), .name = net_name (machines + i),
+                                       .verdict = judge_leg (s, i, region_of (s, machines + i).bdev) };
   s->mirror = dm_mirror_new (num_legs, legs, &options, error);
   return s->mirror != NULL;
 }
@@ -224,13 +271,13 @@ note_start (struct server *s)
     if (s->links[i] == NULL)
       sim_count (i < machines ? START_WITHOUT_COPY : START_WITHOUT_LEG);
   s->serving_since = sim_steps;
+  s->whole_since = dm_log_is_short (s->log) ? 0 : sim_steps;
   s->serving_at = sim_now;
 }
 
 static void *
 client (void *server)
 {
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
   struct server *s = server;
   struct dm_mirror_client me;
   uint32_t n, sector;
@@ -241,12 +288,13 @@ client (void *server)
     sector = (1 + below (CHUNKS - 1)) * DM_LOG_MIN_CHUNK - HOT / 2 + below (HOT - 2);
     if (sim_chance (&rng, 55))
       oracle_write (s, sector, 1 + below (3));
-    else if (sim_chance (&rng, 80))
+    else if (sim_chance (&rng, 70))
       oracle_read (s, sector, 1 + below (3));
     else
-      dm_mirror_flush (s->mirror, &me, results);
+      oracle_flush (s, &me);
     sim_sleep (some_time ());
   }
+  dm_mirror_client_end (s->mirror, &me);
   s->clients--;
   return NULL;
 }
@@ -294,6 +342,9 @@ start_server (bool takeover)
   if (num_servers == MAX_SERVERS)
     sim_fail ("no server starts and stays");
   *s = (struct server) { .number = num_servers, .machine = below (machines), .takeover = takeover, .alive = true };
+  s->named = (1 << (calm ? machines : voters)) - 1;
+  if (num_servers > 0 && !calm && machines > voters)
+    s->named ^= 1 << below (machines) | 1 << below (machines) | 1 << voters;
   if (num_servers++ > 0 && !calm && sim_chance (&rng, 25))
     s->erasures_left = 1 + below (machines / 2 + 1);
   sim_trace ("server %u starts on machine %u", s->number, s->machine);
@@ -313,6 +364,83 @@ cut_cables (unsigned int machine, unsigned int percent, uint64_t until)
     }
 }
 
+/* What log-files-change.c does. */
+static void *
+change_voters (void *server)
+{
+  struct server *s = server;
+  const unsigned int from = below (machines), to = below (machines), how = below (3);
+  const bool removes = how != 0, adds = how != 1;
+
+  if ((!adds || !(s->named & 1 << to)) &&
+      dm_log_change_voters (s->log, removes ? net_name (from) : NULL, adds ? net_name (to) : NULL, false) == 0) {
+    sim_trace ("server %u: vote of %d goes to %d", s->number, removes ? (int) from : -1, adds ? (int) to : -1);
+    sim_count (VOTERS_CHANGED);
+    s->named = (s->named & ~(removes << from)) | adds << to;
+    if (removes && s->links[from] != NULL && dm_log_remove_copy (s->log, &s->links[from]->bdev, NULL, NULL) == 0)
+      net_close (s, from);
+  }
+  s->changing = false;
+  return NULL;
+}
+
+/* The only server, if all is in sync and in use. */
+static struct server *
+find_healthy (void)
+{
+  struct server *s = servers;
+  unsigned int all;
+
+  if (count_alive () != 1)
+    return NULL;
+  while (!s->alive)
+    s++;
+  return s->serving_since != 0 && dm_mirror_is_in_sync (s->mirror) &&
+    dm_log_copies (s->log, &all) == dm_log_voters (s->log) ? s : NULL;
+}
+
+/* An old image is noticed only while the others can be reached: so nothing else goes wrong until it has been. */
+static void
+spoil_disk (uint64_t until)
+{
+  const struct server *s = find_healthy ();
+
+  if (bad_disk == ROLLED_BACK && (s == NULL || s->stopped_until > sim_now || s != &servers[num_servers - 1] ||
+                                  s->erasures_left != 0))
+    return;
+  sim_trace ("machine %u gets a bad disk of kind %d", bad_machine, bad_disk);
+  sim_count (bad_disk == BLANK ? DISK_BLANK : DISK_ROLLED_BACK);
+  if (bad_disk == ROLLED_BACK) {
+    net_heal ();
+    sim_sleep (10 * NSEC_PER_SEC);
+    if (find_healthy () != s)
+      return;
+  }
+  net_kill_leg_servers (bad_machine, bad_disk == BLANK ? until : sim_now + some_time ());
+  if (bad_disk == BLANK)
+    net_blank (bad_machine);
+  else {
+    net_roll_back ();
+    sim_sleep (20 * NSEC_PER_SEC);
+  }
+  bad_disk = NO_BAD_DISK;
+}
+
+static void
+cut_power (uint64_t until)
+{
+  const unsigned int first = below (machines), n = sim_chance (&rng, 60) ? 1 : 2 + below (machines - 1);
+
+  for (unsigned int i = first; i < first + n; i++) {
+    sim_trace ("machine %u loses power", i % machines);
+    net_kill_leg_servers (i % machines, until + some_time ());
+    net_lose_caches (i % machines);
+    for (struct server *s = servers; s < servers + num_servers; s++)
+      if (s->alive && s->machine == i % machines && sim_chance (&rng, 50))
+        net_end_server (s);
+  }
+}
+
 /* Mostly to the newest server. */
 static void
 make_trouble (void)
@@ -320,7 +448,7 @@ make_trouble (void)
   struct server *s = &servers[sim_chance (&rng, 70) ? num_servers - 1 : below (num_servers)];
   uint64_t until = sim_now + some_time () * (1 + below (5));
 
-  switch (below (8)) {
+  switch (below (10)) {
   case 0:
     if (s->alive)
       net_end_server (s);
@@ -338,25 +466,22 @@ make_trouble (void)
   case 4:
     net_kill_leg_servers (below (machines), until);
     break;
+  case 5:
+    if (with_power_cuts)
+      cut_power (until);
+    break;
+  case 6:
+    if (bad_disk != NO_BAD_DISK)
+      spoil_disk (until);
+    else if (machines > voters && s->alive && s->serving_since != 0 && !s->changing) {
+      s->changing = true;
+      sim_set_process (sim_spawn (change_voters, s, "user"), s);
+    }
+    break;
   default:
     if (count_alive () < MAX_ALIVE)
       start_server (sim_chance (&rng, 80));
   }
-}
-
-/* The only server, if it is idle, with all legs in sync and all copies in use. */
-static struct server *
-find_whole (void)
-{
-  struct server *s = servers;
-  unsigned int all;
-
-  if (count_alive () != 1)
-    return NULL;
-  while (!s->alive)
-    s++;
-  return s->serving_since != 0 && s->clients == 0 && dm_mirror_is_in_sync (s->mirror) &&
-    dm_log_copies (s->log, &all) == machines ? s : NULL;
 }
 
 static bool reading, all_read;
@@ -388,6 +513,7 @@ finish (void)
   for (s = servers; s < servers + num_servers; s++) {
     s->stopped_until = MIN (s->stopped_until, sim_now);
     s->erasures_left = 0;
+    s->named = (1 << machines) - 1;
   }
   for (tries = 0, all_read = false; !all_read; tries++) {
     if (tries == 400)
@@ -395,8 +521,8 @@ finish (void)
     if (count_alive () == 0)
       start_server (false);
     sim_sleep (NSEC_PER_SEC);
-    s = find_whole ();
-    if (s == NULL)
+    s = find_healthy ();
+    if (s == NULL || s->clients > 0 || s->changing)
       continue;
     reading = true;
     sim_set_process (sim_spawn (read_all, s, "reader"), s);
@@ -411,6 +537,7 @@ static void
 history (void)
 {
   static const unsigned char lateness[] = { 0, 0, 5, 30 };
+  bool has_image = false;
   unsigned int n;
 
   start_server (false);
@@ -419,7 +546,11 @@ history (void)
   net_set_late (lateness[below (G_N_ELEMENTS (lateness))]);
   for (n = 2 + below (9); n > 0; n--) {
     sim_sleep (some_time ());
-    make_trouble ();
+    if (bad_disk == ROLLED_BACK && (!has_image || sim_chance (&rng, 20)))
+      net_take_image (bad_machine);
+    else
+      make_trouble ();
+    has_image = true;
   }
   sim_sleep (some_time () * (1 + below (3)));
   finish ();
@@ -435,11 +566,15 @@ sim_history (const struct sim_options *options)
   sim_style = (struct sim_style) { .yield = 5 + below (60), .io = 20 + below (75) };
   sim_now = NSEC_PER_SEC;
   machines = 3 + below (3) * below (2);
-  num_legs = 2 + below (2);
+  voters = machines > 3 && sim_chance (&rng, 50) ? machines - 1 : machines;
+  num_legs = sim_chance (&rng, 70) ? 3 : 2;
+  with_power_cuts = sim_chance (&rng, 50);
+  bad_disk = voters == machines && num_legs == 3 ? below (3) : NO_BAD_DISK;
+  bad_machine = below (machines);
   num_servers = 0;
   calm = false;
-  net_init (machines, num_legs);
-  oracle_init ();
+  net_init (machines, num_legs, machines > voters);
+  oracle_init (machines == voters);
   sim_run (history, SIM_NEVER);
 }
 
@@ -472,7 +607,7 @@ main (int argc, char **argv)
   }
   printf ("1..1\n");
   sim_run_histories (1, FIXED);
-  printf ("%s 1 - %d histories\n", sim_findings == 0 && (FIXED < 10000 || sim_have_all_happened ()) ? "ok" : "not ok",
+  printf ("%s 1 - %d histories\n", sim_findings == 0 && (FIXED < 5000 || sim_have_all_happened ()) ? "ok" : "not ok",
           FIXED);
   return 0;
 }

@@ -54,7 +54,7 @@ on_takeover (void *context, const char *text)
 static char *
 try_start (struct owned *o, const char *const *args)
 {
-  const struct volume_owner owner = { { on_notice, o }, on_message, on_takeover, o };
+  const struct volume_owner owner = { { on_notice, o }, on_message, on_takeover, .context = o };
   char *error = NULL;
 
   *o = (struct owned){ .v = NULL };

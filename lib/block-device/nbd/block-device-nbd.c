@@ -464,7 +464,14 @@ nbdev_close (struct block_device *bdev)
   free_nbd (nbd);
 }
 
+static uint64_t
+nbdev_cache_id (struct block_device *bdev)
+{
+  return bdev_is_released (bdev) ? 0 : __atomic_load_n (&((struct nbdev *) bdev)->cache, __ATOMIC_RELAXED);
+}
+
 static const struct bdev_ops ops = {
+  .cache_id = nbdev_cache_id, .set_mark = nbdev_set_mark,
   .start = nbdev_start,
   .activate = nbdev_activate,
   .claim = nbdev_claim,

@@ -101,6 +101,7 @@ struct nbdev {
   struct nbdev_export export;   /* what the server said when the device was opened or claimed; but
                                  * export.can is of the last connections, and lock owns it */
   const struct term_claim *claim; /* of a leg server, once it obeys that; else NULL */
+  uint32_t cache;               /* atomic: see bdev_cache_id */
   int wake_fd;                  /* an eventfd that wakes the owner thread from poll */
   pthread_t thread;             /* the owner thread */
 
@@ -278,6 +279,9 @@ extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, str
                           char **error);
 /* True if the device was claimed, and its server says that it obeys another now; that has then been told (T3). */
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
+/* See bdev_set_mark.  Takes the lock. */
+extern int nbdev_set_mark (struct block_device *bdev, uint64_t mark);
+
 /* Ask the server what it has, without a term, and wait a short time for its answer. */
 extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);
 /* Connections with a term have just been closed.  Wait a little until the leg server has noticed: else whoever opens it

@@ -67,8 +67,10 @@ nbdev_release_held (struct nbdev *nbd)
       continue;
     if (nbd->flush_failures != c->failures)
       c->error = nbd->flush_failure;
-    else
+    else {
       nbd->flushed = MAX (nbd->flushed, c->changes);
+      __atomic_store_n (&nbd->common.has_old_changes, false, __ATOMIC_RELAXED);
+    }
     nbdev_list_remove (&nbd->held, c);
     nbdev_list_append (&nbd->ended, c);
   }
@@ -121,8 +123,11 @@ nbdev_note_end (struct nbdev *nbd, struct nbdev_command *c)
   }
   if (lost && (c->flush || nbdev_is_change (c)))
     nbd->cut_off = nbd->missed = true;
-  if (c->error == 0)
+  if (c->error == 0) {
     nbd->delay = NBD_FIRST_DELAY;
+    __atomic_store_n (&nbd->common.heard_at, MAX (nbd->common.heard_at, c->deadline - nbd->timeout * NSEC_PER_SEC),
+                      __ATOMIC_RELAXED);
+  }
   if (c->flush && c->error == 0) {
     c->held_by = nbd->flushes;
     nbdev_list_remove (&nbd->ended, c);

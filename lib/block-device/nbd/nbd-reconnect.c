@@ -48,6 +48,9 @@
 /* The longest delay between attempts to connect; the first is NBD_FIRST_DELAY. */
 #define LAST_DELAY (10 * NSEC_PER_SEC)
 
+/* The same for a leg server, for which requests may be waiting (Q6). */
+#define LAST_LEG_DELAY NSEC_PER_SEC
+
 /* The short probation of new connections, see above. */
 #define SETTLE_NSEC NSEC_PER_SEC
 
@@ -57,6 +60,12 @@
 /*----------------------------------------------------------------------
  * Losing the connections
  */
+
+static uint64_t
+delay_of (const struct nbdev *nbd)
+{
+  return nbd->claim != NULL ? MIN (nbd->delay, LAST_LEG_DELAY) : nbd->delay;
+}
 
 static void
 set_offline (struct nbdev *nbd, bool offline)
@@ -171,7 +180,7 @@ give_up (struct nbdev *nbd, bool late, const char *why)
   set_returned (nbd, false);
   report_lost (nbd, why);
   end_connections (nbd, late);
-  nbd->attempt_at = clock_now () + nbd->delay;
+  nbd->attempt_at = clock_now () + delay_of (nbd);
   nbdev_end_commands (nbd);
   nbdev_run_waiting (nbd);
 }
@@ -199,7 +208,7 @@ begin_attempt (struct nbdev *nbd)
 {
   nbd->delay = MIN (2 * nbd->delay, LAST_DELAY);
   nbd->attempt = nbdev_begin_attempt (nbd, nbd->claim);
-  nbd->attempt_at = clock_now () + nbd->delay;
+  nbd->attempt_at = clock_now () + delay_of (nbd);
 }
 
 /* Log why attempts fail, once they have failed for a while, and again only if the reason
@@ -246,6 +255,12 @@ turn_away (struct nbdev *nbd, struct nbdev_connections *connections)
   nbd->last_error = g_steal_pointer (&why);
 }
 
+static bool
+has_lost_old_changes (const struct nbdev *nbd, const struct nbdev_connections *connections)
+{
+  return __atomic_load_n (&nbd->common.has_old_changes, __ATOMIC_RELAXED) && connections->export.report.cache != nbd->cache;
+}
+
 /* Use these connections from now on, or as soon as the device is revived. */
 static void
 take_connections (struct nbdev *nbd,
@@ -263,6 +278,8 @@ take_connections (struct nbdev *nbd,
     fail_for_good (nbd, unfit);
     return;
   }
+  if (has_lost_old_changes (nbd, connections))
+    set_failed (nbd, true);
   nbd->connections = *connections;
   nbdev_take_abilities (nbd);
   nbd->probation_until = probation_until (nbd);
@@ -311,7 +328,7 @@ nbdev_renew_idle (struct nbdev *nbd)
       nbdev_may_differ (nbd) || !has_idle_ended (nbd) ||
       nbdev_connect (nbd, nbd->claim, &connections, &error) != 0)
     return;
-  if (nbdev_why_unfit (nbd, &connections.export) != NULL) {
+  if (nbdev_why_unfit (nbd, &connections.export) != NULL || has_lost_old_changes (nbd, &connections)) {
     nbdev_connections_abort (&connections);
     return;
   }

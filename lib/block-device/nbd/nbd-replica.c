@@ -58,10 +58,19 @@ nbdev_choose_replica (struct nbdev *nbd, const struct term_claim *claim)
   return NULL;
 }
 
+static bool
+is_set_back (const struct nbdev *nbd, const struct term_report *report)
+{
+  return replica_equal (&nbd->wish.replica, &report->replica) && report->mark != 0 &&
+         report->mark < bdev_mark (&nbd->common);
+}
+
 /* A server that knows no labels is taken for one that has none yet. */
 bool
 nbdev_is_wished (const struct nbdev *nbd, const struct term_report *report)
 {
+  if (is_set_back (nbd, report))
+    return false;
   return nbd->wish.replica.id == 0 || replica_equal (&nbd->wish.replica, &report->replica) ||
          (report->replica.id == 0 && nbd->wish.take == REPLICA_TAKE_UNLABELLED);
 }
@@ -73,6 +82,8 @@ nbdev_meet_other (struct nbdev *nbd, const struct term_report *report)
   __atomic_store_n (&nbd->common.has_met_other, true, __ATOMIC_RELEASE);
   if (replica_is_foreign (&report->replica, nbd->wish.replica.use))
     return why_foreign (report);
+  if (is_set_back (nbd, report))
+    return g_strdup ("it was set back to an older state");
   return g_strdup (report->replica.id == 0 ? "it has no label: its disk is new, or was changed" :
                                              "it has the label of another member of the mirror");
 }
@@ -85,6 +96,9 @@ nbdev_take_replica (struct nbdev *nbd)
   if (there->id != 0)
     nbd->wish = (struct replica_wish){ .replica = *there };
   nbd->may_overwrite = false;
+  __atomic_store_n (&nbd->cache, nbd->connections.export.report.cache, __ATOMIC_RELAXED);
+  __atomic_store_n (&nbd->common.mark, there->id != 0 ? nbd->connections.export.report.mark : 0,
+                    __ATOMIC_RELAXED);
   __atomic_store_n (&nbd->common.replica, there->id, __ATOMIC_RELAXED);
   __atomic_store_n (&nbd->common.has_met_other, false, __ATOMIC_RELAXED);
 }
@@ -109,8 +123,9 @@ look (struct nbdev *nbd)
 static bool
 is_other_in_use (const struct nbdev *nbd)
 {
-  return nbd->other.in_use && (nbd->other.replica.id != 0 ||
-                               strcmp (nbd->other.term.owner, nbd->claim->term.owner) != 0);
+  return nbd->other.in_use && !is_set_back (nbd, &nbd->other) &&
+         (nbd->other.replica.id != 0 ||
+          strcmp (nbd->other.term.owner, nbd->claim->term.owner) != 0);
 }
 
 void
@@ -127,6 +142,7 @@ nbdev_welcome (struct block_device *bdev, bool overwrite)
            (overwrite || !replica_is_foreign (&nbd->other.replica, nbd->claim->use))) {
     wish_for (nbd, &nbd->other.replica, nbd->claim->use);
     __atomic_store_n (&bdev->replica, nbd->wish.replica.id, __ATOMIC_RELAXED);
+    __atomic_store_n (&bdev->mark, nbd->other.mark, __ATOMIC_RELAXED);
     __atomic_store_n (&bdev->has_met_other, false, __ATOMIC_RELAXED);
     nbd->delay = NBD_FIRST_DELAY;
     nbd->attempt_at = 0;

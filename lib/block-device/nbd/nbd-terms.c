@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include <glib.h>
@@ -65,6 +66,39 @@ int
 nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_connections *connections, char **error)
 {
   return nbdev_await (nbdev_begin_attempt (nbd, claim), connections, error);
+}
+
+/* By a connection of its own, whose count is that of the others, so that it shuts out none. */
+int
+nbdev_set_mark (struct block_device *bdev, uint64_t mark)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+  struct nbdev_connections connections;
+  struct term term = nbd->claim->term;
+  g_autofree char *text = NULL, *label = NULL, *suffix = NULL, *uri = NULL, *error = NULL;
+  struct replica replica;
+  int err;
+
+  pthread_mutex_lock (&nbd->lock);
+  replica = nbd->wish.replica;
+  term.count = bdev->term_count;
+  text = term_format (&term);
+  label = replica_format (&(struct replica_wish) { .replica = replica });
+  suffix = g_strdup_printf (REPLICA_MARK "%" PRIu64 ".%" PRIu32 "@%s@%s", mark, nbd->cache, label, text);
+  pthread_mutex_unlock (&nbd->lock);
+
+  uri = nbdev_uri_with_suffix (nbd->uri, suffix);
+  err = nbdev_await (nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd), &connections, &error);
+  if (err != 0)
+    return -err;
+  nbdev_connections_close (&connections);
+  if (!replica_equal (&connections.export.report.replica, &replica) || connections.export.report.mark != mark)
+    return -ESTALE;
+  pthread_mutex_lock (&nbd->lock);
+  if (replica_equal (&nbd->wish.replica, &replica))
+    __atomic_store_n (&bdev->mark, mark, __ATOMIC_RELAXED);
+  pthread_mutex_unlock (&nbd->lock);
+  return 0;
 }
 
 bool

@@ -7,6 +7,9 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -14,7 +17,7 @@
 
 #include <glib.h>
 
-#include "listen-probe.h"
+#include "request/listener.h"
 #include "text/log.h"
 
 #define DEFAULT_PORT "10809"
@@ -23,6 +26,8 @@
 
 struct address {
   const char *path, *host, *port;
+  const char *tls, *psk;
+  bool verifies; /* the certificates of clients */
   bool is_other; /* it is none of these kinds */
   bool runs;     /* with --run, the default depends on the version of nbdkit */
 };
@@ -54,6 +59,10 @@ find_address (const char *words, size_t size)
     take (w, value, 'i', "ip", &a.host);
     take (w, value, 'p', "po", &a.port);
     take (w, value, 's', "si", &single);
+    if (g_str_has_prefix (w, "--tls=") || strcmp (w, "--tls") == 0)
+      take (w, value, ' ', "tls", &a.tls);
+    take (w, value, ' ', "tls-p", &a.psk);
+    a.verifies |= g_str_has_prefix (w, "--tls-v");
     a.is_other |= single != NULL || g_str_has_prefix (w, "--std") || g_str_has_prefix (w, "--vs");
     a.runs |= g_str_has_prefix (w, "--ru");
   }
@@ -108,19 +117,81 @@ try_port (const char *host, const char *port)
   return err;
 }
 
-bool
-listen_probe (void)
+/* *WORDS has its strings, and is to be freed with g_free. */
+static struct address
+read_address (char **words)
 {
-  g_autofree char *words = NULL;
   gsize size;
 
-  if (!g_file_get_contents ("/proc/self/cmdline", &words, &size, NULL))
-    return true;
-  const struct address a = find_address (words, size);
+  if (!g_file_get_contents ("/proc/self/cmdline", words, &size, NULL))
+    return (struct address){ .is_other = true };
+
+  struct address a = find_address (*words, size);
+  a.is_other |=
+    g_strcmp0 (a.path, "-") == 0 || (a.runs && a.path == NULL && a.host == NULL && a.port == NULL);
+  return a;
+}
+
+bool
+listener_is_tcp (void)
+{
+  g_autofree char *words = NULL;
+  const struct address a = read_address (&words);
+
+  return !a.is_other && a.path == NULL;
+}
+
+bool
+listener_authenticates (void)
+{
+  g_autofree char *words = NULL;
+  const struct address a = read_address (&words);
+
+  return a.tls != NULL &&
+         (g_ascii_strncasecmp (a.tls, "require", strlen ("require")) == 0 ||
+          g_ascii_strcasecmp (a.tls, "force") == 0) &&
+         (a.psk != NULL || a.verifies);
+}
+
+/* A connection inherits these from the socket that accepts it. */
+static void
+keep_alive (int fd)
+{
+  static const struct {
+    int level, name, value;
+  } options[] = {
+    { IPPROTO_TCP, TCP_KEEPIDLE, 20 }, { IPPROTO_TCP, TCP_KEEPINTVL, 10 },
+    { IPPROTO_TCP, TCP_KEEPCNT, 4 },   { IPPROTO_TCP, TCP_USER_TIMEOUT, 60000 },
+    { SOL_SOCKET, SO_KEEPALIVE, 1 },
+  };
+  int listens = 0;
+  socklen_t length = sizeof listens;
+
+  getsockopt (fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &length);
+  for (size_t i = 0; i < G_N_ELEMENTS (options) && listens; i++)
+    if (setsockopt (fd, options[i].level, options[i].name, &options[i].value, sizeof (int)) == -1)
+      return; /* it is no TCP socket */
+}
+
+void
+listener_keep_alive (void)
+{
+  g_autoptr (GDir) fds = g_dir_open ("/proc/self/fd", 0, NULL);
+
+  for (const char *name; fds != NULL && (name = g_dir_read_name (fds)) != NULL;)
+    keep_alive ((int)strtol (name, NULL, 10));
+}
+
+bool
+listener_probe (void)
+{
+  g_autofree char *words = NULL;
+  const struct address a = read_address (&words);
   const char *port = a.port != NULL ? a.port : DEFAULT_PORT;
-  if (a.is_other || g_strcmp0 (a.path, "-") == 0 ||
-      (a.runs && a.path == NULL && a.host == NULL && a.port == NULL))
+
+  if (a.is_other)
     return true;
+
   const int err = a.path != NULL ? try_path (a.path) : try_port (a.host, port);
   if (err != 0)
     report_error (

@@ -1,0 +1,103 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The quorum of the data (Q2): with a majority, the log never records fewer legs in sync than that.
+ *
+ * A leg that is dropped while too few others are left is *kept*: it is absent, but superblocks go
+ * on saying that it is in sync.  That is true.  No write is acknowledged without a leg before a
+ * commit has recorded it as out of sync (W3), and no chunk becomes clean meanwhile; so it has all
+ * that was acknowledged, and differs from the others only in dirty chunks, as after a crash.
+ */
+
+#include <config.h>
+
+#include "dm-log/log-private.h"
+
+static unsigned long
+with_state (const struct dm_log *log, enum dm_log_state state)
+{
+  unsigned long legs = 0;
+
+  for (unsigned int i = 0; i < log->num_legs; i++)
+    legs |= log->legs[i].info.state == state ? 1UL << i : 0;
+  return legs;
+}
+
+/* A leg and the one that replaces it count as one. */
+static unsigned int
+count (const struct dm_log *log, unsigned long legs)
+{
+  unsigned int n = 0;
+
+  for (unsigned long left = legs; left != 0; left &= left - 1) {
+    const int replaces = log->legs[__builtin_ctzl (left)].info.replaces;
+
+    n += replaces < 0 || !(legs & 1UL << replaces);
+  }
+  return n;
+}
+
+static unsigned int
+quorum_of (const struct dm_log *log)
+{
+  unsigned long proved = 0;
+
+  if (log->quorum != 0 || log->voters == 0)
+    return MAX (log->quorum, 1);
+  for (unsigned int i = 0; i < log->num_legs; i++)
+    proved |= log->legs[i].info.is_new ? 0 : 1UL << i;
+
+  const unsigned int n = count (log, proved & log_all_legs (log));
+  return n >= 3 ? n / 2 + 1 : 1;
+}
+
+bool
+log_is_short (const struct dm_log *log)
+{
+  return log->voters != 0 && count (log, with_state (log, DM_LOG_IN_SYNC)) < quorum_of (log);
+}
+
+unsigned long
+log_kept (const struct dm_log *log)
+{
+  if (!log_is_short (log))
+    return 0;
+  return with_state (log, DM_LOG_OUT_OF_SYNC) & log->recorded & ~log->lacking;
+}
+
+void
+dm_log_set_quorum (struct dm_log *log, unsigned int quorum)
+{
+  log->quorum = quorum;
+}
+
+unsigned int
+dm_log_quorum (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const unsigned int quorum = quorum_of (log);
+  pthread_mutex_unlock (&log->lock);
+  return quorum;
+}
+
+bool
+dm_log_is_short (struct dm_log *log)
+{
+  if (log->voters == 0)
+    return false;
+  pthread_mutex_lock (&log->lock);
+  const bool is_short = log_is_short (log);
+  pthread_mutex_unlock (&log->lock);
+  return is_short;
+}
+
+unsigned long
+dm_log_kept (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const unsigned long kept = log_kept (log);
+  pthread_mutex_unlock (&log->lock);
+  return kept;
+}

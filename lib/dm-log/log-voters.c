@@ -1,0 +1,154 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Which copies have a vote (Q4).  A *seat* is the number in the label of a copy, and the superblock
+ * lists the seats.  So a vote goes with the disk, not with its address.
+ *
+ * A copy without a seat takes that of a voter which is gone, under a new number, in the commit that
+ * brings it into use.  That commit needs a majority of the old seats and of the new ones.  The
+ * newcomer has no vote at a start before it has a superblock, and gets that only when the old
+ * majority has (write_super).  So any majority meets one that knows of the change.
+ *
+ * A log whose seats are not known counts copies, until all of them are in use at once.
+ */
+
+#include <config.h>
+
+#include "dm-log/log-private.h"
+
+/* With more voters there would be too few numbers to go round. */
+#define MOST_SEATS (LOG_MAX_COPIES / 2)
+
+#define BIT(number) (UINT64_C (1) << (number))
+
+static unsigned long
+all_copies (const struct dm_log *log)
+{
+  unsigned long copies = 0;
+
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    copies |= log_is_there (&log->copies[i]) ? 1UL << i : 0;
+  return copies;
+}
+
+unsigned long
+log_seated (const struct dm_log *log, unsigned long copies)
+{
+  for (unsigned long left = log->seats != 0 ? copies : 0; left != 0; left &= left - 1)
+    if (!(log->seats & log_numbers (log, left & -left)))
+      copies &= ~(left & -left);
+  return copies;
+}
+
+/* Numbers go round, so that a disk which has lost its seat does not find it again. */
+unsigned int
+log_fresh_number (const struct dm_log *log)
+{
+  const uint64_t used = log->seats | log->former_seats | log_numbers (log, all_copies (log));
+  unsigned int number = log->super.next_seat;
+
+  for (unsigned int i = 1; i < LOG_MAX_COPIES && used & BIT (number); i++)
+    number = (number + 1) % LOG_MAX_COPIES;
+  return number;
+}
+
+/* Its seat, if it had one, is vacant, and stays at its place. */
+static void
+renumber (struct dm_log *log, struct log_copy *copy, unsigned int number)
+{
+  if (log->seats & BIT (copy->number)) {
+    g_free (log->places[copy->number]);
+    log->places[copy->number] = g_strdup (copy->place);
+  }
+  log->last &= ~(1UL << (copy - log->copies));
+  copy->number = number;
+  copy->superseded = copy->unplaced = true;
+}
+
+void
+log_identify (struct dm_log *log, struct log_copy *copy, int number)
+{
+  if (log->seats == 0 || number == (int)copy->number)
+    return;
+  if (number < 0 || !(log->seats & ~log_numbers (log, log->current) & BIT (number))) {
+    if ((log->seats | log->former_seats) & BIT (copy->number))
+      renumber (log, copy, log_fresh_number (log));
+    return;
+  }
+  for (struct log_copy *other = log->copies; other < log->copies + log->num_copies; other++)
+    if (log_is_there (other) && (int)other->number == number)
+      renumber (log, other, log_fresh_number (log));
+  renumber (log, copy, number);
+}
+
+/* The seat that COPY would take, or -1: one that no copy has; if possible the one at its place. */
+static int
+find_vacant (const struct dm_log *log, const struct log_copy *copy)
+{
+  const uint64_t vacant = log->seats & ~log_numbers (log, all_copies (log));
+
+  for (uint64_t left = vacant; left != 0; left &= left - 1)
+    if (copy->place != NULL && g_strcmp0 (log->places[__builtin_ctzll (left)], copy->place) == 0)
+      return __builtin_ctzll (left);
+  return vacant != 0 ? __builtin_ctzll (vacant) : -1;
+}
+
+static bool
+may_seat (const struct dm_log *log, const struct log_copy *copy, unsigned long seated)
+{
+  return log->former_seats == 0 && find_vacant (log, copy) >= 0 &&
+         log_are_enough (log, log->current | seated);
+}
+
+unsigned long
+log_nominate (struct dm_log *log, unsigned long copies)
+{
+  const unsigned long seated = log_seated (log, copies), others = copies & ~seated;
+  struct log_copy *copy = others != 0 ? &log->copies[__builtin_ctzl (others)] : NULL;
+
+  if (copy == NULL || !may_seat (log, copy, seated))
+    return seated;
+  renumber (log, copy, log_fresh_number (log));
+  return seated | (others & -others);
+}
+
+void
+log_set_seats (struct dm_log *log, uint64_t seats)
+{
+  const uint64_t new = seats & ~log->seats;
+
+  if (new != 0)
+    log->super.next_seat = (__builtin_ctzll (new) + 1) % LOG_MAX_COPIES;
+  log->former_seats = log->seats;
+  __atomic_store_n (&log->seats, seats, __ATOMIC_RELAXED);
+  log->super_wanted++;
+}
+
+unsigned long
+log_seat (struct dm_log *log, unsigned long copies)
+{
+  const unsigned long seated = log_seated (log, copies), newcomer = copies & ~seated;
+  const struct log_copy *copy = newcomer != 0 ? &log->copies[__builtin_ctzl (newcomer)] : NULL;
+  const int vacant = copy != NULL && may_seat (log, copy, seated) ? find_vacant (log, copy) : -1;
+
+  if (vacant < 0)
+    return seated;
+  log_set_seats (log, (log->seats & ~BIT (vacant)) | BIT (copy->number));
+  return copies;
+}
+
+void
+log_seats_done (struct dm_log *log, unsigned long copies)
+{
+  log->former_seats = 0;
+  if (log->seats != 0 || log->voters == 0 || log->voters > MOST_SEATS ||
+      (unsigned int)__builtin_popcountl (copies) != log->voters)
+    return;
+
+  const uint64_t seats = log_numbers (log, copies);
+  __atomic_store_n (&log->seats, seats, __ATOMIC_RELAXED);
+  log->super.next_seat = (LOG_MAX_COPIES - __builtin_clzll (seats)) % LOG_MAX_COPIES;
+  log->super_wanted++;
+}

@@ -1,0 +1,202 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The lock owns the label, and is taken before that of the fence.  A new term is durable before the
+ * label that comes with it: else a mirror would find its label with the term of another.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <glib.h>
+
+#include "leg/export.h"
+#include "leg/label-file.h"
+#include "text/log.h"
+#include "volume/mounted.h"
+
+struct export
+{
+  struct block_device *bdev;
+  struct fence *fence;
+  uint32_t cache; /* atomic */
+  pthread_mutex_t lock;
+  struct label_file *file;
+  struct replica label;
+};
+
+static bool
+open_device (struct export *e, const char *path, unsigned int direct)
+{
+  const struct dm_bdev_options options = { .flags = direct };
+  char *error = NULL;
+
+  e->bdev = dm_bdev_open (path, &options, &error);
+  if (e->bdev == NULL)
+    report_error ("%s", error != NULL ? error : strerror (errno));
+  else if (e->bdev->read_only)
+    report_error ("%s: cannot be written; make it writable for the user of this process", path);
+  free (error);
+  return e->bdev != NULL && !e->bdev->read_only;
+}
+
+/* The mirror cannot see this from its end of the connection. */
+static bool
+is_unused (const struct export *e, const char *path)
+{
+  g_autofree char *idle = NULL;
+  g_autofree char *how = mounted_how_path (path, 0, bdev_size (e->bdev), &idle);
+
+  if (how != NULL)
+    report_error ("%s: %s; end that first, or name another", path, how);
+  return how == NULL;
+}
+
+/* Beside the file itself, so that all of its names lead to the same term.  What is beside a device
+ * is gone at a reboot. */
+static char *
+terms_beside (const char *path)
+{
+  g_autofree char *real = realpath (path, NULL);
+  struct stat st;
+
+  if (real != NULL && stat (real, &st) == 0 && S_ISREG (st.st_mode))
+    return g_strconcat (real, FENCE_SUFFIX, NULL);
+  report_error ("%s: is no regular file, so its term cannot be kept beside it; say terms=FILE, on "
+                "a disk of this machine",
+                path);
+  return NULL;
+}
+
+static bool
+open_label (struct export *e, const char *path, const char *given)
+{
+  g_autofree char *terms = given != NULL ? g_strdup (given) : terms_beside (path);
+  struct term_report report;
+
+  e->fence = terms != NULL ? fence_open (terms) : NULL;
+  if (e->fence == NULL)
+    return false;
+  fence_report (e->fence, &report);
+  e->file = label_file_open (terms, report.term.number > 0, path, e->bdev, &e->label);
+  return e->file != NULL;
+}
+
+/* The device is locked first: that keeps a second server from the file of the term, too. */
+struct export *
+export_open (const char *path, const char *terms, unsigned int direct)
+{
+  struct export *e = g_new0 (struct export, 1);
+
+  pthread_mutex_init (&e->lock, NULL);
+  export_note_loss (e);
+  if (!open_device (e, path, direct) || !is_unused (e, path) || !open_label (e, path, terms))
+    g_clear_pointer (&e, export_close);
+  return e;
+}
+
+void
+export_seal (struct export *e)
+{
+  label_file_seal (e->file, &e->label, e->bdev);
+}
+
+void
+export_close (struct export *e)
+{
+  if (e == NULL)
+    return;
+  dm_bdev_close (e->bdev);
+  g_clear_pointer (&e->file, label_file_free);
+  fence_close (e->fence);
+  pthread_mutex_destroy (&e->lock);
+  g_free (e);
+}
+
+struct block_device *
+export_bdev (const struct export *e)
+{
+  return e->bdev;
+}
+
+struct fence *
+export_fence (const struct export *e)
+{
+  return e->fence;
+}
+
+static bool
+relabel (struct export *e, const struct replica *label)
+{
+  if (!label_file_set (e->file, label, 1))
+    return false;
+
+  g_autofree char *what = replica_describe (label->id != 0 ? label : &e->label);
+  if (label->id != 0)
+    g_message ("%s: this is %s now", e->bdev->name, what);
+  else
+    g_message ("%s: this no longer passes for %s, as a client that names no mirror may write it",
+               e->bdev->name, what);
+  e->label = *label;
+  return true;
+}
+
+bool
+export_connect (struct export *e, const struct replica_wish *wish, const struct term *term,
+                fence_pass *pass)
+{
+  struct term_report report;
+  bool ok = true;
+
+  *pass = FENCE_NO_PASS;
+  pthread_mutex_lock (&e->lock);
+  fence_report (e->fence, &report);
+  const enum replica_verdict verdict = replica_judge (wish, &e->label, report.in_use);
+  if (verdict == REPLICA_HAND_OVER)
+    ok = fence_hand_over (e->fence, term);
+  if (ok && verdict != REPLICA_REFUSE)
+    ok = fence_connect (e->fence, term, pass);
+  if (*pass != FENCE_NO_PASS && verdict != REPLICA_SERVE && !relabel (e, &wish->replica)) {
+    fence_disconnect (e->fence, *pass);
+    ok = false;
+  }
+  pthread_mutex_unlock (&e->lock);
+  return ok;
+}
+
+void
+export_set_mark (struct export *e, fence_pass pass, uint64_t mark, uint32_t cache)
+{
+  pthread_mutex_lock (&e->lock);
+  if (fence_enter (e->fence, pass)) {
+    if (e->label.id != 0 && mark > label_file_mark (e->file) &&
+        cache == __atomic_load_n (&e->cache, __ATOMIC_RELAXED))
+      label_file_set (e->file, &e->label, mark);
+    fence_leave (e->fence);
+  }
+  pthread_mutex_unlock (&e->lock);
+}
+
+void
+export_note_loss (struct export *e)
+{
+  __atomic_store_n (&e->cache, g_random_int () | 1, __ATOMIC_RELAXED);
+}
+
+void
+export_report (struct export *e, struct term_report *report)
+{
+  pthread_mutex_lock (&e->lock);
+  fence_report (e->fence, report);
+  report->replica = e->label;
+  report->mark = label_file_mark (e->file);
+  report->cache = __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
+  pthread_mutex_unlock (&e->lock);
+}

@@ -1,0 +1,157 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <sys/socket.h>
+
+#include "base/path.h"
+#include "base/value.h"
+#include "leg/options.h"
+#include "request/listener.h"
+#include "request/request.h"
+#include "text/log.h"
+
+#define MOST_REPLICAS 1000000
+
+#define CLOSED                                                                                     \
+  "with dir=, whoever reaches the port could read and overwrite all volumes; make a key with "     \
+  "'dmioctl keygen' and give nbdkit --tls=require --tls-psk=FILE, or say trusted-network=yes"
+
+static bool
+set_path (const char *key, const char *value, char **path)
+{
+  if (*path != NULL) {
+    report_error ("%s= is given twice; each file needs a server of its own, or use one dir=", key);
+    return false;
+  }
+  *path = path_absolute (value, NULL);
+  return true;
+}
+
+static bool
+set_terms (struct options *o, const char *value)
+{
+  if (!value_is_setting (value))
+    return set_path ("terms", value, &o->terms);
+  report_error ("terms=%s: this looks like a setting, but the term is always kept; name a file "
+                "(./%s is one of that name), or leave out terms= to keep it beside the file that "
+                "is served",
+                value, value);
+  return false;
+}
+
+/* These return what is wrong with VALUE, or NULL. */
+
+static const char *
+set_direct (struct options *o, const char *value)
+{
+  bool on = false;
+  const char *why = value_parse_bool (value, &on);
+
+  o->dir.direct = on ? DM_BDEV_DIRECT : DM_BDEV_BUFFERED;
+  return why;
+}
+
+static const char *
+set_max_replicas (struct options *o, const char *value)
+{
+  guint64 n;
+
+  if (!g_ascii_string_to_unsigned (value, 10, 1, MOST_REPLICAS, &n, NULL))
+    return "give a number from 1 to " G_STRINGIFY (MOST_REPLICAS);
+  o->dir.max_replicas = n;
+  return NULL;
+}
+
+static const char *
+set_max_size (struct options *o, const char *value)
+{
+  const char *why = value_parse_size (value, &o->dir.max_size);
+
+  return why == NULL && o->dir.max_size == 0 ? "give a size such as 500G" : why;
+}
+
+bool
+options_set (struct options *o, const char *key, const char *value)
+{
+  const char *why;
+
+  if (value_is (key, "file"))
+    return set_path ("file", value, &o->file);
+  if (value_is (key, "dir"))
+    return set_path ("dir", value, &o->dir.path);
+  if (value_is (key, "terms"))
+    return set_terms (o, value);
+
+  if (value_is (key, "direct"))
+    why = set_direct (o, value);
+  else if (value_is (key, "trusted-network"))
+    why = value_parse_bool (value, &o->is_trusted);
+  else if (value_is (key, "max-replicas"))
+    why = set_max_replicas (o, value);
+  else if (value_is (key, "max-size"))
+    why = set_max_size (o, value);
+  else {
+    report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE; and "
+                  "dir=DIRECTORY, trusted-network=yes, max-replicas=N and max-size=SIZE",
+                  key);
+    return false;
+  }
+  if (o->only_for_dir == NULL && !value_is (key, "direct"))
+    o->only_for_dir = g_strdup (key);
+  if (why != NULL)
+    report_error ("%s=%s: %s", key, value, why);
+  return why == NULL;
+}
+
+bool
+options_complete (struct options *o)
+{
+  const bool has_dir = o->dir.path != NULL;
+
+  if (o->dir.max_replicas == 0)
+    o->dir.max_replicas = DIRECTORY_MAX_REPLICAS;
+  if (o->dir.max_size == 0)
+    o->dir.max_size = DIRECTORY_MAX_SIZE;
+
+  if (!has_dir && o->file == NULL)
+    report_error ("no file was given; name a file or block device, for example: nbdkit dmio-leg "
+                  "a.img; or dir=DIRECTORY");
+  else if (has_dir && (o->file != NULL || o->terms != NULL))
+    report_error ("%s= has no meaning with dir=; leave out one of them",
+                  o->file != NULL ? "file" : "terms");
+  else if (!has_dir && o->only_for_dir != NULL)
+    report_error ("%s= has no meaning without dir=; leave it out", o->only_for_dir);
+  else if (has_dir && !o->is_trusted && listener_is_tcp () && !listener_authenticates ())
+    report_error (CLOSED);
+  else
+    return true;
+  return false;
+}
+
+void
+options_clear (struct options *o)
+{
+  g_free (o->file);
+  g_free (o->terms);
+  g_free (o->dir.path);
+  g_free (o->only_for_dir);
+}
+
+/* The command line does not show what kind of socket nbdkit was handed. */
+bool
+options_admit (const struct options *o)
+{
+  struct sockaddr_storage peer = { .ss_family = AF_UNSPEC };
+  socklen_t length = sizeof peer;
+
+  if (o->dir.path == NULL || o->is_trusted || (nbdkit_is_tls () == 1 && listener_authenticates ()))
+    return true;
+  if (nbdkit_peer_name ((struct sockaddr *)&peer, &length) == 0 && peer.ss_family == AF_UNIX)
+    return true;
+  report_error ("a client is refused: " CLOSED);
+  return false;
+}

@@ -1,0 +1,25 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Where and how nbdkit listens.  It tells a plugin nothing of that, so its command line is read. */
+
+#ifndef DMIO_LISTENER_H
+#define DMIO_LISTENER_H
+
+#include <stdbool.h>
+
+/* nbdkit binds its address only after the plugin is ready, and a takeover has then ended the old
+ * server.  So try that before (Q5).  False after report_error. */
+extern bool listener_probe (void);
+
+/* True if it is going to listen on TCP; and if it admits only clients that have a key. */
+extern bool listener_is_tcp (void);
+extern bool listener_authenticates (void);
+
+/* For .after_fork: the kernel ends TCP connections whose other machine has been gone for a minute.
+ */
+extern void listener_keep_alive (void);
+
+#endif /* DMIO_LISTENER_H */
