@@ -50,6 +50,7 @@ EXTRA_DIST = \
 	systemd/dmio-attach@.service \
 	systemd/dmio-failed@.service \
 	systemd/dmio-generator \
+	systemd/dmio-leg.service \
 	systemd/dmio-notify \
 	systemd/dmio-scrub@.service \
 	systemd/dmio-scrub@.timer \

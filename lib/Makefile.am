@@ -251,6 +251,8 @@ libdmio_volume_la_SOURCES = \
 	volume/assemble.c \
 	volume/claim.c \
 	volume/claim.h \
+	volume/cluster.c \
+	volume/cluster.h \
 	volume/config-file.c \
 	volume/config-file.h \
 	volume/contents.c \
@@ -286,7 +288,10 @@ libdmio_volume_la_SOURCES = \
 	volume/log-files-private.h \
 	volume/log-files-room.c \
 	volume/log-files-start.c \
+	volume/log-files-voters.c \
 	volume/log-files.h \
+	volume/machine.c \
+	volume/machine.h \
 	volume/open.c \
 	volume/open.h \
 	volume/overwrite.c \

@@ -122,6 +122,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-list.h \
 	tool/dmioctl-log.c \
 	tool/dmioctl-log.h \
+	tool/dmioctl-machines.c \
+	tool/dmioctl-machines.h \
 	tool/dmioctl-merge.c \
 	tool/dmioctl-merge.h \
 	tool/dmioctl-metrics.c \

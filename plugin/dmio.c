@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #define NBDKIT_API_VERSION 2
@@ -67,6 +68,7 @@
   "log-quorum=any with any one of them (default).\n"                    \
   "takeover=yes   Start although another server may be running, and\n"  \
   "               stop that.  Needs log-quorum=majority.\n"             \
+  "retry=yes      Exit with 75, not 1, if a later start may succeed.\n" \
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \
@@ -240,8 +242,12 @@ dmio_get_ready (void)
   if (path != NULL && (dmio.socket = control_socket_new (path)) == NULL)
     return -1;
   if (check (volume_assemble (dmio.volume, &error), &error) == -1) {
+    const bool is_for_now = volume_may_start_later (dmio.volume);
+
     g_clear_pointer (&dmio.volume, volume_free);
     g_clear_pointer (&dmio.socket, control_socket_free);
+    if (is_for_now)
+      exit (EX_TEMPFAIL);
     return -1;
   }
   dmio.mirror = volume_mirror (dmio.volume);

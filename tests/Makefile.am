@@ -139,6 +139,8 @@ plugin_tests = \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
 	names/test-by-hand.sh \
+	names/test-cluster.sh \
+	names/test-cluster-waits.sh \
 	names/test-create.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
@@ -225,6 +227,7 @@ plugin_tests = \
 	plugin/test-added-log.sh \
 	plugin/test-attach.sh \
 	nbd/test-late-write.sh \
+	nbd/test-leg-directory.sh \
 	nbd/test-leg-server.sh \
 	plugin/test-other-disk.sh \
 	plugin/test-recovery-edited.sh \
@@ -780,6 +783,7 @@ EXTRA_DIST = \
 	lib/leg-servers.sh \
 	lib/machines.sh \
 	lib/mirror.sh \
+	names/cluster.sh \
 	names/named.sh \
 	lib/own-mounts.sh \
 	lib/preload.c \

@@ -398,6 +398,13 @@ bdev_mark (const struct block_device *bdev)
   return __atomic_load_n (&bdev_whole (bdev)->mark, __ATOMIC_RELAXED);
 }
 
+/* True if it was claimed for a mirror with a log, and its leg server is of a release that keeps none. */
+static inline bool
+bdev_is_on_old_server (const struct block_device *bdev)
+{
+  return bdev->leg_server != NULL && !bdev_whole (bdev)->read_only && bdev_mark (bdev) == 0;
+}
+
 /* Raise that durably, on a device that has one, and is claimed.  Returns 0; or a negative errno, also if the server may
  * have lost its cache since the device was connected.  Waits for the server.
  */

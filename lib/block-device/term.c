@@ -37,6 +37,15 @@ term_host (const struct term *term)
   return dash != NULL ? dash + 1 : term->owner;
 }
 
+bool
+term_is_of_host (const struct term *term, const char *host)
+{
+  struct term own;
+
+  term_init (&own, 0, 0, host);
+  return strcmp (term_host (term), term_host (&own)) == 0;
+}
+
 char *
 term_format (const struct term *term)
 {

@@ -32,6 +32,9 @@ extern void term_init (struct term *term, uint64_t highest, uint64_t id, const c
 /* The host name of its owner: a part of TERM. */
 extern const char *term_host (const struct term *term);
 
+/* True if term_init has made it for HOST. */
+extern bool term_is_of_host (const struct term *term, const char *host);
+
 /* "NUMBER.OWNER.COUNT", to be freed with g_free; and back, false if TEXT is something else. */
 extern char *term_format (const struct term *term);
 extern bool term_parse (const char *text, struct term *term);

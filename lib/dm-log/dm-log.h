@@ -258,6 +258,7 @@ struct dm_log_copy_status {
   bool reachable;               /* its device is not away; one that is stays in use until a commit fails */
   uint64_t oldest_request;      /* nsec for which one has been under way on its device, at least */
   bool cannot_flush;            /* see bdev_cannot_flush */
+  bool old_server;              /* see bdev_is_on_old_server */
   bool held_open;               /* dm_log_release has left it open: see bdev_is_locked_out */
 };
 /* The status of copy I of all copies, from 0.  False if there are no more. */
@@ -316,6 +317,9 @@ extern bool dm_log_set_term (struct dm_log *log, const struct term *term, const 
 
 /* See struct dm_log_rules.  It is 0 for ever, or never. */
 extern unsigned int dm_log_voters (const struct dm_log *log);
+
+/* The places of the voters, as far as they are known, to be freed with g_strfreev.  Does not wait. */
+extern char **dm_log_voter_places (struct dm_log *log);
 
 #define DM_LOG_LEAST_VOTERS 3
 

@@ -254,7 +254,7 @@ describe (const struct io_region *region, struct log_description *d, bool bitmap
     describe_super (&r);
     describe_blocks (&r, bitmaps);
     log_read_where (&r.g, r.find.super.uuid, region, &r.writer, d->places,
-                    bitmaps ? LOG_MAX_COPIES : MAX (g_bit_storage (d->copies), (unsigned int) (d->copy + 1)));
+                    bitmaps ? LOG_MAX_COPIES : MAX (g_bit_storage (d->copies | r.find.super.seats), (unsigned int) (d->copy + 1)));
   }
   log_writer_fini (&r.writer);
   g_ptr_array_add (r.invalid, NULL);

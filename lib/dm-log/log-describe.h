@@ -53,7 +53,7 @@ extern const char *log_state_name (enum dm_log_state state);
 extern bool log_describe (const struct io_region *region,
                           struct log_description *d, char **error);
 /* The same without the bitmaps, which are not read: no chunks are counted.  Places of other copies that are
- * not in use may be left out.
+ * neither in use nor voters may be left out.
  */
 extern bool log_describe_members (const struct io_region *region,
                                   struct log_description *d, char **error);

@@ -284,6 +284,11 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   if (copies != 0 && (log->copy_missing || lost != 0 || log->unproven) && log->voters == 0 &&
       log_commit (log, false) < 0)
     copies = 0;
+
+  /* What rules may be on one machine alone, which can be lost while other copies are erased. */
+  const unsigned long first = log->seats != 0 ? log_oldest_needed (log, copies) : 0;
+  if (first != 0)
+    copies &= ~log_bring_in (log, first, LOG_LABEL_USED);
   if (copies != 0)
     log_bring_in (log, copies, LOG_LABEL_USED);
   r = log_commit (log, true);

@@ -162,6 +162,8 @@ add_copies (struct log_finds *f, struct dm_log *log)
       if (keep)
         c->number = f->find[i].number;
       c->labelled_leg = f->find[i].leg;
+      if (!f->find[i].current && keep)
+        c->known = f->find[i].what == LOG_FIND_VALID ? log_position_of (&f->find[i].super) : f->find[i].known;
       c->set_back = f->find[i].set_back;
       c->late = f->find[i].doubtful;
       if (c->late)

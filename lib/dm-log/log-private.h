@@ -74,6 +74,7 @@ struct log_copy {
   unsigned int number;          /* its bit in log_super.copies */
   int labelled_leg;             /* what its label said at the start: see log_encode_label */
   unsigned int newest;          /* slot of its newer superblock: 0 or 1 */
+  struct log_position known;    /* of its superblock or label, if it was out of use at the start; else zero */
   bool too_small;               /* it has no room for this log */
   bool superseded;              /* the copies in use have recorded that it is out of use */
   bool unplaced;                /* the others have to record its place before it comes into use */
@@ -486,6 +487,9 @@ extern unsigned int log_fresh_number (const struct dm_log *log);
 
 /* The place of COPY, which is not in use, holds a copy with a vote that has this NUMBER; or -1. */
 extern void log_identify (struct dm_log *log, struct log_copy *copy, int number);
+
+/* The oldest of COPIES, as many as those in use lack for a majority.  Need not be leading. */
+extern unsigned long log_oldest_needed (const struct dm_log *log, unsigned long copies);
 
 /* Those of COPIES that can come into use together: at most one of them has no seat yet. */
 extern unsigned long log_nominate (struct dm_log *log, unsigned long copies);

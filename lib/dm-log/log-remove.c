@@ -87,7 +87,8 @@ forget (struct dm_log *log, const struct log_writer *writer, unsigned int i, boo
   log->old_strings = g_slist_prepend (log->old_strings, copy->name);
   log->old_strings = g_slist_prepend (log->old_strings, copy->place);
   log->old_strings = g_slist_prepend (log->old_strings, copy->leg);
-  g_clear_pointer (&log->places[copy->number], g_free);
+  if (!(log->seats & UINT64_C (1) << copy->number))
+    g_clear_pointer (&log->places[copy->number], g_free);
   *copy = (struct log_copy) { .region = { .bdev = NULL } };
   log->last &= ~(1UL << i);
   others = log->current;

@@ -102,3 +102,17 @@ dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool
   pthread_mutex_unlock (&log->lock);
   return r;
 }
+
+char **
+dm_log_voter_places (struct dm_log *log)
+{
+  char **places = g_new0 (char *, LOG_MAX_COPIES + 1), **next = places;
+
+  pthread_mutex_lock (&log->lock);
+  for (uint64_t left = log->seats != 0 ? log->seats : ~UINT64_C (0); left != 0 && log->voters != 0;
+       left &= left - 1)
+    if ((*next = g_strdup (log_place_of (log, __builtin_ctzll (left)))) != NULL)
+      next++;
+  pthread_mutex_unlock (&log->lock);
+  return places;
+}

@@ -42,6 +42,23 @@ log_seated (const struct dm_log *log, unsigned long copies)
   return copies;
 }
 
+unsigned long
+log_oldest_needed (const struct dm_log *log, unsigned long copies)
+{
+  unsigned long chosen = 0;
+
+  for (copies = log_seated (log, copies);
+       copies != 0 && !log_are_enough (log, log->current | chosen); copies &= ~chosen) {
+    unsigned int oldest = __builtin_ctzl (copies);
+
+    for (unsigned long left = copies; left != 0; left &= left - 1)
+      if (log_is_before (log->copies[__builtin_ctzl (left)].known, log->copies[oldest].known))
+        oldest = __builtin_ctzl (left);
+    chosen |= 1UL << oldest;
+  }
+  return chosen;
+}
+
 /* Numbers go round, so that a disk which has lost its seat does not find it again. */
 unsigned int
 log_fresh_number (const struct dm_log *log)
@@ -83,7 +100,8 @@ log_identify (struct dm_log *log, struct log_copy *copy, int number)
   renumber (log, copy, number);
 }
 
-/* The seat that COPY would take, or -1: one that no copy has; if possible the one at its place. */
+/* The seat that COPY would take, or -1: one that no copy has; the one at its place, or any
+ * as long as log= names the voters. */
 static int
 find_vacant (const struct dm_log *log, const struct log_copy *copy)
 {
@@ -92,7 +110,7 @@ find_vacant (const struct dm_log *log, const struct log_copy *copy)
   for (uint64_t left = vacant; left != 0; left &= left - 1)
     if (copy->place != NULL && g_strcmp0 (log->places[__builtin_ctzll (left)], copy->place) == 0)
       return __builtin_ctzll (left);
-  return vacant != 0 ? __builtin_ctzll (vacant) : -1;
+  return vacant != 0 && !log->super.appointed ? __builtin_ctzll (vacant) : -1;
 }
 
 static bool

@@ -302,6 +302,7 @@ struct dm_mirror_leg_status {
   bool unreachable;             /* it is used, but its device is away */
   bool unflushed;               /* it is in sync, but a flush of it has failed (F1) */
   bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
+  bool old_server;              /* see bdev_is_on_old_server */
   char *why_not_replaced;       /* NULL, or why it stays although its successor is in sync */
   bool by_user;                 /* FAILED until dm_mirror_add, as by dm_mirror_fail */
   bool stuck;                   /* it does not come back before the user does something */

@@ -399,6 +399,8 @@ members_accept_cache (struct dm_mirror *m, unsigned int leg)
 bool
 members_resume_kept (struct dm_mirror *m, unsigned int leg)
 {
+  STORE (members_bdev (m, leg)->has_old_changes, dm_log_is_dirty (m->log));
+
   const bool is_whole = members_has_same_cache (m, leg) || !dm_log_is_dirty (m->log);
   struct members *ms = members_lock (m);
   const unsigned long others = members_written (m) & ~(1UL << leg);
@@ -457,6 +459,7 @@ members_resume_alone (struct dm_mirror *m, unsigned int leg)
   members_set_partial (ms, 0);
   members_unlock (m);
 
+  STORE (members_bdev (m, leg)->has_old_changes, dm_log_is_dirty (m->log));
   const bool revived = bdev_revive (members_bdev (m, leg)) == 0;
 
   const bool is_whole = revived && members_has_same_cache (m, leg);

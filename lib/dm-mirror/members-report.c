@@ -248,6 +248,7 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     .unreachable = written && bdev != NULL && bdev_is_away (bdev),
     .unflushed = ms->unflushed & 1UL << leg,
     .cannot_flush = written && bdev != NULL && bdev_cannot_flush (bdev),
+    .old_server = m->log != NULL && bdev != NULL && bdev_is_on_old_server (bdev),
     .by_user = l->by_user,
     .stuck = l->stuck || (l->state == DM_MIRROR_MISSING && !l->given),
     .out_of_sync = m->log != NULL ? mirror_chunk_bytes (m, dm_log_out_of_sync (m->log, leg)) : 0,

@@ -620,6 +620,9 @@ follow_log (struct volume *v)
   v->spares = spares_new (&options, v->scheduler);
   v->returns = returns_new (
     &(struct returns_options){ v->mirror, v->log, &v->owner, volume_take_back, v }, v->scheduler);
+  v->cluster = cluster_new (
+    &(struct cluster_options){ v->mirror, v->log, v->files, &v->owner, v->params.timeout },
+    v->scheduler);
   dm_log_listen (v->log, log_has_changed, v);
   registry_update (v->registry);
 }
@@ -659,6 +662,9 @@ finish (struct volume *v, const struct findings *found)
   }
   if (found->loaded)
     report_loaded_log (v);
+  if (v->log != NULL && dm_log_voters (v->log) != 0 && dm_log_quorum (v->log) == 1 &&
+      !v->params.readonly)
+    owner_message (&v->owner, VOLUME_QUORUM_OF_ONE);
 }
 
 /* A start that is refused leaves no new file, and no new label. */
@@ -689,6 +695,29 @@ open_members (struct volume *v, struct findings *found, char **error)
   return legs_open (v->legs, error) && open_log (v, found, error);
 }
 
+/* The connections of this host's last server seem open for a while after a power cut. */
+static bool
+may_start_later (struct volume *v)
+{
+  struct claim_devices d;
+  bool is_held_up = false;
+
+  if (v->files == NULL || !v->params.retry)
+    return false;
+  get_devices (v, &d);
+  for (unsigned int i = 0; i < d.num_copies; i++) {
+    const struct term_report *server = d.copies[i].region.bdev->leg_server;
+
+    if (server == NULL || !server->in_use || !bdev_is_unclaimed (d.copies[i].region.bdev))
+      continue;
+    if (!term_is_of_host (&server->term, g_get_host_name ()))
+      return false;
+    is_held_up = true;
+  }
+  return is_held_up || d.num_legs < legs_count (v->legs) ||
+         log_files_unopened (v->files, false) > 0;
+}
+
 bool
 volume_assemble (struct volume *v, char **error)
 {
@@ -706,8 +735,10 @@ volume_assemble (struct volume *v, char **error)
   ok = ok && make_mirror (v, error);
   if (ok)
     finish (v, &found);
-  else
+  else {
+    v->may_start_later = may_start_later (v);
     undo (v, &labels);
+  }
   labelling_end (&labels, ok, &v->owner);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     g_free (found.lost[i]);

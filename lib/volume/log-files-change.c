@@ -95,13 +95,11 @@ zero_start (const struct device *d, char **error)
   return r == 0 || spec_refuse (error, d->spec, "cannot be written; name another place");
 }
 
-/* If this fails, the log does not know the copy. */
 static bool
-begin_to_use (struct log_files *f, struct copy *c, char **error)
+prepare (struct log_files *f, struct copy *c, char **error)
 {
   const struct spec *spec = c->dev.spec;
   g_autofree char *lost = NULL;
-  struct block_device *bdev;
 
   if (!copy_open_or_create (f, c, error) ||
       !overwrite_may_add_copy (&c->dev, f->log, f->dialogue, &lost, error) ||
@@ -109,10 +107,20 @@ begin_to_use (struct log_files *f, struct copy *c, char **error)
                      f->dialogue != NULL && f->dialogue->overwrite, error))
     return false;
   overwrite_report (f->owner, f->dialogue, spec, lost);
-  if (lost != NULL && !zero_start (&c->dev, error))
+  return lost == NULL || zero_start (&c->dev, error);
+}
+
+/* If this fails, the log does not know the copy. */
+static bool
+begin_to_use (struct log_files *f, struct copy *c, char **error)
+{
+  const struct spec *spec = c->dev.spec;
+
+  if (!prepare (f, c, error))
     return false;
+
+  struct block_device *bdev = c->dev.region.bdev;
   copy_give_to_log (f, c);
-  bdev = c->dev.region.bdev;
   if (dm_log_restore_copy (f->log, bdev))
     return true;
   /* The caller closes the device, and the kernel may still be writing there: no bound is safe. */
@@ -338,6 +346,38 @@ find (struct log_files *f, const char *text)
   return spec != NULL ? copies_find (f, spec) : NULL;
 }
 
+/* The seat comes first, and the copy that takes it after that; OLD or SPEC may be NULL.  Once the
+ * voters have changed, what is left to do does not take that back. */
+static bool
+change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
+{
+  const char *from = old != NULL ? old->place : NULL;
+  struct copy *c = spec != NULL && may_add (f, spec, error) ? copies_append (f, spec, NULL) : NULL;
+  const char *to = c != NULL ? c->place : NULL;
+  g_autofree char *why = NULL;
+
+  if (spec != NULL && c == NULL)
+    return false;
+  if (c != NULL)
+    c->mode = S_IRUSR | S_IWUSR;
+
+  const bool changed = copies_change_voters (f, from, to, true, error) &&
+                       (c == NULL || prepare (f, c, error)) &&
+                       copies_change_voters (f, from, to, false, error);
+  if (c != NULL)
+    copy_settle (c, changed);
+  if (c != NULL && !changed)
+    copies_drop (f, c);
+  else if (c != NULL) {
+    copy_give_to_log (f, c);
+    if (!dm_log_restore_copy (f->log, c->dev.region.bdev))
+      shortfall (f, "log copy '%s': cannot be written now, and gets its vote when it can", to);
+  }
+  if (changed && old != NULL && !remove_copy (f, old, NULL, false, &why))
+    shortfall (f, "%s; it has no vote any more, and is forgotten at the next start", why);
+  return changed;
+}
+
 static bool
 change (struct log_files *f, const char *from, const char *to, char **error)
 {
@@ -350,11 +390,16 @@ change (struct log_files *f, const char *from, const char *to, char **error)
                    "there is no copy of the log '%s'; 'dmioctl log list' shows them: give a number "
                    "or a place",
                    from);
+  if (to == NULL && dm_log_voters (f->log) != 0)
+    return change_voter (f, old, NULL, error);
   if (to == NULL)
     return old != NULL && remove_copy (f, old, NULL, false, error);
   spec = spec_parse_log (to, error);
   if (spec == NULL)
     return false;
+  if (dm_log_voters (f->log) != 0)
+    return change_voter (f, old, spec, error);
+
   /* The server may have died when the copy was being moved there. */
   added = old != NULL ? copies_find (f, spec) : NULL;
   if (added != NULL && added != old && status_of (f, added).in_use)
@@ -376,10 +421,6 @@ log_files_change (struct log_files *f, const char *from, const char *to, struct 
 {
   bool ok;
 
-  /* Other servers count on the same copies. */
-  if (dm_log_voters (f->log) != 0)
-    return refuse (error, "with log-quorum=majority the copies of the log cannot be changed while "
-                          "the mirror runs: start it with other log=, the same on all hosts");
   copies_lock (f, dialogue);
   ok = change (f, from, to, error);
   copies_unlock (f);

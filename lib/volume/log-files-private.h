@@ -4,7 +4,8 @@
  */
 
 /* The list of copies, for log-files-open.c; for log-files-start.c and log-files-change.c, which
- * call that; and for log-files-room.c, which they all call.
+ * call that; and for log-files-room.c and
+ * log-files-voters.c.
  *
  * After the start the lock owns the list.  It is held while a copy is opened or changed, so that
  * none is opened twice.  Only commands that change something and the return of a leg take it: never
@@ -101,6 +102,14 @@ extern struct dm_log_copy copy_describe (const struct copy *c);
 extern void copy_give_to_log (struct log_files *f, struct copy *c);
 /* For a sidecar: true if a symbolic link in the name of its leg leads to another file now. */
 extern bool copy_is_left_behind (struct log_files *f, const struct copy *c);
+
+/* At a start with a majority, when the copies that log= names are open: open the voters that the
+ * log has instead, if it names them. */
+extern void copies_follow_voters (struct log_files *f);
+
+/* As dm_log_change_voters. */
+extern bool copies_change_voters (struct log_files *f, const char *from, const char *to,
+                                  bool only_check, char **error);
 
 /* The volume may have grown without this open copy of LOG: if its file is too small now, make it
  * larger.  True if it has done so.

@@ -114,6 +114,8 @@ open_named (struct log_files *f, char **error)
     owner_error (f->owner, "%s", why);
     c->mode = 0;
   }
+  if (any && majority && !is_new)
+    copies_follow_voters (f);
   return any || refuse (error, UNREACHABLE);
 }
 

@@ -95,6 +95,10 @@ extern bool log_files_remove_left (struct log_files *f, const char *id, struct d
 extern bool log_files_change (struct log_files *f, const char *from, const char *to,
                               struct dialogue *dialogue, char **error);
 
+/* With a majority: true if the voters allow that now.  FROM and TO are places. */
+extern bool log_files_may_change_voters (struct log_files *f, const char *from, const char *to,
+                                         char **error);
+
 /* Make the sidecar of the leg with this ID, which returns, if it could not be opened. */
 extern void log_files_heal_sidecar (struct log_files *files, const char *id);
 

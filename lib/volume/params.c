@@ -156,6 +156,12 @@ set_takeover (struct params *p, const char *value, char **error)
 }
 
 static bool
+set_retry (struct params *p, const char *value, char **error)
+{
+  return parse_bool (value, &p->retry, error);
+}
+
+static bool
 set_grow (struct params *p, const char *value, char **error)
 {
   return parse_bool (value, &p->grow, error);
@@ -293,6 +299,7 @@ static const struct {
   { "degraded", set_degraded, .of_log = true },
   { "log-quorum", set_log_quorum, .of_log = true },
   { "takeover", set_takeover, .of_log = true },
+  { "retry", set_retry, .of_log = true },
   { "grow", set_grow, .of_log = true },
   { "quorum", set_quorum, .of_log = true, .is_setting = true },
   { "resync-rate", set_resync_rate, .of_log = true, .is_setting = true },
@@ -325,7 +332,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
     return refuse (
       error,
       "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
-      "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, "
+      "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, retry=yes, "
       "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
       "reconnect-window=TIME, "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "

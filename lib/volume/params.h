@@ -34,7 +34,7 @@ struct params {
   enum dm_mirror_read read;
   unsigned int timeout; /* seconds; 0: the default */
   enum params_log_quorum log_quorum;
-  bool degraded, takeover, grow;
+  bool degraded, takeover, retry, grow;
   bool readonly;
   char *control;        /* absolute path; NULL: no socket */
   uint64_t resync_rate; /* bytes per second; 0: no limit */

@@ -56,8 +56,12 @@ volume_may_change (struct volume *v, bool needs_copy, char **error)
 int
 volume_find_leg (struct volume *v, const char *text, char **error)
 {
-  const int slot = legs_find_slot (v->legs, text);
+  AUTO_MEMBER machine;
+  int slot = legs_find_slot (v->legs, text);
 
+  cluster_parse (v->cluster, text, &machine);
+  if (slot < 0 && machine.leg != NULL)
+    slot = legs_find_slot (v->legs, machine.leg);
   if (slot < 0)
     refuse (error,
             "there is no leg '%s'; 'dmioctl status' shows the legs: give a number, a name, or a "
@@ -190,10 +194,75 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   return ok;
 }
 
+/* Add what TEXT means; the leg with the number REPLACES, or the voter at INSTEAD, goes for it.  A
+ * machine that replaces a leg gets the vote when that is removed. */
+static bool
+add_member (struct volume *v, const char *text, const char *replaces, const char *instead,
+            struct volume_change *c, char **error)
+{
+  AUTO_MEMBER machine;
+
+  cluster_parse (v->cluster, text, &machine);
+  if (machine.log == NULL || legs_find_slot (v->legs, text) >= 0)
+    return add (v, text, replaces, c, error);
+  if (machine.leg == NULL && replaces != NULL)
+    return refuse (error, "a witness has no data, so it cannot replace a leg; add it, and remove "
+                          "the leg");
+  if (!cluster_prepare (v->cluster, &machine, instead, error))
+    return false;
+
+  const bool has_leg = machine.leg != NULL && add (v, machine.leg, replaces, c, error);
+  if (*error == NULL && (replaces != NULL ||
+                         cluster_pass_vote (v->cluster, instead, machine.log, &c->dialogue, error)))
+    return true;
+  if (has_leg)
+    return refuse (error, "the leg is added, but its machine has no vote: %s", *error);
+  cluster_abandon (v->cluster, &machine);
+  return false;
+}
+
+/* The place of its copy of the log, if TEXT is a machine that has a vote and no leg; else NULL. */
+static char *
+find_witness (struct volume *v, const char *text)
+{
+  AUTO_MEMBER machine;
+
+  cluster_parse (v->cluster, text, &machine);
+  if (machine.log == NULL || (machine.leg != NULL && legs_find_slot (v->legs, machine.leg) >= 0))
+    return NULL;
+
+  g_auto (GStrv) places = dm_log_voter_places (v->log);
+  return g_strv_contains ((const char *const *)places, machine.log) ? g_strdup (machine.log) : NULL;
+}
+
+/* The machine of a leg that is removed gives its vote to that of the leg's successor. */
+static bool
+pass_vote (struct volume *v, unsigned int slot, struct dialogue *dialogue, char **error)
+{
+  const int next = dm_mirror_find_replacement (v->mirror, slot);
+  g_autofree char *from = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
+  g_autofree char *to = next >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, next)) : NULL;
+  struct dialogue nobody = { .remarks = NULL };
+
+  return cluster_pass_vote (v->cluster, from, to, dialogue != NULL ? dialogue : &nobody, error);
+}
+
+/* Q2: a command that gives less than the default says so. */
+static void
+remark_on_quorum (struct volume *v, unsigned int before, struct dialogue *dialogue)
+{
+  if (dm_log_is_short (v->log))
+    remark (&v->owner, dialogue, G_LOG_LEVEL_CRITICAL,
+            "fewer legs are in sync than quorum= wants, so writes wait until another is");
+  else if (dm_log_voters (v->log) != 0 && before > 1 && dm_log_quorum (v->log) == 1)
+    remark (&v->owner, dialogue, G_LOG_LEVEL_MESSAGE, "from now on " VOLUME_QUORUM_OF_ONE);
+}
+
 bool
 volume_leg_add (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) && add (v, c->what, NULL, c, error));
+  return end (v,
+              volume_may_change (v, true, error) && add_member (v, c->what, NULL, NULL, c, error));
 }
 
 /* The sidecar goes first: if the server dies in between, the next one finds a leg without a copy,
@@ -204,7 +273,7 @@ volume_remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialog
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
 
-  if (!dm_mirror_may_remove (v->mirror, slot, error) ||
+  if (!dm_mirror_may_remove (v->mirror, slot, error) || !pass_vote (v, slot, dialogue, error) ||
       !log_files_remove_sidecar (v->files, id, dialogue, error))
     return false;
   if (legs_remove (v->legs, slot, error))
@@ -216,11 +285,18 @@ volume_remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialog
 bool
 volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 {
-  const int slot = begin (v, c, error);
+  g_autofree char *witness = find_witness (v, c->what);
   struct damage_list *damage;
 
+  if (witness != NULL)
+    return end (v, volume_may_change (v, true, error) &&
+                     log_files_change (v->files, witness, NULL, &c->dialogue, error));
+
+  const int slot = begin (v, c, error);
+  const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
   if (slot < 0 || !volume_remove_slot (v, slot, &c->dialogue, error))
     return end (v, false);
+  remark_on_quorum (v, quorum, &c->dialogue);
   damage = g_new (struct damage_list, 1);
   dm_mirror_get_damage (v->mirror, damage);
   if (damage->n > 0)
@@ -236,15 +312,22 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 bool
 volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
 {
-  const int slot = begin (v, c, error);
+  g_autofree char *witness = c->to != NULL ? find_witness (v, c->what) : NULL;
   char number[16];
   int other;
 
+  if (witness != NULL)
+    return end (v, volume_may_change (v, true, error) &&
+                     add_member (v, c->to, NULL, witness, c, error));
+
+  const int slot = begin (v, c, error);
   if (slot < 0)
     return false;
   g_snprintf (number, sizeof number, "%u", dm_mirror_leg_number (v->mirror, slot));
+
+  g_autofree char *vote = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
   if (c->to != NULL)
-    return end (v, add (v, c->to, number, c, error));
+    return end (v, add_member (v, c->to, number, vote, c, error));
   other = dm_mirror_find_replacement (v->mirror, slot);
   if (other < 0)
     return refuse (error, "region '%s' is not being replaced", dm_mirror_leg_id (v->mirror, slot));

@@ -12,6 +12,7 @@
 #define DMIO_VOLUME_PRIVATE_H
 
 #include "dm-mirror/dm-mirror.h"
+#include "volume/cluster.h"
 #include "volume/discover.h"
 #include "volume/owner.h"
 #include "volume/params-source.h"
@@ -28,16 +29,22 @@ struct volume {
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
-  struct log_files *files; /* NULL with log=none, as are the next five */
+  struct log_files *files; /* NULL with log=none, as are the next six */
   struct registry *registry;
   struct spares *spares;
   struct returns *returns;
+  struct cluster *cluster; /* NULL unless it is on machines */
   struct dm_log *log;
   struct dm_sum *sums;
   struct dm_mirror *mirror;
-  struct scrub *scrub; /* from volume_start_jobs on, as is the next */
+  bool may_start_later; /* see volume_may_start_later */
+  struct scrub *scrub;  /* from volume_start_jobs on, as is the next */
   struct health_events *health;
 };
+
+#define VOLUME_QUORUM_OF_ONE                                                                       \
+  "a write is acknowledged when one leg has it, so the loss of that machine can lose it; three "   \
+  "legs or quorum=2 prevent that"
 
 /* May a command begin?  NEEDS_COPY: only if a copy of the log can record it. */
 extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);

@@ -100,12 +100,14 @@ volume_free (struct volume *v)
     scrub_close (v->scrub);
   spares_stop (v->spares);
   returns_stop (v->returns);
+  cluster_stop (v->cluster);
   dm_mirror_free (v->mirror);
   dm_sum_free (v->sums);
   registry_stop (v->registry);
   dm_log_free (v->log);
   spares_free (v->spares);
   returns_free (v->returns);
+  cluster_free (v->cluster);
   registry_free (v->registry);
   log_files_free (v->files);
   legs_free (v->legs);
@@ -133,6 +135,12 @@ bool
 volume_takes_over (const struct volume *v)
 {
   return v->params.takeover;
+}
+
+bool
+volume_may_start_later (const struct volume *v)
+{
+  return v->may_start_later;
 }
 
 const char *

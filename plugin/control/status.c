@@ -304,6 +304,18 @@ put_record (GVariantBuilder *object, struct volume *volume)
   message_put (object, "settings", g_variant_builder_end (&settings));
 }
 
+static unsigned int
+count_old_servers (const struct dm_mirror_status *status)
+{
+  unsigned int n = 0;
+
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    n += status->legs[i].old_server;
+  for (unsigned int i = 0; i < status->log_copies_all; i++)
+    n += status->copies[i].old_server;
+  return n;
+}
+
 GVariant *
 status_as_variant (struct volume *volume)
 {
@@ -318,6 +330,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "size", g_variant_new_uint64 (status.size));
   message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
   message_put (&object, "quorum", g_variant_new_uint32 (status.quorum));
+  message_put (&object, "old_servers", g_variant_new_uint32 (count_old_servers (&status)));
   message_put (&object, "legs", legs_as_variant (volume, &status));
   message_put (&object, "in_sync", g_variant_new_uint32 (status.in_sync));
   message_put (&object, "degraded",

@@ -108,7 +108,12 @@ path_of (const struct directory *d, const char *name)
 
   if (n == 0 || (strcmp (name + n, REPLICA_LEG) != 0 && strcmp (name + n, REPLICA_LOG) != 0))
     return NULL;
-  return g_strconcat (d->options->path, "/", name, IMAGE, NULL);
+
+  g_autofree char *replica = g_strdup_printf ("%s/%.*s", d->options->path, (int)n, name);
+  g_autofree char *path = g_strconcat (d->options->path, "/", name, IMAGE, NULL);
+  if (g_file_test (replica, G_FILE_TEST_IS_SYMLINK) || g_file_test (path, G_FILE_TEST_IS_SYMLINK))
+    return NULL;
+  return g_steal_pointer (&path);
 }
 
 /* 0 if there is none. */
@@ -201,9 +206,16 @@ list (struct directory *d)
   g_autoptr (GPtrArray) names = directory_names (d);
   GString *text = g_string_new (REPLICA_ANSWER);
 
-  for (unsigned int i = 0; i < names->len; i++)
-    g_string_append_printf (text, REPLICA_DONE "%s %" PRIu64 "\n", (const char *)names->pdata[i],
-                            size_of (d, names->pdata[i]));
+  for (unsigned int i = 0; i < names->len; i++) {
+    const char *name = names->pdata[i];
+    const struct entry *entry = g_hash_table_lookup (d->open, name);
+    struct term_report report = { .in_use = false };
+
+    if (entry != NULL)
+      export_report (entry->export, &report);
+    g_string_append_printf (text, REPLICA_DONE "%s %" PRIu64 " %s\n", name, size_of (d, name),
+                            report.in_use ? term_host (&report.term) : "");
+  }
   return g_string_free (text, FALSE);
 }
 
@@ -298,17 +310,18 @@ directory_answer (struct directory *d, const char *name, bool may_change)
   const bool creates = g_str_has_prefix (question, REPLICA_CREATE);
   g_autofree char *export = g_strndup (name, question - name), *path = path_of (d, export);
 
-  if (strcmp (name, REPLICA_LIST) == 0)
-    return list (d);
-  if (!creates && strcmp (question, REPLICA_DISCARD) != 0)
+  const bool lists = strcmp (name, REPLICA_LIST) == 0;
+  if (!lists && !creates && strcmp (question, REPLICA_DISCARD) != 0)
     return NULL;
-  if (path == NULL)
-    return ANSWER (REPLICA_REFUSED, "%s\n", "an export is called NAME/leg or NAME/log");
-  if (!may_change)
+  if (!lists && path == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n",
+                   "an export is called NAME/leg or NAME/log, and is no symbolic link");
+  if (!lists && !may_change)
     return ANSWER (REPLICA_REFUSED, "%s\n", "its leg server is read-only; start that without -r");
 
   pthread_mutex_lock (&d->lock);
-  char *answer = creates ? create (d, export, path, question + strlen (REPLICA_CREATE)) :
+  char *answer = lists   ? list (d) :
+                 creates ? create (d, export, path, question + strlen (REPLICA_CREATE)) :
                            discard (d, export, path);
   pthread_mutex_unlock (&d->lock);
   return answer;

@@ -179,7 +179,7 @@ start_keeper (const struct mirror *mirror)
     die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
          mirror->name);
   keeper_clean_up (mirror);
-  service_start (mirror);
+  service_start (mirror, false);
   if (mirrors_use_systemd ()) {
     g_free (try_systemctl ("reset-failed", mirror)); /* fails unless it is loaded */
     systemctl ("start", mirror);

@@ -28,7 +28,7 @@
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "volume/spec.h"
+#include "volume/machine.h"
 
 /* Of scrub start --wait: the list of damage is not empty. */
 #define EXIT_DAMAGE 2
@@ -272,6 +272,7 @@ name_leg (GIOStream *stream, const char *text)
 {
   g_autoptr (GVariant) status = NULL;
   g_autofree char *error = NULL, *absolute = NULL;
+  AUTO_MACHINE machine = { .address = NULL };
   struct spec *spec;
   char *shown;
 
@@ -281,6 +282,12 @@ name_leg (GIOStream *stream, const char *text)
   shown = find_shown (status, text);
   if (shown != NULL)
     return shown;
+  if (machine_parse (&machine, text) && machine.is_witness) {
+    g_autofree char *address = spec_quote (machine.address, "");
+
+    absolute = g_strconcat (address, MACHINE_WITNESS, NULL);
+    return escape_name (absolute);
+  }
   spec = spec_parse_region (text, &error);
   if (spec == NULL)
     die ("%s", error);

@@ -14,7 +14,7 @@
 
 /* The options of the command line. */
 struct dmioctl_options {
-  gboolean as_json, full, overwrite, cancel, repair;
+  gboolean as_json, takeover, full, overwrite, cancel, repair;
   gboolean watch, check, wait, classic, foreground, no_integrity;
   double timeout;               /* seconds */
   gint64 since;                 /* number of an event */

@@ -19,6 +19,7 @@
 #include "tool/dmioctl-create.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
+#include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-place.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
@@ -141,6 +142,22 @@ name_places (struct creation *c, char **legs)
     add_place (c, own_log, true);
 }
 
+/* False if ARGUMENTS are no machines.  SPECS gets what die needs. */
+static bool
+name_machines (struct creation *c, char **arguments, uint64_t wanted, GPtrArray *specs[2])
+{
+  const uint64_t blocks = (MAX (wanted, c->image.size) + DM_SUM_BYTES - 1) / DM_SUM_BYTES;
+
+  if (!machines_create (c->mirror->name, arguments, blocks * DM_SUM_BYTES, specs[0], specs[1]))
+    return false;
+  c->registration.is_shared = true;
+  c->num_legs = specs[0]->len;
+  for (unsigned int is_log = 0; is_log < 2; is_log++)
+    for (unsigned int i = 0; i < specs[is_log]->len; i++)
+      add_place (c, specs[is_log]->pdata[i], is_log);
+  return true;
+}
+
 /*----------------------------------------------------------------------
  * The size
  */
@@ -219,8 +236,8 @@ spec_of (const struct creation *c, const struct place *place)
   g_autofree char *absolute = spec_absolute_text (spec);
   GString *text = g_string_new (absolute);
 
-  if (options.size != NULL && !spec->is_log && place->kind != PLACE_FILE &&
-      room_of (place) > c->size) {
+  if (options.size != NULL && !c->registration.is_shared && !spec->is_log &&
+      place->kind != PLACE_FILE && room_of (place) > c->size) {
     if (spec->has_count)
       die ("region '%s' is larger than --size %s; leave out one of them", spec->text, options.size);
     g_string_append_printf (text, ",count=%" PRIu64, c->size / DM_IO_SECTOR_SIZE);
@@ -279,6 +296,8 @@ parameters_of (const struct creation *c)
   for (unsigned int i = 0; i < r->logs->len; i++)
     g_ptr_array_add (all, g_strconcat ("log=", r->logs->pdata[i], NULL));
   g_ptr_array_add (all, g_strconcat ("name=", c->mirror->name, NULL));
+  if (r->is_shared)
+    g_ptr_array_add (all, g_strdup ("log-quorum=majority"));
   if (r->logs->len == 0)
     g_ptr_array_add (all, g_strdup ("label-disks=yes"));
   g_ptr_array_add (all, g_strdup (all_zero (c) ? "init=clean" : "init=sync"));
@@ -421,6 +440,8 @@ command_create (char **arguments)
   g_autoptr (GPtrArray) places = g_ptr_array_new_with_free_func ((GDestroyNotify)place_free);
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) leg_exports = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) log_exports = g_ptr_array_new_with_free_func (g_free);
   const uint64_t wanted = parse_size ();
   g_autoptr (Mirror) mirror = register_reserve (arguments[0]);
   struct creation c = { .mirror = mirror,
@@ -428,9 +449,12 @@ command_create (char **arguments)
                         .registration = { .legs = legs, .logs = logs } };
   g_autofree char *uuid = NULL;
 
-  if (options.from != NULL)
+  if (options.from != NULL) {
     image_open (&c.image, options.from);
-  name_places (&c, arguments + 1);
+    machines_tell_of_image (&c.image);
+  }
+  if (!name_machines (&c, arguments + 1, wanted, (GPtrArray *[]){ leg_exports, log_exports }))
+    name_places (&c, arguments + 1);
   prepare_places (&c, wanted);
   uuid = make_mirror (&c);
   c.registration.uuid = uuid;

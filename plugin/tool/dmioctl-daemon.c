@@ -256,13 +256,15 @@ become_orphan (void *server)
 }
 
 static pid_t
-spawn (const struct mirror *mirror, int messages)
+spawn (const struct mirror *mirror, bool takeover, int messages)
 {
   g_autofree char *nbdkit = find_nbdkit (), *plugin = find_plugin ();
   g_autofree char *config = g_strconcat ("config=", mirror->config, NULL);
   g_autofree char *control = g_strconcat ("control=", mirror->control, NULL);
   const char *const argv[] = {
-    nbdkit, "-f", "-U", mirror->socket, "-P", mirror->pid, plugin, config, control, NULL,
+    nbdkit,      "-f",   "-U",   mirror->socket, "-P",
+    mirror->pid, plugin, config, control,        takeover ? "takeover=yes" : NULL,
+    NULL,
   };
   g_autoptr (GError) error = NULL;
   pid_t *server =
@@ -297,7 +299,7 @@ await_pid_file (const struct mirror *mirror, pid_t pid)
 }
 
 bool
-daemon_start (const struct mirror *mirror, char **said)
+daemon_start (const struct mirror *mirror, bool takeover, char **said)
 {
   int messages;
   off_t from;
@@ -309,7 +311,7 @@ daemon_start (const struct mirror *mirror, char **said)
   mirror_make_directory_of (mirror->control);
   messages = open_messages (mirror);
   from = lseek (messages, 0, SEEK_END);
-  started = await_pid_file (mirror, spawn (mirror, messages));
+  started = await_pid_file (mirror, spawn (mirror, takeover, messages));
   close (messages);
   *said = read_messages (mirror, from);
   if (!started)

@@ -23,7 +23,7 @@ extern pid_t daemon_find (const struct mirror *mirror);
 /* No server may be running.  Returns when the new one has assembled the mirror, or false when it
  * has ended.  *SAID is set to its messages so far, to be freed with g_free.
  */
-extern bool daemon_start (const struct mirror *mirror, char **said);
+extern bool daemon_start (const struct mirror *mirror, bool takeover, char **said);
 
 /* Returns when the server has ended, and its sockets are removed.  False if none was running. */
 extern bool daemon_stop (const struct mirror *mirror);

@@ -15,6 +15,7 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-health.h"
 #include "tool/dmioctl-list.h"
+#include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
@@ -98,8 +99,8 @@ print_array (GPtrArray *answers)
   value_print_node (node);
 }
 
-void
-command_list (char **arguments)
+static void
+list_mirrors (void)
 {
   g_autoptr (GPtrArray) mirrors = mirrors_list (), answers = NULL;
   g_autofree char *directory = mirrors_directory ();
@@ -115,4 +116,13 @@ command_list (char **arguments)
     print_table (answers);
   else
     note ("there is no mirror in %s; 'dmioctl create' makes one", directory);
+}
+
+void
+command_list (char **arguments)
+{
+  if (arguments[0] != NULL)
+    machines_list (arguments[0]);
+  else
+    list_mirrors ();
 }

@@ -15,6 +15,7 @@
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
+#include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-mirrors.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-service.h"
@@ -49,8 +50,10 @@ command_start (char **arguments)
 {
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
 
-  if (!service_start (mirror))
+  if (!service_start (mirror, options.takeover))
     note ("mirror '%s' is running already", mirror->name);
+  if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
+    service_enable (mirror);
   register_print_uri (mirror);
 }
 
@@ -60,6 +63,8 @@ command_stop (char **arguments)
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
 
   attach_suspend (mirror);
+  if (mirror_is_shared (mirror))
+    service_disable (mirror);
   print_outcome (mirror, service_stop (mirror) ? "is stopped" : "was not running");
 }
 
@@ -161,13 +166,13 @@ name_all_legs (const struct mirror *mirror, struct registration *r)
   register_write (mirror, r);
 }
 
-void
-command_import (char **arguments)
+static void
+import_member (char **arguments)
 {
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
   struct member *seed = g_new (struct member, 1);
-  struct registration registration = { seed->description.uuid, legs, logs };
+  struct registration registration = { seed->description.uuid, legs, .logs = logs };
   g_autoptr (Mirror) known = NULL, mirror = NULL;
   g_autofree char *name = NULL, *path = NULL;
 
@@ -186,4 +191,11 @@ command_import (char **arguments)
   register_finish (mirror);
   member_clear (seed);
   g_free (seed);
+}
+
+void
+command_import (char **arguments)
+{
+  if (!machines_import (arguments[0], arguments[1] != NULL ? arguments[1] : mirror_option))
+    import_member (arguments);
 }

@@ -300,6 +300,15 @@ mirror_lock (const struct mirror *mirror)
   atexit (remove_lock);
 }
 
+bool
+mirror_is_shared (const struct mirror *mirror)
+{
+  g_autofree char *text = NULL;
+
+  return g_file_get_contents (mirror->config, &text, NULL, NULL) &&
+         g_regex_match_simple ("^" MIRROR_SHARED "$", text, G_REGEX_MULTILINE | G_REGEX_RAW, 0);
+}
+
 char *
 mirror_uri (const struct mirror *mirror)
 {

@@ -73,6 +73,10 @@ extern void mirror_make_directory_of (const char *path);
  */
 extern void mirror_lock (const struct mirror *mirror);
 
+/* True if its configuration has this line: other hosts can serve it, too. */
+#define MIRROR_SHARED "retry=yes"
+extern bool mirror_is_shared (const struct mirror *mirror);
+
 /* Returns the URI for NBD clients, to be freed with g_free. */
 extern char *mirror_uri (const struct mirror *mirror);
 

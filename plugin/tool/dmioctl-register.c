@@ -33,14 +33,13 @@ check_writable (const char *path)
     die ("%s: %m", directory);
 }
 
-struct mirror *
-register_reserve (const char *name)
+void
+register_check_free (const struct mirror *mirror)
 {
-  struct mirror *mirror = mirror_new (name);
+  const char *name = mirror->name;
   struct stat st;
 
   daemon_check (mirror);
-  mirror_lock (mirror);
   if (lstat (mirror->config, &st) == 0)
     die ("there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first",
          name, mirror->config, name);
@@ -48,6 +47,16 @@ register_reserve (const char *name)
     die ("a server listens at %s; end it, or choose another name", mirror->control);
   check_writable (mirror->config);
   check_writable (mirror->state);
+}
+
+struct mirror *
+register_reserve (const char *name)
+{
+  struct mirror *mirror = mirror_new (name);
+
+  daemon_check (mirror);
+  mirror_lock (mirror);
+  register_check_free (mirror);
   die_defer_signals ();
   return mirror;
 }
@@ -92,10 +101,17 @@ register_write (const struct mirror *mirror, const struct registration *what)
 
   g_string_printf (text,
                    "# Parameters of nbdkit-dmio-plugin(1).  They need no change when legs do: the\n"
-                   "# server keeps the present ones in the file of state=.\n"
-                   "name=%s\nvolume=%s\ndegraded=auto\n",
+                   "# %s.\nname=%s\nvolume=%s\n",
+                   what->is_shared ? "log has the present ones" :
+                                     "server keeps the present ones in the file of state=",
                    mirror->name, what->uuid);
-  append_values (text, "state", &mirror->state, 1);
+  if (what->is_shared)
+    g_string_append_printf (text, "log-quorum=majority\n" MIRROR_SHARED "\ntimeout=%d\n",
+                            REGISTER_SHARED_TIMEOUT);
+  else {
+    g_string_append (text, "degraded=auto\n");
+    append_values (text, "state", &mirror->state, 1);
+  }
   append_values (text, "region", (char **)what->legs->pdata, what->legs->len);
   append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
   if (!g_file_set_contents_full (mirror->config, text->str, -1,
@@ -140,7 +156,7 @@ register_start (const struct mirror *mirror, const struct registration *what)
   remove_file (mirror->state); /* of one whose configuration was removed by hand */
   die_add_undo (undo_start, (void *)mirror);
   register_write (mirror, what);
-  service_start (mirror);
+  service_start (mirror, false);
 }
 
 void
@@ -179,6 +195,12 @@ file_names (const char *path, const char *place)
         strchr (",\"'\r\n", at[strlen (place)]) != NULL)
       return true;
   return false;
+}
+
+bool
+register_is_of (const struct mirror *mirror, const char *uuid)
+{
+  return file_names (mirror->config, uuid);
 }
 
 struct mirror *

@@ -12,13 +12,20 @@
 
 #include "tool/dmioctl-names.h"
 
+/* The timeout= of a volume on machines: for so many seconds one that has died holds up clients. */
+#define REGISTER_SHARED_TIMEOUT 5
+
 /* What the configuration says. */
 struct registration {
   const char *uuid;
   GPtrArray *legs, *logs; /* SPECs with absolute paths */
+  bool is_shared;         /* it is on machines, and other hosts can serve it, too */
 };
 
-/* Lock NAME, and check that it is free and that a server could be started for it. */
+/* Check that its name is free and that a server could be started for it. */
+extern void register_check_free (const struct mirror *mirror);
+
+/* Lock NAME, and do that. */
 extern struct mirror *register_reserve (const char *name);
 
 /* Exit if the server could not see the file at PATH, which is absolute. */
@@ -38,6 +45,9 @@ extern void register_print_uri (const struct mirror *mirror);
 
 /* Stop and disable the mirror, and remove its files except for the log. */
 extern void register_forget (const struct mirror *mirror);
+
+/* True if it has a configuration, and that is for the volume UUID. */
+extern bool register_is_of (const struct mirror *mirror, const char *uuid);
 
 /* Returns the known mirror with that UUID whose configuration or state names PLACE, or NULL. */
 extern struct mirror *register_find (const char *uuid, const char *place);

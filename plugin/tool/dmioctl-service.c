@@ -92,15 +92,22 @@ read_journal (const struct mirror *mirror, int64_t since)
   return out;
 }
 
+/* The unit takes over once if the file RUNTIME@takeover exists. */
 static bool
-start_units (const struct mirror *mirror, char **said)
+start_units (const struct mirror *mirror, bool takeover, char **said)
 {
+  g_autofree char *flag = g_strconcat (mirror->runtime, "@takeover", NULL);
   const int64_t begun = g_get_real_time ();
   g_autofree char *error = NULL;
   bool started;
 
   systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL); /* fails if they are not loaded */
+  if (takeover && !g_file_set_contents (flag, "", 0, NULL))
+    die ("%s: cannot be made", flag);
   started = systemctl ("start", mirror, SOCKET | SERVICE, &error);
+  unlink (flag);
+  if (!started && mirror_is_shared (mirror)) /* else it would try again and again */
+    systemctl ("stop", mirror, SOCKET | SERVICE, NULL);
   *said = read_journal (mirror, begun);
   if (!started && **said == '\0')
     note ("%s", error);
@@ -155,7 +162,7 @@ check_no_server (const struct mirror *mirror)
 }
 
 bool
-service_start (const struct mirror *mirror)
+service_start (const struct mirror *mirror, bool takeover)
 {
   const bool systemd = mirrors_use_systemd ();
   g_autofree char *said = NULL;
@@ -165,7 +172,7 @@ service_start (const struct mirror *mirror)
     return false;
   if (!systemd)
     check_no_server (mirror);
-  started = (systemd ? start_units : daemon_start) (mirror, &said);
+  started = (systemd ? start_units : daemon_start) (mirror, takeover, &said);
   pass_on (said);
   if (!started)
     die ("mirror '%s' has not started", mirror->name);

@@ -15,7 +15,7 @@
 /* Returns when the mirror is served; false if it was already.  What the server says while it starts
  * goes to stderr, and so does its reason for a refusal.
  */
-extern bool service_start (const struct mirror *mirror);
+extern bool service_start (const struct mirror *mirror, bool takeover);
 
 /* Returns when the server has ended; false if none was running. */
 extern bool service_stop (const struct mirror *mirror);

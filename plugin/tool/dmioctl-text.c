@@ -384,6 +384,9 @@ print_refusal (GVariant *status)
 
   if (*why != '\0')
     printf ("writes are refused: %s\n", why);
+  if (value_get_number (status, "old_servers") > 0)
+    printf ("%" PRIu64 " legs and copies of the log are on leg servers of an older release: until those are upgraded,\n"
+            "a disk that is swapped or set back is not always noticed\n", value_get_number (status, "old_servers"));
 }
 
 static void

@@ -24,6 +24,7 @@
 #include "tool/dmioctl-create.h"
 #include "tool/dmioctl-examine.h"
 #include "tool/dmioctl-list.h"
+#include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-mirrors.h"
 #include "tool/dmioctl-names.h"
 #include "tool/dmioctl-server.h"
@@ -115,6 +116,12 @@ static const GOptionEntry create_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry start_options[] = {
+  { "takeover", 0, 0, G_OPTION_ARG_NONE, &options.takeover,
+    "Also if another host may be serving it; that server ends", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry status_options[] = {
   { "check", 0, 0, G_OPTION_ARG_NONE, &options.check,
     "Print one line; the exit status says how bad it is", NULL },
@@ -200,11 +207,17 @@ static const struct command {
   { "create", "NAME SPEC...", command_create, create_options,
     "make a mirror of files, disks or NBD exports, and start it",
     "Make a mirror with a leg on each SPEC: a file, which is made if it is missing; a whole disk;\n"
-    "or an NBD export.  All must be empty.  Start it, enable it for the next boot, and print its URI." },
-  { "list", "", command_list, wait_options,
+    "or an NBD export.  All must be empty.  Start it, enable it for the next boot, and print its URI.\n"
+    "Or name three or more machines, each by the address of its 'nbdkit dmio-leg dir=', such as nbds://HOST;\n"
+    "one with ,witness after it gets a vote and no data." },
+  { "keygen", "[FILE]", command_keygen, NULL,
+    "make the key for nbds:// and leg servers",
+    "Make a key for TLS.  Without FILE it is put where nbds:// and dmio-leg.service look for it." },
+  { "list", "[ADDRESS]", command_list, wait_options,
     "the mirrors that have a name",
-    "Print a line for each mirror that has a name, whether it runs or not." },
-  { "start", "[MIRROR]", command_start, NULL,
+    "Print a line for each mirror that has a name, whether it runs or not; or for each volume that\n"
+    "the machine at ADDRESS has." },
+  { "start", "[MIRROR]", command_start, start_options,
     "start the server of a mirror",
     "Start the server of a mirror and print its URI, or say why the start is refused." },
   { "stop", "[MIRROR]", command_stop, NULL,
@@ -228,7 +241,8 @@ static const struct command {
   { "import", "FILE [NAME]", command_import, NULL,
     "take a mirror that exists, by one of its legs",
     "Make the mirror known to which a file or disk belongs, start it, and enable it for the next boot.\n"
-    "Without NAME it keeps its name.  For legs without a label, name a copy of the log." },
+    "Without NAME it keeps its name.  For legs without a label, name a copy of the log.\n"
+    "With the address of a machine for FILE, make its volume NAME known, or all of them, and start none." },
   { "examine", "FILE", command_examine, NULL,
     "whose leg a file or disk is (needs no server)",
     "Show to which mirror a file or disk belongs, whether it is in sync, how old it is, where its data\n"

@@ -100,10 +100,10 @@ take_over ()
   echo "$fault $(( (${EPOCHREALTIME/./} - began) / 1000 ))" >> durations
 }
 
-# If such a write lands on a leg after all, check_volume or same finds it.
+# It hangs up, or lets the write wait.  If such a write lands on a leg after all, check_volume or same finds it.
 old_one_fails ()
 {
-  ! uri=$(uri_of mirror$there) client "write $(( $(random_below 2048) * 4096 )) 4096 0xee" ||
+  ! uri=$(uri_of mirror$there) DMIO_TIMEOUT=5 client "write $(( $(random_below 2048) * 4096 )) 4096 0xee" ||
     die "two servers have success"
 }
 

@@ -16,6 +16,7 @@
 # DMIO_PRELOAD: the runtime of the sanitizer it was built with, as nbdkit is not
 #   built with it.  What the sanitizer finds makes the test fail.
 # DMIO_SHORT: not empty in the short run, where a test may do fewer rounds.
+# DMIO_PATIENCE: seconds until wait_for gives up.
 
 set -e -u -o pipefail
 
@@ -70,7 +71,7 @@ bounded ()
 
 # wait_for COMMAND...: until the command succeeds.  How long that takes is not
 # tested by it: a machine may be slow.
-patience=120
+patience=${DMIO_PATIENCE:-120}
 wait_for ()
 {
   local - end=$(( SECONDS + patience )) eager_until=$(( SECONDS + 2 ))

@@ -112,3 +112,14 @@ new_majority ()
   start_mirror "${majority[@]}" log-quorum=majority init=clean
   stop_server
 }
+
+# waits REQUEST...: as for client; none has an answer after a second.
+waits ()
+{
+  local request status
+  for request; do
+    status=0
+    timeout 1.5 "$python" "$srcdir/lib/client.py" "$uri" "$request" || status=$?
+    [ $status -eq 124 ] || die "'$request' does not wait"
+  done
+}

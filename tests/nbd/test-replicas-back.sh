@@ -31,7 +31,7 @@ power_off n s w
 new_disk n
 boot n
 logged "n\.sock: its server is back with something else: it has no label"
-client "read $block 4096 0 EIO"
+waits "read $block 4096 0"
 boot s w
 wait_for serves 0x11
 wait_for has 0x11 n.img

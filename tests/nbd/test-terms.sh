@@ -39,7 +39,7 @@ works ()
 
 is_cut_off ()
 {
-  [[ $(status .writes_refused) = "no majority"*"reads fail"* ]]
+  [[ $(status .writes_refused) = "no majority"*"reads wait"* ]]
 }
 
 # A second server is refused, also without a log; and so is a takeover that is not certain.
@@ -84,7 +84,7 @@ client "write 1048576 4096 5"
 has_copies "2 of 3"
 kill_named y
 wait_for is_cut_off
-client "read 0 4096 5 EIO" "write 2097152 4096 6 EIO"
+waits "read 0 4096 5" "write 2097152 4096 6"
 restart_named x
 wait_for works 6
 client "write 2097152 4096 6" flush

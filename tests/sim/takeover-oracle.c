@@ -205,7 +205,7 @@ oracle_read (struct server *server, uint32_t sector, uint32_t count)
     sim_fail ("a read fails on server %u instead of waiting", server->number);
   if (ok && must_know)
     sim_fail ("a read succeeds on server %u long after a takeover", server->number);
-  if (must_know)
+  if (!ok && successor (server) != NULL)
     sim_count (ZOMBIE_READ_FAILS);
   for (i = 0; ok && i < count; i++) {
     memcpy (&value, data + i * SECTOR, sizeof value);

@@ -50,11 +50,18 @@ on_takeover (void *context, const char *text)
   g_atomic_int_inc (&((struct owned *)context)->takeovers);
 }
 
+static bool
+on_pause (void *context)
+{
+  g_usleep (10000);
+  return true;
+}
+
 /* Returns why the start is refused, or NULL. */
 static char *
 try_start (struct owned *o, const char *const *args)
 {
-  const struct volume_owner owner = { { on_notice, o }, on_message, on_takeover, .context = o };
+  const struct volume_owner owner = { { on_notice, o }, on_message, on_takeover, on_pause, o };
   char *error = NULL;
 
   *o = (struct owned){ .v = NULL };

@@ -113,6 +113,14 @@ set_fd (struct nbdev_attempt *a, int fd)
   pthread_mutex_unlock (&a->lock);
 }
 
+static bool
+set_default_key (struct nbd_handle *nbd, const char *uri)
+{
+  g_autofree char *key = nbdev_uses_default_key (uri) ? nbdev_default_key () : NULL;
+
+  return key == NULL || (nbd_set_tls_psk_file (nbd, key) == 0 && nbd_set_tls_username (nbd, NBDEV_KEY_USER) == 0);
+}
+
 static struct nbd_handle *
 begin_one (struct nbdev_attempt *a)
 {
@@ -120,7 +128,7 @@ begin_one (struct nbdev_attempt *a)
 
   if (nbd == NULL ||
       nbd_set_uri_allow_local_file (nbd, true) == -1 ||
-      nbd_set_full_info (nbd, true) == -1 ||
+      nbd_set_full_info (nbd, true) == -1 || !set_default_key (nbd, a->uri) ||
       nbd_add_meta_context (nbd, LIBNBD_CONTEXT_BASE_ALLOCATION) == -1 ||
       nbd_aio_connect_uri (nbd, a->uri) == -1) {
     failed_in_libnbd (a);

@@ -142,7 +142,9 @@ nbdev_welcome (struct block_device *bdev, bool overwrite)
            (overwrite || !replica_is_foreign (&nbd->other.replica, nbd->claim->use))) {
     wish_for (nbd, &nbd->other.replica, nbd->claim->use);
     __atomic_store_n (&bdev->replica, nbd->wish.replica.id, __ATOMIC_RELAXED);
-    __atomic_store_n (&bdev->mark, nbd->other.mark, __ATOMIC_RELAXED);
+    __atomic_store_n (&bdev->mark,
+                      nbd->wish.replica.id == nbd->other.replica.id ? nbd->other.mark : 0,
+                      __ATOMIC_RELAXED);
     __atomic_store_n (&bdev->has_met_other, false, __ATOMIC_RELAXED);
     nbd->delay = NBD_FIRST_DELAY;
     nbd->attempt_at = 0;

@@ -91,6 +91,26 @@ with_absolute_paths (const char *uri)
   return g_string_free (absolute, FALSE);
 }
 
+char *
+nbdev_default_key (void)
+{
+  const char *root = g_getenv ("DMIO_ROOT");
+  g_autofree char *absolute = root != NULL && root[0] != '\0' ? path_absolute (root, NULL) : NULL;
+
+  if (absolute != NULL)
+    return path_absolute ("etc/dmio/" NBDEV_KEY_FILE, absolute);
+  return g_build_filename (geteuid () == 0 ? "/etc" : g_get_user_config_dir (), "dmio", NBDEV_KEY_FILE, NULL);
+}
+
+bool
+nbdev_uses_default_key (const char *uri)
+{
+  g_autoptr (GHashTable) params = queries (uri);
+
+  return g_str_has_prefix (uri, "nbds") && !g_hash_table_contains (params, "tls-psk-file") &&
+    !g_hash_table_contains (params, "tls-certificates");
+}
+
 /* Returns what is wrong with the TLS parameters, or NULL.  Without certificates, or without a host
  * name that they could be for, libnbd would encrypt but not authenticate the server.
  */
@@ -102,9 +122,14 @@ check_tls (const char *uri, GHashTable *params)
   if (!g_str_has_prefix (uri, "nbds") ||
       g_hash_table_contains (params, "tls-psk-file"))
     return NULL;
-  if (certificates == NULL)
-    return g_strdup ("nbds needs the server's authentication: add "
-                     "?tls-certificates=DIRECTORY or ?tls-psk-file=FILE");
+  if (certificates == NULL) {
+    g_autofree char *key = nbdev_default_key ();
+
+    if (access (key, R_OK) == 0)
+      return NULL;
+    return g_strdup_printf ("nbds needs the server's authentication: add ?tls-certificates=DIRECTORY or "
+                            "?tls-psk-file=FILE, or put the key of 'dmioctl keygen' into %s (%s)", key, strerror (errno));
+  }
   if (g_str_has_prefix (uri, "nbds+unix:"))
     return g_strdup ("the certificate of a server on a Unix socket cannot "
                      "be verified, as it has no host name; use "

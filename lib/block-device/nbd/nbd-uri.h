@@ -41,4 +41,12 @@ extern bool nbdev_uri_is_denied (const char *uri);
  */
 extern char *nbdev_uri_with_suffix (const char *uri, const char *suffix);
 
+/* A URI with TLS that names neither a key nor certificates uses the key of this user, in the file nbdev_default_key,
+ * which is to be freed with g_free.
+ */
+#define NBDEV_KEY_USER "dmio"
+#define NBDEV_KEY_FILE "key.psk"
+extern char *nbdev_default_key (void);
+extern bool nbdev_uses_default_key (const char *uri);
+
 #endif /* DMIO_NBD_URI_H */

@@ -1,0 +1,383 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See dmioctl-machines.h. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/escape.h"
+#include "block-device/nbd/nbd-uri.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-label.h"
+#include "tool/dmioctl-machines.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "volume/machine.h"
+
+#define KEY_BYTES 32
+
+/* A volume that a machine has. */
+struct replica_row {
+  char *name, *host; /* host NULL: no server is using it */
+  uint64_t size;     /* of its leg; 0: it is a witness */
+};
+
+static void
+free_row (void *data)
+{
+  g_free (((struct replica_row *)data)->name);
+  g_free (((struct replica_row *)data)->host);
+  g_free (data);
+}
+
+/* NULL with a message if M is no machine. */
+static GPtrArray *
+ask_for_rows (const struct machine *m, char **error)
+{
+  g_auto (GStrv) lines = machine_list (m, REGISTER_SHARED_TIMEOUT, error);
+  GPtrArray *rows = lines != NULL ? g_ptr_array_new_with_free_func (free_row) : NULL;
+  struct replica_row *row = NULL;
+
+  for (char **line = lines; lines != NULL && *line != NULL; line++) {
+    g_auto (GStrv) words = g_strsplit (*line, " ", 3);
+    g_autofree char *name = g_strndup (*line, replica_name_length (*line));
+
+    if (g_strv_length (words) < 3 || *name == '\0')
+      continue;
+    if (row == NULL || strcmp (row->name, name) != 0) {
+      row = g_new0 (struct replica_row, 1);
+      row->name = g_steal_pointer (&name);
+      g_ptr_array_add (rows, row);
+    }
+    if (g_str_has_suffix (words[0], REPLICA_LEG))
+      row->size = g_ascii_strtoull (words[1], NULL, 10);
+    if (row->host == NULL && *words[2] != '\0')
+      row->host = escape_line (words[2]);
+  }
+  return rows;
+}
+
+/*----------------------------------------------------------------------
+ * create
+ */
+
+static void
+discard (void *spec)
+{
+  g_autofree char *why = NULL;
+
+  if (!machine_discard (spec, REGISTER_SHARED_TIMEOUT, &why))
+    note ("%s", why);
+}
+
+/* One that is there already is taken like any other place: only if it is empty, or by force. */
+static void
+make_export (const struct machine *m, const char *name, const char *role, uint64_t size,
+             GPtrArray *specs)
+{
+  char *spec = machine_spec (m, name, role);
+  g_autofree char *error = NULL;
+  uint64_t has = size;
+  bool is_new;
+
+  g_ptr_array_add (specs, spec);
+  if (!machine_create (spec, REGISTER_SHARED_TIMEOUT, &has, &is_new, &error))
+    die ("%s", error);
+  if (is_new)
+    die_add_undo (discard, spec);
+  else if (has != size || !options.overwrite)
+    die ("%s has a replica '%s' already; choose another name, or use 'dmioctl import %s %s'; to "
+         "give it up, remove its directory there%s",
+         m->address, name, m->address, name, has == size ? ", or say --overwrite" : "");
+}
+
+/* Returns how many of ARGUMENTS are machines.  *OTHER says why one is not. */
+static unsigned int
+count_machines (char **arguments, bool *any_witness, char **other)
+{
+  unsigned int n = 0;
+
+  for (char **text = arguments; *text != NULL; text++) {
+    AUTO_MACHINE m;
+    g_autofree char *why = NULL;
+    g_autoptr (GPtrArray) rows = machine_parse (&m, *text) ? ask_for_rows (&m, &why) : NULL;
+
+    n += rows != NULL;
+    *any_witness |= m.is_witness;
+    if (rows == NULL && *other == NULL)
+      *other = why != NULL ? g_steal_pointer (&why) :
+                             g_strdup_printf ("'%s' is no address of a leg server", *text);
+  }
+  return n;
+}
+
+bool
+machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *legs,
+                 GPtrArray *logs)
+{
+  g_autofree char *other = NULL;
+  bool any_witness = false;
+  const unsigned int n = count_machines (arguments, &any_witness, &other);
+
+  if (n == 0 && !any_witness)
+    return false;
+  if (other != NULL)
+    die ("%s; a volume on leg servers with dir= needs all of them, and no other place", other);
+  if (n < DM_LOG_LEAST_VOTERS)
+    die ("of fewer than %d machines none could fail; name another, with ,witness if it is to have "
+         "only a vote and no data",
+         DM_LOG_LEAST_VOTERS);
+  if (options.logs != NULL)
+    die ("--log: each machine keeps a copy of the log; leave it out");
+  if (size == 0)
+    die ("say how large the volume is to be, such as --size 10G, or give an image with --from");
+
+  for (char **text = arguments; *text != NULL; text++) {
+    AUTO_MACHINE m;
+
+    machine_parse (&m, *text);
+    for (char **before = arguments; before < text; before++) {
+      AUTO_MACHINE earlier;
+
+      if (machine_parse (&earlier, *before) && strcmp (earlier.address, m.address) == 0)
+        die ("'%s' is named twice; name each machine once", m.address);
+    }
+    if (!m.is_witness)
+      make_export (&m, name, REPLICA_LEG, size, legs);
+    make_export (&m, name, REPLICA_LOG, machine_log_size (size), logs);
+  }
+  if (legs->len == 0)
+    die ("all machines are witnesses; at least one has to have the data");
+  return true;
+}
+
+/* What the copy of the log beside the leg says of it, or NULL. */
+static char *
+describe_leg (const struct spec *leg)
+{
+  g_autofree char *text = machine_log_of (leg->text), *id = spec_id (leg), *why = NULL;
+  AUTO_SPEC *log = text != NULL ? spec_parse_log (text, NULL) : NULL;
+  const struct dm_bdev_options how = { DM_BDEV_READ_ONLY, .timeout = REGISTER_SHARED_TIMEOUT };
+  struct block_device *bdev = log != NULL ? dm_bdev_open (log->absolute, &how, NULL) : NULL;
+  g_autofree struct log_description *d = g_new (struct log_description, 1);
+  char *said = NULL;
+
+  if (bdev != NULL &&
+      log_describe_members (&(struct io_region){ bdev, 0, dm_bdev_sectors (bdev) }, d, &why)) {
+    g_autoptr (GDateTime) date =
+      g_date_time_new_from_unix_local ((int64_t)(d->date / NSEC_PER_SEC));
+    g_autofree char *time = date != NULL ? g_date_time_format (date, "%F %T") : NULL;
+
+    for (unsigned int i = 0; i < d->num_legs && said == NULL && time != NULL; i++)
+      if (g_strcmp0 (d->legs[i].names.id, id) == 0)
+        said = g_strdup_printf (
+          "its machine last took part at %s, and it was %s", time,
+          d->legs[i].state == DM_LOG_IN_SYNC ?
+            "in sync then: all that was written later is given up" :
+            "out of sync then: it lacks older writes, too, and may be a mixture of several times");
+    log_description_clear (d);
+  }
+  dm_bdev_close (bdev);
+  return said;
+}
+
+void
+machines_tell_of_image (const struct image *image)
+{
+  const struct term_report *server = image->region.bdev->leg_server;
+
+  if (server == NULL || server->replica.id == 0)
+    return;
+  if (server->in_use)
+    die ("--from %s: a server on host %s is using it, so it may change while it is copied; stop "
+         "that first",
+         image->spec->text, term_host (&server->term));
+
+  g_autofree char *what = replica_describe (&server->replica), *age = describe_leg (image->spec);
+  note ("--from %s: is %s; %s", image->spec->text, what,
+        age != NULL ? age : "all that was written without it is given up");
+}
+
+/*----------------------------------------------------------------------
+ * import and list
+ */
+
+static void
+add_members (const struct log_description *d, struct registration *r)
+{
+  const uint64_t voters = d->super.seats != 0 ? d->super.seats : d->copies;
+
+  for (unsigned int i = 0; i < d->num_legs; i++)
+    if (d->legs[i].state != DM_LOG_VACANT && d->legs[i].names.id != NULL)
+      g_ptr_array_add (r->legs, g_strconcat (d->legs[i].names.id, d->legs[i].names.options, NULL));
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if (voters >> i & 1 && d->places[i] != NULL)
+      g_ptr_array_add (r->logs, g_strdup (d->places[i]));
+}
+
+/* Returns the outcome, as a constant. */
+static const char *
+import_one (const struct machine *m, const char *name)
+{
+  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
+  g_autofree char *log = machine_spec (m, name, REPLICA_LOG);
+  g_autofree struct member *seed = g_new (struct member, 1);
+  struct registration r = { seed->description.uuid, legs, logs, .is_shared = true };
+  g_autoptr (Mirror) mirror = mirror_new (name);
+
+  member_read (seed, log);
+  add_members (&seed->description, &r);
+  if (seed->description.voters == 0 || logs->len != seed->description.voters)
+    die ("%s does not know all voters of '%s'; name another of its machines", m->address, name);
+
+  const bool is_known = register_is_of (mirror, r.uuid);
+  if (!is_known)
+    register_check_free (mirror);
+  register_write (mirror, &r);
+  member_clear (seed);
+  return is_known ? "was known, and has its present machines now" : "is known here now";
+}
+
+bool
+machines_import (const char *text, const char *name)
+{
+  AUTO_MACHINE m;
+  g_autofree char *why = NULL;
+  g_autoptr (GPtrArray) rows = machine_parse (&m, text) ? ask_for_rows (&m, &why) : NULL;
+  g_autoptr (JsonArray) list = json_array_new ();
+  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+
+  if (rows == NULL)
+    return false;
+  for (unsigned int i = 0; i < rows->len; i++) {
+    const struct replica_row *row = rows->pdata[i];
+
+    if (name != NULL && strcmp (row->name, name) != 0)
+      continue;
+
+    const char *outcome = import_one (&m, row->name);
+    json_array_add_string_element (list, row->name);
+    if (!options.as_json)
+      printf ("mirror %s %s; 'dmioctl start %s%s' serves it\n", row->name, outcome, row->name,
+              row->host != NULL ? " --takeover" : "");
+  }
+  if (json_array_get_length (list) == 0)
+    die ("%s has no volume%s%s; 'dmioctl list %s' shows what it has", m.address,
+         name != NULL ? " " : "", name != NULL ? name : "", m.address);
+  if (options.as_json)
+    value_print_node (node);
+  return true;
+}
+
+static void
+print_rows (const GPtrArray *rows)
+{
+  size_t width = strlen ("NAME");
+
+  for (unsigned int i = 0; i < rows->len; i++)
+    width = MAX (width, strlen (((const struct replica_row *)rows->pdata[i])->name));
+  printf ("%-*s  HOLDS        SIZE  SERVED ON\n", (int)width, "NAME");
+  for (unsigned int i = 0; i < rows->len; i++) {
+    const struct replica_row *row = rows->pdata[i];
+    g_autofree char *size = row->size != 0 ? text_size (row->size) : g_strdup ("-");
+
+    printf ("%-*s  %-7s  %8s  %s\n", (int)width, row->name, row->size != 0 ? "leg" : "witness",
+            size, row->host != NULL ? row->host : "-");
+  }
+}
+
+static void
+print_rows_as_json (const GPtrArray *rows)
+{
+  g_autoptr (JsonArray) list = json_array_new ();
+  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+
+  for (unsigned int i = 0; i < rows->len; i++) {
+    const struct replica_row *row = rows->pdata[i];
+    JsonObject *const object = json_object_new ();
+
+    json_object_set_string_member (object, "name", row->name);
+    json_object_set_boolean_member (object, "witness", row->size == 0);
+    if (row->size != 0)
+      json_object_set_int_member (object, "size", (int64_t)row->size);
+    if (row->host != NULL)
+      json_object_set_string_member (object, "host", row->host);
+    json_array_add_object_element (list, object);
+  }
+  value_print_node (node);
+}
+
+void
+machines_list (const char *text)
+{
+  AUTO_MACHINE m;
+  g_autofree char *why = NULL;
+
+  if (!machine_parse (&m, text))
+    die ("list: '%s' is no address of a leg server, such as nbds://HOST; -m NAME names a mirror",
+         text);
+
+  g_autoptr (GPtrArray) rows = ask_for_rows (&m, &why);
+  if (rows == NULL)
+    die ("%s", why);
+  if (options.as_json)
+    print_rows_as_json (rows);
+  else if (rows->len > 0)
+    print_rows (rows);
+  else
+    note ("%s has no volume; 'dmioctl create' makes one", m.address);
+}
+
+/*----------------------------------------------------------------------
+ * keygen
+ */
+
+void
+command_keygen (char **arguments)
+{
+  g_autofree char *path = arguments[0] != NULL ? g_strdup (arguments[0]) : nbdev_default_key ();
+  g_autoptr (GString) line = g_string_new (NBDEV_KEY_USER ":");
+  unsigned char key[KEY_BYTES];
+
+  if (getrandom (key, sizeof key, 0) != sizeof key)
+    die ("there are no random numbers: %m");
+  for (size_t i = 0; i < sizeof key; i++)
+    g_string_append_printf (line, "%02x", key[i]);
+  g_string_append_c (line, '\n');
+
+  if (arguments[0] == NULL)
+    mirror_make_directory_of (path);
+  const int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd == -1 && errno == EEXIST)
+    die ("%s exists, and machines may depend on it; copy it to the others, or move it away", path);
+  if (fd == -1)
+    die ("%s: %m", path);
+  if (write (fd, line->str, line->len) != (ssize_t)line->len || fsync (fd) == -1) {
+    const int err = errno;
+
+    unlink (path);
+    die ("%s: cannot be written: %s", path, g_strerror (err));
+  }
+  close (fd);
+
+  g_autoptr (JsonObject) object = json_object_new ();
+  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
+  json_object_set_string_member (object, "file", path);
+  if (options.as_json)
+    value_print_node (node);
+  else
+    printf ("%s is made; copy it to all machines and hosts, and keep it secret\n", path);
+}

@@ -1,0 +1,48 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash disable=SC2154  # the variables of functions.sh and leg-servers.sh
+#
+# Machines with 'nbdkit dmio-leg dir=' on Unix sockets, and hosts that serve their volumes.  Sourced
+# after named.sh and leg-servers.sh.
+
+# on HOST: dmioctl runs there from now on.  All have one key.
+on ()
+{
+  DMIO_ROOT=$tmp/$1
+  mkdir -p "$DMIO_ROOT/etc/dmio"
+  cp key.psk "$DMIO_ROOT/etc/dmio"
+}
+
+# at MACHINE: its address.
+at ()
+{
+  echo "nbds+unix:///?socket=$tmp/$1.sock"
+}
+
+# boot MACHINE [PARAMETER...]
+boot ()
+{
+  mkdir -p "$1"
+  launch_named "$1" -U "$tmp/$1.sock" --tls=require "--tls-psk=$tmp/key.psk" "$leg_plugin" \
+               "dir=$1" "${@:2}"
+  await_named "$1" || die "the leg server $1 did not start"
+}
+
+# ask NAME REQUEST...: see client.py.
+ask ()
+{
+  uri=$(dmioctl uri "$1") client "${@:2}"
+}
+
+# has NAME LEGS COPIES: so many are in sync and in use, and there are no others.
+has ()
+{
+  [ "$(status "$1" '[(.legs | map(select(.state == "in sync")), . | length), .log.copies, .log.all]
+                    | join(" ")')" = "$2 $2 $3 $3" ]
+}
+
+# A test that fails shows what the servers of the volumes have said.
+at_exit 'find "$tmp" -name "*.messages" -exec tail -n 30 {} + > "$tmp/volumes.log"'
+
+dmioctl keygen key.psk
