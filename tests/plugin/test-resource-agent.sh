@@ -21,7 +21,7 @@ export HA_RSCTMP=$tmp/state OCF_RESKEY_plugin=$DMIO_PLUGIN
 agent ()
 {
   local status=0
-  OCF_RESOURCE_INSTANCE=$1 OCF_RESKEY_listen=${listen:--U $tmp/$1.sock} \
+  OCF_RESOURCE_INSTANCE=$1 OCF_RESKEY_listen=${listen--U $tmp/$1.sock} \
     bounded sh "$srcdir/../examples/failover/dmio" "$2" || status=$?
   [ $status -eq "$3" ]
 }
@@ -101,3 +101,67 @@ agent two stop 0
 agent two monitor 7
 agent one start 1
 stop_named b z
+
+# A mirror by its name.  Each node has its own /etc and /run.
+unset OCF_RESKEY_parameters
+export OCF_RESKEY_name=vol
+listen=''
+at_exit 'for node in one two; do DMIO_ROOT=$tmp/$node agent $node stop 0; done'
+named ()
+{
+  bounded "$DMIOCTL" "$@"
+}
+machines=()
+for m in n s w; do
+  mkdir $m
+  launch_named $m -U "$tmp/$m.sock" "$leg_plugin" dir=$m
+  await_named $m
+  machines+=("$(uri_of $m)")
+done
+
+export DMIO_ROOT=$tmp/one
+agent one start 5
+agent one monitor 7
+agent one stop 0
+OCF_RESKEY_name=../vol agent one start 6
+at_exit 'DMIO_ROOT=$tmp/one named stop vol'
+uri=$(named create vol --size 4M "${machines[@]}")
+grep -v log-quorum one/etc/dmio/vol.conf > one/etc/dmio/local.conf
+OCF_RESKEY_name=local agent one start 5
+OCF_RESKEY_parameters=what=1 agent one start 6
+
+# A server that is not the agent's is left alone.
+agent one monitor 7
+agent one start 1 2>&1 | grep "not by the cluster"
+agent one stop 0
+client "write 0 4096 3" flush
+named stop vol
+OCF_RESKEY_parameters=resync-rate=64K agent one start 0
+named -m vol status
+client "read 0 4096 3"
+
+# Too few legs are a failure, but not while one is on its way.
+named -m vol fail 0
+client "write 0 4194304 4" flush
+kill_named s
+wait_for agent one monitor 1
+named -m vol add 0
+wait_for eval 'agent one monitor 0 | grep "^DMIO CRITICAL"'
+agent one stop 0
+
+# A start waits for a majority, if Pacemaker gives it time.  A stop does not wait for a server that hangs.
+export DMIO_ROOT=$tmp/two
+restart_named s
+named import "${machines[1]}" vol
+kill_named n s
+OCF_RESKEY_CRM_meta_timeout=240000 agent two start 0 2> waits.log &
+starting=$!
+wait_for grep "no majority" waits.log
+restart_named n
+restart_named s
+wait $starting
+uri=$(named uri vol) client "read 0 4194304 4"
+kill -STOP "$(cat state/dmio-two.pid)"
+agent two stop 0
+agent two monitor 7
+stop_named n s w
