@@ -124,6 +124,7 @@ plugin_tests = \
 	plugin/test-config.sh \
 	plugin/test-control.sh \
 	plugin/test-control-limits.sh \
+	crash/test-cluster.sh \
 	crash/test-crash.sh \
 	crash/test-life.sh \
 	crash/test-operator-real.sh \
@@ -259,6 +260,7 @@ plugin_tests = \
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
 	compat/test-releases.sh \
+	compat/test-upgrade.sh \
 	docs/test-manual.sh \
 	docs/test-rules.sh \
 	harness/test-listed.sh \
@@ -292,6 +294,7 @@ long_tests = \
 # and these take long over variants of what it has.
 long_tests += \
 	compat/test-releases.sh \
+	compat/test-upgrade.sh \
 	crash/test-crash-log-servers.sh \
 	crash/test-life.sh \
 	names/test-clones.sh \
@@ -331,7 +334,7 @@ quicker_plain = sim/test-evidence sim/test-sim sim/test-takeover unit/test-kinds
 sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
-sliced_tests = crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
+sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
 	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
 	plugin/test-layers.sh
 
@@ -358,7 +361,7 @@ set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sani
 set_long_asan = $(plugin_tests) $(quicker_plain) sim/test-operator unit/test-log-power-cuts
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 # The simulators use nothing of the machine, so they would only repeat their histories on another release.
-set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh sim/%,$(all_tests)) vm/test-packages.sh
+set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh compat/test-upgrade.sh sim/%,$(all_tests)) vm/test-packages.sh
 
 # 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
 chosen = $(or $(set_$(SET)),$(SET))
@@ -783,6 +786,7 @@ EXTRA_DIST = \
 	lib/leg-servers.sh \
 	lib/machines.sh \
 	lib/mirror.sh \
+	crash/machines.sh \
 	names/cluster.sh \
 	names/named.sh \
 	lib/own-mounts.sh \
