@@ -96,7 +96,7 @@ upgrade ()
   wait_for is_whole
   touch enough
   end_load
-  check_volume
+  check_volume -c 2
 }
 
 # By today's plugin.  Nothing that was acknowledged is lost.
@@ -108,7 +108,7 @@ take_over ()
   serve today takeover=yes
   reap_named "$before"
   end_load
-  check_volume
+  check_volume -c 2
   wait_for is_whole
 }
 
@@ -135,21 +135,21 @@ has_equal_legs ()
 end_with_blank_disks ()
 {
   local machine
-  wait_in_sync
+  wait_in_sync 120
   has_equal_legs
   cp west.img expected.img
 
   kill_named north north-log
   blank north
   boot north today
-  check_volume
+  check_volume -c 2
   wait_for eval 'is_whole && has_equal_legs'
 
   stop_named $host south south-log
   blank south
   boot south today
   serve today
-  check_volume
+  check_volume -c 2
   wait_for is_whole
   has_old_servers 0
 
