@@ -7,6 +7,7 @@ SUBDIRS = lib plugin examples tests
 
 EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .clang-tidy .flake8 .editorconfig .ci/run \
 	docs/clients.md \
+	docs/cluster-managers.md \
 	docs/design.md \
 	docs/dmio-control.pod \
 	docs/dmio.pod \

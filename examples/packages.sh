@@ -42,6 +42,10 @@ packages_long=(build-essential curl debhelper debootstrap fio libvirt-clients li
 packages_machines=(busybox-static cpio guestfish kmod
                    linux-image-cloud-amd64 qemu-system-x86)
 
+# Also needed by the test of the long run that has a cluster.
+# shellcheck disable=SC2034
+packages_cluster=(corosync pacemaker pacemaker-cli-utils pcs resource-agents)
+
 # missing_packages PACKAGE...: print those that are not installed.
 missing_packages ()
 {

@@ -263,6 +263,7 @@ plain_tests = \
 	compat/test-upgrade.sh \
 	docs/test-manual.sh \
 	docs/test-rules.sh \
+	failover/test-pacemaker.sh \
 	harness/test-listed.sh \
 	harness/test-processes.sh \
 	lint/test-lint.sh \
@@ -287,6 +288,7 @@ endif
 long_tests = \
 	$(vm_tests) \
 	clients/test-fio-verify.sh \
+	failover/test-pacemaker.sh \
 	plugin/test-examples.sh \
 	plugin/test-metrics.sh \
 	plugin/test-systemd.sh \
@@ -361,7 +363,8 @@ set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sani
 set_long_asan = $(plugin_tests) $(quicker_plain) sim/test-operator unit/test-log-power-cuts
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 # The simulators use nothing of the machine, so they would only repeat their histories on another release.
-set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh compat/test-upgrade.sh sim/%,$(all_tests)) vm/test-packages.sh
+set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh compat/test-upgrade.sh failover/% sim/%,\
+	$(all_tests)) vm/test-packages.sh
 
 # 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
 chosen = $(or $(set_$(SET)),$(SET))
@@ -774,6 +777,10 @@ EXTRA_DIST = \
 	docs/check-pages.py \
 	docs/run-page.py \
 	docs/three-hosts.sh \
+	failover/kubernetes.sh \
+	failover/nodes.sh \
+	failover/own-namespaces.sh \
+	failover/writer.py \
 	fuzz/fuzz-spec.dict \
 	fuzz/fuzz.mk \
 	fuzz/fuzz.sh \

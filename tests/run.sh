@@ -79,11 +79,12 @@ chosen=()
 case $#:${1-} in
   0:) mode=short packages+=("${short[@]}" "${packages_lint[@]}") ;;
   1:long) mode=long packages+=("${short[@]}" "${packages_lint[@]}")
-    packages+=("${packages_long[@]}" "${packages_machines[@]}")
+    packages+=("${packages_long[@]}" "${packages_machines[@]}" "${packages_cluster[@]}")
     cat <<EOF
 The long run needs these packages beyond those of the short run, and installs the missing ones:
-$(echo "${packages_long[*]} ${packages_machines[*]}" | fmt -w 90 | sed 's/^/  /')
-Among them are a kernel, which goes into /boot, and Prometheus, whose package starts a service.
+$(echo "${packages_long[*]} ${packages_machines[*]} ${packages_cluster[*]}" | fmt -w 90 | sed 's/^/  /')
+Among them are a kernel, which goes into /boot, and Prometheus, Corosync, Pacemaker and pcs, whose
+packages start services.
 As root it also keeps a second release of Debian, about 2 GB, in ${DMIO_RELEASES:-/var/tmp}.
 EOF
     if [ -t 0 ] && [ -n "$(missing_packages "${packages[@]}")" ]; then

@@ -2,21 +2,14 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 
-# A mirror on three nodes, served at nbds://mirror by a pod that can run on any node.  When the node of that pod is lost,
-# Kubernetes starts another without knowing whether the old one has ended; takeover=yes makes that safe.
+# Leg servers on three nodes, and their volume 'vol', served at nbds://mirror:10810 by a pod that can run on any node.
+# When the node of that pod is lost, Kubernetes starts another without knowing whether the old one has ended;
+# takeover=yes makes that safe.  docs/cluster-managers.md has the commands that make the keys and the volume.
 #
-# If the old node is cut off from Kubernetes but still reaches the legs, it starts its container again, and the two pods
-# take the mirror from each other until that node is back or switched off.  No data is harmed, but clients are.
+# Nothing here makes a volume, so an empty disk never passes for an old one: it gets a blank replica, which is resynced
+# before it is read.  For another volume, copy the last Service and the Deployment.
 #
-# There is no image of dmio: make one of Debian with the packages of 'make deb', and name it below.  Before the first
-# start of the Deployment, run its command once with init=clean instead of takeover=yes, and end that.
-#
-# Only who has a key can connect.  Make the keys first, and give clients volume.psk alone:
-#
-#   psktool -u mirror -p legs.psk
-#   psktool -u client -p volume.psk
-#   kubectl create secret generic legs --from-file=legs.psk
-#   kubectl create secret generic volume --from-file=volume.psk
+# There is no image of dmio: make one of Debian with the packages of 'make deb', and name it below.
 
 apiVersion: v1
 kind: Service
@@ -24,6 +17,7 @@ metadata:
   name: legs
 spec:
   clusterIP: None                       # gives the pods the names leg-0.legs, ...
+  publishNotReadyAddresses: true        # the mirror finds out sooner than Kubernetes which of them answer
   selector: {app: leg}
 ---
 apiVersion: apps/v1
@@ -46,37 +40,43 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: leg}
+      terminationGracePeriodSeconds: 2  # nbdkit waits for its clients to leave; SIGKILL does no harm
       containers:
         - name: leg
           image: dmio:0.2.0
           command:
-            - sh
-            - -ec
-            - |
-              truncate -s '>1G' /data/leg.img
-              exec nbdkit -f -p 10810 --tls=require --tls-psk=/keys/legs/legs.psk dmio-leg /data/leg.img
+            - nbdkit
+            - -f
+            - --threads=4
+            - --tls=require
+            - --tls-psk=/etc/dmio/key.psk
+            - dmio-leg
+            - dir=/var/lib/dmio-leg
+          readinessProbe:
+            exec:
+              command: [dmioctl, list, "nbds://localhost"]
+            periodSeconds: 5
+            timeoutSeconds: 10
           volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: legs, mountPath: /keys/legs}
-        - name: log
-          image: dmio:0.2.0
-          command:
-            - sh
-            - -ec
-            - |
-              truncate -s '>32M' /data/log.img
-              exec nbdkit -f -p 10811 --tls=require --tls-psk=/keys/legs/legs.psk dmio-leg /data/log.img
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: legs, mountPath: /keys/legs}
+            - {name: data, mountPath: /var/lib/dmio-leg}
+            - {name: key, mountPath: /etc/dmio/key.psk, subPath: key.psk}
       volumes:
-        - {name: legs, secret: {secretName: legs}}
+        - {name: key, secret: {secretName: legs, defaultMode: 0400}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 2Gi}
+          requests: {storage: 110Gi}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget               # 'kubectl drain' leaves a majority
+metadata:
+  name: legs
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: leg}
 ---
 apiVersion: v1
 kind: Service
@@ -85,14 +85,14 @@ metadata:
 spec:
   selector: {app: mirror}
   ports:
-    - port: 10809
+    - port: 10810
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: mirror
 spec:
-  replicas: 1                           # two would keep taking the mirror from each other
+  replicas: 1
   strategy: {type: Recreate}
   selector:
     matchLabels: {app: mirror}
@@ -101,34 +101,41 @@ spec:
       labels: {app: mirror}
     spec:
       tolerations:                      # instead of five minutes
-        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 10}
-        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 10}
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 0}
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 0}
+      terminationGracePeriodSeconds: 5
       containers:
         - name: mirror
           image: dmio:0.2.0
+          # A pod takes over only until it has served.  Else one whose node is cut off from Kubernetes, but not from the
+          # legs, would take the volume back from its successor whenever its container is restarted.
           command:
-            - nbdkit
-            - -f
-            - --tls=require
-            - --tls-psk=/keys/volume/volume.psk
-            - dmio
-            - nbds://mirror@leg-0.legs:10810/?tls-psk-file=/keys/legs/legs.psk
-            - nbds://mirror@leg-1.legs:10810/?tls-psk-file=/keys/legs/legs.psk
-            - nbds://mirror@leg-2.legs:10810/?tls-psk-file=/keys/legs/legs.psk
-            - log=nbds://mirror@leg-0.legs:10811/?tls-psk-file=/keys/legs/legs.psk
-            - log=nbds://mirror@leg-1.legs:10811/?tls-psk-file=/keys/legs/legs.psk
-            - log=nbds://mirror@leg-2.legs:10811/?tls-psk-file=/keys/legs/legs.psk
-            - log-quorum=majority
-            - timeout=5
-            - control=/tmp/control
-            - takeover=yes
+            - sh
+            - -ec
+            - |
+              [ -e /run/dmio/vol/pid ] && takeover=no || takeover=yes
+              exec nbdkit -f -P /run/dmio/vol/pid -p 10810 --tls=require --tls-psk=/etc/dmio/volume.psk \
+                dmio config=/etc/dmio/vol.conf control=/run/dmio/vol/control takeover=$takeover
           readinessProbe:
             exec:
-              command: [dmioctl, -s, /tmp/control, status]
-            periodSeconds: 2
+              command: [dmioctl, -m, vol, status]
+            periodSeconds: 1
+            timeoutSeconds: 10
+          livenessProbe:
+            exec:
+              command: [dmioctl, -m, vol, status]
+            initialDelaySeconds: 60
+            periodSeconds: 5
+            timeoutSeconds: 10
           volumeMounts:
-            - {name: legs, mountPath: /keys/legs}
-            - {name: volume, mountPath: /keys/volume}
+            - {name: etc, mountPath: /etc/dmio}
+            - {name: run, mountPath: /run/dmio/vol}
       volumes:
-        - {name: legs, secret: {secretName: legs}}
-        - {name: volume, secret: {secretName: volume}}
+        - {name: run, emptyDir: {}}
+        - name: etc
+          projected:
+            defaultMode: 0400
+            sources:
+              - secret: {name: legs}
+              - secret: {name: volume}
+              - configMap: {name: vol}
