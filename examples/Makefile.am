@@ -40,6 +40,7 @@ EXTRA_DIST = \
 	packaging/debian/nbdkit-plugin-dmio.docs \
 	packaging/debian/nbdkit-plugin-dmio.examples \
 	packaging/debian/nbdkit-plugin-dmio.install \
+	packaging/debian/nbdkit-plugin-dmio.postinst \
 	packaging/debian/nbdkit-plugin-dmio.postrm \
 	packaging/debian/nbdkit-plugin-dmio.prerm \
 	packaging/debian/rules \
