@@ -92,6 +92,17 @@ read_journal (const struct mirror *mirror, int64_t since)
   return out;
 }
 
+/* The unit of a shared mirror tries again and again.  That is wanted only on its host. */
+static void
+settle_retries (const struct mirror *mirror)
+{
+  if (!systemctl ("is-enabled", mirror, SERVICE, NULL))
+    systemctl ("stop", mirror, SOCKET | SERVICE, NULL);
+  else if (!systemctl ("is-failed", mirror, SERVICE, NULL))
+    note ("systemd goes on trying to start mirror '%s', until 'dmioctl stop %s'", mirror->name,
+          mirror->name);
+}
+
 /* The unit takes over once if the file RUNTIME@takeover exists. */
 static bool
 start_units (const struct mirror *mirror, bool takeover, char **said)
@@ -101,13 +112,15 @@ start_units (const struct mirror *mirror, bool takeover, char **said)
   g_autofree char *error = NULL;
   bool started;
 
+  if (takeover && mirror_is_shared (mirror)) /* a try that is under way has missed the file */
+    systemctl ("stop", mirror, SOCKET | SERVICE, NULL);
   systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL); /* fails if they are not loaded */
   if (takeover && !g_file_set_contents (flag, "", 0, NULL))
     die ("%s: cannot be made", flag);
   started = systemctl ("start", mirror, SOCKET | SERVICE, &error);
   unlink (flag);
-  if (!started && mirror_is_shared (mirror)) /* else it would try again and again */
-    systemctl ("stop", mirror, SOCKET | SERVICE, NULL);
+  if (!started && mirror_is_shared (mirror))
+    settle_retries (mirror);
   *said = read_journal (mirror, begun);
   if (!started && **said == '\0')
     note ("%s", error);

@@ -17,7 +17,7 @@ set -x
 
 units=$srcdir/../examples/systemd
 mkdir -p units run/dmio/x etc/dmio var/lib/dmio bin
-for unit in "$units"/dmio*@.*; do
+for unit in "$units"/dmio*@.* "$units/dmio-leg.service"; do
   sed "s,^ExecStart=dmioctl ,ExecStart=$DMIOCTL ,; s,/usr/libexec/dmio,$units," "$unit" > "units/${unit##*/}"
 done
 export DMIO_ROOT=$tmp
@@ -30,7 +30,8 @@ verify ()
 
 check_units ()
 {
-  verify dmio{,-attach,-monitor,-scrub}@x.service dmio@x.socket dmio-scrub@x.timer dmio-failed@dmio@x.service.service
+  verify dmio{,-attach,-monitor,-scrub}@x.service dmio@x.socket dmio-scrub@x.timer dmio-failed@dmio@x.service.service \
+         dmio-leg.service
 }
 
 check_units
@@ -47,12 +48,14 @@ rm units/dmio@x.service
 
 name=my-disk
 drop_in=generated/dmio@$name.service.d/10-dmio.conf
-printf '[Unit]\nWants=multi-user.target local-fs.target remote-fs.target dmio@%s.service\n' $name > units/boot.target
+printf '[Unit]\nWants=multi-user.target local-fs.target remote-fs.target dmio-leg.service dmio@%s.service\n' $name > \
+  units/boot.target
 
 # generate LEG OPTIONS: a mirror with that leg and one in /srv/one, and a line of fstab.
 generate ()
 {
   printf '# /srv/comment/a.img\r\nregion = "/srv/one/a.img"\r\n' > etc/dmio/$name.conf
+  echo "${parameter:-}" >> etc/dmio/$name.conf
   echo "$1" > var/lib/dmio/$name.state
   printf '/dev/sdx /srv/one ext4 defaults\n/dev/dmio/%s /srv/my\\040data ext4 %s\n' $name "$2" > etc/fstab
   rm -rf generated
@@ -87,6 +90,11 @@ starts early nbd://north/leg defaults
 starts late nbd://north/leg nofail
 starts late /dev/mapper/b _netdev
 grep -x After=blockdev@dev-mapper-b.target $drop_in
+parameter=retry=yes starts early nbds://north/leg defaults
+parameter=retry=yes starts late nbds://north/leg _netdev
+grep -x After=dmio-leg.service $drop_in
+grep -x TimeoutStartSec=infinity generated/dmio-attach@$name.service.d/10-dmio.conf
+grep -x JobRunningTimeoutSec=infinity generated/dev-dmio-*.device.d/10-dmio.conf
 
 #-----------------------------------------------------------------------
 # The command of the unit, with other directories, and with the plugin that is tested
