@@ -141,7 +141,9 @@ plugin_tests = \
 	plugin/test-completion.sh \
 	names/test-by-hand.sh \
 	names/test-cluster.sh \
+	names/test-cluster-many.sh \
 	names/test-cluster-waits.sh \
+	nbd/test-far-compare.sh \
 	names/test-create.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
@@ -298,7 +300,10 @@ long_tests += \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
 	crash/test-crash-log-servers.sh \
+	crash/test-failover.sh \
 	crash/test-life.sh \
+	names/test-cluster-many.sh \
+	nbd/test-far-compare.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \

@@ -39,9 +39,9 @@
  */
 #define REPLICA_LEG "/leg"
 #define REPLICA_LOG "/log"
-#define REPLICA_CREATE "@create="  /* after an export, and before its size in bytes */
-#define REPLICA_DISCARD "@discard" /* after an export that no mirror has used yet */
-#define REPLICA_LIST "@list"       /* lines of REPLICA_DONE: an export, its size, its host */
+#define REPLICA_CREATE "@create="   /* after an export, and before its size in bytes */
+#define REPLICA_DISCARD "@discard=" /* and the token that came with REPLICA_DONE of that */
+#define REPLICA_LIST "@list"        /* lines of REPLICA_DONE: an export, its size, its host */
 #define REPLICA_ANSWER "dmio-leg answers\n"
 #define REPLICA_DONE "done "
 #define REPLICA_EXISTS "exists "

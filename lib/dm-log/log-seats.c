@@ -68,6 +68,8 @@ change (struct dm_log *log, const char *from, const char *to, bool only_check)
 
   if (from != NULL && old < 0)
     return log->seats == 0 ? -EBUSY : -ENODEV;
+  if (to != NULL && find_seat (log, to) >= 0 && find_seat (log, to) != old)
+    to = NULL; /* its seat is waiting for it */
   log_wait_to_lead (log);
   const unsigned int fresh = log_fresh_number (log);
   log_end_to_lead (log);

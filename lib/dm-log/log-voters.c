@@ -123,13 +123,17 @@ may_seat (const struct dm_log *log, const struct log_copy *copy, unsigned long s
 unsigned long
 log_nominate (struct dm_log *log, unsigned long copies)
 {
-  const unsigned long seated = log_seated (log, copies), others = copies & ~seated;
-  struct log_copy *copy = others != 0 ? &log->copies[__builtin_ctzl (others)] : NULL;
+  const unsigned long seated = log_seated (log, copies);
 
-  if (copy == NULL || !may_seat (log, copy, seated))
-    return seated;
-  renumber (log, copy, log_fresh_number (log));
-  return seated | (others & -others);
+  for (unsigned long others = copies & ~seated; others != 0; others &= others - 1) {
+    struct log_copy *copy = &log->copies[__builtin_ctzl (others)];
+
+    if (may_seat (log, copy, seated)) {
+      renumber (log, copy, log_fresh_number (log));
+      return seated | (others & -others);
+    }
+  }
+  return seated;
 }
 
 void

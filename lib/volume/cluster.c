@@ -40,11 +40,11 @@ static void
 renew (struct cluster *c, const char *text, const char *role, uint64_t size)
 {
   g_autofree char *name = machine_volume_of (text, role), *why = NULL;
-  bool is_new = false;
+  uint32_t token;
 
   if (name == NULL || __atomic_load_n (&c->stopping, __ATOMIC_RELAXED))
     return;
-  if (machine_create (text, JOB_TIMEOUT, &size, &is_new, &why) && is_new)
+  if (machine_create (text, JOB_TIMEOUT, &size, &token, &why) && token != 0)
     owner_message (c->options.owner, "%s: did not exist any more, and is made anew", text);
   if (why != NULL && strstr (why, "cannot connect") == NULL && g_strcmp0 (why, c->said) != 0) {
     owner_error (c->options.owner, "%s", why);
@@ -190,10 +190,10 @@ cluster_abandon (struct cluster *c, const struct cluster_member *member)
 {
   g_autofree char *why = NULL;
 
-  if (member->made_leg)
-    machine_discard (member->leg, c->options.timeout, &why);
-  if (member->made_log)
-    machine_discard (member->log, c->options.timeout, &why);
+  if (member->made_leg != 0)
+    machine_discard (member->leg, member->made_leg, c->options.timeout, &why);
+  if (member->made_log != 0)
+    machine_discard (member->log, member->made_log, c->options.timeout, &why);
   if (why != NULL)
     owner_message (c->options.owner, "%s", why);
 }

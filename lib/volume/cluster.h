@@ -33,7 +33,7 @@ extern void cluster_free (struct cluster *c);
  * witness, and both if TEXT is something else. */
 struct cluster_member {
   char *leg, *log;
-  bool made_leg, made_log; /* by cluster_prepare */
+  uint32_t made_leg, made_log; /* by cluster_prepare: the tokens of machine_create */
 };
 extern void cluster_parse (const struct cluster *c, const char *text,
                            struct cluster_member *member);

@@ -182,21 +182,26 @@ ask_about (const char *text, const char *question, unsigned int timeout, char **
 }
 
 bool
-machine_create (const char *text, unsigned int timeout, uint64_t *size, bool *is_new, char **error)
+machine_create (const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
+                char **error)
 {
   g_autofree char *question = g_strdup_printf (REPLICA_CREATE "%" PRIu64, *size);
   g_autofree char *answer = ask_about (text, question, timeout, error);
+  char *rest;
 
-  *is_new = answer != NULL && g_str_has_prefix (answer, REPLICA_DONE);
-  if (answer != NULL)
-    *size = g_ascii_strtoull (answer + strcspn (answer, " "), NULL, 10);
-  return answer != NULL;
+  *token = 0;
+  if (answer == NULL)
+    return false;
+  *size = g_ascii_strtoull (answer + strcspn (answer, " "), &rest, 10);
+  *token = (uint32_t)g_ascii_strtoull (rest, NULL, 10);
+  return true;
 }
 
 bool
-machine_discard (const char *text, unsigned int timeout, char **error)
+machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error)
 {
-  g_autofree char *answer = ask_about (text, REPLICA_DISCARD, timeout, error);
+  g_autofree char *question = g_strdup_printf (REPLICA_DISCARD "%" PRIu32, token);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
 
   return answer != NULL;
 }

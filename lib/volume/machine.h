@@ -47,11 +47,11 @@ extern uint64_t machine_log_size (uint64_t size);
 extern char **machine_list (const struct machine *m, unsigned int timeout, char **error);
 
 /* See to it that there is the export that the SPEC TEXT means.  A new one gets *SIZE bytes, and
- * sets *IS_NEW; else *SIZE is set. */
-extern bool machine_create (const char *text, unsigned int timeout, uint64_t *size, bool *is_new,
+ * a *TOKEN that is not 0; else *SIZE is set. */
+extern bool machine_create (const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
                             char **error);
 
-/* Remove it, if it has never been used. */
-extern bool machine_discard (const char *text, unsigned int timeout, char **error);
+/* Take that back. */
+extern bool machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error);
 
 #endif /* DMIO_VOLUME_MACHINE_H */

@@ -38,6 +38,7 @@ struct directory {
   int fd; /* has the lock that keeps a second server away */
   pthread_mutex_t lock;
   GHashTable *open; /* struct entry by the name of its export */
+  GHashTable *made; /* likewise, the tokens of those that this process has made */
 };
 
 static void
@@ -62,7 +63,8 @@ directory_open (const struct directory_options *options)
     struct directory *d = g_new (struct directory, 1);
 
     *d = (struct directory){ options, fd, PTHREAD_MUTEX_INITIALIZER,
-                             g_hash_table_new_full (g_str_hash, g_str_equal, g_free, free_entry) };
+                             g_hash_table_new_full (g_str_hash, g_str_equal, g_free, free_entry),
+                             g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free) };
     return d;
   }
   if (fd != -1)
@@ -96,6 +98,7 @@ directory_close (struct directory *d)
   if (d == NULL)
     return;
   g_hash_table_destroy (d->open);
+  g_hash_table_destroy (d->made);
   close (d->fd);
   g_free (d);
 }
@@ -269,30 +272,28 @@ create (struct directory *d, const char *name, const char *path, const char *num
     return ANSWER (REPLICA_REFUSED, "%s cannot be made there: %s\n", path, g_strerror (-r));
   }
   g_message ("%s: is made, with %" PRIu64 " bytes", path, size);
-  return ANSWER (REPLICA_DONE, "%" PRIu64 "\n", size);
+
+  char *token = g_strdup_printf ("%" PRIu32, g_random_int () | 1);
+  g_hash_table_insert (d->made, g_strdup (name), token);
+  return ANSWER (REPLICA_DONE, "%" PRIu64 " %s\n", size, token);
 }
 
-/* Without a term nobody can have written it through this server. */
 static char *
-discard (struct directory *d, const char *name, const char *path)
+discard (struct directory *d, const char *name, const char *path, const char *token)
 {
   static const char *const suffixes[] = { "", FENCE_SUFFIX, LABEL_FILE_SUFFIX };
   g_autofree char *replica = g_path_get_dirname (path);
   const struct entry *entry = find (d, name);
-  struct bdev_extent extent;
-  struct term_report report;
 
   if (entry == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
+  if (g_strcmp0 (g_hash_table_lookup (d->made, name), token) != 0)
+    return ANSWER (REPLICA_REFUSED, "somebody else has made it; remove %s there by hand\n",
+                   replica);
 
-  struct block_device *bdev = export_bdev (entry->export);
-  export_report (entry->export, &report);
-  if (entry->users > 0 || report.term.number != 0 ||
-      bdev_extents (bdev, 0, bdev_size (bdev), &extent, 1) != 1 || !extent.zero ||
-      extent.length < bdev_size (bdev))
-    return ANSWER (REPLICA_REFUSED, "it has been used; remove %s there by hand\n", replica);
-
-  g_hash_table_remove (d->open, name);
+  g_hash_table_remove (d->made, name);
+  if (entry->users == 0)
+    g_hash_table_remove (d->open, name);
   for (size_t i = 0; i < G_N_ELEMENTS (suffixes); i++) {
     g_autofree char *file = g_strconcat (path, suffixes[i], NULL);
 
@@ -311,7 +312,7 @@ directory_answer (struct directory *d, const char *name, bool may_change)
   g_autofree char *export = g_strndup (name, question - name), *path = path_of (d, export);
 
   const bool lists = strcmp (name, REPLICA_LIST) == 0;
-  if (!lists && !creates && strcmp (question, REPLICA_DISCARD) != 0)
+  if (!lists && !creates && !g_str_has_prefix (question, REPLICA_DISCARD))
     return NULL;
   if (!lists && path == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n",
@@ -322,7 +323,7 @@ directory_answer (struct directory *d, const char *name, bool may_change)
   pthread_mutex_lock (&d->lock);
   char *answer = lists   ? list (d) :
                  creates ? create (d, export, path, question + strlen (REPLICA_CREATE)) :
-                           discard (d, export, path);
+                           discard (d, export, path, question + strlen (REPLICA_DISCARD));
   pthread_mutex_unlock (&d->lock);
   return answer;
 }

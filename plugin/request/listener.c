@@ -182,6 +182,17 @@ listener_keep_alive (void)
     keep_alive ((int)strtol (name, NULL, 10));
 }
 
+/* nbdkit removes LISTEN_FDS from its environment, and has no socket of its own yet. */
+static bool
+is_activated (void)
+{
+  int listens = 0;
+  socklen_t length = sizeof listens;
+
+  getsockopt (STDERR_FILENO + 1, SOL_SOCKET, SO_ACCEPTCONN, &listens, &length);
+  return listens;
+}
+
 bool
 listener_probe (void)
 {
@@ -189,7 +200,7 @@ listener_probe (void)
   const struct address a = read_address (&words);
   const char *port = a.port != NULL ? a.port : DEFAULT_PORT;
 
-  if (a.is_other)
+  if (a.is_other || (a.path == NULL && a.host == NULL && a.port == NULL && is_activated ()))
     return true;
 
   const int err = a.path != NULL ? try_path (a.path) : try_port (a.host, port);

@@ -73,12 +73,19 @@ ask_for_rows (const struct machine *m, char **error)
  * create
  */
 
+/* An export that die is to remove. */
+struct made {
+  const char *spec;
+  uint32_t token;
+};
+
 static void
-discard (void *spec)
+discard (void *context)
 {
+  const struct made *made = context;
   g_autofree char *why = NULL;
 
-  if (!machine_discard (spec, REGISTER_SHARED_TIMEOUT, &why))
+  if (!machine_discard (made->spec, made->token, REGISTER_SHARED_TIMEOUT, &why))
     note ("%s", why);
 }
 
@@ -90,13 +97,14 @@ make_export (const struct machine *m, const char *name, const char *role, uint64
   char *spec = machine_spec (m, name, role);
   g_autofree char *error = NULL;
   uint64_t has = size;
-  bool is_new;
+  static struct made all[2 * DM_IO_MAX_REGIONS], *made = all;
 
   g_ptr_array_add (specs, spec);
-  if (!machine_create (spec, REGISTER_SHARED_TIMEOUT, &has, &is_new, &error))
+  made->spec = spec;
+  if (!machine_create (spec, REGISTER_SHARED_TIMEOUT, &has, &made->token, &error))
     die ("%s", error);
-  if (is_new)
-    die_add_undo (discard, spec);
+  if (made->token != 0)
+    die_add_undo (discard, made++);
   else if (has != size || !options.overwrite)
     die ("%s has a replica '%s' already; choose another name, or use 'dmioctl import %s %s'; to "
          "give it up, remove its directory there%s",
@@ -139,6 +147,8 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
     die ("of fewer than %d machines none could fail; name another, with ,witness if it is to have "
          "only a vote and no data",
          DM_LOG_LEAST_VOTERS);
+  if (n > DM_IO_MAX_REGIONS / 2)
+    die ("a volume can be on at most %d machines", DM_IO_MAX_REGIONS / 2);
   if (options.logs != NULL)
     die ("--log: each machine keeps a copy of the log; leave it out");
   if (size == 0)

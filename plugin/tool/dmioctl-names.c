@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/path.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-names.h"
 
@@ -46,7 +47,14 @@ private_root (void)
 {
   const char *root = g_getenv ("DMIO_ROOT");
 
-  return root != NULL && root[0] != '\0' ? root : NULL;
+  if (root == NULL || root[0] == '\0')
+    return NULL;
+  if (!g_path_is_absolute (root)) { /* servers inherit it, and run in another directory */
+    g_autofree char *absolute = path_absolute (root, NULL);
+
+    g_setenv ("DMIO_ROOT", absolute, TRUE);
+  }
+  return g_getenv ("DMIO_ROOT");
 }
 
 static bool

@@ -12,7 +12,6 @@
 requires python3 python3
 requires qemu-io qemu-utils
 requires nbddump libnbd-bin
-requires psktool gnutls-bin
 requires ip iproute2
 requires unshare util-linux
 requires mount mount
@@ -111,5 +110,5 @@ is_root || own_network+=(-r)
 bounded "${own_network[@]}" bash "$srcdir/docs/three-hosts.sh" \
   "${run_page[@]}" "$top/docs/failover.md" --leaves-servers --hosts north south west
 for host in north south west; do
-  cmp -n 4096 west/data $host/leg.img
+  cmp -n 4096 north/data $host/var/lib/dmio-leg/vm/leg.img
 done

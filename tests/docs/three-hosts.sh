@@ -11,45 +11,30 @@
 
 set -e -u -o pipefail
 
-export homes=$PWD agent
-agent=$(dirname "$0")/../../examples/failover/dmio
+export homes=$PWD DMIO_ROOT=. unit
+unit=$(dirname "$0")/../../examples/systemd/dmio-leg.service
 
 sudo ()
 {
   "$@"
 }
 
-# scp -p FILE... HOST:
+# scp -p FILE HOST:DIRECTORY.  A host's home is its root.
 scp ()
 {
-  local host=${*: -1}
-  cp "${@:1:$#-1}" "$homes/${host%:}"
+  install -D -m 600 -t "$homes/${3/:/}" ".$2"
 }
 
-# The effect of a gratuitous ARP.
-arping ()
+# systemctl enable --now dmio-leg: the command of that unit.
+# shellcheck disable=SC2034  # the unit uses them
+systemctl ()
 {
-  local host
-  for host in north south west; do
-    ip -n $host neighbour flush to "${*: -1}"
-  done
+  local DIRECTORY=var/lib/dmio-leg PORT=10809 PARAMETERS=''
+  mkdir -p $DIRECTORY run/dmio-leg
+  eval "$(sed -n "s|^ExecStart=nbdkit -f|nbdkit|; T; s|\([ =]\)/|\1$PWD/|g; p" "$unit")"
 }
 
-# pcs resource create NAME AGENT PARAMETER=VALUE...: starts, monitors and stops our agent, with the
-# host's home for /etc/dmio.
-pcs ()
-{
-  local argument action environment=("HA_RSCTMP=$PWD/state")
-  [ "$4" = ocf:dmio:dmio ] || return 0
-  for argument in "${@:5}"; do
-    [[ $argument != *=* ]] || environment+=("OCF_RESKEY_${argument//\/etc\/dmio/$PWD}")
-  done
-  for action in start monitor stop; do
-    env "${environment[@]}" sh "$agent" $action > /dev/null || return
-  done
-}
-
-export -f sudo scp arping pcs
+export -f sudo scp systemctl
 
 mount -t tmpfs tmpfs /run       # for the names of the namespaces
 ip link add bridge0 type bridge

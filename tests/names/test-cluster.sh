@@ -27,6 +27,11 @@ exits 1 'fewer than 3 machines' create vol --size 8M "$(at n)" "$(at s)"
 exits 1 'named twice' create vol --size 8M "$(at n)" "$(at s)" "$(at n)"
 exits 1 'nowhere.*needs all of them' create vol --size 8M "$(at n)" "$(at s)" "$(at nowhere)"
 exits 1 'say how large' create vol "$(at n)" "$(at s)" "$(at w)"
+mkdir broken
+printf '#!/bin/sh\nexit 1\n' > broken/nbdkit
+chmod +x broken/nbdkit
+(with_nbdkit=(env "PATH=$tmp/broken:$PATH")
+ exits 1 'has not started' create vol --size 8M "$(at n)" "$(at s)" "$(at w)")
 [ -z "$(find n s w -mindepth 2)" ]
 
 dmioctl create vol --size 8M "$(at n)" "$(at s)" "$(at w)"

@@ -57,9 +57,10 @@ rm d/link
 
 answer "a/leg@create=$(( 2 << 30 ))" | grep max-size
 answer a/leg@create=4096 | grep '^done '
-answer b/leg@create=4096 | grep '^done '
+read -r _ _ token < <(answer b/leg@create=4096 | grep '^done ')
 answer c/leg@create=4096 | grep max-replicas
-answer b/leg@discard | grep '^done '
+answer "a/leg@discard=$token" | grep '^refused '
+answer "b/leg@discard=$token" | grep '^done '
 answer c/leg@create=4096 | grep '^done '
 stop_named plain
 

@@ -67,7 +67,7 @@ bounded "${no_aslr[@]}" "$DMIOCTL" log x.img > x.text
 grep -x 'quorum: a majority of 3 copies' x.text
 grep '^term: 2, of host ' x.text
 ! dmioctl log remove 0 2> error || die "a copy was removed"
-grep 'log-quorum=majority' error
+grep 'fewer than 3 voters' error
 
 # A leg server that ends, in order or not, is no takeover.
 for end in stop_named kill_named; do
@@ -84,6 +84,7 @@ client "write 1048576 4096 5"
 has_copies "2 of 3"
 kill_named y
 wait_for is_cut_off
+sleep 3                         # the lease
 waits "read 0 4096 5" "write 2097152 4096 6"
 restart_named x
 wait_for works 6

@@ -16,14 +16,17 @@
 
 #include "block-device/nbd/nbd-bdev.h"
 
-/* Name what is THERE if it is for USE, and else a new label. */
+/* Name what the server has if it is for USE, and else a new label. */
 static void
-wish_for (struct nbdev *nbd, const struct replica *there, const char *use)
+wish_for (struct nbdev *nbd, const struct term_report *report, const char *use)
 {
+  const struct replica *there = &report->replica;
   struct replica_wish *wish = &nbd->wish;
   const bool is_foreign = replica_is_foreign (there, use);
 
   *wish = (struct replica_wish){ .replica = *there };
+  __atomic_store_n (&nbd->common.mark, there->id != 0 && !is_foreign ? report->mark : 0,
+                    __ATOMIC_RELAXED);
   if (there->id != 0 && !is_foreign)
     return;
   wish->take = is_foreign ? REPLICA_TAKE_ANY : REPLICA_TAKE_UNLABELLED;
@@ -52,7 +55,7 @@ nbdev_choose_replica (struct nbdev *nbd, const struct term_claim *claim)
   if (replica_is_foreign (&report->replica, claim->use) && (!nbd->may_overwrite || report->in_use))
     return why_foreign (report);
   if (claim->use[0] != '\0')
-    wish_for (nbd, &report->replica, claim->use);
+    wish_for (nbd, report, claim->use);
   else
     nbd->wish = (struct replica_wish){ .replica.id = 0 };
   return NULL;
@@ -140,11 +143,8 @@ nbdev_welcome (struct block_device *bdev, bool overwrite)
     nbd->may_overwrite = overwrite;
   else if (bdev_has_met_other (bdev) && !is_other_in_use (nbd) &&
            (overwrite || !replica_is_foreign (&nbd->other.replica, nbd->claim->use))) {
-    wish_for (nbd, &nbd->other.replica, nbd->claim->use);
+    wish_for (nbd, &nbd->other, nbd->claim->use);
     __atomic_store_n (&bdev->replica, nbd->wish.replica.id, __ATOMIC_RELAXED);
-    __atomic_store_n (&bdev->mark,
-                      nbd->wish.replica.id == nbd->other.replica.id ? nbd->other.mark : 0,
-                      __ATOMIC_RELAXED);
     __atomic_store_n (&bdev->has_met_other, false, __ATOMIC_RELAXED);
     nbd->delay = NBD_FIRST_DELAY;
     nbd->attempt_at = 0;

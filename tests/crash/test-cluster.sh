@@ -1,0 +1,335 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Three to five machines (machines.sh) have two volumes, with checksums.  One of the machines serves
+# "vol" to a client that knows what each block may hold (crash-model.h).  In each round one or two
+# things happen.  The client gets no error and sees no old data; it loses what was not flushed only
+# if as many caches were lost as the quorum, and nothing else.  A healthy majority serves, all comes
+# back into sync without a command, and the volume "other" stays as it is.
+#
+# DMIO_ROUNDS: how many.  DMIO_SEED; it also chooses the number of machines.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=crash/machines.sh
+. "$srcdir/crash/machines.sh"
+
+if [ -n "$DMIO_SHORT" ]; then
+  : "${DMIO_ROUNDS:=3}" "${DMIO_SEED:=3}"
+fi
+: "${DMIO_ROUNDS:=20}" "${DMIO_SEED:=$$}"
+RANDOM=$DMIO_SEED
+echo "DMIO_SEED=$DMIO_SEED"
+size=$(( 3 + DMIO_SEED % 3 ))
+majority=$(( size / 2 + 1 ))
+mapfile -t members < <(seq $size)
+spare=$(( size + 1 ))
+crash_load=(timeout 300 "${no_aslr[@]}" "$builddir/crash/crash-load")
+
+#-----------------------------------------------------------------------
+# Servers.  That of "vol" is on machine $here, and that of "other" on the hub.
+
+# has VOLUME: all is in sync and in use.
+has ()
+{
+  [ "$(status "$1" '[(.legs | map(select(.state == "in sync")), . | length), .log.copies, .log.all]
+                    | unique | join(" ")')" = "$size" ]
+}
+
+is_whole ()
+{
+  on "$here"
+  has vol && on hub && has other
+}
+
+is_served ()
+{
+  on "$here"
+  dmioctl -m vol status > /dev/null 2>&1
+}
+
+take_over ()
+{
+  on "$1"
+  dmioctl start vol --takeover > /dev/null && here=$1
+}
+
+# When the server of machine $here acknowledges a write, that of OLD serves nothing older.
+probe ()
+{
+  bounded "$python" - "$(socket_of "$here")" "$(socket_of "$1")" "$is_lossy" << 'END'
+import sys
+import nbd
+
+def flush():
+    try:
+        new.flush()
+    except nbd.Error:
+        assert sys.argv[3] == "1"
+        new.flush()
+
+def read_old():
+    old = nbd.NBD()
+    buffer = nbd.Buffer(4096)
+    try:
+        old.aio_connect_unix(sys.argv[2])
+        while old.aio_is_connecting() and old.poll(500):
+            pass
+        cookie = old.aio_pread(buffer, 0)
+        while not old.aio_command_completed(cookie):
+            if not old.poll(500):
+                return None
+    except nbd.Error:
+        assert not old.aio_is_ready(), "an error instead of a wait"
+        return None
+    return buffer.to_bytearray()
+
+new = nbd.NBD()
+new.connect_unix(sys.argv[1])
+before = new.pread(4096, 0)
+new.pwrite(b"p" * 4096, 0)
+assert read_old() in (None, b"p" * 4096), "a stale read"
+new.pwrite(before, 0)
+flush()
+new.shutdown()
+END
+}
+
+#-----------------------------------------------------------------------
+# Faults.  Each has a machine, and adds to mends what undoes it.
+
+faults=(power_loss power_loss power_loss_of_all blank_disk rolled_back_disk swapped_volumes cut_off
+        one_cable_cut stopped_leg_server stopped_server wrong_takeover replaced)
+
+power_loss ()
+{
+  power_off "$1"
+  mends+=("boot $1")
+}
+
+power_loss_of_all ()
+{
+  local m
+  power_off "${members[@]}"
+  for m in "${members[@]}"; do
+    (( RANDOM % 2 )) && mends+=("boot $m") || mends=("boot $m" "${mends[@]}")
+  done
+}
+
+blank_disk ()
+{
+  power_off "$1"
+  new_disk "$1"
+  boot "$1"
+}
+
+rolled_back_disk ()
+{
+  power_off "$1"
+  mv "$1.old" "$1.disk"
+  boot "$1"
+}
+
+swap ()
+{
+  kill_named "$1"
+  mv "$1/legs/vol" "$1/legs/was"
+  mv "$1/legs/other" "$1/legs/vol"
+  mv "$1/legs/was" "$1/legs/other"
+  start_leg_server "$1"
+}
+
+swapped_volumes ()
+{
+  swap "$1"
+  mends+=("swap $1")
+}
+
+cut_off ()
+{
+  in_namespace hub ip link set "to$1" nomaster
+  mends+=("in_namespace hub ip link set to$1 master bridge")
+}
+
+one_cable_cut ()
+{
+  block "$here" "$1"
+  mends+=("unblock $here $1")
+}
+
+stopped_leg_server ()
+{
+  kill -STOP "${named_pid[$1]}"
+  mends+=("kill -CONT ${named_pid[$1]}")
+}
+
+stopped_server ()
+{
+  local pid
+  pid=$(< "$tmp/host$here/run/dmio/vol/pid")
+  kill -STOP "$pid" || return 0
+  mends+=("kill -CONT $pid || :")
+}
+
+# It has the address of the other volume among its legs.
+wrong_takeover ()
+{
+  if in_namespace hub timeout 60 "${nbdkit[@]}" -f -U "$tmp/wrong.sock" "$DMIO_PLUGIN" takeover=yes \
+       "config=$tmp/host$1/etc/dmio/vol.conf" "$(at "$1")/other/leg" --run true 2> wrong.log; then
+    die "a wrong takeover has started"
+  fi
+  rm -f wrong.sock
+}
+
+replace ()
+{
+  on "$here"
+  dmioctl -m vol replace "$(at "$1")" "$(at $spare)"
+  on hub
+  dmioctl -m other replace "$(at "$1")" "$(at $spare)"
+  wait_for is_whole || die "machine $1 is not replaced"
+  members=("${members[@]/$1/$spare}")
+  spare=$1
+  new_disk "$1"
+  boot "$1"
+}
+
+replaced ()
+{
+  power_off "$1"
+  replacements+=("$1")
+}
+
+#-----------------------------------------------------------------------
+# Rounds
+
+# Sets plan to pairs of a fault and a machine.  Most disks stay intact, and one is set back only
+# while the others can be reached.
+choose ()
+{
+  local first=$(( RANDOM % size )) a=${faults[RANDOM % ${#faults[@]}]} b=${faults[RANDOM % ${#faults[@]}]}
+  local second=$(( (first + 1 + RANDOM % (size - 1)) % size )) disks='blank_disk|replaced'
+  plan=("$a ${members[first]}")
+  if (( RANDOM % 2 )) || [[ $a$b =~ rolled_back ]]; then
+    return
+  elif [[ $a =~ $disks && $b =~ $disks && $size -lt 5 ]]; then
+    return
+  elif [ "$a" = power_loss_of_all ] || [ "$b" = power_loss_of_all ]; then
+    [[ $a$b =~ ^(blank_disk|cut_off|one_cable_cut|wrong_takeover) ]] || return 0
+  fi
+  plan+=("$b ${members[second]}")
+}
+
+# Sets is_lossy; healthy, the machines that are left; and must_move.
+judge ()
+{
+  local step m losses=0 ill=''
+  must_move=0
+  for step in "${plan[@]}"; do
+    m=${step#* }
+    case $step in
+      wrong_takeover*) ;;
+      stopped_server*) must_move=1 ;;
+      one_cable_cut*) [ "$m" = "$here" ] || ill+=$m ;;
+      stopped_leg_server*) ill+=$m ;;
+      swapped*) ill+=$m losses=$(( losses + 1 )) ;;
+      cut_off*) ill+=$m must_move=$(( must_move || m == here )) ;;
+      power_loss_of_all*) ill=${members[*]} losses=$size ;;
+      *) ill+=$m losses=$(( losses + 1 )) must_move=$(( must_move || m == here )) ;;
+    esac
+  done
+  is_lossy=$(( losses >= majority ))
+  healthy=()
+  for m in "${members[@]}"; do
+    [[ $ill = *$m* ]] || healthy+=("$m")
+  done
+}
+
+flush_works ()
+{
+  uri="nbd+unix:///?socket=$(socket_of "$here")" client flush 2> /dev/null
+}
+
+round ()
+{
+  local step m old=$here lossy=() mends=() replacements=()
+  choose
+  judge
+  echo "round $1, served on $here: ${plan[*]}"
+  (( ! is_lossy )) || lossy=(-l -e -m)
+  [[ ${plan[0]} != rolled_back* ]] || keep_image "${plan[0]#* }"
+
+  start_in_background "${crash_load[@]}" -k -c 2 -d 4 -t 2 -s $RANDOM "${lossy[@]:--a}" blocks \
+                      "nbd+unix:///?socket=$(socket_of "$here")"
+  for step in "${plan[@]}"; do
+    sleep 0.$(( RANDOM % 6 ))
+    $step
+  done
+  if [ ${#healthy[@]} -ge $majority ] && (( must_move )); then
+    for m in "${healthy[@]}"; do
+      [ "$m" = "$old" ] || take_over "$m" || die "a healthy majority does not serve"
+      [ "$here" = "$old" ] || break
+    done
+    probe "$old"
+  elif [ ${#healthy[@]} -ge $majority ]; then
+    wait_for has_ended "$load_pid" || die "a healthy majority does not serve"
+    is_served || die "the server has ended"
+  else
+    sleep $(( RANDOM % 4 ))
+  fi
+
+  for step in "${mends[@]}"; do
+    eval "$step"
+  done
+  is_served || take_over "${members[RANDOM % size]/${replacements[0]:-none}/${healthy[0]:-}}" ||
+    die "the volume cannot be started"
+  end_load
+  for m in "${replacements[@]}"; do
+    replace "$m"
+  done
+  wait_for is_whole || die "the volumes do not heal"
+  [ "$old" = "$here" ] || wait_for eval "! here=$old is_served" || die "the old server does not end"
+
+  "${crash_load[@]}" --check "${lossy[@]}" -c 2 blocks "nbd+unix:///?socket=$(socket_of "$here")"
+  (( ! is_lossy )) || wait_for flush_works
+  on hub
+  serves other other.data
+  for m in "${members[@]}"; do
+    same "$m/legs/vol/leg.img" "${members[0]}/legs/vol/leg.img"
+    same "$m/legs/other/leg.img" other.data
+  done
+}
+
+new_machines "${members[@]}" $spare
+addresses=()
+for m in "${members[@]}"; do
+  addresses+=("$(at "$m")")
+done
+random_file other.data 1M
+on hub
+dmioctl create other --from other.data "${addresses[@]}"
+dmioctl create vol --size 8M "${addresses[@]}"
+dmioctl stop vol
+for m in "${members[@]}" $spare; do
+  on "$m"
+  dmioctl import "${addresses[0]}" vol
+  sed -i 's/^timeout=.*/timeout=3\nreconnect-window=2/' "$DMIO_ROOT/etc/dmio/vol.conf"
+done
+take_over 1
+
+for (( n = 0; n < DMIO_ROUNDS; n++ )); do
+  round $n
+done
+on "$here"
+dmioctl stop vol
+on hub
+dmioctl stop other
+kill_named "${members[@]}" $spare
