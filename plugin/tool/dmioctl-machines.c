@@ -148,7 +148,7 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
          "only a vote and no data",
          DM_LOG_LEAST_VOTERS);
   if (n > DM_IO_MAX_REGIONS / 2)
-    die ("a volume can be on at most %d machines", DM_IO_MAX_REGIONS / 2);
+    die ("a volume can be on at most %d machines", (int)DM_IO_MAX_REGIONS / 2);
   if (options.logs != NULL)
     die ("--log: each machine keeps a copy of the log; leave it out");
   if (size == 0)

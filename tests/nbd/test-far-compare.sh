@@ -47,6 +47,7 @@ with open(sys.argv[1], "r+b") as leg:
         leg.seek(block * 4096)
         leg.write(random.randbytes(4096))
 END
+sync 3/vol/leg.img
 dmioctl stop vol
 dmioctl start vol
 
