@@ -10,6 +10,7 @@
 #include "dm-mirror/members.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/sieve.h"
+#include "dm-mirror/verify.h"
 
 #define UNIT_SECTORS ((sector_t)REPLICA_DIGEST_UNIT * DM_SUM_SECTORS)
 
@@ -96,6 +97,25 @@ fetch (struct dm_mirror *m, unsigned int leg, bool of_medium, sector_t sector, s
   return room + sector % UNIT_SECTORS / DM_SUM_SECTORS;
 }
 
+/* Checksums that are sure say what a block must hold, so no leg in sync need be asked. */
+static bool
+get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *sums)
+{
+  struct dm_sum_entry entries[SURVEY_BLOCKS];
+  const unsigned int n = count / DM_SUM_SECTORS;
+
+  if (!verify_has_sums (m, sector, count) || members_unflushed (m) != 0 ||
+      members_count_equal (m, sector, count) != count)
+    return false;
+  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, n, entries);
+  for (unsigned int k = 0; k < n; k++) {
+    if (entries[k].trust != DM_SUM_SURE)
+      return false;
+    sums[k] = entries[k].sum;
+  }
+  return true;
+}
+
 bool
 sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count,
            unsigned long *lacking)
@@ -112,12 +132,14 @@ sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t
     if (digests_of (m, i) == NULL)
       return false;
 
-  const uint64_t *source = fetch (m, FIRST (in_sync), false, sector, count, source_room);
+  const bool is_sure = get_sure_sums (m, sector, count, source_room);
+  const uint64_t *source =
+    is_sure ? source_room : fetch (m, FIRST (in_sync), false, sector, count, source_room);
   if (source == NULL)
     return false;
   for (uint64_t k = 0; k < n; k++)
     lacking[k] = source[k] != 0 ? 0 : SIEVE_UNKNOWN;
-  FOR_EACH_LEG (i, (in_sync & (in_sync - 1)) | targets) {
+  FOR_EACH_LEG (i, (is_sure ? 0 : in_sync & (in_sync - 1)) | targets) {
     const bool is_suspect = targets & (members_suspect (m) | members_failed_flush (m)) & 1UL << i;
     const uint64_t *other = fetch (m, i, is_suspect, sector, count, room);
 

@@ -14,8 +14,8 @@
 extern struct sieve *sieve_new (void);
 extern void sieve_free (struct sieve *sieve);
 
-/* For each block of a piece: the targets that lack what all legs in sync have there; or, if these
- * do not agree or something cannot be read, SIEVE_UNKNOWN. */
+/* For each block of a piece: the targets that lack what its checksum says, or else what all legs in
+ * sync have; or, if these do not agree or something cannot be read, SIEVE_UNKNOWN. */
 #define SIEVE_UNKNOWN (~0UL)
 
 /* With the range locked, which has whole blocks, at most SURVEY_BLOCKS.  What the caches of TARGETS

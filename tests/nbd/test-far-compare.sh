@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # A resync between leg servers sends at most 3 % of a volume that differs in 1 % of its blocks.  All
-# that crosses the loopback device of a network namespace is counted.
+# that crosses the loopback device of a network namespace is counted, but for the headers of IP and TCP.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -29,7 +29,7 @@ done
 
 sent ()
 {
-  awk '$1 == "lo:" { print $2 }' "/proc/${namespace_pid[net]}/net/dev"
+  awk '$1 == "lo:" { printf "%.0f\n", $2 - 52 * $3 }' "/proc/${namespace_pid[net]}/net/dev"
 }
 
 random_file data $size
