@@ -829,6 +829,7 @@ EXTRA_DIST = \
 	vm/build-initramfs.sh \
 	vm/functions.sh \
 	vm/init \
+	vm/machines-guest.sh \
 	vm/reboots-guest.sh \
 	vm/reboots.sh \
 	vm/systemd.sh

@@ -222,5 +222,8 @@ step_destroy ()
   [ -z "$(find /etc/systemd/system /etc/dmio ! -type d -name '*tank*')" ]
 }
 
+# shellcheck source=vm/machines-guest.sh
+. /root/machines-guest.sh
+
 step=$(sed 's/.*dmio\.step=\([a-z_]*\).*/\1/' /proc/cmdline)
 "step_$step"

@@ -4,10 +4,11 @@
 # shellcheck shell=bash
 #
 # The life of a mirror on two disks, which fstab mounts: the part of test-packages.sh that plugs disks into the
-# virtual machine and boots it.  What happens there is in reboots-guest.sh.
+# virtual machine and boots it.  What happens there is in reboots-guest.sh.  Then that of volumes on leg servers, with
+# machines-guest.sh.
 
-# boot STEP DISK...: with these disks in this order.
-boot ()
+# power_on STEP DISK...: with these disks in this order.
+power_on ()
 {
   local disk drives=(-drive "file=disk.img,format=raw,if=none,id=root,cache=unsafe" -device "virtio-blk-pci,drive=root")
 
@@ -17,6 +18,11 @@ boot ()
   done
   start_vm user,id=net,restrict=on "dmio.scenario=system dmio.step=$1 systemd.show_status=no ${more_parameters:-}" \
            "${drives[@]}"
+}
+
+boot ()
+{
+  power_on "$@"
   end_vm
 }
 
@@ -28,7 +34,7 @@ prepare_reboots ()
   # shellcheck disable=SC2154
   cp -r --parents "/lib/modules/$version" "$1/usr"
   # shellcheck disable=SC2154
-  cp "$srcdir/vm/reboots-guest.sh" "$1/root"
+  cp "$srcdir"/vm/{reboots,machines}-guest.sh "$1/root"
   # It also runs if the boot fails.
   cat > "$1/etc/systemd/system/reboots.service" <<'UNIT'
 [Unit]
@@ -58,4 +64,14 @@ run_reboots ()
   boot replaced three two
   boot without_disks
   boot destroy three
+}
+
+run_machines ()
+{
+  power_on machines
+  wait_vm serving
+  wait_vm moved
+  wait_vm 'cut the power'
+  kill_vm
+  boot machines_late
 }

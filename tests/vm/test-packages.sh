@@ -7,8 +7,8 @@
 # and purged, which leaves nothing.
 #
 # That system also boots in a virtual machine, where systemd serves a mirror with the units of the packages: see
-# vm/systemd.sh.  Then fstab mounts one there while its disks change: see vm/reboots.sh.  DMIO_WITHOUT_VM=yes leaves
-# both out.
+# vm/systemd.sh.  Then fstab mounts one there while its disks change, and volumes on leg servers outlive a power
+# cut: see vm/reboots.sh.  DMIO_WITHOUT_VM=yes leaves all that out.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -118,6 +118,7 @@ UNIT
   prepare_reboots second
   rm -r second
   run_reboots
+  run_machines
 fi
 
 inside dpkg -L nbdkit-plugin-dmio dmioctl libdmio0 libdmio-dev | sort -u > files

@@ -1,0 +1,197 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash
+#
+# More steps of reboots-guest.sh: volumes on three leg servers, of which dmio-leg.service is one.  The units south and
+# west are copies of it, and stand for other machines: a boot does not start them.  Clients use the volume vol at its
+# socket; fstab mounts the volume fs.
+
+addresses=(nbds://127.0.0.1 nbds://127.0.0.1:10810 nbds://127.0.0.1:10811)
+vol='nbd+unix:///?socket=/run/dmio/vol.sock'
+other='nbd+unix:///?socket=/run/other.sock'
+
+# add_machine NAME PORT
+add_machine ()
+{
+  sed "s,/run/dmio-leg,/run/$1,g; s,Directory=dmio-leg,Directory=$1," /usr/lib/systemd/system/dmio-leg.service > \
+    "/etc/systemd/system/$1.service"
+  printf '[Service]\nEnvironment=DIRECTORY=/var/lib/%s PORT=%s\n' "$1" "$2" >> "/etc/systemd/system/$1.service"
+}
+
+# has UNIT PROPERTY VALUE
+has ()
+{
+  [ "$(systemctl show -P "$2" "$1")" = "$3" ]
+}
+
+# tries_more_than NUMBER: vol has been tried again so often.
+tries_more_than ()
+{
+  [ "$(systemctl show -P NRestarts dmio@vol)" -gt "$1" ]
+}
+
+# write_volume URI, read_volume URI
+write_volume ()
+{
+  head -c 1M /dev/urandom > /root/written
+  sync /root/written
+  timeout 120 nbdcopy --flush /root/written "$1"
+}
+
+read_volume ()
+{
+  timeout 300 nbdcopy --connections=1 "$1" - | cmp - /root/written
+}
+
+are_whole ()
+{
+  ctl -m vol status --check && ctl -m fs status --check
+}
+
+# serve_elsewhere [PARAMETER]: vol, as a host of another name.
+serve_elsewhere ()
+{
+  rm -f /run/other.*
+  unshare --uts sh -c 'hostname elsewhere; exec "$@"' - \
+    nbdkit -f -U /run/other.sock -P /run/other.pid dmio config=/etc/dmio/vol.conf "$@" &
+  other_pid=$!
+  wait_for test -s /run/other.pid
+}
+
+take_back ()
+{
+  local status=0
+  ctl start vol --takeover
+  wait_for test ! -e "/proc/$other_pid"
+  wait "$other_pid" || status=$?
+  [ $status -eq 1 ]
+  [ ! -e /run/dmio/vol@takeover ]
+  read_volume "$vol"
+  systemctl is-enabled dmio@vol.service
+}
+
+moves_between_hosts ()
+{
+  ctl stop vol
+  has dmio@vol.service UnitFileState disabled
+  has dmio@vol.socket UnitFileState disabled
+  serve_elsewhere
+  read_volume "$other"
+  write_volume "$other"
+  refused 'is using it' ctl start vol
+  has dmio@vol.service UnitFileState disabled
+  has dmio@vol.socket ActiveState inactive
+  take_back
+
+  # A host that was taken over tells of it, and no client brings it back.
+  rm -f /var/mail/*
+  serve_elsewhere takeover=yes
+  write_volume "$other"
+  wait_for has dmio@vol.socket ActiveState inactive
+  refused 'Connection refused' timeout 60 nbdinfo "$vol"
+  systemctl is-failed dmio@vol.service
+  wait_for grep -r elsewhere /var/mail
+  take_back
+}
+
+outlives_leg_servers ()
+{
+  systemctl stop dmio-leg
+  has dmio-leg Result success
+  write_volume "$vol"
+  systemctl start dmio-leg
+  wait_for are_whole
+  systemctl kill --kill-whom=main --signal=KILL dmio-leg
+  wait_for has dmio-leg NRestarts 1
+  write_volume "$vol"
+  wait_for are_whole
+}
+
+outlives_an_upgrade ()
+{
+  local before
+  before=$(systemctl show -p ActiveState,MainPID,UnitFileState dmio-leg dmio@vol dmio-attach@fs)
+  timeout 300 dpkg --install /packages/{nbdkit-plugin-dmio,dmioctl}_*.deb
+  [ "$(systemctl show -p ActiveState,MainPID,UnitFileState dmio-leg dmio@vol dmio-attach@fs)" = "$before" ]
+}
+
+step_machines ()
+{
+  rm -f /var/lib/man-db/auto-update     # that would take minutes
+  has dmio-leg UnitFileState disabled
+  has dmio-leg ActiveState inactive
+  refused 'Assertion failed' systemctl start dmio-leg
+  ctl keygen
+  add_machine south 10810
+  add_machine west 10811
+  systemctl enable --now dmio-leg
+  systemctl start south west
+  refused TLS timeout 60 nbdcopy nbd://127.0.0.1 null:
+
+  ctl create vol --size 1M "${addresses[@]}"
+  ctl create fs --size 16M "${addresses[@]}"
+  write_volume "$vol"
+  ctl attach fs
+  mkfs.ext4 -q /dev/dmio/fs
+  echo '/dev/dmio/fs /shared ext4 _netdev,nofail 0 2' > /etc/fstab
+  echo "GUEST: serving"
+
+  moves_between_hosts
+  echo "GUEST: moved"
+  outlives_leg_servers
+  outlives_an_upgrade
+  timeout 120 systemctl start shared.mount
+
+  # This machine misses the last writes.
+  sync
+  systemctl stop dmio-leg
+  write_volume "$vol"
+  cp /root/written /shared
+  sync /shared/written /shared
+  echo "GUEST: cut the power"
+  sleep 600
+  return 1
+}
+
+leaves_only_data ()
+{
+  umount /shared
+  ctl detach fs
+  timeout 300 dpkg --purge nbdkit-plugin-dmio dmioctl
+  has dmio-leg ActiveState inactive
+  has dmio@vol ActiveState inactive
+  [ -s /var/lib/dmio-leg/vol/leg.img ]
+  find /etc /var/lib /usr -xdev \( -path /etc/dmio -o -path /var/lib/dmio-leg \) -prune -o \
+       -name '*dmio*' ! -name '*libdmio*' -print > /run/left
+  ! grep . /run/left || return 1
+  [ "$(echo /etc/dmio/*)" = "/etc/dmio/fs.conf /etc/dmio/key.psk /etc/dmio/vol.conf" ]
+}
+
+step_machines_late ()
+{
+  local reader
+
+  # The boot ends, and the units try more often than systemd would by itself.  A client waits.
+  wait_for systemctl is-active multi-user.target
+  systemctl is-active dmio-leg
+  read_volume "$vol" &
+  reader=$!
+  refused 'goes on trying' ctl start vol
+  wait_for tries_more_than 6
+  kill -0 $reader
+  ! mountpoint /shared || return 1
+  echo "GUEST: waiting"
+
+  systemctl start west
+  wait $reader
+  wait_for mountpoint /shared
+  cmp /shared/written /root/written
+  wait_for systemctl is-active dmio-monitor@vol
+  systemctl start south
+  wait_for are_whole
+  cmp /var/lib/dmio-leg/vol/leg.img /root/written
+  journalctl -b -o cat > /run/this
+  ! grep -Ei 'ordering cycle|I/O error' /run/this || return 1
+  leaves_only_data
+}
