@@ -49,7 +49,7 @@ static int
 check (const struct dm_log *log, uint64_t seats)
 {
   if (log->dead)
-    return -EIO;
+    return -EBUSY;
   for (unsigned long left = log->current; left != 0; left &= left - 1)
     if (!log_records_places (&log->copies[__builtin_ctzl (left)]))
       return -EFBIG;

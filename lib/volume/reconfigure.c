@@ -46,11 +46,14 @@ volume_may_change (struct volume *v, bool needs_copy, char **error)
       error, "this mirror has no log (log=none), so what a leg misses could not be remembered");
   if (claim_is_lost (v->claim))
     return refuse (error, "another server has taken over the volume");
+  const bool is_majority = dm_log_voters (v->log) != 0;
   for (unsigned int i = 0; needs_copy && dm_log_get_copy (v->log, i, &copy); i++)
     needs_copy = !copy.in_use;
-  return !needs_copy ||
-         refuse (error, "no copy of the log can be written now, so this could not be "
-                        "remembered: make one reachable, and try again");
+  return !needs_copy || refuse (error,
+                                "%s of the log can be written now, so this could not be "
+                                "remembered: make %s reachable, and try again",
+                                is_majority ? "no majority of the copies" : "no copy",
+                                is_majority ? "more" : "one");
 }
 
 int
@@ -194,6 +197,14 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   return ok;
 }
 
+static bool
+is_voter (struct volume *v, const char *place)
+{
+  g_auto (GStrv) places = dm_log_voter_places (v->log);
+
+  return g_strv_contains ((const char *const *)places, place);
+}
+
 /* Add what TEXT means; the leg with the number REPLACES, or the voter at INSTEAD, goes for it.  A
  * machine that replaces a leg gets the vote when that is removed. */
 static bool
@@ -208,13 +219,19 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
   if (machine.leg == NULL && replaces != NULL)
     return refuse (error, "a witness has no data, so it cannot replace a leg; add it, and remove "
                           "the leg");
+  if (machine.leg == NULL && instead == NULL && is_voter (v, machine.log))
+    return refuse (error, "%s has a vote already; 'dmioctl log list' shows the voters",
+                   machine.log);
   if (!cluster_prepare (v->cluster, &machine, instead, error))
     return false;
 
   const bool has_leg = machine.leg != NULL && add (v, machine.leg, replaces, c, error);
-  if (*error == NULL && (replaces != NULL ||
-                         cluster_pass_vote (v->cluster, instead, machine.log, &c->dialogue, error)))
+  if (*error == NULL && (replaces != NULL || cluster_pass_vote (v->cluster, instead, machine.log,
+                                                                &c->dialogue, error))) {
+    if (machine.leg == NULL)
+      remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE, "%s is a witness now", machine.log);
     return true;
+  }
   if (has_leg)
     return refuse (error, "the leg is added, but its machine has no vote: %s", *error);
   cluster_abandon (v->cluster, &machine);
@@ -230,9 +247,7 @@ find_witness (struct volume *v, const char *text)
   cluster_parse (v->cluster, text, &machine);
   if (machine.log == NULL || (machine.leg != NULL && legs_find_slot (v->legs, machine.leg) >= 0))
     return NULL;
-
-  g_auto (GStrv) places = dm_log_voter_places (v->log);
-  return g_strv_contains ((const char *const *)places, machine.log) ? g_strdup (machine.log) : NULL;
+  return is_voter (v, machine.log) ? g_strdup (machine.log) : NULL;
 }
 
 /* The machine of a leg that is removed gives its vote to that of the leg's successor. */

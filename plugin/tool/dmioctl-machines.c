@@ -173,19 +173,31 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
   return true;
 }
 
+/* False if the copy of the log at the SPEC TEXT, which may be NULL, cannot be read. */
+static bool
+read_log (const char *text, struct log_description *d)
+{
+  AUTO_SPEC *log = text != NULL ? spec_parse_log (text, NULL) : NULL;
+  const struct dm_bdev_options how = { DM_BDEV_READ_ONLY, .timeout = REGISTER_SHARED_TIMEOUT };
+  struct block_device *bdev = log != NULL ? dm_bdev_open (log->absolute, &how, NULL) : NULL;
+  g_autofree char *why = NULL;
+  const bool ok =
+    bdev != NULL &&
+    log_describe_members (&(struct io_region){ bdev, 0, dm_bdev_sectors (bdev) }, d, &why);
+
+  dm_bdev_close (bdev);
+  return ok;
+}
+
 /* What the copy of the log beside the leg says of it, or NULL. */
 static char *
 describe_leg (const struct spec *leg)
 {
-  g_autofree char *text = machine_log_of (leg->text), *id = spec_id (leg), *why = NULL;
-  AUTO_SPEC *log = text != NULL ? spec_parse_log (text, NULL) : NULL;
-  const struct dm_bdev_options how = { DM_BDEV_READ_ONLY, .timeout = REGISTER_SHARED_TIMEOUT };
-  struct block_device *bdev = log != NULL ? dm_bdev_open (log->absolute, &how, NULL) : NULL;
+  g_autofree char *text = machine_log_of (leg->text), *id = spec_id (leg);
   g_autofree struct log_description *d = g_new (struct log_description, 1);
   char *said = NULL;
 
-  if (bdev != NULL &&
-      log_describe_members (&(struct io_region){ bdev, 0, dm_bdev_sectors (bdev) }, d, &why)) {
+  if (read_log (text, d)) {
     g_autoptr (GDateTime) date =
       g_date_time_new_from_unix_local ((int64_t)(d->date / NSEC_PER_SEC));
     g_autofree char *time = date != NULL ? g_date_time_format (date, "%F %T") : NULL;
@@ -199,7 +211,6 @@ describe_leg (const struct spec *leg)
             "out of sync then: it lacks older writes, too, and may be a mixture of several times");
     log_description_clear (d);
   }
-  dm_bdev_close (bdev);
   return said;
 }
 
@@ -237,9 +248,38 @@ add_members (const struct log_description *d, struct registration *r)
       g_ptr_array_add (r->logs, g_strdup (d->places[i]));
 }
 
+/* The machine that was asked may have been away, so the newest of the voters that it knows counts.
+ * SILENT has the addresses that have not answered, so that each is waited for once. */
+static void
+ask_voters (struct log_description *newest, const char *name, GHashTable *silent)
+{
+  g_autofree char *export = g_strconcat (name, REPLICA_LOG, NULL);
+  g_autofree struct log_description *d = g_new (struct log_description, 1);
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    const char *place = newest->super.seats >> i & 1 ? newest->places[i] : NULL;
+    g_autoptr (GString) address = g_string_new (place);
+    const uint64_t began = clock_now ();
+
+    g_string_replace (address, export, "", 1);
+    if (place == NULL || g_hash_table_contains (silent, address->str))
+      continue;
+    if (!read_log (place, d)) {
+      if (clock_now () - began > NSEC_PER_SEC)
+        g_hash_table_add (silent, g_strdup (address->str));
+    }
+    else if (strcmp (d->uuid, newest->uuid) == 0 && log_description_rules (d, newest)) {
+      log_description_clear (newest);
+      *newest = *d;
+    }
+    else
+      log_description_clear (d);
+  }
+}
+
 /* Returns the outcome, as a constant. */
 static const char *
-import_one (const struct machine *m, const char *name)
+import_one (const struct machine *m, const char *name, GHashTable *silent)
 {
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
@@ -249,6 +289,7 @@ import_one (const struct machine *m, const char *name)
   g_autoptr (Mirror) mirror = mirror_new (name);
 
   member_read (seed, log);
+  ask_voters (&seed->description, name, silent);
   add_members (&seed->description, &r);
   if (seed->description.voters == 0 || logs->len != seed->description.voters)
     die ("%s does not know all voters of '%s'; name another of its machines", m->address, name);
@@ -269,6 +310,7 @@ machines_import (const char *text, const char *name)
   g_autoptr (GPtrArray) rows = machine_parse (&m, text) ? ask_for_rows (&m, &why) : NULL;
   g_autoptr (JsonArray) list = json_array_new ();
   g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+  g_autoptr (GHashTable) silent = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
 
   if (rows == NULL)
     return false;
@@ -278,7 +320,7 @@ machines_import (const char *text, const char *name)
     if (name != NULL && strcmp (row->name, name) != 0)
       continue;
 
-    const char *outcome = import_one (&m, row->name);
+    const char *outcome = import_one (&m, row->name, silent);
     json_array_add_string_element (list, row->name);
     if (!options.as_json)
       printf ("mirror %s %s; 'dmioctl start %s%s' serves it\n", row->name, outcome, row->name,

@@ -83,7 +83,15 @@ exits 0 'keeps its vote, as a witness' -m vol remove "$(at w)"
 has vol 2 3
 dmioctl -m vol replace "$(at w)" "$(at n),witness"
 wait_for has vol 2 3
+exits 1 'has a vote already' -m vol add "$(at e),witness"
 dmioctl stop vol
+
+# A machine that was replaced while it was away leads to the present ones.
+boot s
+on three
+dmioctl import "$(at s)" vol
+[ "$(grep -c "/[nef].sock" "$DMIO_ROOT/etc/dmio/vol.conf")" -eq 5 ]
+kill_named s
 
 # The first host has heard of none of that, and one of its addresses leads to a voter.
 on one
