@@ -232,8 +232,9 @@ service_disable (const struct mirror *mirror)
 
   if (!mirrors_use_systemd ())
     return;
-  systemctl ("disable", mirror, TIMER, NULL); /* older units have none */
-  if (!systemctl ("disable", mirror, SOCKET | SERVICE, &error))
+  /* Older units have no timer.  Each call makes systemd read all units again. */
+  if (!systemctl ("disable", mirror, SOCKET | SERVICE | TIMER, NULL) &&
+      !systemctl ("disable", mirror, SOCKET | SERVICE, &error))
     note ("%s", error);
   systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL);
 }
