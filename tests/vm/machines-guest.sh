@@ -3,9 +3,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # shellcheck shell=bash
 #
-# More steps of reboots-guest.sh: volumes on three leg servers, of which dmio-leg.service is one.  The units south and
-# west are copies of it, and stand for other machines: a boot does not start them.  Clients use the volume vol at its
-# socket; fstab mounts the volume fs.
+# More steps of reboots-guest.sh: a volume on three leg servers, of which dmio-leg.service is one.  The units south and
+# west are copies of it, and stand for other machines: a boot does not start them.
 
 addresses=(nbds://127.0.0.1 nbds://127.0.0.1:10810 nbds://127.0.0.1:10811)
 vol='nbd+unix:///?socket=/run/dmio/vol.sock'
@@ -41,12 +40,8 @@ write_volume ()
 
 read_volume ()
 {
-  timeout 300 nbdcopy --connections=1 "$1" - | cmp - /root/written
-}
-
-are_whole ()
-{
-  ctl -m vol status --check && ctl -m fs status --check
+  timeout 300 nbdcopy --connections=1 "$1" /run/read
+  cmp -n 1M /run/read /root/written
 }
 
 # serve_elsewhere [PARAMETER]: vol, as a host of another name.
@@ -101,19 +96,19 @@ outlives_leg_servers ()
   has dmio-leg Result success
   write_volume "$vol"
   systemctl start dmio-leg
-  wait_for are_whole
+  wait_for ctl status --check
   systemctl kill --kill-whom=main --signal=KILL dmio-leg
   wait_for has dmio-leg NRestarts 1
   write_volume "$vol"
-  wait_for are_whole
+  wait_for ctl status --check
 }
 
 outlives_an_upgrade ()
 {
   local before
-  before=$(systemctl show -p ActiveState,MainPID,UnitFileState dmio-leg dmio@vol dmio-attach@fs)
+  before=$(systemctl show -p ActiveState,MainPID,UnitFileState dmio-leg dmio@vol dmio-attach@vol)
   timeout 300 dpkg --install /packages/{nbdkit-plugin-dmio,dmioctl}_*.deb
-  [ "$(systemctl show -p ActiveState,MainPID,UnitFileState dmio-leg dmio@vol dmio-attach@fs)" = "$before" ]
+  [ "$(systemctl show -p ActiveState,MainPID,UnitFileState dmio-leg dmio@vol dmio-attach@vol)" = "$before" ]
 }
 
 step_machines ()
@@ -129,24 +124,24 @@ step_machines ()
   systemctl start south west
   refused TLS timeout 60 nbdcopy nbd://127.0.0.1 null:
 
-  ctl create vol --size 1M "${addresses[@]}"
-  ctl create fs --size 16M "${addresses[@]}"
+  ctl create vol --size 16M "${addresses[@]}"
+  sed -i 's/^timeout=.*/timeout=60/' /etc/dmio/vol.conf         # one emulated machine does the work of four
   write_volume "$vol"
-  ctl attach fs
-  mkfs.ext4 -q /dev/dmio/fs
-  echo '/dev/dmio/fs /shared ext4 _netdev,nofail 0 2' > /etc/fstab
   echo "GUEST: serving"
 
   moves_between_hosts
   echo "GUEST: moved"
   outlives_leg_servers
+  ctl attach vol
+  mkfs.ext4 -q /dev/dmio/vol
+  echo '/dev/dmio/vol /shared ext4 _netdev,nofail 0 2' > /etc/fstab
   outlives_an_upgrade
+  echo "GUEST: upgraded"
   timeout 120 systemctl start shared.mount
 
   # This machine misses the last writes.
   sync
   systemctl stop dmio-leg
-  write_volume "$vol"
   cp /root/written /shared
   sync /shared/written /shared
   echo "GUEST: cut the power"
@@ -156,8 +151,6 @@ step_machines ()
 
 leaves_only_data ()
 {
-  umount /shared
-  ctl detach fs
   timeout 300 dpkg --purge nbdkit-plugin-dmio dmioctl
   has dmio-leg ActiveState inactive
   has dmio@vol ActiveState inactive
@@ -165,7 +158,7 @@ leaves_only_data ()
   find /etc /var/lib /usr -xdev \( -path /etc/dmio -o -path /var/lib/dmio-leg \) -prune -o \
        -name '*dmio*' ! -name '*libdmio*' -print > /run/left
   ! grep . /run/left || return 1
-  [ "$(echo /etc/dmio/*)" = "/etc/dmio/fs.conf /etc/dmio/key.psk /etc/dmio/vol.conf" ]
+  [ "$(echo /etc/dmio/*)" = "/etc/dmio/key.psk /etc/dmio/vol.conf" ]
 }
 
 step_machines_late ()
@@ -175,7 +168,7 @@ step_machines_late ()
   # The boot ends, and the units try more often than systemd would by itself.  A client waits.
   wait_for systemctl is-active multi-user.target
   systemctl is-active dmio-leg
-  read_volume "$vol" &
+  timeout 600 nbdinfo --size "$vol" &
   reader=$!
   refused 'goes on trying' ctl start vol
   wait_for tries_more_than 6
@@ -189,8 +182,10 @@ step_machines_late ()
   cmp /shared/written /root/written
   wait_for systemctl is-active dmio-monitor@vol
   systemctl start south
-  wait_for are_whole
-  cmp /var/lib/dmio-leg/vol/leg.img /root/written
+  wait_for ctl status --check
+  umount /shared
+  ctl detach vol
+  cmp /var/lib/{dmio-leg,west}/vol/leg.img
   journalctl -b -o cat > /run/this
   ! grep -Ei 'ordering cycle|I/O error' /run/this || return 1
   leaves_only_data

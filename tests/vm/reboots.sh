@@ -4,7 +4,7 @@
 # shellcheck shell=bash
 #
 # The life of a mirror on two disks, which fstab mounts: the part of test-packages.sh that plugs disks into the
-# virtual machine and boots it.  What happens there is in reboots-guest.sh.  Then that of volumes on leg servers, with
+# virtual machine and boots it.  What happens there is in reboots-guest.sh.  Then that of a volume on leg servers, with
 # machines-guest.sh.
 
 # power_on STEP DISK...: with these disks in this order.
@@ -17,7 +17,7 @@ power_on ()
              -device "virtio-blk-pci,drive=$disk,serial=$disk")
   done
   start_vm user,id=net,restrict=on "dmio.scenario=system dmio.step=$1 systemd.show_status=no ${more_parameters:-}" \
-           "${drives[@]}"
+           -m "${memory:-512}" -smp "${cores:-2}" "${drives[@]}"
 }
 
 boot ()
@@ -68,10 +68,15 @@ run_reboots ()
 
 run_machines ()
 {
+  local memory=1024 cores=1       # on a busy host two emulated cores wait for each other
+
   power_on machines
   wait_vm serving
   wait_vm moved
+  wait_vm upgraded
   wait_vm 'cut the power'
   kill_vm
-  boot machines_late
+  power_on machines_late
+  wait_vm waiting
+  end_vm
 }

@@ -7,7 +7,7 @@
 # and purged, which leaves nothing.
 #
 # That system also boots in a virtual machine, where systemd serves a mirror with the units of the packages: see
-# vm/systemd.sh.  Then fstab mounts one there while its disks change, and volumes on leg servers outlive a power
+# vm/systemd.sh.  Then fstab mounts one there while its disks change, and a volume on leg servers outlives a power
 # cut: see vm/reboots.sh.  DMIO_WITHOUT_VM=yes leaves all that out.
 
 # shellcheck source=lib/functions.sh
