@@ -121,9 +121,14 @@ spec:
               command: [dmioctl, -m, vol, status]
             periodSeconds: 1
             timeoutSeconds: 10
-          livenessProbe:
+          livenessProbe:                # without a majority it holds its clients, while another pod may be serving
             exec:
-              command: [dmioctl, -m, vol, status]
+              command:
+                - sh
+                - -ec
+                - |
+                  status=$(dmioctl -m vol status --json)
+                  case $status in *'"no majority'*) exit 1; esac
             initialDelaySeconds: 60
             periodSeconds: 5
             timeoutSeconds: 10

@@ -7,7 +7,7 @@
 # docs/cluster-managers.md.  A qemu that is connected goes on without an error or a loss, and a node that returns with
 # an empty disk is resynced.  The pauses are printed, not judged.
 #
-# It is in no run.  Start it as root in the directory 'tests' of a build; it takes about ten minutes.  It needs Debian's
+# It is in no run.  Start it as root in the directory 'tests' of a build; it takes about six minutes.  It needs Debian's
 # busybox-static, conntrack, containerd, containernetworking-plugins, iptables and runc, and in the PATH etcd, coredns
 # and the programs of Kubernetes.  It downloads nothing: the image is made of this machine's files.
 
@@ -39,7 +39,6 @@ remove_cgroup ()
 }
 mkdir "$cgroup"
 at_exit remove_cgroup
-at_exit "kubectl --request-timeout 5s get events --sort-by .lastTimestamp > ${tmp@Q}/events.log 2>&1"
 
 #-----------------------------------------------------------------------
 # The image, which also is that of the pods' sandboxes
@@ -65,11 +64,12 @@ make_image ()
 }
 
 #-----------------------------------------------------------------------
-# The control plane, beside the bridge.  It ends with the namespaces.
+# The control plane, beside the bridge.
 
 in_background ()
 {
   "$@" < /dev/null > "$1.log" 2>&1 &
+  at_exit "kill -KILL $!; wait_for has_ended $!"
   disown
 }
 
@@ -95,6 +95,7 @@ start_control_plane ()
   in_background kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false
   printf '%s\n' 'cluster.local {' 'kubernetes cluster.local {' "kubeconfig $KUBECONFIG test" '}' '}' > Corefile
   in_background coredns
+  at_exit "kubectl --request-timeout 5s get events --sort-by .lastTimestamp > ${tmp@Q}/events.log 2>&1"
 }
 
 #-----------------------------------------------------------------------
@@ -103,7 +104,7 @@ start_control_plane ()
 configure_node ()
 {
   local node=$1 n=${number[$1]}
-  mkdir -p "$node"/{cni,lib/dmio-leg} "$cgroup/$node"
+  mkdir -p "$node/cni" "$cgroup/$node"
   ip route add "10.244.$n.0/24" via "192.0.2.$n"
   jq -n --arg subnet "10.244.$n.0/24" \
     '{ cniVersion: "0.4.0", name: "pods",
@@ -256,7 +257,7 @@ phase "the node loses power"
 power_off "$old"
 taken_over
 phase "a node returns with an empty disk"
-find "$old/lib/dmio-leg" -mindepth 1 -delete
+find "$disks/$old" -mindepth 1 -delete
 boot "$old"
 settle
 
@@ -268,6 +269,21 @@ phase "a node returns"
 plug "$old"
 settle
 
+# The old pod is started again there, and must leave the volume to the new one.
+old=$server
+phase "the node reaches the legs, but not Kubernetes"
+on "$old" iptables -I OUTPUT -d 192.0.2.100 -j DROP
+taken_over
+wait_for eval "grep -rs 'is using it' $old/log/pods/default_mirror-*"
+on "$old" iptables -D OUTPUT -d 192.0.2.100 -j DROP
+settle
+[ "$(kubectl get pod "$pod" -o 'jsonpath={.status.containerStatuses[0].restartCount}')" -eq 0 ]
+
+phase "the server ends"
+bounded kubectl exec "$pod" -- sh -c 'kill 1' || true
+goes_on
+settle
+
 end_client
 bounded kubectl delete deployment mirror --cascade=foreground
-same {north,south,west}/lib/dmio-leg/vol/leg.img
+same "$disks"/{north,south,west}/vol/leg.img

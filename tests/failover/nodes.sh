@@ -20,6 +20,9 @@ nodes=(north south west)
 declare -A number=([north]=1 [south]=2 [west]=3)
 declare -A init                 # of each node, its first process
 
+# Each node's /var/lib/dmio-leg is in memory: on one disk that others use, too, all legs would stall at once.
+disks=/run/disks
+
 mount -t tmpfs tmpfs /run
 ip link set lo up
 ip link add bridge0 type bridge
@@ -60,7 +63,7 @@ power_on ()
   ip -n "$node" link set eth0 up
   ip -n "$node" link set lo up
   ip link set "$node" master bridge0 up
-  mkdir -p "$node"/{lib,log}
+  mkdir -p "$node"/{lib/dmio-leg,log} "$disks/$node"
   # shellcheck disable=SC2016
   nsenter "--net=/run/netns/$node" unshare --mount --uts --ipc --pid --fork --kill-child --mount-proc sh -ec '
     hostname "$0"
@@ -68,10 +71,11 @@ power_on ()
     mount --bind /proc/sys /proc/sys
     mount --bind /proc/sys/net /proc/sys/net
     mount -o remount,bind,ro /proc/sys
-    mount -t tmpfs tmpfs /run
-    mount -t tmpfs tmpfs /dev/shm
     mount --bind "$0/lib" /var/lib
     mount --bind "$0/log" /var/log
+    mount --bind "/run/disks/$0" /var/lib/dmio-leg
+    mount -t tmpfs tmpfs /run
+    mount -t tmpfs tmpfs /dev/shm
     exec "$@"' "$@" < /dev/null >> "$node.log" 2>&1 &
   wait_for has_begun $!
   init[$node]=$(tr -d ' ' < "/proc/$!/task/$!/children")

@@ -67,7 +67,7 @@ for node in "${nodes[@]}"; do
   echo "192.0.2.${number[$node]} $node" >> /etc/hosts
   printf 'node {\nname: %s\nnodeid: %s\nring0_addr: %s\n}\n' "$node" "${number[$node]}" "$node" \
     >> /etc/corosync/corosync.conf
-  mkdir -p "$node"/{etc,lib/{corosync,dmio-leg,pcsd,pacemaker/{cib,cores,pengine}},log/pacemaker}
+  mkdir -p "$node"/{etc,lib/{corosync,pcsd,pacemaker/{cib,cores,pengine}},log/pacemaker}
   chown -R hacluster: "$node"/{lib,log}/pacemaker
   cp key.psk volume.psk "$node/etc"
 done
@@ -196,4 +196,4 @@ done
 
 end_client
 on north pcs resource disable volume --wait=60
-same {north,south,west}/lib/dmio-leg/vol/leg.img
+same "$disks"/{north,south,west}/vol/leg.img
