@@ -356,6 +356,8 @@ extern unsigned int dm_log_quorum (struct dm_log *log);
  * chunk becomes clean.  dm_log_kept: the legs that were dropped, but are still recorded as in sync for that reason.
  */
 extern bool dm_log_is_short (struct dm_log *log);
+/* False if it would be, without this leg. */
+extern bool dm_log_can_spare (struct dm_log *log, unsigned int leg);
 extern unsigned long dm_log_kept (struct dm_log *log);
 
 /* A kept leg is in sync again, as it is.  For dm_log_commit.  False if it is not kept. */

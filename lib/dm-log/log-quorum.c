@@ -39,8 +39,9 @@ count (const struct dm_log *log, unsigned long legs)
   return n;
 }
 
+/* If the legs GONE were removed. */
 static unsigned int
-quorum_of (const struct dm_log *log)
+quorum_of (const struct dm_log *log, unsigned long gone)
 {
   unsigned long proved = 0;
 
@@ -49,14 +50,14 @@ quorum_of (const struct dm_log *log)
   for (unsigned int i = 0; i < log->num_legs; i++)
     proved |= log->legs[i].info.is_new ? 0 : 1UL << i;
 
-  const unsigned int n = count (log, proved & log_all_legs (log));
+  const unsigned int n = count (log, proved & ~log->vacant & ~gone);
   return n >= 3 ? n / 2 + 1 : 1;
 }
 
 bool
 log_is_short (const struct dm_log *log)
 {
-  return log->voters != 0 && count (log, with_state (log, DM_LOG_IN_SYNC)) < quorum_of (log);
+  return log->voters != 0 && count (log, with_state (log, DM_LOG_IN_SYNC)) < quorum_of (log, 0);
 }
 
 unsigned long
@@ -77,9 +78,20 @@ unsigned int
 dm_log_quorum (struct dm_log *log)
 {
   pthread_mutex_lock (&log->lock);
-  const unsigned int quorum = quorum_of (log);
+  const unsigned int quorum = quorum_of (log, 0);
   pthread_mutex_unlock (&log->lock);
   return quorum;
+}
+
+bool
+dm_log_can_spare (struct dm_log *log, unsigned int leg)
+{
+  pthread_mutex_lock (&log->lock);
+  const unsigned long in_sync = with_state (log, DM_LOG_IN_SYNC), gone = 1UL << leg;
+  const bool can =
+    log->voters == 0 || !(in_sync & gone) || count (log, in_sync & ~gone) >= quorum_of (log, gone);
+  pthread_mutex_unlock (&log->lock);
+  return can;
 }
 
 bool

@@ -67,12 +67,12 @@ static uint64_t
 renew_job (void *context)
 {
   struct cluster *c = context;
-  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
   struct dm_log_leg known;
 
   if (!dm_log_may_read (c->options.log, 0, 0))
     return clock_now () + ROUND_NSEC;
 
+  struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
   dm_mirror_get_status (c->options.mirror, status);
   for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
        leg++)
@@ -88,6 +88,7 @@ renew_job (void *context)
     if (!is_in_use (status, *place))
       renew (c, *place, REPLICA_LOG, machine_log_size (size_of_volume (c)));
   dm_mirror_status_clear (status);
+  g_free (status);
   return clock_now () + ROUND_NSEC;
 }
 

@@ -125,13 +125,13 @@ explain (const struct copy *c, sector_t room, sector_t needed)
                           needed);
 }
 
-/* A block device may have become larger.  An NBD server tells that only to the next start. */
+/* A block device may have become larger.  An NBD server tells that only to a new connection. */
 static void
 measure (struct log_files *f, struct copy *c)
 {
   g_autofree char *why = NULL;
 
-  if (!c->dev.spec->is_uri && !is_file (c) && !device_resize (f->devices, &c->dev, &why))
+  if (!is_file (c) && !device_resize (f->devices, &c->dev, &why))
     owner_error (f->owner, "%s", why);
 }
 

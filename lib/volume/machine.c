@@ -16,8 +16,10 @@
 #include "volume/owner.h"
 #include "volume/sum-store.h"
 
-/* The log has room for the checksums of a volume that is so many times as large. */
-#define GROWTH 8
+/* The log has room for the checksums of a volume that is so many times as large, or has that size.
+ */
+#define GROWTH 16
+#define LEAST_ROOM (UINT64_C (64) << 30)
 
 #define MAX_ANSWER (UINT64_C (256) << 20)
 
@@ -50,7 +52,10 @@ machine_parse (struct machine *m, const char *text)
     find_export (spec->absolute, &length);
   if (length > 0 || spec->has_sector || spec->has_count)
     return false;
-  m->address = g_strdup (spec->absolute);
+
+  g_autoptr (GRegex) port = g_regex_new ("^(nbds?://[^/?]*):10809(?=[/?]|$)", G_REGEX_RAW, 0, NULL);
+  m->address =
+    g_regex_replace (port, spec->absolute, -1, 0, "\\1", 0, NULL); /* it is the default */
   m->options = g_strdup (spec->options);
   return true;
 }
@@ -103,7 +108,8 @@ machine_log_of (const char *text)
 uint64_t
 machine_log_size (uint64_t size)
 {
-  const sector_t sectors = sum_store_sectors (size / DM_IO_SECTOR_SIZE * GROWTH);
+  const sector_t sectors =
+    sum_store_sectors (MAX (size / DM_IO_SECTOR_SIZE * GROWTH, LEAST_ROOM / DM_IO_SECTOR_SIZE));
 
   return (sectors + DM_SUM_SECTORS - 1) / DM_SUM_SECTORS * DM_SUM_BYTES;
 }

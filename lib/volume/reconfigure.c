@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "block-device/nbd/nbd-uri.h"
 #include "volume/events.h"
 #include "volume/identity.h"
 #include "volume/label.h"
@@ -262,14 +263,22 @@ pass_vote (struct volume *v, unsigned int slot, struct dialogue *dialogue, char 
   return cluster_pass_vote (v->cluster, from, to, dialogue != NULL ? dialogue : &nobody, error);
 }
 
+/* Else writes would wait. */
+static bool
+leaves_quorum (struct volume *v, unsigned int slot, char **error)
+{
+  return dm_log_can_spare (v->log, slot) ||
+         refuse (error,
+                 "region '%s' is needed for quorum=%u; use 'dmioctl replace', or bring another leg "
+                 "into sync first",
+                 dm_mirror_leg_id (v->mirror, slot), dm_log_quorum (v->log));
+}
+
 /* Q2: a command that gives less than the default says so. */
 static void
 remark_on_quorum (struct volume *v, unsigned int before, struct dialogue *dialogue)
 {
-  if (dm_log_is_short (v->log))
-    remark (&v->owner, dialogue, G_LOG_LEVEL_CRITICAL,
-            "fewer legs are in sync than quorum= wants, so writes wait until another is");
-  else if (dm_log_voters (v->log) != 0 && before > 1 && dm_log_quorum (v->log) == 1)
+  if (dm_log_voters (v->log) != 0 && before > 1 && dm_log_quorum (v->log) == 1)
     remark (&v->owner, dialogue, G_LOG_LEVEL_MESSAGE, "from now on " VOLUME_QUORUM_OF_ONE);
 }
 
@@ -309,7 +318,8 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 
   const int slot = begin (v, c, error);
   const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
-  if (slot < 0 || !volume_remove_slot (v, slot, &c->dialogue, error))
+  if (slot < 0 || !leaves_quorum (v, slot, error) ||
+      !volume_remove_slot (v, slot, &c->dialogue, error))
     return end (v, false);
   remark_on_quorum (v, quorum, &c->dialogue);
   damage = g_new (struct damage_list, 1);
@@ -453,12 +463,23 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
  * The log, checksums and resync
  */
 
+/* A file or disk of this host would be missing on every other. */
+static bool
+may_be_log (struct volume *v, const char *text, char **error)
+{
+  if (v->cluster != NULL && !nbdev_is_uri (text))
+    return refuse (
+      error,
+      "log copy '%s': other hosts could not reach it; 'dmioctl add ADDRESS,witness' adds a voter",
+      text);
+  return spares_allow_log (v->spares, text, error);
+}
+
 /* Another copy can be named also if none can be written. */
 bool
 volume_log_add (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, false, error) &&
-                   spares_allow_log (v->spares, c->what, error) &&
+  return end (v, volume_may_change (v, false, error) && may_be_log (v, c->what, error) &&
                    log_files_change (v->files, NULL, c->what, &c->dialogue, error));
 }
 
@@ -472,7 +493,7 @@ volume_log_remove (struct volume *v, struct volume_change *c, char **error)
 bool
 volume_log_move (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) && spares_allow_log (v->spares, c->to, error) &&
+  return end (v, volume_may_change (v, true, error) && may_be_log (v, c->to, error) &&
                    log_files_change (v->files, c->what, c->to, &c->dialogue, error));
 }
 

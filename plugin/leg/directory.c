@@ -26,7 +26,7 @@
 #define IMAGE ".img"
 
 /* A copy of the log has room for a volume to grow, whatever its size. */
-#define LOG_ALLOWANCE (UINT64_C (128) << 20)
+#define LOG_ALLOWANCE (UINT64_C (256) << 20)
 
 struct entry {
   struct export *export;
@@ -248,6 +248,7 @@ create (struct directory *d, const char *name, const char *path, const char *num
   const struct stat like = { .st_mode = S_IRUSR | S_IWUSR, .st_uid = -1, .st_gid = -1 };
   g_autofree char *replica = g_path_get_dirname (path);
   const uint64_t size = strtoull (number, NULL, 10);
+  struct stat st;
 
   if (size_of (d, name) > 0)
     return ANSWER (REPLICA_EXISTS, "%" PRIu64 "\n", size_of (d, name));
@@ -265,6 +266,8 @@ create (struct directory *d, const char *name, const char *path, const char *num
 
   int r =
     mkdir (replica, S_IRWXU) == 0 || errno == EEXIST ? open_file_sync_directory (replica) : -errno;
+  if (r == 0 && stat (path, &st) == 0 && S_ISREG (st.st_mode) && st.st_size == 0)
+    unlink (path);
   if (r == 0)
     r = open_file_create (path, size, &like);
   if (r < 0) {

@@ -105,6 +105,8 @@ make_export (const struct machine *m, const char *name, const char *role, uint64
     die ("%s", error);
   if (made->token != 0)
     die_add_undo (discard, made++);
+  else if (options.from != NULL)
+    die ("%s has a replica '%s' already; choose another name", m->address, name);
   else if (has != size || !options.overwrite)
     die ("%s has a replica '%s' already; choose another name, or use 'dmioctl import %s %s'; to "
          "give it up, remove its directory there%s",
@@ -203,7 +205,8 @@ describe_leg (const struct spec *leg)
     g_autofree char *time = date != NULL ? g_date_time_format (date, "%F %T") : NULL;
 
     for (unsigned int i = 0; i < d->num_legs && said == NULL && time != NULL; i++)
-      if (g_strcmp0 (d->legs[i].names.id, id) == 0)
+      if (g_strcmp0 (d->legs[i].names.id, id) == 0 && d->legs[i].state != DM_LOG_VACANT &&
+          !d->super.legs[i].is_new)
         said = g_strdup_printf (
           "its machine last took part at %s, and it was %s", time,
           d->legs[i].state == DM_LOG_IN_SYNC ?
@@ -218,15 +221,24 @@ void
 machines_tell_of_image (const struct image *image)
 {
   const struct term_report *server = image->region.bdev->leg_server;
+  g_autofree char *volume = machine_volume_of (image->spec->text, REPLICA_LEG);
 
-  if (server == NULL || server->replica.id == 0)
+  if (server == NULL || (server->replica.id == 0 && volume == NULL))
     return;
   if (server->in_use)
     die ("--from %s: a server on host %s is using it, so it may change while it is copied; stop "
          "that first",
          image->spec->text, term_host (&server->term));
 
-  g_autofree char *what = replica_describe (&server->replica), *age = describe_leg (image->spec);
+  g_autofree char *age = server->replica.id != 0 ? describe_leg (image->spec) : NULL;
+  if (age == NULL && volume != NULL)
+    die ("--from %s: the log beside it does not know it as a leg that has been in sync, so any "
+         "part of the "
+         "volume may be old or missing; name another machine, or to take it anyway its file "
+         "%s/leg.img",
+         image->spec->text, volume);
+
+  g_autofree char *what = replica_describe (&server->replica);
   note ("--from %s: is %s; %s", image->spec->text, what,
         age != NULL ? age : "all that was written without it is given up");
 }
@@ -248,36 +260,62 @@ add_members (const struct log_description *d, struct registration *r)
       g_ptr_array_add (r->logs, g_strdup (d->places[i]));
 }
 
-/* The machine that was asked may have been away, so the newest of the voters that it knows counts.
- * SILENT has the addresses that have not answered, so that each is waited for once. */
+/* SILENT has the addresses that have not answered, so that each is waited for once. */
 static void
-ask_voters (struct log_description *newest, const char *name, GHashTable *silent)
+ask_voter (struct log_description *newest, const char *place, const char *name, GHashTable *silent)
 {
   g_autofree char *export = g_strconcat (name, REPLICA_LOG, NULL);
   g_autofree struct log_description *d = g_new (struct log_description, 1);
+  g_autoptr (GString) address = g_string_new (place);
+  const uint64_t began = clock_now ();
 
-  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
-    const char *place = newest->super.seats >> i & 1 ? newest->places[i] : NULL;
-    g_autoptr (GString) address = g_string_new (place);
-    const uint64_t began = clock_now ();
-
-    g_string_replace (address, export, "", 1);
-    if (place == NULL || g_hash_table_contains (silent, address->str))
-      continue;
-    if (!read_log (place, d)) {
-      if (clock_now () - began > NSEC_PER_SEC)
-        g_hash_table_add (silent, g_strdup (address->str));
-    }
-    else if (strcmp (d->uuid, newest->uuid) == 0 && log_description_rules (d, newest)) {
-      log_description_clear (newest);
-      *newest = *d;
-    }
-    else
-      log_description_clear (d);
+  g_string_replace (address, export, "", 1);
+  if (g_hash_table_contains (silent, address->str))
+    return;
+  if (!read_log (place, d)) {
+    if (clock_now () - began > NSEC_PER_SEC)
+      g_hash_table_add (silent, g_strdup (address->str));
   }
+  else if (strcmp (d->uuid, newest->uuid) == 0 && log_description_rules (d, newest)) {
+    log_description_clear (newest);
+    *newest = *d;
+  }
+  else
+    log_description_clear (d);
 }
 
-/* Returns the outcome, as a constant. */
+/* The machine that was asked may have been away, so the newest copy counts: of the voters that it
+ * knows, and of those that this host knew. */
+static void
+ask_voters (struct log_description *newest, const struct mirror *mirror, GHashTable *silent)
+{
+  g_autofree char *text = NULL;
+  const bool is_known = register_is_of (mirror, newest->uuid) &&
+                        g_file_get_contents (mirror->config, &text, NULL, NULL);
+  g_auto (GStrv) lines = g_strsplit (is_known ? text : "", "\n", -1);
+
+  for (char **line = lines; *line != NULL; line++)
+    if (g_str_has_prefix (*line, "log="))
+      ask_voter (newest, *line + strlen ("log="), mirror->name, silent);
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if (newest->super.seats >> i & 1 && newest->places[i] != NULL)
+      ask_voter (newest, newest->places[i], mirror->name, silent);
+}
+
+/* False for a directory that was copied or renamed: its log names the exports of the original. */
+static bool
+is_called (const GPtrArray *logs, const char *name)
+{
+  for (unsigned int i = 0; i < logs->len; i++) {
+    g_autofree char *volume = machine_volume_of (logs->pdata[i], REPLICA_LOG);
+
+    if (g_strcmp0 (volume, name) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* Returns the outcome, as a constant; NULL if it is left out. */
 static const char *
 import_one (const struct machine *m, const char *name, GHashTable *silent)
 {
@@ -289,10 +327,18 @@ import_one (const struct machine *m, const char *name, GHashTable *silent)
   g_autoptr (Mirror) mirror = mirror_new (name);
 
   member_read (seed, log);
-  ask_voters (&seed->description, name, silent);
+  ask_voters (&seed->description, mirror, silent);
   add_members (&seed->description, &r);
   if (seed->description.voters == 0 || logs->len != seed->description.voters)
     die ("%s does not know all voters of '%s'; name another of its machines", m->address, name);
+  if (!is_called (logs, name)) {
+    note ("%s has '%s' as a copy of a replica with another name, so it is left out; 'dmioctl "
+          "create NEW --from' "
+          "with its file leg.img makes a volume of it",
+          m->address, name);
+    member_clear (seed);
+    return NULL;
+  }
 
   const bool is_known = register_is_of (mirror, r.uuid);
   if (!is_known)
@@ -312,6 +358,8 @@ machines_import (const char *text, const char *name)
   g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
   g_autoptr (GHashTable) silent = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
 
+  if (why != NULL && strstr (why, "does not answer") != NULL)
+    die ("%s", why);
   if (rows == NULL)
     return false;
   for (unsigned int i = 0; i < rows->len; i++) {
@@ -321,6 +369,8 @@ machines_import (const char *text, const char *name)
       continue;
 
     const char *outcome = import_one (&m, row->name, silent);
+    if (outcome == NULL)
+      continue;
     json_array_add_string_element (list, row->name);
     if (!options.as_json)
       printf ("mirror %s %s; 'dmioctl start %s%s' serves it\n", row->name, outcome, row->name,

@@ -109,13 +109,13 @@ new_machines ()
   in_namespace hub ip link add bridge address 02:00:00:00:00:01 type bridge
   in_namespace hub ip address add 10.2.0.100/24 dev bridge
   in_namespace hub ip link set bridge up
-  at_exit 'tail -n 40 "$tmp"/host*/var/lib/dmio/*.messages > "$tmp/volumes.log"'
   for m; do
     new_host "$m"
     in_namespace hub ip link add "to$m" type veth peer name eth0 netns "${namespace_pid[$m]}"
     in_namespace hub ip link set "to$m" master bridge up
     in_namespace "$m" ip address add "10.2.0.$m/24" dev eth0
     mkdir "$m"
+    ln -s "host$m/var/lib/dmio/vol.messages" "host$m.log" # shown if the test fails
     thaw_at_exit "$tmp/$m"
     at_exit "umount -l $tmp/$m 2> /dev/null"
     new_disk "$m"

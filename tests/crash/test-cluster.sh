@@ -300,6 +300,7 @@ round ()
 
   "${crash_load[@]}" --check "${lossy[@]}" -c 2 blocks "nbd+unix:///?socket=$(socket_of "$here")"
   (( ! is_lossy )) || wait_for flush_works
+  wait_for is_whole || die "the volumes do not heal" # a dead connection may have been idle until now
   on hub
   serves other other.data
   for m in "${members[@]}"; do

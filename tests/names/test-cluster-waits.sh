@@ -35,6 +35,13 @@ dmioctl -m vol fail 0
 exits 1 'quorum' -m vol fail 1
 dmioctl -m vol add 0
 wait_for has vol 3 3
+dmioctl -m vol set quorum=3
+dmioctl stop vol
+dmioctl start vol
+exits 1 'is needed for quorum=3' -m vol remove 1
+dmioctl -m vol set quorum=
+dmioctl stop vol
+dmioctl start vol
 
 # No write is acknowledged on one machine alone, and none fails.
 kill_named n s

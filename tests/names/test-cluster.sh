@@ -49,7 +49,9 @@ dmioctl list "$(at w)" | grep -E '^two +witness'
 on two
 exits 1 "has a replica 'vol' already" create vol --size 8M "$(at n)" "$(at s)" "$(at w)"
 exits 1 'has no volume nope' import "$(at w)" nope
-dmioctl import "$(at w)"
+cp -a w/vol w/vol.bak
+exits 0 "'vol.bak' as a copy" import "$(at w)"
+[ ! -e "$DMIO_ROOT/etc/dmio/vol.bak.conf" ]
 exits 1 'is using it' start vol
 dmioctl start vol --takeover
 for m in n s; do
@@ -70,7 +72,25 @@ wait_for has two 2 3
 on two
 same {n,s,w}/vol/leg.img
 
+# Its file is cut to nothing; then the volume grows, as the manual says.
+kill_named n
+truncate -s 0 n/vol/leg.img
+boot n
+wait_for same {n,s,w}/vol/leg.img
+for m in n s w; do
+  dmioctl -m vol wait
+  (on one && dmioctl -m two wait)
+  kill_named $m
+  truncate -s 100M $m/vol/leg.img
+  boot $m
+done
+dmioctl -m vol wait
+(on one && dmioctl -m two wait)
+dmioctl -m vol grow
+[ "$(status vol .size)" -eq $(( 100 << 20 )) ]
+
 # Machines come and go.
+exits 1 'other hosts could not reach it' -m vol log add local.dmlog
 dmioctl -m vol add "$(at e)"
 wait_for has vol 4 4
 dmioctl -m vol remove "$(at n)"
@@ -108,6 +128,8 @@ boot s
 exits 1 'no majority' start two
 exits 0 'all that was written later is given up' create rescued \
       --from "nbds+unix:///two/leg?socket=$tmp/s.sock" legs/a.img legs/b.img
+boot w
+exits 1 'may be old or missing' create old --from "nbds+unix:///vol/leg?socket=$tmp/w.sock" legs/c.img
 ask rescued "read 0 65536 2"
 dmioctl stop rescued
-stop_named s e f
+stop_named s w e f

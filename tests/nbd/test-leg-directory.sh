@@ -73,5 +73,5 @@ rm "$DMIO_ROOT/etc/dmio/key.psk"
 exits 1 'dmioctl keygen' list "$(at n)"
 dmioctl keygen
 [ "$(stat -c %a "$DMIO_ROOT/etc/dmio/key.psk")" = 600 ]
-exits 1 'n\.sock' list "$(at n)"
+exits 1 'the same key' list "$(at n)"
 stop_named n

@@ -97,7 +97,11 @@ failed (struct nbdev_attempt *a, int err, const char *text)
 static void
 failed_in_libnbd (struct nbdev_attempt *a)
 {
-  failed (a, nbd_get_errno (), nbd_get_error ());
+  const char *said = nbd_get_error ();
+  const bool is_tls = said != NULL && strstr (said, "gnutls_handshake") != NULL;
+  g_autofree char *why = g_strconcat (said, is_tls ? "; see that both sides have the same key or authority" : NULL, NULL);
+
+  failed (a, nbd_get_errno (), why);
 }
 
 /* Keep a duplicate of FD, if it is not -1, for call_off, since libnbd may close its
