@@ -72,7 +72,7 @@ starts ()
   generate "$2" "$3"
   verify boot.target
   case $1 in
-    early) grep -x DefaultDependencies=no $drop_in ;;
+    early) grep -x DefaultDependencies=no $drop_in; grep -x Before=umount.target $drop_in ;;
     late) grep -x After=network-online.target $drop_in ;;
   esac
 }
@@ -92,7 +92,7 @@ starts late /dev/mapper/b _netdev
 grep -x After=blockdev@dev-mapper-b.target $drop_in
 parameter=retry=yes starts early nbds://north/leg defaults
 parameter=retry=yes starts late nbds://north/leg _netdev
-grep -x After=dmio-leg.service $drop_in
+grep -x 'After=.* dmio-leg.service' $drop_in
 grep -x TimeoutStartSec=infinity generated/dmio-attach@$name.service.d/10-dmio.conf
 grep -x JobRunningTimeoutSec=infinity generated/dev-dmio-*.device.d/10-dmio.conf
 
