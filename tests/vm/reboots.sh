@@ -50,6 +50,7 @@ UNIT
   done
   make_regions 2G disk.img
   bounded mkfs.ext4 -q -d "$1" disk.img
+  cp --sparse=always disk.img fresh.img
   make_regions 256M one.disk two.disk three.disk
 }
 
@@ -70,6 +71,7 @@ run_machines ()
 {
   local memory=1024 cores=1       # on a busy host two emulated cores wait for each other
 
+  mv fresh.img disk.img
   power_on machines
   wait_vm serving
   wait_vm moved
