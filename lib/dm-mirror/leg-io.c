@@ -227,13 +227,12 @@ leg_io_mark (struct dm_mirror *m, unsigned long legs)
     dm_log_get_leg (m->log, i, &known);
 
     const uint64_t mark = MAX (bdev_mark (bdev), known.label) + 1;
-    const int r = bdev_is_away (bdev) ? -ENOTCONN : bdev_set_mark (bdev, mark);
+    const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, mark);
     if (r == 0)
       dm_log_set_label (m->log, i, mark);
-    else {
-      members_drop_unflushed (m, i, -r);
-      ok = false;
-    }
+    else if (r == -ESTALE || members_recovering (m) & 1UL << i)
+      members_drop_unflushed (m, i, r == -ESTALE ? ENOTCONN : -r);
+    ok = ok && r == 0;
   }
   return ok;
 }

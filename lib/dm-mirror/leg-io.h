@@ -56,7 +56,8 @@ extern int leg_io_flush (struct dm_mirror *m, unsigned long legs);
  * if these are all legs in sync. */
 extern int leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs);
 /* LEGS have been flushed, and the log is about to forget what they had lacked: advance the labels
- * of those on leg servers (L2).  For dm_log_commit.  False if any has failed. */
+ * of those on leg servers (L2).  For dm_log_commit.  False if any cannot be; a leg in sync stays
+ * so if only the new connection for that has failed. */
 extern bool leg_io_mark (struct dm_mirror *m, unsigned long legs);
 
 /* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the

@@ -35,17 +35,15 @@ struct params {
   unsigned int timeout; /* seconds; 0: the default */
   enum params_log_quorum log_quorum;
   bool degraded, takeover, retry, grow;
-  bool readonly;
+  bool readonly, label_disks, has_reconnect_window;
+  bool degraded_auto;   /* degraded is set when the members have been looked for */
   char *control;        /* absolute path; NULL: no socket */
   uint64_t resync_rate; /* bytes per second; 0: no limit */
   enum params_integrity integrity;
-  uint64_t integrity_cache; /* bytes; 0: not said */
-  bool degraded_auto;       /* degraded is set when the members have been looked for */
-  char *name, *volume;      /* or NULL */
-  char *state;              /* absolute path, or NULL */
-  bool label_disks;
-  uint64_t spare_after; /* nsec; 0: not said */
-  bool has_reconnect_window;
+  uint64_t integrity_cache;  /* bytes; 0: not said */
+  char *name, *volume;       /* or NULL */
+  char *state;               /* absolute path, or NULL */
+  uint64_t spare_after;      /* nsec; 0: not said */
   uint64_t reconnect_window; /* nsec */
   char *settings;            /* a record (record.h) of those that were given */
 };

@@ -43,6 +43,18 @@ dmioctl -m vol set quorum=
 dmioctl stop vol
 dmioctl start vol
 
+# Connections work, but no new one can be made, as while DNS is down.
+for m in n s w; do
+  mv $m.sock $m.away
+done
+client "write 0 4096 1"
+wait_for grep 'chunks stay dirty' one/var/lib/dmio/vol.messages
+client "write 0 4096 1" flush
+has vol 3 3
+for m in n s w; do
+  mv $m.away $m.sock
+done
+
 # No write is acknowledged on one machine alone, and none fails.
 kill_named n s
 waits "write 4096 4096 2"

@@ -144,6 +144,7 @@ struct nbdev {
   struct nbdev_attempt *attempt; /* to connect again; or NULL */
   uint64_t delay, attempt_at;   /* nsec between attempts; clock_now of the next one */
   char *last_error;             /* why attempts fail, as last logged; or NULL */
+  bool cannot_mark;             /* atomic: the last nbdev_set_mark could not connect */
   struct ratelimit *lines;      /* about lost and new connections, in the log */
 
   bool failed;                  /* all I/O fails until the device is revived, */

@@ -89,6 +89,8 @@ nbdev_set_mark (struct block_device *bdev, uint64_t mark)
 
   uri = nbdev_uri_with_suffix (nbd->uri, suffix);
   err = nbdev_await (nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd), &connections, &error);
+  if (!__atomic_exchange_n (&nbd->cannot_mark, err != 0, __ATOMIC_RELAXED) && err != 0)
+    g_warning ("%s: no new connection can be made (%s), so chunks stay dirty until one can", bdev->name, error);
   if (err != 0)
     return -err;
   nbdev_connections_close (&connections);
