@@ -108,13 +108,16 @@ dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool
 char **
 dm_log_voter_places (struct dm_log *log)
 {
-  char **places = g_new0 (char *, LOG_MAX_COPIES + 1), **next = places;
+  const char *places[LOG_MAX_COPIES + 1], **next = places;
 
   pthread_mutex_lock (&log->lock);
   for (uint64_t left = log->seats != 0 ? log->seats : ~UINT64_C (0); left != 0 && log->voters != 0;
        left &= left - 1)
-    if ((*next = g_strdup (log_place_of (log, __builtin_ctzll (left)))) != NULL)
+    if ((*next = log_place_of (log, __builtin_ctzll (left))) != NULL)
       next++;
+  *next = NULL;
+
+  char **copy = g_strdupv ((char **)places);
   pthread_mutex_unlock (&log->lock);
-  return places;
+  return copy;
 }

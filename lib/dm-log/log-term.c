@@ -125,8 +125,8 @@ check_voters (const struct dm_log_rules *rules, unsigned int recorded, unsigned 
     return true;
   if (rules->voters == recorded)
     log_refuse (error, "only %u of the %u copies of the log are there and valid, which is no majority: another server "
-                "may be using the others; make more reachable, or, if they are lost for good, say log-quorum=any "
-                "degraded=yes; for a mirror that dmioctl starts, use 'dmioctl create NEW --from LEG' then", valid, recorded);
+                "may be using the others; make more reachable, or, if they are lost for good, use 'dmioctl create "
+                "NEW --from LEG', or with a command line of your own say log-quorum=any degraded=yes", valid, recorded);
   else if (!rules->may_change)
     log_refuse (error, "a majority of %u copies has to agree in this log: say log-quorum=majority, or "
                 "log-quorum=any to end that", recorded);

@@ -29,7 +29,7 @@ fi
 RANDOM=$DMIO_SEED
 echo "DMIO_SEED=$DMIO_SEED"
 size=$(( 3 + DMIO_SEED % 3 ))
-majority=$(( size / 2 + 1 ))
+most=$(( size / 2 + 1 ))
 mapfile -t members < <(seq $size)
 spare=$(( size + 1 ))
 crash_load=(timeout 300 "${no_aslr[@]}" "$builddir/crash/crash-load")
@@ -192,9 +192,9 @@ wrong_takeover ()
 replace ()
 {
   on "$here"
-  dmioctl -m vol replace "$(at "$1")" "$(at $spare)"
+  dmioctl -m vol replace "$(at "$1")" "$(at "$spare")"
   on hub
-  dmioctl -m other replace "$(at "$1")" "$(at $spare)"
+  dmioctl -m other replace "$(at "$1")" "$(at "$spare")"
   wait_for is_whole || die "machine $1 is not replaced"
   members=("${members[@]/$1/$spare}")
   spare=$1
@@ -246,7 +246,7 @@ judge ()
       *) ill+=$m losses=$(( losses + 1 )) must_move=$(( must_move || m == here )) ;;
     esac
   done
-  is_lossy=$(( losses >= majority ))
+  is_lossy=$(( losses >= most ))
   healthy=()
   for m in "${members[@]}"; do
     [[ $ill = *$m* ]] || healthy+=("$m")
@@ -267,19 +267,19 @@ round ()
   (( ! is_lossy )) || lossy=(-l -e -m)
   [[ ${plan[0]} != rolled_back* ]] || keep_image "${plan[0]#* }"
 
-  start_in_background "${crash_load[@]}" -k -c 2 -d 4 -t 2 -s $RANDOM "${lossy[@]:--a}" blocks \
+  start_in_background "${crash_load[@]}" -k -c 2 -d 4 -t 2 -s "$RANDOM" "${lossy[@]:--a}" blocks \
                       "nbd+unix:///?socket=$(socket_of "$here")"
   for step in "${plan[@]}"; do
     sleep 0.$(( RANDOM % 6 ))
     $step
   done
-  if [ ${#healthy[@]} -ge $majority ] && (( must_move )); then
+  if [ ${#healthy[@]} -ge $most ] && (( must_move )); then
     for m in "${healthy[@]}"; do
       [ "$m" = "$old" ] || take_over "$m" || die "a healthy majority does not serve"
       [ "$here" = "$old" ] || break
     done
     probe "$old"
-  elif [ ${#healthy[@]} -ge $majority ]; then
+  elif [ ${#healthy[@]} -ge $most ]; then
     wait_for has_ended "$load_pid" || die "a healthy majority does not serve"
     is_served || die "the server has ended"
   else
@@ -309,7 +309,7 @@ round ()
   done
 }
 
-new_machines "${members[@]}" $spare
+new_machines "${members[@]}" "$spare"
 addresses=()
 for m in "${members[@]}"; do
   addresses+=("$(at "$m")")
@@ -333,4 +333,4 @@ on "$here"
 dmioctl stop vol
 on hub
 dmioctl stop other
-kill_named "${members[@]}" $spare
+kill_named "${members[@]}" "$spare"

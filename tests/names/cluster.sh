@@ -43,6 +43,7 @@ has ()
 }
 
 # A test that fails shows what the servers of the volumes have said.
+# shellcheck disable=SC2016
 at_exit 'find "$tmp" -name "*.messages" -exec tail -n 30 {} + > "$tmp/volumes.log"'
 
 dmioctl keygen key.psk
