@@ -99,15 +99,17 @@ test_erased (void)
 
   make_with_majority (&f);
   old = g_memdup2 (copy_block (&f, 2, 0), SAVED);
+  g_assert_null (load_with_term (&f, 7, 2));
+  g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, 0);
   copy_miss_write (&f, 1);
-  g_assert_null (load_with_term (&f, 3, 2));
+  g_assert_null (load_with_term (&f, 3, 3));
   mock_fault (f.where[1].bdev, &after_erasing);
   g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, -EIO);
   copy_mend (&f, 1);
   g_assert_true (memory_is_zero (copy_block (&f, 1, 0), 2 * LOG_BLOCK));
-  g_assert_null (load_with_term (&f, 6, 3));
+  g_assert_null (load_with_term (&f, 6, 4));
   memcpy (copy_block (&f, 2, 0), old, SAVED);
-  assert_refused (load_with_term (&f, 6, 3), "only 1 of the 3 copies*");
+  assert_refused (load_with_term (&f, 6, 4), "only 1 of the 3 copies*");
   logs_close (&f);
 }
 
