@@ -115,6 +115,7 @@ register_write (const struct mirror *mirror, const struct registration *what)
   append_values (text, "region", (char **)what->legs->pdata, what->legs->len);
   append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
   if (!g_file_set_contents_full (mirror->config, text->str, -1,
+                                 /* NOLINTNEXTLINE(*EnumCastOutOfRange): these are flags */
                                  G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
                                  S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH, &error))
     die ("%s", error->message);
