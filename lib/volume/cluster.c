@@ -152,8 +152,8 @@ cluster_member_clear (struct cluster_member *member)
   g_free (member->log);
 }
 
-static bool
-has_vote (const struct cluster *c, const char *place)
+bool
+cluster_has_vote (const struct cluster *c, const char *place)
 {
   g_auto (GStrv) places = dm_log_voter_places (c->options.log);
 
@@ -165,7 +165,7 @@ cluster_vote_of (const struct cluster *c, const char *id)
 {
   g_autofree char *place = c != NULL ? machine_log_of (id) : NULL;
 
-  return place != NULL && has_vote (c, place) ? g_steal_pointer (&place) : NULL;
+  return place != NULL && cluster_has_vote (c, place) ? g_steal_pointer (&place) : NULL;
 }
 
 bool
@@ -175,7 +175,7 @@ cluster_prepare (struct cluster *c, struct cluster_member *member, const char *i
   const unsigned int timeout = c->options.timeout;
   uint64_t size = size_of_volume (c), log_size = machine_log_size (size);
 
-  if (!has_vote (c, member->log) &&
+  if (!cluster_has_vote (c, member->log) &&
       !log_files_may_change_voters (c->options.files, instead, member->log, error))
     return false;
   if ((member->leg == NULL ||
@@ -205,7 +205,7 @@ cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct d
 {
   if (c == NULL)
     return true;
-  if (has_vote (c, to))
+  if (cluster_has_vote (c, to))
     to = NULL;
   if (from != NULL && to == NULL && dm_log_voters (c->options.log) <= DM_LOG_LEAST_VOTERS) {
     remark (c->options.owner, dialogue, G_LOG_LEVEL_MESSAGE,

@@ -41,6 +41,9 @@ extern void cluster_member_clear (struct cluster_member *member);
 
 #define AUTO_MEMBER __attribute__ ((cleanup (cluster_member_clear))) struct cluster_member
 
+/* True if the copy of the log at PLACE, which may be NULL, is a voter.  C must not be NULL. */
+extern bool cluster_has_vote (const struct cluster *c, const char *place);
+
 /* The SPEC of the copy of the log on the machine of the leg with this ID, if it has a vote. */
 extern char *cluster_vote_of (const struct cluster *c, const char *id);
 

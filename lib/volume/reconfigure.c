@@ -198,14 +198,6 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   return ok;
 }
 
-static bool
-is_voter (struct volume *v, const char *place)
-{
-  g_auto (GStrv) places = dm_log_voter_places (v->log);
-
-  return g_strv_contains ((const char *const *)places, place);
-}
-
 /* Add what TEXT means; the leg with the number REPLACES, or the voter at INSTEAD, goes for it.  A
  * machine that replaces a leg gets the vote when that is removed. */
 static bool
@@ -220,7 +212,7 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
   if (machine.leg == NULL && replaces != NULL)
     return refuse (error, "a witness has no data, so it cannot replace a leg; add it, and remove "
                           "the leg");
-  if (machine.leg == NULL && instead == NULL && is_voter (v, machine.log))
+  if (machine.leg == NULL && instead == NULL && cluster_has_vote (v->cluster, machine.log))
     return refuse (error, "%s has a vote already; 'dmioctl log list' shows the voters",
                    machine.log);
   if (!cluster_prepare (v->cluster, &machine, instead, error))
@@ -248,7 +240,7 @@ find_witness (struct volume *v, const char *text)
   cluster_parse (v->cluster, text, &machine);
   if (machine.log == NULL || (machine.leg != NULL && legs_find_slot (v->legs, machine.leg) >= 0))
     return NULL;
-  return is_voter (v, machine.log) ? g_strdup (machine.log) : NULL;
+  return cluster_has_vote (v->cluster, machine.log) ? g_strdup (machine.log) : NULL;
 }
 
 /* The machine of a leg that is removed gives its vote to that of the leg's successor. */

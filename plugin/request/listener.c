@@ -153,6 +153,15 @@ listener_authenticates (void)
          (a.psk != NULL || a.verifies);
 }
 
+static bool
+is_listening (int fd)
+{
+  int listens = 0;
+  socklen_t length = sizeof listens;
+
+  return getsockopt (fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &length) == 0 && listens;
+}
+
 /* A connection inherits these from the socket that accepts it. */
 static void
 keep_alive (int fd)
@@ -164,11 +173,8 @@ keep_alive (int fd)
     { IPPROTO_TCP, TCP_KEEPCNT, 4 },   { IPPROTO_TCP, TCP_USER_TIMEOUT, 60000 },
     { SOL_SOCKET, SO_KEEPALIVE, 1 },
   };
-  int listens = 0;
-  socklen_t length = sizeof listens;
 
-  getsockopt (fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &length);
-  for (size_t i = 0; i < G_N_ELEMENTS (options) && listens; i++)
+  for (size_t i = 0; i < G_N_ELEMENTS (options) && is_listening (fd); i++)
     if (setsockopt (fd, options[i].level, options[i].name, &options[i].value, sizeof (int)) == -1)
       return; /* it is no TCP socket */
 }
@@ -182,17 +188,6 @@ listener_keep_alive (void)
     keep_alive ((int)strtol (name, NULL, 10));
 }
 
-/* nbdkit removes LISTEN_FDS from its environment, and has no socket of its own yet. */
-static bool
-is_activated (void)
-{
-  int listens = 0;
-  socklen_t length = sizeof listens;
-
-  getsockopt (STDERR_FILENO + 1, SOL_SOCKET, SO_ACCEPTCONN, &listens, &length);
-  return listens;
-}
-
 bool
 listener_probe (void)
 {
@@ -200,7 +195,9 @@ listener_probe (void)
   const struct address a = read_address (&words);
   const char *port = a.port != NULL ? a.port : DEFAULT_PORT;
 
-  if (a.is_other || (a.path == NULL && a.host == NULL && a.port == NULL && is_activated ()))
+  /* With socket activation nbdkit removes LISTEN_FDS, and has no socket of its own yet. */
+  if (a.is_other ||
+      (a.path == NULL && a.host == NULL && a.port == NULL && is_listening (STDERR_FILENO + 1)))
     return true;
 
   const int err = a.path != NULL ? try_path (a.path) : try_port (a.host, port);
