@@ -438,8 +438,13 @@ open_digests (void *context, const char *id)
   AUTO_SPEC *spec = legs_find_spec (v->legs, id);
   g_autofree char *uri =
     spec != NULL ? nbdev_uri_with_suffix (spec->absolute, REPLICA_DIGESTS) : NULL;
+  char *why = NULL;
+  struct block_device *bdev = uri != NULL ? dm_bdev_open (uri, &options, &why) : NULL;
 
-  return uri != NULL ? dm_bdev_open (uri, &options, NULL) : NULL;
+  if (bdev == NULL && why != NULL)
+    owner_message (&v->owner, "%s; so this resync compares the data itself, over the network", why);
+  free (why);
+  return bdev;
 }
 
 static bool
