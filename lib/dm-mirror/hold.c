@@ -24,7 +24,7 @@ can_write (struct dm_mirror *m)
          COUNT (legs) >= mirror_quorum (m);
 }
 
-/* A reader's overlays would bring a kept leg no closer. */
+/* With readonly=yes no kept leg is ever recovered, so reads do not wait for one. */
 bool
 hold_is_ready (struct hold *h)
 {
