@@ -186,6 +186,8 @@ wrong_takeover ()
        "config=$tmp/host$1/etc/dmio/vol.conf" "$(at "$1")/other/leg" --run true 2> wrong.log; then
     die "a wrong takeover has started"
   fi
+  # After another fault it may be refused for that.
+  [[ $step != "${plan[0]}" ]] || grep -q 'is not a leg of this mirror' wrong.log || die "$(< wrong.log)"
   rm -f wrong.sock
 }
 
