@@ -196,23 +196,23 @@ static char *
 describe_leg (const struct spec *leg)
 {
   g_autofree char *text = machine_log_of (leg->text), *id = spec_id (leg);
-  g_autofree struct log_description *d = g_new (struct log_description, 1);
+  struct log_description d;
   char *said = NULL;
 
-  if (read_log (text, d)) {
+  if (read_log (text, &d)) {
     g_autoptr (GDateTime) date =
-      g_date_time_new_from_unix_local ((int64_t)(d->date / NSEC_PER_SEC));
+      g_date_time_new_from_unix_local ((int64_t)(d.date / NSEC_PER_SEC));
     g_autofree char *time = date != NULL ? g_date_time_format (date, "%F %T") : NULL;
 
-    for (unsigned int i = 0; i < d->num_legs && said == NULL && time != NULL; i++)
-      if (g_strcmp0 (d->legs[i].names.id, id) == 0 && d->legs[i].state != DM_LOG_VACANT &&
-          !d->super.legs[i].is_new)
+    for (unsigned int i = 0; i < d.num_legs && said == NULL && time != NULL; i++)
+      if (g_strcmp0 (d.legs[i].names.id, id) == 0 && d.legs[i].state != DM_LOG_VACANT &&
+          !d.super.legs[i].is_new)
         said = g_strdup_printf (
           "its machine last took part at %s, and it was %s", time,
-          d->legs[i].state == DM_LOG_IN_SYNC ?
+          d.legs[i].state == DM_LOG_IN_SYNC ?
             "in sync then: all that was written later is given up" :
             "out of sync then: it lacks older writes, too, and may be a mixture of several times");
-    log_description_clear (d);
+    log_description_clear (&d);
   }
   return said;
 }
@@ -265,23 +265,23 @@ static void
 ask_voter (struct log_description *newest, const char *place, const char *name, GHashTable *silent)
 {
   g_autofree char *export = g_strconcat (name, REPLICA_LOG, NULL);
-  g_autofree struct log_description *d = g_new (struct log_description, 1);
+  struct log_description d;
   g_autoptr (GString) address = g_string_new (place);
   const uint64_t began = clock_now ();
 
   g_string_replace (address, export, "", 1);
   if (g_hash_table_contains (silent, address->str))
     return;
-  if (!read_log (place, d)) {
+  if (!read_log (place, &d)) {
     if (clock_now () - began > NSEC_PER_SEC)
       g_hash_table_add (silent, g_strdup (address->str));
   }
-  else if (strcmp (d->uuid, newest->uuid) == 0 && log_description_rules (d, newest)) {
+  else if (strcmp (d.uuid, newest->uuid) == 0 && log_description_rules (&d, newest)) {
     log_description_clear (newest);
-    *newest = *d;
+    *newest = d;
   }
   else
-    log_description_clear (d);
+    log_description_clear (&d);
 }
 
 /* The machine that was asked may have been away, so the newest copy counts: of the voters that it

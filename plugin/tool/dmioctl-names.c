@@ -314,6 +314,7 @@ mirror_is_shared (const struct mirror *mirror)
   g_autofree char *text = NULL;
 
   return g_file_get_contents (mirror->config, &text, NULL, NULL) &&
+         /* NOLINTNEXTLINE(*EnumCastOutOfRange): these are flags */
          g_regex_match_simple ("^" MIRROR_SHARED "$", text, G_REGEX_MULTILINE | G_REGEX_RAW, 0);
 }
 
