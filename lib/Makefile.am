@@ -135,6 +135,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-recovery.c \
 	dm-log/log-release.c \
 	dm-log/log-remove.c \
+	dm-log/log-rivals.c \
+	dm-log/log-rivals.h \
 	dm-log/log-seats.c \
 	dm-log/log-slots.c \
 	dm-log/log-stamps.c \

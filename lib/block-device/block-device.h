@@ -196,6 +196,7 @@ struct block_device {
   bool has_old_changes;         /* atomic: set if the cache of its leg server may have writes of an earlier user.  Until
                                  * a flush resets it, the device fails if that server is back with another cache */
   bool has_met_other;           /* atomic: see bdev_has_met_other */
+  bool outbid;                  /* atomic: see bdev_is_outbid */
   struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
                                  * see sparse-zero.c */
@@ -428,6 +429,15 @@ static inline bool
 bdev_has_met_other (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev->has_met_other, __ATOMIC_ACQUIRE);
+}
+
+/* True if its leg server has obeyed a higher term since it was last connected to.  The device has failed then, and
+ * bdev_revive waits until the claim has been raised above that.
+ */
+static inline bool
+bdev_is_outbid (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev_whole (bdev)->outbid, __ATOMIC_RELAXED);
 }
 
 /* For one who does not rely on what the device held: let it go on with the replica that it has met, unless somebody

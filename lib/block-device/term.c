@@ -83,6 +83,24 @@ term_supersedes (const struct term *other, const struct term *own)
   return other->number > own->number || (other->number == own->number && strcmp (other->owner, own->owner) != 0);
 }
 
+struct term
+term_of_claim (const struct term_claim *claim)
+{
+  const uint64_t raised = __atomic_load_n (&claim->raised, __ATOMIC_ACQUIRE);
+  struct term term = claim->term;
+
+  term.number = MAX (term.number, raised);
+  return term;
+}
+
+bool
+term_outbids (const struct term *other, const struct term_claim *claim)
+{
+  const struct term own = term_of_claim (claim);
+
+  return term_supersedes (other, &own);
+}
+
 enum term_verdict
 term_judge (const struct term *term, const struct term *highest)
 {

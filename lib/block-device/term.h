@@ -73,6 +73,14 @@ struct term_claim {
   char use[REPLICA_USE];
   void (*superseded) (void *context, const char *name, const struct term_report *other);
   void *context;
+  uint64_t raised;              /* atomic: 0, or a higher number that takes the place of that in TERM (Q5) */
 };
+
+#define TERM_TRY_AGAIN "try again after timeout=, when this server has taken a new term"
+
+/* What new connections name. */
+extern struct term term_of_claim (const struct term_claim *claim);
+/* term_supersedes of that. */
+extern bool term_outbids (const struct term *other, const struct term_claim *claim);
 
 #endif /* DMIO_TERM_H */

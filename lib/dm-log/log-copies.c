@@ -540,7 +540,8 @@ copies_of (const struct dm_log *log, unsigned int leg,
 /* Returns 1 if this copy has recorded changes that this log, with SUPER, has not, and the leg may
  * have been used with it, or if it is beside the leg and another mirror's; else 0.  -EAGAIN: the copy
  * is on an NBD server and cannot be read now.  A local copy that cannot be read counts as 0: this
- * server has locked it, so no other has used it.  So does any, if this server has a majority.
+ * server has locked it, so no other has used it.  So does any, if this server has a majority,
+ * unless another has claimed it.
  */
 static int
 has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
@@ -548,7 +549,7 @@ has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
 {
   struct log_find find;
   const struct block_device *bdev = copy->region.bdev;
-  int unseen = bdev_is_on_server (bdev) && log->voters == 0 ? -EAGAIN : 0;
+  int unseen = bdev_is_on_server (bdev) && (log->voters == 0 || bdev_is_outbid (bdev)) ? -EAGAIN : 0;
 
   if (revive (copy) < 0)
     return unseen;

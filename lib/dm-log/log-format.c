@@ -47,6 +47,7 @@
 #define AT_TERM 3720
 #define AT_ERA 3728
 #define AT_VOTERS 3736
+#define AT_RESERVED 3740
 #define AT_OWNER 3744
 #define AT_DAMAGE_DIGEST 3840
 #define AT_DAMAGE 3848
@@ -342,6 +343,7 @@ log_encode_super (void *block, const struct log_super *super,
   put32 (block, AT_RECORD_REVISION, super->legs[LOG_RECORD].revision);
   put64 (block, AT_DATE, super->date);
   put64 (block, AT_TERM, super->term.number);
+  put32 (block, AT_RESERVED, super->reserved);
   put64 (block, AT_ERA, super->era);
   put32 (block, AT_VOTERS, super->voters);
   put64 (block, AT_SEATS, super->seats);
@@ -428,6 +430,7 @@ log_decode_super (const void *block, struct log_super *super,
   super->unproven = ((const unsigned char *) block)[AT_UNPROVEN] != 0;
   super->date = get64 (block, AT_DATE);
   super->term.number = get64 (block, AT_TERM);
+  super->reserved = MIN (get32 (block, AT_RESERVED), TERM_MAX - super->term.number);
   super->era = get64 (block, AT_ERA);
   super->voters = get32 (block, AT_VOTERS);
   super->seats = get64 (block, AT_SEATS);

@@ -167,6 +167,7 @@ struct log_super {
   uint64_t exact;               /* token of the exact record: see log-exact.h */
   struct damage_summary damage; /* see dm_log_get_damage */
   struct term term;             /* of the server that wrote it; the count is 0 */
+  uint32_t reserved;            /* no other server gets so many numbers after that: see log-rivals.h */
   unsigned int voters;          /* see struct dm_log_rules */
   uint64_t era;                 /* a random number, new whenever voters changes; 0 if that is 0 */
   uint64_t seats;               /* the numbers of the voters, see log-voters.c; 0: only how many they are is known */

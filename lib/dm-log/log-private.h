@@ -174,6 +174,7 @@ struct dm_log {
    * thread that has set restoring and leading, or by the commit that it leads.  seats is atomic for others.
    */
   uint64_t seats, former_seats;
+  uint32_t reserved;            /* atomic: super.reserved, once that is committed */
   uint64_t loss;                /* for the next superblock */
   /* Over all legs that are not absent, as the copies have it: the earliest end of a lease, and the
    * latest time of a stamp.

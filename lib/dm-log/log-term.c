@@ -90,15 +90,17 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
       finds[i] = (struct log_find) { .what = LOG_FIND_UNREADABLE };
     if (finds[i].what != LOG_FIND_VALID)
       continue;
-    if (finds[i].super.term.number == TERM_MAX)
+    if (finds[i].super.term.number + finds[i].super.reserved == TERM_MAX)
       g->last = copies[i].name;
+    if (finds[i].super.reserved != 0)
+      g->highest = MAX (g->highest, finds[i].super.term.number + finds[i].super.reserved);
     if (newest == NULL || log_is_before (log_position_of (newest), log_position_of (&finds[i].super)))
       newest = &finds[i].super;
     if (copies[i].region.bdev->file != NULL && finds[i].super.term.number > g->ended.number)
       g->ended = finds[i].super.term;
   }
   if (newest != NULL) {
-    g->highest = newest->term.number;
+    g->highest = MAX (g->highest, newest->term.number);
     g->voters = newest->voters;
     g->appointed = newest->appointed;
     g->votes = log_count_votes (finds, n, newest);
@@ -292,8 +294,14 @@ dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_lo
                 "again", term_host (&super->term), super->term.number);
     return false;
   }
+  if (super->reserved != 0 && term->number <= super->term.number + super->reserved) {
+    log_refuse (error, "the server on host %s has taken a new term while this one was starting; try again",
+                term_host (&super->term));
+    return false;
+  }
   if (!check_voters (rules, super->voters, log->votes, error))
     return false;
+  super->reserved = 0;
   log->voters = rules->voters;
   log->vouched = log->voters != 0 && log->voters == super->voters;
   if (log->vouched)

@@ -13,7 +13,11 @@
 #include <inttypes.h>
 #include <pthread.h>
 
+#include "base/clock.h"
+#include "dm-log/log-rivals.h"
 #include "volume/claim.h"
+
+#define ROUND_NSEC (NSEC_PER_SEC / 4)
 
 struct claim {
   struct dm_log_outlook outlook;
@@ -21,7 +25,15 @@ struct claim {
   bool has_majority;
   const struct volume_owner *owner;
   pthread_mutex_t lock;
-  bool lost; /* atomic; set under the lock */
+  bool lost;   /* atomic; set under the lock */
+  char *rival; /* under the lock: what to tell the owner if the last one wins */
+
+  /* From claim_defend on, with a majority. */
+  struct dm_log *log; /* atomic */
+  struct job *job;
+  uint64_t patience; /* nsec */
+  struct log_rivals rivals;
+  bool is_draw; /* the job's */
 };
 
 void
@@ -33,26 +45,107 @@ claim_lose (struct claim *c, const char *text)
   pthread_mutex_unlock (&c->lock);
 }
 
+/* A server that is still starting gives way to whoever has a voter, as both may be starting. */
 static void
-superseded (void *context, const char *name, const struct term_report *other)
+meet_rival (struct claim *c, const char *name, const struct term *term, bool is_voter)
 {
-  struct claim *c = context;
+  const bool is_defended = __atomic_load_n (&c->log, __ATOMIC_ACQUIRE) != NULL;
   g_autofree char *text = g_strdup_printf ("host %s has taken over the volume, with term %" PRIu64
                                            ", says %s: this server ends",
-                                           term_host (&other->term), other->term.number, name);
+                                           term_host (term), term->number, name);
 
-  claim_lose (c, text);
+  if (!c->has_majority || (is_voter && !is_defended))
+    claim_lose (c, text);
+  if (is_voter) {
+    pthread_mutex_lock (&c->lock);
+    g_free (c->rival);
+    c->rival = g_steal_pointer (&text);
+    pthread_mutex_unlock (&c->lock);
+  }
+  log_rivals_note (&c->rivals, term->number, is_voter);
+  if (is_defended)
+    job_schedule (c->job, JOB_NOW);
 }
 
-/* Q5: whoever takes over with a majority says so to the copies of the log.  One who has named no
- * mirror to a leg has only spoilt that. */
+static void
+copy_superseded (void *context, const char *name, const struct term_report *other)
+{
+  meet_rival (context, name, &other->term, true);
+}
+
 static void
 leg_superseded (void *context, const char *name, const struct term_report *other)
 {
-  const struct claim *c = context;
+  meet_rival (context, name, &other->term, false);
+}
 
-  if (!c->has_majority || other->replica.id != 0)
-    superseded (context, name, other);
+static void
+give_way (struct claim *c)
+{
+  pthread_mutex_lock (&c->lock);
+  g_autofree char *text = g_strdup (c->rival);
+  pthread_mutex_unlock (&c->lock);
+  claim_lose (c, text);
+}
+
+static uint64_t
+defend_job (void *context)
+{
+  struct claim *c = context;
+
+  switch (claim_is_lost (c) ? LOG_CONTEST_NONE :
+                              log_rivals_settle (&c->rivals, c->log, c->patience)) {
+  case LOG_CONTEST_NONE:
+    return JOB_NEVER;
+  case LOG_CONTEST_OPEN:
+    break;
+  case LOG_CONTEST_WON:
+    __atomic_store_n (&c->of_copies.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
+    __atomic_store_n (&c->of_legs.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
+    owner_message (c->owner, "nobody has taken over: this server goes on with term %" PRIu64,
+                   claim_number (c));
+    break;
+  case LOG_CONTEST_LOST:
+    give_way (c);
+    break;
+  case LOG_CONTEST_DRAW:
+    if (!c->is_draw)
+      owner_error (c->owner, "a leg server obeys a term that is far above this server's; start the "
+                             "volume again to have it back");
+    c->is_draw = true;
+  }
+  return clock_now () + ROUND_NSEC;
+}
+
+void
+claim_defend (struct claim *c, struct dm_log *log, unsigned int timeout,
+              struct scheduler *scheduler)
+{
+  if (!c->has_majority)
+    return;
+  c->patience = timeout * NSEC_PER_SEC;
+  c->job = job_new (scheduler, defend_job, c);
+  __atomic_store_n (&c->log, log, __ATOMIC_RELEASE);
+  job_schedule (c->job, JOB_NOW);
+}
+
+void
+claim_review (struct claim *c)
+{
+  if (c->log != NULL && log_rivals_have_won (&c->rivals, c->log))
+    give_way (c);
+}
+
+void
+claim_stop (struct claim *c)
+{
+  job_stop (c->job);
+}
+
+uint64_t
+claim_number (const struct claim *c)
+{
+  return term_of_claim (&c->of_legs).number;
 }
 
 bool
@@ -70,7 +163,7 @@ claim_new (const struct volume_owner *owner)
 {
   struct claim *c = g_new (struct claim, 1);
 
-  *c = (struct claim){ .of_copies = { .superseded = superseded, .context = c },
+  *c = (struct claim){ .of_copies = { .superseded = copy_superseded, .context = c },
                        .of_legs = { .superseded = leg_superseded, .context = c },
                        .owner = owner };
   pthread_mutex_init (&c->lock, NULL);
@@ -80,6 +173,8 @@ claim_new (const struct volume_owner *owner)
 void
 claim_free (struct claim *c)
 {
+  job_free (c->job);
+  g_free (c->rival);
   pthread_mutex_destroy (&c->lock);
   g_free (c);
 }
@@ -155,15 +250,16 @@ claim_device (struct claim *c, const struct spec *spec, struct block_device *bde
   if (!is_ours && server->in_use)
     refuse (error, "a server on host %s is using it; stop that, or name another",
             term_host (&server->term));
-  else if (!is_ours && !is_foreign && term_supersedes (&server->term, &claim->term))
+  else if (!is_ours && !is_foreign && term_outbids (&server->term, claim))
     refuse (error,
             "it was last used on host %s, with term %" PRIu64 ", and this server has only term "
             "%" PRIu64 "; if what it holds may be lost, start its server again without its file of "
             "terms",
-            term_host (&server->term), server->term.number, claim->term.number);
+            term_host (&server->term), server->term.number, claim_number (c));
   else if (bdev_claim (bdev, claim, error) == 0)
     return true;
-  if (is_ours && !is_foreign && term_supersedes (&server->term, &claim->term))
-    claim->superseded (c, bdev->name, server);
-  return spec_refuse (error, spec, "%s", *error);
+  if (!is_ours || is_foreign || !term_outbids (&server->term, claim))
+    return spec_refuse (error, spec, "%s", *error);
+  claim->superseded (c, bdev->name, server);
+  return spec_refuse (error, spec, "%s; " TERM_TRY_AGAIN, *error);
 }

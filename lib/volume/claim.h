@@ -8,13 +8,14 @@
 #ifndef DMIO_VOLUME_CLAIM_H
 #define DMIO_VOLUME_CLAIM_H
 
+#include "base/scheduler.h"
 #include "dm-log/dm-log.h"
 #include "volume/owner.h"
 #include "volume/spec.h"
 
 struct claim;
 
-/* To be freed after all devices that it has claimed are closed. */
+/* To be freed after all devices that it has claimed are closed, and before the scheduler. */
 extern struct claim *claim_new (const struct volume_owner *owner);
 extern void claim_free (struct claim *claim);
 
@@ -35,11 +36,19 @@ extern bool claim_take (struct claim *claim, const struct claim_devices *devices
 /* A new mirror without leg servers gets its UUID later, and may get such a leg later, too. */
 extern void claim_set_mirror (struct claim *claim, const char *uuid);
 
-/* After that the term does not change, and any thread can call the rest. */
+/* With a majority, a higher term no longer ends the server by itself: see log-rivals.h.  TIMEOUT is
+ * in seconds.  claim_stop has to come before the mirror ends.
+ */
+extern void claim_defend (struct claim *claim, struct dm_log *log, unsigned int timeout,
+                          struct scheduler *scheduler);
+extern void claim_stop (struct claim *claim);
+
+/* Any thread can call the rest.  The term of the start, and the number that it has now. */
 extern const struct term *claim_term (const struct claim *claim);
+extern uint64_t claim_number (const struct claim *claim);
 
 /* Claim a device that was opened later.  IS_OURS: it was named at the start, so a higher term there
- * is a takeover; else the user is adding it, and it is refused if it is another's.  OVERWRITE:
+ * is a rival's; else the user is adding it, and it is refused if it is another's.  OVERWRITE:
  * not if that other is idle, and the user gives it up.
  */
 extern bool claim_device (struct claim *claim, const struct spec *spec, struct block_device *bdev,
@@ -47,6 +56,9 @@ extern bool claim_device (struct claim *claim, const struct spec *spec, struct b
 
 /* Another server has taken over: tell the owner TEXT, unless it has been told. */
 extern void claim_lose (struct claim *claim, const char *text);
+
+/* A request has failed: if that was for a takeover, the owner hears of it first.  With no lock. */
+extern void claim_review (struct claim *claim);
 
 /* True if another server has taken over.  Then it waits until the owner has been told. */
 extern bool claim_is_lost (struct claim *claim);

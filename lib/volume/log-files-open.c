@@ -330,7 +330,14 @@ open_sidecar (struct log_files *f, const struct spec *region, const char *id, ch
   return 0;
 }
 
-/* Each copy that log= names may have been used with any leg; with a majority none has seen more. */
+/* With a majority no copy has seen more, unless a rival has had the user's word. */
+static bool
+may_have_seen_more (const struct log_files *f)
+{
+  return dm_log_voters (f->log) == 0 || claim_number (f->claim) != claim_term (f->claim)->number;
+}
+
+/* Each copy that log= names may have been used with any leg. */
 int
 log_files_open_for_leg (struct log_files *f, const char *id, char **error)
 {
@@ -343,7 +350,7 @@ log_files_open_for_leg (struct log_files *f, const char *id, char **error)
   else if (!legs_is_unclaimed (f->legs, id, error))
     r = -EEXIST;
   else
-    r = dm_log_voters (f->log) == 0 && count_unopened (f, true) > 0 ? -EAGAIN : 0;
+    r = may_have_seen_more (f) && count_unopened (f, true) > 0 ? -EAGAIN : 0;
   copies_unlock (f);
   return r;
 }

@@ -83,6 +83,8 @@ volume_start_jobs (struct volume *v, char **error)
 
   v->scrub = scrub_new (v->mirror, v->log, v->scheduler, &v->owner);
   v->health = health_events_new (v->mirror, v->events, v->scrub, timeout);
+  if (!v->params.readonly)
+    claim_defend (v->claim, v->log, timeout, v->scheduler);
   r = scheduler_start (v->scheduler);
   if (r == 0)
     r = dm_mirror_start (v->mirror);
@@ -101,6 +103,7 @@ volume_free (struct volume *v)
   spares_stop (v->spares);
   returns_stop (v->returns);
   cluster_stop (v->cluster);
+  claim_stop (v->claim);
   dm_mirror_free (v->mirror);
   dm_sum_free (v->sums);
   registry_stop (v->registry);
@@ -115,9 +118,9 @@ volume_free (struct volume *v)
   g_clear_pointer (&v->health, health_events_free);
   g_clear_pointer (&v->scrub, scrub_free);
   stats_free (v->stats);
-  scheduler_free (v->scheduler);
   reader_free (v->reader);
   claim_free (v->claim);
+  scheduler_free (v->scheduler);
   events_free (v->events);
   params_source_free (v->source);
   relocation_clear (&v->found.relocation);
@@ -177,7 +180,7 @@ uint64_t
 volume_term (const struct volume *v)
 {
   /* No leg and no copy of the log has heard of the term of a reader. */
-  return claim_term (v->claim)->number - v->params.readonly;
+  return claim_number (v->claim) - v->params.readonly;
 }
 
 struct events *
@@ -218,6 +221,8 @@ end (struct volume *v, bool ok, enum dm_io_op op, sector_t count,
      const struct volume_outcome *outcome)
 {
   stats_add (v->stats, op, count * DM_IO_SECTOR_SIZE, outcome->results, outcome->num_legs);
+  if (!ok)
+    claim_review (v->claim);
   return !claim_is_lost (v->claim) && ok;
 }
 

@@ -107,7 +107,7 @@ END
 # Faults.  Each has a machine, and adds to mends what undoes it.
 
 faults=(power_loss power_loss power_loss_of_all blank_disk rolled_back_disk swapped_volumes cut_off
-        one_cable_cut stopped_leg_server stopped_server wrong_takeover replaced)
+        one_cable_cut stopped_leg_server stopped_server wrong_takeover killed_takeover replaced)
 
 power_loss ()
 {
@@ -191,6 +191,17 @@ wrong_takeover ()
   rm -f wrong.sock
 }
 
+# It has claimed one machine.
+killed_takeover ()
+{
+  local export term label
+  for export in "$(at "$1")"/vol/{log,leg}; do
+    read -r term label _ < <(in_namespace hub timeout 60 nbdinfo --no-content "$export@replica" |
+                               sed -n 's/.*dmio-leg term //p')
+    in_namespace hub timeout 60 nbdinfo --size "$export@$label@$(( ${term%%.*} + 1 )).0-rival.1" > /dev/null
+  done
+}
+
 replace ()
 {
   on "$here"
@@ -241,7 +252,7 @@ judge ()
       wrong_takeover*) ;;
       stopped_server*) must_move=1 ;;
       one_cable_cut*) [ "$m" = "$here" ] || ill+=$m ;;
-      stopped_leg_server*) ill+=$m ;;
+      stopped_leg_server* | killed_takeover*) ill+=$m ;;
       swapped*) ill+=$m losses=$(( losses + 1 )) ;;
       cut_off*) ill+=$m must_move=$(( must_move || m == here )) ;;
       power_loss_of_all*) ill=${members[*]} losses=$size ;;

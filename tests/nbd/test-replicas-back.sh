@@ -63,8 +63,7 @@ if dmioctl add 2 2> error; then
 fi
 grep 'higher term' error
 serves 0x22
-stop_server
-start_mirror "${line[@]}"
+logged 'goes on with term'
 dmioctl add 2
 wait_in_sync 60
 has 0x22 w.img

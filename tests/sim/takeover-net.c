@@ -250,7 +250,7 @@ static const struct bdev_ops ops = { .welcome = welcome, .set_mark = set_mark };
 static bool
 connect_link (struct link *l)
 {
-  struct term term = l->server->claim.term;
+  struct term term = term_of_claim (&l->server->claim);
   struct export *e = l->export;
 
   term.count = ++l->server->count;
@@ -260,21 +260,29 @@ connect_link (struct link *l)
   }
   report (l);
   l->connected = !term_supersedes (&e->highest, &term);
+  if (!l->connected)
+    return false;
+  l->bdev.outbid = false;
   l->pass = e->pass;
   l->bdev.failed = l->bdev.failed || (l->bdev.has_old_changes && l->cache != e->cache);
   l->cache = e->cache;
   l->heard_at = sim_now;
-  sim_trace ("server %u: %s %s", l->server->number, e->name, l->connected ? "is connected" : "obeys another");
-  return l->connected;
+  sim_trace ("server %u: %s is connected", l->server->number, e->name);
+  return true;
 }
 
-static void
-stop_if_superseded (struct link *l)
+void
+net_meet_rival (struct link *l)
 {
-  if (!l->claimed || !term_supersedes (&l->export->highest, &l->server->claim.term))
+  const bool is_voter = l->export->blocks != NULL;
+
+  if (!term_outbids (&l->export->highest, &l->server->claim))
     return;
-  sim_count (TOLD_TO_STOP);
-  net_end_server (l->server);
+  sim_trace ("server %u: %s obeys another", l->server->number, l->export->name);
+  l->bdev.outbid = l->bdev.failed = true;
+  log_rivals_note (&l->server->rivals, l->export->highest.number, is_voter);
+  if (is_voter && l->server->serving_since == 0)
+    net_end_server (l->server);
 }
 
 static void
@@ -341,6 +349,14 @@ net_end_server (struct server *s)
   sim_kill (s);
 }
 
+static void
+shut_out (struct link *l)
+{
+  net_meet_rival (l);
+  if (l->server->alive)
+    give_up (l, ENOTCONN);
+}
+
 /* What the owner thread of a device does by itself: probes, and connecting again. */
 static void
 look_after (struct link *l)
@@ -349,13 +365,14 @@ look_after (struct link *l)
     l->heard_at = sim_now;
     if (l->pass == l->export->pass)
       l->bdev.heard_at = sim_now;
-    stop_if_superseded (l);
+    else if (l->claimed)
+      shut_out (l);
   }
   else if (l->connected && sim_now - l->heard_at > TIMEOUT)
     give_up (l, ETIMEDOUT);
   else if (!l->connected && l->claimed && is_reachable (l) && (!l->bdev.failed || l->reviving) && !meets_other (l)) {
     if (!connect_link (l))
-      stop_if_superseded (l);
+      net_meet_rival (l);
     else if (!l->bdev.failed) {
       l->bdev.returned = l->bdev.check_return;
       l->bdev.offline = l->bdev.check_return;
@@ -616,9 +633,7 @@ receive (struct message *m)
   struct link *l = m->link;
 
   if (m->error != 0) {
-    stop_if_superseded (l);
-    if (l->server->alive)
-      give_up (l, ENOTCONN);
+    shut_out (l);
     return;
   }
   if (l->server->erasures_left > 0 && erases_copy (m) && --l->server->erasures_left == 0) {

@@ -10,6 +10,7 @@
  * - A read gives a value that was written, and not before a write that was acknowledged when the read began.  A write
  *   that has failed, or whose server was taken over, has ended then: it must not land on newer data (T2).
  * - A start that does not reach a majority of the copies cannot serve, so it must not stop a server that can.
+ * - No server ends for a higher term while it has a majority (Q5).
  * - All that holds for reads on an older server, too, and these end soon (Q6).
  * - No request fails unless its client gives up waiting, but for a flush that tells of a loss.
  * - Only a write that was not flushed can be lost, and then the log says so to clients that return (Q3).
@@ -57,6 +58,14 @@ oracle_claim (const struct server *server, unsigned int copies)
     reached += server->links[i] != NULL;
   if (server->log == NULL && reached <= (fixed_voters ? copies : DM_LOG_LEAST_VOTERS) / 2)
     sim_fail ("server %u takes a term with %u of %u copies", server->number, reached, copies);
+}
+
+void
+oracle_give_way (struct server *server)
+{
+  sim_count (TOLD_TO_STOP);
+  if (!dm_log_is_cut_off (server->log) && dm_log_may_read (server->log, 0, 0))
+    sim_fail ("server %u ends although it has a majority", server->number);
 }
 
 /* The first server with a higher term that has started, or NULL. */

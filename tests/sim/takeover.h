@@ -21,6 +21,7 @@
 #define DMIO_TAKEOVER_H
 
 #include "base/clock.h"
+#include "dm-log/log-rivals.h"
 #include "sim.h"
 
 #define MAX_MACHINES 5
@@ -42,7 +43,8 @@ enum takeover_event {
   ZOMBIE_WRITE_FAILS,
   ZOMBIE_READ_FAILS,
   DIED_ERASING,
-  REQUEST_WAITS, LEG_KEPT, LOSS_TOLD, WRITE_LOST, DISK_BLANK, DISK_ROLLED_BACK, VOTERS_CHANGED, TAKEOVER_EVENTS
+  REQUEST_WAITS, LEG_KEPT, LOSS_TOLD, WRITE_LOST, DISK_BLANK, DISK_ROLLED_BACK, VOTERS_CHANGED,
+  DIED_CLAIMING, TERM_RAISED, TAKEOVER_EVENTS
 };
 
 /* A server's device for an export, as in lib/block-device/nbd. */
@@ -72,6 +74,7 @@ struct server {
   unsigned int named;           /* the machines whose copies it opens, as a set */
   bool changing;                /* its voters */
   struct term_claim claim;
+  struct log_rivals rivals;
   uint64_t count;
   unsigned int clients;         /* that have not ended */
   struct link *links[MAX_EXPORTS]; /* NULL: not open */
@@ -105,6 +108,8 @@ extern void net_heal (void);
 /* Connect without a term, and set server->links[export].  False if it cannot be reached. */
 extern bool net_open (struct server *server, unsigned int export);
 extern void net_close (struct server *server, unsigned int export);
+/* What claim.c does if that obeys a higher term. */
+extern void net_meet_rival (struct link *link);
 /* The process ends at once. */
 extern void net_end_server (struct server *server);
 /* Wait while it is stopped. */
@@ -119,6 +124,8 @@ extern int net_find_difference (void);
 extern void oracle_init (bool are_voters_fixed);
 /* A server is about to make a leg server obey its term. */
 extern void oracle_claim (const struct server *server, unsigned int copies);
+/* A server ends since it has heard of a higher term. */
+extern void oracle_give_way (struct server *server);
 /* Each of these does a request, and judges the answer. */
 extern bool oracle_write (struct server *server, uint32_t sector, uint32_t count);
 extern bool oracle_read (struct server *server, uint32_t sector, uint32_t count);

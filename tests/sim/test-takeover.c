@@ -55,6 +55,8 @@ static const char *const event_names[TAKEOVER_EVENTS] = {
   [DISK_BLANK] = "a machine is back with a blank disk",
   [DISK_ROLLED_BACK] = "a machine is back with an old image of its disk",
   [VOTERS_CHANGED] = "a voter is added, removed or moved",
+  [DIED_CLAIMING] = "a start dies between two leg servers",
+  [TERM_RAISED] = "a server takes a new term",
 };
 
 struct server servers[MAX_SERVERS];
@@ -111,7 +113,7 @@ open_later (struct server *s, unsigned int export)
     return false;
   r = bdev_claim (&s->links[export]->bdev, &s->claim, &error);
   if (r == -EBUSY) {
-    net_end_server (s);
+    net_meet_rival (s->links[export]);
     sim_yield ();
   }
   if (r < 0)
@@ -204,6 +206,21 @@ get_copies (const struct server *s, struct dm_log_copy *copies)
   return n;
 }
 
+/* A start may die or stall before it has a majority. */
+static void
+falter (struct server *s)
+{
+  if (s == servers || calm || !sim_chance (&rng, 8))
+    return;
+  if (sim_chance (&rng, 70))
+    sim_sleep (TIMEOUT + some_time ());
+  else {
+    sim_count (DIED_CLAIMING);
+    net_end_server (s);
+    sim_yield ();
+  }
+}
+
 static bool
 open_log (struct server *s, char **error)
 {
@@ -223,9 +240,12 @@ open_log (struct server *s, char **error)
     return false;
   }
   s->claim.term = outlook.term;
-  for (i = 0; i < machines + num_legs; i++)
+  for (i = 0; i < machines + num_legs; i++) {
     if (s->links[i] != NULL && !dm_log_claim (&outlook, &s->claim, &s->links[i]->bdev, error))
       return false;
+    if (i < machines / 2)
+      falter (s);
+  }
   for (i = 0; i < machines + num_legs; i++)
     if (s->links[i] != NULL && bdev_is_unclaimed (&s->links[i]->bdev))
       net_close (s, i);
@@ -299,6 +319,28 @@ client (void *server)
   return NULL;
 }
 
+/* The job of claim.c. */
+static void *
+defend (void *server)
+{
+  struct server *s = server;
+  enum log_contest contest;
+
+  while ((contest = log_rivals_settle (&s->rivals, s->log, TIMEOUT)) != LOG_CONTEST_LOST) {
+    if (contest == LOG_CONTEST_WON) {
+      s->claim.raised = dm_log_last_term (s->log);
+      sim_trace ("server %u goes on with term %" PRIu64, s->number, s->claim.raised);
+      sim_count (TERM_RAISED);
+    }
+    sim_sleep (NSEC_PER_SEC / 4);
+    net_await_running (s);
+  }
+  oracle_give_way (s);
+  net_end_server (s);
+  sim_yield ();
+  return NULL;
+}
+
 static void *
 run_server (void *server)
 {
@@ -309,6 +351,7 @@ run_server (void *server)
     note_start (s);
     s->clients = 2;
     dm_mirror_start (s->mirror);
+    sim_spawn (defend, s, "defend");
     sim_spawn (client, s, "client");
     return client (s);
   }

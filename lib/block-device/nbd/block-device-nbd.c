@@ -350,7 +350,7 @@ check_claimed (struct nbdev *nbd, const struct term_claim *claim, const struct n
 {
   const struct term *term = &export->report.term;
 
-  if (export->is_leg_server && term_supersedes (term, &claim->term) &&
+  if (export->is_leg_server && term_outbids (term, claim) &&
       !replica_is_foreign (&export->report.replica, claim->use)) {
     nbd->export.report = export->report;
     *error = g_strdup_printf ("a server on host %s has taken it, with term %" PRIu64, term_host (term), term->number);
@@ -360,7 +360,7 @@ check_claimed (struct nbdev *nbd, const struct term_claim *claim, const struct n
     *error = nbdev_meet_other (nbd, &export->report);
     return EXDEV;
   }
-  if (export->is_leg_server && term->number == claim->term.number && !export->read_only &&
+  if (export->is_leg_server && strcmp (term->owner, claim->term.owner) == 0 && !export->read_only &&
       export->size >= nbd->export.size && export->block_size == nbd->export.block_size)
     return 0;
   *error = g_strdup ("its server does not take the term; start that without -r, and without a filter or proxy that "

@@ -9,11 +9,14 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include <glib.h>
 
 #include "block-device/nbd/nbd-bdev.h"
 
 const char nbdev_other_replica[] = "the server is back with another replica";
+const char nbdev_other_term[] = "its server obeys a higher term";
 
 const char *
 nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export)
@@ -21,7 +24,7 @@ nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export)
   const struct nbdev_export *old = &nbd->export;
 
   if (nbdev_is_superseded (nbd, export))
-    return NBD_SUPERSEDED;
+    return nbdev_other_term;
   if (export->is_leg_server && !nbdev_is_wished (nbd, &export->report))
     return nbdev_other_replica;
   if (export->size < old->size)
@@ -33,6 +36,9 @@ nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export)
   if (export->is_leg_server != old->is_leg_server)
     return old->is_leg_server ? "the server is back, but is no leg server any more" :
                                 "the server is back as a leg server";
+  /* The claim may have been raised since the attempt began. */
+  if (nbd->claim != NULL && strcmp (export->report.term.owner, nbd->claim->term.owner) != 0)
+    return nbdev_other_term;
   return NULL;
 }
 
@@ -53,6 +59,8 @@ nbdev_take_abilities (struct nbdev *nbd)
   __atomic_store_n (&bdev->cannot_zero, !can->zero, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->has_punched, false, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->term_count, nbd->connections.export.report.term.count, __ATOMIC_RELAXED);
+  nbd->term_number = nbd->connections.export.report.term.number;
+  __atomic_store_n (&bdev->outbid, false, __ATOMIC_RELAXED);
   nbdev_take_replica (nbd);
 
   cannot_flush = writable && !can->flush && !can->fua;

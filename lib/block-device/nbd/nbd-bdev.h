@@ -40,8 +40,6 @@
 /* A connection over which no command was sent for this long is probed, see nbdev_probe. */
 #define NBD_PROBE_NSEC NSEC_PER_SEC
 
-#define NBD_SUPERSEDED "its server obeys a higher term"
-
 /* In io->flags of NBD_OP_EXTENTS: ask about no more than the server's maximum of a command. */
 #define NBD_WITHIN_MAXIMUM (1U << 16)
 
@@ -137,6 +135,7 @@ struct nbdev {
   bool shut_out;                /* a command was answered with ESHUTDOWN */
   struct nbdev_disconnect disconnect; /* connections given up that the server has not ended */
 
+  uint64_t term_number;         /* goes with common.term_count */
   struct replica_wish wish;     /* what connections have to lead to; id 0: anything */
   struct term_report other;     /* what they have led to, if common.has_met_other */
   bool may_overwrite;           /* for bdev_claim */
@@ -310,9 +309,9 @@ extern void nbdev_welcome (struct block_device *bdev, bool overwrite);
  */
 
 /* NULL if new connections to this export can take the place of the old ones; else why not.  Called
- * with nbd->lock held.  Only nbdev_other_replica is a reason that can pass.
+ * with nbd->lock held.  Only these two reasons can pass.
  */
-extern const char nbdev_other_replica[];
+extern const char nbdev_other_replica[], nbdev_other_term[];
 extern const char *nbdev_why_unfit (struct nbdev *nbd, const struct nbdev_export *export);
 /* Use what the server of nbd->connections offers from now on.  Called with nbd->lock held, or when
  * no other thread uses the device.

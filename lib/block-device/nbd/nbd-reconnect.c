@@ -114,6 +114,17 @@ fail_for_good (struct nbdev *nbd, const char *why)
              "means until restart", nbd->common.name, why);
 }
 
+/* The device fails, so that its user does without it, and goes on connecting.  Logs WHY, once, and frees it. */
+static void
+fail_for_now (struct nbdev *nbd, char *why)
+{
+  set_failed (nbd, true);
+  if (g_strcmp0 (why, nbd->last_error) != 0)
+    g_warning ("%s: %s", nbd->common.name, why);
+  g_free (nbd->last_error);
+  nbd->last_error = why;
+}
+
 /* Close the connections, or if changes or flushes have no answer begin to wait until
  * the server has ended them.  LATE: a command was not answered in time.  Commands in
  * flight are ended first, so that command_ended ignores what libnbd reports of them
@@ -166,7 +177,7 @@ look_into_shutdown (struct nbdev *nbd)
   for (i = 0; i < nbd->connections.n; i++)
     shutdown (nbd->connections.fds[i], SHUT_WR);
   if (nbdev_ask (nbd, &export) && nbdev_is_superseded (nbd, &export))
-    fail_for_good (nbd, NBD_SUPERSEDED);
+    fail_for_now (nbd, g_strdup (nbdev_other_term));
 }
 
 /* Give up all connections: one has failed, or a command is LATE. */
@@ -241,18 +252,14 @@ probation_until (const struct nbdev *nbd)
                          nbd->timeout * NSEC_PER_SEC : SETTLE_NSEC);
 }
 
-/* The device fails, so that its user does without it, and goes on looking for its replica. */
+/* UNFIT is a reason that can pass. */
 static void
-turn_away (struct nbdev *nbd, struct nbdev_connections *connections)
+turn_away (struct nbdev *nbd, struct nbdev_connections *connections, const char *unfit)
 {
-  g_autofree char *why = nbdev_meet_other (nbd, &connections->export.report);
+  g_autofree char *other = unfit == nbdev_other_replica ? nbdev_meet_other (nbd, &connections->export.report) : NULL;
 
   nbdev_connections_abort (connections);
-  set_failed (nbd, true);
-  if (g_strcmp0 (why, nbd->last_error) != 0)
-    g_warning ("%s: its server is back with something else: %s", nbd->common.name, why);
-  g_free (nbd->last_error);
-  nbd->last_error = g_steal_pointer (&why);
+  fail_for_now (nbd, other != NULL ? g_strconcat ("its server is back with something else: ", other, NULL) : g_strdup (unfit));
 }
 
 static bool
@@ -268,8 +275,8 @@ take_connections (struct nbdev *nbd,
 {
   const char *unfit = nbdev_why_unfit (nbd, &connections->export);
 
-  if (unfit == nbdev_other_replica) {
-    turn_away (nbd, connections);
+  if (unfit == nbdev_other_replica || unfit == nbdev_other_term) {
+    turn_away (nbd, connections, unfit);
     return;
   }
   g_clear_pointer (&nbd->last_error, g_free);

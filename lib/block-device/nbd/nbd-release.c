@@ -85,7 +85,7 @@ connect_again (struct nbdev *nbd, struct nbdev_connections *connections, char **
   unfit = nbdev_why_unfit (nbd, &connections->export);
   if (unfit != NULL)
     *message = unfit == nbdev_other_replica ? nbdev_meet_other (nbd, &connections->export.report) :
-      g_strdup_printf ("%s; it can be used after a restart", unfit);
+      g_strdup_printf ("%s; %s", unfit, unfit == nbdev_other_term ? TERM_TRY_AGAIN : "it can be used after a restart");
   pthread_mutex_unlock (&nbd->lock);
   if (unfit == NULL)
     return 0;

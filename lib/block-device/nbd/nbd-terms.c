@@ -40,7 +40,7 @@ nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim)
 
   if (claim == NULL)
     return nbdev_attempt_begin (uri_without_term (nbd), nbd->timeout, nbd->wake_fd);
-  term = claim->term;
+  term = term_of_claim (claim);
   term.count = __atomic_add_fetch (&last_count, 1, __ATOMIC_RELAXED);
   text = term_format (&term);
   label = replica_format (&nbd->wish);
@@ -68,7 +68,7 @@ nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_c
   return nbdev_await (nbdev_begin_attempt (nbd, claim), connections, error);
 }
 
-/* By a connection of its own, whose count is that of the others, so that it shuts out none. */
+/* By a connection of its own, whose term is that of the others, so that it shuts out none. */
 int
 nbdev_set_mark (struct block_device *bdev, uint64_t mark)
 {
@@ -81,6 +81,7 @@ nbdev_set_mark (struct block_device *bdev, uint64_t mark)
 
   pthread_mutex_lock (&nbd->lock);
   replica = nbd->wish.replica;
+  term.number = nbd->term_number;
   term.count = bdev->term_count;
   text = term_format (&term);
   label = replica_format (&(struct replica_wish) { .replica = replica });
@@ -106,9 +107,10 @@ nbdev_set_mark (struct block_device *bdev, uint64_t mark)
 bool
 nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export)
 {
-  if (nbd->claim == NULL || !export->is_leg_server || !term_supersedes (&export->report.term, &nbd->claim->term) ||
+  if (nbd->claim == NULL || !export->is_leg_server || !term_outbids (&export->report.term, nbd->claim) ||
       replica_is_foreign (&export->report.replica, nbd->claim->use))
     return false;
+  __atomic_store_n (&nbd->common.outbid, true, __ATOMIC_RELAXED);
   nbd->claim->superseded (nbd->claim->context, nbd->common.name, &export->report);
   return true;
 }
