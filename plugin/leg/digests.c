@@ -56,15 +56,18 @@ digests_read (struct block_device *bdev, void *data, uint32_t count, uint64_t of
 {
   const uint64_t half = count_units (bdev), first = offset / DM_IO_SECTOR_SIZE;
   const uint64_t end = first + count / DM_IO_SECTOR_SIZE;
-  g_autofree unsigned char *buffer = g_try_malloc (STEP * UNIT);
 
-  if (buffer == NULL || count > DIGESTS_MAX_REQUEST)
-    return buffer == NULL ? ENOMEM : EINVAL;
+  if (count > DIGESTS_MAX_REQUEST)
+    return EINVAL;
+  unsigned char *buffer = g_try_malloc (STEP * UNIT);
+  if (buffer == NULL)
+    return ENOMEM;
   memset (data, 0, count);
   for (uint64_t at = first, n; at < end; at += n) {
     n = MIN (MIN (STEP, end - at), half - at % half);
     digest (bdev, at % half * UNIT, n * UNIT, at >= half, buffer,
             (unsigned char *)data + (at - first) * DM_IO_SECTOR_SIZE);
   }
+  g_free (buffer);
   return 0;
 }

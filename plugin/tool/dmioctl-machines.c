@@ -200,8 +200,7 @@ describe_leg (const struct spec *leg)
   char *said = NULL;
 
   if (read_log (text, &d)) {
-    g_autoptr (GDateTime) date =
-      g_date_time_new_from_unix_local ((int64_t)(d.date / NSEC_PER_SEC));
+    g_autoptr (GDateTime) date = g_date_time_new_from_unix_local ((int64_t)(d.date / NSEC_PER_SEC));
     g_autofree char *time = date != NULL ? g_date_time_format (date, "%F %T") : NULL;
 
     for (unsigned int i = 0; i < d.num_legs && said == NULL && time != NULL; i++)
