@@ -163,6 +163,8 @@ fails exit-code 'no leg'
 fails start-limit-hit ''
 [ "$(grep -c '^Subject: .*: start-refused$' mail)" -eq 1 ]
 grep 'not started: no leg$' mail
+fails exit-code 'host south has taken over the volume'
+grep "another host serves the mirror now; 'dmioctl stop x'" mail
 
 rm mail
 # shellcheck disable=SC2016
