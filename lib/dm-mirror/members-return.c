@@ -76,14 +76,15 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
     l->tenths = 0;
     members_set_state (m, leg, DM_MIRROR_RECOVERING, NULL);
     dm_log_recover (m->log, leg, stamp);
-    if (!(dm_log_kept (m->log) & 1UL << leg)) /* else a start would believe what that has */
-      dm_log_set_cache (m->log, leg, cache);
     if (members_commit (m) < 0 && l->state == DM_MIRROR_RECOVERING)
       members_set_failed (m, 1UL << leg, "the log cannot be written");
   }
   const bool recovers = l->state == DM_MIRROR_RECOVERING;
   if (recovers)
     dm_log_set_away (m->log, leg, false);
+  /* Only once it is recorded as out of sync: else a start would believe what that cache has. */
+  if (recovers && !(dm_log_kept (m->log) & 1UL << leg))
+    dm_log_set_cache (m->log, leg, cache);
   members_end_admit (m);
   if (recovers) {
     members_tell (m, leg, NOTICE_LEG_RECOVERING,

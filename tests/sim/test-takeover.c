@@ -33,6 +33,9 @@
 #define FIXED 6000
 #endif
 
+/* A rare seed: a leg loses its cache, begins to recover while the log cannot be written, and is kept later. */
+#define KEPT_WITHOUT_CACHE 44282
+
 #define MSEC (NSEC_PER_SEC / 1000)
 #define MAX_ALIVE 3
 #define HOT 12                  /* clients use so many sectors around the end of each chunk */
@@ -650,6 +653,7 @@ main (int argc, char **argv)
   }
   printf ("1..1\n");
   sim_run_histories (1, FIXED);
+  sim_run_histories (KEPT_WITHOUT_CACHE, 1);
   printf ("%s 1 - %d histories\n", sim_findings == 0 && (FIXED < 5000 || sim_have_all_happened ()) ? "ok" : "not ok",
           FIXED);
   return 0;
