@@ -161,6 +161,8 @@ add_copies (struct log_finds *f, struct dm_log *log)
       c = log_new_copy (log, &f->copies[i]);
       if (keep)
         c->number = f->find[i].number;
+      if (f->find[i].what == LOG_FIND_UNREADABLE)
+        log->unread |= 1UL << (log->num_copies - 1);
       c->labelled_leg = f->find[i].leg;
       if (!f->find[i].current && keep)
         c->known = f->find[i].what == LOG_FIND_VALID ? log_position_of (&f->find[i].super) : f->find[i].known;

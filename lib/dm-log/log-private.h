@@ -233,6 +233,7 @@ struct dm_log {
    */
   uint64_t heard, may_have_heard, may_have_heard_last;
   struct log_writer writer;
+  unsigned long unread;         /* copies that dm_log_load could not read */
   unsigned long unlabelled;     /* copies in use that have no valid label yet */
   bool copy_missing;            /* a copy in use was not found at the start */
   uint64_t unaccounted;         /* by number: see dm_log_missing_copies */

@@ -13,6 +13,7 @@
 
 #include <string.h>
 
+#include "dm-log/log-rivals.h"
 #include "log-fixture.h"
 
 #define SAVED (USED_BLOCKS (LEGS) * LOG_BLOCK)
@@ -113,6 +114,44 @@ test_erased (void)
   logs_close (&f);
 }
 
+/* Q4: a start cannot read copy 1, and then loses copy 0 for good.  The two that are left still make a majority. */
+static void
+test_unread (void)
+{
+  struct logs f;
+
+  make_with_majority (&f);
+  mock_fault (f.where[1].bdev, &(struct mock_fault) { .ops = MOCK_READ, .error = EIO });
+  g_assert_null (load_with_term (&f, 7, 2));
+  copy_mend (&f, 1);
+  mock_fault (f.where[0].bdev, &(struct mock_fault) { .ops = MOCK_WRITE | MOCK_FLUSH, .error = EIO });
+  g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, -EIO);
+  g_assert_null (load_with_term (&f, 6, 3));
+  logs_close (&f);
+}
+
+/* Q5: no majority lets a rival start with a term that has been reserved. */
+static void
+test_reserved (void)
+{
+  struct log_rivals rivals = { 0 };
+  struct logs f;
+
+  make_with_majority (&f);
+  g_assert_cmpint (log_rivals_settle (&rivals, f.log, 0), ==, LOG_CONTEST_NONE);
+  log_rivals_note (&rivals, 5, true);
+  g_assert_cmpint (log_rivals_settle (&rivals, f.log, UINT64_MAX), ==, LOG_CONTEST_OPEN);
+  mock_fault (f.where[0].bdev, &(struct mock_fault) { .ops = MOCK_WRITE, .error = EIO });
+  g_assert_cmpint (log_rivals_settle (&rivals, f.log, 0), ==, LOG_CONTEST_WON);
+  g_assert_cmpuint (dm_log_last_term (f.log), ==, 6);
+  log_rivals_note (&rivals, UINT64_C (1) << 40, false);
+  g_assert_cmpint (log_rivals_settle (&rivals, f.log, 0), ==, LOG_CONTEST_DRAW);
+  assert_refused (load_with_term (&f, 3, 5), "*has taken a new term*");
+  assert_refused (load_with_term (&f, 5, 6), "*has taken a new term*");
+  g_assert_null (load_with_term (&f, 3, 7));
+  logs_close (&f);
+}
+
 /* GLib makes its C locale when it first parses a number.  A thread that has to wait for another
  * meanwhile is left with an errno; here every thread is.
  */
@@ -146,6 +185,8 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-term/parse", test_parse);
   g_test_add_func ("/log-term/t4-start", test_start);
   g_test_add_func ("/log-term/t4-erased", test_erased);
+  g_test_add_func ("/log-term/q5-reserved", test_reserved);
+  g_test_add_func ("/log-term/q4-unread", test_unread);
   g_test_add_func ("/log-term/first-number", test_first_number);
   return g_test_run ();
 }
