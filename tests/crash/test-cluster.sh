@@ -312,7 +312,10 @@ round ()
   [ "$old" = "$here" ] || wait_for eval "! here=$old is_served" || die "the old server does not end"
 
   "${crash_load[@]}" --check "${lossy[@]}" -c 2 blocks "nbd+unix:///?socket=$(socket_of "$here")"
-  (( ! is_lossy )) || wait_for flush_works
+  if (( is_lossy )); then
+    wait_for flush_works
+    sleep 8 # so long the next server would tell of this loss, too: see members-loss.c
+  fi
   wait_for is_whole || die "the volumes do not heal" # a dead connection may have been idle until now
   on hub
   serves other other.data
