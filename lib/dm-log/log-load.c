@@ -197,7 +197,18 @@ add_copies (struct log_finds *f, struct dm_log *log)
   log->unaccounted = log->super.copies & ~found;
 }
 
-/* Load the places of the copies: first from the ruling copy, then from other current ones. */
+static bool
+lacks_place_of_voter (const struct dm_log *log)
+{
+  for (uint64_t left = log->seats; left != 0; left &= left - 1)
+    if (log->places[__builtin_ctzll (left)] == NULL)
+      return true;
+  return false;
+}
+
+/* Load the places of the copies: first from the ruling copy, then from other current ones.  If a change of the voters
+ * was interrupted, only an outdated one may know where the new voter is.
+ */
 static void
 load_where (struct log_finds *f, struct dm_log *log)
 {
@@ -207,12 +218,13 @@ load_where (struct log_finds *f, struct dm_log *log)
   log_read_where (&layout, log->uuid,
                   &f->copies[f->ruling - f->find].region, &f->writer,
                   log->places, LOG_MAX_COPIES);
-  for (i = 0; i < f->n; i++)
-    if (f->find[i].current) {
-      layout = log_layout_of_find (f, &f->find[i]);
-      log_read_where (&layout, log->uuid, &f->copies[i].region, &f->writer,
-                      log->places, LOG_MAX_COPIES);
-    }
+  for (unsigned int pass = 0; pass < 2; pass++)
+    for (i = 0; i < f->n; i++)
+      if (pass == 0 ? f->find[i].current : f->find[i].what == LOG_FIND_VALID && lacks_place_of_voter (log)) {
+        layout = log_layout_of_find (f, &f->find[i]);
+        log_read_where (&layout, log->uuid, &f->copies[i].region, &f->writer,
+                        log->places, LOG_MAX_COPIES);
+      }
 }
 
 /* In memory the bitmaps are as long as the longest on any copy. */

@@ -33,8 +33,11 @@
 #define FIXED 6000
 #endif
 
-/* A rare seed: a leg loses its cache, begins to recover while the log cannot be written, and is kept later. */
-#define KEPT_WITHOUT_CACHE 44282
+/* Seeds of rare histories. */
+static const uint64_t rare[] = {
+  44282,                        /* a leg without its cache cannot begin to recover, and is kept later */
+  347498,                       /* only outdated copies know the place of a new voter */
+};
 
 #define MSEC (NSEC_PER_SEC / 1000)
 #define MAX_ALIVE 3
@@ -653,7 +656,8 @@ main (int argc, char **argv)
   }
   printf ("1..1\n");
   sim_run_histories (1, FIXED);
-  sim_run_histories (KEPT_WITHOUT_CACHE, 1);
+  for (size_t i = 0; i < G_N_ELEMENTS (rare); i++)
+    sim_run_histories (rare[i], 1);
   printf ("%s 1 - %d histories\n", sim_findings == 0 && (FIXED < 5000 || sim_have_all_happened ()) ? "ok" : "not ok",
           FIXED);
   return 0;
