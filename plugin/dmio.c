@@ -135,7 +135,7 @@ G_GNUC_NORETURN static void
 on_takeover (void *unused, const char *text)
 {
   report_error ("%s", text);
-  _exit (EXIT_FAILURE);
+  _exit (dmio.volume != NULL && volume_may_start_later (dmio.volume) ? EX_TEMPFAIL : EXIT_FAILURE);
 }
 
 static void

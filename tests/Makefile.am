@@ -143,6 +143,7 @@ plugin_tests = \
 	names/test-by-hand.sh \
 	names/test-cluster.sh \
 	names/test-cluster-many.sh \
+	names/test-cluster-addresses.sh \
 	names/test-cluster-waits.sh \
 	nbd/test-far-compare.sh \
 	names/test-create.sh \

@@ -196,6 +196,7 @@ struct block_device {
   bool has_old_changes;         /* atomic: set if the cache of its leg server may have writes of an earlier user.  Until
                                  * a flush resets it, the device fails if that server is back with another cache */
   bool has_met_other;           /* atomic: see bdev_has_met_other */
+  bool has_met_member;          /* atomic, with that: it has the label of another member of this mirror */
   bool outbid;                  /* atomic: see bdev_is_outbid */
   struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:

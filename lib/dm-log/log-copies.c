@@ -378,7 +378,8 @@ record_places (struct dm_log *log)
 }
 
 /* Q4: what has taken the place of a voter has no vote until a majority without it has been seen since.  This server
- * may be cut off from one that has taken over with what was there before.
+ * may be cut off from one that has taken over with what was there before.  Another voter, at a new address, has brought
+ * its term and its seat along.
  */
 static void
 welcome (struct dm_log *log, const struct log_copy *copy)
@@ -388,7 +389,8 @@ welcome (struct dm_log *log, const struct log_copy *copy)
   pthread_mutex_lock (&log->lock);
   if (log->voters != 0)
     log_try_copies (log);
-  may = log->voters == 0 || !log->dead;
+  may = log->voters == 0 || !log->dead ||
+    (log->seats != 0 && __atomic_load_n (&copy->region.bdev->has_met_member, __ATOMIC_RELAXED));
   pthread_mutex_unlock (&log->lock);
   if (may)
     bdev_welcome (copy->region.bdev, false);

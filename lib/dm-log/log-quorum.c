@@ -39,9 +39,8 @@ count (const struct dm_log *log, unsigned long legs)
   return n;
 }
 
-/* If the legs GONE were removed. */
 static unsigned int
-quorum_of (const struct dm_log *log, unsigned long gone)
+quorum_of (const struct dm_log *log)
 {
   unsigned long proved = 0;
 
@@ -50,14 +49,14 @@ quorum_of (const struct dm_log *log, unsigned long gone)
   for (unsigned int i = 0; i < log->num_legs; i++)
     proved |= log->legs[i].info.is_new ? 0 : 1UL << i;
 
-  const unsigned int n = count (log, proved & ~log->vacant & ~gone);
+  const unsigned int n = count (log, proved & ~log->vacant);
   return n >= 3 ? n / 2 + 1 : 1;
 }
 
 bool
 log_is_short (const struct dm_log *log)
 {
-  return log->voters != 0 && count (log, with_state (log, DM_LOG_IN_SYNC)) < quorum_of (log, 0);
+  return log->voters != 0 && count (log, with_state (log, DM_LOG_IN_SYNC)) < quorum_of (log);
 }
 
 unsigned long
@@ -78,7 +77,7 @@ unsigned int
 dm_log_quorum (struct dm_log *log)
 {
   pthread_mutex_lock (&log->lock);
-  const unsigned int quorum = quorum_of (log, 0);
+  const unsigned int quorum = quorum_of (log);
   pthread_mutex_unlock (&log->lock);
   return quorum;
 }
@@ -89,7 +88,7 @@ dm_log_can_spare (struct dm_log *log, unsigned int leg)
   pthread_mutex_lock (&log->lock);
   const unsigned long in_sync = with_state (log, DM_LOG_IN_SYNC), gone = 1UL << leg;
   const bool can =
-    log->voters == 0 || !(in_sync & gone) || count (log, in_sync & ~gone) >= quorum_of (log, gone);
+    log->voters == 0 || !(in_sync & gone) || count (log, in_sync & ~gone) >= quorum_of (log);
   pthread_mutex_unlock (&log->lock);
   return can;
 }

@@ -25,8 +25,10 @@ struct claim {
   bool has_majority;
   const struct volume_owner *owner;
   pthread_mutex_t lock;
-  bool lost;   /* atomic; set under the lock */
-  char *rival; /* under the lock: what to tell the owner if the last one wins */
+  bool lost;         /* atomic; set under the lock */
+  struct term rival; /* under the lock: who has last claimed a voter, */
+  char *voter;       /* and which */
+  bool is_undecided; /* atomic: see claim_is_undecided */
 
   /* From claim_defend on, with a majority. */
   struct dm_log *log; /* atomic */
@@ -45,21 +47,30 @@ claim_lose (struct claim *c, const char *text)
   pthread_mutex_unlock (&c->lock);
 }
 
+static void
+lose_to (struct claim *c, const char *name, const struct term *term)
+{
+  g_autofree char *text = g_strdup_printf (
+    "host %s %s taken over the volume, with term %" PRIu64 ", says %s%s: this server ends",
+    term_host (term), claim_is_undecided (c) ? "may have" : "has", term->number, name,
+    claim_is_undecided (c) ? ", and no majority is left without that" : "");
+
+  claim_lose (c, text);
+}
+
 /* A server that is still starting gives way to whoever has a voter, as both may be starting. */
 static void
 meet_rival (struct claim *c, const char *name, const struct term *term, bool is_voter)
 {
   const bool is_defended = __atomic_load_n (&c->log, __ATOMIC_ACQUIRE) != NULL;
-  g_autofree char *text = g_strdup_printf ("host %s has taken over the volume, with term %" PRIu64
-                                           ", says %s: this server ends",
-                                           term_host (term), term->number, name);
 
   if (!c->has_majority || (is_voter && !is_defended))
-    claim_lose (c, text);
+    lose_to (c, name, term);
   if (is_voter) {
     pthread_mutex_lock (&c->lock);
-    g_free (c->rival);
-    c->rival = g_steal_pointer (&text);
+    g_free (c->voter);
+    c->voter = g_strdup (name);
+    c->rival = *term;
     pthread_mutex_unlock (&c->lock);
   }
   log_rivals_note (&c->rivals, term->number, is_voter);
@@ -83,9 +94,11 @@ static void
 give_way (struct claim *c)
 {
   pthread_mutex_lock (&c->lock);
-  g_autofree char *text = g_strdup (c->rival);
+  g_autofree char *voter = g_strdup (c->voter);
+  const struct term rival = c->rival;
   pthread_mutex_unlock (&c->lock);
-  claim_lose (c, text);
+  __atomic_store_n (&c->is_undecided, !log_rivals_have_won (&c->rivals, c->log), __ATOMIC_RELAXED);
+  lose_to (c, voter, &rival);
 }
 
 static uint64_t
@@ -142,6 +155,12 @@ claim_stop (struct claim *c)
   job_stop (c->job);
 }
 
+bool
+claim_is_undecided (const struct claim *c)
+{
+  return __atomic_load_n (&c->is_undecided, __ATOMIC_RELAXED);
+}
+
 uint64_t
 claim_number (const struct claim *c)
 {
@@ -174,7 +193,7 @@ void
 claim_free (struct claim *c)
 {
   job_free (c->job);
-  g_free (c->rival);
+  g_free (c->voter);
   pthread_mutex_destroy (&c->lock);
   g_free (c);
 }

@@ -62,5 +62,7 @@ extern void claim_review (struct claim *claim);
 
 /* True if another server has taken over.  Then it waits until the owner has been told. */
 extern bool claim_is_lost (struct claim *claim);
+/* True if it is lost to one who may have no majority either.  A new start finds out.  No lock. */
+extern bool claim_is_undecided (const struct claim *claim);
 
 #endif /* DMIO_VOLUME_CLAIM_H */

@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <pthread.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -20,14 +21,26 @@ struct cluster {
   struct cluster_options options;
   char *name; /* of the volume on the machines */
   struct job *job;
-  bool stopping; /* atomic */
-  char *said;    /* the job's: why it could not make a replica, last */
+  pthread_mutex_t asking; /* held over a question, and no other lock under it */
+  bool stopping;          /* atomic */
+  char *said;             /* the job's: why it could not make a replica, last */
 };
 
 static uint64_t
 size_of_volume (const struct cluster *c)
 {
   return dm_mirror_sectors (c->options.mirror) * DM_IO_SECTOR_SIZE;
+}
+
+/* A question is an export, which the job and a command cannot have open at the same time. */
+static bool
+create (struct cluster *c, const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
+        char **error)
+{
+  pthread_mutex_lock (&c->asking);
+  const bool ok = machine_create (text, timeout, size, token, error);
+  pthread_mutex_unlock (&c->asking);
+  return ok;
 }
 
 /*----------------------------------------------------------------------
@@ -44,7 +57,7 @@ renew (struct cluster *c, const char *text, const char *role, uint64_t size)
 
   if (name == NULL || __atomic_load_n (&c->stopping, __ATOMIC_RELAXED))
     return;
-  if (machine_create (text, JOB_TIMEOUT, &size, &token, &why) && token != 0)
+  if (create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0)
     owner_message (c->options.owner, "%s: did not exist any more, and is made anew", text);
   if (why != NULL && strstr (why, "cannot connect") == NULL && g_strcmp0 (why, c->said) != 0) {
     owner_error (c->options.owner, "%s", why);
@@ -105,6 +118,7 @@ cluster_new (const struct cluster_options *options, struct scheduler *scheduler)
 
   struct cluster *c = g_new (struct cluster, 1);
   *c = (struct cluster){ *options, name, .job = job_new (scheduler, renew_job, c) };
+  pthread_mutex_init (&c->asking, NULL);
   job_schedule (c->job, clock_now () + ROUND_NSEC);
   return c;
 }
@@ -124,6 +138,7 @@ cluster_free (struct cluster *c)
   if (c == NULL)
     return;
   job_free (c->job);
+  pthread_mutex_destroy (&c->asking);
   g_free (c->said);
   g_free (c->name);
   g_free (c);
@@ -178,9 +193,8 @@ cluster_prepare (struct cluster *c, struct cluster_member *member, const char *i
   if (!cluster_has_vote (c, member->log) &&
       !log_files_may_change_voters (c->options.files, instead, member->log, error))
     return false;
-  if ((member->leg == NULL ||
-       machine_create (member->leg, timeout, &size, &member->made_leg, error)) &&
-      machine_create (member->log, timeout, &log_size, &member->made_log, error))
+  if ((member->leg == NULL || create (c, member->leg, timeout, &size, &member->made_leg, error)) &&
+      create (c, member->log, timeout, &log_size, &member->made_log, error))
     return true;
   cluster_abandon (c, member);
   return false;

@@ -452,6 +452,24 @@ is_used (struct legs *legs, const struct leg_row *row)
   return slot >= 0 && get_slots (legs).used & 1UL << slot;
 }
 
+/* A replica that a leg has which is not open.  It may only replace that very leg. */
+static bool
+is_new_replica (struct legs *legs, const struct leg_row *row, const char *replaces, char **error)
+{
+  g_autofree char *identity = identity_of_open (row->dev.spec, row->dev.region.bdev);
+  const int replaced = replaces != NULL ? dm_mirror_find_leg (legs->mirror, replaces) : -1;
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0;
+       identity_replica (identity) != NULL && dm_log_next_leg (legs->log, &i, &leg); i++)
+    if ((int)i != replaced && same_identity (leg.identity, identity))
+      return spec_refuse (error, row->dev.spec,
+                          "is region '%s' under another address, or a clone of its disk; if that "
+                          "has moved, use 'dmioctl replace'; of a clone, delete the label first",
+                          leg.id);
+  return true;
+}
+
 /* The mirror examines a leg as soon as it has it, and may begin to recover it.  It must not find a
  * sidecar that the user gives up: that would be a split brain.  That of a KNOWN leg it overwrites
  * itself, unless it is the log of another mirror.
@@ -465,7 +483,8 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
   struct dm_mirror_leg leg;
   int slot;
 
-  if (!legs_open_row (legs, row, NULL, error))
+  if (!legs_open_row (legs, row, NULL, error) ||
+      (!known && !is_new_replica (legs, row, a->replaces, error)))
     return -1;
   if (was_open && known && !is_used (legs, row))
     bdev_welcome (row->dev.region.bdev, forced);
@@ -597,6 +616,11 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
   if (limit != NULL)
     remark (legs->owner, dialogue, G_LOG_LEVEL_CRITICAL,
             "the volume stays smaller than its regions: %s", limit);
+  if (volume == before && bdev_is_away (smallest->region.bdev))
+    return refuse (error,
+                   "the volume cannot grow: region '%s' cannot be reached, so its size is not "
+                   "known; try again after 'dmioctl wait'",
+                   smallest->spec->text);
   return volume != before ||
          refuse (error,
                  "the volume cannot grow: region '%s' has %" PRIu64 " bytes; make it and all "

@@ -199,6 +199,23 @@ legs_open (struct legs *legs, char **error)
 }
 
 void
+legs_prefer_place (struct legs *legs, const char *id, const char *identity)
+{
+  struct leg_row *right = legs_find_id (legs, id);
+  g_autofree char *why = NULL;
+
+  if (right == NULL || !right->dev.is_alias)
+    return;
+  FOR_EACH (row, legs)
+    if (same_identity (row->identity, identity)) {
+      device_close (legs->devices, &row->dev);
+      g_clear_pointer (&row->identity, g_free);
+    }
+  if (legs_open_row (legs, right, NULL, &why)) /* else legs_open has said why */
+    legs_identify (right);
+}
+
+void
 legs_close_unclaimed (struct legs *legs)
 {
   FOR_EACH (row, legs) {

@@ -33,6 +33,9 @@ extern bool legs_open (struct legs *legs, char **error);
 extern void legs_follow_params (struct legs *legs);
 /* Close those on leg servers that have not taken the term: they are missing. */
 extern void legs_close_unclaimed (struct legs *legs);
+/* Before the claim: if two addresses lead to the leg with this IDENTITY, use that of the log, ID.
+ */
+extern void legs_prefer_place (struct legs *legs, const char *id, const char *identity);
 /* For a log that was loaded: report the legs that have moved, and let LOG record their places,
  * names and options with dm_log_start; and judge them.  Those that are foreign are missing.
  */

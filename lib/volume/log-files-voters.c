@@ -107,6 +107,26 @@ open_unnamed (struct log_files *f, const struct log_description *ruling, uint64_
   }
 }
 
+/* Of two addresses that lead to copy I, use the one that the log has. */
+static void
+prefer_place (struct log_files *f, struct descriptions *all, unsigned int i,
+              const struct log_description *ruling)
+{
+  const char *place = seat_of (all, i, ruling) != 0 ? ruling->places[all->of[i]->copy] : NULL;
+
+  for (unsigned int k = 0; place != NULL && k < f->n; k++) {
+    g_autofree char *why = NULL;
+
+    if (!f->list[k].dev.is_alias || g_strcmp0 (f->list[k].place, place) != 0)
+      continue;
+    device_close (f->devices, &f->list[i].dev);
+    all->of[k] = g_steal_pointer (&all->of[i]);
+    if (copy_open (f, &f->list[k], 0, &why) != 0)
+      owner_error (f->owner, "%s", why);
+    return;
+  }
+}
+
 static void
 drop_retired (struct log_files *f, const struct descriptions *all,
               const struct log_description *ruling)
@@ -136,6 +156,8 @@ copies_follow_voters (struct log_files *f)
     if (ruling != NULL && ruling->super.appointed)
       open_unnamed (f, ruling, find_unheld (&all, ruling));
   } while (all.n < f->n);
+  for (unsigned int i = all.n; ruling != NULL && i-- > 0;)
+    prefer_place (f, &all, i, ruling);
   if (ruling != NULL && ruling->super.appointed)
     drop_retired (f, &all, ruling);
 

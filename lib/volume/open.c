@@ -199,6 +199,27 @@ is_same_file (const struct device *a, const struct device *b)
   return a->region.bdev->file != NULL && a->region.bdev->file == b->region.bdev->file;
 }
 
+/* A leg server gives each export that it opens a random id.  As two members it would count twice,
+ * and each would shut out the other (T2). */
+static bool
+is_only_way (struct devices *all, const struct device *d, const struct block_device *instead,
+             char **error)
+{
+  const uint64_t id = d->region.bdev->leg_server != NULL ? bdev_cache_id (d->region.bdev) : 0;
+  bool ok = true;
+
+  pthread_mutex_lock (&all->lock);
+  for (unsigned int i = 0; id != 0 && ok && i < all->open->len; i++) {
+    struct block_device *other = OPEN (all, i)->region.bdev;
+
+    ok = other == instead || other->leg_server == NULL || bdev_cache_id (other) != id ||
+         spec_refuse (error, d->spec, "is %s '%s' under another address; name each machine once",
+                      OPEN (all, i)->spec->what, OPEN (all, i)->spec->text);
+  }
+  pthread_mutex_unlock (&all->lock);
+  return ok;
+}
+
 /* An export can have several URIs, and can be a disk of this machine.  So unless count= says where
  * the copy ends, a leg counts as being on its device if one of them is on a server, and it would
  * fit. Another copy does if both are.
@@ -352,6 +373,9 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   new.region = (struct io_region){ .bdev = bdev, .count = dm_bdev_sectors (bdev) };
   err = hold_file (all, &new, error) ? check (&new, flags, error) : EBUSY;
   d->remains = new.remains;
+  d->is_alias = err == 0 && !is_only_way (all, &new, instead, error);
+  if (d->is_alias)
+    err = EADDRINUSE;
   if (err == 0 && take (all, &new, instead, error)) {
     d->region = new.region;
     d->behind_leg = new.behind_leg;

@@ -29,7 +29,8 @@ struct device {
   struct io_region region;      /* bdev NULL: it is not open */
   bool behind_leg;              /* a leg has the first sector of the same device */
   enum device_remains remains;  /* device_end has found these, and has returned ENOENT */
-  sector_t reserved;            /* for open.c: see device_reserve */
+  bool is_alias;     /* it could not be opened, since that export is open under another address */
+  sector_t reserved; /* for open.c: see device_reserve */
 };
 
 /* FLAGS below. */

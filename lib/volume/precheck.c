@@ -99,13 +99,16 @@ check_source (const struct legs *legs, const struct discovery *found,
 }
 
 bool
-precheck_legs (const struct legs *legs, const struct discovery *found, const char *uuid,
+precheck_legs (struct legs *legs, const struct discovery *found, const char *uuid,
                unsigned int num_copies, const struct dm_log_copy *copies, char **error)
 {
   struct log_description log;
 
   if (!describe_ruling (uuid, num_copies, copies, &log))
     return true;
+  for (unsigned int i = 0; i < log.num_legs; i++)
+    if (log.legs[i].state != DM_LOG_VACANT && log.legs[i].names.id != NULL)
+      legs_prefer_place (legs, log.legs[i].names.id, log.legs[i].names.identity);
   const bool ok = check_members (legs, found, &log, error) &&
                   check_source (legs, found, &log, num_copies, copies, error);
   log_description_clear (&log);

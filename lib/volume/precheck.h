@@ -13,7 +13,7 @@
 #include "volume/legs.h"
 
 /* Only reads.  UUID is that of the mirror, which need not be that of all COPIES. */
-extern bool precheck_legs (const struct legs *legs, const struct discovery *found, const char *uuid,
+extern bool precheck_legs (struct legs *legs, const struct discovery *found, const char *uuid,
                            unsigned int num_copies, const struct dm_log_copy *copies, char **error);
 
 #endif /* DMIO_VOLUME_PRECHECK_H */

@@ -351,10 +351,23 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
   return end (v, volume_remove_slot (v, other, &c->dialogue, error));
 }
 
+/* For commands that would not take its vote along. */
+static bool
+is_no_machine (const struct volume *v, const char *text, char **error)
+{
+  AUTO_MEMBER machine;
+
+  cluster_parse (v->cluster, text, &machine);
+  return machine.log == NULL || refuse (error,
+                                        "'%s' is the address of a machine; use 'dmioctl replace', "
+                                        "also for a machine that has only got a new address",
+                                        text);
+}
+
 bool
 volume_leg_move (struct volume *v, struct volume_change *c, char **error)
 {
-  const int slot = begin (v, c, error);
+  const int slot = is_no_machine (v, c->to, error) ? begin (v, c, error) : -1;
   AUTO_SPEC *to = spec_parse_region (c->to, NULL);
   AUTO_SPEC *leg = to != NULL && v->params.num_logs == 0 ? label_expand (to) : NULL;
   g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : g_strdup (c->to);
@@ -408,7 +421,7 @@ volume_spare_add (struct volume *v, struct volume_change *c, char **error)
 {
   struct labelling labels = { .n = 0 };
 
-  if (!volume_may_change (v, true, error))
+  if (!volume_may_change (v, true, error) || !is_no_machine (v, c->what, error))
     return false;
   AUTO_SPEC *disk = find_disk (v, c->what, &(struct volume_change){ .full = false });
   AUTO_SPEC *spec = disk != NULL ?

@@ -143,7 +143,7 @@ volume_takes_over (const struct volume *v)
 bool
 volume_may_start_later (const struct volume *v)
 {
-  return v->may_start_later;
+  return v->may_start_later || (v->params.retry && claim_is_undecided (v->claim));
 }
 
 const char *

@@ -35,8 +35,8 @@ extern bool volume_configure_complete (struct volume *v, char **error);
  */
 extern bool volume_assemble (struct volume *v, char **error);
 
-/* After a refusal, with retry=yes: true if its cause may pass, as a member is away, and no other
- * host is known to serve the volume. */
+/* After a refusal or a takeover, with retry=yes: true if its cause may pass, as a member is away,
+ * and no other host is known to serve the volume. */
 extern bool volume_may_start_later (const struct volume *v);
 
 /* All of the above for ARGS, which end with NULL.  Each is KEY=VALUE, or else a region. */

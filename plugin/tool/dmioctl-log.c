@@ -18,6 +18,7 @@
 #include "base/escape.h"
 #include "base/clock.h"
 #include "block-device/block-device.h"
+#include "block-device/nbd/nbd-uri.h"
 #include "dm-log/log-describe.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-text.h"
@@ -160,7 +161,7 @@ bool
 print_log_file (const char *file, sector_t sector, char **error)
 {
   const struct dm_bdev_options options = {
-    .flags = DM_BDEV_READ_ONLY | DM_BDEV_BUFFERED | BDEV_NO_LOCK,
+    .flags = DM_BDEV_READ_ONLY | (nbdev_is_uri (file) ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK),
   };
   struct block_device *bdev;
   char *message;

@@ -105,6 +105,10 @@ make_export (const struct machine *m, const char *name, const char *role, uint64
     die ("%s", error);
   if (made->token != 0)
     die_add_undo (discard, made++);
+  else if (made != all && !options.overwrite)
+    die ("%s has a replica '%s' already, or is a second address of a machine before it; name each "
+         "machine once, or choose another name",
+         m->address, name);
   else if (options.from != NULL)
     die ("%s has a replica '%s' already; choose another name", m->address, name);
   else if (has != size || !options.overwrite)
@@ -224,6 +228,9 @@ machines_tell_of_image (const struct image *image)
 
   if (server == NULL || (server->replica.id == 0 && volume == NULL))
     return;
+  if (g_str_has_prefix (server->replica.use, "log="))
+    die ("--from %s: is a copy of the log of a mirror; name a leg, as in NAME" REPLICA_LEG,
+         image->spec->text);
   if (server->in_use)
     die ("--from %s: a server on host %s is using it, so it may change while it is copied; stop "
          "that first",

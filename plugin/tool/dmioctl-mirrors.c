@@ -76,12 +76,16 @@ command_destroy (char **arguments)
   if (arguments[0] == NULL && mirror_option == NULL)
     die ("destroy: say which mirror is to be forgotten, also if there is only one");
   mirror = choose_and_lock (arguments[0]);
+  const bool is_shared = mirror_is_shared (mirror);
   attach_detach (mirror);
   register_forget (mirror);
   if (g_file_test (mirror->log, G_FILE_TEST_EXISTS))
     note ("%s stays, too: it is the log, which 'dmioctl import' needs", mirror->log);
-  print_outcome (mirror, "is forgotten; its data stays on the legs, and 'dmioctl import LEG' takes "
-                         "it again");
+  print_outcome (
+    mirror, is_shared ? "is forgotten here; its data stays on the machines, and 'dmioctl import "
+                        "ADDRESS' takes it again" :
+                        "is forgotten; its data stays on the legs, and 'dmioctl import LEG' takes "
+                        "it again");
 }
 
 void

@@ -45,14 +45,14 @@ restart_named ()
   await_named "$1" || die "$1 does not start again"
 }
 
-# reap_named NAME: it has ended by itself, or is about to, with status 1.
+# reap_named NAME [STATUS]: it has ended by itself, or is about to, with that or 1.
 reap_named ()
 {
   local status=0
   wait_for has_ended "${named_pid[$1]}" || die "$1 does not end"
   forget_server "${named_pid[$1]}"
   wait "${named_pid[$1]}" || status=$?
-  [ $status -eq 1 ] || die "$1 has ended with status $status"
+  [ $status -eq "${2:-1}" ] || die "$1 has ended with status $status"
 }
 
 kill_named ()

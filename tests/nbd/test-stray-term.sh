@@ -34,7 +34,7 @@ has_term ()
 new_disk n s w
 boot n s w
 line_of n s w
-line=("${line[@]/timeout=5/timeout=3}")
+line=("${line[@]/timeout=5/timeout=3}" retry=yes)
 start_mirror "${line[@]}" init=clean
 
 claim 2 nlog n
@@ -73,10 +73,13 @@ dmioctl add --overwrite 2
 wait_in_sync 60
 has 0x44 w.img
 
-# Without a majority it cannot be told from a takeover.
+# Without a majority it cannot be told from a takeover.  The server asks to be started again.
 power_off w
 claim 20 nlog
-logged 'host rival has taken over the volume, with term 20'
+logged 'host rival may have taken over the volume, with term 20'
 named_pid[old]=$server_pid
-reap_named old
+reap_named old 75
+start_mirror "${line[@]}"
+serves 0x44
+stop_server
 stop_named n nlog s slog

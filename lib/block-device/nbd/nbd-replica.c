@@ -82,6 +82,10 @@ char *
 nbdev_meet_other (struct nbdev *nbd, const struct term_report *report)
 {
   nbd->other = *report;
+  __atomic_store_n (&nbd->common.has_met_member,
+                    report->replica.id != 0 && !is_set_back (nbd, report) &&
+                      !replica_is_foreign (&report->replica, nbd->wish.replica.use),
+                    __ATOMIC_RELAXED);
   __atomic_store_n (&nbd->common.has_met_other, true, __ATOMIC_RELEASE);
   if (replica_is_foreign (&report->replica, nbd->wish.replica.use))
     return why_foreign (report);
