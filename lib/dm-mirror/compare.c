@@ -115,9 +115,11 @@ read_legs (struct survey *s, unsigned long legs)
 
   FOR_EACH_LEG (i, legs & ~(s->read | s->away | s->bad)) {
     const unsigned long leg = 1UL << i;
+    /* For one block, asking a server costs as much as reading. */
+    const bool spares =
+      s->sparing && (s->count > DM_SUM_SECTORS || members_bdev (m, i)->leg_server == NULL);
 
-    if ((s->sparing || !(s->legs & leg)) &&
-        leg_io_count_zero (m, leg, s->sector, s->count) == s->count)
+    if ((spares || !(s->legs & leg)) && leg_io_count_zero (m, leg, s->sector, s->count) == s->count)
       s->empty |= leg;
     const int error = s->empty & leg ? 0 :
                                        leg_io_read (m, i, room_behind (s, leg - 1, s->sector),

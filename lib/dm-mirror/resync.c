@@ -30,6 +30,8 @@
 #define BATCH_RUNS 256
 #define BATCH_BYTES (256 * 1024 * 1024)
 #define BATCH_NSEC NSEC_PER_SEC
+/* With a majority, its end costs a new connection and a commit over the network. */
+#define FAR_BATCH_NSEC (4 * NSEC_PER_SEC)
 
 /* The delay before the next pass; and before it if some chunks could not be copied. */
 #define PAUSE_NSEC (NSEC_PER_SEC / 10)
@@ -274,7 +276,8 @@ add_to_batch (struct batch *b, const struct chunk_run *run)
     last->end = run->end;
   else
     b->runs[b->n++] = *run;
-  if (b->n == BATCH_RUNS || clock_now () - b->begun >= BATCH_NSEC ||
+  if (b->n == BATCH_RUNS ||
+      clock_now () - b->begun >= (b->mirror->has_majority ? FAR_BATCH_NSEC : BATCH_NSEC) ||
       leg_io_copied (b->mirror) - b->copied >= BATCH_BYTES)
     end_batch (b);
 }
