@@ -198,15 +198,29 @@ killed_takeover ()
   for export in "$(at "$1")"/vol/{log,leg}; do
     read -r term label _ < <(in_namespace hub timeout 60 nbdinfo --no-content "$export@replica" |
                                sed -n 's/.*dmio-leg term //p')
-    in_namespace hub timeout 60 nbdinfo --size "$export@$label@$(( ${term%%.*} + 1 )).0-rival.1" > /dev/null
+    rival=$(( ${term%%.*} + 1 ))
+    in_namespace hub timeout 60 nbdinfo --size "$export@$label@$rival.0-rival.1" > /dev/null
   done
+}
+
+# A server that needs the voter which that has claimed ends, to be started again (Q5).
+is_decided ()
+{
+  ! is_served || [[ $(status vol .term) -gt $rival ]]
+}
+
+has_majority ()
+{
+  [ "$(status "$1" ".writes_refused == null and .log.copies >= $most")" = true ]
 }
 
 replace ()
 {
   on "$here"
+  wait_for has_majority vol
   dmioctl -m vol replace "$(at "$1")" "$(at "$spare")"
   on hub
+  wait_for has_majority other
   dmioctl -m other replace "$(at "$1")" "$(at "$spare")"
   wait_for is_whole || die "machine $1 is not replaced"
   members=("${members[@]/$1/$spare}")
@@ -273,7 +287,7 @@ flush_works ()
 
 round ()
 {
-  local step m old=$here lossy=() mends=() replacements=()
+  local step m old=$here rival=0 lossy=() mends=() replacements=()
   choose
   judge
   echo "round $1, served on $here: ${plan[*]}"
@@ -302,6 +316,7 @@ round ()
   for step in "${mends[@]}"; do
     eval "$step"
   done
+  [ ${#healthy[@]} -ge $most ] || (( ! rival )) || wait_for is_decided
   is_served || take_over "${members[RANDOM % size]/${replacements[0]:-none}/${healthy[0]:-}}" ||
     die "the volume cannot be started"
   end_load
