@@ -202,6 +202,18 @@ end_sums (struct dm_mirror *m, struct write_sums *sums, unsigned long done, bool
   return dm_sum_end_write (m->sums, &sums->write, outcome) == 0;
 }
 
+/* A write may have waited long for the journal.  On a leg that has left meanwhile, its time would
+ * hide an edit (S4); and its chunks were dirty then, so they are out of sync there.
+ */
+static unsigned long
+without_dropped (struct dm_mirror *m, unsigned long legs)
+{
+  if (m->log == NULL || (legs & ~members_written (m)) == 0)
+    return legs;
+  const unsigned long written = members_snapshot (m).written;
+  return dm_log_await_drops (m->log) == 0 ? preferably_not (legs, ~written) : legs;
+}
+
 /* Called with the range locked.  SUMS is NULL if there are no checksums. */
 static bool
 write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_sums *sums,
@@ -215,7 +227,7 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_s
     return false;
   }
   /* A leg may have joined before dm_log_begin: then it is not absent, and would miss this write. */
-  legs = (legs | members_written (m)) & ~absent;
+  legs = without_dropped (m, (legs | members_written (m)) & ~absent);
   unsigned long failed = leg_io_run (m, req, legs, sector, count, results);
   const bool refused = req->flags & BDEV_FAST_ZERO && excuse (&failed, results, BDEV_REFUSED);
   const bool slow = req->flags & BDEV_FAST_ZERO && excuse (&failed, results, BDEV_DONE_SLOWLY);

@@ -155,6 +155,8 @@ test_same_disk (struct volume *v, unsigned int unused)
 /* Of the thread that writes: leg JOINS comes in sync just before the log records the write. */
 static __thread struct volume *joining;
 static __thread unsigned int joins;
+/* Or leg 1 fails just after that. */
+static __thread struct volume *leaving;
 
 int begin (struct dm_log *, sector_t, sector_t, unsigned long *) __asm__ ("__wrap_dm_log_begin");
 int real_begin (struct dm_log *, sector_t, sector_t, unsigned long *) __asm__ ("__real_dm_log_begin");
@@ -170,7 +172,22 @@ begin (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absen
       g_error ("%s", error);
     volume_await_in_sync (v);
   }
-  return real_begin (log, sector, count, absent);
+  const int r = real_begin (log, sector, count, absent);
+  if (leaving != NULL)
+    g_assert_true (members_reject (leaving->mirror, 1, REJECT_UNTIL_ADDED, "the test says so"));
+  leaving = NULL;
+  return r;
+}
+
+/* S4: it does not get the write, which would hide what somebody else has done to its file since. */
+static void
+test_leaves_during_write (struct volume *v, unsigned int unused)
+{
+  write_all (v);
+  leaving = v;
+  g_assert_true (volume_write (v, 5, 1, 1));
+  g_assert_cmpint (leg_byte (v, 1, 1), ==, 1);
+  g_assert_cmpuint (dm_log_out_of_sync (v->log, 1), ==, 1);
 }
 
 /* A write has looked which legs there are, and then one is moved and comes in sync.  It gets the write. */
@@ -351,6 +368,7 @@ static const struct volume_test tests[] = {
   { "move/copy-is-compared", test_compared, 0, &volume_plain },
   { "move/same-keeps-bitmap", test_compared, 1, &volume_plain },
   { "move/same-disk", test_same_disk, 0, &volume_plain },
+  { "leaves-during-write", test_leaves_during_write, 0, &volume_plain },
   { "move/in-use", test_in_use, 0, &volume_plain },
   { "aside/restart", test_aside_restart, 0, &volume_plain },
   { "grow", test_grow, 0, &volume_plain },
