@@ -80,8 +80,12 @@ examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
   if (r < 0)
     return REFUSE (error, "region '%s' cannot be flushed: %s", name, g_strerror (-r));
   *change = compare_stamps (m, &known, stamp);
-  /* The time of a file that was made larger shows nothing, unless the user vouches for it. */
-  if (known.stamp.valid && stamp->valid && stamp->size > known.stamp.size && !m->options.larger)
+  /* The time of a file that was made larger shows nothing, unless the user vouches for it; or has
+   * done so by a grow just before a crash. */
+  const bool has_grown = region->count == known.sectors && stamp->mtime >= known.stamp.mtime &&
+                         stamp->mtime <= known.until;
+  if (known.stamp.valid && stamp->valid && stamp->size > known.stamp.size && !m->options.larger &&
+      !has_grown)
     edits_question (m, leg);
   return true;
 }
