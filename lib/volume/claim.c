@@ -106,8 +106,9 @@ defend_job (void *context)
 {
   struct claim *c = context;
 
-  switch (claim_is_lost (c) ? LOG_CONTEST_NONE :
-                              log_rivals_settle (&c->rivals, c->log, c->patience)) {
+  if (claim_is_lost (c))
+    return JOB_NEVER;
+  switch (log_rivals_settle (&c->rivals, c->log, c->patience)) {
   case LOG_CONTEST_NONE:
     return JOB_NEVER;
   case LOG_CONTEST_OPEN:

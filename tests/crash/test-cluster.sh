@@ -194,12 +194,12 @@ wrong_takeover ()
 # It has claimed one machine.
 killed_takeover ()
 {
-  local export term label
-  for export in "$(at "$1")"/vol/{log,leg}; do
-    read -r term label _ < <(in_namespace hub timeout 60 nbdinfo --no-content "$export@replica" |
+  local part term label
+  for part in "$(at "$1")"/vol/{log,leg}; do
+    read -r term label _ < <(in_namespace hub timeout 60 nbdinfo --no-content "$part@replica" |
                                sed -n 's/.*dmio-leg term //p')
     rival=$(( ${term%%.*} + 1 ))
-    in_namespace hub timeout 60 nbdinfo --size "$export@$label@$rival.0-rival.1" > /dev/null
+    in_namespace hub timeout 60 nbdinfo --size "$part@$label@$rival.0-rival.1" > /dev/null
   done
 }
 
