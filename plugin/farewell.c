@@ -29,10 +29,11 @@ static struct {
   void (*end) (void);
   struct sigaction nbdkit; /* what it does on these signals */
   sem_t told;
-  enum stage stage;     /* atomic */
-  unsigned int active;  /* atomic: requests */
-  pthread_mutex_t turn; /* of requests whose client has gone; a leaf */
-} farewell = { .turn = PTHREAD_MUTEX_INITIALIZER };
+  enum stage stage;        /* atomic */
+  unsigned int active;     /* atomic: requests */
+  pthread_mutex_t turn;    /* of requests whose client has gone; a leaf */
+  pthread_mutex_t passing; /* while nbdkit gets the signal, by a pipe that it closes at its end */
+} farewell = { .turn = PTHREAD_MUTEX_INITIALIZER, .passing = PTHREAD_MUTEX_INITIALIZER };
 
 static __thread bool has_given_up;
 
@@ -73,7 +74,10 @@ await_signal (void *unused)
   while (sem_wait (&farewell.told) == -1)
     ;
   if (!farewell.has_clients () || !begin_stage (ENDING)) {
-    farewell.nbdkit.sa_handler (SIGTERM);
+    pthread_mutex_lock (&farewell.passing);
+    if (__atomic_load_n (&farewell.stage, __ATOMIC_SEQ_CST) == SERVING)
+      farewell.nbdkit.sa_handler (SIGTERM);
+    pthread_mutex_unlock (&farewell.passing);
     return NULL;
   }
   while (__atomic_load_n (&farewell.active, __ATOMIC_SEQ_CST) > 0)
@@ -108,7 +112,10 @@ farewell_prepare (bool (*has_clients) (void), void (*end) (void))
 void
 farewell_cancel (void)
 {
-  if (!begin_stage (CANCELLED) && is_ending ())
+  pthread_mutex_lock (&farewell.passing);
+  begin_stage (CANCELLED);
+  pthread_mutex_unlock (&farewell.passing);
+  if (is_ending ())
     await_exit ();
 }
 

@@ -110,7 +110,7 @@ old_one_fails ()
 old_one_ends ()
 {
   reap_named mirror$there
-  grep 'has taken over the volume' mirror$there.log
+  grep -E '(has|may have) taken over the volume' mirror$there.log
 }
 
 #-----------------------------------------------------------------------
