@@ -29,6 +29,8 @@ libdmio_core_la_SOURCES = \
 	base/path.h \
 	base/ratelimit.c \
 	base/ratelimit.h \
+	base/runner.c \
+	base/runner.h \
 	base/same-identity.h \
 	base/scheduler.c \
 	base/scheduler.h \
@@ -38,6 +40,8 @@ libdmio_core_la_SOURCES = \
 	block-device/block-device.c \
 	block-device/block-device.h \
 	block-device/flush.c \
+	block-device/hangs.c \
+	block-device/hangs.h \
 	block-device/request-age.h \
 	block-device/run.c \
 	block-device/sparse-zero.c \
@@ -59,6 +63,15 @@ libdmio_core_la_SOURCES = \
 	block-device/file/file-reopen.c \
 	block-device/file/file-state.c \
 	block-device/file/file-watch.c \
+	block-device/file/guard-calls.c \
+	block-device/file/guard-catch.c \
+	block-device/file/guard-io.c \
+	block-device/file/guard-private.h \
+	block-device/file/guard-ring.c \
+	block-device/file/guard.c \
+	block-device/file/guard.h \
+	block-device/file/medium-work.c \
+	block-device/file/medium-work.h \
 	block-device/file/known-data.c \
 	block-device/file/known-data.h \
 	block-device/file/open-file.c \
@@ -117,6 +130,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-format.h \
 	dm-log/log-geometry.c \
 	dm-log/log-grow.c \
+	dm-log/log-hangs.c \
 	dm-log/log-io.c \
 	dm-log/log-join.c \
 	dm-log/log-lease.c \
@@ -197,6 +211,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/lifecycle.c \
 	dm-mirror/members-drop.c \
 	dm-mirror/members-loss.c \
+	dm-mirror/members-pace.c \
 	dm-mirror/members-private.h \
 	dm-mirror/members-report.c \
 	dm-mirror/members-return.c \
@@ -210,6 +225,10 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/mirror-damage.h \
 	dm-mirror/monitor.c \
 	dm-mirror/monitor.h \
+	dm-mirror/pace.c \
+	dm-mirror/pace.h \
+	dm-mirror/proof.c \
+	dm-mirror/proof.h \
 	dm-mirror/parts.h \
 	dm-mirror/range-lock.c \
 	dm-mirror/range-lock.h \
@@ -231,6 +250,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/status.c \
 	dm-mirror/verify.c \
 	dm-mirror/verify.h \
+	dm-mirror/watchdog.c \
+	dm-mirror/watchdog.h \
 	dm-mirror/write.c \
 	dm-mirror/wrong-places.c \
 	dm-mirror/wrong-places.h

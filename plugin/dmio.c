@@ -85,6 +85,9 @@
   "reconnect-window=TIME\n"                                            \
   "               Clients that connect so soon after a takeover hear\n" \
   "               of lost writes (default 120s).\n"                     \
+  "slow=auto|drop|keep\n"                                               \
+  "               A slow leg is taken out if two others are left, if\n" \
+  "               one is, or never.\n"                                  \
   "grow=yes       The volume becomes larger if all regions are.\n"      \
   "quorum=N       So many regions in sync must have a write (default\n" \
   "               1; with log-quorum=majority, most of three or more).\n"                                              \

@@ -642,6 +642,7 @@ sim_parts = \
 	sim/sim-bdev.c \
 	sim/sim-device.c \
 	sim/sim-fiber.c \
+	sim/sim-guard.c \
 	sim/sim-inspect.c \
 	sim/sim-inspect.h \
 	sim/sim-io.c \

@@ -84,6 +84,8 @@ static const struct {
     "1a7d486fba674d2a80da72ad4c9eca95" },
   [NOTICE_LEG_HANGING] = { "leg-hanging", G_LOG_LEVEL_WARNING,
     "a9fefa8757784ea289015a008b8ba8d6" },
+  [NOTICE_LEG_SLOW] = { "leg-slow", G_LOG_LEVEL_WARNING,
+    "5d19b687edf044fc9915ce2a35ed44c6" },
   [NOTICE_LEG_UNRELIABLE] = { "leg-unreliable", G_LOG_LEVEL_WARNING,
     "47ea87bf48ca496d937318ec23980e7b" },
   [NOTICE_NO_FLUSH] = { "no-flush", G_LOG_LEVEL_WARNING,

@@ -108,7 +108,8 @@ bdev_can_punch (struct block_device *bdev)
 
   if (can == NOT_TRIED) {
     can = bdev->ops->try_punch (bdev) ? CAN_PUNCH : CANNOT_PUNCH;
-    __atomic_store_n (&bdev->can_punch, can, __ATOMIC_RELAXED);
+    if (!bdev_is_given_up (bdev))
+      __atomic_store_n (&bdev->can_punch, can, __ATOMIC_RELAXED);
   }
   return can == CAN_PUNCH;
 }

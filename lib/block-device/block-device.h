@@ -64,6 +64,24 @@ struct bdev_extent {
   bool zero;                    /* reads as zero */
 };
 
+/* How to run an operation so that it does not hold up those on other devices. */
+enum bdev_way {
+  BDEV_COPY,                    /* bdev_run: only a copy in memory */
+  BDEV_SEATED,                  /* the same, but the thread may be caught: see file/guard.h */
+  BDEV_WAIT,                    /* bdev_run: it may wait for the device */
+  BDEV_RING,                    /* through ring.h; bdev_run can do it, too */
+  BDEV_START,                   /* bdev_start */
+};
+
+/* How long a guarded device has not answered.  Times are nsec. */
+struct bdev_silence {
+  uint64_t age;                 /* of its oldest request, not counting the time in a queue */
+  uint64_t unexcused;           /* the part of that since it was last excused */
+  uint64_t timeout;             /* its own, or else the one that was given */
+  bool is_busy;                 /* anything is under way, or was left behind and has not ended */
+  bool neighbour_hangs;         /* it, or another on its disk or file system, is beyond its timeout */
+};
+
 /* The operations of a kind of device.  Offsets and lengths are in bytes and inside the device.
  * All operations can be called by many threads at the same time, and may block.  They return a
  * negative errno on failure.
@@ -108,6 +126,13 @@ struct bdev_ops {
   /* See bdev_start and bdev_activate. */
   void (*start) (struct bdev_io *io);
   int (*activate) (struct block_device *bdev);
+
+  /* Only of a guarded device.  See bdev_way and bdev_run; and hangs.h, for one thread at a time. */
+  enum bdev_way (*way) (const struct bdev_io *io);
+  int (*run) (struct bdev_io *io, uint64_t *now);
+  struct bdev_silence (*silence) (struct block_device *bdev, uint64_t timeout);
+  void (*excuse) (struct block_device *bdev);
+  void (*give_up) (struct block_device *bdev);
 
   /* Needed if leg_server is set.  See bdev_claim. */
   int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
@@ -223,6 +248,7 @@ struct block_device {
    */
   bool failed;
   bool released;                /* atomic: see bdev_release */
+  bool given_up;                /* atomic: see bdev_is_given_up */
   bool shrunk;                  /* atomic: see bdev_is_truncated */
   unsigned int losses;          /* atomic: see window_tell_loss */
   bool cannot_flush;            /* atomic: see bdev_cannot_flush */
@@ -269,6 +295,8 @@ extern void bdev_fini (struct block_device *bdev);
 #define BDEV_SPARSE (1U << 29)
 #define BDEV_REFUSED 4096
 #define BDEV_DONE_SLOWLY 4097
+/* Only from bdev_run to dm-io: the thread was caught, and its deputy has taken over. */
+#define BDEV_CAUGHT 4098
 
 /* One operation on one device. */
 struct bdev_io {
@@ -292,13 +320,6 @@ struct bdev_io {
   int error;
 };
 
-/* How to run an operation so that it does not hold up those on other devices. */
-enum bdev_way {
-  BDEV_COPY,                    /* bdev_run: only a copy in memory */
-  BDEV_WAIT,                    /* bdev_run: it may wait for the device */
-  BDEV_RING,                    /* through ring.h; bdev_run can do it, too */
-  BDEV_START,                   /* bdev_start */
-};
 extern enum bdev_way bdev_way (const struct bdev_io *io);
 
 /* See struct block_device. */
@@ -318,6 +339,20 @@ bdev_is_on_server (const struct block_device *bdev)
   bdev = bdev_whole (bdev);
   return bdev->late != 0 || bdev->leg_server != NULL;
 }
+
+static inline bool
+bdev_is_guarded (const struct block_device *bdev)
+{
+  return bdev->ops != NULL && bdev->ops->give_up != NULL;
+}
+
+/* True if requests to it were left behind (P2).  Until they have ended, all others fail at once, with ETIMEDOUT. */
+static inline bool
+bdev_is_given_up (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev_whole (bdev)->given_up, __ATOMIC_SEQ_CST);
+}
+#define BDEV_HANGS "does not answer; try again when it does"
 
 /* Can the device not be reached or used now? */
 static inline bool
@@ -354,6 +389,12 @@ bdev_has_returned (const struct block_device *bdev)
  * each other read the clock only once each.
  */
 extern int bdev_run (struct bdev_io *io, uint64_t *now);
+/* For a guard: the same by system calls of this thread; have plain writes been more than copies in memory; and let those
+ * who wait in bdev_stamp see that the device is given up.
+ */
+extern int bdev_run_here (struct bdev_io *io, uint64_t *now);
+extern bool bdev_writes_are_slow (const struct block_device *bdev);
+extern void bdev_wake_stampers (struct block_device *bdev);
 
 /* Run a flush that begins after this call, and wait until it has ended, on a device that is
  * used by system calls.  Callers that come while a flush is under way share the next.  Returns
@@ -655,10 +696,13 @@ extern struct mempool bdev_bounce_pages;
  *   not overlap.
  * - BDEV_REMAKE: if the file was deleted, bdev_revive creates it again, with the same size,
  *   owner and permissions, and all zero.
+ * - BDEV_GUARDED: a file or disk gets a guard (file/guard.h); with BDEV_OWN_TIMEOUT, for the timeout of the options.
  */
 #define BDEV_NO_LOCK (1U << 31)
 #define BDEV_IN_PARTS (1U << 30)
 #define BDEV_REMAKE (1U << 29)
+#define BDEV_GUARDED (1U << 28)
+#define BDEV_OWN_TIMEOUT (1U << 27)
 
 /* For the operation locked_out: true if access to PATH, with a MODE of access(2), is denied. */
 extern bool bdev_is_denied (const char *path, int mode);

@@ -94,15 +94,26 @@ bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
   if (bdev->ops->stamp == NULL)
     return 0;
   pthread_mutex_lock (&f->lock);
-  while (f->under_way)
+  while (f->under_way && !bdev_is_given_up (bdev))
     pthread_cond_wait (&f->ended_one, &f->lock);
   mine = f->begun + 1;
-  lead_flush (bdev, stamp);
-  r = flush_result (f, mine);
+  r = -ETIMEDOUT;
+  if (!f->under_way) {
+    lead_flush (bdev, stamp);
+    r = flush_result (f, mine);
+  }
   pthread_mutex_unlock (&f->lock);
   if (r < 0)
     stamp->valid = false;
   return r;
+}
+
+void
+bdev_wake_stampers (struct block_device *bdev)
+{
+  pthread_mutex_lock (&bdev->flush.lock);
+  pthread_cond_broadcast (&bdev->flush.ended_one);
+  pthread_mutex_unlock (&bdev->flush.lock);
 }
 
 void
@@ -122,7 +133,7 @@ bdev_flush_again (struct block_device *bdev)
 int
 bdev_revive (struct block_device *bdev)
 {
-  int r = bdev_is_released (bdev) ? -EAGAIN :
+  int r = bdev_is_released (bdev) || bdev_is_given_up (bdev) ? -EAGAIN :
     bdev->ops->revive != NULL ? bdev->ops->revive (bdev) : 0;
 
   if (r < 0)

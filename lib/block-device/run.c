@@ -145,8 +145,20 @@ note_duration (struct block_device *bdev, uint64_t length, uint64_t nsec)
   __atomic_store_n (&bdev->slow_writes, slow, __ATOMIC_RELAXED);
 }
 
+bool
+bdev_writes_are_slow (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev->slow_writes, __ATOMIC_RELAXED) >= SLOW_FROM;
+}
+
 int
 bdev_run (struct bdev_io *io, uint64_t *now)
+{
+  return io->bdev->ops->run != NULL ? io->bdev->ops->run (io, now) : bdev_run_here (io, now);
+}
+
+int
+bdev_run_here (struct bdev_io *io, uint64_t *now)
 {
   bool plain_write = io->op == DM_IO_WRITE && io->flags == 0;
   uint64_t start = *now, length = io->length;
@@ -179,13 +191,13 @@ bdev_way (const struct bdev_io *io)
 {
   const struct block_device *bdev = io->bdev;
 
+  if (bdev->ops->way != NULL)
+    return bdev->ops->way (io);
   if (bdev->ops->start != NULL)
     return sparse_zero_is_for (io) ? BDEV_WAIT : BDEV_START;
   if ((io->op != DM_IO_READ && io->op != DM_IO_WRITE) || io->flags != 0)
     return BDEV_WAIT;
   if (bdev->ops->ring_prepare != NULL)
     return BDEV_RING;
-  return bdev->always_waits ||
-    __atomic_load_n (&bdev->slow_writes, __ATOMIC_RELAXED) >= SLOW_FROM ?
-    BDEV_WAIT : BDEV_COPY;
+  return bdev->always_waits || bdev_writes_are_slow (bdev) ? BDEV_WAIT : BDEV_COPY;
 }

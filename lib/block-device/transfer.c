@@ -200,8 +200,8 @@ transfer_next (struct transfer *t, struct iovec *iov, int max,
 /* What a disk itself reports of a sector that is bad has other errnos if it was not read or written through
  * the page cache: see blk_errors in the source of Linux.
  */
-static int
-bad_sector_as_eio (int error)
+int
+transfer_error (int error)
 {
   return error == -ENODATA || error == -EILSEQ || error == -EREMOTEIO ? -EIO : error;
 }
@@ -228,7 +228,7 @@ transfer_result (struct transfer *t, ssize_t r)
     t->attempts = 0;
   }
   else
-    fail_part (t, r < 0 ? bad_sector_as_eio (r) : -EIO);
+    fail_part (t, r < 0 ? transfer_error (r) : -EIO);
   transfer_undo (t);
   return 0;
 }

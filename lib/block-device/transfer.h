@@ -56,6 +56,9 @@ extern int transfer_next (struct transfer *t, struct iovec *iov, int max,
  */
 extern unsigned int transfer_result (struct transfer *t, ssize_t r);
 
+/* The error of a transfer whose call has failed with ERROR.  Both are negative. */
+extern int transfer_error (int error);
+
 /* The prepared call will not be made: give back its page of the reserve, if it has one. */
 extern void transfer_undo (struct transfer *t);
 

@@ -15,7 +15,8 @@
  * A job lives on the stack of the thread that runs it, and needs no other memory.  That
  * thread makes the copies, runs one of the waiting parts, then those that no worker has taken
  * yet, and only then sleeps.  So it does not depend on a free worker, and can itself be a
- * worker or run a callback.
+ * worker or run a callback.  A guard (file/guard.h) ends the parts of its device when it leaves
+ * them behind, so nothing of a job outlives it.
  *
  * A synchronous request is run by its caller, an asynchronous one by a worker, from a copy of
  * the request and its vectors.  If there is no memory for the copy, or no worker, the caller
@@ -40,6 +41,7 @@
 #include "base/mempool.h"
 #include "base/worker.h"
 #include "block-device/block-device.h"
+#include "block-device/file/guard.h"
 #include "block-device/file/ring.h"
 #include "block-device/sparse-zero.h"
 #include "dm-io/check-request.h"
@@ -77,6 +79,8 @@ struct job {
 struct async {
   struct work work;
   struct dm_io_request req;
+  struct bdev_io io;            /* of start_alone */
+  uint64_t started;
   struct bio_vec *vectors;      /* allocated if inline_vectors is too small, or NULL */
   struct bio_vec inline_vectors[INLINE_VECTORS];
   unsigned int num_regions;
@@ -156,25 +160,32 @@ set_way (struct part *part, enum bdev_way way)
 }
 
 static void
-init_part (struct part *part, const struct dm_io_request *req,
-           const struct io_region *where)
+init_io (struct bdev_io *io, const struct dm_io_request *req,
+         const struct io_region *where)
 {
-  int error = dm_io_check_region (req, where);
   bool flush = req->op == DM_IO_FLUSH;
 
-  part->work = (struct work) { 0 };
-  part->io = (struct bdev_io) {
+  *io = (struct bdev_io) {
     .bdev = where->bdev,
     .op = req->op,
     .flags = req->flags,
     .offset = flush ? 0 : where->sector * DM_IO_SECTOR_SIZE,
     .length = flush ? 0 : where->count * DM_IO_SECTOR_SIZE,
   };
-  if (dm_io_has_data (req->op)) {
-    part->io.data = memory_begin (&req->mem);
-    if (error != 0 && req->op == DM_IO_READ)
-      memory_clear (part->io.data, part->io.length);
-  }
+  if (dm_io_has_data (req->op))
+    io->data = memory_begin (&req->mem);
+}
+
+static void
+init_part (struct part *part, const struct dm_io_request *req,
+           const struct io_region *where)
+{
+  int error = dm_io_check_region (req, where);
+
+  part->work = (struct work) { 0 };
+  init_io (&part->io, req, where);
+  if (error != 0 && req->op == DM_IO_READ)
+    memory_clear (part->io.data, part->io.length);
   part->idle = error != 0 || nothing_to_do (&part->io);
   set_way (part, bdev_way (&part->io));
   note (part, error, 0);
@@ -415,6 +426,30 @@ run_copies (struct job *job)
     now = run_part (part, now != 0 ? now : clock_now ());
 }
 
+/* These come first, so that a thread which is caught has nothing else under way.  False if it was: then its deputy has
+ * done the request, and newer ones may have followed.
+ */
+static bool
+run_seated (struct job *job)
+{
+  struct part *part;
+  uint64_t begun, now = 0;
+  unsigned int i;
+  int error;
+
+  for_each_part (part, job, BDEV_SEATED) {
+    begun = now = now != 0 ? now : clock_now ();
+    error = bdev_run (&part->io, &now);
+    if (error == BDEV_CAUGHT) {
+      for (i = 0; i < job->num_parts; i++)
+        note (&job->parts[i], ETIMEDOUT, 0);
+      return false;
+    }
+    note (part, error, now - begun);
+  }
+  return true;
+}
+
 static void
 run_all_ways (struct job *job)
 {
@@ -424,6 +459,8 @@ run_all_ways (struct job *job)
   sem_init (&job->finished, 0, 0);
   job->unfinished = 1;
   start_parts (job);
+  if (job->ways != 1U << BDEV_START)
+    guard_submit ();
   begin_ring (job, &batch);
   own = share_out (job);
   run_copies (job);
@@ -431,6 +468,7 @@ run_all_ways (struct job *job)
     run_part (own, clock_now ());
   end_ring (job, &batch);
   take_back (job);
+  guard_await ();
   wait_finished (job);
   sem_destroy (&job->finished);
 }
@@ -443,7 +481,10 @@ do_it_here (const struct dm_io_request *req, unsigned int num_regions,
   struct job job;
 
   init_job (&job, req, num_regions, where);
-  if (job.ways == 1U << BDEV_COPY)
+  if (!run_seated (&job))
+    return job.error_bits;
+  job.ways &= ~(1U << BDEV_SEATED);
+  if ((job.ways & ~(1U << BDEV_COPY)) == 0)
     run_copies (&job);
   else
     run_all_ways (&job);
@@ -500,6 +541,36 @@ copy_vectors (struct async *async)
   return true;
 }
 
+static void
+alone_done (struct bdev_io *io, int error)
+{
+  struct async *async = (struct async *) ((char *) io - offsetof (struct async, io));
+  const struct dm_io_request req = async->req;
+
+  if (req.results != NULL)
+    *req.results = (struct dm_io_result) { .error = error, .nsec = clock_now () - async->started };
+  free_async (async);
+  req.fn (error != 0, req.context);
+}
+
+/* A worker would only wait for a write or flush of one guarded device.  Only the library has such devices, and its
+ * callbacks keep the rules of bdev_start.  False if the request is of another kind.
+ */
+static bool
+start_alone (struct async *async)
+{
+  const struct dm_io_request *req = &async->req;
+
+  if (async->num_regions > 1 || !bdev_is_guarded (async->where->bdev) ||
+      (req->op != DM_IO_WRITE && req->op != DM_IO_FLUSH) || dm_io_check_region (req, async->where) != 0)
+    return false;
+  init_io (&async->io, req, async->where);
+  async->io.done = alone_done;
+  async->started = clock_now ();
+  guard_start_unattended (&async->io);
+  return true;
+}
+
 /* Queue a copy of the request for the workers.  False if there is no memory for it, or no
  * worker.
  */
@@ -515,7 +586,7 @@ submit (const struct dm_io_request *req, unsigned int num_regions,
   async->req = *req;
   async->num_regions = num_regions;
   memcpy (async->where, where, num_regions * sizeof *where);
-  if (copy_vectors (async) && worker_push (&async->work))
+  if (copy_vectors (async) && (start_alone (async) || worker_push (&async->work)))
     return true;
   free_async (async);
   return false;
@@ -597,7 +668,10 @@ dm_io (const struct dm_io_request *request, unsigned int num_regions,
   }
 
   if (!submit (request, num_regions, where)) {
+    struct guard_deputy *deputy = guard_set_deputy (NULL); /* it could not call the callback */
+
     bits = do_it_here (request, num_regions, where);
+    guard_set_deputy (deputy);
     complete_here (request->fn, request->context, bits);
   }
   return 0;

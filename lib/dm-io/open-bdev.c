@@ -16,6 +16,7 @@
 
 #include "block-device/block-device.h"
 #include "block-device/file/block-device-file.h"
+#include "block-device/file/guard.h"
 #include "block-device/nbd/block-device-nbd.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-io/open-bdev.h"
@@ -26,7 +27,7 @@ valid_flags (unsigned int flags)
   const unsigned int both = DM_BDEV_DIRECT | DM_BDEV_BUFFERED;
 
   return (flags & ~(DM_BDEV_READ_ONLY | BDEV_NO_LOCK | BDEV_IN_PARTS |
-                    BDEV_REMAKE |
+                    BDEV_REMAKE | BDEV_GUARDED | BDEV_OWN_TIMEOUT |
                     both)) == 0 && (flags & both) != both;
 }
 
@@ -53,9 +54,13 @@ bdev_open_begin (const char *name, const struct dm_bdev_options *options)
                       "exclude each other: %#x", name, o->options.flags);
   else if (o->is_nbd)
     o->bdev = nbdev_begin (name, &o->options, &o->error);
+  else if (guard_path_hangs (name, NULL))
+    bdev_open_failed (ETIMEDOUT, &o->error, "%s: " BDEV_HANGS, name);
   else
     o->bdev = file_bdev_open (name, &o->options, &o->error);
   o->err = errno;
+  if (o->bdev != NULL && !o->is_nbd && o->options.flags & BDEV_GUARDED)
+    guard_attach (o->bdev, o->options.flags & BDEV_OWN_TIMEOUT ? o->options.timeout : 0);
   return o;
 }
 

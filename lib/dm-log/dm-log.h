@@ -684,10 +684,17 @@ extern void dm_log_note_late (struct dm_log *log, uint64_t until);
  */
 extern uint64_t dm_log_late_until (struct dm_log *log, uint64_t late);
 
-/* The file of a leg was deleted or replaced (AWAY), or the leg is used again.  While it is away,
- * the copy of the log beside it is not used, unless that is the only one.
+/* The file of a leg was deleted or replaced, or the leg is too slow (AWAY); or it is used again.  While it is away,
+ * the copy of the log beside it, and the one at PLACE unless that is NULL, are not used if the others are enough.
  */
-extern void dm_log_set_away (struct dm_log *log, unsigned int leg, bool away);
+extern void dm_log_set_away (struct dm_log *log, unsigned int leg, bool away, const char *place);
+
+/* Give up the copies that hang: see block-device/hangs.h.  Never waits.  True if a commit should follow. */
+struct hang_watch;
+extern bool dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch);
+
+/* The mirror is about to write to a leg that is absent: give it a lease (S4, S5).  Returns 0 or -EIO. */
+extern int dm_log_lease_absent (struct dm_log *log, unsigned int leg);
 
 /* From now on (OUT) commits leave out the copies beside the leg, which is about to be failed: its disk may hang.  They go
  * out of use with the next commit, if others can be reached.  So does any copy that has not answered for PATIENCE nsec when enough

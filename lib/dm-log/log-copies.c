@@ -36,14 +36,14 @@ copies_away (const struct dm_log *log)
   for (; legs != 0; legs &= legs - 1) {
     id = log->legs[__builtin_ctzl (legs)].names.id;
     for (i = 0; i < log->num_copies; i++)
-      if (g_strcmp0 (log->copies[i].leg, id) == 0)
+      if (g_strcmp0 (log->copies[i].leg, id) == 0 || log->copies[i].away_with & legs & -legs)
         copies |= 1UL << i;
   }
   return copies;
 }
 
 void
-dm_log_set_away (struct dm_log *log, unsigned int leg, bool away)
+dm_log_set_away (struct dm_log *log, unsigned int leg, bool away, const char *place)
 {
   unsigned long copies;
 
@@ -52,8 +52,13 @@ dm_log_set_away (struct dm_log *log, unsigned int leg, bool away)
     log->away |= 1UL << leg;
   else
     log->away &= ~(1UL << leg);
-  copies = copies_away (log) & log->current;
-  if (copies != 0 && copies != log->current)
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    if (place != NULL && g_strcmp0 (log->copies[i].place, place) == 0)
+      log->copies[i].away_with |= 1UL << leg;
+    else
+      log->copies[i].away_with &= ~(1UL << leg);
+  copies = away ? copies_away (log) & log->current : 0;
+  if (copies != 0 && log_are_enough (log, log->current & ~copies))
     log_expel (log, copies);
   pthread_mutex_unlock (&log->lock);
 }

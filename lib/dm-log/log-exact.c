@@ -95,6 +95,13 @@ log_exact_check (struct dm_log *log)
     end (log);
 }
 
+void
+log_exact_end_on (struct dm_log *log, unsigned long copies)
+{
+  if (log->exact.token != 0 && (log->exact.copies & copies) != 0)
+    end (log);
+}
+
 /* Returns 0 or a positive errno. */
 static int
 put_block (struct dm_log *log, unsigned int index, struct block *b)

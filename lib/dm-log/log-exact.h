@@ -26,6 +26,8 @@ struct dm_log;
 extern bool log_exact_begin (struct dm_log *log);
 /* End it, for the next commit, if the copies or the geometry change.  Does no I/O. */
 extern void log_exact_check (struct dm_log *log);
+/* The same if it is on one of these COPIES, where a thread may be caught that others wait for. */
+extern void log_exact_end_on (struct dm_log *log, unsigned long copies);
 
 /* Before a write.  True if it has to wait for a commit, as a record has ended or begun. */
 extern bool log_exact_needs_commit (struct dm_log *log);

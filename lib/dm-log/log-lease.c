@@ -41,11 +41,10 @@ log_recompute_lease (struct dm_log *log)
   }
 }
 
-/* Legs that are not absent may be written until then. */
-static void
-extend (struct dm_log *log, uint64_t until)
+void
+log_lease_legs (struct dm_log *log, unsigned long legs, uint64_t now)
 {
-  unsigned long legs = log_all_legs (log) & ~log->absent;
+  const uint64_t until = now + LEASE;
   struct log_super_leg *info;
 
   for (; legs != 0; legs &= legs - 1) {
@@ -110,7 +109,7 @@ lease_is_wanted (const struct dm_log *log, uint64_t now)
 void
 log_extend_lease (struct dm_log *log, uint64_t now)
 {
-  extend (log, now + LEASE);
+  log_lease_legs (log, log_all_legs (log) & ~log->absent, now);
 }
 
 bool

@@ -83,6 +83,7 @@ struct log_copy {
   bool displaced;               /* another file may be in its place */
   /* Owned by log->lock: see dm_log_release. */
   bool released;                /* it must not come into use */
+  unsigned long away_with;      /* legs: see dm_log_set_away */
   bool held_open;               /* released, but not closed: see bdev_is_locked_out */
   bool kept;                    /* it could not be taken out of use: warn only once */
   uint64_t doubt_until;         /* clock_now until which old writes may land there (S5) */
@@ -439,6 +440,8 @@ extern bool log_lease_is_short (struct dm_log *log, uint64_t now);
 /* True if the lease ends so soon that a write may outlast it. */
 extern bool log_lease_ends (const struct dm_log *log, uint64_t now);
 extern void log_extend_lease (struct dm_log *log, uint64_t now);
+/* The same for these LEGS, also if they are absent. */
+extern void log_lease_legs (struct dm_log *log, unsigned long legs, uint64_t now);
 extern void log_end_lease (struct dm_log *log);
 /* If a leg has no stamp but a label: the next commit gives that a new number (L2). */
 extern void log_advance_labels (struct dm_log *log);

@@ -151,8 +151,9 @@ close_copy (struct dm_log *log, struct log_copy *copy)
 
   pthread_mutex_lock (&log->lock);
   copy->held_open = hold;
+  copy->released = r != -ETIMEDOUT; /* else it is tried again */
   pthread_mutex_unlock (&log->lock);
-  if (r != 0)
+  if (r != 0 && r != -ETIMEDOUT)
     g_warning ("log copy %s: it is no longer used, but its file stays open: %s", copy->name,
                r > 0 ? "other parts of it are in use" : g_strerror (-r));
 }
@@ -187,9 +188,10 @@ dm_log_release (struct dm_log *log, unsigned int leg, bool *kept)
   for (left = copies & ~needed; left != 0; left &= left - 1)
     close_copy (log, &log->copies[__builtin_ctzl (left)]);
   pthread_mutex_lock (&log->lock);
+  done = (copies & ~needed & ~log_released (log)) == 0;
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
-  return true;
+  return done;
 }
 
 /* Returns 0 or a negative errno and a message.  Sets *OPENED to the copies that it has opened. */

@@ -33,6 +33,18 @@ dm_log_keep_lease (struct dm_log *log)
   return r;
 }
 
+int
+dm_log_lease_absent (struct dm_log *log, unsigned int leg)
+{
+  int r;
+
+  pthread_mutex_lock (&log->lock);
+  log_lease_legs (log, 1UL << leg & log_all_legs (log), clock_date ());
+  r = log_commit (log, false);
+  pthread_mutex_unlock (&log->lock);
+  return r;
+}
+
 void
 dm_log_stamp (struct dm_log *log, const struct bdev_stamp *stamps)
 {

@@ -16,6 +16,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/pace.h"
 #include "dm-mirror/release.h"
 
 static int
@@ -59,6 +60,7 @@ dm_mirror_free_slot (struct dm_mirror *m, unsigned long kept)
   if (slot >= 0) {
     edits_clear (m, 1UL << slot, UINT64_MAX);
     leg_io_forget (m, slot);
+    pace_forget (m, slot);
     release_free_slot (m);
   }
   release_resume (m);
@@ -109,6 +111,7 @@ add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *gi
   const struct block_device *bdev =
     members_get (m, leg).is_open ? members_bdev (m, leg) : given->region.bdev;
   examine_log_copies (m, leg, how.add != DM_MIRROR_ADD_OVERWRITE ? bdev : NULL, error);
+  pace_forget (m, leg);
   return *error == NULL && members_readmit (m, leg, &how, error);
 }
 

@@ -185,6 +185,8 @@ checkpoint_job (struct dm_mirror *m)
   const unsigned int round = ++m->checkpoint->round;
   unsigned int all;
 
+  if (jobs_are_idle (m)) /* this round may hang */
+    jobs_schedule (m, JOB_WATCHDOG, clock_now () + IDLE_NSEC);
   if (jobs_are_idle (m) && m->sums != NULL && dm_sum_tend (m->sums))
     dm_mirror_rouse (m); /* another job goes on with that */
   resync_measure_rate (m, CHECKPOINT_NSEC);

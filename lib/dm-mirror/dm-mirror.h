@@ -129,6 +129,9 @@ enum dm_mirror_read {
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
  * open_digests: called by a job of the mirror with the id of a leg on a leg server.  Opens its export
  *   REPLICA_DIGESTS, for close_digests; or returns NULL.  Both may be NULL.
+ * log_of: the place of the copy of the log on the machine of the leg with this id, to be freed with g_free; or
+ *   NULL.  May be NULL.
+ * slow: how many legs have to be left if a slow one is taken out (P3): two, one, or it never is.
  * is_superseded: true once another server has taken over (T3).  From then on no job runs, and dm_mirror_free
  *   writes nothing.  Called by any thread, with locks held.  May be NULL.
  * context: the first argument of these functions.
@@ -137,6 +140,7 @@ enum dm_mirror_read {
  */
 struct dm_mirror_options {
   enum dm_mirror_read policy;
+  enum dm_mirror_slow { DM_MIRROR_SLOW_AUTO, DM_MIRROR_SLOW_DROP, DM_MIRROR_SLOW_KEEP } slow;
   struct dm_log *log;
   struct dm_sum *sums;
   bool integrity;
@@ -159,6 +163,7 @@ struct dm_mirror_options {
                            const struct io_region *source);
   struct block_device *(*open_digests) (void *context, const char *id);
   void (*close_digests) (struct block_device *bdev);
+  char *(*log_of) (const char *id);
   bool (*is_superseded) (void *context);
   void *context;
   struct scheduler *scheduler;
@@ -186,7 +191,7 @@ extern char *dm_mirror_no_leg (const struct dm_mirror_leg *leg, const char *legs
 struct dm_mirror_watcher {
   void (*look) (void *context);
   void *context;
-  uint64_t timeout;             /* nsec that a request to a leg may take; only passed on in the status */
+  uint64_t timeout;             /* nsec that a request to a leg may take; needed if a device is guarded */
 };
 /* Before dm_mirror_start. */
 extern void dm_mirror_set_watcher (struct dm_mirror *mirror, const struct dm_mirror_watcher *watcher);
@@ -300,6 +305,7 @@ struct dm_mirror_leg_status {
                                  * blocks */
   uint64_t oldest_request;      /* nsec for which one has been under way, at least */
   bool unreachable;             /* it is used, but its device is away */
+  bool slow;                    /* it is in sync, and much slower than the others (P3) */
   bool unflushed;               /* it is in sync, but a flush of it has failed (F1) */
   bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
   bool old_server;              /* see bdev_is_on_old_server */

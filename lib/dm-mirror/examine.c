@@ -95,7 +95,8 @@ examine_was_edited (struct dm_mirror *m, unsigned int leg)
 {
   struct block_device *bdev = members_bdev (m, leg);
 
-  if (!bdev_touched (bdev, members_get (m, leg).left) || bdev_is_released (bdev))
+  if (!bdev_touched (bdev, members_get (m, leg).left) || bdev_is_released (bdev) ||
+      bdev_is_given_up (bdev))
     return false;
   members_tell (m, leg, NOTICE_LEG_CHANGED,
                 " was changed by somebody else while it was not used: all of it is compared");

@@ -24,6 +24,7 @@ static const struct {
   [HEALTH_LEG_UNREACHABLE] = { "leg-unreachable", HEALTH_WARNING, true },
   [HEALTH_LEG_UNFLUSHED] = { "leg-unflushed", HEALTH_WARNING, true },
   [HEALTH_LEG_HANGING] = { "leg-hanging", HEALTH_WARNING, false },
+  [HEALTH_LEG_SLOW] = { "leg-slow", HEALTH_WARNING, false },
   [HEALTH_LEG_UNRELIABLE] = { "leg-unreliable", HEALTH_WARNING, false },
   [HEALTH_NO_FLUSH] = { "no-flush", HEALTH_WARNING, false },
   [HEALTH_RECONCILING] = { "reconciling", HEALTH_WARNING, true },
@@ -126,6 +127,10 @@ assess_device (struct health *health, const struct dm_mirror_leg_status *leg, st
   if (leg->oldest_request >= health_hanging_after (timeout))
     add (health, HEALTH_LEG_HANGING, about, "has not answered a request for %" PRIu64 " seconds",
          leg->oldest_request / NSEC_PER_SEC);
+  if (leg->slow)
+    add (health, HEALTH_LEG_SLOW, about,
+         "is much slower than the others, and writes wait for it: look at its disk or network, or "
+         "mark it write-mostly if that is as it should be");
   if (leg->faults >= HEALTH_FAULTS)
     add (health, HEALTH_LEG_UNRELIABLE, about,
          "has failed, or returned wrong or unreadable blocks, %" PRIu64

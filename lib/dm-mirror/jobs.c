@@ -40,6 +40,8 @@ void
 jobs_free (struct jobs *jobs)
 {
   for (unsigned int i = 0; i < jobs->n; i++)
+    job_stop (jobs->started[i].job);
+  for (unsigned int i = 0; i < jobs->n; i++)
     job_free (jobs->started[i].job);
   scheduler_free (jobs->own_scheduler);
   g_free (jobs->started);
@@ -78,20 +80,30 @@ run (void *context)
 {
   const struct started_job *j = context;
   JOBS_VISIT (j->mirror);
-  const uint64_t next = jobs_are_stopping (j->mirror) ? JOB_NEVER : j->what->run (j->mirror);
+  const uint64_t next = jobs_are_stopping (j->mirror) && j->what->kind != JOB_WATCHDOG ?
+                          JOB_NEVER :
+                          j->what->run (j->mirror);
 
   return jobs_are_idle (j->mirror) && j->what->kind != JOB_CHECKPOINT ? JOB_NEVER : next;
 }
 
 static void
-schedule (const struct jobs *jobs, unsigned int kinds, bool at_once)
+schedule (const struct jobs *jobs, unsigned int kinds)
 {
   for (unsigned int i = 0, n = LOAD (jobs->n); i < n; i++) {
     const struct started_job *j = &jobs->started[i];
 
-    if (j->what->kind & kinds)
-      job_schedule (j->job, at_once ? JOB_NOW : clock_now () + j->what->delay);
+    if (j->what->kind & kinds && j->what->delay != JOB_NEVER)
+      job_schedule (j->job, clock_now () + j->what->delay);
   }
+}
+
+void
+jobs_schedule (struct dm_mirror *m, unsigned int kinds, uint64_t when)
+{
+  for (unsigned int i = 0, n = LOAD (m->jobs->n); i < n; i++)
+    if (m->jobs->started[i].what->kind & kinds)
+      job_schedule (m->jobs->started[i].job, when);
 }
 
 int
@@ -107,7 +119,7 @@ jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsigned int n)
     jobs->started[i] =
       (struct started_job){ m, &table[i], job_new (scheduler, run, &jobs->started[i]) };
   STORE (jobs->n, n);
-  schedule (jobs, ~0U, false);
+  schedule (jobs, ~0U);
   return scheduler_start (scheduler);
 }
 
@@ -116,8 +128,10 @@ jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m))
 {
   STORE (m->jobs->stopping, true);
   interrupt (m);
+  dm_mirror_rouse (m);
   for (unsigned int i = 0; i < m->jobs->n; i++)
-    job_stop (m->jobs->started[i].job);
+    if (m->jobs->started[i].what->kind != JOB_WATCHDOG)
+      job_stop (m->jobs->started[i].job);
 }
 
 bool
@@ -137,7 +151,7 @@ dm_mirror_rouse (struct dm_mirror *m)
 {
   if (LOAD (m->jobs->activity) != BUSY &&
       __atomic_exchange_n (&m->jobs->activity, BUSY, __ATOMIC_ACQ_REL) == IDLE)
-    schedule (m->jobs, ~JOB_RESYNC, false);
+    schedule (m->jobs, ~JOB_RESYNC);
 }
 
 void
@@ -146,7 +160,7 @@ jobs_wake (struct dm_mirror *m, unsigned int kinds)
   dm_mirror_rouse (m);
   if (kinds & JOB_RESYNC)
     __atomic_add_fetch (&m->jobs->resync_wakeups, 1, __ATOMIC_ACQ_REL);
-  schedule (m->jobs, kinds, true);
+  jobs_schedule (m, kinds, JOB_NOW);
 }
 
 unsigned int

@@ -26,12 +26,15 @@ enum job_kind {
   JOB_RESYNC = 1 << 6,
   JOB_RELEASE = 1 << 7,
   JOB_CHECK_EDITS = 1 << 8,
+  JOB_WATCHDOG = 1 << 9, /* goes on after jobs_stop, since the last steps may hang, too */
+  JOB_COMMIT = 1 << 10,
+  JOB_PROOF = 1 << 11,
 };
 
 struct mirror_job {
   enum job_kind kind;
   uint64_t (*run) (struct dm_mirror *m); /* returns when it is due again, or JOB_NEVER */
-  uint64_t delay;                        /* of its first run after the start, or after idleness */
+  uint64_t delay;                        /* after the start, or after idleness; or JOB_NEVER */
 };
 
 extern struct jobs *jobs_new (void);
@@ -46,7 +49,9 @@ extern bool jobs_are_stopping (const struct dm_mirror *m);
 
 /* Run the jobs of these kinds at once. */
 extern void jobs_wake (struct dm_mirror *m, unsigned int kinds);
-/* How often that was asked for JOB_RESYNC. */
+/* Run them at WHEN, even if the mirror is idle. */
+extern void jobs_schedule (struct dm_mirror *m, unsigned int kinds, uint64_t when);
+/* How often jobs_wake was called for JOB_RESYNC. */
 extern unsigned int jobs_resync_wakeups (const struct dm_mirror *m);
 
 /* A checkpoint has found nothing to do.  If the last one did so, too, and nobody has called

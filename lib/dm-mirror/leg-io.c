@@ -10,6 +10,7 @@
 
 #include "dm-mirror/edits.h"
 #include "dm-mirror/leg-io.h"
+#include "dm-mirror/pace.h"
 #include "dm-mirror/read-balance.h"
 
 #define MAX_EXTENTS 16
@@ -77,6 +78,7 @@ leg_io_run (struct dm_mirror *m, const struct dm_io_request *request, unsigned l
     if (results[i].error != 0)
       failed |= 1UL << i;
   }
+  pace_note_failures (m, failed, results);
   return failed;
 }
 
@@ -157,7 +159,8 @@ leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector
 bool
 leg_io_is_busy (const struct dm_mirror *m, unsigned int leg)
 {
-  return LOAD (m->leg_io->in_flight[leg]) != 0 || read_balance_is_busy (&m->leg_io->balance, leg);
+  return (members_bdev (m, leg) != NULL && bdev_is_given_up (members_bdev (m, leg))) ||
+         LOAD (m->leg_io->in_flight[leg]) != 0 || read_balance_is_busy (&m->leg_io->balance, leg);
 }
 
 void
@@ -263,7 +266,7 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
     edits_begin_own (m, 1UL << i);
     int r = bdev_touch (leg->region.bdev);
     edits_end_own (m, 1UL << i);
-    if (bdev_is_released (leg->region.bdev)) /* the user has failed it meanwhile */
+    if (bdev_is_released (leg->region.bdev) || bdev_is_given_up (leg->region.bdev))
       continue;
     if (r < 0 &&
         !(__atomic_fetch_or (&m->leg_io->untouchable, 1UL << i, __ATOMIC_RELAXED) & 1UL << i))

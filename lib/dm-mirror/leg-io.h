@@ -41,7 +41,8 @@ extern sector_t leg_io_count_zero (struct dm_mirror *m, unsigned long legs, sect
 extern unsigned long leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                      sector_t count);
 
-/* True if a request is under way.  One may still begin on a leg that has been dropped just now. */
+/* True if a request is under way, or was left behind.  One may still begin on a leg that has been
+ * dropped just now. */
 extern bool leg_io_is_busy (const struct dm_mirror *m, unsigned int leg);
 /* Bytes that leg_io_write_copy has written since the start. */
 extern uint64_t leg_io_copied (const struct dm_mirror *m);

@@ -16,16 +16,22 @@
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
+#include "dm-mirror/pace.h"
+#include "dm-mirror/proof.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
 #include "dm-mirror/sieve.h"
+#include "dm-mirror/watchdog.h"
 
-/* A mirror without a log has at most the first, and one that is read-only the first two. */
+/* A mirror without a log has at most the first, and one that is read-only the first three. */
 static const struct mirror_job jobs[] = {
   { JOB_WATCH, monitor_watch_job, 0 },
   { JOB_RETRY, monitor_retry_job, 0 },
+  { JOB_WATCHDOG, watchdog_job, 0 },
+  { JOB_COMMIT, watchdog_commit_job, JOB_NEVER },
+  { JOB_PROOF, proof_job, JOB_NEVER },
   { JOB_REOPEN, monitor_reopen_job, 0 },
   { JOB_RELEASE, release_job, 0 },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
@@ -59,6 +65,8 @@ free_parts (struct dm_mirror *m)
   jobs_free (m->jobs);
   checkpoint_free (m->checkpoint);
   monitor_free (m->monitor);
+  watchdog_free (m->watchdog);
+  proofs_free (m->proofs);
   release_free (m->release);
   edits_check_free (m->edits_check);
   audit_fill_free (m->sum_fill);
@@ -71,6 +79,7 @@ free_parts (struct dm_mirror *m)
   mend_free (m->mend);
   mirror_damage_fini (m);
   leg_io_free (m->leg_io);
+  pace_free (m->pace);
   edits_free (m->edits);
   members_fini (m);
   range_locks_fini (m->held);
@@ -99,6 +108,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->jobs = jobs_new ();
   members_init (m, num_legs, legs);
   m->edits = edits_new ();
+  m->pace = pace_new ();
   m->leg_io = leg_io_new ();
   mirror_damage_init (m);
   m->repair_counts = repair_counts_new ();
@@ -109,6 +119,8 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->resync = resync_new ();
   m->edits_check = edits_check_new ();
   m->release = release_new ();
+  m->proofs = proofs_new ();
+  m->watchdog = watchdog_new ();
   m->monitor = monitor_new (options->unopened_copies);
   m->checkpoint = checkpoint_new ();
   if (m->log != NULL && !assemble_mirror (m, num_legs, legs, error)) {
@@ -144,7 +156,7 @@ dm_mirror_start (struct dm_mirror *m)
     return on_server && m->watcher.look != NULL ? jobs_start (m, jobs, 1) : 0;
   mirror_damage_follow_sums (m);
   r = dm_log_watch (m->log);
-  return r < 0 ? r : jobs_start (m, jobs, m->options.read_only ? 2 : G_N_ELEMENTS (jobs));
+  return r < 0 ? r : jobs_start (m, jobs, m->options.read_only ? 3 : G_N_ELEMENTS (jobs));
 }
 
 void

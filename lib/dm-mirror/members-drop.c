@@ -308,10 +308,10 @@ members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
                         moved ? "its file was moved" : "its file was deleted or replaced");
     if (!moved)
       dm_log_set_all_out_of_sync (m->log, leg);
-    dm_log_set_away (m->log, leg, true);
   }
   members_unlock (m);
   if (leaves) {
+    dm_log_set_away (m->log, leg, true, NULL);
     dm_log_commit (m->log);
     members_report (m, leg, NOTICE_LEG_FAILED,
                     "has failed, as its file was %s while it was in use%s",

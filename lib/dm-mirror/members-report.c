@@ -170,7 +170,8 @@ members_log_failure (struct dm_mirror *m, const struct leg_failure *f, unsigned 
                                    .error = f->errors[leg],
                                    .consequence = consequence };
 
-  if (!bdev_is_released (members_bdev (m, leg))) /* else the user has just failed it */
+  /* Else it has been told already why the leg is not used. */
+  if (!bdev_is_released (members_bdev (m, leg)) && !bdev_is_given_up (members_bdev (m, leg)))
     failure_log_add (m->members->failures, &failure);
 }
 

@@ -71,7 +71,8 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
   struct leg *l = &members_admit (m)->legs[leg];
   const uint64_t to_copy = dm_log_out_of_sync (m->log, leg);
 
-  if (members_may_return (l) && l->changed_at <= version) {
+  if (members_may_return (l) && l->changed_at <= version &&
+      !bdev_is_given_up (members_bdev (m, leg))) {
     l->to_copy = to_copy;
     l->tenths = 0;
     members_set_state (m, leg, DM_MIRROR_RECOVERING, NULL);
@@ -81,7 +82,7 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
   }
   const bool recovers = l->state == DM_MIRROR_RECOVERING;
   if (recovers)
-    dm_log_set_away (m->log, leg, false);
+    dm_log_set_away (m->log, leg, false, NULL);
   /* Only once it is recorded as out of sync: else a start would believe what that cache has. */
   if (recovers && !(dm_log_kept (m->log) & 1UL << leg))
     dm_log_set_cache (m->log, leg, cache);
@@ -281,7 +282,7 @@ members_stamp_left (struct dm_mirror *m, unsigned int leg)
   struct bdev_stamp stamp;
 
   members_unlock (m);
-  if (bdev == NULL || !bdev_shows_changes (bdev) ||
+  if (bdev == NULL || !bdev_shows_changes (bdev) || bdev_is_given_up (bdev) ||
       !__atomic_exchange_n (&l->unstamped, false, __ATOMIC_ACQUIRE))
     return;
   const uint64_t left = LOAD (l->left);

@@ -230,6 +230,14 @@ extern void members_note_undone (struct dm_mirror *m, unsigned int leg, sector_t
 /* These chunks, which are dirty, may differ between legs in sync from now on. */
 extern void members_unreconcile (struct dm_mirror *m, sector_t sector, sector_t count);
 
+/* members-pace.c.  Fail a leg that hangs, and give its device up; false if it is used, and none of
+ * the ANSWERING legs can stand in.  That never waits, and is for dm_log_commit.
+ */
+extern bool members_drop_hung (struct dm_mirror *m, unsigned int leg, unsigned long answering);
+/* Fail a slow leg, with its copy of the log; false unless NEEDED of the QUICK ones can stand in. */
+extern bool members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick,
+                               unsigned int needed);
+
 /* members-wrong.c.  Fail the legs of which members_tell_corrected has told too often, as far as the
  * others can stand in for them (I4).  They wait for the user.
  */

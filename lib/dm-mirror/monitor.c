@@ -14,6 +14,8 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
+#include "dm-mirror/pace.h"
+#include "dm-mirror/proof.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 /* How long a leg that has only lost its connection gets to be the first back after an outage. */
@@ -108,14 +110,18 @@ watch_caches (struct dm_mirror *m)
     }
 }
 
-/* A leg stays, however wrong it is, while it may have a block that the others are known to lack. */
+/* A leg stays, however wrong or slow, while it may have a block that the others are known to lack.
+ */
 static void
-watch_wrong_data (struct dm_mirror *m)
+watch_quality (struct dm_mirror *m)
 {
   struct damage_range found;
+  const bool may_drop =
+    !mirror_damage_find (m, 0, mirror_sectors (m), DAMAGE_ANY & ~(1U << DAMAGE_LOST), &found);
 
-  if (!mirror_damage_find (m, 0, mirror_sectors (m), DAMAGE_ANY & ~(1U << DAMAGE_LOST), &found))
+  if (may_drop)
     members_fail_wrong (m);
+  pace_review (m, may_drop);
 }
 
 void
@@ -132,7 +138,7 @@ monitor_watch_job (struct dm_mirror *m)
   if (m->log != NULL) {
     watch_legs (m);
     watch_caches (m);
-    watch_wrong_data (m);
+    watch_quality (m);
   }
   monitor_report_health (m);
   return clock_now () + ROUND_NSEC;
@@ -287,7 +293,7 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
   const struct member *l = members_leg (m, leg);
   struct bdev_stamp stamp;
 
-  if (!check_returning (m, leg, version))
+  if (!check_returning (m, leg, version) || proof_begin (m, leg, version))
     return false;
   if (bdev_stamp (l->region.bdev, &stamp) < 0) {
     if (members_reject (m, leg, REJECT_FOR_NOW, "it cannot be flushed"))
@@ -407,7 +413,7 @@ monitor_retry_job (struct dm_mirror *m)
     edits_stamp_left (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);
-    else if (!m->options.read_only && members_begin_retry (m, i, false))
+    else if (!m->options.read_only && !proof_is_awaited (m, i) && members_begin_retry (m, i, false))
       retry (m, i);
   }
   /* No leg gives way to one whose file has just been deleted. */

@@ -31,6 +31,7 @@ struct dm_mirror {
   struct jobs *jobs;
   struct members *members;
   struct edits *edits;
+  struct pace *pace;
   struct leg_io *leg_io;
   struct mirror_damage *damage;
   struct repair_counts *repair_counts;
@@ -42,6 +43,8 @@ struct dm_mirror {
   struct sum_fill *sum_fill;
   struct edits_check *edits_check;
   struct release *release;
+  struct proofs *proofs;
+  struct watchdog *watchdog;
   struct monitor *monitor;
   struct checkpoint *checkpoint;
 };

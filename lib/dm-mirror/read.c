@@ -27,6 +27,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/pace.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/resync.h"
@@ -42,7 +43,7 @@ choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t c
 {
   edits_glance (m);
   legs = edits_prefer (m, preferably_not (legs, members_offline (m)));
-  legs = preferably_not (legs, members_write_mostly (m));
+  legs = preferably_not (preferably_not (legs, members_write_mostly (m)), pace_slow (m));
   if (m->options.policy == DM_MIRROR_READ_FIRST || (legs & (legs - 1)) == 0)
     return members_given_first (m, legs);
   const bool copying = members_recovering (m) != 0 && resync_rate (m) != 0;
@@ -314,6 +315,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
   unsigned long tried = 0;
   int r;
 
+  dm_mirror_rouse (m);
   members_await_doubt (m, sector, count);
   if (members_may_differ (m)) {
     const sector_t equal =
@@ -349,5 +351,6 @@ dm_mirror_prefetch (struct dm_mirror *m, sector_t sector, sector_t count)
   const unsigned int leg = choose_leg (m, members_in_sync (m), sector, count);
   const struct io_region *region = &members_leg (m, leg)->region;
 
+  dm_mirror_rouse (m);
   return bdev_prefetch (region->bdev, BYTES (region->sector + sector), BYTES (count));
 }

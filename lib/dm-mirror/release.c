@@ -79,13 +79,19 @@ release_free (struct release *r)
   g_free (r);
 }
 
+bool
+release_is_retired (const struct dm_mirror *m, unsigned int leg)
+{
+  return LOAD (m->release->retired) & 1UL << leg;
+}
+
 /* True if the leg has to be closed, and may not be yet. */
 static bool
 is_to_close (struct dm_mirror *m, unsigned int leg)
 {
   const struct member_state l = members_get (m, leg);
 
-  return l.is_open && !(LOAD (m->release->retired) & 1UL << leg) &&
+  return l.is_open && !release_is_retired (m, leg) &&
          (l.state == DM_MIRROR_REMOVED || (l.by_user && l.state == DM_MIRROR_FAILED));
 }
 
@@ -96,7 +102,7 @@ close_device (struct dm_mirror *m, unsigned int leg)
   edits_stamp_left (m, leg);
   clock_await_tick (); /* so that an edit from now on changes the file's time */
   const int r = bdev_release (members_bdev (m, leg));
-  return r == 0 ? NONE : r > 0 ? DEVICE_SHARED : NAME_UNSTABLE;
+  return r == 0 ? NONE : r > 0 ? DEVICE_SHARED : r == -ETIMEDOUT ? BUSY : NAME_UNSTABLE;
 }
 
 /* True if the copy of the log beside the leg, or that of the checksums, could not be closed. */
@@ -179,6 +185,7 @@ release_soon (struct dm_mirror *m, unsigned int leg)
       release_job (m);
     g_usleep (5000);
   } while (LOAD (r->closings[leg]) == before && is_to_close (m, leg) && !LOAD (r->suspended) &&
+           !(LOAD (r->holdup[leg]) == BUSY && bdev_is_given_up (members_bdev (m, leg))) &&
            clock_now () < end);
 }
 
@@ -191,8 +198,7 @@ release_why_open (const struct dm_mirror *m, unsigned int leg)
 bool
 dm_mirror_is_closed (struct dm_mirror *m, unsigned int leg)
 {
-  const struct block_device *bdev =
-    LOAD (m->release->retired) & 1UL << leg ? NULL : members_bdev (m, leg);
+  const struct block_device *bdev = release_is_retired (m, leg) ? NULL : members_bdev (m, leg);
 
   return bdev == NULL || (bdev_is_released (bdev) && !leg_io_is_busy (m, leg) &&
                           clock_now () >= LOAD (bdev->late_until));
@@ -254,6 +260,8 @@ release_reopen (struct dm_mirror *m, unsigned int leg, bool *changed, char **err
   enum holdup *holdup = &m->release->holdup[leg];
   char *message = NULL;
 
+  if (members_get (m, leg).is_open && bdev_is_given_up (members_bdev (m, leg)))
+    return REFUSE (error, "region '%s': " BDEV_HANGS, members_leg (m, leg)->name);
   if (*holdup >= LEG_LOCKED_OUT && is_to_close (m, leg))
     close_leg (m, leg); /* another file may have taken its place since the last look */
   const bool closed = members_get (m, leg).is_open && bdev_is_released (members_bdev (m, leg));

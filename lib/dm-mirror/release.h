@@ -41,4 +41,7 @@ extern bool release_reopen (struct dm_mirror *m, unsigned int leg, bool *changed
 extern int release_next_slot (struct dm_mirror *m, unsigned long kept);
 extern void release_free_slot (struct dm_mirror *m);
 
+/* True of the slot of a removed leg whose device may be gone: see JOBS_VISIT. */
+extern bool release_is_retired (const struct dm_mirror *m, unsigned int leg);
+
 #endif /* DMIO_RELEASE_H */

@@ -17,6 +17,7 @@
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
+#include "dm-mirror/pace.h"
 #include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
@@ -88,6 +89,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
     const char *why_open = l->by_user ? release_why_open (m, l->slot) : NULL;
     g_autofree char *reason = why_open != NULL ? l->reason : NULL;
 
+    l->slow = pace_slow (m) & 1UL << l->slot;
     if (reason != NULL)
       l->reason = g_strdup_printf ("%s; %s", reason, why_open);
     if (l->reason == NULL && members_questioned (m) & 1UL << l->slot)

@@ -23,10 +23,12 @@
 
 #include <string.h>
 
+#include "block-device/file/guard.h"
 #include "dm-mirror/hold.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/pace.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/resync.h"
@@ -176,20 +178,6 @@ excuse (unsigned long *failed, struct dm_io_result *results, int error)
   return *failed != before;
 }
 
-/* Record what is about to be written (W1, E4), and set *ABSENT.  False if it must not be. */
-static bool
-begin_write (struct dm_mirror *m, struct write_sums *sums, sector_t sector, sector_t count,
-             unsigned long *absent)
-{
-  if (!members_have_quorum (m, ~0UL, sector, count) || (sums != NULL && !prepare_sums (m, sums)) ||
-      dm_log_begin (m->log, sector, count, absent) < 0)
-    return false;
-  if (sums == NULL || dm_sum_begin_write (m->sums, &sums->write) == 0)
-    return true;
-  dm_log_end (m->log, sector, count);
-  return false;
-}
-
 /* DONE: the legs that have done the request, if it has succeeded; REFUSED: none has begun it. */
 static bool
 end_sums (struct dm_mirror *m, struct write_sums *sums, unsigned long done, bool refused, bool fua)
@@ -214,40 +202,129 @@ without_dropped (struct dm_mirror *m, unsigned long legs)
   return dm_log_await_drops (m->log) == 0 ? preferably_not (legs, ~written) : legs;
 }
 
-/* Called with the range locked.  SUMS is NULL if there are no checksums. */
+/* A write under its range lock.  Its thread may be caught in the log, in the journal or on a leg
+ * (P2).  Then a deputy goes on from that step, and unlocks the range; the thread only answers late.
+ */
+struct write {
+  struct guard_deputy deputy;
+  struct dm_mirror *mirror;
+  const struct dm_io_request *request;
+  sector_t sector, count;
+  struct write_sums *sums; /* NULL if there are no checksums */
+  struct range_lock range;
+  bool is_lone; /* see pace_wants_lone_write */
+  unsigned int losses;
+  unsigned long legs, absent;
+  enum { STEP_LOG, STEP_JOURNAL, STEP_LEGS } step;
+  bool ok;
+  struct dm_io_result *results;
+};
+
+/* Record what is about to be written (W1, E4).  False if this thread must not write it. */
 static bool
-write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_sums *sums,
-            sector_t sector, sector_t count, struct dm_io_result *results)
+begin_write (struct write *w)
 {
-  const unsigned int losses = members_losses (m);
-  unsigned long absent = 0, legs = members_all (m);
+  struct dm_mirror *m = w->mirror;
 
-  if (m->log != NULL && !begin_write (m, sums, sector, count, &absent)) {
-    memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
-    return false;
+  if (w->step == STEP_LOG) {
+    if (dm_log_begin (m->log, w->sector, w->count, &w->absent) < 0)
+      return false;
+    if (w->deputy.has_taken_over) { /* it has begun anew */
+      dm_log_end (m->log, w->sector, w->count);
+      return false;
+    }
+    w->step = STEP_JOURNAL;
   }
-  /* A leg may have joined before dm_log_begin: then it is not absent, and would miss this write. */
-  legs = without_dropped (m, (legs | members_written (m)) & ~absent);
-  unsigned long failed = leg_io_run (m, req, legs, sector, count, results);
-  const bool refused = req->flags & BDEV_FAST_ZERO && excuse (&failed, results, BDEV_REFUSED);
-  const bool slow = req->flags & BDEV_FAST_ZERO && excuse (&failed, results, BDEV_DONE_SLOWLY);
-  bool ok = conclude (m, req, sector, count, legs, failed, results);
+  const bool ok = w->sums == NULL || dm_sum_begin_write (m->sums, &w->sums->write) == 0;
 
-  if (sums != NULL)
-    ok = end_sums (m, sums, refused || !ok ? 0 : legs & ~failed, refused && failed == 0,
+  if (!ok && !w->deputy.has_taken_over)
+    dm_log_end (m->log, w->sector, w->count);
+  w->step = STEP_LEGS;
+  return ok && !w->deputy.has_taken_over;
+}
+
+/* It was sent to LEGS, and has FAILED on these. */
+static bool
+end_write (const struct write *w, unsigned long legs, unsigned long failed)
+{
+  struct dm_mirror *m = w->mirror;
+  const struct dm_io_request *req = w->request;
+  const bool refused = req->flags & BDEV_FAST_ZERO && excuse (&failed, w->results, BDEV_REFUSED);
+  const bool slow = req->flags & BDEV_FAST_ZERO && excuse (&failed, w->results, BDEV_DONE_SLOWLY);
+  bool ok = conclude (m, req, w->sector, w->count, legs, failed, w->results);
+
+  if (req->op == DM_IO_WRITE)
+    pace_note (m, w->is_lone ? PACE_LONE_WRITE : PACE_WRITE, w->count, legs & ~failed, w->results);
+  if (w->sums != NULL)
+    ok = end_sums (m, w->sums, refused || !ok ? 0 : legs & ~failed, refused && failed == 0,
                    req->flags & DM_IO_FUA) &&
          ok;
-  if (sums != NULL && losses != members_losses (m)) /* it may have entered the journal since */
+  if (w->sums != NULL && w->losses != members_losses (m)) /* it may be in the journal since */
     dm_sum_doubt (m->sums);
   if (ok && !refused)
-    mirror_damage_remove (m, DAMAGE_ANY, sector, count);
+    mirror_damage_remove (m, DAMAGE_ANY, w->sector, w->count);
   if (m->log != NULL)
-    dm_log_end (m->log, sector, count);
+    dm_log_end (m->log, w->sector, w->count);
   if (ok && req->op == DM_IO_WRITE_ZEROES && (refused || slow)) {
-    results[FIRST (legs)].error = BDEV_REFUSED;
+    w->results[FIRST (legs)].error = BDEV_REFUSED;
     return false;
   }
-  return ok && losses == members_losses (m);
+  return ok && w->losses == members_losses (m);
+}
+
+/* Do the steps that are left, and unlock the range. */
+static void
+go_on (struct write *w)
+{
+  struct dm_mirror *m = w->mirror;
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  unsigned long legs = 0, failed = 0;
+
+  if (w->step == STEP_LEGS || begin_write (w)) {
+    /* A leg may have joined before dm_log_begin: then it is not absent, and would miss this write.
+     */
+    legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
+    failed = leg_io_run (m, w->request, legs, w->sector, w->count, results);
+  }
+  guard_set_deputy (NULL);
+  if (w->deputy.has_taken_over)
+    return;
+  memset (w->results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
+  FOR_EACH_LEG (i, legs)
+    w->results[i] = results[i];
+  w->ok = legs != 0 && end_write (w, legs, failed);
+  range_unlock (m->ranges, &w->range);
+}
+
+static void
+take_over (struct guard_deputy *deputy)
+{
+  struct write *w = (struct write *)deputy;
+
+  if (w->step == STEP_JOURNAL)
+    dm_sum_end_write (w->mirror->sums, &w->sums->write, DM_SUM_REFUSED);
+  go_on (w);
+}
+
+/* Called with the range locked, which it unlocks.  With a majority the thread also has its turn
+ * among those that are held, so it must not be caught.
+ */
+static void
+write_legs (struct write *w)
+{
+  struct dm_mirror *m = w->mirror;
+
+  w->losses = members_losses (m);
+  w->legs = members_all (m);
+  w->step = m->log != NULL ? STEP_LOG : STEP_LEGS;
+  if (m->log != NULL && (!members_have_quorum (m, ~0UL, w->sector, w->count) ||
+                         (w->sums != NULL && !prepare_sums (m, w->sums)))) {
+    memset (w->results, 0, dm_mirror_num_legs (m) * sizeof w->results[0]);
+    range_unlock (m->ranges, &w->range);
+    return;
+  }
+  guard_set_deputy (m->has_majority ? NULL : &w->deputy);
+  go_on (w);
 }
 
 /* Lock the range when none of its chunks is in doubt on all legs in sync any more (S5).  The lock
@@ -256,8 +333,11 @@ write_legs (struct dm_mirror *m, const struct dm_io_request *req, struct write_s
  * this range before it is unlocked.
  */
 static bool
-lock_range (struct dm_mirror *m, struct range_lock *range, sector_t sector, sector_t count)
+lock_range (struct write *w)
 {
+  struct dm_mirror *m = w->mirror;
+  const sector_t sector = w->sector, count = w->count;
+
   for (;;) {
     members_await_doubt (m, sector, count);
     regain_quorum (m, sector, count);
@@ -265,10 +345,13 @@ lock_range (struct dm_mirror *m, struct range_lock *range, sector_t sector, sect
     const sector_t first = sums ? sector - sector % DM_SUM_SECTORS : sector;
     const sector_t end = sums ? dm_sum_blocks (sector + count) * DM_SUM_SECTORS : sector + count;
 
-    range_lock (m->ranges, range, first, end - first);
-    if (sums == dm_sum_is_on (m->sums) && !members_must_await_doubt (m, sector, count))
+    w->is_lone = w->request->op == DM_IO_WRITE && pace_wants_lone_write (m);
+    range_lock (m->ranges, &w->range, w->is_lone ? 0 : first,
+                w->is_lone ? UINT64_MAX : end - first);
+    if (sums == dm_sum_is_on (m->sums) && !members_must_await_doubt (m, sector, count) &&
+        (!w->is_lone || pace_wants_lone_write (m)))
       return sums;
-    range_unlock (m->ranges, range);
+    range_unlock (m->ranges, &w->range);
   }
 }
 
@@ -296,8 +379,8 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
     .flags = op == DM_IO_DISCARD ? flags | BDEV_FAST_ZERO : flags,
     .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = (void *)data },
   };
+  struct write w = { { .take_over = take_over }, m, &req, sector, count, .results = results };
   struct write_sums sums;
-  struct range_lock range;
 
   jobs_note_request (m);
   /* It would do nothing but make chunks dirty, whose holes are written as zeroes after a crash. */
@@ -307,13 +390,14 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   }
   if (members_may_differ (m) && dm_sum_is_on (m->sums))
     reconcile_ends (m, sector, sector + count);
-  const bool with_sums = lock_range (m, &range, sector, count);
+  const bool with_sums = lock_range (&w);
   sums.data = op == DM_IO_WRITE ? data : NULL;
   sums.sector = sector;
   sums.end = sector + count;
   sums.values = NULL;
-  const bool ok = write_legs (m, &req, with_sums ? &sums : NULL, sector, count, results);
-  range_unlock (m->ranges, &range);
+  w.sums = with_sums ? &sums : NULL;
+  write_legs (&w);
+  const bool ok = w.ok;
   if (with_sums && sums.values != sums.few)
     g_free (sums.values);
   /* FUA has not covered the rest of a block, so its checksum would not be sure after a crash. */
@@ -356,7 +440,9 @@ flush_once (struct dm_mirror *m, struct dm_io_result *results)
   if (with_sums)
     dm_sum_begin_flush (m->sums, &sums);
   const unsigned long legs = m->log != NULL ? members_written (m) : members_all (m);
-  bool ok = conclude (m, &req, 0, 0, legs, leg_io_run (m, &req, legs, 0, 0, results), results);
+  const unsigned long failed = leg_io_run (m, &req, legs, 0, 0, results);
+  bool ok = conclude (m, &req, 0, 0, legs, failed, results);
+  pace_note (m, PACE_FLUSH, 0, legs & ~failed, results);
   if (m->log == NULL)
     return ok;
   /* A leg that another thread is just dropping was not flushed: that has to be durable first. */

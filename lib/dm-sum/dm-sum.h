@@ -274,4 +274,7 @@ struct dm_sum_status {
 /* Does not wait. */
 extern void dm_sum_get_status (struct dm_sum *sums, struct dm_sum_status *status);
 
+/* Give up the copies that hang: see block-device/hangs.h.  Never waits. */
+extern void dm_sum_watch_hangs (struct dm_sum *s, struct hang_watch *watch);
+
 #endif /* DMIO_DM_SUM_H */

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "block-device/file/guard.h"
 #include "dm-sum/sum-private.h"
 
 /* So many pages are copied in one call of dm_sum_tend. */
@@ -418,6 +419,8 @@ sum_tend (struct dm_sum *s)
 bool
 sum_make_ready (struct dm_sum *s)
 {
+  struct guard_deputy *deputy = guard_set_deputy (NULL); /* it could not take over the locks */
+
   pthread_mutex_unlock (&s->lock);
   sum_lock_both (s);
   for (bool more = true; more && s->current != 0 && (!sum_is_ready (s) || sum_is_crowded (s));) {
@@ -428,5 +431,6 @@ sum_make_ready (struct dm_sum *s)
     more = sum_usable (s) != 0 ? s->lapses != lapses : sum_tend (s) || await_closing (s);
   }
   pthread_mutex_unlock (&s->tending);
+  guard_set_deputy (deputy);
   return s->current == 0 || sum_is_ready (s);
 }

@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/notice.h"
+#include "block-device/hangs.h"
 #include "dm-sum/sum-private.h"
 
 /* The delay before a copy that was dropped is tried again. */
@@ -142,6 +143,33 @@ sum_follow_log (struct dm_sum *s)
   set_failing (s, orphans);
   sum_drop_copies (s, sum_usable (s) != 0 ? orphans : orphans & ~s->current);
   return orphans & s->current;
+}
+
+/* A write that is caught reports no error, so its copy fails here.  The device below a window may
+ * have been given up by the log.
+ */
+void
+dm_sum_watch_hangs (struct dm_sum *s, struct hang_watch *watch)
+{
+  pthread_mutex_lock (&s->lock);
+  struct hang_group copies = { .in_use = s->current,
+                               .whole = sum_usable (s),
+                               .unwanted = ~s->written & ~s->opening };
+  unsigned long of_log = 0;
+
+  for (unsigned int i = 0; i < SUM_MAX_COPIES; i++) {
+    copies.bdevs[i] = s->copies[i].closing ? NULL : s->copies[i].region.bdev;
+    if (copies.bdevs[i] != NULL && copies.bdevs[i]->file == NULL)
+      of_log |= 1UL << i;
+  }
+  const struct hang_verdict verdict = hangs_find (watch, &copies);
+
+  hangs_give_up (&copies, verdict.hung & ~of_log);
+  FOR_EACH_COPY (i, s->written & ~s->failing)
+    if (bdev_is_given_up (s->copies[i].region.bdev))
+      sum_fail_copy (s, i, "their place does not answer");
+  hangs_take_back (&copies, verdict.drained & ~of_log);
+  pthread_mutex_unlock (&s->lock);
 }
 
 /*----------------------------------------------------------------------

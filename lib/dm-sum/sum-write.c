@@ -87,7 +87,7 @@ dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
     r = write_lead (s);
   }
   pthread_mutex_unlock (&s->lock);
-  if (r < 0)
+  if (r < 0 && w->link.data != NULL) /* else this thread was caught, and its deputy has ended it */
     dm_sum_end_write (s, w, DM_SUM_REFUSED);
   return r;
 }
@@ -129,6 +129,7 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
       sum_change (s, &change, w->ticket);
   }
   g_queue_unlink (&j->writes, &w->link);
+  w->link.data = NULL;
   if (outcome == DM_SUM_DONE && (!w->announced || w->position < j->forced_at))
     r = write_lead (s);
   if (!sum_is_ready (s) || sum_is_crowded (s))

@@ -514,6 +514,8 @@ make_mirror (struct volume *v, char **error)
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
   struct dm_mirror_options options = {
     .policy = p->read,
+    .slow = p->slow,
+    .log_of = machine_log_of,
     .log = v->log,
     .degraded = p->degraded,
     .larger = p->grow,
@@ -732,6 +734,8 @@ volume_assemble (struct volume *v, char **error)
   bool ok = p->log_none || discover (&v->found, p, NULL, 0, &v->owner, error);
 
   v->devices = devices_new (p->timeout, p->readonly);
+  if (!p->log_none)
+    devices_guard (v->devices);
   if (ok && p->num_regions == 0 && p->num_logs == 0)
     ok = params_check_members (p, error);
   if (ok && p->label_disks && p->init != INIT_NOT_SAID)

@@ -28,7 +28,7 @@
 
 struct devices {
   unsigned int timeout;
-  bool read_only;
+  bool read_only, are_guarded;
   pthread_mutex_t lock; /* owns the rest; a leaf, never held over I/O */
   GArray *open;         /* a copy of each struct device that is open */
   GSList *retired;      /* devices of removed legs: the mirror may still refer to them */
@@ -55,6 +55,12 @@ devices_free (struct devices *all)
   g_array_unref (all->open);
   pthread_mutex_destroy (&all->lock);
   g_free (all);
+}
+
+void
+devices_guard (struct devices *all)
+{
+  all->are_guarded = true;
 }
 
 bool
@@ -345,8 +351,9 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
 {
   const unsigned int to_write = d->spec->is_log ? BDEV_REMAKE : 0;
   const struct dm_bdev_options options = {
-    .flags = d->direct | BDEV_IN_PARTS | (all->read_only ? DM_BDEV_READ_ONLY : to_write),
-    .timeout = all->timeout,
+    .flags = d->direct | BDEV_IN_PARTS | (all->read_only ? DM_BDEV_READ_ONLY : to_write) |
+             (all->are_guarded ? BDEV_GUARDED : 0) | (d->spec->timeout != 0 ? BDEV_OWN_TIMEOUT : 0),
+    .timeout = d->spec->timeout != 0 ? d->spec->timeout : all->timeout,
   };
 
   d->opening =

@@ -44,6 +44,8 @@ enum {
  * overlay on it (M4).  devices_free closes those that were retired.
  */
 extern struct devices *devices_new (unsigned int timeout, bool read_only);
+/* Before any is opened: requests to files and disks can be left behind (P2). */
+extern void devices_guard (struct devices *all);
 extern bool devices_are_read_only (const struct devices *all);
 extern void devices_free (struct devices *all);
 /* End the threads of all devices, so that the process can fork. */

@@ -17,7 +17,6 @@
 #include "volume/record.h"
 #include "volume/tag.h"
 
-#define MAX_TIMEOUT 86400 /* seconds */
 #define MIN_CACHE_KIB 16
 #define MIN_CHUNK (DM_LOG_MIN_CHUNK * DM_IO_SECTOR_SIZE)
 #define MAX_CHUNK (DM_LOG_MAX_CHUNK * DM_IO_SECTOR_SIZE)
@@ -122,17 +121,18 @@ set_log_quorum (struct params *p, const char *value, char **error)
 static bool
 set_timeout (struct params *p, const char *value, char **error)
 {
-  uint64_t usec;
-  const char *why = value_parse_duration (value, &usec);
+  return spec_parse_timeout (value, &p->timeout, error);
+}
 
-  if (why == NULL && usec % G_USEC_PER_SEC != 0)
-    why = "it is not a whole number of seconds";
-  else if (why == NULL && (usec == 0 || usec / G_USEC_PER_SEC > MAX_TIMEOUT))
-    why = "it is out of range";
-  p->timeout = usec / G_USEC_PER_SEC;
-  return why == NULL ||
-         refuse (error, "%s; give a number of seconds from 1 to %d, or a time such as 30s or 5m",
-                 why, MAX_TIMEOUT);
+static bool
+set_slow (struct params *p, const char *value, char **error)
+{
+  p->slow = value_is (value, "drop") ? DM_MIRROR_SLOW_DROP :
+            value_is (value, "keep") ? DM_MIRROR_SLOW_KEEP :
+                                       DM_MIRROR_SLOW_AUTO;
+  return p->slow != DM_MIRROR_SLOW_AUTO || value_is (value, "auto") ||
+         refuse (error, "it can be auto (take a slow leg out if two are left), drop (if one is) "
+                        "or keep");
 }
 
 static bool
@@ -272,7 +272,7 @@ parse_time (const char *value, uint64_t *nsec, char **error)
   uint64_t usec = 0;
   const char *why = value_parse_duration (value, &usec);
 
-  if (why == NULL && usec / G_USEC_PER_SEC > UINT64_C (366) * MAX_TIMEOUT)
+  if (why == NULL && usec / G_USEC_PER_SEC > UINT64_C (366) * 24 * 3600)
     why = "it is out of range";
   *nsec = usec * 1000;
   return why == NULL || refuse (error, "%s; give a time such as 90s or 10m, or 0", why);
@@ -308,6 +308,7 @@ static const struct {
   { "control", set_control, .of_log = false },
   { "read", set_read, .is_setting = true },
   { "timeout", set_timeout, .is_setting = true },
+  { "slow", set_slow, .of_log = true, .is_setting = true },
   { "name", set_name, .of_log = true, .is_setting = true },
   { "volume", set_volume, .of_log = true },
   { "state", set_state, .of_log = true },
@@ -334,7 +335,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
       "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, retry=yes, "
       "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
-      "reconnect-window=TIME, "
+      "reconnect-window=TIME, slow=auto|drop|keep, "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
       "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
       "timeout=SECONDS (a file with '=' in its "

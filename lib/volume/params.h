@@ -32,6 +32,7 @@ struct params {
   uint64_t chunk;      /* bytes; 0: not said */
   unsigned int quorum; /* 0: not said */
   enum dm_mirror_read read;
+  enum dm_mirror_slow slow;
   unsigned int timeout; /* seconds; 0: the default */
   enum params_log_quorum log_quorum;
   bool degraded, takeover, retry, grow;

@@ -42,6 +42,7 @@ volume_may_change (struct volume *v, bool needs_copy, char **error)
 
   if (!is_writable (v, error))
     return false;
+  dm_mirror_rouse (v->mirror); /* for its watchdog */
   if (v->log == NULL)
     return refuse (
       error, "this mirror has no log (log=none), so what a leg misses could not be remembered");

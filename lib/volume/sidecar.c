@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/path.h"
+#include "block-device/file/guard.h"
 #include "block-device/file/open-file.h"
 #include "dm-io/overlay.h"
 #include "dm-sum/sum-format.h"
@@ -26,7 +27,9 @@ sidecar_file_mode (const char *path)
 {
   struct stat st;
 
-  return stat (path, &st) == 0 && S_ISREG (st.st_mode) ? st.st_mode & 0666 : 0;
+  return !guard_path_hangs (path, NULL) && stat (path, &st) == 0 && S_ISREG (st.st_mode) ?
+           st.st_mode & 0666 :
+           0;
 }
 
 static char *
@@ -71,9 +74,18 @@ sidecar_path (const char *place, const char *suffix)
 {
   AUTO_SPEC *spec = place != NULL ? spec_parse_log (place, NULL) : NULL;
 
-  if (spec == NULL || spec->is_uri || !g_file_test (spec->device, G_FILE_TEST_IS_REGULAR))
+  if (spec == NULL || spec->is_uri || guard_path_hangs (spec->absolute, NULL) ||
+      !g_file_test (spec->device, G_FILE_TEST_IS_REGULAR))
     return NULL;
   return sidecar_of_copy (spec, suffix);
+}
+
+bool
+sidecar_hangs (const char *place)
+{
+  AUTO_SPEC *spec = spec_parse_log (place, NULL);
+
+  return spec != NULL && guard_path_hangs (spec->absolute, NULL);
 }
 
 bool
@@ -95,7 +107,8 @@ char *
 sidecar_read_link (const struct spec *region)
 {
   g_autofree char *link = sidecar_log_path (region), *directory = NULL;
-  g_autofree char *target = link != NULL ? g_file_read_link (link, NULL) : NULL;
+  g_autofree char *target =
+    link != NULL && !guard_path_hangs (link, NULL) ? g_file_read_link (link, NULL) : NULL;
   char *real;
 
   if (target == NULL)
@@ -111,6 +124,8 @@ sidecar_make_link (const char *path, const char *target)
   g_autofree char *new = g_strconcat (path, ".new", NULL);
   int err;
 
+  if (guard_path_hangs (path, NULL))
+    return ETIMEDOUT;
   if ((unlink (new) == -1 && errno != ENOENT) || symlink (target, new) == -1)
     return errno;
   err = rename (new, path) == -1 ? errno : 0;
@@ -218,12 +233,16 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
     was_open ? g_strdup (dm_bdev_name (region->bdev)) : sidecar_path (place, SIDECAR_SUMS);
   const char *why;
 
+  if (sidecar_hangs (place)) {
+    refuse (error, "their place does not answer");
+    return -EIO;
+  }
   if (path == NULL)
     return -ENOTSUP;
   if (!was_open && sectors == 0 && is_absent (path))
     return -ENOENT;
-  if ((!was_open &&
-       !(create_sums (path, place, size, error) && open_locked (path, 0, region, error))) ||
+  if ((!was_open && !(create_sums (path, place, size, error) &&
+                      open_locked (path, BDEV_GUARDED, region, error))) ||
       !check_sized (path, bdev_place (region->bdev) == BDEV_IN_PLACE ? 0 : -EEXIST, error))
     return -EIO;
   why = why_not_sums (region->bdev->file->fd, sectors);
@@ -244,7 +263,8 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
 static void
 close_sums (void *context, struct io_region *region, bool remove)
 {
-  if (remove && bdev_place (region->bdev) == BDEV_IN_PLACE)
+  if (remove && !guard_path_hangs (dm_bdev_name (region->bdev), NULL) &&
+      bdev_place (region->bdev) == BDEV_IN_PLACE)
     unlink (dm_bdev_name (region->bdev));
   dm_bdev_close (region->bdev);
 }
@@ -260,7 +280,7 @@ open_sums_to_read (void *context, const char *place, sector_t sectors, struct io
   if (region->bdev == NULL) {
     if (path == NULL || is_absent (path))
       return -ENOTSUP;
-    if (!open_locked (path, DM_BDEV_READ_ONLY, region, error))
+    if (!open_locked (path, DM_BDEV_READ_ONLY | BDEV_GUARDED, region, error))
       return -EIO;
     region->bdev = overlay_open (region->bdev, UINT64_MAX);
   }

@@ -73,4 +73,8 @@ extern void sidecar_discard (const struct spec *region, struct dm_log *log,
 extern bool sidecar_allows_no_log (struct spec *const *regions, unsigned int n,
                                    const struct volume_owner *owner, char **error);
 
+/* True if the copy of the log at PLACE does not answer, so that nothing beside it may be touched.
+ */
+extern bool sidecar_hangs (const char *place);
+
 #endif /* DMIO_VOLUME_SIDECAR_H */

@@ -15,11 +15,13 @@
 #include "base/escape.h"
 #include "base/value.h"
 #include "block-device/block-device.h"
+#include "block-device/file/guard.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-log/dm-log.h"
 #include "volume/spec.h"
 #include "volume/tag.h"
 
+#define MAX_TIMEOUT 86400 /* seconds */
 #define MAX_SECTORS (INT64_MAX / DM_IO_SECTOR_SIZE)
 
 /* Take the next field of *TEXT, up to a comma that is not doubled.  Then *TEXT is what
@@ -78,6 +80,35 @@ parse_direct (struct spec *spec, const char *text, char **error)
   return ok;
 }
 
+bool
+spec_parse_timeout (const char *text, unsigned int *seconds, char **error)
+{
+  uint64_t usec;
+  const char *why = value_parse_duration (text, &usec);
+
+  if (why == NULL && usec % G_USEC_PER_SEC != 0)
+    why = "it is not a whole number of seconds";
+  else if (why == NULL && (usec == 0 || usec / G_USEC_PER_SEC > MAX_TIMEOUT))
+    why = "it is out of range";
+  *seconds = usec / G_USEC_PER_SEC;
+  return why == NULL ||
+         refuse (error, "%s; give a number of seconds from 1 to %d, or a time such as 30s or 5m",
+                 why, MAX_TIMEOUT);
+}
+
+/* "default" takes back one that the log has recorded. */
+static bool
+parse_timeout (struct spec *spec, const char *text, char **error)
+{
+  const char *value = text + strlen ("timeout=");
+
+  if (spec->has_timeout)
+    return refuse (error, "timeout= is given twice");
+  spec->has_timeout = true;
+  return value_is (value, "default") || spec_parse_timeout (value, &spec->timeout, error) ||
+         refuse (error, "%s: %s", text, *error);
+}
+
 /* A plain number means the leg with that number. */
 bool
 spec_is_name (const char *text, char **error)
@@ -121,11 +152,15 @@ parse_option (struct spec *spec, const char *option, char **error)
   if (!spec->is_log && (value_is (option, "write-mostly") || has_key (option, "write-mostly=")))
     return parse_switch (option, "write-mostly", &spec->has_write_mostly, &spec->write_mostly,
                          error);
+  if (!spec->is_log && has_key (option, "timeout="))
+    return parse_timeout (spec, option, error);
   if (!spec->is_log && has_key (option, "name="))
     return parse_name (spec, option, error);
   return refuse (
     error, "unknown option '%s'; known are sector=N%s (',,' stands for a comma in the path)",
-    option, spec->is_log ? " and count=N" : ", count=N, direct=on|off, write-mostly and name=NAME");
+    option,
+    spec->is_log ? " and count=N" :
+                   ", count=N, direct=on|off, timeout=SECONDS, write-mostly and name=NAME");
 }
 
 /* A wrong URI stays as it is: the attempt to open it reports what is wrong. */
@@ -261,8 +296,10 @@ spec_canonical_path (const struct spec *spec)
   g_autofree char *directory = g_path_get_dirname (spec->absolute);
   g_autofree char *file = g_path_get_basename (spec->absolute);
   g_autofree char *real = NULL;
-  char *path = realpath (spec->absolute, NULL);
+  char *path = NULL;
 
+  if (!guard_path_hangs (spec->absolute, &path))
+    path = realpath (spec->absolute, NULL);
   if (path != NULL)
     return path;
   real = realpath (directory, NULL);
@@ -293,6 +330,8 @@ spec_recorded_options (const struct spec *spec)
     g_string_append_printf (options, ",count=%" PRIu64, spec->count);
   if (spec->direct != 0)
     g_string_append (options, spec->direct == DM_BDEV_DIRECT ? ",direct=on" : ",direct=off");
+  if (spec->timeout != 0)
+    g_string_append_printf (options, ",timeout=%u", spec->timeout);
   if (spec->write_mostly)
     g_string_append (options, ",write-mostly");
   return g_string_free (options, FALSE);
@@ -309,6 +348,7 @@ spec_inherit (struct spec **spec, const char *recorded, bool with_count)
   for (char **option = options; *option != NULL; option++)
     if ((has_key (*option, "count=") && with_count && !(*spec)->has_count) ||
         (has_key (*option, "direct=") && (*spec)->direct == 0) ||
+        (has_key (*option, "timeout=") && !(*spec)->has_timeout) ||
         (has_key (*option, "write-mostly") && !(*spec)->has_write_mostly))
       g_string_append_printf (all, ",%s", *option);
   text = spec_quote ((*spec)->device, all->str);

@@ -23,9 +23,10 @@ struct spec {
   bool is_log;      /* a log copy */
   bool is_uri;
   bool is_absent; /* a tag that no device has: see spec_parse_at_start */
-  bool has_sector, has_count, has_write_mostly;
+  bool has_sector, has_count, has_write_mostly, has_timeout;
   sector_t sector, count; /* 0 if not given */
   unsigned int direct;    /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
+  unsigned int timeout;   /* seconds; 0: that of the volume */
   bool write_mostly;
   char *name; /* NULL if not given */
   int refs;   /* not GLib's counted box, whose ordering ThreadSanitizer cannot see */
@@ -53,6 +54,9 @@ spec_release (struct spec **spec)
 /* refuse, with a message that begins with what SPEC is, and its text. */
 #define spec_refuse(error, spec, fmt, ...)                                                         \
   refuse (error, "%s '%s': " fmt, (spec)->what, (spec)->text, ##__VA_ARGS__)
+
+/* The value of timeout=, of a region or of a volume. */
+extern bool spec_parse_timeout (const char *text, unsigned int *seconds, char **error);
 
 /* False if SPEC is a relative path, which a running server cannot use. */
 extern bool spec_is_absolute (const struct spec *spec, char **error);

@@ -107,7 +107,7 @@ sim_revive (struct sim_device *dev)
   struct block_device *bdev = &dev->bdev;
 
   sim_devices_update ();
-  if (bdev->released)
+  if (bdev->released || bdev->given_up)
     return -EAGAIN;
   if (dev->dead)
     return -EIO;
@@ -132,7 +132,7 @@ bdev_glance (struct block_device *bdev, struct bdev_stamp *stamp)
   struct sim_device *dev = sim_device_of (bdev);
 
   *stamp = (struct bdev_stamp) {
-    .valid = !dev->remote && !bdev->released, .size = sim_device_size (dev), .mtime = dev->mtime,
+    .valid = !dev->remote && !bdev->released && !bdev->given_up, .size = sim_device_size (dev), .mtime = dev->mtime,
   };
 }
 
@@ -152,6 +152,9 @@ bdev_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
   sim_yield ();
   if (dev->remote)
     return 0;
+  sim_io_await_answer (bdev);
+  if (bdev->given_up)
+    return -ETIMEDOUT;
   if (sim_connection_error (bdev) != 0 || dev->flush_failed)
     return -EIO;
   sim_stabilize (dev, since);
@@ -169,6 +172,8 @@ bdev_touch (struct block_device *bdev)
   if (dev->remote || dev->is_overlay)
     return 0;
   sim_yield ();
+  if (bdev->given_up)
+    return -ETIMEDOUT;
   sim_note_change ();
   sim_check_limits (dev, "touched");
   sim_device_touch (dev);
@@ -196,7 +201,7 @@ bdev_touched (struct block_device *bdev, uint64_t date)
   const struct sim_device *dev = sim_device_of (bdev);
 
   return !dev->remote &&
-    (bdev->released || dev->renewed || MAX (dev->mtime, dev->ctime) > date);
+    (bdev->released || bdev->given_up || dev->renewed || MAX (dev->mtime, dev->ctime) > date);
 }
 
 static bool
@@ -233,7 +238,8 @@ bdev_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
   int i, r;
 
   sim_yield ();
-  r = sim_connection_error (bdev);
+  sim_io_await_answer (bdev);
+  r = bdev->given_up ? ETIMEDOUT : sim_connection_error (bdev);
   if (r != 0)
     return -r;
   for (i = 0; i < max && sector < end; i++, sector += n) {

@@ -49,7 +49,7 @@ bool
 sim_is_faulty (const struct sim_device *dev)
 {
   return dev->failing != 0 || dev->flush_failed || dev->dead ||
-    dev->bdev.offline || dev->bdev.failed || dev->num_bad > 0;
+    dev->bdev.offline || dev->bdev.failed || dev->bdev.given_up || dev->num_bad > 0;
 }
 
 bool

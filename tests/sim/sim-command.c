@@ -221,6 +221,8 @@ sim_assemble (char **error)
 
   say_devices (&line);
   say_settings (&line);
+  if (sim_with_hangs)
+    say (&line, "timeout=1");
   shuffle (&line, !phase.created && plan.init_sync);
   if (sim_verbose) {
     g_autofree char *text = g_strjoinv (" ", (char **)line.args);

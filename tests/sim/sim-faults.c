@@ -222,11 +222,45 @@ strike_one (void)
     strike (other, kind);
 }
 
+void
+sim_note_given_up (struct sim_device *dev)
+{
+  if (!plan.has_given_up)
+    sim_count (SIM_HANG_HISTORY);
+  plan.has_given_up = true;
+  if (dev->kind != SIM_SUMS)
+    sim_note_stray (dev);
+  if (dev->kind == SIM_LEG)
+    sim_oracle_leg_left ();
+  sim_update_losses ();
+}
+
+/* A file hangs for longer than timeout=, if possible with a change under way; often all of its disk does. */
+static void
+hang_file (void)
+{
+  struct sim_device *dev = pick_device ();
+  const bool whole_disk = sim_chance (&sim_plan, 40);
+
+  for (unsigned int i = 0; i < 10 && (dev->remote || !dev->is_open); i++)
+    dev = pick_device ();
+  for (unsigned int i = sim_pick (0, 3); i > 0; i--)
+    await_change (dev);
+  const uint64_t until = sim_now + sim_pick (1000, 12000) * UINT64_C (1000000);
+
+  sim_trace ("%s: hangs", dev->name);
+  for (unsigned int i = 0; i < sim_num_devices; i++)
+    if (sim_devices[i] == dev || (whole_disk && sim_devices[i]->number == dev->number))
+      sim_io_delay (sim_devices[i], until);
+}
+
 void *
 sim_bad_luck (void *unused)
 {
   unsigned int i;
 
+  for (i = sim_with_hangs ? sim_pick (1, 2) : 0; i > 0; i--)
+    hang_file ();
   for (i = 0; i < plan.faults; i++) {
     if (sim_chance (&sim_plan, 50))
       sim_sleep (sim_next (&sim_plan) % 300000);

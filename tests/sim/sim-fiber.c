@@ -61,6 +61,7 @@ struct context {
 };
 
 struct sim_fiber {
+  void *local;
   struct context context;
   enum state state;
   void *(*run) (void *);
@@ -205,6 +206,12 @@ switch_context (struct context *from, struct context *to)
 /*----------------------------------------------------------------------
  * The scheduler
  */
+
+void **
+sim_local (void)
+{
+  return &sim_self ()->local;
+}
 
 struct sim_fiber *
 sim_self (void)

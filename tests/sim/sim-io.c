@@ -18,6 +18,7 @@
 
 #include <glib.h>
 
+#include "block-device/file/guard.h"
 #include "sim.h"
 
 #define SECTOR DM_IO_SECTOR_SIZE
@@ -32,6 +33,8 @@ struct request {
   struct sim_fiber *fiber;      /* that waits for it */
   io_notify_fn fn;              /* or NULL */
   void *context;
+  struct guard_deputy *deputy;  /* if the fiber can be caught; */
+  struct sim_fiber *relief;     /* and who runs that, once it is */
 };
 
 struct op {
@@ -46,6 +49,7 @@ struct op {
   uint32_t next, stride;        /* their order */
   uint32_t limit;               /* where it fails; else count */
   bool started;
+  bool is_left;                 /* behind: its request is its own */
   uint32_t since;               /* a flush covers what had completed by this sim_tick */
   int error;
   uint64_t begun, not_before;
@@ -158,7 +162,7 @@ sim_io_uses (const struct block_device *bdev)
   unsigned int i;
 
   for (i = 0; i < num_ops; i++)
-    if (ops[i].handle == bdev)
+    if (ops[i].handle == bdev && !ops[i].is_left)
       return true;
   return false;
 }
@@ -177,7 +181,7 @@ start (struct op *op)
 {
   op->started = true;
   op->limit = op->count;
-  op->error = sim_connection_error (op->handle);
+  op->error = op->is_left && !op->dev->is_open ? 0 : sim_connection_error (op->handle);
   if (op->error != 0)
     op->limit = 0;
   else if (op->op == DM_IO_FLUSH)
@@ -206,7 +210,8 @@ read_one (struct op *op, uint32_t i)
 
   if (bad) {
     op->error = EIO;
-    sim_note_bad (op->request->fiber, op->dev, sector);
+    if (!op->is_left)
+      sim_note_bad (op->request->fiber, op->dev, sector);
   }
   if (bad || op->error != 0)
     memset (data_of (op, i), 0, SECTOR);
@@ -548,6 +553,79 @@ sim_io_cut (bool power)
 }
 
 /*----------------------------------------------------------------------
+ * Operations that are left behind
+ */
+
+uint64_t
+sim_io_oldest (const struct sim_device *dev)
+{
+  uint64_t oldest = SIM_NEVER;
+
+  for (unsigned int i = 0; i < num_ops; i++)
+    if (ops[i].handle == &dev->bdev)
+      oldest = MIN (oldest, ops[i].begun);
+  return oldest;
+}
+
+static void
+time_out (struct request *request, unsigned int index, uint64_t nsec)
+{
+  request->bits |= 1UL << index;
+  if (request->results != NULL)
+    request->results[index] = (struct dm_io_result) { .error = ETIMEDOUT, .nsec = nsec };
+}
+
+static void
+free_copy (unsigned long bits, void *data)
+{
+  g_free (data);
+}
+
+static void
+leave_behind (struct op *op)
+{
+  struct request *request = op->request, *own = g_new (struct request, 1);
+  const bool has_data = op->op == DM_IO_READ || op->op == DM_IO_WRITE;
+  char *data = g_malloc (has_data ? op->count * SECTOR + 1 : 1);
+
+  for (uint32_t i = 0; has_data && i < op->count; i++)
+    if (op->op == DM_IO_WRITE)
+      memcpy (data + i * SECTOR, data_of (op, i), SECTOR);
+    else
+      memset (data_of (op, i), 0, SECTOR);
+  *own = (struct request) { 1, .legs = request->legs, .mem = { .type = DM_IO_VM, .ptr.vm = data },
+                            .fn = free_copy, .context = data };
+  op->request = own;
+  op->is_left = true;
+  if (changes (op->op))
+    sim_count (SIM_LEFT_BEHIND + op->dev->kind);
+  time_out (request, op->index, sim_now - op->begun);
+  if (--request->pending == 0)
+    end_request (request);
+}
+
+static void *
+relieve (void *deputy)
+{
+  ((struct guard_deputy *) deputy)->take_over (deputy);
+  return NULL;
+}
+
+void
+sim_io_leave_behind (struct sim_device *dev)
+{
+  for (struct op *op = ops; op < ops + num_ops; op++)
+    if (op->handle != &dev->bdev || op->is_left)
+      continue;
+    else if (op->request->deputy == NULL)
+      leave_behind (op);
+    else {
+      sim_count (SIM_CAUGHT + dev->kind);
+      op->request->relief = sim_spawn (relieve, op->request->deputy, "deputy");
+    }
+}
+
+/*----------------------------------------------------------------------
  * Requests
  */
 
@@ -651,6 +729,49 @@ trace_request (const struct dm_io_request *req, unsigned int n,
                (unsigned) where[i].count);
 }
 
+void
+sim_io_await_answer (struct block_device *bdev)
+{
+  struct request request = { .mem = { .type = DM_IO_VM, .ptr.vm = &request }, .fiber = sim_self () };
+
+  if (bdev_is_guarded (bdev) && !bdev->given_up && sim_device_of (bdev)->slow_until > sim_now)
+    add_op (&request, &(struct dm_io_request) { .op = DM_IO_READ }, 0, &(struct io_region) { .bdev = bdev });
+  while (request.pending > 0)
+    sim_block (&request, SIM_NEVER, "I/O");
+}
+
+/* As the library does, a fiber with a deputy writes to files one after another, before all else.  Returns the regions
+ * that it is done with: all, if it was caught.
+ */
+static unsigned long
+run_seated (struct request *request, const struct dm_io_request *req, unsigned int n, const struct io_region *where)
+{
+  unsigned long done = 0;
+
+  if (!sim_with_hangs || req->fn != NULL || req->op != DM_IO_WRITE || req->flags != 0 || *sim_local () == NULL)
+    return 0;
+  for (unsigned int i = 0; i < n; i++)
+    if (sim_device_of (where[i].bdev)->kind == SIM_LEG)
+      request->legs |= 1UL << sim_device_of (where[i].bdev)->number;
+  request->deputy = *sim_local ();
+  for (unsigned int i = 0; i < n && request->relief == NULL; i++)
+    if (bdev_is_guarded (where[i].bdev) && !where[i].bdev->given_up && sim_chance (&sim_media, 70)) {
+      check_region (req, &where[i]);
+      add_op (request, req, i, &where[i]);
+      while (request->pending > 0)
+        sim_block (request, SIM_NEVER, "I/O");
+      done |= 1UL << i;
+    }
+  request->deputy = NULL;
+  if (request->relief == NULL)
+    return done;
+  sim_join (request->relief);
+  guard_set_deputy (NULL)->has_taken_over = true;
+  for (unsigned int i = 0; i < n; i++)
+    time_out (request, i, 0);
+  return ~0UL;
+}
+
 int
 dm_io (const struct dm_io_request *req, unsigned int n,
        const struct io_region *where, unsigned long *error_bits)
@@ -670,7 +791,14 @@ dm_io (const struct dm_io_request *req, unsigned int n,
     trace_request (req, n, where);
   if (req->results != NULL)
     memset (req->results, 0, n * sizeof req->results[0]);
+  const unsigned long seated = run_seated (request, req, n, where);
   for (i = 0; i < n; i++) {
+    if (seated & 1UL << i)
+      continue;
+    if (where[i].bdev->given_up && !nothing) {
+      time_out (request, i, 0);
+      continue;
+    }
     check_region (req, &where[i]);
     if (nothing && req->flags & BDEV_FAST_ZERO) {
       req->results[i].error = BDEV_REFUSED;

@@ -94,6 +94,8 @@ open_device (const char *name, unsigned int flags, int if_absent, char **error)
 
   if (dev == NULL)
     return refuse_open (name, if_absent, error);
+  if ((dev->bdev.given_up || !dev->is_open) && sim_io_oldest (dev) != SIM_NEVER)
+    return refuse_open (name, ETIMEDOUT, error);
   if (flags & BDEV_NO_LOCK || (dev->is_open && dev->bdev.released && dev->kind != SIM_SUMS))
     return sim_open_to_read (dev);
   if (dev->is_open)
@@ -144,7 +146,7 @@ dm_bdev_close (struct block_device *bdev)
     return;
   }
   sim_trace ("%s: closed for good", dev->name);
-  dev->is_open = dev->bdev.released = false;
+  dev->is_open = dev->bdev.released = dev->bdev.given_up = false;
   sim_note_open (dev);
   sim_yield ();
 }
@@ -155,6 +157,8 @@ bdev_release (struct block_device *bdev)
   struct sim_device *dev = sim_device_of (bdev);
 
   sim_yield ();
+  if (bdev->given_up)
+    return -ETIMEDOUT;
   sim_trace ("%s: closed", dev->name);
   dev->closed = true;
   __atomic_store_n (&bdev->released, true, __ATOMIC_RELEASE);
@@ -189,7 +193,7 @@ void
 sim_close_all (void)
 {
   for (unsigned int i = 0; i < sim_num_devices; i++) {
-    sim_devices[i]->is_open = sim_devices[i]->bdev.released = false;
+    sim_devices[i]->is_open = sim_devices[i]->bdev.released = sim_devices[i]->bdev.given_up = false;
     sim_devices[i]->before_open = NULL;
   }
 }

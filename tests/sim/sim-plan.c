@@ -201,6 +201,8 @@ make_devices (void)
 void
 sim_make_plan (void)
 {
+  plan.has_given_up = false;
+  sim_after_give_up = sim_note_given_up;
   plan_volume ();
   plan_course ();
   make_devices ();

@@ -23,6 +23,7 @@ struct plan {
   bool init_sync;
   bool beside;                  /* no log=: copies are beside legs, and fail with them */
   bool clock_jumps;
+  bool has_given_up;            /* a device, so far */
   uint64_t resync_rate;
   unsigned int phases, clients, requests, faults;
   uint32_t hot;                 /* where most requests go */
@@ -77,6 +78,7 @@ extern void sim_pause (void);
 
 /* sim-faults.c.  A fiber: devices fail. */
 extern void *sim_bad_luck (void *unused);
+extern void sim_note_given_up (struct sim_device *dev);
 /* Somebody sets the clock, right or wrong. */
 extern void sim_set_clock (void);
 /* The copy of the log that is on the same disk as this leg, or the leg that is on the same

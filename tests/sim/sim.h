@@ -18,6 +18,7 @@
  *   sim-device.c   legs and log copies with volatile caches, and faults
  *   sim-io.c       dm_io, in steps that the scheduler chooses
  *   sim-bdev.c     bdev_*: stamps, extents, reviving a device
+ *   sim-guard.c    devices that hang are given up
  *   sim-names.c    paths, sidecar files and links, and the system calls on them
  *   sim-open.c     opening and closing a device by its path or URI
  *   sim-left-out.c what no history has
@@ -174,6 +175,13 @@ enum sim_event {
   SIM_WIDE_ABSENT,
   SIM_WIDE_POWER_CUT,
   SIM_WIDE_EXACT,
+  SIM_LEFT_BEHIND,              /* in the order of enum sim_kind */
+  SIM_LEFT_BEHIND_COPY,
+  SIM_LEFT_BEHIND_SUMS,
+  SIM_CAUGHT,
+  SIM_CAUGHT_COPY,
+  SIM_CAUGHT_SUMS,
+  SIM_HANG_HISTORY,
   SIM_EVENTS
 };
 extern void sim_count (unsigned int event);
@@ -232,6 +240,8 @@ extern struct sim_fiber *sim_spawn (void *(*run) (void *), void *arg,
 extern void *sim_join (struct sim_fiber *fiber);
 extern void sim_detach (struct sim_fiber *fiber);
 extern struct sim_fiber *sim_self (void);
+/* A variable that each fiber has for itself, NULL at first. */
+extern void **sim_local (void);
 /* A fiber belongs to the process of the one that has started it, unless it is given another.  sim_kill ends all fibers
  * of a process at once; if the caller is one, at its next sim_yield.
  */
@@ -336,6 +346,8 @@ struct sim_device {
   bool dead;                    /* never comes back */
   unsigned int write_back;      /* percent: a write is soon stable */
   uint64_t slow_until;
+  bool hangs;                   /* see sim-guard.c */
+  uint64_t excused_at;
   bool faulty;                  /* something was wrong in this phase */
   bool leaving;                 /* the user is about to fail it */
   bool closed;                  /* in this phase, as the user has failed a leg; or opened late */
@@ -461,6 +473,15 @@ extern void sim_io_cut (bool power);
 extern int sim_connection_error (const struct block_device *bdev);
 /* The device does nothing before UNTIL, also of what is in flight. */
 extern void sim_io_delay (struct sim_device *dev, uint64_t until);
+/* When the oldest operation through its own handle has begun, or SIM_NEVER. */
+extern uint64_t sim_io_oldest (const struct sim_device *dev);
+/* Those operations go on, but nobody waits for them (P2). */
+extern void sim_io_leave_behind (struct sim_device *dev);
+/* For calls other than dm_io: wait while a guarded device hangs. */
+extern void sim_io_await_answer (struct block_device *bdev);
+/* Files have guards in these histories; and this is called when one is given up. */
+extern bool sim_with_hangs;
+extern void (*sim_after_give_up) (struct sim_device *dev);
 /* The operations in flight on a device end with an error. */
 extern void sim_io_abort (struct sim_device *dev, int error);
 

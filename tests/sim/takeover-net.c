@@ -18,6 +18,7 @@
 
 #include "base/memory.h"
 #include "dm-log/log-format.h"
+#include "block-device/file/guard.h"
 #include "takeover.h"
 
 #define SECTOR DM_IO_SECTOR_SIZE
@@ -242,6 +243,13 @@ set_mark (struct block_device *bdev, uint64_t mark)
     return -ESTALE;
   bdev->mark = l->export->mark = mark;
   return 0;
+}
+
+/* Servers have no guards. */
+struct guard_deputy *
+guard_set_deputy (struct guard_deputy *deputy)
+{
+  return NULL;
 }
 
 static const struct bdev_ops ops = { .welcome = welcome, .set_mark = set_mark };

@@ -10,7 +10,8 @@
  *   test-sim --seed N [--verbose] [--cut STEP]
  *   test-sim --exhaustive N [--seed FIRST]
  *
- * With --sums, the mirrors have checksums; with --wide, their dirty sets widen.  The second form is for a long run by hand, which can tell how often each
+ * With --sums, the mirrors have checksums; with --wide, their dirty sets widen; with --hangs, files hang.
+ * The second form is for a long run by hand, which can tell how often each
  * kind of event has happened; the third repeats one history, with each step of it; the last cuts the power at each
  * step of the first phase of N histories.
  */
@@ -106,6 +107,13 @@ static const char *const event_names[SIM_EVENTS] = {
   [SIM_WIDE_ABSENT] = "a write to marked spans while a leg is absent",
   [SIM_WIDE_POWER_CUT] = "a power cut while spans are marked",
   [SIM_WIDE_EXACT] = "a start after kill -9 has an exact record",
+  [SIM_LEFT_BEHIND] = "a change of a leg is left behind",
+  [SIM_LEFT_BEHIND_COPY] = "the same, of a copy of the log",
+  [SIM_LEFT_BEHIND_SUMS] = "the same, of the checksums",
+  [SIM_CAUGHT] = "a client is caught in a leg",
+  [SIM_CAUGHT_COPY] = "the same, in the exact record",
+  [SIM_CAUGHT_SUMS] = "the same, in the journal of the checksums",
+  [SIM_HANG_HISTORY] = "histories in which a device is given up",
 };
 
 /*----------------------------------------------------------------------
@@ -119,7 +127,7 @@ static void
 run_tests (int n, int cut)
 {
   g_autofree char *with = g_strconcat (sim_with_sums ? ", with checksums" : "", sim_with_wide ? ", with wide marks" : "",
-                                       NULL);
+                                       sim_with_hangs ? ", with hangs" : "", NULL);
   int i;
 
   sim_findings = 0;
@@ -168,6 +176,10 @@ run_test (void)
   run_rare ();
   sim_with_sums = false;
   run_tests (n / 4, cut / 2);
+  sim_with_hangs = true;
+  run_tests (n / 4, 0);
+  sim_with_sums = true;
+  run_tests (n / 10, 0);
   if (n >= ENOUGH_FOR_ALL)
     printf ("%s %d - each kind of event has happened\n",
             sim_have_all_happened () ? "ok" : "not ok", ++tests_done);
@@ -185,7 +197,7 @@ seconds (void)
 }
 
 static gint64 histories, exhaustive, first_seed = -1, cut_step;
-static gboolean with_counts, with_sums, with_wide;
+static gboolean with_counts, with_sums, with_wide, with_hangs;
 
 static void
 run_by_hand (uint64_t seed)
@@ -217,6 +229,7 @@ main (int argc, char **argv)
       "how often each kind of event has happened", NULL },
     { "sums", 0, 0, G_OPTION_ARG_NONE, &with_sums, "with checksums", NULL },
     { "wide", 0, 0, G_OPTION_ARG_NONE, &with_wide, "with wide marks", NULL },
+    { "hangs", 0, 0, G_OPTION_ARG_NONE, &with_hangs, "with requests that are left behind", NULL },
     { "verbose", 0, 0, G_OPTION_ARG_NONE, &sim_verbose, "each step", NULL },
     G_OPTION_ENTRY_NULL
   };
@@ -234,6 +247,7 @@ main (int argc, char **argv)
     return run_test ();
   sim_with_sums = with_sums;
   sim_with_wide = with_wide;
+  sim_with_hangs = with_hangs;
   run_by_hand (first_seed < 0 ? (uint64_t) time (NULL) << 20 :
                (uint64_t) first_seed);
   if (with_counts)

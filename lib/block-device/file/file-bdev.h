@@ -19,6 +19,7 @@
 #define DMIO_FILE_BDEV_H
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <string.h>
@@ -49,6 +50,7 @@ struct file_bdev {
   pthread_mutex_t choice;       /* owns which file is open as fd, and left; held while another is
                                  * opened.  Only the lock of open-file.c is taken below it */
   struct stat left;             /* what a released file was like when it was closed */
+  bool must_not_seek;           /* for its size: lseek waits for another that hangs in SEEK_DATA */
   bool remake;                  /* BDEV_REMAKE */
   bool renewed;                 /* atomic: another file was opened since the last stamp */
   uint64_t unproved;            /* atomic: mtime of the last stamp, or 0 once a later mtime is
@@ -101,6 +103,9 @@ extern bool fd_uncache (struct block_device *bdev, uint64_t offset, uint64_t len
 extern uint64_t fd_cache_id (struct block_device *bdev);
 /* False if a server or a daemon has the file, or may have. */
 extern bool fd_is_local (int fd);
+/* The same, but also true if the file system has a cache of its own in the kernel. */
+extern bool fd_has_local_cache (int fd);
+extern bool fd_is_in_memory (int fd);
 
 /*----------------------------------------------------------------------
  * file-state.c
@@ -117,10 +122,14 @@ extern int file_shrunk (struct file_bdev *f);
 static inline int
 file_check_size (struct file_bdev *f)
 {
+  struct statx stx;
   off_t size;
 
   if (bdev_is_truncated (&f->common))
     return -EIO;
+  if (f->must_not_seek && statx (f->fd, "", AT_EMPTY_PATH, STATX_TYPE | STATX_SIZE, &stx) == 0 &&
+      S_ISREG (stx.stx_mode) && stx.stx_size >= bdev_size (&f->common))
+    return 0;
   size = lseek (f->fd, 0, SEEK_END);
   if (size == -1 && errno == EBADF)
     return -EBADF;              /* it was released */

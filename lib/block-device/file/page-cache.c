@@ -28,6 +28,8 @@
 #define STATX_MNT_ID_UNIQUE 0x4000U /* Linux 6.8 */
 #endif
 
+#define ZFS_SUPER_MAGIC 0x2fc12fc1
+
 enum medium {
   MEDIUM_MEMORY, /* the page cache is all there is */
   MEDIUM_DISK,   /* a disk, right below the page cache */
@@ -64,6 +66,20 @@ bool
 fd_is_local (int fd)
 {
   return medium_of (fd) != MEDIUM_OTHER;
+}
+
+bool
+fd_is_in_memory (int fd)
+{
+  return medium_of (fd) == MEDIUM_MEMORY;
+}
+
+bool
+fd_has_local_cache (int fd)
+{
+  struct statfs fs;
+
+  return fd_is_local (fd) || (fstatfs (fd, &fs) == 0 && fs.f_type == ZFS_SUPER_MAGIC);
 }
 
 /* A disk gets a new sequence number whenever it is attached, or its medium changes. */

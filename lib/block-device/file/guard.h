@@ -1,0 +1,49 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A guard on a file or disk lets its requests be left behind (P2).
+ *
+ * A system call cannot be taken back.  So whatever may wait for the medium is an *errand*: it has
+ * memory of its own, and a runner or an io_uring does it.  The guard never decides that a device
+ * hangs, since only its user knows whether another is left: see block-device/hangs.h.
+ */
+
+#ifndef DMIO_GUARD_H
+#define DMIO_GUARD_H
+
+#include "block-device/block-device.h"
+
+/* For a device that file_bdev_open has just returned.  What is in memory needs no guard, and gets
+ * none.  TIMEOUT is 0, or the seconds after which this one hangs, and its sidecars: then no write
+ * to them can be caught.
+ */
+extern void guard_attach (struct block_device *bdev, unsigned int timeout);
+
+/* After bdev_start this thread's io_uring may have errands: submit them; and wait until they have
+ * ended or are left behind.
+ */
+extern void guard_submit (void);
+extern void guard_await (void);
+/* As bdev_start, for a thread that will do neither. */
+extern void guard_start_unattended (struct bdev_io *io);
+
+/* A thread with a *deputy* writes to the page cache of a local file system itself.  If the device
+ * is given up meanwhile, the thread is *caught*: take_over is called in another, and may use all
+ * that the thread holds.  Its dm_io returns only after that, does no more, and fails.
+ */
+struct guard_deputy {
+  void (*take_over) (struct guard_deputy *deputy);
+  bool has_taken_over; /* for the thread itself, which has no deputy any more then */
+};
+/* Returns the former one.  Both may be NULL. */
+extern struct guard_deputy *guard_set_deputy (struct guard_deputy *deputy);
+
+/* True if PATH is a guarded device that does not answer, or a sidecar of one: a system call with it
+ * might never return.  Waits for up to a second.  Then *REAL, unless REAL is NULL, is set to where
+ * the path has led before, to be freed with g_free.
+ */
+extern bool guard_path_hangs (const char *path, char **real);
+
+#endif /* DMIO_GUARD_H */
