@@ -70,6 +70,8 @@ libdmio_core_la_SOURCES = \
 	block-device/file/guard-ring.c \
 	block-device/file/guard.c \
 	block-device/file/guard.h \
+	block-device/file/loop-probe.c \
+	block-device/file/loop-probe.h \
 	block-device/file/medium-work.c \
 	block-device/file/medium-work.h \
 	block-device/file/known-data.c \

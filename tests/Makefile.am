@@ -170,6 +170,10 @@ plugin_tests = \
 	clients/test-hangup.sh \
 	plugin/test-health.sh \
 	plugin/test-hung-checkpoint.sh \
+	plugin/test-hung-commands.sh \
+	plugin/test-caught.sh \
+	plugin/test-slow-leg.sh \
+	crash/test-hangs.sh \
 	plugin/test-idle.sh \
 	plugin/test-install.sh \
 	plugin/test-integrity.sh \
@@ -345,7 +349,7 @@ sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
 sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
 	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
-	plugin/test-layers.sh
+	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh
 
 # Of the C tests in which threads meet, the short run has these under TSan, too.
 thread_tests = \
@@ -797,6 +801,7 @@ EXTRA_DIST = \
 	lib/timed.sh \
 	lint/exempt \
 	lint/lint.sh \
+	lib/hangs.sh \
 	lib/loops.sh \
 	lib/leg-servers.sh \
 	lib/machines.sh \

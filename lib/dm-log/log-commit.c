@@ -328,6 +328,7 @@ copies_done (struct dm_log *log, unsigned long copies)
   if (log->changed != NULL && log->durable_sequence != log->super.sequence)
     log->changed (log->context);
   log->current = copies;
+  __atomic_and_fetch (&log->stumbled, ~copies, __ATOMIC_RELAXED);
   log->durable_epoch = log->super.epoch;
   log->durable_sequence = log->super.sequence;
   log->known = log_position_of (&log->super);

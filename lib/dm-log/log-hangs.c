@@ -27,7 +27,9 @@ bool
 dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch)
 {
   pthread_mutex_lock (&log->lock);
-  struct hang_group copies = { .in_use = log->current, .whole = log->current & ~log->unwanted };
+  const unsigned long stumbled = __atomic_load_n (&log->stumbled, __ATOMIC_RELAXED);
+  struct hang_group copies = { .in_use = log->current,
+                               .whole = log->current & ~log->unwanted & ~stumbled };
 
   for (unsigned int i = 0; i < log->num_copies; i++) {
     copies.bdevs[i] = log->copies[i].region.bdev;

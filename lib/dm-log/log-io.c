@@ -241,6 +241,7 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
       failed |= 1UL << t->parts[i].copy;
     }
   }
+  __atomic_or_fetch (&log->stumbled, failed, __ATOMIC_RELAXED);
   if (t != writer->transfer) {
     pthread_mutex_lock (&log->lock);
     t->next = log->given_up;

@@ -14,6 +14,7 @@
 #include <libudev.h>
 #include <xxhash.h>
 
+#include "block-device/file/guard.h"
 #include "block-device/block-device.h"
 #include "dm-log/dm-log.h"
 #include "dm-sum/dm-sum.h"
@@ -49,7 +50,7 @@ disk_is_block_device (const char *path)
 {
   struct stat st;
 
-  return stat (path, &st) == 0 && S_ISBLK (st.st_mode);
+  return !guard_path_hangs (path, NULL) && stat (path, &st) == 0 && S_ISBLK (st.st_mode);
 }
 
 static bool

@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include "block-device/file/guard.h"
 #include "block-device/block-device.h"
 #include "volume/disk-label.h"
 #include "volume/identity.h"
@@ -22,7 +23,8 @@ identity_of_open (const struct spec *spec, const struct block_device *bdev)
   if (spec->sector != 0 && disk_label_read (spec->absolute, &label) &&
       label.data_sector == spec->sector)
     return g_strconcat (IDENTITY_LABEL, label.id, NULL);
-  return identity_of_path (spec->absolute, spec->sector);
+  return guard_path_hangs (spec->absolute, NULL) ? NULL :
+                                                   identity_of_path (spec->absolute, spec->sector);
 }
 
 char *

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "block-device/file/guard.h"
 #include "block-device/file/open-file.h"
 #include "volume/label.h"
 #include "volume/log-files-private.h"
@@ -237,7 +238,8 @@ remove_from_log (struct removal *r)
   char *why = NULL;
   int err;
 
-  if (bdev_is_released (bdev) && (spec->is_uri || access (spec->absolute, F_OK) == 0) &&
+  if (bdev_is_released (bdev) &&
+      (spec->is_uri || sidecar_hangs (r->copy->place) || access (spec->absolute, F_OK) == 0) &&
       bdev_reopen (bdev, &why) < 0)
     shortfall (r->files,
                "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "
@@ -258,7 +260,9 @@ remove_from_log (struct removal *r)
 static void
 remove_path (struct log_files *f, const char *path)
 {
-  if (unlink (path) == -1 && errno != ENOENT)
+  if (guard_path_hangs (path, NULL))
+    shortfall (f, "%s is not used any more, but does not answer: remove it when it does", path);
+  else if (unlink (path) == -1 && errno != ENOENT)
     shortfall (f, "%s is not used any more, but the server cannot remove it: %s", path,
                g_strerror (errno));
 }
@@ -292,6 +296,13 @@ remove_files (struct log_files *f, const struct copy *c)
   const char *path = c->dev.spec->absolute;
   struct stat st;
 
+  if (sidecar_hangs (c->place)) {
+    shortfall (f,
+               "log copy '%s': is removed, but does not answer, so it is not erased: do not start "
+               "a server with it alone, since what it knows is old",
+               c->dev.spec->text);
+    return;
+  }
   while (!dm_sum_close_unused (f->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
   if (is_of_another (f, c)) /* somebody has put that in its place */

@@ -20,6 +20,7 @@
 
 #include <glib.h>
 
+#include "block-device/file/loop-probe.h"
 #include "block-device/file/storage.h"
 #include "volume/mounted.h"
 
@@ -86,15 +87,18 @@ find_storage (const char *path, uint64_t offset, uint64_t length, struct storage
   return true;
 }
 
-/* DIRECTORY is that of the loop device in sysfs. */
+/* DIRECTORY is that of the loop device in sysfs.  REGION, which is at the canonical PATH, has just
+ * answered: so a loop device that hangs is somewhere else (P2).
+ */
 static bool
-loop_overlaps (const char *device, const char *directory, const struct storage *region)
+loop_overlaps (const char *device, const char *directory, const char *path,
+               const struct storage *region)
 {
   g_autofree char *file = attribute (directory, "loop/backing_file");
   const uint64_t size = number (directory, "size") * DM_IO_SECTOR_SIZE;
   struct storage loop;
 
-  return file != NULL &&
+  return file != NULL && (g_strcmp0 (file, path) == 0 || !loop_probe_hangs (device, file)) &&
          (find_storage (device, 0, size, &loop) ||
           find_storage (file, number (directory, "loop/offset"), size, &loop)) &&
          storage_overlaps (&loop, region);
@@ -195,7 +199,7 @@ how_loop_is_used (const char *device, const char *directory)
 static char *
 search_loops (const char *path, const struct storage *region, char **idle)
 {
-  g_autofree char *own = disk_in_sysfs (path);
+  g_autofree char *own = disk_in_sysfs (path), *real = realpath (path, NULL);
   g_autoptr (GDir) disks = g_dir_open ("/sys/block", 0, NULL);
   const char *name;
   char *how = NULL;
@@ -205,7 +209,7 @@ search_loops (const char *path, const struct storage *region, char **idle)
     g_autofree char *device = g_build_filename ("/dev", name, NULL);
 
     if ((own != NULL && strcmp (strrchr (own, '/') + 1, name) == 0) ||
-        !loop_overlaps (device, directory, region))
+        !loop_overlaps (device, directory, real, region))
       continue;
     how = how_loop_is_used (device, directory);
     if (how == NULL && own == NULL && *idle == NULL)

@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "block-device/file/guard.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "volume/events.h"
 #include "volume/identity.h"
@@ -100,6 +101,17 @@ volume_leg_fail (struct volume *v, struct volume_change *c, char **error)
   const int slot = begin (v, c, error);
 
   return end (v, slot >= 0 && legs_fail (v->legs, slot, error));
+}
+
+/* False if the leg or the region that TEXT means hangs: a look at it might never end (P2). */
+static bool
+answers (struct volume *v, const char *text, char **error)
+{
+  const int slot = dm_mirror_find_leg (v->mirror, text);
+  AUTO_SPEC *spec = spec_parse_region (slot >= 0 ? dm_mirror_leg_id (v->mirror, slot) : text, NULL);
+
+  return spec == NULL || !guard_path_hangs (spec->absolute, NULL) ||
+         spec_refuse (error, spec, BDEV_HANGS);
 }
 
 /* Before a leg needs a slot. */
@@ -209,7 +221,7 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
 
   cluster_parse (v->cluster, text, &machine);
   if (machine.log == NULL || legs_find_slot (v->legs, text) >= 0)
-    return add (v, text, replaces, c, error);
+    return answers (v, text, error) && add (v, text, replaces, c, error);
   if (machine.leg == NULL && replaces != NULL)
     return refuse (error, "a witness has no data, so it cannot replace a leg; add it, and remove "
                           "the leg");
@@ -368,7 +380,8 @@ is_no_machine (const struct volume *v, const char *text, char **error)
 bool
 volume_leg_move (struct volume *v, struct volume_change *c, char **error)
 {
-  const int slot = is_no_machine (v, c->to, error) ? begin (v, c, error) : -1;
+  const int slot =
+    is_no_machine (v, c->to, error) && answers (v, c->to, error) ? begin (v, c, error) : -1;
   AUTO_SPEC *to = spec_parse_region (c->to, NULL);
   AUTO_SPEC *leg = to != NULL && v->params.num_logs == 0 ? label_expand (to) : NULL;
   g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : g_strdup (c->to);
@@ -422,7 +435,8 @@ volume_spare_add (struct volume *v, struct volume_change *c, char **error)
 {
   struct labelling labels = { .n = 0 };
 
-  if (!volume_may_change (v, true, error) || !is_no_machine (v, c->what, error))
+  if (!volume_may_change (v, true, error) || !is_no_machine (v, c->what, error) ||
+      !answers (v, c->what, error))
     return false;
   AUTO_SPEC *disk = find_disk (v, c->what, &(struct volume_change){ .full = false });
   AUTO_SPEC *spec = disk != NULL ?

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "block-device/file/guard.h"
 #include "volume/scrub-file.h"
 #include "volume/sidecar.h"
 
@@ -109,21 +110,40 @@ is_foreign (const char *path)
   return stat (path, &st) == 0 && (!S_ISREG (st.st_mode) || st.st_size > SCRUB_RECORD_MAX);
 }
 
+/* It may outlive its caller. */
+struct writing {
+  char why[512];  /* it has failed; or empty */
+  char strings[]; /* the path and the text */
+};
+
 static void
-write_one (struct scrub_files *files, const char *path, const struct scrub_record *record)
+write_file (void *data)
 {
   const int flags = G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE;
-  g_autofree char *text = scrub_record_compose (record, dm_log_uuid (files->log), NULL);
+  struct writing *w = data;
+  const char *path = w->strings, *text = path + strlen (path) + 1;
   g_autoptr (GError) error = NULL;
 
   /* NOLINTNEXTLINE(*.EnumCastOutOfRange): these are flags */
-  if (is_foreign (path) || g_file_set_contents_full (path, text, -1, flags, 0600, &error) ||
-      files->warned)
-    return;
-  remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
-          "what scrub finds cannot be kept there, and is lost when the server ends: %s",
-          error->message);
-  files->warned = true;
+  if (!is_foreign (path) && !g_file_set_contents_full (path, text, -1, flags, 0600, &error))
+    g_strlcpy (w->why, error->message, sizeof w->why);
+}
+
+/* Of a place that hangs, the mirror tells. */
+static void
+write_one (struct scrub_files *files, const char *path, const struct scrub_record *record)
+{
+  g_autofree char *text = scrub_record_compose (record, dm_log_uuid (files->log), NULL);
+  const size_t size = sizeof (struct writing) + strlen (path) + strlen (text) + 2;
+  struct writing *w = g_malloc0 (size);
+
+  g_stpcpy (g_stpcpy (w->strings, path) + 1, text);
+  if (guard_use_path (path, write_file, w, size) && w->why[0] != '\0' && !files->warned) {
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
+            "what scrub finds cannot be kept there, and is lost when the server ends: %s", w->why);
+    files->warned = true;
+  }
+  g_free (w);
 }
 
 void
@@ -136,6 +156,6 @@ scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
     write_one (files, files->paths->pdata[i], record);
   for (guint i = 0; i < old->len; i++)
     if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
-        !is_foreign (old->pdata[i]))
+        !guard_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i]))
       unlink (old->pdata[i]);
 }

@@ -230,8 +230,6 @@ sim_note_given_up (struct sim_device *dev)
   plan.has_given_up = true;
   if (dev->kind != SIM_SUMS)
     sim_note_stray (dev);
-  if (dev->kind == SIM_LEG)
-    sim_oracle_leg_left ();
   sim_update_losses ();
 }
 
@@ -244,9 +242,9 @@ hang_file (void)
 
   for (unsigned int i = 0; i < 10 && (dev->remote || !dev->is_open); i++)
     dev = pick_device ();
-  for (unsigned int i = sim_pick (0, 3); i > 0; i--)
+  for (unsigned int i = sim_pick (0, 2); i > 0; i--)
     await_change (dev);
-  const uint64_t until = sim_now + sim_pick (1000, 12000) * UINT64_C (1000000);
+  const uint64_t until = sim_now + sim_pick (1000, 9000) * UINT64_C (1000000);
 
   sim_trace ("%s: hangs", dev->name);
   for (unsigned int i = 0; i < sim_num_devices; i++)

@@ -458,6 +458,7 @@ sim_spawn (void *(*run) (void *), void *arg, const char *name)
     f->context.stack = new_stack ();
   make_context (&f->context);
   f->detached = false;
+  f->local = NULL;
   f->run = run;
   f->arg = arg;
   f->name = name;

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The guards of simulated files, in histories with hangs (P2).  The library's own rule says when one
- * is given up; sim-io.c leaves its operations behind, and lets threads be caught.
+/* The guards of simulated files, in histories with hangs (P2).  The library's own rule says when
+ * one is given up; sim-io.c leaves its operations behind, and lets threads be caught.
  */
 
 #include <config.h>
@@ -13,8 +13,6 @@
 
 #include "block-device/file/guard.h"
 #include "sim.h"
-
-bool sim_with_hangs;
 
 struct guard_deputy *
 guard_set_deputy (struct guard_deputy *deputy)
@@ -70,7 +68,9 @@ void (*sim_after_give_up) (struct sim_device *dev);
 void
 guard_attach (struct block_device *bdev, unsigned int timeout)
 {
-  static const struct bdev_ops guarded = { .silence = silence, .excuse = excuse, .give_up = give_up };
+  static const struct bdev_ops guarded = { .silence = silence,
+                                           .excuse = excuse,
+                                           .give_up = give_up };
 
   if (sim_with_hangs && bdev == &sim_device_of (bdev)->bdev) {
     bdev->ops = &guarded;
@@ -83,4 +83,11 @@ bool
 guard_path_hangs (const char *path, char **real)
 {
   return false;
+}
+
+bool
+guard_use_path (const char *path, void (*use) (void *data), void *data, size_t size)
+{
+  use (data);
+  return true;
 }

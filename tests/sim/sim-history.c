@@ -77,6 +77,8 @@ serve (void)
     sim_wide_pause ();
   }
   shut_down ();
+  while (sim_io_pending () > 0)  /* a process ends only after what it has left behind */
+    sim_sleep (NSEC_PER_SEC / 10);
   phase.ended = true;
 }
 
@@ -307,6 +309,8 @@ static void
 run_phase (bool last)
 {
   begin_phase (last);
+  if (last && sim_with_hangs)   /* nothing goes wrong any more, and a slow operation would be a hang */
+    sim_style.slow = 0;
   sim_late_begin ();
   if (sim_run (serve, SIM_NEVER))
     stopped ();

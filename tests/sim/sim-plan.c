@@ -143,7 +143,7 @@ make_leg (unsigned int i)
   static const unsigned char write_back[] = { 0, 10, 90 };
   uint32_t start = sim_chance (&sim_plan, 30) ? 8 : 0;
 
-  sim_make_leg (i, start, sim_chance (&sim_plan, 40) && (i > 0 || !plan.beside));
+  sim_make_leg (i, start, sim_chance (&sim_plan, sim_with_hangs ? 15 : 40) && (i > 0 || !plan.beside));
   if (legs[i]->remote && sim_chance (&sim_plan, 70))
     legs[i]->bdev.late = 5 * NSEC_PER_SEC;
   legs[i]->write_back = write_back[sim_below (&sim_plan, 3)];

@@ -41,7 +41,7 @@ struct shared {
   char finding[2048];
 };
 
-bool sim_verbose, sim_with_sums, sim_with_wide;
+bool sim_verbose, sim_with_sums, sim_with_wide, sim_with_hangs;
 uint64_t sim_first_phase;
 unsigned int sim_findings;
 int sim_enough = 10;
@@ -159,7 +159,8 @@ report (int status)
   if (WIFSIGNALED (status))
     snprintf (shared->finding, sizeof shared->finding, "killed by %s",
               strsignal (WTERMSIG (status)));
-  printf ("# seed %" PRIu64 "%s%s", shared->seed, sim_with_sums ? " --sums" : "", sim_with_wide ? " --wide" : "");
+  printf ("# seed %" PRIu64 "%s%s%s", shared->seed, sim_with_sums ? " --sums" : "", sim_with_wide ? " --wide" : "",
+          sim_with_hangs ? " --hangs" : "");
   if (shared->cut_at != 0)
     printf (" --cut %" PRIu64, shared->cut_at);
   printf (": %s\n", shared->finding);

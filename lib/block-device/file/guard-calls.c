@@ -44,6 +44,7 @@ enum operation {
   TRY_PUNCH,
   UNCACHE,
   UNTRUNCATE,
+  USE_PATH,
 };
 
 struct arguments {
@@ -53,7 +54,8 @@ struct arguments {
   int max;
   struct bdev_stamp stamp;
   struct bdev_look look;
-  void *output; /* extents or a message, to be freed with free */
+  void (*use) (void *data);
+  void *output; /* extents, a message or the data of use; to be freed with free */
 };
 
 static int64_t
@@ -124,6 +126,9 @@ perform (const struct guard *g, struct arguments *a)
     break;
   case PROBE:
     probe (g);
+    break;
+  case USE_PATH:
+    a->use (a->output);
     break;
   case REOPEN:
     r = ops->reopen (bdev, &message);
@@ -213,8 +218,9 @@ call_by_errand (struct guard *g, struct arguments *a)
                         .run = run_call,
                         .answer = answer_call,
                         .waiter = &caller,
+                        .buffer = a->output,
                         .takes_long = a->operation == STAMP || a->operation == RELEASE ||
-                                      a->operation == UNCACHE },
+                                      a->operation == UNCACHE || a->operation == USE_PATH },
                       *a };
   if (a->operation == CLOSE)
     guard_close (&c->errand);
@@ -254,6 +260,28 @@ guard_path_hangs (const char *path, char **real)
   if (hangs && real != NULL)
     *real = g_steal_pointer (&known);
   return hangs;
+}
+
+bool
+guard_use_path (const char *path, void (*use) (void *data), void *data, size_t size)
+{
+  g_autofree char *known = NULL;
+  bool hangs;
+
+  pthread_mutex_lock (&guard_lock);
+  struct guard *g = guard_find (path, &hangs, &known);
+  if (g == NULL || hangs) {
+    pthread_mutex_unlock (&guard_lock);
+    if (!hangs)
+      use (data);
+    return !hangs;
+  }
+  struct arguments a = { USE_PATH, -ETIMEDOUT, .use = use, .output = g_memdup2 (data, size) };
+  if (call_by_errand (g, &a) < 0)
+    return false;
+  memcpy (data, a.output, size);
+  free (a.output);
+  return true;
 }
 
 /*----------------------------------------------------------------------

@@ -127,7 +127,7 @@ guard_way (const struct bdev_io *io)
   if (io->op == DM_IO_READ)
     return BDEV_COPY;
   return guard_has_deputy () && __atomic_load_n (&g->timeout, __ATOMIC_RELAXED) == 0 &&
-             !bdev_writes_are_slow (io->bdev) ?
+             !__atomic_load_n (&g->is_wary, __ATOMIC_RELAXED) && !bdev_writes_are_slow (io->bdev) ?
            BDEV_SEATED :
            BDEV_START;
 }

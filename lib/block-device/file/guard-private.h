@@ -53,6 +53,7 @@ struct guard {
 
   uint64_t timeout; /* atomic to read: nsec, or 0 */
   bool cannot_try;  /* atomic: its file system does not know RWF_NOWAIT */
+  bool is_wary;     /* atomic: a neighbour hangs, so no thread takes a seat */
   GQueue running, queued;
   struct errand *closing; /* waits for all others */
   bool is_closed;

@@ -289,6 +289,9 @@ guard_silence (struct block_device *bdev, uint64_t timeout)
 
   g->hangs = s.unexcused >= s.timeout;
   s.neighbour_hangs = guard_neighbour_hangs (g);
+  FOR_EACH_GUARD (l)
+    if (((const struct guard *)l->data)->medium == g->medium)
+      __atomic_store_n (&((struct guard *)l->data)->is_wary, s.neighbour_hangs, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&guard_lock);
   return s;
 }

@@ -46,4 +46,9 @@ extern struct guard_deputy *guard_set_deputy (struct guard_deputy *deputy);
  */
 extern bool guard_path_hangs (const char *path, char **real);
 
+/* Let USE work on PATH, with a copy of the SIZE bytes at DATA, which is copied back.  If PATH is a
+ * sidecar of a guarded device, that is an errand of it; false if it is left behind.
+ */
+extern bool guard_use_path (const char *path, void (*use) (void *data), void *data, size_t size);
+
 #endif /* DMIO_GUARD_H */
