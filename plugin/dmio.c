@@ -52,6 +52,7 @@
   "               ,direct=on|off       past the page cache or through\n" \
   "                                    it; default on for block\n"      \
   "                                    devices, off for files\n"        \
+  "               ,timeout=SECONDS     in place of timeout=\n"          \
   "               ,write-mostly        read only if no other can be\n"  \
   "               ,name=NAME           in messages and for dmioctl\n"   \
   "               ',,' stands for a comma in the path or URI.\n"        \

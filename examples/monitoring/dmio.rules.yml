@@ -49,6 +49,12 @@ groups:
         annotations:
           summary: Region {{ $labels.leg }} ({{ $labels.region }}) does not answer a request.
 
+      - alert: DmioLegSlow
+        expr: dmio_problem{cause="leg-slow"}
+        for: 1m
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) is much slower than the others.
+
       - alert: DmioLegUnreliable
         expr: dmio_problem{cause="leg-unreliable"}
         annotations:

@@ -20,6 +20,7 @@
 #include <libudev.h>
 
 #include "base/value.h"
+#include "block-device/file/guard.h"
 #include "volume/disk-list.h"
 #include "volume/tag.h"
 
@@ -86,8 +87,9 @@ static char *
 value_of (const struct kind *kind, struct udev_device *device)
 {
   const char *node = udev_device_get_devnode (device), *value = NULL;
-  blkid_probe probe =
-    g_str_has_prefix (node, "/dev/nbd") ? NULL : blkid_new_probe_from_filename (node);
+  blkid_probe probe = g_str_has_prefix (node, "/dev/nbd") || guard_path_hangs (node, NULL) ?
+                        NULL :
+                        blkid_new_probe_from_filename (node);
   char *encoded = NULL;
 
   if (probe == NULL)

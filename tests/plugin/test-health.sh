@@ -32,6 +32,7 @@ leg-not-in-sync       warning   yes  health-changed
 leg-unreachable       warning   yes  leg-unreachable
 leg-unflushed         warning   yes  writes-lost
 leg-hanging           warning   no   leg-hanging
+leg-slow              warning   no   leg-slow
 leg-unreliable        warning   no   leg-unreliable
 no-flush              warning   no   no-flush
 reconciling           warning   yes  health-changed
@@ -274,6 +275,20 @@ shows no-flush
 stop_server
 end_remote c
 
+# A leg is slow.
+start_remote c nbdkit --filter=delay file "$tmp/c.img" wdelay=200ms
+new_mirror a.img "nbd+unix:///?socket=$tmp/c.sock"
+writes=()
+for _ in {1..10}; do writes+=("write 0 512 0"); done
+is_found_slow ()
+{
+  client "${writes[@]}" && has_causes leg-slow
+}
+wait_for is_found_slow
+shows leg-slow
+stop_server
+end_remote c
+
 # A disk hangs: a file of a FUSE file system whose server is stopped.
 mkdir mnt
 start_remote c nbdkit -t 1 file "$tmp/c.img"
@@ -286,7 +301,7 @@ new_mirror mnt/c.img,direct=on a.img log=a.img.log read=first timeout=1
 stop_remote c
 client "cache 0 512" "read 524288 512 0" > hanging.log 2>&1 &
 reader=$!
-shows leg-hanging
+shows leg-hanging leg-not-in-sync
 jq -e '.legs[0].oldest_request >= 5 and .legs[1].oldest_request == 0' status.json
 continue_remote c
 wait $reader || true # it expects other data
