@@ -16,22 +16,14 @@
 struct window {
   struct block_device common;
   struct block_device *parent;
-  uint64_t start;      /* bytes */
-  unsigned int losses; /* atomic: those of the parent that the user knows of */
-  bool told;           /* atomic: a change or flush has failed since bdev_flush_again */
+  uint64_t start; /* bytes */
+  bool told;      /* atomic: a change or flush has failed since bdev_flush_again */
 };
 
 static struct window *
 window_of (struct block_device *bdev)
 {
   return (struct window *)bdev;
-}
-
-static bool
-is_stale (const struct window *w)
-{
-  return __atomic_load_n (&w->parent->losses, __ATOMIC_SEQ_CST) !=
-         __atomic_load_n (&w->losses, __ATOMIC_SEQ_CST);
 }
 
 /* Returns 0 or a negative errno.  The parent may be revived while the request is under way. */
@@ -44,9 +36,9 @@ forward (struct block_device *bdev, struct dm_io_request request, uint64_t offse
   struct dm_io_result result = { .error = EIO };
 
   request.results = &result;
-  if (!is_stale (w))
+  if (!window_is_stale (bdev))
     dm_io (&request, 1, &where, NULL);
-  if (result.error == 0 && is_stale (w))
+  if (result.error == 0 && window_is_stale (bdev))
     result.error = EIO;
   if (result.error != 0 && request.op != DM_IO_READ)
     __atomic_store_n (&w->told, true, __ATOMIC_SEQ_CST);
@@ -114,7 +106,7 @@ window_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
   const struct window *w = window_of (bdev);
   const int n = bdev_extents (w->parent, w->start + offset, length, extents, max);
 
-  return is_stale (w) ? -EIO : n;
+  return window_is_stale (bdev) ? -EIO : n;
 }
 
 static uint64_t
@@ -135,7 +127,7 @@ window_flush_again (struct block_device *bdev)
   struct window *w = window_of (bdev);
 
   if (__atomic_exchange_n (&w->told, false, __ATOMIC_SEQ_CST))
-    __atomic_store_n (&w->losses, __atomic_load_n (&w->parent->losses, __ATOMIC_SEQ_CST),
+    __atomic_store_n (&w->common.losses, __atomic_load_n (&w->parent->losses, __ATOMIC_SEQ_CST),
                       __ATOMIC_SEQ_CST);
 }
 
@@ -172,7 +164,7 @@ window_open (const struct io_region *region)
   }
   w->common.whole = w->parent = parent;
   w->start = region->sector * DM_IO_SECTOR_SIZE;
-  w->losses = __atomic_load_n (&parent->losses, __ATOMIC_SEQ_CST);
+  w->common.losses = __atomic_load_n (&parent->losses, __ATOMIC_SEQ_CST);
   w->common.block_size = parent->block_size;
   w->common.read_only = parent->read_only;
   w->common.always_waits =

@@ -33,4 +33,13 @@ window_tell_loss (struct block_device *parent)
   __atomic_add_fetch (&parent->losses, 1, __ATOMIC_SEQ_CST);
 }
 
+/* True of a window whose I/O fails for that.  Its own count is of the losses that its user knows.
+ */
+static inline bool
+window_is_stale (const struct block_device *bdev)
+{
+  return bdev->whole != NULL && __atomic_load_n (&bdev->whole->losses, __ATOMIC_SEQ_CST) !=
+                                  __atomic_load_n (&bdev->losses, __ATOMIC_SEQ_CST);
+}
+
 #endif /* DMIO_WINDOW_H */

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
 /* So many pages are copied in one call of dm_sum_tend. */
@@ -380,7 +381,8 @@ sync_if_needed (struct dm_sum *s)
 }
 
 /* A server that goes away with writes that are not flushed has failed (W6).  So once the checksums
- * have stopped changing, nothing is left in a cache of which nothing is known (Q3).
+ * have stopped changing, nothing is left in a cache of which nothing is known (Q3).  A copy whose
+ * server has been restarted fails here, and is filled again before the next one is.
  */
 static void
 flush_if_idle (struct dm_sum *s)
@@ -388,7 +390,8 @@ flush_if_idle (struct dm_sum *s)
   unsigned long copies = 0;
 
   FOR_EACH_COPY (i, s->idle_head == s->journal.head ? sum_usable (s) : 0)
-    if (s->copies[i].unflushed && s->copies[i].cache == 0)
+    if ((s->copies[i].unflushed && s->copies[i].cache == 0) ||
+        window_is_stale (s->copies[i].region.bdev))
       copies |= 1UL << i;
   s->idle_head = s->journal.head;
   if (copies != 0)

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
 /* The journal has at least so many pages; at most so many times those of the table, and this part
@@ -339,7 +340,7 @@ dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
 
   pthread_mutex_lock (&s->lock);
   FOR_EACH_COPY (i, sum_usable (s) & ~s->headless)
-    copies += !s->copies[i].told;
+    copies += !s->copies[i].told && !window_is_stale (s->copies[i].region.bdev);
   const unsigned int wanted = s->on ? count_wanted (s) : 0;
   *status = (struct dm_sum_status){ .on = s->on,
                                     .refusing = s->current != 0 && copies == 0 && s->headless == 0,
