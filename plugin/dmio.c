@@ -103,8 +103,8 @@
   "read=balance   Read from the region that can be expected to answer\n" \
   "               first (default), or\n"                                \
   "read=first     from the first that can be read.\n"                   \
-  "timeout=SECS   How long an NBD server may take to connect and to\n"  \
-  "               answer a request (default 30s)."
+  "timeout=SECS   How long a disk or an NBD server may be silent\n"     \
+  "               (default 30s)."
 
 /* -D dmio.io=1: log the result of each request on each region, and its time. */
 NBDKIT_DLL_PUBLIC int dmio_debug_io;

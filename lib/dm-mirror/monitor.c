@@ -293,6 +293,9 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
   const struct member *l = members_leg (m, leg);
   struct bdev_stamp stamp;
 
+  /* A proof would hide an edit from the file's time, but not from samples, which take long. */
+  if (!bdev_shows_changes (l->region.bdev) && proof_begin (m, leg, version))
+    return false;
   if (!check_returning (m, leg, version) || proof_begin (m, leg, version))
     return false;
   if (bdev_stamp (l->region.bdev, &stamp) < 0) {

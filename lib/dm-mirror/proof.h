@@ -19,7 +19,7 @@ extern void proofs_free (struct proofs *p);
  * or not due yet.
  */
 extern bool proof_is_awaited (struct dm_mirror *m, unsigned int leg);
-/* The leg has passed all checks since VERSION, so it may be written.  False if it owes no proof. */
+/* Checks since VERSION have shown that the leg may be written.  False if it owes no proof. */
 extern bool proof_begin (struct dm_mirror *m, unsigned int leg, uint64_t version);
 
 extern uint64_t proof_job (struct dm_mirror *m);

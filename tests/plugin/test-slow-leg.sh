@@ -28,7 +28,7 @@ data = nbd.Buffer.from_bytearray(bytearray(os.urandom(4096)))
 cookies, n = [], 0
 print("running", flush=True)
 while cookies or not os.path.exists("enough"):
-    if len(cookies) < 16 and not os.path.exists("enough"):
+    if len(cookies) < int(sys.argv[2]) and not os.path.exists("enough"):
         cookies.append(h.aio_pwrite(data, n % 256 * 4096))
         n += 1
         time.sleep(0.005)
@@ -59,7 +59,7 @@ begin ()
   done
   rm -f log* enough
   start_mirror "${legs[@]}" log=log.img init=clean "${@:2}"
-  start_in_background "$python" writer.py "$uri"
+  start_in_background "$python" writer.py "$uri" "${depth:-16}"
 }
 
 end ()
@@ -87,7 +87,7 @@ is_out ()
 # Its proofs fail meanwhile.
 comes_back ()
 {
-  begin "20 20 300"
+  depth=2 begin "10 10 300"
   told leg-slow
   wait_for is_out 2
   sleep 8
