@@ -771,6 +771,7 @@ EXTRA_DIST = \
 	bench/rounds.py \
 	bench/scale.py \
 	bench/servers.py \
+	bench/slow_leg.py \
 	bench/sparse.py \
 	lib/client.py \
 	plugin/check-metrics.py \

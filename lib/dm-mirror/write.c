@@ -426,19 +426,29 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
   return ok;
 }
 
+/* A flush that is caught in the journal holds nothing. */
+static void
+let_wait (struct guard_deputy *deputy)
+{
+}
+
 static bool
 flush_once (struct dm_mirror *m, struct dm_io_result *results)
 {
   JOBS_VISIT (m);
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
   const unsigned int losses = members_losses (m);
+  struct guard_deputy deputy = { .take_over = let_wait };
   struct dm_sum_flush sums;
 
   jobs_note_request (m);
   regain_quorum (m, 0, 0);
   const bool with_sums = dm_sum_is_on (m->sums);
-  if (with_sums)
+  if (with_sums) {
+    guard_set_deputy (&deputy);
     dm_sum_begin_flush (m->sums, &sums);
+    guard_set_deputy (NULL);
+  }
   const unsigned long legs = m->log != NULL ? members_written (m) : members_all (m);
   const unsigned long failed = leg_io_run (m, &req, legs, 0, 0, results);
   bool ok = conclude (m, &req, 0, 0, legs, failed, results);
@@ -448,8 +458,11 @@ flush_once (struct dm_mirror *m, struct dm_io_result *results)
   /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
   ok =
     ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) && losses == members_losses (m);
-  if (with_sums)
+  if (with_sums) {
+    guard_set_deputy (&deputy);
     ok = dm_sum_end_flush (m->sums, &sums, ok && members_unflushed (m) == 0) == 0 && ok;
+    guard_set_deputy (NULL);
+  }
   return ok;
 }
 
