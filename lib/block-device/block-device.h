@@ -701,7 +701,7 @@ extern struct mempool bdev_bounce_pages;
 #define BDEV_NO_LOCK (1U << 31)
 #define BDEV_IN_PARTS (1U << 30)
 #define BDEV_REMAKE (1U << 29)
-#define BDEV_GUARDED (1U << 28)
+#define BDEV_GUARDED (1U << 26)
 #define BDEV_OWN_TIMEOUT (1U << 27)
 
 /* For the operation locked_out: true if access to PATH, with a MODE of access(2), is denied. */

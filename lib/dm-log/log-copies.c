@@ -29,7 +29,7 @@
 static unsigned long
 copies_away (const struct dm_log *log)
 {
-  unsigned long copies = 0, legs = log->away;
+  unsigned long copies = 0, legs = log->away & log_all_legs (log);
   const char *id;
   unsigned int i;
 

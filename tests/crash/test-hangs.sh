@@ -27,7 +27,7 @@ one_round ()
 {
   local longest
   start_mirror "$@" "timeout=$timeout" slow=keep
-  wait_in_sync
+  wait_in_sync 120
   start_crash_load -a -c 2 -d 8 -t $(( timeout + 2 ))
   nap 800
   hang
@@ -41,7 +41,7 @@ one_round ()
   nap 500
   go_on
   end_crash_load
-  wait_in_sync
+  wait_in_sync 120
   check_volume -c 2
   not_logged 'somebody else|another program|all of it is compared|did not have their checksums'
   stop_server

@@ -7,7 +7,7 @@
 # make_KIND_leg SIZE sets $leg to its SPEC, and $leg_file to where its data can be read.  hang and
 # go_on are for the last one that was made.
 
-# shellcheck shell=bash disable=SC2034
+# shellcheck shell=bash disable=SC2034,SC2154
 # shellcheck source=lib/mirror.sh
 . "$srcdir/lib/mirror.sh"
 # shellcheck source=lib/leg-servers.sh

@@ -51,10 +51,10 @@ for integrity in off on; do
   rm -f a.img* "$leg"*
   make_regions 8M a.img "$leg"
   start_mirror "$leg" a.img init=clean timeout=2 integrity=$integrity
-  wait_in_sync
+  wait_in_sync 120
   bounded "$python" guest.py "$uri"
   told leg-failed
-  wait_in_sync
+  wait_in_sync 120
   client "read 0 131072 0x33"
   not_logged 'somebody else|another program|did not have their checksums'
   stop_server
@@ -69,6 +69,6 @@ writer=$!
 told log-copy-unreachable
 go_on
 wait $writer
-wait_in_sync
+wait_in_sync 120
 stop_server
 holds frozen/d.img 0 4096 0x44

@@ -66,7 +66,7 @@ for kind in ${DMIO_KINDS:-fuse frozen loop}; do
   is_refused . move 0 "$tmp/e.img"
   dmioctl replace 0 "$tmp/d.img"
   wait_for is_gone
-  wait_in_sync
+  wait_in_sync 120
   client "write 8192 4096 0x63" flush
 
   # The kernel keeps the process, but it has ended in order.

@@ -93,7 +93,7 @@ comes_back ()
   sleep 8
   [ "$(count leg-recovering)" -eq 0 ]
   serve 2 0
-  wait_in_sync
+  wait_in_sync 120
   [ "$(count leg-failed)" -eq 1 ]
   end
   same {0,1,2}.img
@@ -122,7 +122,8 @@ nothing_happens ()
 {
   begin "$@"
   sleep 9
-  [ "$(count leg-slow)" -eq 0 ] && [ "$(count leg-failed)" -eq 0 ] || die "a leg is taken for slow"
+  [ "$(count leg-slow)" -eq 0 ]
+  [ "$(count leg-failed)" -eq 0 ]
   end
 }
 

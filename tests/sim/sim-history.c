@@ -310,7 +310,7 @@ run_phase (bool last)
 {
   begin_phase (last);
   if (last && sim_with_hangs)   /* nothing goes wrong any more, and a slow operation would be a hang */
-    sim_style.slow = 0;
+    sim_style.slow = sim_style.jump = 0;
   sim_late_begin ();
   if (sim_run (serve, SIM_NEVER))
     stopped ();

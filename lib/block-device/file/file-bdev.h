@@ -19,7 +19,6 @@
 #define DMIO_FILE_BDEV_H
 
 #include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <string.h>
@@ -115,6 +114,8 @@ extern bool fd_is_in_memory (int fd);
  * from now on, and logs that once.  Returns -EIO.
  */
 extern int file_shrunk (struct file_bdev *f);
+/* True if it is open, and long enough. */
+extern bool file_has_size (const struct file_bdev *f);
 
 /* Returns 0, or -EIO if the file is shorter than when it was opened, or once was.  A write beyond the end
  * of a truncated file succeeds, and leaves zeroes where data was: see regular-file.c.
@@ -122,13 +123,11 @@ extern int file_shrunk (struct file_bdev *f);
 static inline int
 file_check_size (struct file_bdev *f)
 {
-  struct statx stx;
   off_t size;
 
   if (bdev_is_truncated (&f->common))
     return -EIO;
-  if (f->must_not_seek && statx (f->fd, "", AT_EMPTY_PATH, STATX_TYPE | STATX_SIZE, &stx) == 0 &&
-      S_ISREG (stx.stx_mode) && stx.stx_size >= bdev_size (&f->common))
+  if (f->must_not_seek && file_has_size (f))
     return 0;
   size = lseek (f->fd, 0, SEEK_END);
   if (size == -1 && errno == EBADF)

@@ -38,6 +38,16 @@ file_shrunk (struct file_bdev *f)
   return -EIO;
 }
 
+/* Not by fstat: after a question for its times, the next write has to set them anew. */
+bool
+file_has_size (const struct file_bdev *f)
+{
+  struct statx stx;
+
+  return statx (f->fd, "", AT_EMPTY_PATH, STATX_TYPE | STATX_SIZE, &stx) == 0 &&
+    S_ISREG (stx.stx_mode) && stx.stx_size >= bdev_size (&f->common);
+}
+
 /* What was beyond its end stays lost, so the file counts as another. */
 bool
 file_untruncate (struct block_device *bdev)

@@ -61,13 +61,14 @@ try_seats (struct guard *g, struct guard_sitter *sitter)
 
 /* NULL if the device is given up. */
 static struct guard_seat *
-await_seat (struct guard *g, struct guard_sitter *sitter)
+await_seat (const struct block_device *bdev, struct guard_sitter *sitter)
 {
+  struct guard *g = guard_of (bdev);
   struct guard_seat *seat = NULL;
 
   pthread_mutex_lock (&guard_lock);
   __atomic_add_fetch (&g->standing, 1, __ATOMIC_SEQ_CST);
-  while (!bdev_is_given_up (&g->file->common) && (seat = try_seats (g, sitter)) == NULL)
+  while (!bdev_is_given_up (bdev) && (seat = try_seats (g, sitter)) == NULL)
     pthread_cond_wait (&g->seat_is_free, &guard_lock);
   __atomic_sub_fetch (&g->standing, 1, __ATOMIC_SEQ_CST);
   pthread_mutex_unlock (&guard_lock);
@@ -124,7 +125,7 @@ guard_write_here (struct bdev_io *io, uint64_t *now)
   sitter.deputy = own_deputy;
   struct guard_seat *seat = try_seats (g, &sitter);
   if (seat == NULL) {
-    seat = await_seat (g, &sitter);
+    seat = await_seat (io->bdev, &sitter);
     *now = clock_now ();
   }
   if (seat == NULL)
