@@ -22,7 +22,7 @@ packages_clients=(libnbd-bin qemu-utils)
 # shellcheck disable=SC2034
 packages_tests=(bsdutils e2fsprogs fdisk fuse3 git gnutls-bin iproute2 jq libxml2-utils mount
                 nbd-server python3 python3-libnbd python3-prometheus-client qemu-system-common socat
-                strace util-linux xz-utils)
+                strace util-linux xz-utils btrfs-progs)
 
 # For tests/lint.
 # shellcheck disable=SC2034

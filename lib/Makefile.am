@@ -177,6 +177,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/checkpoint.h \
 	dm-mirror/compare.c \
 	dm-mirror/compare.h \
+	dm-mirror/digest.c \
+	dm-mirror/digest.h \
 	dm-mirror/dm-mirror.h \
 	dm-mirror/edits-check.c \
 	dm-mirror/edits-check.h \
@@ -251,6 +253,8 @@ libdmio_util_la_LIBADD = $(LIBUDEV_LIBS)
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
 	volume/assemble.c \
+	volume/backups.c \
+	volume/backups.h \
 	volume/claim.c \
 	volume/claim.h \
 	volume/cluster.c \
@@ -259,6 +263,8 @@ libdmio_volume_la_SOURCES = \
 	volume/config-file.h \
 	volume/contents.c \
 	volume/contents.h \
+	volume/delta.c \
+	volume/delta.h \
 	volume/discover.c \
 	volume/discover.h \
 	volume/disk-label.c \
@@ -304,6 +310,8 @@ libdmio_volume_la_SOURCES = \
 	volume/params-source.h \
 	volume/params.c \
 	volume/params.h \
+	volume/pieces.c \
+	volume/pieces.h \
 	volume/precheck.c \
 	volume/precheck.h \
 	volume/reader.c \
@@ -328,6 +336,8 @@ libdmio_volume_la_SOURCES = \
 	volume/sidecar-log.c \
 	volume/sidecar.c \
 	volume/sidecar.h \
+	volume/snapshot.c \
+	volume/snapshot.h \
 	volume/spares.c \
 	volume/spares.h \
 	volume/spec.c \
@@ -340,6 +350,8 @@ libdmio_volume_la_SOURCES = \
 	volume/sum-store.h \
 	volume/tag.c \
 	volume/tag.h \
+	volume/tracker.c \
+	volume/tracker.h \
 	volume/volume-private.h \
 	volume/volume.c \
 	volume/volume.h \

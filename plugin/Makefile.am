@@ -4,7 +4,7 @@
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) -I$(top_srcdir)/lib \
 	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) $(JSONRPC_GLIB_CFLAGS) \
-	$(LIBNBD_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
+	$(LIBNBD_CFLAGS) $(LIBXXHASH_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 
 plugin_LTLIBRARIES = nbdkit-dmio-plugin.la nbdkit-dmio-leg-plugin.la
@@ -30,6 +30,10 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	farewell.c \
 	farewell.h \
 	$(in_both_plugins) \
+	control/backup-stream.c \
+	control/backup-stream.h \
+	control/backup-wire.c \
+	control/backup-wire.h \
 	control/control-socket.c \
 	control/control-socket.h \
 	control/control.c \
@@ -82,6 +86,8 @@ uninstall-hook:
 
 bin_PROGRAMS = dmioctl
 dmioctl_SOURCES = \
+	control/backup-wire.c \
+	control/message.c \
 	tool/dmioctl-attach-fuse.c \
 	tool/dmioctl-attach-fuse.h \
 	tool/dmioctl-attach-keeper.c \
@@ -94,6 +100,28 @@ dmioctl_SOURCES = \
 	tool/dmioctl-attach-upstream.h \
 	tool/dmioctl-attach.c \
 	tool/dmioctl-attach.h \
+	tool/dmioctl-backup-clone.c \
+	tool/dmioctl-backup-clone.h \
+	tool/dmioctl-backup-hook.c \
+	tool/dmioctl-backup-hook.h \
+	tool/dmioctl-backup-import.c \
+	tool/dmioctl-backup-import.h \
+	tool/dmioctl-backup-io.c \
+	tool/dmioctl-backup-io.h \
+	tool/dmioctl-backup-label.c \
+	tool/dmioctl-backup-label.h \
+	tool/dmioctl-backup-show.c \
+	tool/dmioctl-backup-show.h \
+	tool/dmioctl-backup-source.c \
+	tool/dmioctl-backup-source.h \
+	tool/dmioctl-backup-spool.c \
+	tool/dmioctl-backup-spool.h \
+	tool/dmioctl-backup-target.c \
+	tool/dmioctl-backup-target.h \
+	tool/dmioctl-backup-verify.c \
+	tool/dmioctl-backup-verify.h \
+	tool/dmioctl-backup.c \
+	tool/dmioctl-backup.h \
 	tool/dmioctl-check.c \
 	tool/dmioctl-check.h \
 	tool/dmioctl-classic.c \

@@ -116,6 +116,10 @@ unit_tests = \
 
 # Tests of the plugin, with real servers and clients.
 plugin_tests = \
+	backup/test-disks.sh \
+	backup/test-files.sh \
+	backup/test-instant.sh \
+	backup/test-servers.sh \
 	compat/test-stored.sh \
 	plugin/test-background.sh \
 	plugin/test-bad-input.sh \
@@ -345,6 +349,7 @@ sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
 sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
 	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
+	backup/test-instant.sh backup/test-servers.sh \
 	plugin/test-layers.sh
 
 # Of the C tests in which threads meet, the short run has these under TSan, too.
@@ -738,6 +743,10 @@ AM_TESTS_ENVIRONMENT = \
 	case $$DMIO_PRELOAD in *tsan*) G_SLICE=always-malloc; export G_SLICE;; esac;
 
 EXTRA_DIST = \
+	backup/backup.sh \
+	backup/sequence.py \
+	backup/stalled.py \
+	compat/backup-1.tar.xz \
 	$(plugin_tests) \
 	$(plain_tests) \
 	$(vm_tests) \

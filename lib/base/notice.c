@@ -102,6 +102,10 @@ static const struct {
     "c00c8218422b461dbf70f8ca7d55585d" },
   [NOTICE_SPARE_USED] = { "spare-used", G_LOG_LEVEL_WARNING,
     "f729408f875c40f9b3a02efb85fd5cf0" },
+  [NOTICE_BACKUP_DONE] = { "backup-done", G_LOG_LEVEL_INFO,
+    "2da71c10236c42dd9c841e2a1f11003c" },
+  [NOTICE_BACKUP_FAILED] = { "backup-failed", G_LOG_LEVEL_WARNING,
+    "4d70488fda60474594f92f99923b3585" },
 };
 
 const char *

@@ -13,6 +13,8 @@
 #include "volume/spec.h"
 
 #define MACHINE_WITNESS ",witness"
+/* After the name of a volume, in the export that holds its backup. */
+#define MACHINE_BACKUP ".dmbackup"
 
 /* A machine as the user names it: ADDRESS, then ",witness" or the options of a region. */
 struct machine {

@@ -65,6 +65,12 @@ record_spares (const char *record)
   return values_of (record, RECORD_SPARE);
 }
 
+char **
+record_backups (const char *record)
+{
+  return values_of (record, RECORD_BACKUP);
+}
+
 void
 record_add (char **record, const char *key, const char *value)
 {
@@ -129,6 +135,7 @@ record_disinherit (char **record)
 {
   record_remove (record, PLACE, NULL);
   record_remove (record, RECORD_SPARE, NULL);
+  record_remove (record, RECORD_BACKUP, NULL);
 }
 
 char *

@@ -14,11 +14,14 @@
 #include <stdbool.h>
 
 #define RECORD_SPARE "spare"
+#define RECORD_BACKUP "backup"
 
 /* The value of KEY, or NULL. */
 extern char *record_get (const char *record, const char *key);
 /* The SPECs of the spares. */
 extern char **record_spares (const char *record);
+/* The values that backups.c keeps. */
+extern char **record_backups (const char *record);
 /* True if a leg is or was at the place ID, a spec_id. */
 extern bool record_has_place (const char *record, const char *id);
 /* A place for these functions that stands for ID with that IDENTITY at it. */
@@ -31,7 +34,7 @@ extern void record_add (char **record, const char *key, const char *value);
 extern void record_remove (char **record, const char *key, const char *value);
 extern void record_add_place (char **record, const char *id);
 extern void record_remove_place (char **record, const char *id);
-/* Forget all places and spares: they are those of another mirror, of which this one is a copy. */
+/* Forget all places, spares and backups: they are those of a mirror of which this one is a copy. */
 extern void record_disinherit (char **record);
 
 #endif /* DMIO_VOLUME_RECORD_H */

@@ -108,7 +108,9 @@ registry_end (struct registry *r, char *record, char **error)
                    "retired legs",
                    DM_LOG_RECORD_LEGS);
   if (err == ENAMETOOLONG)
-    return refuse (error, "the log has no room for more settings and spares; remove a spare");
+    return refuse (
+      error,
+      "the log has no room for more settings and spares; remove a spare, or forget a backup");
   return err == 0 || refuse (error, "that cannot be recorded, as the log cannot be written");
 }
 

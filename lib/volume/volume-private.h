@@ -25,6 +25,7 @@ struct volume {
   struct scheduler *scheduler;
   struct events *events;
   struct stats *stats;
+  struct trackers *trackers;
   struct claim *claim;
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
@@ -40,6 +41,7 @@ struct volume {
   bool may_start_later; /* see volume_may_start_later */
   struct scrub *scrub;  /* from volume_start_jobs on, as is the next */
   struct health_events *health;
+  struct backups *backups; /* likewise, if there is a log */
 };
 
 #define VOLUME_QUORUM_OF_ONE                                                                       \

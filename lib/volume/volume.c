@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The life of a volume, its requests, and the commands of the scrub. */
+/* The life of a volume, its requests, and the commands of the scrub and of backups. */
 
 #include <config.h>
 
@@ -12,6 +12,7 @@
 
 #include "base/same-identity.h"
 #include "base/worker.h"
+#include "volume/backups.h"
 #include "volume/health-events.h"
 #include "volume/log-files.h"
 #include "volume/reader.h"
@@ -31,6 +32,7 @@ volume_new (const struct volume_owner *owner)
   v->scheduler = scheduler_new ();
   v->events = events_new (owner->notices);
   v->stats = stats_new (v->scheduler);
+  v->trackers = trackers_new ();
   v->owner = *owner;
   v->owner.notices = events_sink (v->events);
   v->claim = claim_new (&v->owner);
@@ -83,6 +85,9 @@ volume_start_jobs (struct volume *v, char **error)
 
   v->scrub = scrub_new (v->mirror, v->log, v->scheduler, &v->owner);
   v->health = health_events_new (v->mirror, v->events, v->scrub, timeout);
+  if (v->log != NULL)
+    v->backups = backups_new (
+      &(struct backups_options){ v->mirror, v->log, v->registry, v->trackers, v->events });
   if (!v->params.readonly)
     claim_defend (v->claim, v->log, timeout, v->scheduler);
   r = scheduler_start (v->scheduler);
@@ -100,6 +105,8 @@ volume_free (struct volume *v)
     return;
   if (v->scrub != NULL)
     scrub_close (v->scrub);
+  backups_free (v->backups);
+  trackers_free (v->trackers);
   spares_stop (v->spares);
   returns_stop (v->returns);
   cluster_stop (v->cluster);
@@ -240,9 +247,10 @@ bool
 volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags, const void *data,
                  sector_t sector, sector_t count, struct volume_outcome *outcome)
 {
+  trackers_begin_write (v->trackers, sector, count);
   const bool ok = begin (v, outcome) &&
                   dm_mirror_write (v->mirror, op, flags, data, sector, count, outcome->results);
-
+  trackers_end_write (v->trackers, sector, count);
   return end (v, ok, op, count, outcome);
 }
 
@@ -300,4 +308,33 @@ bool
 volume_scrub_stop (struct volume *v, struct volume_change *change, char **error)
 {
   return volume_may_change (v, false, error) && scrub_set_state (v->scrub, SCRUB_NONE, error);
+}
+
+/*----------------------------------------------------------------------
+ * Backups
+ */
+
+struct backups *
+volume_backups (const struct volume *v)
+{
+  return v->backups;
+}
+
+struct backup *
+volume_backup_begin (struct volume *v, const char *target, char **error)
+{
+  if (v->log == NULL || v->params.readonly)
+    refuse (error,
+            "with %s no backup can be recorded; start the mirror without that, or copy the volume "
+            "with nbdcopy",
+            v->log == NULL ? "log=none" : "readonly=yes");
+  else if (volume_may_change (v, true, error))
+    return backup_begin (v->backups, target, error);
+  return NULL;
+}
+
+bool
+volume_backup_forget (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) && backups_forget (v->backups, change->what, error);
 }

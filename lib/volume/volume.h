@@ -134,6 +134,11 @@ extern volume_command volume_scrub_start;   /* rate, repair, from */
 extern volume_command volume_scrub_pause;   /* no arguments */
 extern volume_command volume_scrub_resume;  /* no arguments */
 extern volume_command volume_scrub_stop;    /* no arguments */
+extern volume_command volume_backup_forget; /* what */
+
+/* For backups.h, after volume_start_jobs. */
+extern struct backups *volume_backups (const struct volume *v);
+extern struct backup *volume_backup_begin (struct volume *v, const char *target, char **error);
 
 /* 'rate', and 'pause' and 'resume'.  These do not wait. */
 extern bool volume_resync_rate (struct volume *v, uint64_t rate, char **error);

@@ -28,6 +28,7 @@
 
 #include "base/escape.h"
 #include "base/worker.h"
+#include "control/backup-stream.h"
 #include "control/control.h"
 #include "control/message.h"
 #include "control/metrics.h"
@@ -50,6 +51,7 @@ struct control {
   struct rpc *rpc;
   bool stopping;
   struct waits *waits;          /* calls of wait and events without an answer */
+  struct backup_streams *backups;
 };
 
 /* A method answers with rpc_reply or rpc_error, at once or later.  PARAMS is an object. */
@@ -93,6 +95,12 @@ method_metrics (struct control *control, struct rpc_call *call,
 }
 
 static void
+method_backup_stream (struct control *control, struct rpc_call *call, GVariant *params)
+{
+  backup_streams_add (control->backups, call, params);
+}
+
+static void
 method_scrub (struct control *control, struct rpc_call *call, GVariant *params)
 {
   rpc_reply (call, status_scrub_as_variant (control->volume, true));
@@ -127,6 +135,7 @@ static const struct change_method {
   { "scrub_pause", NULL, CHANGE_NO_TO, volume_scrub_pause },
   { "scrub_resume", NULL, CHANGE_NO_TO, volume_scrub_resume },
   { "scrub_stop", NULL, CHANGE_NO_TO, volume_scrub_stop },
+  { "backup_forget", "target", CHANGE_NO_TO, volume_backup_forget },
 };
 
 struct job {
@@ -362,6 +371,7 @@ static const struct {
   { "rate", method_rate },
   { "pause", method_pause },
   { "resume", method_resume },
+  { "backup_stream", method_backup_stream },
 };
 
 static void
@@ -449,12 +459,14 @@ control_thread (void *arg)
   g_source_set_callback (woken, G_SOURCE_FUNC (on_wake), control, NULL);
   g_source_attach (woken, control->context);
   control->waits = waits_new (control->volume);
+  control->backups = backup_streams_new (control->volume);
   events_listen (volume_events (control->volume), wake, control);
   control->rpc = rpc_new (control->fd, on_call, control);
   while (!control->stopping || rpc_is_busy (control->rpc))
     g_main_context_iteration (control->context, TRUE);
 
   events_listen (volume_events (control->volume), NULL, NULL);
+  backup_streams_free (control->backups);
   rpc_free (control->rpc);
   waits_free (control->waits);
   g_source_destroy (woken);

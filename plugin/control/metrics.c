@@ -14,6 +14,7 @@
 #include "control/status.h"
 #include "dm-mirror/health.h"
 #include "base/escape.h"
+#include "volume/backups.h"
 #include "volume/events.h"
 #include "volume/stats.h"
 
@@ -73,16 +74,25 @@ volume (GString *text, const struct dm_mirror_status *status)
  * The legs
  */
 
+/* Returns the value of a label, to be freed with g_free. */
+static char *
+label_value (const char *raw)
+{
+  g_autofree char *line = escape_line (raw);
+  GString *value = g_string_new (line);
+
+  g_string_replace (value, "\\", "\\\\", 0);
+  g_string_replace (value, "\"", "\\\"", 0);
+  return g_string_free (value, FALSE);
+}
+
 /* Returns the labels of a leg or copy, to be freed with g_free. */
 static char *
 label (const char *number_key, unsigned int number, const char *name_key, const char *raw_name)
 {
-  g_autofree char *line = escape_line (raw_name);
-  g_autoptr (GString) name = g_string_new (line);
+  g_autofree char *name = label_value (raw_name);
 
-  g_string_replace (name, "\\", "\\\\", 0);
-  g_string_replace (name, "\"", "\\\"", 0);
-  return g_strdup_printf ("%s=\"%u\",%s=\"%s\"", number_key, number, name_key, name->str);
+  return g_strdup_printf ("%s=\"%u\",%s=\"%s\"", number_key, number, name_key, name);
 }
 
 static char *
@@ -235,6 +245,34 @@ health (GString *text, const struct dm_mirror_status *status, char **labels)
 }
 
 static void
+backup_sample (GString *text, const char *name, const struct backup_status *backup, uint64_t value)
+{
+  g_autofree char *target = label_value (backup->target);
+
+  g_string_append_printf (text, "dmio_backup_%s{target=\"%s\"} %" PRIu64 "\n", name, target, value);
+}
+
+static void
+backups (GString *text, struct volume *v)
+{
+  g_autoptr (GArray) all = backups_list (volume_backups (v));
+  const struct backup_status *b = (const void *) all->data;
+
+  if (all->len == 0)
+    return;
+  family (text, "backup_age_seconds", "gauge", "seconds", "Age of the last whole image of a backup.");
+  for (unsigned int i = 0; i < all->len; i++)
+    if (b[i].instant != 0)
+      backup_sample (text, "age_seconds", &b[i], b[i].age);
+  family (text, "backup_whole", "gauge", NULL, "1 if the target still has that image.");
+  for (unsigned int i = 0; i < all->len; i++)
+    backup_sample (text, "whole", &b[i], b[i].is_whole);
+  family (text, "backup_failed", "gauge", NULL, "1 if the last backup to it has failed.");
+  for (unsigned int i = 0; i < all->len; i++)
+    backup_sample (text, "failed", &b[i], b[i].failure != NULL);
+}
+
+static void
 event_counts (GString *text, struct events *events)
 {
   enum notice_kind kind;
@@ -260,6 +298,7 @@ metrics_as_text (struct volume *v)
   health (text, &status, labels);
   states (text, &status, labels);
   requests (text, volume_stats (v), &status, labels);
+  backups (text, v);
   event_counts (text, volume_events (v));
   g_string_append (text, "# EOF\n");
   dm_mirror_status_clear (&status);

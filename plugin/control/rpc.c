@@ -261,6 +261,26 @@ rpc_error (struct rpc_call *call, int code, const char *fmt, ...)
   end_call (call);
 }
 
+int
+rpc_hand_over (struct rpc_call *call)
+{
+  struct connection *c = call->connection;
+  const bool is_alone = c->calls == 1 && c->waiting == 0 && c->exchange == NULL &&
+    c->received->len == 0 && c->unsent->len == 0;
+  const int fd = is_alone ? fcntl (c->fd, F_DUPFD_CLOEXEC, 0) : -1;
+
+  if (fd == -1) {
+    rpc_error (call, RPC_FAILED, "%s",
+               is_alone ? g_strerror (errno) : "this has to be the only call on its connection");
+    return -1;
+  }
+  exchange_reply (call->request, g_variant_new_parsed ("@a{sv} {}"));
+  send_unsent (c);
+  close_connection (c);
+  end_call (call);
+  return fd;
+}
+
 bool
 rpc_is_gone (const struct rpc_call *call)
 {

@@ -47,6 +47,11 @@ extern void rpc_reply (struct rpc_call *call, GVariant *result);
 extern void rpc_error (struct rpc_call *call, int code, const char *fmt, ...)
   __attribute__ ((__format__ (__printf__, 3, 4)));
 
+/* Answer with an empty object, and return the socket, which is the caller's from now on.  Or answer with
+ * an error, and return -1.
+ */
+extern int rpc_hand_over (struct rpc_call *call);
+
 /* True if the client has gone, so that an answer would not be sent. */
 extern bool rpc_is_gone (const struct rpc_call *call);
 

@@ -15,6 +15,7 @@
 #include "control/message.h"
 #include "control/status.h"
 #include "dm-mirror/health.h"
+#include "volume/backups.h"
 #include "volume/params.h"
 #include "volume/record.h"
 #include "volume/scrub.h"
@@ -281,6 +282,28 @@ status_scrub_as_variant (struct volume *volume, bool findings)
   return g_variant_builder_end (&object);
 }
 
+static GVariant *
+backups_as_variant (struct volume *volume)
+{
+  g_autoptr (GArray) all = backups_list (volume_backups (volume));
+  GVariantBuilder list, object;
+
+  g_variant_builder_init (&list, G_VARIANT_TYPE ("aa{sv}"));
+  for (unsigned int i = 0; i < all->len; i++) {
+    const struct backup_status *b = &g_array_index (all, struct backup_status, i);
+
+    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    message_put (&object, "target", message_name (b->target));
+    message_put (&object, "whole", g_variant_new_boolean (b->is_whole));
+    message_put (&object, "instant", b->instant != 0 ? message_time (b->instant) : message_null ());
+    message_put (&object, "age", b->instant != 0 ? g_variant_new_uint64 (b->age) : message_null ());
+    message_put (&object, "running", g_variant_new_boolean (b->is_running));
+    message_put (&object, "failure", string_or_null (b->failure));
+    g_variant_builder_add_value (&list, g_variant_builder_end (&object));
+  }
+  return g_variant_builder_end (&list);
+}
+
 /* What the log records besides the members. */
 static void
 put_record (GVariantBuilder *object, struct volume *volume)
@@ -350,6 +373,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "health", health_as_variant (&status));
   message_put (&object, "damage", damage_as_variant (mirror));
   put_record (&object, volume);
+  message_put (&object, "backups", backups_as_variant (volume));
   dm_mirror_status_clear (&status);
   return g_variant_builder_end (&object);
 }

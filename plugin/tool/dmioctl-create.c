@@ -371,7 +371,7 @@ make_mirror (const struct creation *c)
   struct volume *volume = volume_from_args ((const char *const *)parameters, &owner, &error);
   char *uuid = NULL;
 
-  if (volume != NULL && fill (c, volume, &error))
+  if (volume != NULL && (c->places == NULL || fill (c, volume, &error)))
     uuid = g_strdup (dm_log_uuid (volume_log (volume)));
   volume_free (volume);
   for (unsigned int i = 0; i < said->len && uuid == NULL; i++)
@@ -379,6 +379,12 @@ make_mirror (const struct creation *c)
   if (uuid == NULL)
     die ("%s", error);
   return uuid;
+}
+
+char *
+create_as_it_is (struct mirror *mirror, const struct registration *r)
+{
+  return make_mirror (&(struct creation){ .mirror = mirror, .registration = *r });
 }
 
 /*----------------------------------------------------------------------
@@ -451,7 +457,8 @@ command_create (char **arguments)
 
   if (options.from != NULL) {
     image_open (&c.image, options.from);
-    machines_tell_of_image (&c.image);
+    if (!image_is_backup (&c.image))
+      machines_tell_of_image (&c.image);
   }
   if (!name_machines (&c, arguments + 1, wanted, (GPtrArray *[]){ leg_exports, log_exports }))
     name_places (&c, arguments + 1);

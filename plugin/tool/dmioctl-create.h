@@ -8,6 +8,11 @@
 #ifndef DMIOCTL_CREATE_H
 #define DMIOCTL_CREATE_H
 
+#include "tool/dmioctl-register.h"
+
 extern void command_create (char **arguments);
+
+/* Make a new mirror that holds what the one leg of R does.  Returns its UUID, or exits. */
+extern char *create_as_it_is (struct mirror *mirror, const struct registration *r);
 
 #endif /* DMIOCTL_CREATE_H */

@@ -24,6 +24,7 @@ struct undo {
 };
 static GSList *undos;
 static bool is_dying;
+static char *reason;
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/lsan_interface.h>
@@ -50,6 +51,12 @@ void
 die_forget_undo (void)
 {
   g_slist_free_full (g_steal_pointer (&undos), g_free);
+}
+
+const char *
+die_reason (void)
+{
+  return reason;
 }
 
 static void
@@ -118,6 +125,9 @@ die (const char *fmt, ...)
 
   va_start (args, fmt);
   print_line (is_check, fmt, args);
+  va_end (args);
+  va_start (args, fmt);
+  reason = g_strdup_vprintf (fmt, args);
   va_end (args);
   undo_all ();
   exit (is_check ? EXIT_UNKNOWN : EXIT_FAILURE);

@@ -24,6 +24,8 @@ extern void die (const char *fmt, ...) G_GNUC_PRINTF (1, 2) __attribute__ ((__no
  */
 extern void die_add_undo (void (*undo) (void *context), void *context);
 extern void die_forget_undo (void);
+/* For UNDO: the text of that line. */
+extern const char *die_reason (void);
 
 /* From now on a signal that would end the process, such as SIGINT, is only remembered.  Work
  * that takes long has to ask for it, and die.

@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/escape.h"
+#include "tool/dmioctl-backup-import.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-examine.h"
 #include "tool/dmioctl-label.h"
@@ -315,14 +316,14 @@ print_text (const struct examination *e, JsonObject *all)
   print_members (all);
 }
 
-void
-command_examine (char **arguments)
+static void
+examine_member (const char *text)
 {
   struct examination *e = g_new0 (struct examination, 1);
   g_autoptr (JsonObject) all = NULL;
   g_autoptr (JsonNode) node = NULL;
 
-  member_read (&e->member, arguments[0]);
+  member_read (&e->member, text);
   e->newest = &e->member.description;
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (e->member.description.copies >> i & 1)
@@ -337,4 +338,11 @@ command_examine (char **arguments)
   log_description_clear (&e->other);
   g_free (e->newest_place);
   g_free (e);
+}
+
+void
+command_examine (char **arguments)
+{
+  if (!backup_examine (arguments[0]))
+    examine_member (arguments[0]);
 }

@@ -19,6 +19,7 @@
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "block-device/file/open-file.h"
+#include "tool/dmioctl-backup-verify.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
 #include "volume/contents.h"
@@ -209,4 +210,21 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
   }
   g_aligned_free (buffer);
   return ok;
+}
+
+bool
+image_is_backup (struct image *image)
+{
+  struct backup_label label;
+  const bool is_backup = backup_label_find (&label, image->spec, &image->region);
+
+  if (is_backup && !backup_is_whole (&label, &image->region, true))
+    note ("--from %s: is a backup that is not whole: %s", image->spec->text,
+          backup_label_flaw (&label.header));
+  if (is_backup && !label.is_sidecar) {
+    image->region.count = label.header.pieces.volume;
+    image->size = image->region.count * DM_IO_SECTOR_SIZE;
+  }
+  backup_label_close (&label);
+  return is_backup;
 }

@@ -37,8 +37,8 @@ member_find_log (const char *text)
   return leg != NULL ? label_find_log (leg) : NULL;
 }
 
-static struct io_region
-open_region (const struct spec *spec)
+struct io_region
+member_open_region (const struct spec *spec)
 {
   const struct dm_bdev_options options = {
     .flags = DM_BDEV_READ_ONLY | (spec->is_uri ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK),
@@ -85,7 +85,7 @@ member_read (struct member *member, const char *text)
   *member = (struct member){ .given = spec_parse_region (text, &error) };
   if (member->given == NULL)
     die ("%s", error);
-  region = open_region (member->given);
+  region = member_open_region (member->given);
   member->leg = region_of (member->given);
   member->log = label_find_log (member->leg);
   if (!label_read (member->log, &member->description)) {

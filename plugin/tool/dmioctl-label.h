@@ -30,4 +30,7 @@ extern void member_clear (struct member *member);
 /* As print_log_file; but if FILE is a leg, for its label. */
 extern bool print_log_of (const char *file, char **error);
 
+/* Read-only, and without a lock; or exit. */
+extern struct io_region member_open_region (const struct spec *spec);
+
 #endif /* DMIOCTL_LABEL_H */

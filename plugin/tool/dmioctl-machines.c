@@ -237,7 +237,7 @@ machines_tell_of_image (const struct image *image)
          image->spec->text, term_host (&server->term));
 
   g_autofree char *age = server->replica.id != 0 ? describe_leg (image->spec) : NULL;
-  if (age == NULL && volume != NULL)
+  if (age == NULL && volume != NULL && !g_str_has_suffix (volume, MACHINE_BACKUP))
     die ("--from %s: the log beside it does not know it as a leg that has been in sync, so any "
          "part of the "
          "volume may be old or missing; name another machine, or to take it anyway its file "
@@ -373,6 +373,13 @@ machines_import (const char *text, const char *name)
 
     if (name != NULL && strcmp (row->name, name) != 0)
       continue;
+    if (g_str_has_suffix (row->name, MACHINE_BACKUP)) {
+      g_autofree char *spec = machine_spec (&m, row->name, REPLICA_LEG);
+
+      note ("%s is a backup, so it is left out; 'dmioctl import %s' makes a mirror of it",
+            row->name, spec);
+      continue;
+    }
 
     const char *outcome = import_one (&m, row->name, silent);
     if (outcome == NULL)
@@ -402,7 +409,10 @@ print_rows (const GPtrArray *rows)
     const struct replica_row *row = rows->pdata[i];
     g_autofree char *size = row->size != 0 ? text_size (row->size) : g_strdup ("-");
 
-    printf ("%-*s  %-7s  %8s  %s\n", (int)width, row->name, row->size != 0 ? "leg" : "witness",
+    printf ("%-*s  %-7s  %8s  %s\n", (int)width, row->name,
+            row->size == 0                               ? "witness" :
+            g_str_has_suffix (row->name, MACHINE_BACKUP) ? "backup" :
+                                                           "leg",
             size, row->host != NULL ? row->host : "-");
   }
 }

@@ -12,6 +12,7 @@
 
 #include "base/escape.h"
 #include "tool/dmioctl-attach.h"
+#include "tool/dmioctl-backup-import.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
@@ -200,6 +201,8 @@ import_member (char **arguments)
 void
 command_import (char **arguments)
 {
-  if (!machines_import (arguments[0], arguments[1] != NULL ? arguments[1] : mirror_option))
+  const char *const name = arguments[1] != NULL ? arguments[1] : mirror_option;
+
+  if (!machines_import (arguments[0], name) && !backup_import (arguments[0], name))
     import_member (arguments);
 }

@@ -244,26 +244,38 @@ check_usable (const struct place *place)
 }
 
 void
-place_open (struct place *place, struct devices *all, bool overwrite)
+place_lock (struct place *place, struct devices *all)
 {
+  const struct io_region *region = &place->dev.region;
   g_autofree char *error = NULL;
 
-  place->is_zero = place->is_missing;
-  if (!place->is_missing) {
-    const struct io_region *region = &place->dev.region;
+  if (place->is_missing)
+    return;
+  if (!open_device (place, all, &error))
+    die ("%s", error);
+  check_usable (place);
+  place->size =
+    place->kind == PLACE_FILE ? bdev_size (region->bdev) : region->count * DM_IO_SECTOR_SIZE;
+  place->block_size = dm_bdev_block_size (region->bdev);
+}
 
-    if (!open_device (place, all, &error))
-      die ("%s", error);
-    check_usable (place);
-    place->size =
-      place->kind == PLACE_FILE ? bdev_size (region->bdev) : region->count * DM_IO_SECTOR_SIZE;
-    place->block_size = dm_bdev_block_size (region->bdev);
+void
+place_survey (struct place *place)
+{
+  place->is_zero = place->is_missing;
+  if (!place->is_missing)
     place->holds = describe (place);
-  }
   if (place->kind == PLACE_FILE)
     check_sidecar_unused (place);
   if (place->holds == NULL && place->kind == PLACE_FILE)
     place->holds = describe_sidecars (place);
+}
+
+void
+place_open (struct place *place, struct devices *all, bool overwrite)
+{
+  place_lock (place, all);
+  place_survey (place);
   if (place->holds != NULL && !overwrite)
     die_of (place,
             "%s; name another place, or say --overwrite if that may be lost ('dmioctl import' "
@@ -328,8 +340,8 @@ remove_file (const char *path)
   return path == NULL || unlink (path) == 0 || errno == ENOENT;
 }
 
-static bool
-remove_sidecars (const struct place *place)
+bool
+place_remove_sidecars (const struct place *place)
 {
   bool ok = true;
 
@@ -352,7 +364,7 @@ take_file (struct place *place, uint64_t size)
   g_autofree char *path = spec_canonical_path (place->dev.spec);
   struct stat st;
 
-  if (!remove_sidecars (place))
+  if (!place_remove_sidecars (place))
     die_of (place, "the files of another mirror are still beside it");
   if (place->dev.spec->is_log) {
     place->is_made = place->is_missing || !place->is_zero || place->size == 0;
@@ -391,6 +403,15 @@ claim (struct block_device *bdev, struct term_claim *own, char **error)
   term_init (&own->term, bdev->leg_server->term.number,
              (uint64_t)g_random_int () << 32 | g_random_int (), g_get_host_name ());
   return bdev_claim (bdev, own, error) == 0;
+}
+
+void
+place_claim (struct place *place)
+{
+  g_autofree char *error = NULL;
+
+  if (!claim (place->dev.region.bdev, &place->claim, &error))
+    die_of (place, "%s", error);
 }
 
 static bool
@@ -448,7 +469,7 @@ undo_file (struct place *place, struct devices *all, char **error)
   g_autofree char *path = spec_canonical_path (place->dev.spec);
 
   if (place->is_taken)
-    remove_sidecars (place);
+    place_remove_sidecars (place);
   if (place->is_made)
     return remove_file (path) || refuse (error, "%s", g_strerror (errno));
   if (!place->is_taken && !place->is_resized)

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A place that 'dmioctl create' takes for a leg or for a copy of the log: it is looked at, made or
+/* A place that dmioctl takes for a leg, a copy of the log or a backup: it is looked at, made or
  * emptied, and given back if the command fails.  These functions exit with a message if they fail,
  * except for place_undo.
  */
@@ -41,6 +41,16 @@ extern void place_free (struct place *place);
  */
 extern void place_open (struct place *place, struct devices *all, bool overwrite);
 extern void place_close (struct place *place, struct devices *all);
+
+/* The steps of place_open, for one who judges by itself.  The second sets holds and is_zero. */
+extern void place_lock (struct place *place, struct devices *all);
+extern void place_survey (struct place *place);
+
+/* If it is on a leg server, have that accept writes. */
+extern void place_claim (struct place *place);
+
+/* Those of a mirror.  False, and said, if one is left. */
+extern bool place_remove_sidecars (const struct place *place);
 
 /* Make the file of a leg, or make it at least SIZE bytes large.  Nothing is lost yet. */
 extern void place_make (struct place *place, uint64_t size);

@@ -433,6 +433,34 @@ text_print_settings (GVariant *status)
   printf ("\n");
 }
 
+static char *
+get_age (uint64_t seconds)
+{
+  return seconds < 120 ? g_strdup_printf ("%" PRIu64 " s", seconds) :
+    seconds < 2 * 3600 ? g_strdup_printf ("%" PRIu64 " minutes", seconds / 60) :
+    seconds < 2 * 86400 ? g_strdup_printf ("%" PRIu64 " hours", seconds / 3600) :
+    g_strdup_printf ("%" PRIu64 " days", seconds / 86400);
+}
+
+static void
+print_backups (GVariant *status)
+{
+  g_autoptr (GPtrArray) backups = value_get_list (status, "backups");
+
+  for (guint i = 0; i < backups->len; i++) {
+    GVariant *backup = backups->pdata[i];
+    g_autofree char *target = value_get_line (backup, "target"), *failure = value_get_line (backup, "failure");
+    g_autofree char *age = get_age (value_get_number (backup, "age"));
+
+    if (value_get_bool (backup, "whole"))
+      printf ("backup %s: whole, %s old", target, age);
+    else
+      printf ("backup %s: not whole", target);
+    printf ("%s%s%s\n", value_get_bool (backup, "running") ? ", running" : "",
+            *failure != '\0' ? "; the last attempt failed: " : "", failure);
+  }
+}
+
 void
 text_print_status (GVariant *status)
 {
@@ -441,6 +469,7 @@ text_print_status (GVariant *status)
   print_mirror (status, true);
   if (spares->len > 0)
     text_print_spares (status);
+  print_backups (status);
   text_print_log (status);
 }
 
@@ -471,6 +500,7 @@ text_draw_status (GVariant *status)
 
   printf ("\033[?7l\033[H\033[J");
   print_mirror (status, false);
+  print_backups (status);
   print_log (status, false);
   print_speeds (legs);
   print_bars (legs);

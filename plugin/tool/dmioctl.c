@@ -20,6 +20,7 @@
 #include "base/path.h"
 #include "base/value.h"
 #include "tool/dmioctl-attach.h"
+#include "tool/dmioctl-backup.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-create.h"
 #include "tool/dmioctl-examine.h"
@@ -190,6 +191,18 @@ static const GOptionEntry scrub_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry backup_options[] = {
+  { "exec", 0, 0, G_OPTION_ARG_FILENAME, &options.exec,
+    "Run this before and after the instant, with freeze or thaw as $1", "COMMAND" },
+  { "full", 0, 0, G_OPTION_ARG_NONE, &options.full,
+    "First read all of the last image, to find damage", NULL },
+  { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
+    "Take the place although it holds something else, or was changed", NULL },
+  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
+    "Give up a server that does not answer for so long", "SECONDS" },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry attach_options[] = {
   { "foreground", 0, 0, G_OPTION_ARG_NONE, &options.foreground,
     "Stay until SIGTERM, as dmio-attach@.service does", NULL },
@@ -242,6 +255,7 @@ static const struct command {
     "take a mirror that exists, by one of its legs",
     "Make the mirror known to which a file or disk belongs, start it, and enable it for the next boot.\n"
     "Without NAME it keeps its name.  For legs without a label, name a copy of the log.\n"
+    "A backup is verified, and becomes the only leg of a new mirror.\n"
     "With the address of a machine for FILE, make its volume NAME known, or all of them, and start none." },
   { "examine", "FILE", command_examine, NULL,
     "whose leg a file or disk is (needs no server)",
@@ -356,6 +370,14 @@ static const struct command {
   { "scrub status", "", command_scrub_status, NULL,
     "how far the scrub is, and what it has found",
     "Show how far the scrub is, what the last one has found, and where legs differ." },
+  { "backup", "SPEC", command_backup, backup_options,
+    "bring an image of the volume up to date",
+    "Make SPEC a raw image of the volume at one instant, while clients go on.  Only what has changed\n"
+    "since the last time is sent.  SPEC is a file, which is made if it is missing; a disk; an NBD\n"
+    "export; or the address of a machine.  'import' serves the image." },
+  { "backup forget", "TARGET", command_backup_forget, NULL,
+    "show a backup no more",
+    "Take a backup out of the status and the metrics.  Its image is not changed." },
   { "help", "[COMMAND] [WORD]", command_help, NULL,
     "what a command does, and its options",
     "Print a text about a command, like this one." },

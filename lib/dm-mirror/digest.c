@@ -1,0 +1,65 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <xxhash.h>
+
+#include "dm-mirror/digest.h"
+#include "dm-mirror/members.h"
+#include "dm-mirror/verify.h"
+
+#define MAX_BLOCKS (DIGEST_MAX_SECTORS / DM_SUM_SECTORS)
+
+static uint64_t
+combine (uint64_t *sums, uint64_t n)
+{
+  for (uint64_t i = 0; i < n; i++)
+    sums[i] = GUINT64_TO_LE (sums[i]);
+
+  const uint64_t digest = XXH3_64bits (sums, n * sizeof *sums);
+  return GUINT64_TO_LE (MAX (digest, 1));
+}
+
+uint64_t
+digest_of (const void *data, sector_t count)
+{
+  const uint64_t n = dm_sum_blocks (count);
+  uint64_t sums[MAX_BLOCKS];
+
+  g_assert (n <= MAX_BLOCKS);
+  if (data != NULL)
+    verify_sum_blocks (data, count, sums);
+  else
+    for (uint64_t i = 0, zero = dm_sum_of (NULL, DM_SUM_SECTORS); i < n; i++)
+      sums[i] = zero;
+  return combine (sums, n);
+}
+
+uint64_t
+digest_by_sums (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  const uint64_t n = dm_sum_blocks (count);
+  struct dm_sum_entry entries[MAX_BLOCKS];
+  uint64_t sums[MAX_BLOCKS];
+
+  g_assert (n <= MAX_BLOCKS);
+  if (!verify_has_sums (m, sector, count) || members_unflushed (m) != 0 ||
+      members_count_equal (m, sector, count) != count)
+    return DIGEST_UNKNOWN;
+  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, n, entries);
+  for (uint64_t i = 0; i < n; i++) {
+    if (entries[i].trust != DM_SUM_SURE)
+      return DIGEST_UNKNOWN;
+    sums[i] = entries[i].sum;
+  }
+  return combine (sums, n);
+}
+
+unsigned int
+digest_losses (const struct dm_mirror *m)
+{
+  return members_losses (m);
+}

@@ -1,0 +1,28 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A digest stands for a range of the volume that begins at a block.  It is made of the checksums of
+ * its blocks, so a mirror that has these need not read the range.  Digests are little endian, as
+ * they are stored (dmio-backup(5)).  Has no state.
+ */
+
+#ifndef DMIO_DIGEST_H
+#define DMIO_DIGEST_H
+
+#include "dm-mirror/dm-mirror.h"
+
+#define DIGEST_UNKNOWN 0
+#define DIGEST_MAX_SECTORS 2048
+
+/* DATA NULL: zeroes. */
+extern uint64_t digest_of (const void *data, sector_t count);
+
+/* That of what a read would return, or DIGEST_UNKNOWN if the checksums are not sure of it. */
+extern uint64_t digest_by_sums (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* Grows when digests may have changed because writes were lost (F1). */
+extern unsigned int digest_losses (const struct dm_mirror *m);
+
+#endif /* DMIO_DIGEST_H */

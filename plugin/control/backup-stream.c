@@ -1,0 +1,239 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <glib-unix.h>
+
+#include "base/clock.h"
+#include "base/worker.h"
+#include "control/backup-stream.h"
+#include "control/backup-wire.h"
+#include "volume/backups.h"
+
+#define MAX_STREAMS 8
+#define CUT_OFF "dmioctl or the server was ended"
+
+struct stream {
+  struct volume *volume;
+  int fd;
+  pthread_t thread;
+  bool has_ended; /* atomic; the rest belongs to the thread */
+
+  enum { NEW, BEGUN, TRACKING, DRAINED, DONE } stage;
+  struct backup *backup;
+  uint64_t instant;
+};
+
+struct backup_streams {
+  struct volume *volume;
+  GPtrArray *list; /* struct stream */
+};
+
+static bool
+answer (const struct stream *s, uint64_t a, uint64_t b, char **error)
+{
+  return wire_send (s->fd, (struct wire_message){ WIRE_OK, a, b, 0 }, NULL) ||
+         refuse (error, CUT_OFF);
+}
+
+/* MESSAGE was not expected.  Returns false. */
+static bool
+break_off (const struct stream *s, const struct wire_message *message, char **error)
+{
+  g_autofree char *why = message->kind == WIRE_FAILED ? wire_receive_text (s->fd, message) : NULL;
+
+  return refuse (error, "%s", why != NULL ? why : "the client does not follow the protocol");
+}
+
+/* A dmioctl that fails says why, and stops reading. */
+static bool
+send_piece (void *context, const struct piece *piece, char **error)
+{
+  const struct stream *s = context;
+  struct wire_message message;
+
+  if (piece == NULL ?
+        poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, 0) <= 0 :
+        wire_send (s->fd,
+                   (struct wire_message){ WIRE_PIECE, piece->index, piece->digest, piece->bytes },
+                   piece->data))
+    return true;
+  return wire_receive (s->fd, &message, sizeof message) ? break_off (s, &message, error) :
+                                                          refuse (error, CUT_OFF);
+}
+
+static bool
+begin (struct stream *s, const struct wire_message *message, char **error)
+{
+  g_autofree char *target = wire_receive_text (s->fd, message);
+
+  if (target == NULL)
+    return refuse (error, CUT_OFF);
+  s->backup = volume_backup_begin (s->volume, target, error);
+  s->stage = BEGUN;
+  return s->backup != NULL && answer (s, 0, 0, error);
+}
+
+static bool
+take_table (struct stream *s, const struct wire_message *message, char **error)
+{
+  const struct pieces pieces = { message->a, message->b };
+  struct delta *delta = backup_delta (s->backup);
+
+  if (!pieces_are_valid (pieces) || message->bytes != pieces_count (pieces) * sizeof (uint64_t))
+    return break_off (s, message, error);
+  if (pieces.volume != dm_mirror_sectors (volume_mirror (s->volume)))
+    return refuse (error, "the volume has grown meanwhile; try again");
+
+  uint64_t *table = g_try_malloc (message->bytes);
+  if (table == NULL)
+    return refuse (error, "the server has no memory for the digests of the target");
+  if (!wire_receive (s->fd, table, message->bytes)) {
+    g_free (table);
+    return refuse (error, CUT_OFF);
+  }
+
+  const bool is_tracked = delta_begin (delta, pieces, table);
+  s->stage = TRACKING;
+  return answer (s, delta_marked_bytes (delta), is_tracked, error);
+}
+
+static bool
+sweep (struct stream *s, bool sent, char **error)
+{
+  struct delta *delta = backup_delta (s->backup);
+
+  return delta_sweep (delta, sent, send_piece, s, error) &&
+         answer (s, delta_marked_bytes (delta), 0, error);
+}
+
+static bool
+freeze (struct stream *s, char **error)
+{
+  struct delta *delta = backup_delta (s->backup);
+
+  s->instant = clock_date ();
+  s->stage = DRAINED;
+  return delta_freeze (delta, error) && answer (s, s->instant, 0, error) &&
+         delta_drain (delta, send_piece, s, error) && answer (s, 0, 0, error);
+}
+
+static bool
+finish (struct stream *s, const struct wire_message *message, char **error)
+{
+  g_autofree char *failure = wire_receive_text (s->fd, message);
+
+  s->stage = DONE;
+  return backup_record (s->backup, s->instant, error) &&
+         (message->bytes == 0 || refuse (error, "%s", failure != NULL ? failure : CUT_OFF));
+}
+
+static bool
+serve_one (struct stream *s, char **error)
+{
+  struct wire_message m;
+
+  if (!wire_receive (s->fd, &m, sizeof m))
+    return refuse (error, CUT_OFF);
+  if (m.kind == WIRE_BEGIN && s->stage == NEW)
+    return begin (s, &m, error);
+  if (m.kind == WIRE_TABLE && s->stage == BEGUN)
+    return take_table (s, &m, error);
+  if ((m.kind == WIRE_SCAN || m.kind == WIRE_COPY) && s->stage == TRACKING)
+    return sweep (s, m.kind == WIRE_COPY, error);
+  if (m.kind == WIRE_FREEZE && s->stage == TRACKING)
+    return freeze (s, error);
+  if (m.kind == WIRE_BROKEN && s->stage != NEW)
+    return backup_record (s->backup, 0, error) && answer (s, 0, 0, error);
+  if (m.kind == WIRE_DONE && s->stage == DRAINED)
+    return finish (s, &m, error);
+  return break_off (s, &m, error);
+}
+
+/* The last answer comes when the status shows the result. */
+static void *
+stream_thread (void *context)
+{
+  struct stream *s = context;
+  g_autofree char *error = NULL;
+
+  while (s->stage != DONE && serve_one (s, &error))
+    continue;
+  if (s->backup != NULL)
+    backup_end (s->backup, error);
+  if (error != NULL)
+    wire_send_text (s->fd, WIRE_FAILED, error);
+  else
+    answer (s, 0, 0, NULL);
+  shutdown (s->fd, SHUT_RDWR);
+  __atomic_store_n (&s->has_ended, true, __ATOMIC_RELEASE);
+  return NULL;
+}
+
+static void
+end_stream (void *stream)
+{
+  struct stream *s = stream;
+
+  shutdown (s->fd, SHUT_RDWR);
+  pthread_join (s->thread, NULL);
+  close (s->fd);
+  g_free (s);
+}
+
+struct backup_streams *
+backup_streams_new (struct volume *volume)
+{
+  struct backup_streams *all = g_new (struct backup_streams, 1);
+
+  *all = (struct backup_streams){ volume, g_ptr_array_new_with_free_func (end_stream) };
+  return all;
+}
+
+void
+backup_streams_free (struct backup_streams *all)
+{
+  g_ptr_array_unref (all->list);
+  g_free (all);
+}
+
+static void
+start_stream (struct backup_streams *all, int fd)
+{
+  struct stream *s = g_new (struct stream, 1);
+
+  *s = (struct stream){ all->volume, .fd = fd };
+  if (g_unix_set_fd_nonblocking (fd, FALSE, NULL) &&
+      create_thread (&s->thread, stream_thread, s) == 0) {
+    g_ptr_array_add (all->list, s);
+    return;
+  }
+  g_warning ("no thread can be started for a backup");
+  close (fd);
+  g_free (s);
+}
+
+void
+backup_streams_add (struct backup_streams *all, struct rpc_call *call, GVariant *params)
+{
+  int64_t version;
+  int fd;
+
+  for (unsigned int i = all->list->len; i-- > 0;)
+    if (__atomic_load_n (&((struct stream *)all->list->pdata[i])->has_ended, __ATOMIC_ACQUIRE))
+      g_ptr_array_remove_index (all->list, i);
+  if (!g_variant_lookup (params, "version", "x", &version) || version != WIRE_VERSION)
+    rpc_error (call, RPC_INVALID_PARAMS,
+               "version must be %d; use the dmioctl of the server's release", WIRE_VERSION);
+  else if (all->list->len >= MAX_STREAMS)
+    rpc_error (call, RPC_FAILED, "%d backups are running; wait for one of them", MAX_STREAMS);
+  else if ((fd = rpc_hand_over (call)) != -1)
+    start_stream (all, fd);
+}

@@ -1,0 +1,44 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What dmioctl and the server say to each other after the method backup_stream.  They are on one
+ * machine, so numbers have its byte order.  dmioctl asks; the server ends each answer with WIRE_OK,
+ * or with WIRE_FAILED, after which it hangs up.
+ */
+
+#ifndef DMIO_BACKUP_WIRE_H
+#define DMIO_BACKUP_WIRE_H
+
+#include "volume/pieces.h"
+
+#define WIRE_VERSION 1
+
+enum wire_kind {
+  WIRE_OK,
+  WIRE_FAILED, /* either side; data: why */
+  WIRE_PIECE,  /* a: index; b: digest; data: none if it is zero */
+
+  WIRE_BEGIN,  /* data: the target */
+  WIRE_TABLE,  /* a, b: struct pieces; data: digests.  OK: a: marked bytes; b: see delta_begin */
+  WIRE_SCAN,   /* OK: a: marked bytes */
+  WIRE_COPY,   /* pieces, then the same */
+  WIRE_FREEZE, /* OK: a: the instant.  Then its pieces, and another OK */
+  WIRE_BROKEN, /* the target has no whole image any more */
+  WIRE_DONE,   /* it has that of the instant; data: what has failed nevertheless */
+};
+
+struct wire_message {
+  uint64_t kind, a, b;
+  uint64_t bytes; /* of the data that follows */
+};
+
+/* FD is a socket that blocks.  False with errno. */
+extern bool wire_send (int fd, struct wire_message message, const void *data);
+extern bool wire_send_text (int fd, enum wire_kind kind, const char *text);
+extern bool wire_receive (int fd, void *data, size_t bytes);
+/* The data of MESSAGE, to be freed with g_free; or NULL. */
+extern char *wire_receive_text (int fd, const struct wire_message *message);
+
+#endif /* DMIO_BACKUP_WIRE_H */

@@ -1,0 +1,29 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The command of 'backup --exec'.  A process of its own runs it to freeze, and then to thaw: when
+ * it is told, or when dmioctl has ended, however that came about.
+ */
+
+#ifndef DMIOCTL_BACKUP_HOOK_H
+#define DMIOCTL_BACKUP_HOOK_H
+
+#include <stdbool.h>
+
+#include <glib.h>
+
+struct hook {
+  GPid pid; /* 0: there is none */
+  int fd;   /* a socket to it */
+};
+
+/* Exits if COMMAND fails.  With NULL, none of these does anything.  *H has to last for die. */
+extern void hook_freeze (struct hook *h, const char *command);
+/* Does not wait.  Exits if a signal has made it thaw before. */
+extern void hook_thaw (const struct hook *h);
+/* Wait for that.  False, and said, if the command has failed. */
+extern bool hook_end (struct hook *h);
+
+#endif /* DMIOCTL_BACKUP_HOOK_H */

@@ -1,0 +1,326 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <xxhash.h>
+
+#include "base/clock.h"
+#include "block-device/file/open-file.h"
+#include "tool/dmioctl-backup-io.h"
+#include "tool/dmioctl-backup-label.h"
+#include "tool/dmioctl-die.h"
+#include "volume/contents.h"
+#include "volume/sidecar.h"
+
+#define MAGIC "DMIO BAK"
+#define FORMAT 1
+#define BLOCK_SECTORS ((sector_t)BACKUP_BLOCK / DM_IO_SECTOR_SIZE)
+#define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
+
+/* All that counts is in the first sector, so it is not torn. */
+struct stored_header {
+  char magic[8];
+  uint64_t format, state, volume, piece, instant, mtime, replica, writer, table_hash;
+  char uuid[40], name[184];
+  uint64_t hash;
+  char unused[BACKUP_BLOCK - 312];
+};
+G_STATIC_ASSERT (sizeof (struct stored_header) == BACKUP_BLOCK);
+
+static uint64_t
+table_blocks (struct pieces pieces)
+{
+  return (pieces_count (pieces) + PER_BLOCK - 1) / PER_BLOCK;
+}
+
+static sector_t
+label_sectors (struct pieces pieces)
+{
+  return (1 + table_blocks (pieces)) * BLOCK_SECTORS;
+}
+
+uint64_t
+backup_label_least_bytes (struct pieces pieces)
+{
+  return (pieces.volume + label_sectors (pieces) + BLOCK_SECTORS - 1) / BLOCK_SECTORS *
+         BACKUP_BLOCK;
+}
+
+const char *
+backup_label_flaw (const struct backup_header *h)
+{
+  return h->state == BACKUP_CHANGED ? "it was changed by somebody else, or is damaged" :
+                                      "the last backup to it has not ended";
+}
+
+static sector_t
+header_at (const struct backup_label *l)
+{
+  return l->is_sidecar ? 0 : (l->region.count / BLOCK_SECTORS - 1) * BLOCK_SECTORS;
+}
+
+static sector_t
+table_at (const struct backup_label *l)
+{
+  return l->is_sidecar ? BLOCK_SECTORS :
+                         header_at (l) - table_blocks (l->header.pieces) * BLOCK_SECTORS;
+}
+
+static uint64_t
+hash_header (const struct stored_header *s)
+{
+  return XXH3_64bits (s, offsetof (struct stored_header, hash));
+}
+
+static uint64_t
+hash_table (const struct backup_label *l)
+{
+  return XXH3_64bits (l->digests, pieces_count (l->header.pieces) * sizeof *l->digests);
+}
+
+/*----------------------------------------------------------------------
+ * Reading
+ */
+
+static bool
+read_header (const struct backup_label *l, struct backup_header *h)
+{
+  struct stored_header s;
+
+  if (l->region.count < BLOCK_SECTORS ||
+      contents_read (&l->region, header_at (l), BLOCK_SECTORS, &s) != CONTENTS_DATA ||
+      memcmp (s.magic, MAGIC, sizeof s.magic) != 0 || GUINT64_FROM_LE (s.hash) != hash_header (&s))
+    return false;
+
+  const uint64_t state = GUINT64_FROM_LE (s.state);
+  if (GUINT64_FROM_LE (s.format) != FORMAT || state < BACKUP_NEW || state > BACKUP_CHANGED)
+    die ("%s: is a backup of a later release of dmio; use that", l->region.bdev->name);
+  *h = (struct backup_header){
+    .state = state,
+    .pieces = { GUINT64_FROM_LE (s.volume), GUINT64_FROM_LE (s.piece) },
+    .instant = GUINT64_FROM_LE (s.instant),
+    .mtime = GUINT64_FROM_LE (s.mtime),
+    .replica = GUINT64_FROM_LE (s.replica),
+    .writer = GUINT64_FROM_LE (s.writer),
+    .table_hash = GUINT64_FROM_LE (s.table_hash),
+  };
+  memcpy (h->uuid, s.uuid, sizeof h->uuid - 1);
+  memcpy (h->name, s.name, sizeof h->name - 1);
+  return pieces_are_valid (h->pieces) && g_uuid_string_is_valid (h->uuid) &&
+         g_utf8_validate (h->name, -1, NULL) &&
+         label_sectors (h->pieces) + (l->is_sidecar ? 0 : h->pieces.volume) <= l->region.count;
+}
+
+bool
+backup_label_lags (const char *path)
+{
+  g_autofree char *clone = g_strconcat (path, BACKUP_CLONE, NULL);
+  g_autofree char *sidecar = g_strconcat (clone, BACKUP_SIDECAR, NULL);
+  struct backup_label l = { .is_sidecar = true };
+  struct stat st;
+
+  if (access (clone, F_OK) == 0 || sidecar_file_mode (sidecar) == 0 || stat (path, &st) == -1)
+    return false;
+  l.region = sidecar_open_to_read (sidecar, NULL);
+
+  const bool lags = l.region.bdev != NULL && read_header (&l, &l.header) &&
+                    l.header.state == BACKUP_WHOLE && l.header.mtime == clock_nsec (st.st_mtim);
+  backup_label_close (&l);
+  return lags;
+}
+
+static char *
+find_sidecar (const struct spec *spec)
+{
+  if (spec->is_uri || spec->has_sector || spec->has_count)
+    return NULL;
+
+  g_autofree char *path = spec_canonical_path (spec);
+  g_autofree char *sidecar =
+    g_strconcat (path, backup_label_lags (path) ? BACKUP_CLONE : "", BACKUP_SIDECAR, NULL);
+  return sidecar_file_mode (sidecar) != 0 ? g_steal_pointer (&sidecar) : NULL;
+}
+
+bool
+backup_label_find (struct backup_label *l, const struct spec *spec, const struct io_region *image)
+{
+  g_autofree char *sidecar = find_sidecar (spec);
+  char *why = NULL;
+
+  *l = (struct backup_label){ .region = *image, .is_sidecar = sidecar != NULL };
+  if (sidecar != NULL && (l->region = sidecar_open_to_read (sidecar, &why)).bdev == NULL)
+    die ("%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
+  return l->region.bdev != NULL && read_header (l, &l->header);
+}
+
+void
+backup_label_load (struct backup_label *l)
+{
+  const uint64_t blocks = table_blocks (l->header.pieces);
+
+  backup_label_resize (l, l->header.pieces);
+  backup_io (&l->region, DM_IO_READ, table_at (l), blocks * BLOCK_SECTORS, l->digests);
+  if (l->header.state == BACKUP_WHOLE && hash_table (l) != l->header.table_hash) {
+    note ("%s: the digests in the label are damaged", l->region.bdev->name);
+    l->header.state = BACKUP_NEW;
+  }
+  if (l->header.state == BACKUP_NEW)
+    memset (l->digests, 0, blocks * BACKUP_BLOCK);
+}
+
+bool
+backup_label_is_ours (const struct backup_label *l)
+{
+  struct backup_header now;
+
+  return read_header (l, &now) && now.writer == l->header.writer;
+}
+
+static void
+detach (struct backup_label *l)
+{
+  if (l->is_sidecar)
+    dm_bdev_close (l->region.bdev);
+  l->region.bdev = NULL;
+}
+
+void
+backup_label_close (struct backup_label *l)
+{
+  detach (l);
+  g_clear_pointer (&l->digests, g_free);
+  g_clear_pointer (&l->unsaved, g_free);
+}
+
+/*----------------------------------------------------------------------
+ * Changing
+ */
+
+void
+backup_label_resize (struct backup_label *l, struct pieces pieces)
+{
+  uint64_t *digests = g_try_malloc0_n (table_blocks (pieces), BACKUP_BLOCK);
+
+  if (digests == NULL)
+    die ("there is no memory for the digests of the backup");
+  if (l->digests != NULL && l->header.pieces.each == pieces.each)
+    memcpy (digests, l->digests,
+            MIN (l->header.pieces.volume, pieces.volume) / pieces.each * sizeof *digests);
+  g_free (l->digests);
+  g_free (l->unsaved);
+  l->digests = digests;
+  l->unsaved = g_new0 (bool, table_blocks (pieces));
+  l->header.pieces = pieces;
+}
+
+void
+backup_label_set (struct backup_label *l, uint64_t index, uint64_t digest)
+{
+  l->unsaved[index / PER_BLOCK] |= l->digests[index] != digest;
+  l->digests[index] = digest;
+}
+
+void
+backup_label_attach (struct backup_label *l, const char *path, const struct io_region *image)
+{
+  detach (l);
+  l->is_sidecar = path != NULL;
+  l->region = *image;
+  if (path == NULL)
+    return;
+
+  g_autofree char *sidecar = g_strconcat (path, BACKUP_SIDECAR, NULL);
+  const int err = access (sidecar, F_OK) == 0 ?
+                    0 :
+                    -open_file_create (sidecar, BACKUP_BLOCK, &image->bdev->file->st);
+  char *why = NULL;
+
+  if (err != 0)
+    die ("%s: cannot be made: %s; name a place in another directory", sidecar, g_strerror (err));
+  l->region.bdev =
+    dm_bdev_open (sidecar, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, &why);
+  if (l->region.bdev == NULL)
+    die ("%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
+  backup_io_resize (&l->region, label_sectors (l->header.pieces));
+}
+
+static void
+store_header (const struct backup_label *l, struct stored_header *s)
+{
+  backup_io (&l->region, DM_IO_WRITE, header_at (l), BLOCK_SECTORS, s);
+  backup_io_flush (&l->region);
+}
+
+void
+backup_label_write_header (struct backup_label *l, enum backup_state state)
+{
+  struct backup_header *h = &l->header;
+
+  h->state = state;
+  h->table_hash = state == BACKUP_WHOLE ? hash_table (l) : 0;
+
+  struct stored_header s = {
+    .format = GUINT64_TO_LE (FORMAT),
+    .state = GUINT64_TO_LE (state),
+    .volume = GUINT64_TO_LE (h->pieces.volume),
+    .piece = GUINT64_TO_LE (h->pieces.each),
+    .instant = GUINT64_TO_LE (h->instant),
+    .mtime = GUINT64_TO_LE (h->mtime),
+    .replica = GUINT64_TO_LE (h->replica),
+    .writer = GUINT64_TO_LE (h->writer),
+    .table_hash = GUINT64_TO_LE (h->table_hash),
+  };
+  memcpy (s.magic, MAGIC, sizeof s.magic);
+  g_strlcpy (s.uuid, h->uuid, sizeof s.uuid);
+  g_strlcpy (s.name, h->name, sizeof s.name);
+  s.hash = GUINT64_TO_LE (hash_header (&s));
+  store_header (l, &s);
+}
+
+/* Scattered changes have many blocks, and a distant server should get them at once. */
+void
+backup_label_write_table (struct backup_label *l)
+{
+  const uint64_t blocks = table_blocks (l->header.pieces);
+  const struct io_region table = { l->region.bdev, l->region.sector + table_at (l),
+                                   blocks * BLOCK_SECTORS };
+  g_autoptr (GPtrArray) batch = g_ptr_array_new_with_free_func (g_free);
+
+  for (uint64_t i = 0; i < blocks; i++)
+    if (l->unsaved[i]) {
+      struct piece *block = piece_new (i, DIGEST_UNKNOWN, BACKUP_BLOCK);
+
+      memcpy (block->data, l->digests + i * PER_BLOCK, BACKUP_BLOCK);
+      g_ptr_array_add (batch, block);
+      l->unsaved[i] = false;
+    }
+  if (batch->len > 0) {
+    backup_io_write (&table, (struct pieces){ table.count, BLOCK_SECTORS }, batch);
+    backup_io_flush (&l->region);
+  }
+}
+
+void
+backup_label_write_anew (struct backup_label *l, enum backup_state state)
+{
+  backup_label_write_header (l, BACKUP_NEW);
+  memset (l->unsaved, true, table_blocks (l->header.pieces));
+  backup_label_write_table (l);
+  backup_label_write_header (l, state);
+}
+
+void
+backup_label_erase (struct backup_label *l)
+{
+  store_header (l, &(struct stored_header){ .format = 0 });
+  if (l->is_sidecar && unlink (l->region.bdev->name) == -1)
+    note ("%s: is not needed any more, but cannot be removed: %m", l->region.bdev->name);
+  detach (l);
+}

@@ -1,0 +1,28 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Holds the pieces of the instant in a local file without a name, so that the server is rid of them
+ * however slow the target is (B4).  These functions exit with a message if they fail.
+ */
+
+#ifndef DMIOCTL_BACKUP_SPOOL_H
+#define DMIOCTL_BACKUP_SPOOL_H
+
+#include "volume/pieces.h"
+
+struct spool;
+
+extern struct spool *spool_new (void);
+extern void spool_free (struct spool *s);
+
+/* How many bytes it takes: half of what is free, as legs may need the rest. */
+extern uint64_t spool_room (const struct spool *s);
+
+/* A source_sink. */
+extern void spool_put (void *spool, struct piece *piece);
+/* After the last of those: each piece, to be freed with g_free; then NULL. */
+extern struct piece *spool_get (struct spool *s);
+
+#endif /* DMIOCTL_BACKUP_SPOOL_H */

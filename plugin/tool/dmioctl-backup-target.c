@@ -1,0 +1,374 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "tool/dmioctl-backup-clone.h"
+#include "tool/dmioctl-backup-io.h"
+#include "tool/dmioctl-backup-target.h"
+#include "tool/dmioctl-backup-verify.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-place.h"
+#include "volume/contents.h"
+#include "volume/label.h"
+
+/* Up to two batches are sent again after an interruption. */
+#define BATCH_BYTES ((size_t)32 << 20)
+#define BATCH_PIECES 4096
+
+#define OR_OVERWRITE "name another place, or say --overwrite if that may be lost"
+#define die_of(t, fmt, ...) die ("backup '%s': " fmt, (t)->place->dev.spec->text, ##__VA_ARGS__)
+
+struct target {
+  struct target_options o;
+  struct devices *devices;
+  struct place *place;
+  char *path;              /* of a file that has a sidecar, or is to get one; else NULL */
+  struct place *clone;     /* or NULL */
+  struct io_region *image; /* of the one that is written */
+  struct backup_label label;
+  bool is_resized; /* the label has another size than the stored one */
+  bool is_begun;
+  GPtrArray *batch; /* struct piece */
+  size_t batch_bytes;
+  uint64_t sent;
+};
+
+static uint64_t
+replica_of (const struct target *t)
+{
+  const struct block_device *bdev = t->image->bdev;
+
+  return bdev != NULL && bdev->leg_server != NULL ? bdev->leg_server->replica.id : 0;
+}
+
+/* The label becomes writable, and this backup's. */
+static void
+take_label (struct target *t, const char *path)
+{
+  struct backup_header *h = &t->label.header;
+
+  place_claim (t->place);
+  backup_label_attach (&t->label, path, t->image);
+  h->writer = (uint64_t)g_random_int () << 32 | g_random_int ();
+  g_strlcpy (h->uuid, t->o.uuid, sizeof h->uuid);
+  g_strlcpy (h->name, t->o.name != NULL ? t->o.name : "", sizeof h->name);
+}
+
+/*----------------------------------------------------------------------
+ * May it be taken?
+ */
+
+static void
+check_room (const struct target *t, struct pieces pieces)
+{
+  const uint64_t bytes = pieces.volume * DM_IO_SECTOR_SIZE;
+  const uint64_t needed = backup_label_least_bytes (pieces);
+  const unsigned int block = t->place->block_size;
+
+  if (t->path != NULL)
+    return;
+  if (t->place->size < needed)
+    die_of (t,
+            "is too small: it has %" PRIu64
+            " bytes, and the volume with the label behind it needs %" PRIu64
+            "; make it larger, or name another place",
+            t->place->size, needed);
+  if (block > BACKUP_BLOCK || bytes % block != 0)
+    die_of (t,
+            "has blocks of %u bytes, which do not fit the volume or the label; name another place",
+            block);
+}
+
+/* Why a target with a label is not the last backup of this volume, or NULL. */
+static char *
+why_foreign (const struct target *t)
+{
+  const struct backup_header *h = &t->label.header;
+  AUTO_SPEC *on_disk = label_expand (t->place->dev.spec);
+  AUTO_SPEC *log = label_find_log (t->place->dev.spec);
+
+  if (on_disk != NULL || log != NULL || (replica_of (t) != 0 && replica_of (t) != h->replica))
+    return g_strdup ("has become a leg of a mirror");
+  if (strcmp (h->uuid, t->o.uuid) != 0)
+    return g_strdup_printf ("holds a backup of another mirror, %s", h->uuid);
+  if (h->pieces.volume > t->o.pieces.volume ||
+      (t->label.is_sidecar && t->place->size > t->o.pieces.volume * DM_IO_SECTOR_SIZE))
+    return g_strdup ("is larger than the volume is now");
+  return NULL;
+}
+
+/* HOLDS, which it takes, is what a label has shown to be there; or NULL. */
+static void
+start_afresh (struct target *t, char *holds)
+{
+  const uint64_t bytes = t->o.pieces.volume * DM_IO_SECTOR_SIZE;
+  struct place *place = t->place;
+
+  place_survey (place);
+  if (holds == NULL && replica_of (t) != 0)
+    holds = g_strdup ("is a member of a mirror, says its leg server");
+  if (holds != NULL) {
+    g_free (place->holds);
+    place->holds = holds;
+  }
+  check_room (t, t->o.pieces);
+  if (place->holds != NULL && !t->o.overwrite)
+    die_of (t, "%s; " OR_OVERWRITE, place->holds);
+
+  t->label.header = (struct backup_header){ BACKUP_NEW, .replica = replica_of (t) };
+  place_make (place, bytes);
+  t->o.broken (t->o.context);
+  place_take (place, bytes);
+  if (place->kind == PLACE_FILE) {
+    place_close (place, t->devices);
+    place->is_missing = false;
+    place_lock (place, t->devices);
+  }
+  backup_label_resize (&t->label, t->o.pieces);
+  for (uint64_t i = 0; place->is_zero && i < pieces_count (t->o.pieces); i++)
+    backup_label_set (&t->label, i, digest_of (NULL, pieces_sectors (t->o.pieces, i)));
+}
+
+/* S5: a server that knows no terms may still be doing writes of the last attempt. */
+static void
+await_late_writes (const struct target *t)
+{
+  const uint64_t late = t->image->bdev->late;
+
+  if (late == 0 || t->label.header.state == BACKUP_WHOLE || t->label.header.state == BACKUP_CHANGED)
+    return;
+  note ("the last backup there has not ended, and its writes may still land: waiting %" PRIu64
+        " seconds",
+        late / NSEC_PER_SEC);
+  g_usleep (late / 1000);
+}
+
+static bool
+is_blank (const struct target *t)
+{
+  struct io_region data = *t->image;
+
+  data.count = MIN (data.count, t->label.header.pieces.volume);
+  return contents_are_blank (&data);
+}
+
+/* The label remembers a change, since the next samples may miss it. */
+static void
+check_unchanged (struct target *t)
+{
+  const bool is_suspect = t->o.full || backup_is_suspect (&t->label, t->image);
+  const uint64_t changed = is_suspect ? backup_verify (&t->label, t->image) : 0;
+
+  if (t->label.header.state == BACKUP_NEW && !t->o.overwrite && !is_blank (t))
+    die_of (t, "what it holds cannot be checked, as its label has no digests; " OR_OVERWRITE);
+  if (changed == 0)
+    return;
+  t->o.broken (t->o.context);
+  take_label (t, t->path);
+  backup_label_write_header (&t->label, BACKUP_CHANGED);
+  if (!t->o.overwrite)
+    die_of (
+      t, "was changed by somebody else, or is damaged, in up to %" PRIu64 " bytes; " OR_OVERWRITE,
+      changed);
+  note ("overwriting up to %" PRIu64 " bytes that were changed or damaged", changed);
+}
+
+static void
+go_on (struct target *t)
+{
+  const struct pieces pieces = { t->o.pieces.volume, t->label.header.pieces.each };
+
+  if (!t->label.is_sidecar)
+    g_clear_pointer (&t->path, g_free);
+  check_room (t, pieces);
+  if (t->path != NULL)
+    clone_tidy (t->path);
+  await_late_writes (t);
+  backup_label_load (&t->label);
+  check_unchanged (t);
+  t->is_resized = pieces.volume != t->label.header.pieces.volume;
+  if (t->is_resized)
+    backup_label_resize (&t->label, pieces);
+}
+
+struct target *
+target_open (const char *text, const struct target_options *options)
+{
+  struct target *t = g_new (struct target, 1);
+  char *holds = NULL;
+
+  *t = (struct target){ *options, devices_new (options->timeout, false), place_new (text, false),
+                        .batch = g_ptr_array_new_with_free_func (g_free) };
+  t->place->dev.spec->what = "backup";
+  t->image = &t->place->dev.region;
+  if (t->place->kind == PLACE_FILE)
+    t->path = spec_canonical_path (t->place->dev.spec);
+  place_lock (t->place, t->devices);
+
+  const bool is_labelled = backup_label_find (&t->label, t->place->dev.spec, t->image);
+  if (is_labelled && t->place->size > 0 && (holds = why_foreign (t)) == NULL)
+    go_on (t);
+  else if (!is_labelled && t->label.is_sidecar && !contents_are_blank (&t->label.region))
+    start_afresh (t, g_strdup_printf ("%s is no valid label", t->label.region.bdev->name));
+  else
+    start_afresh (t, holds);
+  return t;
+}
+
+void
+target_close (struct target *t)
+{
+  backup_label_close (&t->label);
+  if (t->clone != NULL) {
+    place_close (t->clone, t->devices);
+    place_free (t->clone);
+  }
+  place_close (t->place, t->devices);
+  place_free (t->place);
+  devices_free (t->devices);
+  g_ptr_array_unref (t->batch);
+  g_free (t->path);
+  g_free (t);
+}
+
+const struct backup_label *
+target_label (const struct target *t)
+{
+  return &t->label;
+}
+
+uint64_t
+target_sent (const struct target *t)
+{
+  return t->sent;
+}
+
+/*----------------------------------------------------------------------
+ * Writing
+ */
+
+static void
+undo_clone (void *path)
+{
+  clone_tidy (path);
+}
+
+static void
+open_clone (struct target *t, const char *path)
+{
+  g_autofree char *text = spec_quote (path, "");
+
+  die_add_undo (undo_clone, t->path);
+  t->clone = place_new (text, false);
+  place_lock (t->clone, t->devices);
+  t->image = &t->clone->dev.region;
+}
+
+void
+target_begin (struct target *t)
+{
+  const enum backup_state state = t->label.header.state;
+
+  if (t->is_begun)
+    return;
+  t->is_begun = true;
+
+  g_autofree char *clone =
+    t->path != NULL && state == BACKUP_WHOLE ? clone_make (t->path, t->image->bdev) : NULL;
+  if (clone != NULL)
+    open_clone (t, clone);
+  else
+    t->o.broken (t->o.context);
+  take_label (t, clone != NULL ? clone : t->path);
+  if (clone != NULL || t->is_resized || state == BACKUP_NEW || state == BACKUP_CHANGED)
+    backup_label_write_anew (&t->label, BACKUP_WRITING);
+  else
+    backup_label_write_header (&t->label, BACKUP_WRITING);
+  if (t->path != NULL)
+    backup_io_resize (t->image, t->label.header.pieces.volume);
+}
+
+/* A server that knows no terms keeps no second writer out. */
+static void
+check_alone (const struct target *t)
+{
+  if (bdev_place (t->image->bdev) != BDEV_IN_PLACE)
+    die_of (t, "was moved or deleted meanwhile; try again");
+  if (!backup_label_is_ours (&t->label))
+    die_of (t, "its label cannot be read, or another backup has written it meanwhile; try again "
+               "with --full");
+}
+
+/* The new digests become durable with the next batch. */
+void
+target_flush (struct target *t)
+{
+  if (t->batch->len == 0)
+    return;
+  check_alone (t);
+  backup_label_write_table (&t->label);
+  backup_io_write (t->image, t->label.header.pieces, t->batch);
+  backup_io_flush (t->image);
+  for (unsigned int i = 0; i < t->batch->len; i++) {
+    const struct piece *piece = t->batch->pdata[i];
+
+    backup_label_set (&t->label, piece->index, piece->digest);
+  }
+  g_ptr_array_set_size (t->batch, 0);
+  t->sent += t->batch_bytes;
+  t->batch_bytes = 0;
+}
+
+static bool
+is_intact (const struct piece *piece, struct pieces pieces)
+{
+  if (piece->index >= pieces_count (pieces))
+    return false;
+
+  const sector_t count = pieces_sectors (pieces, piece->index);
+  return (piece->bytes == 0 || piece->bytes == count * DM_IO_SECTOR_SIZE) &&
+         piece->digest == digest_of (piece->bytes > 0 ? piece->data : NULL, count);
+}
+
+void
+target_put (void *target, struct piece *piece)
+{
+  struct target *t = target;
+
+  if (!is_intact (piece, t->label.header.pieces))
+    die_of (t, "data was damaged on its way there; check the memory, and the disk of TMPDIR");
+  backup_label_set (&t->label, piece->index, DIGEST_UNKNOWN);
+  t->batch_bytes += piece->bytes;
+  g_ptr_array_add (t->batch, piece);
+  if (t->batch_bytes >= BATCH_BYTES || t->batch->len >= BATCH_PIECES)
+    target_flush (t);
+}
+
+void
+target_seal (struct target *t, uint64_t instant)
+{
+  struct bdev_stamp stamp = { .mtime = 0 };
+
+  target_flush (t);
+  check_alone (t);
+  if (!t->is_begun)
+    take_label (t, t->path);
+  backup_label_write_table (&t->label);
+
+  const int err = t->path != NULL ? -bdev_stamp (t->image->bdev, &stamp) : 0;
+  if (err != 0)
+    die_of (t, "cannot be flushed: %s; mend that, and try again", g_strerror (err));
+  t->label.header.mtime = stamp.mtime;
+  t->label.header.instant = instant;
+  backup_label_write_header (&t->label, BACKUP_WHOLE);
+  if (t->clone != NULL)
+    clone_promote (t->path);
+  clock_await_tick (); /* so that a later change shows in the mtime */
+}

@@ -1,0 +1,226 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The steps of a backup.  This process does all I/O to the target, so one that hangs holds up
+ * nothing in the server (B1).
+ */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/escape.h"
+#include "tool/dmioctl-backup-hook.h"
+#include "tool/dmioctl-backup-show.h"
+#include "tool/dmioctl-backup-source.h"
+#include "tool/dmioctl-backup-spool.h"
+#include "tool/dmioctl-backup-target.h"
+#include "tool/dmioctl-backup.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
+#include "volume/identity.h"
+#include "volume/machine.h"
+
+/* More than this is copied ahead of the instant, as long as that gains on the clients. */
+#define SPOOL_BYTES (UINT64_C (1) << 30)
+#define MAX_TIMEOUT 86400
+
+struct run {
+  struct source *source;
+  struct target *target;
+  struct spool *spool;
+  struct hook hook;
+  unsigned int timeout;
+};
+
+/* What the status calls it. */
+static char *
+name_target (const char *text)
+{
+  g_autofree char *error = NULL;
+  AUTO_SPEC *spec = spec_parse_at_start (text, false, &error);
+
+  if (spec == NULL)
+    die ("%s", error);
+  return spec_id (spec);
+}
+
+static char *
+identity_of_uri (const char *text)
+{
+  AUTO_SPEC *spec = spec_parse_region (text, NULL);
+
+  return spec != NULL && spec->is_uri ? identity_of_export (spec->absolute, 0, 0) : NULL;
+}
+
+/* Locks do not cover the members that are on plain NBD servers, or closed. */
+static void
+check_not_among (const char *target, GVariant *object, const char *list, const char *key)
+{
+  g_autoptr (GPtrArray) members = value_get_list (object, list);
+  g_autofree char *export = identity_of_uri (target);
+
+  for (unsigned int i = 0; i < members->len; i++) {
+    const char *shown = key != NULL ? value_get_string (members->pdata[i], key) :
+                                      g_variant_get_string (members->pdata[i], NULL);
+    g_autofree char *text = escape_undo (shown != NULL ? shown : "");
+    g_autofree char *other = identity_of_uri (text);
+
+    if (export != NULL ? g_strcmp0 (export, other) == 0 :
+                         *text == '/' && spec_ids_meet (target, text))
+      die ("backup '%s': is a part of this mirror; name another place", target);
+  }
+}
+
+static void
+check_not_member (const char *target, GVariant *status)
+{
+  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
+
+  check_not_among (target, status, "legs", "spec");
+  check_not_among (target, status, "spares", NULL);
+  check_not_among (target, log, "places", "place");
+}
+
+/* The address of a machine stands for an export there, which is made if it is missing. */
+static char *
+resolve (const char *text, const struct target_options *o)
+{
+  AUTO_MACHINE m;
+  g_autofree char *why = NULL;
+  g_auto (GStrv) exports = machine_parse (&m, text) ? machine_list (&m, o->timeout, &why) : NULL;
+
+  if (why != NULL && strstr (why, "does not answer") != NULL)
+    die ("%s", why);
+  if (exports == NULL)
+    return g_strdup (text);
+
+  g_autofree char *name = g_strconcat (o->name != NULL ? o->name : o->uuid, MACHINE_BACKUP, NULL);
+  char *spec = machine_spec (&m, name, REPLICA_LEG);
+  uint64_t size = backup_label_least_bytes (o->pieces);
+  uint32_t token;
+
+  if (!machine_create (spec, o->timeout, &size, &token, &why))
+    die ("%s", why);
+  return spec;
+}
+
+static void
+on_broken (void *source)
+{
+  source_tell_broken (source);
+}
+
+static struct target *
+open_target (const struct run *r, const char *text, GVariant *status)
+{
+  const struct target_options o = {
+    .uuid = value_get_string (status, "uuid"),
+    .name = value_get_string (status, "name"),
+    .pieces = pieces_choose (value_get_number (status, "size") / DM_IO_SECTOR_SIZE,
+                             value_get_number (status, "chunk_size") / DM_IO_SECTOR_SIZE),
+    .timeout = r->timeout,
+    .full = options.full,
+    .overwrite = options.overwrite,
+    .broken = on_broken,
+    .context = r->source,
+  };
+  g_autofree char *spec = resolve (text, &o);
+
+  return target_open (spec, &o);
+}
+
+static uint64_t
+copy_once (const struct run *r)
+{
+  target_begin (r->target);
+
+  const uint64_t left = source_copy (r->source, target_put, r->target);
+  target_flush (r->target);
+  return left;
+}
+
+/* A whole image is not touched before the next is in the spool, unless that would be too much. */
+static void
+copy_ahead (const struct run *r)
+{
+  const struct backup_label *label = target_label (r->target);
+  const bool is_whole = label->header.state == BACKUP_WHOLE;
+  const uint64_t little = MIN (SPOOL_BYTES, spool_room (r->spool) / 2);
+  uint64_t left = source_compare (r->source, label->header.pieces, label->digests, is_whole);
+
+  if (!is_whole)
+    left = copy_once (r);
+  for (uint64_t before = UINT64_MAX; left > little && left < before / 4 * 3; left = copy_once (r))
+    before = left;
+}
+
+/* The thaw may write, and so need the server to be rid of its pieces: nobody waits for it first. */
+static uint64_t
+spool_instant (struct run *r)
+{
+  hook_freeze (&r->hook, options.exec);
+
+  const uint64_t instant = source_freeze (r->source, r->timeout);
+  hook_thaw (&r->hook);
+  source_drain (r->source, spool_put, r->spool);
+  return instant;
+}
+
+static void
+send_spool (const struct run *r)
+{
+  for (struct piece *piece; (piece = spool_get (r->spool)) != NULL;) {
+    target_begin (r->target);
+    target_put (r->target, piece);
+  }
+}
+
+void
+command_backup (char **arguments)
+{
+  g_autofree char *name = name_target (arguments[0]);
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  struct run r = {
+    .timeout = options.timeout == FOREVER ? DM_BDEV_TIMEOUT :
+                                            (unsigned int)CLAMP (options.timeout, 1, MAX_TIMEOUT),
+  };
+
+  if (!g_variant_lookup (status, "backups", "*", NULL))
+    die ("the server is of a release without backups; stop it, and start it again");
+  r.source = source_begin (stream, name);
+  check_not_member (name, status);
+  r.spool = spool_new ();
+  r.target = open_target (&r, arguments[0], status);
+  copy_ahead (&r);
+
+  const uint64_t instant = spool_instant (&r);
+  const bool is_thawed = hook_end (&r.hook);
+  send_spool (&r);
+  target_seal (r.target, instant);
+  source_end (r.source, is_thawed ? "" : "the image is whole, but --exec has failed to thaw");
+  backup_show_result (name, &target_label (r.target)->header, target_sent (r.target));
+  target_close (r.target);
+  spool_free (r.spool);
+}
+
+void
+command_backup_forget (char **arguments)
+{
+  g_autofree char *name = name_target (arguments[0]), *escaped = escape_name (name);
+  g_autofree char *line = escape_line (name);
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (GVariant) status =
+    call (stream, "backup_forget", g_variant_new_parsed ("{'target': <%s>}", escaped));
+  g_autoptr (JsonNode) node = json_gvariant_serialize (status);
+
+  if (options.as_json)
+    value_print_node (node);
+  else
+    printf ("backup %s is forgotten; its image stays\n", line);
+}

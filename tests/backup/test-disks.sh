@@ -1,0 +1,95 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# B2: dmioctl is killed before each of its flushes and renames in turn.  A label that says "whole" is
+# right; and where files can be cloned, it always says so.  Also disks, and a full file system.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=backup/backup.sh
+. "$srcdir/backup/backup.sh"
+is_root || skip "loop devices need root"
+requires mkfs.btrfs btrfs-progs
+requires mkfs.ext4 e2fsprogs
+requires strace strace
+set -x
+
+disk='' cloning=''
+make_regions 128M cloning.disk
+make_regions 9M disk
+mkfs.btrfs -q cloning.disk
+new_disk cloning cloning.disk
+new_disk disk disk
+mkdir clones plain
+mount "$cloning" clones || skip "this machine cannot mount btrfs"
+at_exit "umount $(printf %q "$tmp/clones")"
+mount -t tmpfs -o size=5M tmpfs plain
+at_exit "umount $(printf %q "$tmp/plain")"
+dmioctl create m --size 8M legs/a legs/b
+
+exits 1 'mounted|in use|busy' backup --overwrite "$cloning"
+mkfs.ext4 -q "$disk"
+exits 1 'holds a file system' backup "$disk"
+dmioctl backup --overwrite "$disk"
+
+# kill_at_each CALL TARGET: sets kills, and broken to how many of them have left no whole image.
+byte=0
+kill_at_each ()
+{
+  local result
+  for (( kills = 0, broken = 0; kills < 30; kills++ )); do
+    dmioctl backup "$2"
+    cmp -n 8M legs/a "$2"
+    cp legs/a last
+    byte=$((byte + 1))
+    change "write -P $byte 0 64k" "write -P $byte 5M 64k"
+    result=0
+    ASAN_OPTIONS=detect_leaks=0 bounded strace -f -o /dev/null -e "trace=$1" \
+      -e "inject=$1:signal=KILL:when=$((kills + 1))" "${no_aslr[@]}" "$DMIOCTL" backup "$2" || result=$?
+    [ $result -ne 0 ] || return 0
+    [ $result -eq 137 ]
+    dmioctl examine "$2" > label.text
+    if grep 'image: *whole' label.text; then
+      cmp -n 8M last "$2" || cmp -n 8M legs/a "$2"
+    else
+      grep 'has not ended' label.text
+      broken=$((broken + 1))
+    fi
+    change "write -P $((byte - 1)) 0 64k"
+  done
+  die "no backup has ended"
+}
+
+for call in fdatasync fsync /^rename; do
+  kill_at_each $call clones/image
+  (( kills >= 2 && broken == 0 ))
+done
+[ "$(echo clones/*)" = 'clones/image clones/image.dmbackup' ]
+for target in plain/image "$disk"; do
+  kill_at_each fdatasync "$target"
+  (( broken >= 2 ))
+done
+
+# What does not fit the spool is copied ahead of the instant.
+change 'write -P 200 0 8M'
+TMPDIR=$tmp/plain sends 8192 clones/image
+cmp legs/a clones/image
+exits 1 'No space left' backup plain/image
+mount -o remount,size=9M plain
+dmioctl backup plain/image
+cmp legs/a plain/image
+
+# A disk that has got another use still has the label at its end.
+mkfs.ext4 -q -F -E nodiscard "$disk" 4M
+exits 1 'changed by somebody else' backup "$disk"
+dmioctl backup --overwrite "$disk"
+dmioctl import "$disk" new
+dmioctl stop new
+dmioctl start new
+serves new legs/a
+dmioctl stop new
+dmioctl stop m
