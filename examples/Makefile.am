@@ -49,6 +49,8 @@ EXTRA_DIST = \
 	quickstart.sh \
 	systemd/69-dmio.rules \
 	systemd/dmio-attach@.service \
+	systemd/dmio-backup@.service \
+	systemd/dmio-backup@.timer \
 	systemd/dmio-failed@.service \
 	systemd/dmio-generator \
 	systemd/dmio-leg.service \

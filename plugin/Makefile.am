@@ -183,15 +183,18 @@ dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBNBD_L
 	$(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
-man_MANS = dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1
+man_MANS = dmio-backup.5 dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1
 CLEANFILES = $(man_MANS)
-EXTRA_DIST = plugin.map dmioctl.pod nbdkit-dmio-leg-plugin.pod nbdkit-dmio-plugin.pod
+EXTRA_DIST = plugin.map dmio-backup.pod dmioctl.pod nbdkit-dmio-leg-plugin.pod nbdkit-dmio-plugin.pod
 
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = completions/dmioctl
 
-SUFFIXES = .pod .1
-.pod.1:
-	$(AM_V_GEN)$(POD2MAN) --utf8 --section=1 --center="dmio" \
+pod_to_man = $(POD2MAN) --utf8 --section=$(subst .,,$(suffix $@)) --center="dmio" \
 	  --release="dmio $(PACKAGE_VERSION)" --name=$(*F) \
 	  --errors=die $< > $@.tmp && mv $@.tmp $@
+SUFFIXES = .pod .1 .5
+.pod.1:
+	$(AM_V_GEN)$(pod_to_man)
+.pod.5:
+	$(AM_V_GEN)$(pod_to_man)

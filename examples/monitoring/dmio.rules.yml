@@ -145,3 +145,11 @@ groups:
         labels: {severity: info}
         annotations:
           summary: Region {{ $labels.leg }} ({{ $labels.region }}) makes all writes slow.
+
+      - alert: DmioBackupFailed
+        expr: dmio_backup_failed == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup to {{ $labels.target }} fails.
+          description: "'dmioctl status' says why."

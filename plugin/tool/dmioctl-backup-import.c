@@ -26,15 +26,14 @@ struct adoption {
   struct backup_label label;
 };
 
-/* Takes no lock.  A leg is no backup, whatever its volume holds. */
+/* Takes no lock. */
 static bool
 peek (const char *text, bool verified, struct backup_header *header)
 {
   AUTO_SPEC *spec = spec_parse_region (text, NULL);
-  AUTO_SPEC *log = member_find_log (text);
   struct backup_label label;
 
-  if (spec == NULL || log != NULL)
+  if (spec == NULL)
     return false;
 
   const struct io_region image = member_open_region (spec);
@@ -107,8 +106,7 @@ undo (void *context)
   else
     place_remove_sidecars (a->image);
   place_lock (a->image, a->devices);
-  if (image->bdev->leg_server != NULL)
-    a->label.header.replica = image->bdev->leg_server->replica.id;
+  a->label.header.replica = backup_label_replica (image);
   place_claim (a->image);
   backup_label_attach (&a->label, a->path, image);
   backup_label_write_anew (&a->label, BACKUP_WHOLE);

@@ -17,6 +17,7 @@
 #include "tool/dmioctl-backup-label.h"
 #include "tool/dmioctl-die.h"
 #include "volume/contents.h"
+#include "volume/label.h"
 #include "volume/sidecar.h"
 
 #define MAGIC "DMIO BAK"
@@ -148,16 +149,28 @@ find_sidecar (const struct spec *spec)
   return sidecar_file_mode (sidecar) != 0 ? g_steal_pointer (&sidecar) : NULL;
 }
 
+uint64_t
+backup_label_replica (const struct io_region *image)
+{
+  const struct block_device *bdev = image->bdev;
+
+  return bdev != NULL && bdev->leg_server != NULL ? bdev->leg_server->replica.id : 0;
+}
+
 bool
 backup_label_find (struct backup_label *l, const struct spec *spec, const struct io_region *image)
 {
-  g_autofree char *sidecar = find_sidecar (spec);
+  AUTO_SPEC *on_disk = label_expand (spec);
+  AUTO_SPEC *log = label_find_log (on_disk != NULL ? on_disk : spec);
+  g_autofree char *sidecar = log == NULL ? find_sidecar (spec) : NULL;
+  const uint64_t replica = backup_label_replica (image);
   char *why = NULL;
 
   *l = (struct backup_label){ .region = *image, .is_sidecar = sidecar != NULL };
   if (sidecar != NULL && (l->region = sidecar_open_to_read (sidecar, &why)).bdev == NULL)
     die ("%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
-  return l->region.bdev != NULL && read_header (l, &l->header);
+  return log == NULL && l->region.bdev != NULL && read_header (l, &l->header) &&
+         (replica == 0 || replica == l->header.replica);
 }
 
 void

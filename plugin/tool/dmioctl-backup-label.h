@@ -47,11 +47,13 @@ struct backup_label {
 
 /* The size of an image with its label at the end. */
 extern uint64_t backup_label_least_bytes (struct pieces pieces);
+/* The id that the leg server of IMAGE has for it, or 0. */
+extern uint64_t backup_label_replica (const struct io_region *image);
 /* Why the image is not whole. */
 extern const char *backup_label_flaw (const struct backup_header *h);
 
-/* Read the header of the backup at SPEC, which is open as IMAGE.  False if it has no valid label.
- * *L is to be closed in any case. */
+/* Read the header of the backup at SPEC, which is open as IMAGE.  False if it has no valid label,
+ * or is a leg, whatever its volume holds.  *L is to be closed in any case. */
 extern bool backup_label_find (struct backup_label *l, const struct spec *spec,
                                const struct io_region *image);
 /* Then its table.  If that is damaged, the state becomes BACKUP_NEW. */

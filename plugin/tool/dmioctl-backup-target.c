@@ -16,7 +16,6 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
 #include "volume/contents.h"
-#include "volume/label.h"
 
 /* Up to two batches are sent again after an interruption. */
 #define BATCH_BYTES ((size_t)32 << 20)
@@ -39,14 +38,6 @@ struct target {
   size_t batch_bytes;
   uint64_t sent;
 };
-
-static uint64_t
-replica_of (const struct target *t)
-{
-  const struct block_device *bdev = t->image->bdev;
-
-  return bdev != NULL && bdev->leg_server != NULL ? bdev->leg_server->replica.id : 0;
-}
 
 /* The label becomes writable, and this backup's. */
 static void
@@ -91,11 +82,7 @@ static char *
 why_foreign (const struct target *t)
 {
   const struct backup_header *h = &t->label.header;
-  AUTO_SPEC *on_disk = label_expand (t->place->dev.spec);
-  AUTO_SPEC *log = label_find_log (t->place->dev.spec);
 
-  if (on_disk != NULL || log != NULL || (replica_of (t) != 0 && replica_of (t) != h->replica))
-    return g_strdup ("has become a leg of a mirror");
   if (strcmp (h->uuid, t->o.uuid) != 0)
     return g_strdup_printf ("holds a backup of another mirror, %s", h->uuid);
   if (h->pieces.volume > t->o.pieces.volume ||
@@ -112,7 +99,7 @@ start_afresh (struct target *t, char *holds)
   struct place *place = t->place;
 
   place_survey (place);
-  if (holds == NULL && replica_of (t) != 0)
+  if (holds == NULL && backup_label_replica (t->image) != 0)
     holds = g_strdup ("is a member of a mirror, says its leg server");
   if (holds != NULL) {
     g_free (place->holds);
@@ -122,7 +109,8 @@ start_afresh (struct target *t, char *holds)
   if (place->holds != NULL && !t->o.overwrite)
     die_of (t, "%s; " OR_OVERWRITE, place->holds);
 
-  t->label.header = (struct backup_header){ BACKUP_NEW, .replica = replica_of (t) };
+  t->label.header =
+    (struct backup_header){ BACKUP_NEW, .replica = backup_label_replica (t->image) };
   place_make (place, bytes);
   t->o.broken (t->o.context);
   place_take (place, bytes);

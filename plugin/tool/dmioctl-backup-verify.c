@@ -5,6 +5,9 @@
 
 #include <config.h>
 
+#include <sys/stat.h>
+
+#include "base/clock.h"
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-verify.h"
 #include "tool/dmioctl-die.h"
@@ -21,10 +24,9 @@ differs (const struct backup_label *l, const struct io_region *image, uint64_t i
 static bool
 has_its_stamp (const struct backup_label *l, const struct io_region *image)
 {
-  struct bdev_stamp stamp;
+  struct stat st;
 
-  bdev_glance (image->bdev, &stamp);
-  return stamp.mtime == l->header.mtime;
+  return stat (image->bdev->name, &st) == 0 && clock_nsec (st.st_mtim) == l->header.mtime;
 }
 
 bool

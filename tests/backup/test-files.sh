@@ -54,6 +54,12 @@ sends 64 legs/other
 dmioctl backup forget legs/other
 same image legs/other legs/a
 
+odd=$'odd "name"\n\xff'
+sends 3200 "$odd"
+sends 0 "$odd"
+exits 0 'target=".*odd \\"name' metrics
+dmioctl backup forget "$odd"
+
 # What is copied is verified.  A block that is lost costs no whole image.
 rot ()
 {
@@ -172,7 +178,7 @@ dmioctl start
 
 # An import that fails leaves a backup.  One that succeeds makes another mirror.
 refused "'m'.* already" import image
-mkdir "$DMIO_ROOT/var/lib/dmio/bad.messages"
+ln -s nowhere/file "$DMIO_ROOT/var/lib/dmio/bad.messages"
 exits 1 bad.messages import image bad
 sends 0 image
 dmioctl import image new

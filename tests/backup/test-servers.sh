@@ -32,7 +32,7 @@ launch_named far -U "$tmp/far.sock" -t 1 --filter=log file far.img logfile=far.o
 await_named far
 far=$(uri_of far)
 exits 1 'too small.* needs [0-9]+' backup "$far"
-truncate -s "$(sed -E 's/.* needs ([0-9]+).*/\1/' said.text)" far.img
+truncate -s "$(sed -nE 's/.* needs ([0-9]+).*/\1/p' said.text)" far.img
 sends $((mib * 1024)) "$far"
 
 # With 1 % of the chunks changed, at most 2 % are sent.
@@ -108,7 +108,7 @@ exits 1 'is a backup' import "$(at vault)"
 export=$(sed -n "s/.*'dmioctl import \([^']*\)' makes.*/\1/p" said.text)
 dmioctl create copy --from "$export" legs/c
 cmp legs/c volume.copy
-mkdir "$DMIO_ROOT/var/lib/dmio/bad.messages"
+ln -s nowhere/file "$DMIO_ROOT/var/lib/dmio/bad.messages"
 exits 1 bad.messages import "$export" bad
 sends 0 "$(at vault)"
 dmioctl import "$export" new

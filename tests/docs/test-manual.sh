@@ -3,7 +3,7 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# The manual is true and safe: the commands of the README and of the pages for operating,
+# The manual is true and safe: the commands of the README and of the pages for operating, backups,
 # troubleshooting and failover work as they stand there and print what the pages show; links lead
 # somewhere; and no example serves a volume to the whole network.
 
@@ -89,6 +89,11 @@ DMIO_ROOT=$PWD bounded "${run_page[@]}" "$top/docs/operating.md"
 same a.img d.img
 holds d.img 0 4194304 1
 holds d.img 8388608 1048576 2
+
+mkdir "$tmp/backup"
+cd "$tmp/backup"
+DMIO_ROOT=$PWD TMPDIR=$PWD bounded "${run_page[@]}" "$top/docs/backup.md"
+same a.img copy.img
 
 # Split brain: each leg is written without the other.
 mkdir "$tmp/troubleshooting"
