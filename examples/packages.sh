@@ -22,7 +22,7 @@ packages_clients=(libnbd-bin qemu-utils)
 # shellcheck disable=SC2034
 packages_tests=(bsdutils e2fsprogs fdisk fuse3 git gnutls-bin iproute2 jq libxml2-utils mount
                 nbd-server python3 python3-libnbd python3-prometheus-client qemu-system-common socat
-                strace util-linux xz-utils btrfs-progs)
+                strace util-linux xz-utils)
 
 # For tests/lint.
 # shellcheck disable=SC2034
@@ -35,7 +35,7 @@ packages_fuzz=(clang-19 git libclang-rt-19-dev llvm-19)
 # Also needed by the long run.
 # shellcheck disable=SC2034
 packages_long=(build-essential curl debhelper debootstrap fio libvirt-clients lintian nbd-client
-               prometheus systemd valgrind)
+               prometheus systemd valgrind btrfs-progs)
 
 # Also needed by the tests of the long run that have a virtual machine.
 # shellcheck disable=SC2034

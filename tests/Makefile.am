@@ -303,6 +303,7 @@ long_tests = \
 	plugin/test-valgrind.sh
 # and these take long over variants of what it has.
 long_tests += \
+	backup/test-disks.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
 	crash/test-crash-log-servers.sh \

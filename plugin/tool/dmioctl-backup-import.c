@@ -106,7 +106,6 @@ undo (void *context)
   else
     place_remove_sidecars (a->image);
   place_lock (a->image, a->devices);
-  a->label.header.replica = backup_label_replica (image);
   place_claim (a->image);
   backup_label_attach (&a->label, a->path, image);
   backup_label_write_anew (&a->label, BACKUP_WHOLE);

@@ -28,10 +28,10 @@
 /* All that counts is in the first sector, so it is not torn. */
 struct stored_header {
   char magic[8];
-  uint64_t format, state, volume, piece, instant, mtime, replica, writer, table_hash;
+  uint64_t format, state, volume, piece, instant, mtime, writer, table_hash;
   char uuid[40], name[184];
   uint64_t hash;
-  char unused[BACKUP_BLOCK - 312];
+  char unused[BACKUP_BLOCK - 304];
 };
 G_STATIC_ASSERT (sizeof (struct stored_header) == BACKUP_BLOCK);
 
@@ -108,7 +108,6 @@ read_header (const struct backup_label *l, struct backup_header *h)
     .pieces = { GUINT64_FROM_LE (s.volume), GUINT64_FROM_LE (s.piece) },
     .instant = GUINT64_FROM_LE (s.instant),
     .mtime = GUINT64_FROM_LE (s.mtime),
-    .replica = GUINT64_FROM_LE (s.replica),
     .writer = GUINT64_FROM_LE (s.writer),
     .table_hash = GUINT64_FROM_LE (s.table_hash),
   };
@@ -163,14 +162,13 @@ backup_label_find (struct backup_label *l, const struct spec *spec, const struct
   AUTO_SPEC *on_disk = label_expand (spec);
   AUTO_SPEC *log = label_find_log (on_disk != NULL ? on_disk : spec);
   g_autofree char *sidecar = log == NULL ? find_sidecar (spec) : NULL;
-  const uint64_t replica = backup_label_replica (image);
   char *why = NULL;
 
   *l = (struct backup_label){ .region = *image, .is_sidecar = sidecar != NULL };
   if (sidecar != NULL && (l->region = sidecar_open_to_read (sidecar, &why)).bdev == NULL)
     die ("%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
-  return log == NULL && l->region.bdev != NULL && read_header (l, &l->header) &&
-         (replica == 0 || replica == l->header.replica);
+  return log == NULL && backup_label_replica (image) == 0 && l->region.bdev != NULL &&
+         read_header (l, &l->header);
 }
 
 void
@@ -286,7 +284,6 @@ backup_label_write_header (struct backup_label *l, enum backup_state state)
     .piece = GUINT64_TO_LE (h->pieces.each),
     .instant = GUINT64_TO_LE (h->instant),
     .mtime = GUINT64_TO_LE (h->mtime),
-    .replica = GUINT64_TO_LE (h->replica),
     .writer = GUINT64_TO_LE (h->writer),
     .table_hash = GUINT64_TO_LE (h->table_hash),
   };

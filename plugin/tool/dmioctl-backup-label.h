@@ -31,7 +31,6 @@ struct backup_header {
   struct pieces pieces;
   uint64_t instant; /* of the last whole image, in nsec since 1970; or 0 */
   uint64_t mtime;   /* of a whole image with a sidecar */
-  uint64_t replica; /* the id that its leg server had for it, or 0 */
   uint64_t writer;  /* random, for each backup */
   uint64_t table_hash;
   char uuid[40], name[184]; /* of the volume */
@@ -47,7 +46,7 @@ struct backup_label {
 
 /* The size of an image with its label at the end. */
 extern uint64_t backup_label_least_bytes (struct pieces pieces);
-/* The id that the leg server of IMAGE has for it, or 0. */
+/* Not 0 if the leg server of IMAGE knows it as a member of a mirror (Q1). */
 extern uint64_t backup_label_replica (const struct io_region *image);
 /* Why the image is not whole. */
 extern const char *backup_label_flaw (const struct backup_header *h);

@@ -109,8 +109,7 @@ start_afresh (struct target *t, char *holds)
   if (place->holds != NULL && !t->o.overwrite)
     die_of (t, "%s; " OR_OVERWRITE, place->holds);
 
-  t->label.header =
-    (struct backup_header){ BACKUP_NEW, .replica = backup_label_replica (t->image) };
+  t->label.header = (struct backup_header){ .state = BACKUP_NEW };
   place_make (place, bytes);
   t->o.broken (t->o.context);
   place_take (place, bytes);

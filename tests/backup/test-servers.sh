@@ -19,7 +19,9 @@ set -x
 # written: the bytes that the export has been sent, with those of the label.
 written ()
 {
-  echo $(( $(sed -n 's/.* Write .*count=\(0x[0-9a-f]*\).*/\1 +/p' far.ops) 0 ))
+  local terms
+  terms=$(sed -n 's/.* Write .*count=\(0x[0-9a-f]*\).*/\1 +/p' far.ops)0
+  echo $((terms))
 }
 
 mib=${DMIO_SHORT:+100}
@@ -120,3 +122,6 @@ sends 4096 --overwrite "$(at vault)"
 sends 0 "$(at vault)"
 dmioctl stop copy
 dmioctl stop m
+for machine in x y z vault; do
+  stop_named $machine
+done

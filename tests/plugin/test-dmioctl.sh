@@ -31,7 +31,8 @@ all='create, keygen, list, start, stop, uri, attach, detach, destroy, import, ex
 all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add, spare remove, set, '
 all+='rename, grow, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
-all+='integrity on, integrity off, scrub start, scrub pause, scrub resume, scrub stop, scrub status, help'
+all+='integrity on, integrity off, scrub start, scrub pause, scrub resume, scrub stop, scrub status, '
+all+='backup, backup forget, help'
 fails "what to do: $all"
 fails "unknown command .x.; there are $all" x
 fails 'unknown command .x.' -s "$control" x status
