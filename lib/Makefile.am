@@ -193,6 +193,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/checkpoint.h \
 	dm-mirror/compare.c \
 	dm-mirror/compare.h \
+	dm-mirror/digest.c \
+	dm-mirror/digest.h \
 	dm-mirror/dm-mirror.h \
 	dm-mirror/edits-check.c \
 	dm-mirror/edits-check.h \
@@ -274,6 +276,8 @@ libdmio_util_la_LIBADD = $(LIBUDEV_LIBS)
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
 	volume/assemble.c \
+	volume/backups.c \
+	volume/backups.h \
 	volume/claim.c \
 	volume/claim.h \
 	volume/cluster.c \
@@ -282,6 +286,8 @@ libdmio_volume_la_SOURCES = \
 	volume/config-file.h \
 	volume/contents.c \
 	volume/contents.h \
+	volume/delta.c \
+	volume/delta.h \
 	volume/discover.c \
 	volume/discover.h \
 	volume/disk-label.c \
@@ -327,6 +333,8 @@ libdmio_volume_la_SOURCES = \
 	volume/params-source.h \
 	volume/params.c \
 	volume/params.h \
+	volume/pieces.c \
+	volume/pieces.h \
 	volume/precheck.c \
 	volume/precheck.h \
 	volume/reader.c \
@@ -351,6 +359,8 @@ libdmio_volume_la_SOURCES = \
 	volume/sidecar-log.c \
 	volume/sidecar.c \
 	volume/sidecar.h \
+	volume/snapshot.c \
+	volume/snapshot.h \
 	volume/spares.c \
 	volume/spares.h \
 	volume/spec.c \
@@ -363,6 +373,8 @@ libdmio_volume_la_SOURCES = \
 	volume/sum-store.h \
 	volume/tag.c \
 	volume/tag.h \
+	volume/tracker.c \
+	volume/tracker.h \
 	volume/volume-private.h \
 	volume/volume.c \
 	volume/volume.h \

@@ -116,6 +116,10 @@ unit_tests = \
 
 # Tests of the plugin, with real servers and clients.
 plugin_tests = \
+	backup/test-disks.sh \
+	backup/test-files.sh \
+	backup/test-instant.sh \
+	backup/test-servers.sh \
 	compat/test-stored.sh \
 	plugin/test-background.sh \
 	plugin/test-bad-input.sh \
@@ -303,6 +307,7 @@ long_tests = \
 	plugin/test-valgrind.sh
 # and these take long over variants of what it has.
 long_tests += \
+	backup/test-disks.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
 	crash/test-crash-log-servers.sh \
@@ -349,7 +354,8 @@ sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
 sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
 	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
-	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh
+	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh \
+	backup/test-instant.sh backup/test-servers.sh
 
 # Of the C tests in which threads meet, the short run has these under TSan, too.
 thread_tests = \
@@ -743,6 +749,10 @@ AM_TESTS_ENVIRONMENT = \
 	case $$DMIO_PRELOAD in *tsan*) G_SLICE=always-malloc; export G_SLICE;; esac;
 
 EXTRA_DIST = \
+	backup/backup.sh \
+	backup/sequence.py \
+	backup/stalled.py \
+	compat/backup-1.tar.xz \
 	$(plugin_tests) \
 	$(plain_tests) \
 	$(vm_tests) \
