@@ -66,6 +66,8 @@ struct fake_server {
   unsigned char *data;
   bool stop, accept, gate_closed, enforces_maximum;
   struct timeval idle;          /* after which a connection is ended; 0: never */
+  unsigned int command_us, kib_us; /* see fake_server_set_pace */
+  gint64 busy_until;
   struct connection *connections[MAX_CONNECTIONS];
   unsigned int attempts, ready; /* the first is the number of the above */
   struct fake_server_fault faults[SERVER_MAX_FAULTS];
@@ -496,6 +498,22 @@ serve (struct connection *c, const struct request *r,
  * Connections
  */
 
+/* Called with the lock held; releases it while it waits. */
+static void
+keep_pace (struct fake_server *s, const struct request *r)
+{
+  const gint64 kib = 1U << r->type & (SERVER_READ | SERVER_WRITE) ? r->length / 1024 : 0;
+  const gint64 now = g_get_monotonic_time ();
+  const gint64 until = MAX (s->busy_until, now) + s->command_us + kib * s->kib_us;
+
+  if (until == now)
+    return;
+  s->busy_until = until;
+  pthread_mutex_unlock (&s->lock);
+  g_usleep (until - now);
+  pthread_mutex_lock (&s->lock);
+}
+
 /* False if the connection has ended. */
 static bool
 next_request (struct connection *c)
@@ -524,6 +542,7 @@ next_request (struct connection *c)
   if (go_on) {
     check_request (c, &r);
     record (c, &r);
+    keep_pace (s, &r);
     while (s->gate_closed && !s->stop &&
            !(op_of (c, &r) == SERVER_PROBE && c->options.flags & SERVER_CAN_MULTI_CONN))
       pthread_cond_wait (&s->changed, &s->lock);
@@ -634,6 +653,15 @@ fake_server_enforce_maximum (struct fake_server *s)
 {
   pthread_mutex_lock (&s->lock);
   s->enforces_maximum = true;
+  pthread_mutex_unlock (&s->lock);
+}
+
+void
+fake_server_set_pace (struct fake_server *s, unsigned int command_us, unsigned int kib_us)
+{
+  pthread_mutex_lock (&s->lock);
+  s->command_us = command_us;
+  s->kib_us = kib_us;
   pthread_mutex_unlock (&s->lock);
 }
 

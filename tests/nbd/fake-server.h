@@ -115,6 +115,8 @@ extern void fake_server_stop (struct fake_server *server);
 extern void fake_server_enforce_maximum (struct fake_server *server);
 /* End the connections made from now on when nothing has come over them for so long. */
 extern void fake_server_end_idle (struct fake_server *server, unsigned int seconds);
+/* Take so long for each command and for each KiB of its data, one command at a time for all connections. */
+extern void fake_server_set_pace (struct fake_server *server, unsigned int command_us, unsigned int kib_us);
 /* For connections from now on. */
 extern void fake_server_set_options (struct fake_server *server,
                                      const struct fake_server_options *options);

@@ -19,7 +19,7 @@
  * are leaves: inbox_lock, which owns the three fields below it, and those of mempools
  * and attempts.  open_lock owns the list of open devices; a leaf.
  *
- * Nothing waits for ever, as each command has a deadline.  When one has passed, or a
+ * Nothing waits for ever, as the oldest command has a deadline.  When that has passed, or a
  * connection fails, all connections are given up together and all commands in flight
  * fail.  Then the owner thread connects again, with growing delays, and operations
  * that are started meanwhile fail at once.  See nbd-reconnect.c; nbd-losses.c notes
@@ -457,7 +457,7 @@ nbdev_close (struct block_device *bdev)
   was_connected = nbd->connections.n > 0;
   nbdev_connections_close (&nbd->connections);
   if (was_connected && nbd->claim != NULL)
-    nbdev_await_free (nbd);
+    nbdev_await_free (nbd, clock_now ());
   nbdev_disconnect_end (&nbd->disconnect);
   remove_open (nbd);
   bdev_fini (bdev);
@@ -615,7 +615,7 @@ nbdev_end (struct block_device *bdev, const char *name,
   g_autofree char *message = NULL;
   int err;
 
-  nbdev_attempt_wait (nbd->attempt);
+  nbdev_attempt_wait (nbd->attempt, UINT64_MAX);
   err = take_first_attempt (nbd, &message);
   if (err == 0) {
     err = -init_common (nbd, name, options->flags);

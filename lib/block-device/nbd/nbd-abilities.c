@@ -51,6 +51,8 @@ nbdev_take_abilities (struct nbdev *nbd)
 
   for (unsigned int i = 0; i < NBD_CONNECTIONS; i++)
     nbd->sent_at[i] = nbd->connections.made_at; /* the handshake is as good as a probe */
+  nbdev_flow_restart (&nbd->flow, nbd->timeout * NSEC_PER_SEC);
+  nbd->backlog = 0;
   *can = nbd->connections.export.can;
   can->max_transfer -= can->max_transfer % nbd->export.block_size;
   __atomic_store_n (&bdev->can_punch,

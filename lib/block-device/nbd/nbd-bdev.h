@@ -9,6 +9,7 @@
  * nbd-connections.c     polls and closes connections
  * nbd-connect.c         makes connections
  * nbd-disconnect.c      watches connections that were given up until the server has ended them
+ * nbd-flow.c            bounds the data in flight
  * nbd-terms.c           names the term to a leg server, and finds out if another has taken over
  * nbd-replica.c         which label a leg server has to have
  * nbd-abilities.c       takes note of what the server offers, with each new connection
@@ -30,6 +31,7 @@
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-disconnect.h"
+#include "block-device/nbd/nbd-flow.h"
 
 /* How many commands can be in flight, on all connections of a device together. */
 #define NBD_COMMANDS 256
@@ -66,7 +68,8 @@ struct nbdev_command {
   struct nbdev *nbd;
   struct bdev_io *io;
   unsigned int connection;
-  uint64_t deadline;
+  uint64_t sent_at, ended_at;   /* clock_now */
+  uint64_t ticket;              /* of nbdev_flow_sent */
   bool flying;                  /* it is in the list flying: it has no answer yet */
   bool remembered;              /* it has ended, but libnbd still keeps it: see retire */
   bool flush, fua;
@@ -118,9 +121,11 @@ struct nbdev {
 
   struct nbdev_connections connections; /* n is 0: not connected */
   unsigned int in_flight[NBD_CONNECTIONS]; /* commands on each connection */
-  uint64_t bytes;               /* of all reads and writes in flight */
+  struct nbdev_flow flow;
+  uint64_t advanced_at;         /* clock_now when the oldest command in flight was last answered, */
+  uint64_t backlog;             /* after so many nsec */
   struct nbdev_command commands[NBD_COMMANDS];
-  struct nbdev_command_list free, flying, ended; /* flying: by deadline */
+  struct nbdev_command_list free, flying, ended; /* flying: oldest first */
   struct nbdev_command_list held; /* flushes that have succeeded, see nbdev_release_held */
   struct bdev_io *waiting, **waiting_end; /* operations that wait for a command or memory */
   uint64_t retry_at;            /* clock_now when to look for memory again; or 0 */
@@ -210,12 +215,18 @@ extern void nbdev_run_waiting (struct nbdev *nbd);
 /* Go on with the operations whose commands are in nbd->ended. */
 extern void nbdev_end_commands (struct nbdev *nbd);
 
+/* Since when (clock_now) the oldest command in flight has been the oldest: the timeout runs from
+ * then (P1).  So the time behind earlier commands does not count, and answers to later ones do not
+ * excuse it.  There has to be one.
+ */
+extern uint64_t nbdev_silent_since (const struct nbdev *nbd);
+
 /* Note that a connection has failed, with ERROR, an errno or 0. */
 extern void nbdev_set_broken (struct nbdev *nbd, int error);
 
 /* To be called before the connections are closed: end all commands in flight with ERROR, an
  * errno, and take the results that libnbd still keeps of ended ones.  nbdev_end_commands then goes
- * on with their operations.
+ * on with their operations.  Those in nbd->waiting get the same error.
  */
 extern void nbdev_abandon_commands (struct nbdev *nbd, int error);
 
@@ -285,9 +296,9 @@ extern int nbdev_set_mark (struct block_device *bdev, uint64_t mark);
 /* Ask the server what it has, without a term, and wait a short time for its answer. */
 extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);
 /* Connections with a term have just been closed.  Wait a little until the leg server has noticed: else whoever opens it
- * next is told that it is in use.  Without the lock.
+ * next is told that it is in use.  The time counts from SINCE (clock_now).  Without the lock.
  */
-extern void nbdev_await_free (struct nbdev *nbd);
+extern void nbdev_await_free (struct nbdev *nbd, uint64_t since);
 
 /*----------------------------------------------------------------------
  * nbd-replica.c: but for the last, called with nbd->lock held, or when no other thread uses the device.  Messages are

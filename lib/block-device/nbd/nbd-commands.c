@@ -32,17 +32,11 @@
  */
 #define CONNECTION_COMMANDS 16
 
-/* No further read or write is sent while reads and writes of so many bytes are in
- * flight.  The timeout of a command runs from when it is sent, and within it a slow
- * network also has to transfer what is in flight before it.
- */
-#define MAX_BYTES (32 * 1024 * 1024)
-
 /* How soon to try again when there is no memory for a command. */
 #define NO_MEMORY_DELAY (NSEC_PER_SEC / 1000)
 
 /* Written to a server that has no command to zero. */
-static const unsigned char zeroes[256 * 1024];
+static const unsigned char zeroes[NBD_MOST_PIECE];
 
 /* The values of io->stage. */
 enum stage { BEGIN, PREFLUSH, DATA, POSTFLUSH };
@@ -64,6 +58,7 @@ wait_for_command (struct nbdev *nbd, struct bdev_io *io)
 static void
 set_ended (struct nbdev_command *c, int error)
 {
+  c->ended_at = clock_now ();
   c->error = error;
   c->flying = false;
   nbdev_list_remove (&c->nbd->flying, c);
@@ -96,10 +91,15 @@ static int
 command_ended (void *user_data, int *error)
 {
   struct nbdev_command *c = user_data;
+  const bool is_oldest = c == c->nbd->flying.first;
 
   if (!c->flying)
     return 1;
   set_ended (c, *error > 0 ? *error : *error < 0 ? EIO : 0);
+  if (is_oldest && c->error != ENOTCONN) {
+    c->nbd->advanced_at = c->ended_at;
+    c->nbd->backlog = c->ended_at - c->sent_at;
+  }
   if (c->fast && c->error == ENOTSUP)
     c->error = BDEV_REFUSED;
   nbdev_note_end (c->nbd, c);
@@ -107,6 +107,12 @@ command_ended (void *user_data, int *error)
     note_shutdown (c->nbd);
   c->remembered = c->error != 0 || (c->io->op == DM_IO_READ && !c->flush);
   return c->remembered ? 0 : 1;
+}
+
+uint64_t
+nbdev_silent_since (const struct nbdev *nbd)
+{
+  return MAX (nbd->flying.first->sent_at, nbd->advanced_at);
 }
 
 /* If the operation is a probe, the connection for which it is; else -1. */
@@ -147,8 +153,7 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
     return NULL;
   c->io = io;
   c->connection = probed >= 0 ? (unsigned int) probed : choose_connection (nbd);
-  nbd->sent_at[c->connection] = clock_now ();
-  c->deadline = nbd->sent_at[c->connection] + nbd->timeout * NSEC_PER_SEC;
+  c->sent_at = nbd->sent_at[c->connection] = clock_now ();
   c->flush = c->fua = c->fast = c->durable = c->remembered = false;
   c->length = 0;
   c->bounced = NULL;
@@ -175,11 +180,17 @@ forget_command (struct nbdev *nbd, struct nbdev_command *c)
   nbdev_release_held (nbd);         /* a flush may have been held because of this command */
 }
 
+static bool
+has_data (const struct nbdev *nbd, const struct bdev_io *io)
+{
+  return io->op == DM_IO_READ || io->op == DM_IO_WRITE || (nbdev_changes_data (io) && !nbd->export.can.zero);
+}
+
 /* The bytes of data that the command sends or receives. */
 static size_t
 bytes_of (const struct nbdev_command *c)
 {
-  return c->io->op == DM_IO_READ || c->io->op == DM_IO_WRITE ? c->length : 0;
+  return has_data (c->nbd, c->io) ? c->length : 0;
 }
 
 static void
@@ -212,7 +223,7 @@ sent (struct nbdev *nbd, struct nbdev_command *c, int64_t cookie)
   if (cookie >= 0) {
     c->cookie = cookie;
     nbd->in_flight[c->connection]++;
-    nbd->bytes += bytes_of (c);
+    c->ticket = nbdev_flow_sent (&nbd->flow, bytes_of (c));
     c->io->pending++;
     return true;
   }
@@ -287,18 +298,17 @@ send_flush (struct nbdev *nbd, struct bdev_io *io)
   return sent (nbd, c, nbd_aio_flush (handle_of (c), completion_of (c), 0));
 }
 
-/* How many bytes of the operation, which is no read or write, one command can do.  A
+/* How many bytes of the operation one command can do.  A
  * server may hold commands without data to its maximum, too.
  */
 static size_t
 span_of (const struct nbdev *nbd, const struct bdev_io *io)
 {
-  bool by_hand = nbdev_changes_data (io) && !nbd->export.can.zero;
+  const size_t piece = has_data (nbd, io) ? nbdev_flow_piece (&nbd->flow) : SIZE_MAX;
 
   if (io->op == NBD_OP_EXTENTS)
     return io->length;
-  return MIN (MIN (io->length, nbd->export.can.max_transfer),
-              by_hand ? sizeof zeroes : SIZE_MAX);
+  return MIN (MIN (io->length, nbd->export.can.max_transfer), piece);
 }
 
 /* Choose the buffer of a read or write: as many whole blocks of the caller's memory
@@ -310,8 +320,7 @@ find_buffer (struct nbdev *nbd, struct nbdev_command *c)
   const struct bdev_io *io = c->io;
   struct iovec iov = { NULL, 0 };
 
-  memory_iovecs (&io->data, MIN (io->length, nbd->export.can.max_transfer),
-                 &iov, 1);
+  memory_iovecs (&io->data, c->length, &iov, 1);
   c->data = io->data;
   c->buffer = iov.iov_base;
   c->length = iov.iov_len - iov.iov_len % nbd->export.block_size;
@@ -381,7 +390,7 @@ static bool
 send_data (struct nbdev *nbd, struct bdev_io *io)
 {
   bool transfer = io->op == DM_IO_READ || io->op == DM_IO_WRITE;
-  bool too_much = transfer && nbd->bytes >= MAX_BYTES && probed_by (nbd, io) < 0;
+  bool too_much = has_data (nbd, io) && nbdev_flow_is_full (&nbd->flow) && probed_by (nbd, io) < 0;
   struct nbdev_command *c = too_much ? NULL : new_command (nbd, io);
   size_t length;
 
@@ -482,8 +491,9 @@ may_send (const struct nbdev *nbd, const struct bdev_io *io)
   return (!nbd->failed && (!nbd->common.returned || io->examines)) || probed_by (nbd, io) >= 0;
 }
 
-void
-nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
+/* False if the operation has to wait for a command or memory. */
+static bool
+go_on_with (struct nbdev *nbd, struct bdev_io *io)
 {
   bool go_on = true;
 
@@ -493,30 +503,49 @@ nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
     if (io->stage == DATA && io->length > 0)
       go_on = send_data (nbd, io);
     else if (io->pending > 0)
-      return;
+      return true;
     else if (io->stage == POSTFLUSH) {
       io->done (io, io->error);
-      return;
+      return true;
     }
     else
       go_on = next_stage (nbd, io);
   }
-  wait_for_command (nbd, io);
+  return false;
 }
 
 void
+nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
+{
+  if (!go_on_with (nbd, io))
+    wait_for_command (nbd, io);
+}
+
+/* They take turns, so that a small operation does not wait for the end of a large one: one that has
+ * sent something and still waits goes behind the others.
+ */
+void
 nbdev_run_waiting (struct nbdev *nbd)
 {
-  struct bdev_io *io = nbd->waiting, *next;
+  struct bdev_io *io = nbd->waiting, *next, *served = NULL;
 
   nbd->waiting = NULL;
   nbd->waiting_end = &nbd->waiting;
   nbd->retry_at = 0;
   for (; io != NULL; io = next) {
+    const uint64_t length = io->length;
+
     next = io->next;
     io->waiting = false;
-    nbdev_run_io (nbd, io);
+    if (go_on_with (nbd, io))
+      continue;
+    if (served == NULL && io->length < length)
+      served = io;
+    else
+      wait_for_command (nbd, io);
   }
+  if (served != NULL)
+    wait_for_command (nbd, served);
 }
 
 /* Let libnbd free a command that it has kept.  For a read libnbd checks here that
@@ -539,7 +568,7 @@ end_command (struct nbdev *nbd, struct nbdev_command *c)
   struct bdev_io *io = c->io;
 
   nbd->in_flight[c->connection]--;
-  nbd->bytes -= bytes_of (c);
+  nbdev_flow_ended (&nbd->flow, bytes_of (c), c->ticket, c->ended_at - c->sent_at);
   io->pending--;
   retire (c);
   if (c->error != 0)
@@ -576,6 +605,8 @@ nbdev_abandon_commands (struct nbdev *nbd, int error)
       nbdev_note_late (nbd);
     set_ended (c, error);
   }
+  for (struct bdev_io *io = nbd->waiting; io != NULL; io = io->next)
+    nbdev_drop_rest (io, error);
 }
 
 /*----------------------------------------------------------------------

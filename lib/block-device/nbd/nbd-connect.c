@@ -444,10 +444,10 @@ wait_until (struct nbdev_attempt *a, uint64_t time)
 }
 
 void
-nbdev_attempt_wait (struct nbdev_attempt *a)
+nbdev_attempt_wait (struct nbdev_attempt *a, uint64_t until)
 {
   pthread_mutex_lock (&a->lock);
-  wait_until (a, nbdev_attempt_deadline (a));
+  wait_until (a, MIN (until, nbdev_attempt_deadline (a)));
   pthread_mutex_unlock (&a->lock);
 }
 

@@ -34,8 +34,8 @@ extern bool nbdev_attempt_ended (struct nbdev_attempt *attempt);
  */
 extern uint64_t nbdev_attempt_deadline (const struct nbdev_attempt *attempt);
 
-/* Wait until the attempt has ended, or until nbdev_attempt_deadline. */
-extern void nbdev_attempt_wait (struct nbdev_attempt *attempt);
+/* Wait until the attempt has ended, or until nbdev_attempt_deadline, but not beyond UNTIL. */
+extern void nbdev_attempt_wait (struct nbdev_attempt *attempt, uint64_t until);
 
 /* Take the connections, and free the attempt.  One that has not ended is called
  * off, which takes at most a quarter of a second; if it hangs, its thread frees

@@ -87,11 +87,13 @@ has_not_flushed (const struct nbdev_command *c)
   return c->fua && (c->error == EIO || c->error == ENOTCONN);
 }
 
+/* The timeout leaves out the time in the server's queue, so that is added. */
 void
 nbdev_note_late (struct nbdev *nbd)
 {
-  __atomic_store_n (&nbd->common.late_until, clock_now () + nbd->common.late,
-                    __ATOMIC_RELEASE);
+  const uint64_t until = clock_now () + (nbd->common.late != 0 ? nbd->common.late + nbd->backlog : 0);
+
+  __atomic_store_n (&nbd->common.late_until, MAX (until, nbd->common.late_until), __ATOMIC_RELEASE);
 }
 
 static void
@@ -125,8 +127,7 @@ nbdev_note_end (struct nbdev *nbd, struct nbdev_command *c)
     nbd->cut_off = nbd->missed = true;
   if (c->error == 0) {
     nbd->delay = NBD_FIRST_DELAY;
-    __atomic_store_n (&nbd->common.heard_at, MAX (nbd->common.heard_at, c->deadline - nbd->timeout * NSEC_PER_SEC),
-                      __ATOMIC_RELAXED);
+    __atomic_store_n (&nbd->common.heard_at, MAX (nbd->common.heard_at, c->sent_at), __ATOMIC_RELAXED);
   }
   if (c->flush && c->error == 0) {
     c->held_by = nbd->flushes;

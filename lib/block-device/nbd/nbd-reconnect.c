@@ -356,6 +356,12 @@ is_connecting (const struct nbdev *nbd)
  * The clock
  */
 
+static uint64_t
+deadline_of (const struct nbdev *nbd)
+{
+  return nbd->flying.first != NULL ? nbdev_silent_since (nbd) + nbd->timeout * NSEC_PER_SEC : UINT64_MAX;
+}
+
 /* True if a command was not answered in time.  If this process was stopped for a
  * while the answer may have arrived without having been read.  So everything that is
  * readable is read first, for at most LATE_NSEC.
@@ -363,9 +369,7 @@ is_connecting (const struct nbdev *nbd)
 static bool
 is_overdue (struct nbdev *nbd, uint64_t now)
 {
-  const struct nbdev_command *oldest = nbd->flying.first;
-
-  if (nbd->connections.n == 0 || oldest == NULL || oldest->deadline > now) {
+  if (nbd->connections.n == 0 || deadline_of (nbd) > now) {
     nbd->overdue_since = 0;
     return false;
   }
@@ -404,8 +408,7 @@ nbdev_next_event (const struct nbdev *nbd)
 {
   uint64_t at = ratelimit_due (nbd->lines);
 
-  if (nbd->flying.first != NULL)
-    at = MIN (at, nbd->flying.first->deadline);
+  at = MIN (at, deadline_of (nbd));
   at = MIN (at, nbdev_probe_at (nbd));
   if (nbd->retry_at != 0)
     at = MIN (at, nbd->retry_at);

@@ -24,9 +24,11 @@ nbdev_release (struct block_device *bdev)
 {
   struct nbdev *nbd = (struct nbdev *) bdev;
   bool was_connected;
+  uint64_t silent_since;
 
   pthread_mutex_lock (&nbd->lock);
   was_connected = nbd->connections.n > 0;
+  silent_since = nbd->flying.first != NULL ? nbdev_silent_since (nbd) : clock_now ();
   if (!bdev_is_released (bdev))
     nbdev_begin_to_leave (nbd);
   if (nbd->leaving && !nbd->has_thread)
@@ -36,7 +38,7 @@ nbdev_release (struct block_device *bdev)
     pthread_cond_wait (&nbd->has_left, &nbd->lock);
   pthread_mutex_unlock (&nbd->lock);
   if (was_connected && nbd->claim != NULL)
-    nbdev_await_free (nbd);
+    nbdev_await_free (nbd, silent_since);
   return 0;
 }
 

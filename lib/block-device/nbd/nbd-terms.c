@@ -23,6 +23,9 @@
 #define FREE_NSEC NSEC_PER_SEC
 #define FREE_USEC 5000
 
+/* How often one who waits for a connection of its own looks whether the device has lost the others. */
+#define LOOK_NSEC (NSEC_PER_SEC / 20)
+
 /* Atomic.  One for all devices, since an export may be closed and opened again. */
 static uint64_t last_count;
 
@@ -58,7 +61,7 @@ nbdev_await (struct nbdev_attempt *attempt, struct nbdev_connections *connection
     *error = g_strdup (strerror (err));
     return err;
   }
-  nbdev_attempt_wait (attempt);
+  nbdev_attempt_wait (attempt, UINT64_MAX);
   return nbdev_attempt_end (attempt, connections, error);
 }
 
@@ -66,6 +69,20 @@ int
 nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_connections *connections, char **error)
 {
   return nbdev_await (nbdev_begin_attempt (nbd, claim), connections, error);
+}
+
+/* Like a request, this ends when the device is released, or gives up its connections. */
+static int
+connect_beside (struct nbdev *nbd, const char *uri, struct nbdev_connections *connections, char **error)
+{
+  struct nbdev_attempt *attempt = nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd);
+
+  if (attempt == NULL)
+    return nbdev_await (NULL, connections, error);
+  do
+    nbdev_attempt_wait (attempt, clock_now () + LOOK_NSEC);
+  while (!nbdev_attempt_ended (attempt) && !bdev_is_away (&nbd->common));
+  return nbdev_attempt_end (attempt, connections, error);
 }
 
 /* By a connection of its own, whose term is that of the others, so that it shuts out none. */
@@ -89,7 +106,9 @@ nbdev_set_mark (struct block_device *bdev, uint64_t mark)
   pthread_mutex_unlock (&nbd->lock);
 
   uri = nbdev_uri_with_suffix (nbd->uri, suffix);
-  err = nbdev_await (nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd), &connections, &error);
+  err = connect_beside (nbd, uri, &connections, &error);
+  if (err != 0 && bdev_is_away (bdev))
+    return -ENOTCONN;
   if (!__atomic_exchange_n (&nbd->cannot_mark, err != 0, __ATOMIC_RELAXED) && err != 0)
     g_warning ("%s: no new connection can be made (%s), so chunks stay dirty until one can", bdev->name, error);
   if (err != 0)
@@ -115,28 +134,37 @@ nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export)
   return true;
 }
 
-bool
-nbdev_ask (struct nbdev *nbd, struct nbdev_export *export)
+static bool
+ask_until (struct nbdev *nbd, uint64_t until, struct nbdev_export *export)
 {
+  struct nbdev_attempt *attempt = nbdev_attempt_begin (uri_without_term (nbd), MIN (nbd->timeout, ASK_SECONDS), nbd->wake_fd);
   struct nbdev_connections connections;
   g_autofree char *error = NULL;
 
-  if (nbdev_await (nbdev_attempt_begin (uri_without_term (nbd), MIN (nbd->timeout, ASK_SECONDS), nbd->wake_fd),
-                   &connections, &error) != 0)
+  if (attempt == NULL)
+    return false;
+  nbdev_attempt_wait (attempt, until);
+  if (nbdev_attempt_end (attempt, &connections, &error) != 0)
     return false;
   nbdev_connections_close (&connections);
   *export = connections.export;
   return true;
 }
 
-void
-nbdev_await_free (struct nbdev *nbd)
+bool
+nbdev_ask (struct nbdev *nbd, struct nbdev_export *export)
 {
-  const uint64_t end = clock_now () + FREE_NSEC;
+  return ask_until (nbd, UINT64_MAX, export);
+}
+
+void
+nbdev_await_free (struct nbdev *nbd, uint64_t since)
+{
+  const uint64_t end = since + FREE_NSEC;
   struct nbdev_export export;
 
-  while (nbdev_ask (nbd, &export) && export.is_leg_server && export.report.in_use &&
+  while (clock_now () < end && ask_until (nbd, end, &export) && export.is_leg_server && export.report.in_use &&
          strcmp (export.report.term.owner, nbd->claim->term.owner) == 0 &&
-         export.report.term.count == __atomic_load_n (&nbd->common.term_count, __ATOMIC_RELAXED) && clock_now () < end)
+         export.report.term.count == __atomic_load_n (&nbd->common.term_count, __ATOMIC_RELAXED))
     g_usleep (FREE_USEC);
 }
