@@ -29,6 +29,7 @@
 struct bdev_io;
 struct io_uring_sqe;
 struct open_file;
+struct pollfd;
 
 /* Size and time of a file.  If they differ from an older stamp, the file was changed in
  * between.
@@ -108,6 +109,8 @@ struct bdev_ops {
   /* See bdev_start and bdev_activate. */
   void (*start) (struct bdev_io *io);
   int (*activate) (struct block_device *bdev);
+  /* Optional, see attend.h.  Act on what poll has found.  True, with FDS filled in anew, to be polled again. */
+  bool (*attend) (struct block_device *bdev, struct pollfd *fds);
 
   /* Needed if leg_server is set.  See bdev_claim. */
   int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
@@ -285,6 +288,7 @@ struct bdev_io {
    * wait for I/O, start any, or take a lock that is held when bdev_start is called.
    */
   void (*done) (struct bdev_io *io, int error);
+  struct bdev_attendance *attendance; /* for bdev_start: NULL, or see attend.h */
   /* The rest belongs to the device from bdev_start until done is called. */
   struct bdev_io *next;
   bool waiting, examines;

@@ -39,6 +39,7 @@
 #include "base/memory.h"
 #include "base/mempool.h"
 #include "base/worker.h"
+#include "block-device/attend.h"
 #include "block-device/block-device.h"
 #include "block-device/file/ring.h"
 #include "block-device/sparse-zero.h"
@@ -321,15 +322,19 @@ started_part_done (struct bdev_io *io, int error)
 static void
 start_parts (struct job *job)
 {
+  struct bdev_attendance attendance;
   struct part *part;
 
+  attendance.n = 0;
   for_each_part (part, job, BDEV_START) {
     given_away (job);
     part->started = clock_now ();
     part->io.generation = request_age_begin (&part->io.bdev->age);
     part->io.done = started_part_done;
+    part->io.attendance = job->ways == 1U << BDEV_START ? &attendance : NULL;
     bdev_start (&part->io);
   }
+  bdev_attend (&attendance);
 }
 
 /* Run a part that was queued: in a worker, or in the job's own thread after worker_cancel. */

@@ -29,7 +29,7 @@ struct fence {
   pthread_rwlock_t lock;
   struct term highest;
   fence_pass pass;              /* of that term */
-  unsigned int connections;     /* that have this pass */
+  unsigned int connections;     /* atomic: that have this pass; counted with the lock held either way */
 };
 
 static bool
@@ -132,11 +132,16 @@ fence_connect (struct fence *fence, const struct term *term, fence_pass *pass)
   enum term_verdict verdict;
   bool ok;
 
-  pthread_rwlock_wrlock (&fence->lock);
+  /* Only a new term waits for the requests under way, and holds up others meanwhile. */
+  pthread_rwlock_rdlock (&fence->lock);
+  if (term_judge (term, &fence->highest) == TERM_RAISE) {
+    pthread_rwlock_unlock (&fence->lock);
+    pthread_rwlock_wrlock (&fence->lock);
+  }
   verdict = term_judge (term, &fence->highest);
   ok = verdict != TERM_RAISE || obey (fence, term);
   *pass = ok && verdict != TERM_REFUSE ? fence->pass : FENCE_NO_PASS;
-  fence->connections += *pass == fence->pass;
+  __atomic_add_fetch (&fence->connections, *pass == fence->pass, __ATOMIC_RELAXED);
   pthread_rwlock_unlock (&fence->lock);
   return ok;
 }
@@ -155,8 +160,8 @@ fence_hand_over (struct fence *fence, const struct term *term)
 void
 fence_disconnect (struct fence *fence, fence_pass pass)
 {
-  pthread_rwlock_wrlock (&fence->lock);
-  fence->connections -= pass == fence->pass;
+  pthread_rwlock_rdlock (&fence->lock);
+  __atomic_sub_fetch (&fence->connections, pass == fence->pass, __ATOMIC_RELAXED);
   pthread_rwlock_unlock (&fence->lock);
 }
 
@@ -180,6 +185,6 @@ void
 fence_report (struct fence *fence, struct term_report *report)
 {
   pthread_rwlock_rdlock (&fence->lock);
-  *report = (struct term_report) { .term = fence->highest, .in_use = fence->connections > 0 };
+  *report = (struct term_report) { .term = fence->highest, .in_use = __atomic_load_n (&fence->connections, __ATOMIC_RELAXED) > 0 };
   pthread_rwlock_unlock (&fence->lock);
 }

@@ -33,7 +33,7 @@
 enum { OPT_GO = 7, OPT_STRUCTURED_REPLY = 8, OPT_SET_META_CONTEXT = 10 };
 enum { REP_ACK = 1, REP_INFO = 3, REP_META_CONTEXT = 4 };
 #define REP_ERR_UNSUP (UINT32_C (1) << 31 | 1)
-enum { INFO_EXPORT = 0, INFO_BLOCK_SIZE = 3 };
+enum { INFO_EXPORT = 0, INFO_DESCRIPTION = 2, INFO_BLOCK_SIZE = 3 };
 enum { CHUNK_NONE = 0, CHUNK_DATA = 1, CHUNK_STATUS = 5, CHUNK_ERROR = 32769 };
 #define CHUNK_DONE 1
 #define CONTEXT_ID 42
@@ -161,6 +161,11 @@ add_export (struct connection *c, GByteArray *to)
   add16 (to, INFO_EXPORT);
   add64 (to, o->size);
   add16 (to, o->flags | 1);
+  if (o->description != NULL) {
+    begin_option_reply (to, OPT_GO, REP_INFO, 2 + strlen (o->description));
+    add16 (to, INFO_DESCRIPTION);
+    add (to, o->description, strlen (o->description));
+  }
   if (o->max_block == 0)
     return;
   begin_option_reply (to, OPT_GO, REP_INFO, 14);

@@ -64,6 +64,7 @@ struct fake_server_options {
   unsigned int flags;
   uint32_t min_block, max_block; /* both 0: not said */
   bool structured;              /* replies; else there is no block status */
+  const char *description;      /* or NULL */
 };
 
 /* One line of the script: the commands OPS that touch byte OFFSET (0: any),

@@ -9,7 +9,7 @@
 
 #include <config.h>
 
-#include "base/clock.h"
+#include "block-device/nbd/nbd-bdev.h"
 #include "nbd-fixture.h"
 
 #define TIMEOUT 2
@@ -193,6 +193,139 @@ test_release (struct nbd *f, gconstpointer unused)
   g_assert_cmpuint (f->bdev->late_until, >, 0);
 }
 
+static void *
+set_mark (void *bdev)
+{
+  g_assert_cmpint (bdev_set_mark (bdev, 2), ==, -ENOTCONN);
+  return NULL;
+}
+
+/* A leg server that has been silent is asked nothing more, and nobody waits for its label. */
+static void
+test_release_leg_server (struct nbd *f, gconstpointer unused)
+{
+  static const struct term_claim claim = { .term = { 1, "x-one" } };
+  struct fake_server_options options = ordinary;
+  g_autofree char *error = NULL;
+  struct started s;
+
+  options.description = "dmio-leg term 1.x-one.1";
+  start_server (f, &options);
+  open_it (f, 3600);
+  g_assert_cmpint (bdev_claim (f->bdev, &claim, &error), ==, 0);
+  fake_server_close_gate (f->server, true);
+  begin (&s, f, DM_IO_WRITE, 0, SECTOR);
+
+  g_assert_cmpint (g_unlink (f->socket), ==, 0);
+  struct pollfd listener = { .fd = listen_silently (f), .events = POLLIN };
+  GThread *marker = g_thread_new ("mark", set_mark, f->bdev);
+  g_assert_cmpint (poll (&listener, 1, WAIT_SECONDS * 1000), ==, 1);
+  const int marking = accept (listener.fd, NULL, NULL);
+  g_usleep (G_USEC_PER_SEC);
+
+  g_assert_cmpint (bdev_release (f->bdev), ==, 0);
+  g_assert_cmpint (poll (&listener, 1, 0), ==, 0);
+  g_assert_cmpint (result_of (&s), ==, ENOTCONN);
+  g_assert_cmpint (poll (&(struct pollfd){ marking, POLLIN, 0 }, 1, WAIT_SECONDS * 1000), ==, 1);
+  g_thread_join (marker);
+  close (marking);
+  close (listener.fd);
+}
+
+/* One write after another, until this thread reads its own answers (nbd-loan.c). */
+static void
+begin_to_borrow (struct nbd *f)
+{
+  bool is_offered = false;
+
+  start_paced (f, 1000, 0);
+  struct nbdev *nbd = (struct nbdev *)f->bdev;
+  for (unsigned int i = 0; i < 20 || !is_offered; i++) {
+    g_assert_cmpuint (i, <, 100);
+    g_assert_cmpint (run_at (f, DM_IO_WRITE, 0, data, 8, 1), ==, 0);
+    pthread_mutex_lock (&nbd->lock);
+    is_offered = nbd->loan.is_offered;
+    pthread_mutex_unlock (&nbd->lock);
+  }
+  fake_server_clear_trace (f->server);
+}
+
+static void *
+read_meanwhile (void *context)
+{
+  struct nbd *f = context;
+  unsigned char buf[SECTOR];
+
+  fake_server_await (f->server, SERVER_WRITE, 1);
+  g_assert_cmpint (run_at (f, DM_IO_READ, 0, buf, 8, 1), ==, 0);
+  assert_same (buf, data, SECTOR);
+  return NULL;
+}
+
+static void *
+release_meanwhile (void *context)
+{
+  const struct nbd *f = context;
+
+  fake_server_await (f->server, SERVER_WRITE, 1);
+  g_assert_cmpint (bdev_release (f->bdev), ==, 0);
+  return NULL;
+}
+
+static void *
+hang_up_meanwhile (void *context)
+{
+  const struct nbd *f = context;
+
+  fake_server_await (f->server, SERVER_WRITE, 1);
+  fake_server_hang_up (f->server, false);
+  return NULL;
+}
+
+/* The write is answered only after a second command. */
+static void
+check_borrower (struct nbd *f, GThreadFunc meanwhile, int error)
+{
+  begin_to_borrow (f);
+  fake_server_reverse (f->server, 2);
+  GThread *other = meanwhile != NULL ? g_thread_new ("other", meanwhile, f) : NULL;
+  g_assert_cmpint (run_at (f, DM_IO_WRITE, 0, data, 1, 1), ==, error);
+  g_clear_pointer (&other, g_thread_join);
+  stop (f);
+}
+
+static void
+test_borrower (struct nbd *f, gconstpointer unused)
+{
+  check_borrower (f, NULL, ETIMEDOUT);
+  check_borrower (f, read_meanwhile, 0);
+  check_borrower (f, release_meanwhile, ENOTCONN);
+  check_borrower (f, hang_up_meanwhile, ENOTCONN);
+}
+
+/* The time of a region does not include the wait for another, in either order. */
+static void
+test_own_time (struct nbd *f, gconstpointer unused)
+{
+  struct dm_io_request request = flagged_request (DM_IO_WRITE, 0, data);
+  struct dm_io_result results[2];
+  struct io_region where[2];
+  struct nbd slow = { 0 };
+
+  set_up (&slow, NULL);
+  begin_to_borrow (&slow);
+  begin_to_borrow (f);
+  fake_server_set_pace (slow.server, 6 * SLOW_COMMAND_US, 0);
+  request.results = results;
+  for (unsigned int i = 0; i < 2; i++) {
+    where[i] = part_of (f, 1, 1);
+    where[1 - i] = part_of (&slow, 1, 1);
+    g_assert_cmphex (run_request (&request, 2, where, false), ==, 0);
+    g_assert_cmpuint (results[i].nsec, <, results[1 - i].nsec / 10 * 9);
+  }
+  tear_down (&slow, NULL);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -203,5 +336,8 @@ main (int argc, char *argv[])
   add_nbd_test ("/silence/bounded", test_bounded);
   add_nbd_test ("/silence/overtaken", test_overtaken);
   add_nbd_test ("/silence/release", test_release);
+  add_nbd_test ("/silence/release-leg-server", test_release_leg_server);
+  add_nbd_test ("/silence/borrower", test_borrower);
+  add_nbd_test ("/silence/own-time", test_own_time);
   return g_test_run ();
 }

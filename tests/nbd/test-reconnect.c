@@ -472,9 +472,9 @@ static void
 test_changed_server (struct nbd *f, gconstpointer unused)
 {
   const struct fake_server_options others[] = {
-    { SIZE - SECTOR, SERVER_CAN_ALL, 0, 0, true },
-    { SIZE, SERVER_CAN_ALL | SERVER_READ_ONLY, 0, 0, true },
-    { SIZE, SERVER_CAN_ALL, 4096, 8192, true },
+    { SIZE - SECTOR, SERVER_CAN_ALL, 0, 0, true, NULL },
+    { SIZE, SERVER_CAN_ALL | SERVER_READ_ONLY, 0, 0, true, NULL },
+    { SIZE, SERVER_CAN_ALL, 4096, 8192, true, NULL },
   };
   unsigned int i;
 

@@ -12,6 +12,7 @@
  * device: it polls, receives, calls io->done when all commands of an operation have
  * ended, watches deadlines and connects again.  The first operation or bdev_activate
  * starts it, not the opening of the device, since the process may fork after that.
+ * But a thread whose operation is the only one may receive for itself (nbd-loan.c).
  *
  * Locks: nbd->lock owns the fields below it in struct nbdev.  That includes the
  * connections: libnbd is called for them only with the lock held, but poll without
@@ -40,6 +41,7 @@
 #include <libnbd.h>
 
 #include "base/worker.h"
+#include "block-device/attend.h"
 #include "block-device/nbd/block-device-nbd.h"
 #include "block-device/nbd/nbd-bdev.h"
 #include "block-device/nbd/nbd-uri.h"
@@ -58,6 +60,13 @@ wake (struct nbdev *nbd)
   eventfd_write (nbd->wake_fd, 1);
 }
 
+/* What the owner thread has to poll a connection for. */
+static short
+events_of (const struct nbdev *nbd, unsigned int i)
+{
+  return i == 0 && nbd->loan.is_offered ? POLLRDHUP : nbdev_poll_events (nbd->connections.nbd[i]);
+}
+
 /* True if the owner thread has something to do before its poll would return: commands that have
  * ended, a failed connection, an earlier deadline, or other events to poll for.
  */
@@ -72,15 +81,15 @@ has_to_wake (const struct nbdev *nbd)
       nbdev_next_event (nbd) < nbd->polled_until)
     return true;
   for (i = 0; i < nbd->connections.n; i++)
-    if (nbdev_poll_events (nbd->connections.nbd[i]) & ~nbd->polled[i])
+    if (events_of (nbd, i) & ~nbd->polled[i])
       return true;
   return false;
 }
 
 /* Tell libnbd what poll has found on a connection.  It takes only one answer each time.  So those that have come as
- * well are taken, too, before the lock is released and their threads are woken.  False if the connection has failed.
+ * well are taken, too, before the lock is released and their threads are woken.
  */
-static bool
+static void
 notify (struct nbdev *nbd, unsigned int i, struct pollfd *fd)
 {
   unsigned int left = nbd->in_flight[i];
@@ -88,9 +97,11 @@ notify (struct nbdev *nbd, unsigned int i, struct pollfd *fd)
   while (nbdev_notify (nbd->connections.nbd[i], fd)) {
     fd->events = nbdev_poll_events (nbd->connections.nbd[i]);
     if (left-- <= 1 || nbd->broken || poll (fd, 1, 0) <= 0)
-      return true;
+      return;
   }
-  return false;
+  nbdev_set_broken (nbd, nbd_get_errno ());
+  if (nbd->why == NULL)         /* else note_shutdown has set it */
+    nbd->why = g_strdup (nbd_get_error ());
 }
 
 /* Poll, and let libnbd receive and send.  The lock is held before and after, but not
@@ -105,8 +116,9 @@ wait_for_events (struct nbdev *nbd)
   eventfd_t count;
   int r;
 
+  nbdev_loan_offer (nbd);
   for (i = 0; i < n; i++) {
-    nbd->polled[i] = nbdev_poll_events (nbd->connections.nbd[i]);
+    nbd->polled[i] = events_of (nbd, i);
     if (nbd->polled[i] == 0) {  /* libnbd expects nothing more from it */
       nbdev_set_broken (nbd, 0);
       return;
@@ -133,12 +145,10 @@ wait_for_events (struct nbdev *nbd)
   for (i = 0; r > 0 && i < n; i++)
     nbd->readable = nbd->readable || fds[i].revents & POLLIN;
   for (i = 0; r > 0 && i < n && !nbd->broken; i++)
-    if (fds[i].revents != 0 &&
-        !notify (nbd, i, &fds[i])) {
-      nbdev_set_broken (nbd, nbd_get_errno ());
-      if (nbd->why == NULL)     /* else note_shutdown has set it */
-        nbd->why = g_strdup (nbd_get_error ());
-    }
+    if (fds[i].revents != 0 && fds[i].events == POLLRDHUP)
+      nbdev_loan_recall (nbd);
+    else if (fds[i].revents != 0)
+      notify (nbd, i, &fds[i]);
 }
 
 /* A probe under way is in the device's own memory, so it has to end first. */
@@ -169,6 +179,7 @@ owner_thread (void *arg)
     if (nbd->ended.first == NULL && !nbd->broken && !nbd->leaving && has_to_run (nbd))
       wait_for_events (nbd);
   }
+  nbdev_spread_cancel (nbd);
   pthread_mutex_unlock (&nbd->lock);
   return NULL;
 }
@@ -237,7 +248,7 @@ static void
 nbdev_start (struct bdev_io *io)
 {
   struct nbdev *nbd = (struct nbdev *) io->bdev;
-  struct bdev_io *next;
+  struct bdev_io *const own = io->attendance != NULL ? io : NULL, *next;
   int err;
 
   if (!put_into_inbox (nbd, io))
@@ -247,11 +258,35 @@ nbdev_start (struct bdev_io *io)
   while ((io = take_inbox (nbd)) != NULL)
     for (; io != NULL; io = next) {
       next = io->next;
+      nbdev_loan_ask (nbd, io == own ? own : NULL);
       begin (nbd, io, err);
     }
+  if (own != NULL && nbd->loan.borrower == own && nbdev_loan_go_on (nbd, &own->attendance->fds[2 * own->attendance->n]))
+    own->attendance->bdevs[own->attendance->n++] = &nbd->common;
   if (has_to_wake (nbd))
     wake (nbd);
   pthread_mutex_unlock (&nbd->lock);
+}
+
+/* After a failure the owner thread ends the commands, as it has to look into that first (T3). */
+static bool
+nbdev_attend (struct block_device *bdev, struct pollfd *fds)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+  bool go_on;
+
+  pthread_mutex_lock (&nbd->lock);
+  if (fds[0].revents == 0)
+    nbdev_loan_recall (nbd);
+  if (nbd->loan.is_offered)
+    notify (nbd, 0, &fds[0]);
+  if (nbd->loan.is_offered)
+    nbdev_end_commands (nbd);
+  go_on = nbdev_loan_go_on (nbd, fds);
+  if (has_to_wake (nbd))
+    wake (nbd);
+  pthread_mutex_unlock (&nbd->lock);
+  return go_on;
 }
 
 static int
@@ -432,6 +467,7 @@ static void
 free_nbd (struct nbdev *nbd)
 {
   close (nbd->wake_fd);
+  close (nbd->loan.recall_fd);
   pthread_cond_destroy (&nbd->has_left);
   pthread_mutex_destroy (&nbd->lock);
   pthread_mutex_destroy (&nbd->inbox_lock);
@@ -473,6 +509,7 @@ nbdev_cache_id (struct block_device *bdev)
 static const struct bdev_ops ops = {
   .cache_id = nbdev_cache_id, .set_mark = nbdev_set_mark,
   .start = nbdev_start,
+  .attend = nbdev_attend,
   .activate = nbdev_activate,
   .claim = nbdev_claim,
   .grown = nbdev_grown,
@@ -504,6 +541,7 @@ new_nbd (char *uri, unsigned int timeout)
   pthread_cond_init (&nbd->has_left, NULL);
   nbdev_commands_init (nbd);
   nbd->wake_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
+  nbd->loan.recall_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
   return nbd;
 }
 
@@ -539,7 +577,7 @@ begin_to_connect (struct nbdev *nbd, const char *name, char **error)
                       "once", name);
     return EBUSY;
   }
-  if (nbd->wake_fd != -1)
+  if (nbd->wake_fd != -1 && nbd->loan.recall_fd != -1)
     nbd->attempt = nbdev_begin_attempt (nbd, NULL);
   if (nbd->attempt != NULL)
     return 0;

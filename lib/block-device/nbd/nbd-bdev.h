@@ -14,6 +14,8 @@
  * nbd-replica.c         which label a leg server has to have
  * nbd-abilities.c       takes note of what the server offers, with each new connection
  * nbd-losses.c          notes from the ends of commands which changes may be lost
+ * nbd-spread.c          chooses the connection for a command; makes more for a slow disk
+ * nbd-loan.c            lets a thread that waits alone read its answer itself
  * nbd-commands.c        turns operations into commands
  * nbd-waited.c          block status and prefetch, whose callers wait
  * nbd-reconnect.c       gives up connections, and connects again
@@ -92,6 +94,27 @@ struct nbdev_command_list {
   struct nbdev_command *first, *last;
 };
 
+/* Of nbd-spread.c.  Times are clock_now; the arrays are by connection. */
+struct nbdev_spread {
+  bool is_on;                   /* each command gets a connection of its own */
+  uint64_t score;
+  unsigned int chosen, last;    /* how many commands were spread; the connection of the last */
+  unsigned int flushing[NBD_CONNECTIONS]; /* flushes and commands with FUA in flight to a leg server */
+  uint64_t used_at[NBD_CONNECTIONS], answered_at[NBD_CONNECTIONS];
+  uint64_t lag[NBD_CONNECTIONS]; /* a sample was sent so long after the command before it: no gap of the disk */
+  bool wants_more;
+  struct nbdev_attempt *attempt; /* for more connections; or NULL */
+  uint64_t retry_at;
+};
+
+/* Of nbd-loan.c. */
+struct nbdev_loan {
+  bool is_offered;              /* the owner thread does not read from the first connection */
+  unsigned int lone;            /* operations in a row that could have borrowed it */
+  const struct bdev_io *borrower; /* or NULL; stays after a recall until its thread has noticed */
+  int recall_fd;                /* an eventfd that wakes that thread */
+};
+
 struct nbdev {
   struct block_device common;
   char *uri;
@@ -121,6 +144,8 @@ struct nbdev {
 
   struct nbdev_connections connections; /* n is 0: not connected */
   unsigned int in_flight[NBD_CONNECTIONS]; /* commands on each connection */
+  struct nbdev_spread spread;
+  struct nbdev_loan loan;
   struct nbdev_flow flow;
   uint64_t advanced_at;         /* clock_now when the oldest command in flight was last answered, */
   uint64_t backlog;             /* after so many nsec */
@@ -276,6 +301,29 @@ extern void nbdev_leave (struct nbdev *nbd);
 extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *connections);
 
 /*----------------------------------------------------------------------
+ * nbd-spread.c and nbd-loan.c: called with nbd->lock held
+ */
+
+/* The connection for the next command.  Each that is sent has to be told, and its end. */
+extern unsigned int nbdev_spread_choose (struct nbdev *nbd, uint64_t now);
+extern void nbdev_spread_sent (struct nbdev *nbd, const struct nbdev_command *c);
+extern void nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c);
+/* Their parts of nbdev_keep_time and nbdev_next_event. */
+extern void nbdev_spread_keep_time (struct nbdev *nbd, uint64_t now);
+extern uint64_t nbdev_spread_next_event (const struct nbdev *nbd);
+/* Stop making connections, before the others are closed or the owner thread ends. */
+extern void nbdev_spread_cancel (struct nbdev *nbd);
+
+/* By the owner thread before it polls: offer the first connection if that pays. */
+extern void nbdev_loan_offer (struct nbdev *nbd);
+/* Before an operation begins.  IO may become the borrower; NULL if this thread will not attend to it. */
+extern void nbdev_loan_ask (struct nbdev *nbd, const struct bdev_io *io);
+extern void nbdev_loan_note_command (struct nbdev *nbd, const struct nbdev_command *c);
+extern void nbdev_loan_recall (struct nbdev *nbd);
+/* By the borrower: fill in the two FDS that it has to poll; or false, and the loan has ended. */
+extern bool nbdev_loan_go_on (struct nbdev *nbd, struct pollfd *fds);
+
+/*----------------------------------------------------------------------
  * nbd-terms.c: needs no lock, as it uses only what does not change
  */
 
@@ -283,6 +331,10 @@ extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *
  * that shuts out all earlier connections (T2).  NULL with errno set if that cannot be begun.
  */
 extern struct nbdev_attempt *nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim);
+/* The same with the term and label of the present connections, so that it shuts out none.  PREFIX goes before these in the
+ * export name.  With the lock.
+ */
+extern struct nbdev_attempt *nbdev_begin_beside (struct nbdev *nbd, const char *prefix);
 /* Wait for its result, also if that is NULL.  Returns as nbdev_attempt_end does. */
 extern int nbdev_await (struct nbdev_attempt *attempt, struct nbdev_connections *connections, char **error);
 /* Both. */

@@ -27,11 +27,6 @@
 
 #include "block-device/nbd/nbd-bdev.h"
 
-/* With so many commands in flight on a connection the next one is used: as many
- * as servers usually work on at a time.
- */
-#define CONNECTION_COMMANDS 16
-
 /* How soon to try again when there is no memory for a command. */
 #define NO_MEMORY_DELAY (NSEC_PER_SEC / 1000)
 
@@ -124,22 +119,6 @@ probed_by (const struct nbdev *nbd, const struct bdev_io *io)
   return offset < sizeof nbd->probes ? (int) (offset / sizeof nbd->probes[0]) : -1;
 }
 
-/* Choose the first connection with fewer than CONNECTION_COMMANDS in flight, since
- * one busy connection costs both sides less for each command than several idle
- * ones; if there is none, the least busy.
- */
-static unsigned int
-choose_connection (const struct nbdev *nbd)
-{
-  unsigned int best = 0, i;
-
-  for (i = 1; i < nbd->connections.n &&
-         nbd->in_flight[best] >= CONNECTION_COMMANDS; i++)
-    if (nbd->in_flight[i] < nbd->in_flight[best])
-      best = i;
-  return best;
-}
-
 /* Take a free command for the operation, to be sent at once.  NULL if there is
  * none.
  */
@@ -152,8 +131,10 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
   if (c == NULL)
     return NULL;
   c->io = io;
-  c->connection = probed >= 0 ? (unsigned int) probed : choose_connection (nbd);
-  c->sent_at = nbd->sent_at[c->connection] = clock_now ();
+  c->sent_at = clock_now ();
+  c->connection = probed >= 0 ? (unsigned int) probed : nbdev_spread_choose (nbd, c->sent_at);
+  nbd->sent_at[c->connection] = c->sent_at;
+  nbdev_loan_note_command (nbd, c);
   c->flush = c->fua = c->fast = c->durable = c->remembered = false;
   c->length = 0;
   c->bounced = NULL;
@@ -206,6 +187,7 @@ void
 nbdev_set_broken (struct nbdev *nbd, int error)
 {
   nbd->broken = true;
+  nbdev_loan_recall (nbd);
   if (nbd->error == 0)
     nbd->error = error;
 }
@@ -224,6 +206,7 @@ sent (struct nbdev *nbd, struct nbdev_command *c, int64_t cookie)
     c->cookie = cookie;
     nbd->in_flight[c->connection]++;
     c->ticket = nbdev_flow_sent (&nbd->flow, bytes_of (c));
+    nbdev_spread_sent (nbd, c);
     c->io->pending++;
     return true;
   }
@@ -569,6 +552,7 @@ end_command (struct nbdev *nbd, struct nbdev_command *c)
 
   nbd->in_flight[c->connection]--;
   nbdev_flow_ended (&nbd->flow, bytes_of (c), c->ticket, c->ended_at - c->sent_at);
+  nbdev_spread_ended (nbd, c);
   io->pending--;
   retire (c);
   if (c->error != 0)
@@ -594,6 +578,8 @@ nbdev_abandon_commands (struct nbdev *nbd, int error)
 {
   struct nbdev_command *c;
 
+  nbdev_loan_recall (nbd);
+  nbdev_spread_cancel (nbd);
   while ((c = nbdev_list_take_first (&nbd->held)) != NULL) {
     c->error = error;           /* a command without an answer might have reported a loss */
     nbdev_list_append (&nbd->ended, c);

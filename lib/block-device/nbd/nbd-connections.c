@@ -72,17 +72,21 @@ nbdev_same_export (const struct nbdev_export *a, const struct nbdev_export *b)
     replica_equal (&a->report.replica, &b->report.replica);
 }
 
+static void
+forget_last (struct nbdev_connections *connections)
+{
+  const unsigned int i = --connections->n;
+
+  nbd_close (connections->nbd[i]);
+  if (connections->fds[i] != -1)
+    close (connections->fds[i]);
+}
+
 void
 nbdev_connections_forget (struct nbdev_connections *connections)
 {
-  unsigned int i;
-
-  while (connections->n > 0) {
-    i = --connections->n;
-    nbd_close (connections->nbd[i]);
-    if (connections->fds[i] != -1)
-      close (connections->fds[i]);
-  }
+  while (connections->n > 0)
+    forget_last (connections);
 }
 
 void
@@ -104,11 +108,15 @@ nbdev_connections_abort (struct nbdev_connections *connections)
 }
 
 void
+nbdev_connections_close_last (struct nbdev_connections *connections)
+{
+  nbd_aio_disconnect (connections->nbd[connections->n - 1], 0);
+  forget_last (connections);
+}
+
+void
 nbdev_connections_close (struct nbdev_connections *connections)
 {
-  unsigned int i;
-
-  for (i = 0; i < connections->n; i++)
-    nbd_aio_disconnect (connections->nbd[i], 0);
-  nbdev_connections_forget (connections);
+  while (connections->n > 0)
+    nbdev_connections_close_last (connections);
 }

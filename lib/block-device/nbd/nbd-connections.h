@@ -40,9 +40,10 @@ extern bool nbdev_same_export (const struct nbdev_export *a,
 
 /* All connections to one export.  Each shows the same export, and any can be
  * used for any command.  There is more than one only if the server allows that
- * (can.multi_conn).
+ * (can.multi_conn).  An attempt makes NBD_FIRST_CONNECTIONS; nbd-spread.c adds more.
  */
-#define NBD_CONNECTIONS 4
+#define NBD_FIRST_CONNECTIONS 4
+#define NBD_CONNECTIONS 16
 struct nbdev_connections {
   unsigned int n;
   struct nbd_handle *nbd[NBD_CONNECTIONS];
@@ -56,6 +57,7 @@ struct nbdev_connections {
  * command may be in flight.
  */
 extern void nbdev_connections_close (struct nbdev_connections *connections);
+extern void nbdev_connections_close_last (struct nbdev_connections *connections);
 
 /* Close the connections without telling the server.  Over TCP, what the kernel
  * has not sent yet is thrown away.  Whether libnbd calls the completion

@@ -184,6 +184,7 @@ look_into_shutdown (struct nbdev *nbd)
 static void
 give_up (struct nbdev *nbd, bool late, const char *why)
 {
+  nbdev_spread_cancel (nbd);
   if (nbd->shut_out && nbd->claim != NULL)
     look_into_shutdown (nbd);
   nbd->shut_out = false;
@@ -375,6 +376,7 @@ is_overdue (struct nbdev *nbd, uint64_t now)
   }
   if (nbd->overdue_since == 0) {
     nbd->overdue_since = now;
+    nbdev_loan_recall (nbd);
     nbd->readable = true;       /* until the next poll finds nothing */
   }
   return !nbd->readable || now - nbd->overdue_since >= LATE_NSEC;
@@ -393,6 +395,7 @@ nbdev_keep_time (struct nbdev *nbd)
     give_up (nbd, true, why);
   }
   nbdev_disconnect_look (&nbd->disconnect);
+  nbdev_spread_keep_time (nbd, now);
   if (nbdev_probe_at (nbd) <= now)
     nbdev_probe (nbd, now);
   if (!is_connecting (nbd))
@@ -410,6 +413,7 @@ nbdev_next_event (const struct nbdev *nbd)
 
   at = MIN (at, deadline_of (nbd));
   at = MIN (at, nbdev_probe_at (nbd));
+  at = MIN (at, nbdev_spread_next_event (nbd));
   if (nbd->retry_at != 0)
     at = MIN (at, nbd->retry_at);
   if (nbd->attempt != NULL)

@@ -35,21 +35,27 @@ uri_without_term (const struct nbdev *nbd)
   return nbd->asking_uri != NULL ? nbd->asking_uri : nbd->uri;
 }
 
+static struct nbdev_attempt *
+begin_with_term (const struct nbdev *nbd, const char *prefix, const struct replica_wish *wish, const struct term *term)
+{
+  g_autofree char *text = term_format (term), *label = replica_format (wish);
+  g_autofree char *suffix = wish->replica.id != 0 ? g_strconcat (prefix, "@", label, "@", text, NULL) :
+    g_strconcat (prefix, "@", text, NULL);
+  g_autofree char *uri = nbdev_uri_with_suffix (nbd->uri, suffix);
+
+  return nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd);
+}
+
 struct nbdev_attempt *
 nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim)
 {
-  g_autofree char *text = NULL, *label = NULL, *suffix = NULL, *uri = NULL;
   struct term term;
 
   if (claim == NULL)
     return nbdev_attempt_begin (uri_without_term (nbd), nbd->timeout, nbd->wake_fd);
   term = term_of_claim (claim);
   term.count = __atomic_add_fetch (&last_count, 1, __ATOMIC_RELAXED);
-  text = term_format (&term);
-  label = replica_format (&nbd->wish);
-  suffix = nbd->wish.replica.id != 0 ? g_strconcat ("@", label, "@", text, NULL) : g_strconcat ("@", text, NULL);
-  uri = nbdev_uri_with_suffix (nbd->uri, suffix);
-  return nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd);
+  return begin_with_term (nbd, "", &nbd->wish, &term);
 }
 
 int
@@ -71,12 +77,20 @@ nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, struct nbdev_c
   return nbdev_await (nbdev_begin_attempt (nbd, claim), connections, error);
 }
 
+struct nbdev_attempt *
+nbdev_begin_beside (struct nbdev *nbd, const char *prefix)
+{
+  struct term term = nbd->claim->term;
+
+  term.number = nbd->term_number;
+  term.count = nbd->common.term_count;
+  return begin_with_term (nbd, prefix, &(struct replica_wish) { .replica = nbd->wish.replica }, &term);
+}
+
 /* Like a request, this ends when the device is released, or gives up its connections. */
 static int
-connect_beside (struct nbdev *nbd, const char *uri, struct nbdev_connections *connections, char **error)
+await_beside (const struct nbdev *nbd, struct nbdev_attempt *attempt, struct nbdev_connections *connections, char **error)
 {
-  struct nbdev_attempt *attempt = nbdev_attempt_begin (uri, nbd->timeout, nbd->wake_fd);
-
   if (attempt == NULL)
     return nbdev_await (NULL, connections, error);
   do
@@ -85,28 +99,24 @@ connect_beside (struct nbdev *nbd, const char *uri, struct nbdev_connections *co
   return nbdev_attempt_end (attempt, connections, error);
 }
 
-/* By a connection of its own, whose term is that of the others, so that it shuts out none. */
+/* By a connection of its own. */
 int
 nbdev_set_mark (struct block_device *bdev, uint64_t mark)
 {
   struct nbdev *nbd = (struct nbdev *) bdev;
   struct nbdev_connections connections;
-  struct term term = nbd->claim->term;
-  g_autofree char *text = NULL, *label = NULL, *suffix = NULL, *uri = NULL, *error = NULL;
+  struct nbdev_attempt *attempt;
+  g_autofree char *prefix = NULL, *error = NULL;
   struct replica replica;
   int err;
 
   pthread_mutex_lock (&nbd->lock);
   replica = nbd->wish.replica;
-  term.number = nbd->term_number;
-  term.count = bdev->term_count;
-  text = term_format (&term);
-  label = replica_format (&(struct replica_wish) { .replica = replica });
-  suffix = g_strdup_printf (REPLICA_MARK "%" PRIu64 ".%" PRIu32 "@%s@%s", mark, nbd->cache, label, text);
+  prefix = g_strdup_printf (REPLICA_MARK "%" PRIu64 ".%" PRIu32, mark, nbd->cache);
+  attempt = nbdev_begin_beside (nbd, prefix);
   pthread_mutex_unlock (&nbd->lock);
 
-  uri = nbdev_uri_with_suffix (nbd->uri, suffix);
-  err = connect_beside (nbd, uri, &connections, &error);
+  err = await_beside (nbd, attempt, &connections, &error);
   if (err != 0 && bdev_is_away (bdev))
     return -ENOTCONN;
   if (!__atomic_exchange_n (&nbd->cannot_mark, err != 0, __ATOMIC_RELAXED) && err != 0)
