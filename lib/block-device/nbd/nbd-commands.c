@@ -31,7 +31,7 @@
 #define NO_MEMORY_DELAY (NSEC_PER_SEC / 1000)
 
 /* Written to a server that has no command to zero. */
-static const unsigned char zeroes[NBD_MOST_PIECE];
+static const unsigned char zeroes[256 * 1024];
 
 /* The values of io->stage. */
 enum stage { BEGIN, PREFLUSH, DATA, POSTFLUSH };
@@ -287,11 +287,13 @@ send_flush (struct nbdev *nbd, struct bdev_io *io)
 static size_t
 span_of (const struct nbdev *nbd, const struct bdev_io *io)
 {
+  bool by_hand = nbdev_changes_data (io) && io->op != DM_IO_WRITE && !nbd->export.can.zero;
   const size_t piece = has_data (nbd, io) ? nbdev_flow_piece (&nbd->flow) : SIZE_MAX;
 
   if (io->op == NBD_OP_EXTENTS)
     return io->length;
-  return MIN (MIN (io->length, nbd->export.can.max_transfer), piece);
+  return MIN (MIN (io->length, nbd->export.can.max_transfer),
+              by_hand ? MIN (piece, sizeof zeroes) : piece);
 }
 
 /* Choose the buffer of a read or write: as many whole blocks of the caller's memory

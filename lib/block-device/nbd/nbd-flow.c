@@ -14,6 +14,10 @@
 #define FIRST_LIMIT (UINT64_C (512) << 10)
 #define MOST_LIMIT (UINT64_C (32) << 20)
 
+/* Only an answer shows progress.  So commands are small even on a quick link: it may turn slow. */
+#define PIECE ((size_t)256 << 10)
+#define QUICK_PIECE ((size_t)1 << 20)
+
 /* Well below the read lease (Q6), whose probes may be in the same queue. */
 #define TARGET_NSEC (NSEC_PER_SEC / 2)
 
@@ -33,7 +37,7 @@ nbdev_flow_is_full (const struct nbdev_flow *flow)
 size_t
 nbdev_flow_piece (const struct nbdev_flow *flow)
 {
-  size_t piece = NBD_MOST_PIECE;
+  size_t piece = flow->limit >= 8 * QUICK_PIECE ? QUICK_PIECE : PIECE;
 
   while (piece > flow->limit / 2)
     piece /= 2;

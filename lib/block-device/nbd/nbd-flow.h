@@ -17,9 +17,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Only an answer shows progress.  So commands are small even on a quick link: it may turn slow. */
-#define NBD_MOST_PIECE ((size_t)256 << 10)
-
 struct nbdev_flow {
   uint64_t limit, in_flight; /* bytes */
   uint64_t ended;            /* bytes of all commands that have ended */

@@ -23,11 +23,12 @@
 /* So many commands are packed into a connection: as many as servers usually work on at a time. */
 #define PACKED 16
 
-/* A command has waited for the disk if its gap is longer than this and a nanosecond for each byte.
+/* A command has waited for the disk if its gap is longer than this and BYTE_NSEC for each byte.
  * That adds to the score, more for each WEIGHT_NSEC; any other gap takes QUICK_WEIGHT off.
  * Spreading begins at MOST_SCORE and ends at 0.
  */
 #define QUICK_NSEC 50000
+#define BYTE_NSEC 4
 #define WEIGHT_NSEC 1000000
 #define QUICK_WEIGHT 2
 #define MOST_WEIGHT 8
@@ -103,7 +104,7 @@ nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c)
   if (c->flush || c->fua)
     s->flushing[c->connection]--;
   else if (c->sent_at < previous && c->error == 0)
-    note_gap (s, c->ended_at - previous, c->length + s->lag[c->connection]);
+    note_gap (s, c->ended_at - previous, BYTE_NSEC * c->length + s->lag[c->connection]);
   s->answered_at[c->connection] = MAX (previous, c->ended_at);
 }
 
