@@ -72,7 +72,7 @@ wait_for has_ended "$load_pid"
 forget_server "$load_pid"
 wait_for has_few_threads
 start_mirror "$(uri_of a)" b.img
-wait_in_sync
+wait_in_sync 60
 stop_server
 same a.img b.img
 stop_named a
