@@ -33,7 +33,7 @@
 enum { OPT_GO = 7, OPT_STRUCTURED_REPLY = 8, OPT_SET_META_CONTEXT = 10 };
 enum { REP_ACK = 1, REP_INFO = 3, REP_META_CONTEXT = 4 };
 #define REP_ERR_UNSUP (UINT32_C (1) << 31 | 1)
-enum { INFO_EXPORT = 0, INFO_BLOCK_SIZE = 3 };
+enum { INFO_EXPORT = 0, INFO_DESCRIPTION = 2, INFO_BLOCK_SIZE = 3 };
 enum { CHUNK_NONE = 0, CHUNK_DATA = 1, CHUNK_STATUS = 5, CHUNK_ERROR = 32769 };
 #define CHUNK_DONE 1
 #define CONTEXT_ID 42
@@ -66,6 +66,8 @@ struct fake_server {
   unsigned char *data;
   bool stop, accept, gate_closed, enforces_maximum;
   struct timeval idle;          /* after which a connection is ended; 0: never */
+  unsigned int command_us, kib_us; /* see fake_server_set_pace */
+  gint64 busy_until;
   struct connection *connections[MAX_CONNECTIONS];
   unsigned int attempts, ready; /* the first is the number of the above */
   struct fake_server_fault faults[SERVER_MAX_FAULTS];
@@ -159,6 +161,11 @@ add_export (struct connection *c, GByteArray *to)
   add16 (to, INFO_EXPORT);
   add64 (to, o->size);
   add16 (to, o->flags | 1);
+  if (o->description != NULL) {
+    begin_option_reply (to, OPT_GO, REP_INFO, 2 + strlen (o->description));
+    add16 (to, INFO_DESCRIPTION);
+    add (to, o->description, strlen (o->description));
+  }
   if (o->max_block == 0)
     return;
   begin_option_reply (to, OPT_GO, REP_INFO, 14);
@@ -496,6 +503,22 @@ serve (struct connection *c, const struct request *r,
  * Connections
  */
 
+/* Called with the lock held; releases it while it waits. */
+static void
+keep_pace (struct fake_server *s, const struct request *r)
+{
+  const gint64 kib = 1U << r->type & (SERVER_READ | SERVER_WRITE) ? r->length / 1024 : 0;
+  const gint64 now = g_get_monotonic_time ();
+  const gint64 until = MAX (s->busy_until, now) + s->command_us + kib * s->kib_us;
+
+  if (until == now)
+    return;
+  s->busy_until = until;
+  pthread_mutex_unlock (&s->lock);
+  g_usleep (until - now);
+  pthread_mutex_lock (&s->lock);
+}
+
 /* False if the connection has ended. */
 static bool
 next_request (struct connection *c)
@@ -524,6 +547,7 @@ next_request (struct connection *c)
   if (go_on) {
     check_request (c, &r);
     record (c, &r);
+    keep_pace (s, &r);
     while (s->gate_closed && !s->stop &&
            !(op_of (c, &r) == SERVER_PROBE && c->options.flags & SERVER_CAN_MULTI_CONN))
       pthread_cond_wait (&s->changed, &s->lock);
@@ -634,6 +658,15 @@ fake_server_enforce_maximum (struct fake_server *s)
 {
   pthread_mutex_lock (&s->lock);
   s->enforces_maximum = true;
+  pthread_mutex_unlock (&s->lock);
+}
+
+void
+fake_server_set_pace (struct fake_server *s, unsigned int command_us, unsigned int kib_us)
+{
+  pthread_mutex_lock (&s->lock);
+  s->command_us = command_us;
+  s->kib_us = kib_us;
   pthread_mutex_unlock (&s->lock);
 }
 

@@ -9,10 +9,13 @@
  * nbd-connections.c     polls and closes connections
  * nbd-connect.c         makes connections
  * nbd-disconnect.c      watches connections that were given up until the server has ended them
+ * nbd-flow.c            bounds the data in flight
  * nbd-terms.c           names the term to a leg server, and finds out if another has taken over
  * nbd-replica.c         which label a leg server has to have
  * nbd-abilities.c       takes note of what the server offers, with each new connection
  * nbd-losses.c          notes from the ends of commands which changes may be lost
+ * nbd-spread.c          chooses the connection for a command; makes more for a slow disk
+ * nbd-loan.c            lets a thread that waits alone read its answer itself
  * nbd-commands.c        turns operations into commands
  * nbd-waited.c          block status and prefetch, whose callers wait
  * nbd-reconnect.c       gives up connections, and connects again
@@ -30,6 +33,7 @@
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-disconnect.h"
+#include "block-device/nbd/nbd-flow.h"
 
 /* How many commands can be in flight, on all connections of a device together. */
 #define NBD_COMMANDS 256
@@ -66,7 +70,8 @@ struct nbdev_command {
   struct nbdev *nbd;
   struct bdev_io *io;
   unsigned int connection;
-  uint64_t deadline;
+  uint64_t sent_at, ended_at;   /* clock_now */
+  uint64_t ticket;              /* of nbdev_flow_sent */
   bool flying;                  /* it is in the list flying: it has no answer yet */
   bool remembered;              /* it has ended, but libnbd still keeps it: see retire */
   bool flush, fua;
@@ -87,6 +92,27 @@ struct nbdev_command {
 
 struct nbdev_command_list {
   struct nbdev_command *first, *last;
+};
+
+/* Of nbd-spread.c.  Times are clock_now; the arrays are by connection. */
+struct nbdev_spread {
+  bool is_on;                   /* each command gets a connection of its own */
+  uint64_t score;
+  unsigned int chosen, last;    /* how many commands were spread; the connection of the last */
+  unsigned int flushing[NBD_CONNECTIONS]; /* flushes and commands with FUA in flight to a leg server */
+  uint64_t used_at[NBD_CONNECTIONS], answered_at[NBD_CONNECTIONS];
+  uint64_t lag[NBD_CONNECTIONS]; /* a sample was sent so long after the command before it: no gap of the disk */
+  bool wants_more;
+  struct nbdev_attempt *attempt; /* for more connections; or NULL */
+  uint64_t retry_at;
+};
+
+/* Of nbd-loan.c. */
+struct nbdev_loan {
+  bool is_offered;              /* the owner thread does not read from the first connection */
+  unsigned int lone;            /* operations in a row that could have borrowed it */
+  const struct bdev_io *borrower; /* or NULL; stays after a recall until its thread has noticed */
+  int recall_fd;                /* an eventfd that wakes that thread */
 };
 
 struct nbdev {
@@ -118,9 +144,13 @@ struct nbdev {
 
   struct nbdev_connections connections; /* n is 0: not connected */
   unsigned int in_flight[NBD_CONNECTIONS]; /* commands on each connection */
-  uint64_t bytes;               /* of all reads and writes in flight */
+  struct nbdev_spread spread;
+  struct nbdev_loan loan;
+  struct nbdev_flow flow;
+  uint64_t advanced_at;         /* clock_now when the oldest command in flight was last answered, */
+  uint64_t backlog;             /* after so many nsec */
   struct nbdev_command commands[NBD_COMMANDS];
-  struct nbdev_command_list free, flying, ended; /* flying: by deadline */
+  struct nbdev_command_list free, flying, ended; /* flying: oldest first */
   struct nbdev_command_list held; /* flushes that have succeeded, see nbdev_release_held */
   struct bdev_io *waiting, **waiting_end; /* operations that wait for a command or memory */
   uint64_t retry_at;            /* clock_now when to look for memory again; or 0 */
@@ -210,12 +240,18 @@ extern void nbdev_run_waiting (struct nbdev *nbd);
 /* Go on with the operations whose commands are in nbd->ended. */
 extern void nbdev_end_commands (struct nbdev *nbd);
 
+/* Since when (clock_now) the oldest command in flight has been the oldest: the timeout runs from
+ * then (P1).  So the time behind earlier commands does not count, and answers to later ones do not
+ * excuse it.  There has to be one.
+ */
+extern uint64_t nbdev_silent_since (const struct nbdev *nbd);
+
 /* Note that a connection has failed, with ERROR, an errno or 0. */
 extern void nbdev_set_broken (struct nbdev *nbd, int error);
 
 /* To be called before the connections are closed: end all commands in flight with ERROR, an
  * errno, and take the results that libnbd still keeps of ended ones.  nbdev_end_commands then goes
- * on with their operations.
+ * on with their operations.  Those in nbd->waiting get the same error.
  */
 extern void nbdev_abandon_commands (struct nbdev *nbd, int error);
 
@@ -265,6 +301,29 @@ extern void nbdev_leave (struct nbdev *nbd);
 extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *connections);
 
 /*----------------------------------------------------------------------
+ * nbd-spread.c and nbd-loan.c: called with nbd->lock held
+ */
+
+/* The connection for the next command.  Each that is sent has to be told, and its end. */
+extern unsigned int nbdev_spread_choose (struct nbdev *nbd, uint64_t now);
+extern void nbdev_spread_sent (struct nbdev *nbd, const struct nbdev_command *c);
+extern void nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c);
+/* Their parts of nbdev_keep_time and nbdev_next_event. */
+extern void nbdev_spread_keep_time (struct nbdev *nbd, uint64_t now);
+extern uint64_t nbdev_spread_next_event (const struct nbdev *nbd);
+/* Stop making connections, before the others are closed or the owner thread ends. */
+extern void nbdev_spread_cancel (struct nbdev *nbd);
+
+/* By the owner thread before it polls: offer the first connection if that pays. */
+extern void nbdev_loan_offer (struct nbdev *nbd);
+/* Before an operation begins.  IO may become the borrower; NULL if this thread will not attend to it. */
+extern void nbdev_loan_ask (struct nbdev *nbd, const struct bdev_io *io);
+extern void nbdev_loan_note_command (struct nbdev *nbd, const struct nbdev_command *c);
+extern void nbdev_loan_recall (struct nbdev *nbd);
+/* By the borrower: fill in the two FDS that it has to poll; or false, and the loan has ended. */
+extern bool nbdev_loan_go_on (struct nbdev *nbd, struct pollfd *fds);
+
+/*----------------------------------------------------------------------
  * nbd-terms.c: needs no lock, as it uses only what does not change
  */
 
@@ -272,6 +331,10 @@ extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *
  * that shuts out all earlier connections (T2).  NULL with errno set if that cannot be begun.
  */
 extern struct nbdev_attempt *nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim);
+/* The same with the term and label of the present connections, so that it shuts out none.  PREFIX goes before these in the
+ * export name.  With the lock.
+ */
+extern struct nbdev_attempt *nbdev_begin_beside (struct nbdev *nbd, const char *prefix);
 /* Wait for its result, also if that is NULL.  Returns as nbdev_attempt_end does. */
 extern int nbdev_await (struct nbdev_attempt *attempt, struct nbdev_connections *connections, char **error);
 /* Both. */
@@ -285,9 +348,9 @@ extern int nbdev_set_mark (struct block_device *bdev, uint64_t mark);
 /* Ask the server what it has, without a term, and wait a short time for its answer. */
 extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);
 /* Connections with a term have just been closed.  Wait a little until the leg server has noticed: else whoever opens it
- * next is told that it is in use.  Without the lock.
+ * next is told that it is in use.  The time counts from SINCE (clock_now).  Without the lock.
  */
-extern void nbdev_await_free (struct nbdev *nbd);
+extern void nbdev_await_free (struct nbdev *nbd, uint64_t since);
 
 /*----------------------------------------------------------------------
  * nbd-replica.c: but for the last, called with nbd->lock held, or when no other thread uses the device.  Messages are

@@ -27,17 +27,6 @@
 
 #include "block-device/nbd/nbd-bdev.h"
 
-/* With so many commands in flight on a connection the next one is used: as many
- * as servers usually work on at a time.
- */
-#define CONNECTION_COMMANDS 16
-
-/* No further read or write is sent while reads and writes of so many bytes are in
- * flight.  The timeout of a command runs from when it is sent, and within it a slow
- * network also has to transfer what is in flight before it.
- */
-#define MAX_BYTES (32 * 1024 * 1024)
-
 /* How soon to try again when there is no memory for a command. */
 #define NO_MEMORY_DELAY (NSEC_PER_SEC / 1000)
 
@@ -64,6 +53,7 @@ wait_for_command (struct nbdev *nbd, struct bdev_io *io)
 static void
 set_ended (struct nbdev_command *c, int error)
 {
+  c->ended_at = clock_now ();
   c->error = error;
   c->flying = false;
   nbdev_list_remove (&c->nbd->flying, c);
@@ -96,10 +86,15 @@ static int
 command_ended (void *user_data, int *error)
 {
   struct nbdev_command *c = user_data;
+  const bool is_oldest = c == c->nbd->flying.first;
 
   if (!c->flying)
     return 1;
   set_ended (c, *error > 0 ? *error : *error < 0 ? EIO : 0);
+  if (is_oldest && c->error != ENOTCONN) {
+    c->nbd->advanced_at = c->ended_at;
+    c->nbd->backlog = c->ended_at - c->sent_at;
+  }
   if (c->fast && c->error == ENOTSUP)
     c->error = BDEV_REFUSED;
   nbdev_note_end (c->nbd, c);
@@ -109,6 +104,12 @@ command_ended (void *user_data, int *error)
   return c->remembered ? 0 : 1;
 }
 
+uint64_t
+nbdev_silent_since (const struct nbdev *nbd)
+{
+  return MAX (nbd->flying.first->sent_at, nbd->advanced_at);
+}
+
 /* If the operation is a probe, the connection for which it is; else -1. */
 static int
 probed_by (const struct nbdev *nbd, const struct bdev_io *io)
@@ -116,22 +117,6 @@ probed_by (const struct nbdev *nbd, const struct bdev_io *io)
   uintptr_t offset = (uintptr_t) io - (uintptr_t) nbd->probes;
 
   return offset < sizeof nbd->probes ? (int) (offset / sizeof nbd->probes[0]) : -1;
-}
-
-/* Choose the first connection with fewer than CONNECTION_COMMANDS in flight, since
- * one busy connection costs both sides less for each command than several idle
- * ones; if there is none, the least busy.
- */
-static unsigned int
-choose_connection (const struct nbdev *nbd)
-{
-  unsigned int best = 0, i;
-
-  for (i = 1; i < nbd->connections.n &&
-         nbd->in_flight[best] >= CONNECTION_COMMANDS; i++)
-    if (nbd->in_flight[i] < nbd->in_flight[best])
-      best = i;
-  return best;
 }
 
 /* Take a free command for the operation, to be sent at once.  NULL if there is
@@ -146,9 +131,10 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
   if (c == NULL)
     return NULL;
   c->io = io;
-  c->connection = probed >= 0 ? (unsigned int) probed : choose_connection (nbd);
-  nbd->sent_at[c->connection] = clock_now ();
-  c->deadline = nbd->sent_at[c->connection] + nbd->timeout * NSEC_PER_SEC;
+  c->sent_at = clock_now ();
+  c->connection = probed >= 0 ? (unsigned int) probed : nbdev_spread_choose (nbd, c->sent_at);
+  nbd->sent_at[c->connection] = c->sent_at;
+  nbdev_loan_note_command (nbd, c);
   c->flush = c->fua = c->fast = c->durable = c->remembered = false;
   c->length = 0;
   c->bounced = NULL;
@@ -175,11 +161,17 @@ forget_command (struct nbdev *nbd, struct nbdev_command *c)
   nbdev_release_held (nbd);         /* a flush may have been held because of this command */
 }
 
+static bool
+has_data (const struct nbdev *nbd, const struct bdev_io *io)
+{
+  return io->op == DM_IO_READ || io->op == DM_IO_WRITE || (nbdev_changes_data (io) && !nbd->export.can.zero);
+}
+
 /* The bytes of data that the command sends or receives. */
 static size_t
 bytes_of (const struct nbdev_command *c)
 {
-  return c->io->op == DM_IO_READ || c->io->op == DM_IO_WRITE ? c->length : 0;
+  return has_data (c->nbd, c->io) ? c->length : 0;
 }
 
 static void
@@ -195,6 +187,7 @@ void
 nbdev_set_broken (struct nbdev *nbd, int error)
 {
   nbd->broken = true;
+  nbdev_loan_recall (nbd);
   if (nbd->error == 0)
     nbd->error = error;
 }
@@ -212,7 +205,8 @@ sent (struct nbdev *nbd, struct nbdev_command *c, int64_t cookie)
   if (cookie >= 0) {
     c->cookie = cookie;
     nbd->in_flight[c->connection]++;
-    nbd->bytes += bytes_of (c);
+    c->ticket = nbdev_flow_sent (&nbd->flow, bytes_of (c));
+    nbdev_spread_sent (nbd, c);
     c->io->pending++;
     return true;
   }
@@ -287,18 +281,19 @@ send_flush (struct nbdev *nbd, struct bdev_io *io)
   return sent (nbd, c, nbd_aio_flush (handle_of (c), completion_of (c), 0));
 }
 
-/* How many bytes of the operation, which is no read or write, one command can do.  A
+/* How many bytes of the operation one command can do.  A
  * server may hold commands without data to its maximum, too.
  */
 static size_t
 span_of (const struct nbdev *nbd, const struct bdev_io *io)
 {
-  bool by_hand = nbdev_changes_data (io) && !nbd->export.can.zero;
+  bool by_hand = nbdev_changes_data (io) && io->op != DM_IO_WRITE && !nbd->export.can.zero;
+  const size_t piece = has_data (nbd, io) ? nbdev_flow_piece (&nbd->flow) : SIZE_MAX;
 
   if (io->op == NBD_OP_EXTENTS)
     return io->length;
   return MIN (MIN (io->length, nbd->export.can.max_transfer),
-              by_hand ? sizeof zeroes : SIZE_MAX);
+              by_hand ? MIN (piece, sizeof zeroes) : piece);
 }
 
 /* Choose the buffer of a read or write: as many whole blocks of the caller's memory
@@ -310,8 +305,7 @@ find_buffer (struct nbdev *nbd, struct nbdev_command *c)
   const struct bdev_io *io = c->io;
   struct iovec iov = { NULL, 0 };
 
-  memory_iovecs (&io->data, MIN (io->length, nbd->export.can.max_transfer),
-                 &iov, 1);
+  memory_iovecs (&io->data, c->length, &iov, 1);
   c->data = io->data;
   c->buffer = iov.iov_base;
   c->length = iov.iov_len - iov.iov_len % nbd->export.block_size;
@@ -381,7 +375,7 @@ static bool
 send_data (struct nbdev *nbd, struct bdev_io *io)
 {
   bool transfer = io->op == DM_IO_READ || io->op == DM_IO_WRITE;
-  bool too_much = transfer && nbd->bytes >= MAX_BYTES && probed_by (nbd, io) < 0;
+  bool too_much = has_data (nbd, io) && nbdev_flow_is_full (&nbd->flow) && probed_by (nbd, io) < 0;
   struct nbdev_command *c = too_much ? NULL : new_command (nbd, io);
   size_t length;
 
@@ -482,8 +476,9 @@ may_send (const struct nbdev *nbd, const struct bdev_io *io)
   return (!nbd->failed && (!nbd->common.returned || io->examines)) || probed_by (nbd, io) >= 0;
 }
 
-void
-nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
+/* False if the operation has to wait for a command or memory. */
+static bool
+go_on_with (struct nbdev *nbd, struct bdev_io *io)
 {
   bool go_on = true;
 
@@ -493,30 +488,49 @@ nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
     if (io->stage == DATA && io->length > 0)
       go_on = send_data (nbd, io);
     else if (io->pending > 0)
-      return;
+      return true;
     else if (io->stage == POSTFLUSH) {
       io->done (io, io->error);
-      return;
+      return true;
     }
     else
       go_on = next_stage (nbd, io);
   }
-  wait_for_command (nbd, io);
+  return false;
 }
 
 void
+nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
+{
+  if (!go_on_with (nbd, io))
+    wait_for_command (nbd, io);
+}
+
+/* They take turns, so that a small operation does not wait for the end of a large one: one that has
+ * sent something and still waits goes behind the others.
+ */
+void
 nbdev_run_waiting (struct nbdev *nbd)
 {
-  struct bdev_io *io = nbd->waiting, *next;
+  struct bdev_io *io = nbd->waiting, *next, *served = NULL;
 
   nbd->waiting = NULL;
   nbd->waiting_end = &nbd->waiting;
   nbd->retry_at = 0;
   for (; io != NULL; io = next) {
+    const uint64_t length = io->length;
+
     next = io->next;
     io->waiting = false;
-    nbdev_run_io (nbd, io);
+    if (go_on_with (nbd, io))
+      continue;
+    if (served == NULL && io->length < length)
+      served = io;
+    else
+      wait_for_command (nbd, io);
   }
+  if (served != NULL)
+    wait_for_command (nbd, served);
 }
 
 /* Let libnbd free a command that it has kept.  For a read libnbd checks here that
@@ -539,7 +553,8 @@ end_command (struct nbdev *nbd, struct nbdev_command *c)
   struct bdev_io *io = c->io;
 
   nbd->in_flight[c->connection]--;
-  nbd->bytes -= bytes_of (c);
+  nbdev_flow_ended (&nbd->flow, bytes_of (c), c->ticket, c->ended_at - c->sent_at);
+  nbdev_spread_ended (nbd, c);
   io->pending--;
   retire (c);
   if (c->error != 0)
@@ -565,6 +580,8 @@ nbdev_abandon_commands (struct nbdev *nbd, int error)
 {
   struct nbdev_command *c;
 
+  nbdev_loan_recall (nbd);
+  nbdev_spread_cancel (nbd);
   while ((c = nbdev_list_take_first (&nbd->held)) != NULL) {
     c->error = error;           /* a command without an answer might have reported a loss */
     nbdev_list_append (&nbd->ended, c);
@@ -576,6 +593,8 @@ nbdev_abandon_commands (struct nbdev *nbd, int error)
       nbdev_note_late (nbd);
     set_ended (c, error);
   }
+  for (struct bdev_io *io = nbd->waiting; io != NULL; io = io->next)
+    nbdev_drop_rest (io, error);
 }
 
 /*----------------------------------------------------------------------

@@ -184,6 +184,7 @@ look_into_shutdown (struct nbdev *nbd)
 static void
 give_up (struct nbdev *nbd, bool late, const char *why)
 {
+  nbdev_spread_cancel (nbd);
   if (nbd->shut_out && nbd->claim != NULL)
     look_into_shutdown (nbd);
   nbd->shut_out = false;
@@ -356,6 +357,12 @@ is_connecting (const struct nbdev *nbd)
  * The clock
  */
 
+static uint64_t
+deadline_of (const struct nbdev *nbd)
+{
+  return nbd->flying.first != NULL ? nbdev_silent_since (nbd) + nbd->timeout * NSEC_PER_SEC : UINT64_MAX;
+}
+
 /* True if a command was not answered in time.  If this process was stopped for a
  * while the answer may have arrived without having been read.  So everything that is
  * readable is read first, for at most LATE_NSEC.
@@ -363,14 +370,13 @@ is_connecting (const struct nbdev *nbd)
 static bool
 is_overdue (struct nbdev *nbd, uint64_t now)
 {
-  const struct nbdev_command *oldest = nbd->flying.first;
-
-  if (nbd->connections.n == 0 || oldest == NULL || oldest->deadline > now) {
+  if (nbd->connections.n == 0 || deadline_of (nbd) > now) {
     nbd->overdue_since = 0;
     return false;
   }
   if (nbd->overdue_since == 0) {
     nbd->overdue_since = now;
+    nbdev_loan_recall (nbd);
     nbd->readable = true;       /* until the next poll finds nothing */
   }
   return !nbd->readable || now - nbd->overdue_since >= LATE_NSEC;
@@ -389,6 +395,7 @@ nbdev_keep_time (struct nbdev *nbd)
     give_up (nbd, true, why);
   }
   nbdev_disconnect_look (&nbd->disconnect);
+  nbdev_spread_keep_time (nbd, now);
   if (nbdev_probe_at (nbd) <= now)
     nbdev_probe (nbd, now);
   if (!is_connecting (nbd))
@@ -404,9 +411,9 @@ nbdev_next_event (const struct nbdev *nbd)
 {
   uint64_t at = ratelimit_due (nbd->lines);
 
-  if (nbd->flying.first != NULL)
-    at = MIN (at, nbd->flying.first->deadline);
+  at = MIN (at, deadline_of (nbd));
   at = MIN (at, nbdev_probe_at (nbd));
+  at = MIN (at, nbdev_spread_next_event (nbd));
   if (nbd->retry_at != 0)
     at = MIN (at, nbd->retry_at);
   if (nbd->attempt != NULL)
