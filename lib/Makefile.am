@@ -19,6 +19,8 @@ libdmio_core_la_SOURCES = \
 	base/day-count.h \
 	base/failure-log.c \
 	base/failure-log.h \
+	base/gate.c \
+	base/gate.h \
 	base/memory.c \
 	base/memory.h \
 	base/mempool.c \
@@ -36,6 +38,8 @@ libdmio_core_la_SOURCES = \
 	base/scheduler.h \
 	base/worker.c \
 	base/worker.h \
+	block-device/attend.c \
+	block-device/attend.h \
 	block-device/block-device-extents.c \
 	block-device/block-device.c \
 	block-device/block-device.h \
@@ -96,10 +100,14 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/nbd-connections.h \
 	block-device/nbd/nbd-disconnect.c \
 	block-device/nbd/nbd-disconnect.h \
+	block-device/nbd/nbd-flow.c \
+	block-device/nbd/nbd-flow.h \
+	block-device/nbd/nbd-loan.c \
 	block-device/nbd/nbd-losses.c \
 	block-device/nbd/nbd-reconnect.c \
 	block-device/nbd/nbd-release.c \
 	block-device/nbd/nbd-replica.c \
+	block-device/nbd/nbd-spread.c \
 	block-device/nbd/nbd-terms.c \
 	block-device/nbd/nbd-uri.c \
 	block-device/nbd/nbd-uri.h \

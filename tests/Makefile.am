@@ -84,6 +84,7 @@ unit_tests = \
 	nbd/test-nbd-faults \
 	nbd/test-nbd-leaving \
 	nbd/test-nbd-losses \
+	nbd/test-nbd-silence \
 	unit/test-ordering \
 	unit/test-path \
 	unit/test-range-lock \
@@ -240,6 +241,7 @@ plugin_tests = \
 	plugin/test-attach.sh \
 	nbd/test-late-write.sh \
 	nbd/test-leg-directory.sh \
+	nbd/test-leg-depth.sh \
 	nbd/test-leg-server.sh \
 	plugin/test-other-disk.sh \
 	plugin/test-recovery-edited.sh \
@@ -527,6 +529,7 @@ nbd_test_nbd_extents_SOURCES = nbd/test-nbd-extents.c $(fake_server)
 nbd_test_nbd_faults_SOURCES = nbd/test-nbd-faults.c $(fake_server)
 nbd_test_nbd_leaving_SOURCES = nbd/test-nbd-leaving.c $(fake_server)
 nbd_test_nbd_losses_SOURCES = nbd/test-nbd-losses.c $(fake_server)
+nbd_test_nbd_silence_SOURCES = nbd/test-nbd-silence.c $(fake_server)
 nbd_test_reconnect_SOURCES = nbd/test-reconnect.c $(fake_server)
 unit_test_quiesce_SOURCES = unit/test-quiesce.c lib/test-files.h $(nbdkit_server)
 nbd_test_revive_SOURCES = nbd/test-revive.c $(fake_server) $(nbdkit_server)
@@ -759,8 +762,10 @@ EXTRA_DIST = \
 	.shellcheckrc \
 	README.md \
 	bench/bench \
+	bench/bench-clusters \
 	bench/callgrind.py \
 	bench/cases.py \
+	bench/clusters.py \
 	bench/comparing.py \
 	bench/count-syncs.c \
 	bench/crash.py \
@@ -783,6 +788,7 @@ EXTRA_DIST = \
 	bench/servers.py \
 	bench/slow_leg.py \
 	bench/sparse.py \
+	bench/three_copies.py \
 	lib/client.py \
 	plugin/check-metrics.py \
 	plugin/contract.c \

@@ -333,16 +333,19 @@ started_part_done (struct bdev_io *io, int error)
 static void
 start_parts (struct job *job)
 {
+  bool attends = job->ways == 1U << BDEV_START;
   struct bdev_attendance attendance;
   struct part *part;
 
   attendance.n = 0;
+  for_each_part (part, job, BDEV_START)
+    attends = attends && !bdev_is_guarded (part->io.bdev); /* else this thread has its ring to watch */
   for_each_part (part, job, BDEV_START) {
     given_away (job);
     part->started = clock_now ();
     part->io.generation = request_age_begin (&part->io.bdev->age);
     part->io.done = started_part_done;
-    part->io.attendance = job->ways == 1U << BDEV_START ? &attendance : NULL;
+    part->io.attendance = attends ? &attendance : NULL;
     bdev_start (&part->io);
   }
   bdev_attend (&attendance);

@@ -697,10 +697,9 @@ extern bool dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch);
 extern int dm_log_lease_absent (struct dm_log *log, unsigned int leg);
 
 /* From now on (OUT) commits leave out the copies beside the leg, which is about to be failed: its disk may hang.  They go
- * out of use with the next commit, if others can be reached.  So does any copy that has not answered for PATIENCE nsec when enough
- * others have: it may be on that disk, too.  To be ended with OUT false.  Does not wait.
+ * out of use with the next commit, if others can be reached.  To be ended with OUT false.  Does not wait.
  */
-extern void dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out, uint64_t patience);
+extern void dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out);
 
 /* Take the copies beside the leg out of use, durably, and close their files or connections
  * (bdev_release).  They are not used again before dm_log_reopen.  If no other copy is in use, those that

@@ -168,31 +168,17 @@ find_left (const struct log_transfer *t)
   return copies;
 }
 
-static unsigned long
-find_done (const struct log_transfer *t)
-{
-  unsigned long copies = 0;
-  unsigned int i;
-
-  for (i = 0; i < t->num_parts; i++)
-    if (has_ended (&t->parts[i]) && t->parts[i].result.error == 0)
-      copies |= 1UL << t->parts[i].copy;
-  return copies;
-}
-
 /* If all copies that have not ended go out of use, leave them to themselves: the writer gets other memory.  False if
  * they have to be waited for.
  */
 static bool
-give_up (struct dm_log *log, struct log_writer *writer, uint64_t begun)
+give_up (struct dm_log *log, struct log_writer *writer)
 {
   struct log_transfer *t = writer->transfer, *other;
   bool unwanted;
 
   pthread_mutex_lock (&log->lock);
-  unwanted = (find_left (t) & ~log->unwanted) == 0 ||
-    (log->leaving != 0 && writer == &log->writer && clock_now () - begun >= log->patience &&
-     log_are_enough (log, find_done (t) & log->current & ~log->unwanted));
+  unwanted = (find_left (t) & ~log->unwanted) == 0;
   pthread_mutex_unlock (&log->lock);
   other = unwanted ? new_transfer () : NULL;
   if (other == NULL)
@@ -220,7 +206,6 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
                unsigned long copies, enum dm_io_op op, unsigned int flags,
                unsigned int at, unsigned int n)
 {
-  const uint64_t begun = clock_now ();
   struct log_transfer *t = writer->transfer;
   unsigned long failed = 0;
   unsigned int i;
@@ -232,7 +217,7 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
     start_part (t, &log->copies[i], i, op, flags, at, n);
   }
   while (t->unfinished > 0)
-    if (!await_part (t) && give_up (log, writer, begun))
+    if (!await_part (t) && give_up (log, writer))
       break;
   for (i = 0; i < t->num_parts; i++) {
     error = has_ended (&t->parts[i]) ? t->parts[i].result.error : ECANCELED;

@@ -140,8 +140,6 @@ struct dm_log {
    */
   unsigned long behind, torn;
   unsigned long away;           /* legs: see dm_log_set_away */
-  unsigned long leaving;        /* legs: see dm_log_leave_out */
-  uint64_t patience;
   unsigned long stumbled;       /* atomic: copies where I/O has failed, and no commit has succeeded since */
   unsigned long unwanted;       /* copies that the next commit takes out of use: log_expel */
   struct log_transfer *given_up; /* requests to copies that went out of use before they ended */

@@ -75,14 +75,12 @@ find_staying (const struct dm_log *log, unsigned long used, unsigned long copies
 }
 
 void
-dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out, uint64_t patience)
+dm_log_leave_out (struct dm_log *log, unsigned int leg, bool out)
 {
   unsigned long copies;
 
   pthread_mutex_lock (&log->lock);
   copies = copies_beside (log, leg);
-  log->patience = patience;
-  log->leaving = out ? log->leaving | 1UL << leg : log->leaving & ~(1UL << leg);
   if (!out)
     log->unwanted &= ~copies;
   else if (are_reachable (log, find_staying (log, log->current, copies)))

@@ -255,6 +255,9 @@ checkpoint_final (struct dm_mirror *m)
   members_stop_recovering (m);
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
     edits_stamp_left (m, i);
+    if (members_all (m) & 1UL << i && members_bdev (m, i) != NULL && members_awaits_stamp (m, i) &&
+        bdev_shows_changes (members_bdev (m, i))) /* it hangs: its lease would hide an edit */
+      dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, clock_date ());
     if (!(members_all (m) & 1UL << i) && members_bdev (m, i) != NULL)
       dm_log_note_late (m->log, members_bdev (m, i)->late_until);
   }

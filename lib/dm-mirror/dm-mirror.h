@@ -129,6 +129,8 @@ enum dm_mirror_read {
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
  * open_digests: called by a job of the mirror with the id of a leg on a leg server.  Opens its export
  *   REPLICA_DIGESTS, for close_digests; or returns NULL.  Both may be NULL.
+ * before_write, after_write: called once for each dm_mirror_write, with no lock held.  If its thread is caught (P2),
+ *   another calls after_write.  May be NULL.
  * log_of: the place of the copy of the log on the machine of the leg with this id, to be freed with g_free; or
  *   NULL.  May be NULL.
  * slow: how many legs have to be left if a slow one is taken out (P3): two, one, or it never is.
@@ -163,6 +165,8 @@ struct dm_mirror_options {
                            const struct io_region *source);
   struct block_device *(*open_digests) (void *context, const char *id);
   void (*close_digests) (struct block_device *bdev);
+  void (*before_write) (void *context, sector_t sector, sector_t count);
+  void (*after_write) (void *context, sector_t sector, sector_t count);
   char *(*log_of) (const char *id);
   bool (*is_superseded) (void *context);
   void *context;
@@ -308,6 +312,7 @@ struct dm_mirror_leg_status {
   bool slow;                    /* it is in sync, and much slower than the others (P3) */
   bool unflushed;               /* it is in sync, but a flush of it has failed (F1) */
   bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
+  bool on_server;               /* then its requests time out by themselves, and may queue for long (P1) */
   bool old_server;              /* see bdev_is_on_old_server */
   char *why_not_replaced;       /* NULL, or why it stays although its successor is in sync */
   bool by_user;                 /* FAILED until dm_mirror_add, as by dm_mirror_fail */

@@ -124,7 +124,7 @@ static void
 assess_device (struct health *health, const struct dm_mirror_leg_status *leg, struct subject about,
                uint64_t timeout)
 {
-  if (leg->oldest_request >= health_hanging_after (timeout))
+  if (!leg->on_server && leg->oldest_request >= health_hanging_after (timeout))
     add (health, HEALTH_LEG_HANGING, about, "has not answered a request for %" PRIu64 " seconds",
          leg->oldest_request / NSEC_PER_SEC);
   if (leg->slow)
@@ -192,7 +192,7 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
       add (health, HEALTH_LOG_COPY_UNUSED, about, "is not in use");
     else if (!copy->reachable)
       add (health, HEALTH_LOG_COPY_UNREACHABLE, about, "cannot be reached");
-    else if (copy->oldest_request >= health_hanging_after (status->timeout))
+    else if (!copy->on_server && copy->oldest_request >= health_hanging_after (status->timeout))
       add (health, HEALTH_LOG_COPY_UNREACHABLE, about,
            "has not answered a request for %" PRIu64 " seconds",
            copy->oldest_request / NSEC_PER_SEC);

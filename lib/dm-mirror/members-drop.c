@@ -13,7 +13,6 @@
 #include <inttypes.h>
 
 #include "base/failure-log.h"
-#include "dm-mirror/health.h"
 #include "dm-mirror/members-private.h"
 
 /*----------------------------------------------------------------------
@@ -251,13 +250,11 @@ members_await_drops (struct dm_mirror *m)
  */
 
 /* The copies of the log beside the leg are left out of commits meanwhile: its disk may hang, and a
- * commit with it.  So is any other that hangs.  If the log cannot be written, the leg recovers when
- * it can.
+ * commit with it.  If the log cannot be written, the leg recovers when it can.
  */
 int
 members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
 {
-  const uint64_t patience = health_hanging_after (m->watcher.timeout);
   struct leg *l = &members_lock_now (m)->legs[leg];
   int r = l->state == DM_MIRROR_MISSING ? -ENODEV : l->state == DM_MIRROR_REMOVED ? -ENOENT : 0;
 
@@ -273,7 +270,7 @@ members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
   members_set_state (m, leg, DM_MIRROR_FAILED, "failed by the user");
   l->fails++;
   l->failing++;
-  dm_log_leave_out (m->log, leg, true, patience);
+  dm_log_leave_out (m->log, leg, true);
   dm_log_drop (m->log, 1UL << leg);
   if (lasting)
     dm_log_set_failed (m->log, leg, true);
@@ -286,7 +283,7 @@ members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
   if (!l->by_user)
     dm_log_set_failed (m->log, leg, false);
   if (--l->failing == 0)
-    dm_log_leave_out (m->log, leg, false, patience);
+    dm_log_leave_out (m->log, leg, false);
   members_unlock (m);
   if (r == 0)
     members_report (m, leg, NOTICE_LEG_FAILED_BY_USER, "is not used any more, as the user wishes");

@@ -249,6 +249,7 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     .unreachable = written && bdev != NULL && bdev_is_away (bdev),
     .unflushed = ms->unflushed & 1UL << leg,
     .cannot_flush = written && bdev != NULL && bdev_cannot_flush (bdev),
+    .on_server = bdev != NULL && bdev_is_on_server (bdev),
     .old_server = m->log != NULL && bdev != NULL && bdev_is_on_old_server (bdev),
     .by_user = l->by_user,
     .stuck = l->stuck || (l->state == DM_MIRROR_MISSING && !l->given),

@@ -126,6 +126,10 @@ try_to_close (struct dm_mirror *m, unsigned int leg, enum holdup last)
   enum holdup why = last == DEVICE_SHARED || last == NAME_UNSTABLE ? last : NONE;
   const bool may_return = members_all (m) & 1UL << leg;
   bool kept = false;
+  /* That ends the requests to a server that hangs. */
+  if (bdev_is_on_server (bdev) && request_age_sample (&bdev->age, clock_now ()) >= SOON_NSEC / 4 &&
+      !(may_return && bdev_is_locked_out (bdev)))
+    bdev_release (bdev);
   const bool released = !may_return || dm_log_release (m->log, leg, &kept);
   const bool sums_closed = m->sums == NULL || dm_sum_close_unused (m->sums);
 

@@ -297,6 +297,13 @@ go_on (struct write *w)
 }
 
 static void
+tell_of_end (const struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  if (m->options.after_write != NULL)
+    m->options.after_write (m->options.context, sector, count);
+}
+
+static void
 take_over (struct guard_deputy *deputy)
 {
   struct write *w = (struct write *)deputy;
@@ -304,6 +311,7 @@ take_over (struct guard_deputy *deputy)
   if (w->step == STEP_JOURNAL)
     dm_sum_end_write (w->mirror->sums, &w->sums->write, DM_SUM_REFUSED);
   go_on (w);
+  tell_of_end (w->mirror, w->sector, w->count);
 }
 
 /* Called with the range locked, which it unlocks.  With a majority the thread also has its turn
@@ -368,9 +376,10 @@ reconcile_ends (struct dm_mirror *m, sector_t sector, sector_t end)
     reconcile_chunks (m, end - 1, 1);
 }
 
+/* Sets *IS_TOLD if a deputy has called tell_of_end. */
 static bool
 write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
-            sector_t sector, sector_t count, struct dm_io_result *results)
+            sector_t sector, sector_t count, struct dm_io_result *results, bool *is_told)
 {
   JOBS_VISIT (m);
   /* A discard has to say if it does nothing, for the checksums and the list of damage. */
@@ -397,7 +406,9 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   sums.values = NULL;
   w.sums = with_sums ? &sums : NULL;
   write_legs (&w);
-  const bool ok = w.ok;
+  /* A thread that was caught answers long after its write was done (F1). */
+  const bool ok = w.ok && w.losses == members_losses (m);
+  *is_told = w.deputy.has_taken_over;
   if (with_sums && sums.values != sums.few)
     g_free (sums.values);
   /* FUA has not covered the rest of a block, so its checksum would not be sure after a crash. */
@@ -415,14 +426,20 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
 {
   struct hold hold = { m, op, sector, count, .results = results };
   struct range_lock turn;
-  bool ok = false;
+  bool ok = false, is_told = false;
 
+  if (m->options.before_write != NULL)
+    m->options.before_write (m->options.context, sector, count);
   if (!m->has_majority)
-    return write_once (m, op, flags, data, sector, count, results);
-  range_lock (m->held, &turn, sector, count);
-  while (!ok && hold_next_try (&hold))
-    ok = write_once (m, op, flags, data, sector, count, results);
-  range_unlock (m->held, &turn);
+    ok = write_once (m, op, flags, data, sector, count, results, &is_told);
+  else {
+    range_lock (m->held, &turn, sector, count);
+    while (!ok && hold_next_try (&hold))
+      ok = write_once (m, op, flags, data, sector, count, results, &is_told);
+    range_unlock (m->held, &turn);
+  }
+  if (!is_told)
+    tell_of_end (m, sector, count);
   return ok;
 }
 

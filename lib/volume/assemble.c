@@ -32,6 +32,7 @@
 #include "volume/sidecar.h"
 #include "volume/returns.h"
 #include "volume/spares.h"
+#include "volume/tracker.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
@@ -424,6 +425,18 @@ how_used (void *context, const char *id, const struct io_region *region)
   return spec != NULL ? mounted_how (spec, region->count, &idle) : NULL;
 }
 
+static void
+before_write (void *context, sector_t sector, sector_t count)
+{
+  trackers_begin_write (((struct volume *)context)->trackers, sector, count);
+}
+
+static void
+after_write (void *context, sector_t sector, sector_t count)
+{
+  trackers_end_write (((struct volume *)context)->trackers, sector, count);
+}
+
 static bool
 is_superseded (void *context)
 {
@@ -515,6 +528,8 @@ make_mirror (struct volume *v, char **error)
   struct dm_mirror_options options = {
     .policy = p->read,
     .slow = p->slow,
+    .before_write = before_write,
+    .after_write = after_write,
     .log_of = machine_log_of,
     .log = v->log,
     .degraded = p->degraded,

@@ -9,13 +9,13 @@
 
 #include <config.h>
 
-#include <pthread.h>
 #include <string.h>
 
+#include "base/gate.h"
 #include "volume/tracker.h"
 
 struct trackers {
-  pthread_rwlock_t gate; /* owns the list, and the pointers in each tracker */
+  struct gate gate; /* owns the list, and the pointers in each tracker */
   GSList *list;
 };
 
@@ -29,16 +29,16 @@ struct tracker {
 struct trackers *
 trackers_new (void)
 {
-  struct trackers *all = g_new (struct trackers, 1);
+  struct trackers *all = g_new0 (struct trackers, 1);
 
-  *all = (struct trackers){ .gate = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP };
+  gate_init (&all->gate);
   return all;
 }
 
 void
 trackers_free (struct trackers *all)
 {
-  pthread_rwlock_destroy (&all->gate);
+  gate_fini (&all->gate);
   g_free (all);
 }
 
@@ -52,7 +52,7 @@ piece_after (const struct tracker *t, sector_t end)
 void
 trackers_begin_write (struct trackers *all, sector_t sector, sector_t count)
 {
-  pthread_rwlock_rdlock (&all->gate);
+  gate_enter (&all->gate);
   for (const GSList *each = all->list; each != NULL; each = each->next) {
     const struct tracker *t = each->data;
 
@@ -72,7 +72,7 @@ trackers_end_write (struct trackers *all, sector_t sector, sector_t count)
     for (uint64_t i = sector / t->pieces.each, end = piece_after (t, sector + count); i < end; i++)
       tracker_mark (t, i);
   }
-  pthread_rwlock_unlock (&all->gate);
+  gate_leave (&all->gate);
 }
 
 struct tracker *
@@ -82,9 +82,9 @@ tracker_new (struct trackers *all, struct pieces pieces)
 
   *t = (struct tracker){ all, pieces, .marks = g_malloc (pieces_count (pieces)) };
   memset (t->marks, 1, pieces_count (pieces));
-  pthread_rwlock_wrlock (&all->gate);
+  gate_shut (&all->gate);
   all->list = g_slist_prepend (all->list, t);
-  pthread_rwlock_unlock (&all->gate);
+  gate_open (&all->gate);
   return t;
 }
 
@@ -94,9 +94,9 @@ tracker_free (struct tracker *t)
   if (t == NULL)
     return;
   tracker_end_snapshot (t);
-  pthread_rwlock_wrlock (&t->all->gate);
+  gate_shut (&t->all->gate);
   t->all->list = g_slist_remove (t->all->list, t);
-  pthread_rwlock_unlock (&t->all->gate);
+  gate_open (&t->all->gate);
   g_free (t->marks);
   g_free (t);
 }
@@ -106,10 +106,10 @@ tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m)
 {
   uint8_t *none = g_malloc0 (pieces_count (t->pieces));
 
-  pthread_rwlock_wrlock (&t->all->gate);
+  gate_shut (&t->all->gate);
   t->snapshot = snapshot_new (m, t->pieces, t->marks);
   t->marks = none;
-  pthread_rwlock_unlock (&t->all->gate);
+  gate_open (&t->all->gate);
   return t->snapshot;
 }
 
@@ -121,9 +121,9 @@ tracker_end_snapshot (struct tracker *t)
   if (snapshot == NULL)
     return;
   snapshot_abandon (snapshot); /* a write may be waiting for room */
-  pthread_rwlock_wrlock (&t->all->gate);
+  gate_shut (&t->all->gate);
   t->snapshot = NULL;
-  pthread_rwlock_unlock (&t->all->gate);
+  gate_open (&t->all->gate);
   snapshot_free (snapshot);
 }
 

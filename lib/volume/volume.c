@@ -247,10 +247,9 @@ bool
 volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags, const void *data,
                  sector_t sector, sector_t count, struct volume_outcome *outcome)
 {
-  trackers_begin_write (v->trackers, sector, count);
   const bool ok = begin (v, outcome) &&
                   dm_mirror_write (v->mirror, op, flags, data, sector, count, outcome->results);
-  trackers_end_write (v->trackers, sector, count);
+
   return end (v, ok, op, count, outcome);
 }
 

@@ -4,8 +4,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # A file system freezes while clients write to its page cache (P2).  At most two writes are caught
-# there, and hold nobody up: they are done on the other leg, and do not land again on newer data.
-# If all legs freeze, requests wait, and none fails.
+# there, and hold nobody up, not even a backup: they are done on the other leg, and do not land
+# again on newer data.  If all legs freeze, requests wait, and none fails.
 
 # shellcheck source=lib/own-mounts.sh
 . "$(dirname "$0")/../lib/own-mounts.sh"
@@ -35,6 +35,8 @@ while h.aio_in_flight() > 2:
 assert h.pread(4096 * WRITES, 0) == b"\x22" * 4096 * WRITES
 h.pwrite(b"\x33" * 4096 * WRITES, 0)
 h.flush()
+subprocess.run(sys.argv[2:], check=True)
+h.pwrite(b"\x33" * 4096, 0)
 print("caught:", h.aio_in_flight())
 subprocess.run(["fsfreeze", "-u", "frozen"], check=True)
 while h.aio_in_flight():
@@ -52,7 +54,8 @@ for integrity in off on; do
   make_regions 8M a.img "$leg"
   start_mirror "$leg" a.img init=clean timeout=2 integrity=$integrity
   wait_in_sync 120
-  bounded "$python" guest.py "$uri"
+  bounded "$python" guest.py "$uri" "${no_aslr[@]}" "$DMIOCTL" -s "$control" backup "$tmp/$integrity.raw"
+  holds $integrity.raw 0 131072 0x33
   told leg-failed
   wait_in_sync 120
   client "read 0 131072 0x33"
@@ -60,6 +63,16 @@ for integrity in off on; do
   stop_server
   same a.img "$leg"
 done
+
+# Nothing says that a copy of the log is on the disk of the leg: log= has named it.
+make_regions 8M e.img frozen/f.img
+start_mirror e.img frozen/f.img log=e.dmlog log=frozen/other.dmlog init=clean timeout=2
+hang
+dmioctl fail 1
+client "write 0 4096 0x55" flush
+told log-copy-failed
+go_on
+stop_server
 
 make_regions 8M frozen/{c,d}.img
 start_mirror frozen/{c,d}.img init=clean timeout=1

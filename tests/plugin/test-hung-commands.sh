@@ -79,3 +79,23 @@ for kind in ${DMIO_KINDS:-fuse frozen loop}; do
   same a.img c.img d.img
   holds d.img 4096 4096 0x62
 done
+
+# A client does not wait for a server that the user has failed.
+has_old_request ()
+{
+  status '.legs[0].oldest_request >= 1' | grep true
+}
+
+rm -f a.img*
+make_regions 8M a.img
+make_server_leg 8M
+start_mirror "$leg" a.img init=clean timeout=1h
+hang
+client "write 0 4096 0x64" flush &
+writer=$!
+wait_for has_old_request
+dmioctl fail 0
+wait $writer
+go_on
+stop_server
+stop_named server

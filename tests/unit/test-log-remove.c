@@ -272,9 +272,9 @@ test_left_out (void)
 
   make_two (&f);
   logs_clear_traces (&f);
-  dm_log_leave_out (f.log, 1, true, UINT64_MAX);
+  dm_log_leave_out (f.log, 1, true);
   chunk_write (f.log, 7);
-  dm_log_leave_out (f.log, 1, false, UINT64_MAX);
+  dm_log_leave_out (f.log, 1, false);
   g_assert_cmpuint (mock_count (f.where[1].bdev, MOCK_ANY), ==, 0);
   assert_copies (&f, 1, 2);
   logs_close (&f);
@@ -282,9 +282,9 @@ test_left_out (void)
   make_two (&f);
   copy_fail (&f, 0, MOCK_WRITE);
   f.where[0].bdev->offline = true;
-  dm_log_leave_out (f.log, 1, true, UINT64_MAX);
+  dm_log_leave_out (f.log, 1, true);
   chunk_write (f.log, 7);
-  dm_log_leave_out (f.log, 1, false, UINT64_MAX);
+  dm_log_leave_out (f.log, 1, false);
   assert_copies (&f, 1, 2);
   log_lines_clear ();
   logs_close (&f);
@@ -313,9 +313,9 @@ test_hanging (void)
   mock_fault (f.where[1].bdev, &(struct mock_fault) { .ops = MOCK_WRITE, .times = 1, .gate = &gate });
   writer = g_thread_new ("writer", write_one, f.log);
   mock_gate_await (&gate, 1);
-  dm_log_leave_out (f.log, 1, true, UINT64_MAX);
+  dm_log_leave_out (f.log, 1, true);
   g_thread_join (writer);
-  dm_log_leave_out (f.log, 1, false, UINT64_MAX);
+  dm_log_leave_out (f.log, 1, false);
   assert_copies (&f, 1, 2);
   chunk_write (f.log, 8);
   g_assert_false (dm_log_restore (f.log));

@@ -573,21 +573,6 @@ test_fail (struct volume *v, unsigned int unused)
  * Other ways in which a disk hangs
  */
 
-/* Nothing says that the copy is on the disk of the leg: log= has named it, or it is beside another
- * leg on that disk.  It is left out all the same.
- */
-static void
-test_unrelated (struct volume *v, unsigned int apart)
-{
-  if (apart)
-    volume_with_log_apart (v);
-  begin (v);
-  g_assert_true (write_at (v, DIRTYING_AT));
-  volume_hold (v->copies[0], MOCK_WRITE | MOCK_FLUSH, &v->log_gate);
-  start_jobs (v);
-  check_hang (v, &(struct hang){ .leader = write_first });
-}
-
 static bool
 has_hanging_copy (struct volume *v)
 {
@@ -622,8 +607,6 @@ test_health (struct volume *v, unsigned int unused)
 }
 
 static const struct volume_test tests[] = {
-  { "unrelated/apart", test_unrelated, true, &volume_plain },
-  { "unrelated/beside-other", test_unrelated, false, &volume_plain },
   { "health", test_health, 0, &volume_plain },
   { "first-write", test_first_write, 0, &volume_plain },
   { "drop", test_drop, 0, &volume_plain },
