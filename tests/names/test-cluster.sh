@@ -58,7 +58,7 @@ for m in n s; do
   printf rot | dd of=$m/vol/leg.img bs=1 seek=8192 conv=notrunc
 done
 ask vol "read 0 65536 1" "read 0 65536 1" "read 0 65536 1" "write 0 4096 3" flush
-dmioctl -m vol scrub --wait || [ $? -eq 1 ]
+dmioctl -m vol scrub start --repair --wait --timeout 120
 same {n,s,w}/vol/leg.img
 
 # A machine is back with an empty directory.
