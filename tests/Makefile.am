@@ -145,6 +145,7 @@ plugin_tests = \
 	names/test-cluster-many.sh \
 	names/test-cluster-addresses.sh \
 	names/test-cluster-waits.sh \
+	nbd/test-far-compare.sh \
 	names/test-create.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
@@ -262,7 +263,6 @@ plugin_tests = \
 
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
-	nbd/test-far-compare.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
 	docs/test-manual.sh \
