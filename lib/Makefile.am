@@ -21,6 +21,8 @@ libdmio_core_la_SOURCES = \
 	base/failure-log.h \
 	base/gate.c \
 	base/gate.h \
+	base/lag.c \
+	base/lag.h \
 	base/memory.c \
 	base/memory.h \
 	base/mempool.c \
@@ -74,8 +76,6 @@ libdmio_core_la_SOURCES = \
 	block-device/file/guard-ring.c \
 	block-device/file/guard.c \
 	block-device/file/guard.h \
-	block-device/file/loop-probe.c \
-	block-device/file/loop-probe.h \
 	block-device/file/medium-work.c \
 	block-device/file/medium-work.h \
 	block-device/file/known-data.c \
@@ -83,6 +83,8 @@ libdmio_core_la_SOURCES = \
 	block-device/file/open-file.c \
 	block-device/file/open-file.h \
 	block-device/file/page-cache.c \
+	block-device/file/probe.c \
+	block-device/file/probe.h \
 	block-device/file/raw-device.c \
 	block-device/file/regular-file.c \
 	block-device/file/ring.c \
@@ -151,6 +153,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-memory.c \
 	dm-log/log-merge.c \
 	dm-log/log-new.c \
+	dm-log/log-pace.c \
 	dm-log/log-private.h \
 	dm-log/log-quorum.c \
 	dm-log/log-read.c \
@@ -218,6 +221,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/hold.h \
 	dm-mirror/jobs.c \
 	dm-mirror/jobs.h \
+	dm-mirror/leg-io-burst.c \
+	dm-mirror/leg-io-private.h \
 	dm-mirror/leg-io.c \
 	dm-mirror/leg-io.h \
 	dm-mirror/lifecycle.c \

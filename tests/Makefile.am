@@ -149,7 +149,9 @@ plugin_tests = \
 	names/test-cluster.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-addresses.sh \
+	names/test-cluster-pace.sh \
 	names/test-cluster-waits.sh \
+	names/test-hung-start.sh \
 	nbd/test-far-compare.sh \
 	names/test-create.sh \
 	names/test-clones.sh \
@@ -356,7 +358,7 @@ sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
 sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
 	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
-	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh \
+	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh names/test-cluster-pace.sh \
 	backup/test-instant.sh backup/test-servers.sh
 
 # Of the C tests in which threads meet, the short run has these under TSan, too.
@@ -825,6 +827,7 @@ EXTRA_DIST = \
 	lib/mirror.sh \
 	crash/machines.sh \
 	names/cluster.sh \
+	names/distant.py \
 	names/named.sh \
 	lib/own-mounts.sh \
 	lib/preload.c \

@@ -254,6 +254,7 @@ struct dm_log_copy_status {
   const struct block_device *bdev; /* on which it is */
   const char *leg;              /* id of the leg beside which it is, the log's own; or NULL */
   bool in_use;                  /* and not on a file that was deleted or replaced */
+  bool is_slow;                 /* that is why it is not in use */
   bool on_server;               /* which can go away at any time */
   bool reachable;               /* its device is not away; one that is stays in use until a commit fails */
   uint64_t oldest_request;      /* nsec for which one has been under way on its device, at least */
@@ -685,9 +686,16 @@ extern void dm_log_note_late (struct dm_log *log, uint64_t until);
 extern uint64_t dm_log_late_until (struct dm_log *log, uint64_t late);
 
 /* The file of a leg was deleted or replaced, or the leg is too slow (AWAY); or it is used again.  While it is away,
- * the copy of the log beside it, and the one at PLACE unless that is NULL, are not used if the others are enough.
+ * the copy of the log beside it or on its machine is not used if the others are enough.
  */
-extern void dm_log_set_away (struct dm_log *log, unsigned int leg, bool away, const char *place);
+extern void dm_log_set_away (struct dm_log *log, unsigned int leg, bool away);
+
+/* The copy at PLACE is on the machine of the leg.  NULL: none is. */
+extern void dm_log_pair (struct dm_log *log, unsigned int leg, const char *place);
+/* One request has taken NSEC[i] at PLACES[i], which are the log's own strings, for each i in SET. */
+extern void dm_log_note_times (struct dm_log *log, unsigned long set, const char *const *places, const uint64_t *nsec);
+/* Take votes out of use that are too slow, or whose legs are away (P3).  For one thread, now and then. */
+extern void dm_log_rest_slow (struct dm_log *log);
 
 /* Give up the copies that hang: see block-device/hangs.h.  Never waits.  True if a commit should follow. */
 struct hang_watch;

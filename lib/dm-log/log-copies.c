@@ -36,30 +36,43 @@ copies_away (const struct dm_log *log)
   for (; legs != 0; legs &= legs - 1) {
     id = log->legs[__builtin_ctzl (legs)].names.id;
     for (i = 0; i < log->num_copies; i++)
-      if (g_strcmp0 (log->copies[i].leg, id) == 0 || log->copies[i].away_with & legs & -legs)
+      if (g_strcmp0 (log->copies[i].leg, id) == 0)
         copies |= 1UL << i;
   }
-  return copies;
+  return copies | log_votes_of (log, log->away);
+}
+
+/* Locked, but for the I/O. */
+static void
+expel_away (struct dm_log *log)
+{
+  const unsigned long copies = copies_away (log) & log->current;
+
+  if (copies != 0 && log_can_do_without (log, copies))
+    log_expel (log, copies);
 }
 
 void
-dm_log_set_away (struct dm_log *log, unsigned int leg, bool away, const char *place)
+dm_log_set_away (struct dm_log *log, unsigned int leg, bool away)
 {
-  unsigned long copies;
-
   pthread_mutex_lock (&log->lock);
-  if (away)
+  if (away) {
     log->away |= 1UL << leg;
+    expel_away (log);
+  }
   else
     log->away &= ~(1UL << leg);
-  for (unsigned int i = 0; i < log->num_copies; i++)
-    if (place != NULL && g_strcmp0 (log->copies[i].place, place) == 0)
-      log->copies[i].away_with |= 1UL << leg;
-    else
-      log->copies[i].away_with &= ~(1UL << leg);
-  copies = away ? copies_away (log) & log->current : 0;
-  if (copies != 0 && log_are_enough (log, log->current & ~copies))
-    log_expel (log, copies);
+  pthread_mutex_unlock (&log->lock);
+}
+
+void
+dm_log_rest_slow (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  expel_away (log);
+  const unsigned long slow = log_choose_slow (log);
+  if (slow != 0)
+    log_expel (log, slow);
   pthread_mutex_unlock (&log->lock);
 }
 
@@ -424,7 +437,7 @@ restore (struct dm_log *log, unsigned long copies)
       copy->displaced = true;
     if (bdev_has_met_other (copy->region.bdev))
       welcome (log, copy);
-    if (revive (copy) < 0 || !may_overwrite (log, copy))
+    if (revive (copy) < 0 || !may_overwrite (log, copy) || !log_may_end_rest (log, i))
       copies &= ~(1UL << i);
     else if (copy->unplaced) {
       record_places (log);

@@ -29,6 +29,9 @@
 /* How soon it is noticed that a copy which does not answer goes out of use. */
 #define NOTICE_NSEC (NSEC_PER_SEC / 10)
 
+/* How long the vote of a leg that the user has failed is waited for. */
+#define FAILED_NSEC NSEC_PER_SEC
+
 /* The request to one copy. */
 struct part {
   struct log_transfer *transfer;
@@ -168,17 +171,30 @@ find_left (const struct log_transfer *t)
   return copies;
 }
 
+/* Locked.  The votes on the machines of legs that the user has failed. */
+static unsigned long
+find_dismissed (const struct dm_log *log)
+{
+  unsigned long legs = 0;
+
+  for (unsigned int i = 0; i < log->num_legs; i++)
+    legs |= log->legs[i].info.state == DM_LOG_FAILED ? 1UL << i : 0;
+  return log_votes_of (log, legs) & log->current;
+}
+
 /* If all copies that have not ended go out of use, leave them to themselves: the writer gets other memory.  False if
  * they have to be waited for.
  */
 static bool
-give_up (struct dm_log *log, struct log_writer *writer)
+give_up (struct dm_log *log, struct log_writer *writer, uint64_t begun)
 {
   struct log_transfer *t = writer->transfer, *other;
   bool unwanted;
 
   pthread_mutex_lock (&log->lock);
-  unwanted = (find_left (t) & ~log->unwanted) == 0;
+  const unsigned long left = find_left (t) & ~log->unwanted;
+  unwanted = left == 0 ||
+    (clock_now () - begun >= FAILED_NSEC && (left & ~find_dismissed (log)) == 0 && log_can_do_without (log, left));
   pthread_mutex_unlock (&log->lock);
   other = unwanted ? new_transfer () : NULL;
   if (other == NULL)
@@ -207,7 +223,10 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
                unsigned int at, unsigned int n)
 {
   struct log_transfer *t = writer->transfer;
-  unsigned long failed = 0;
+  const uint64_t begun = clock_now ();
+  const char *places[LOG_MAX_COPIES];
+  uint64_t nsec[LOG_MAX_COPIES];
+  unsigned long failed = 0, done = 0;
   unsigned int i;
   int error;
 
@@ -217,7 +236,7 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
     start_part (t, &log->copies[i], i, op, flags, at, n);
   }
   while (t->unfinished > 0)
-    if (!await_part (t) && give_up (log, writer))
+    if (!await_part (t) && give_up (log, writer, begun))
       break;
   for (i = 0; i < t->num_parts; i++) {
     error = has_ended (&t->parts[i]) ? t->parts[i].result.error : ECANCELED;
@@ -225,7 +244,13 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
       copy_failed (log, t->parts[i].copy, op, at, error);
       failed |= 1UL << t->parts[i].copy;
     }
+    else {
+      done |= 1UL << i;
+      places[i] = log->copies[t->parts[i].copy].place;
+      nsec[i] = t->parts[i].result.nsec;
+    }
   }
+  dm_log_note_times (log, done, places, nsec);
   __atomic_or_fetch (&log->stumbled, failed, __ATOMIC_RELAXED);
   if (t != writer->transfer) {
     pthread_mutex_lock (&log->lock);

@@ -9,6 +9,7 @@
  * log-bits.c       changes bitmaps in memory
  * log-lease.c      changes leases and stamps in memory
  * log-io.c         writes to copies and flushes them, but does not wait for one that hangs and is to go
+ * log-pace.c       which votes are too slow to be waited for
  * log-quorum.c     which legs stay recorded as in sync
  * log-voters.c     which copies have a vote
  * log-write.c      writes blocks to copies
@@ -41,6 +42,7 @@
 
 #include <pthread.h>
 
+#include "base/lag.h"
 #include "dm-log/dm-log.h"
 #include "dm-log/log-format.h"
 #include "dm-log/log-marks.h"
@@ -58,6 +60,14 @@ struct log_leg {
   struct log_names names;       /* changed by a thread that has set both restoring and leading */
   struct log_super_leg info;    /* for the next superblock */
   uint64_t until, stamp;        /* on the copies: end of its lease; mtime of stamp, or 0 */
+};
+
+struct log_pace {
+  unsigned long legs;           /* on its machine: dm_log_pair */
+  struct lag_meter meter;
+  bool lags, rests;
+  uint64_t limit;               /* nsec that a write of its proof may take */
+  uint64_t ban, not_before, back_since;
 };
 
 struct log_copy {
@@ -83,7 +93,7 @@ struct log_copy {
   bool displaced;               /* another file may be in its place */
   /* Owned by log->lock: see dm_log_release. */
   bool released;                /* it must not come into use */
-  unsigned long away_with;      /* legs: see dm_log_set_away */
+  struct log_pace pace;
   bool held_open;               /* released, but not closed: see bdev_is_locked_out */
   bool kept;                    /* it could not be taken out of use: warn only once */
   uint64_t doubt_until;         /* clock_now until which old writes may land there (S5) */
@@ -643,5 +653,18 @@ extern void log_try_copies (struct dm_log *log);
 extern void log_set_state (struct dm_log *log, unsigned int leg,
                            enum dm_log_state state);
 extern void log_drop_legs (struct dm_log *log, unsigned long legs);
+
+/*----------------------------------------------------------------------
+ * log-pace.c
+ */
+
+/* Locked.  The copies on the machines of LEGS. */
+extern unsigned long log_votes_of (const struct dm_log *log, unsigned long legs);
+/* Locked.  True if enough other copies are in use, and not known to be in trouble. */
+extern bool log_can_do_without (const struct dm_log *log, unsigned long copies);
+/* Locked.  The copies that rest from now on: the caller expels them. */
+extern unsigned long log_choose_slow (struct dm_log *log);
+/* With restoring set, for copy I, which may be overwritten.  False if it is still too slow. */
+extern bool log_may_end_rest (struct dm_log *log, unsigned int i);
 
 #endif /* DMIO_LOG_PRIVATE_H */

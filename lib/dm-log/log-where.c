@@ -167,7 +167,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
     copy = &log->copies[slot];
     *status = (struct dm_log_copy_status) {
       .number = copy->number, .place = copy->place,
-      .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open,
+      .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open, .is_slow = copy->pace.rests,
       .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced,
       .on_server = bdev_is_on_server (copy->region.bdev),
       .old_server = bdev_is_on_old_server (copy->region.bdev),

@@ -23,6 +23,7 @@ static int
 fail (struct dm_mirror *m, unsigned int leg, bool lasting)
 {
   edits_glance (m);
+  members_pair_votes (m);
   const int r = members_fail (m, leg, lasting);
 
   if (r == 0)

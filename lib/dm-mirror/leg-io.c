@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "dm-mirror/edits.h"
-#include "dm-mirror/leg-io.h"
+#include "dm-mirror/leg-io-private.h"
 #include "dm-mirror/pace.h"
 #include "dm-mirror/read-balance.h"
 
@@ -46,40 +46,57 @@ on_leg (const struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t c
   return (struct io_region){ region->bdev, region->sector + sector, count };
 }
 
-unsigned long
-leg_io_run (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
-            sector_t sector, sector_t count, struct dm_io_result *results)
+inline unsigned int
+leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs, sector_t sector,
+              sector_t count, struct io_region *where)
 {
-  unsigned int *in_flight = m->leg_io->in_flight, n = 0;
-  struct io_region where[DM_IO_MAX_REGIONS];
-  struct dm_io_result some[DM_IO_MAX_REGIONS];
-  struct dm_io_request req = *request;
-  unsigned long failed = 0;
+  unsigned int n = 0;
 
-  req.results = some;
   FOR_EACH_LEG (i, legs) {
-    __atomic_add_fetch (&in_flight[i], 1, __ATOMIC_ACQ_REL);
+    __atomic_add_fetch (&m->leg_io->in_flight[i], 1, __ATOMIC_ACQ_REL);
     where[n++] = on_leg (m, i, sector, count);
   }
   g_assert (n > 0);
-  const unsigned long changed = req.op != DM_IO_FLUSH ? legs : 0;
-  if (changed != 0)
+  if (op != DM_IO_FLUSH) {
     edits_glance (m);
-  edits_begin_own (m, changed);
-  const int r = dm_io (&req, n, where, NULL);
-  edits_end_own (m, changed);
-  g_assert (r == 0 || r == -EIO);
-  members_note_changed (m, changed);
+    edits_begin_own (m, legs);
+  }
+  return n;
+}
+
+inline unsigned long
+leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
+            const struct dm_io_result *some, struct dm_io_result *results)
+{
+  unsigned long failed = 0;
+
+  if (op != DM_IO_FLUSH) {
+    edits_end_own (m, legs);
+    members_note_changed (m, legs);
+  }
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
-  n = 0;
   FOR_EACH_LEG (i, legs) {
-    __atomic_sub_fetch (&in_flight[i], 1, __ATOMIC_ACQ_REL);
-    results[i] = some[n++];
+    __atomic_sub_fetch (&m->leg_io->in_flight[i], 1, __ATOMIC_ACQ_REL);
+    results[i] = *some++;
     if (results[i].error != 0)
       failed |= 1UL << i;
   }
   pace_note_failures (m, failed, results);
   return failed;
+}
+
+unsigned long
+leg_io_run (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
+            sector_t sector, sector_t count, struct dm_io_result *results)
+{
+  struct io_region where[DM_IO_MAX_REGIONS];
+  struct dm_io_result some[DM_IO_MAX_REGIONS];
+  struct dm_io_request req = *request;
+
+  req.results = some;
+  const int r = dm_io (&req, leg_io_begin (m, req.op, legs, sector, count, where), where, NULL);
+  g_assert (r == 0 || r == -EIO);
+  return leg_io_end (m, req.op, legs, some, results);
 }
 
 int
@@ -176,14 +193,12 @@ leg_io_copied (const struct dm_mirror *m)
   return LOAD (m->leg_io->copied);
 }
 
-/* Run REQUEST on LEGS, drop those that fail, and return them. */
+/* Returns the legs that have FAILED. */
 static unsigned long
-run_or_drop (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
-             struct leg_failure *failure)
+drop (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
+      const struct dm_io_result *results)
 {
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
-
-  FOR_EACH_LEG (i, leg_io_run (m, request, legs, failure->sector, failure->count, results))
+  FOR_EACH_LEG (i, failed)
     leg_failure_add (failure, i, results[i].error);
   if (failure->legs != 0)
     members_drop (m, failure);
@@ -195,8 +210,11 @@ leg_io_flush (struct dm_mirror *m, unsigned long legs)
 {
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
   struct leg_failure failure = { .op = DM_IO_FLUSH };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
 
-  return legs == 0 || run_or_drop (m, &req, legs, &failure) == 0 ? 0 : -EIO;
+  return legs == 0 || drop (m, &failure, leg_io_run (m, &req, legs, 0, 0, results), results) == 0 ?
+           0 :
+           -EIO;
 }
 
 int
@@ -279,6 +297,15 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 }
 
 int
+leg_io_end_copy (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
+                 const struct dm_io_result *results)
+{
+  failed = drop (m, failure, failed, results);
+  __atomic_add_fetch (&m->leg_io->copied, BYTES (failure->count), __ATOMIC_RELAXED);
+  return (failed & members_in_sync (m)) == 0 ? 0 : -EIO;
+}
+
+int
 leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
                    unsigned int flags, const void *data, sector_t sector, sector_t count)
 {
@@ -288,6 +315,7 @@ leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long sou
     .mem = { .type = DM_IO_VM, .length = data != NULL ? BYTES (count) : 0, .ptr.vm = (void *)data },
   };
   struct leg_failure failure = { req.op, sector, count, .source = source };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
 
   targets &= members_written (m);
   if (targets == 0)
@@ -295,7 +323,6 @@ leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long sou
   /* Reading may have taken longer than the lease, and no job renews that while the mirror ends. */
   if (dm_log_keep_lease (m->log) < 0)
     return -EIO;
-  const unsigned long failed = run_or_drop (m, &req, targets, &failure);
-  __atomic_add_fetch (&m->leg_io->copied, BYTES (count), __ATOMIC_RELAXED);
-  return (failed & members_in_sync (m)) == 0 ? 0 : -EIO;
+  return leg_io_end_copy (m, &failure, leg_io_run (m, &req, targets, sector, count, results),
+                          results);
 }

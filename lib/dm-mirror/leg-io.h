@@ -73,6 +73,14 @@ extern int leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsign
                               unsigned int flags, const void *data, sector_t sector,
                               sector_t count);
 
+/* The same for DATA that is not NULL; but small writes to servers are gathered in *BURST, at first
+ * NULL, and sent together.  leg_io_end_burst sends the rest, before the range is unlocked. */
+struct burst;
+extern int leg_io_burst_copy (struct dm_mirror *m, struct burst **burst, unsigned long targets,
+                              unsigned long source, const void *data, sector_t sector,
+                              sector_t count);
+extern int leg_io_end_burst (struct dm_mirror *m, struct burst **burst);
+
 /* The slot is to get another leg. */
 extern void leg_io_forget (struct dm_mirror *m, unsigned int leg);
 /* As bdev_can_punch. */

@@ -308,7 +308,7 @@ members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
   }
   members_unlock (m);
   if (leaves) {
-    dm_log_set_away (m->log, leg, true, NULL);
+    dm_log_set_away (m->log, leg, true);
     dm_log_commit (m->log);
     members_report (m, leg, NOTICE_LEG_FAILED,
                     "has failed, as its file was %s while it was in use%s",

@@ -35,8 +35,8 @@ members_drop_hung (struct dm_mirror *m, unsigned int leg, unsigned long answerin
   }
   members_unlock (m);
   if (can && is_used)
-    members_report (m, leg, NOTICE_LEG_FAILED,
-                    "has failed, as it does not answer (it comes back by itself when it does)");
+    members_report (m, leg, NOTICE_LEG_FAILED, "has failed, as it does not answer%s",
+                    m->options.read_only ? "" : " (it comes back by itself when it does)");
   return can;
 }
 
@@ -54,15 +54,22 @@ members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick, u
   members_unlock (m);
   if (!can)
     return false;
-  g_autofree char *vote =
-    m->options.log_of != NULL ? m->options.log_of (members_leg (m, leg)->id) : NULL;
-
-  dm_log_set_away (m->log, leg, true, vote);
+  dm_log_set_away (m->log, leg, true);
   dm_log_await_drops (m->log);
   if (members_written (m) & 1UL << leg) /* it is back already */
-    dm_log_set_away (m->log, leg, false, NULL);
+    dm_log_set_away (m->log, leg, false);
   members_report (m, leg, NOTICE_LEG_FAILED,
                   "is taken out, as it is much slower than the others (it comes back by itself "
                   "when it is quick again, or is needed; slow=keep keeps it)");
   return true;
+}
+
+void
+members_pair_votes (struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, m->has_majority && m->options.log_of != NULL ? members_all (m) : 0) {
+    g_autofree char *place = m->options.log_of (members_leg (m, i)->id);
+
+    dm_log_pair (m->log, i, place);
+  }
 }

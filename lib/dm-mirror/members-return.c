@@ -82,7 +82,7 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
   }
   const bool recovers = l->state == DM_MIRROR_RECOVERING;
   if (recovers)
-    dm_log_set_away (m->log, leg, false, NULL);
+    dm_log_set_away (m->log, leg, false);
   /* Only once it is recorded as out of sync: else a start would believe what that cache has. */
   if (recovers && !(dm_log_kept (m->log) & 1UL << leg))
     dm_log_set_cache (m->log, leg, cache);

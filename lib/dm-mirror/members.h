@@ -237,6 +237,8 @@ extern bool members_drop_hung (struct dm_mirror *m, unsigned int leg, unsigned l
 /* Fail a slow leg, with its copy of the log; false unless NEEDED of the QUICK ones can stand in. */
 extern bool members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick,
                                unsigned int needed);
+/* Tell the log which of its votes are on the machines of legs. */
+extern void members_pair_votes (struct dm_mirror *m);
 
 /* members-wrong.c.  Fail the legs of which members_tell_corrected has told too often, as far as the
  * others can stand in for them (I4).  They wait for the user.

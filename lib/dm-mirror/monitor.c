@@ -121,7 +121,10 @@ watch_quality (struct dm_mirror *m)
 
   if (may_drop)
     members_fail_wrong (m);
+  members_pair_votes (m);
   pace_review (m, may_drop);
+  if (m->has_majority && m->options.slow != DM_MIRROR_SLOW_KEEP)
+    dm_log_rest_slow (m->log);
 }
 
 void

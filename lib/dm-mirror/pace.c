@@ -4,26 +4,23 @@
  */
 
 /* All legs get the same writes and flushes, so each request is a fair race.  A leg *lags* in one if
- * it takes FACTOR times as long as the median of the others.  It is suspected if it lags in most,
+ * it takes far longer than the others (base/lag.h).  It is suspected if it lags in most,
  * for some rounds, and clients lose a good part of their time by that.
  *
  * But all of a deep queue gathers at the slowest leg, however little slower that is.  So writes
  * convict a leg only if it also lags in a few that have all legs to themselves.  Flushes share
- * their work, and form no such queue.
+ * their work, and form no such queue.  Nor does a queue explain a *stall*, in which nothing ends on
+ * a leg: stalls convict it although most requests are quick.
  */
 
 #include <config.h>
 
 #include <errno.h>
 
+#include "base/lag.h"
 #include "dm-mirror/pace.h"
 
-#define FACTOR 5
-/* A leg that is quicker than this does not lag, whatever the others do. */
-#define FLOOR_NSEC (NSEC_PER_SEC / 100)
-/* To come back it has to be quicker than would take it out. */
-#define RETURN_FACTOR 3
-#define RETURN_FLOOR_NSEC (FLOOR_NSEC / 2)
+#define STALL_NSEC (NSEC_PER_SEC / 2)
 
 /* A round lasts at least so long, and has so many requests of its kind. */
 #define ROUND_NSEC (NSEC_PER_SEC * 9 / 10)
@@ -38,12 +35,6 @@
 #define GOOD_ROUNDS 10
 #define SLOW_NSEC (600 * NSEC_PER_SEC)
 
-/* The first time that a slow leg stays out.  It grows if the leg is out again within RELAPSE_NSEC.
- */
-#define FIRST_BAN_NSEC (5 * NSEC_PER_SEC)
-#define BAN_GROWTH 4
-#define LAST_BAN_NSEC (3600 * NSEC_PER_SEC)
-#define RELAPSE_NSEC (600 * NSEC_PER_SEC)
 /* The longest pause between two proofs. */
 #define PAUSE_NSEC (30 * NSEC_PER_SEC)
 #define MOST_PROOF_SECTORS 2048
@@ -57,6 +48,8 @@ struct paced_leg {
   struct lag lags[PACE_REQUESTS];         /* in this round */
   unsigned int bad_rounds[PACE_REQUESTS]; /* in a row */
   unsigned int good_rounds;
+  uint64_t heard_at; /* when the last long request has ended */
+  struct lag_meter stalls;
   uint64_t slow_until; /* atomic to read */
   enum pace_request slow_in;
   struct lag evidence; /* of that */
@@ -70,7 +63,8 @@ struct pace {
   uint64_t requests[PACE_REQUESTS]; /* atomic: in this round */
   unsigned long suspects, slow;     /* atomic to read */
 
-  pthread_mutex_t lock; /* owns the rest; a leaf */
+  pthread_mutex_t lock;   /* owns the rest; a leaf */
+  unsigned long stalling; /* legs that stalls have convicted since the last review */
   uint64_t round_since[PACE_REQUESTS], cleared_until;
   struct paced_leg legs[DM_IO_MAX_REGIONS];
 };
@@ -101,43 +95,53 @@ pace_wants_lone_write (const struct dm_mirror *m)
   return LOAD (m->pace->suspects) != 0 && LOAD (m->pace->requests[PACE_LONE_WRITE]) < LONE_WRITES;
 }
 
-/* Of an even number, the upper one. */
-static uint64_t
-median (unsigned long legs, const struct dm_io_result *results)
+/* With the lock. */
+static void
+convict (struct pace *p, unsigned int leg, enum pace_request kind, const struct lag *evidence)
 {
-  uint64_t found = UINT64_MAX;
+  p->legs[leg].slow_in = kind;
+  p->legs[leg].evidence = *evidence;
+  p->legs[leg].good_rounds = 0;
+  STORE (p->legs[leg].slow_until, clock_now () + SLOW_NSEC);
+}
 
-  FOR_EACH_LEG (i, legs) {
-    unsigned int n = 0;
+/* A request has taken long on this leg.  OTHERS have done it, too. */
+static void
+note_long (struct pace *p, unsigned int leg, enum pace_request kind, sector_t count,
+           unsigned long others, const struct dm_io_result *results)
+{
+  struct paced_leg *l = &p->legs[leg];
+  struct lag *lag = &l->lags[kind];
+  uint64_t nsec[DM_IO_MAX_REGIONS];
 
-    FOR_EACH_LEG (k, legs)
-      n += results[k].nsec <= results[i].nsec;
-    if (n > COUNT (legs) / 2)
-      found = MIN (found, results[i].nsec);
+  FOR_EACH_LEG (i, others)
+    nsec[i] = results[i].nsec;
+  const struct lag one = { 1, count, results[leg].nsec, lag_median (others, nsec) };
+
+  pthread_mutex_lock (&p->lock);
+  const uint64_t now = clock_now ();
+  const uint64_t silence = MIN (one.own_nsec, now - l->heard_at);
+
+  l->heard_at = now;
+  if (lag_is_far (one.own_nsec, one.others_nsec))
+    *lag = (struct lag){ lag->requests + 1, lag->sectors + count, lag->own_nsec + one.own_nsec,
+                         lag->others_nsec + one.others_nsec };
+  if (silence >= STALL_NSEC && lag_is_far (silence, one.others_nsec) &&
+      lag_meter_note (&l->stalls, silence - one.others_nsec)) {
+    convict (p, leg, kind, &one);
+    p->stalling |= 1UL << leg;
   }
-  return found;
+  pthread_mutex_unlock (&p->lock);
 }
 
 inline void
 pace_note (struct dm_mirror *m, enum pace_request kind, sector_t count, unsigned long legs,
            const struct dm_io_result *results)
 {
-  struct pace *p = m->pace;
-
-  FOR_EACH_LEG (i, legs) {
-    if (results[i].nsec < FLOOR_NSEC)
-      continue;
-    const uint64_t others = median (legs & members_in_sync (m) & ~(1UL << i), results);
-    struct lag *lag = &p->legs[i].lags[kind];
-
-    if (results[i].nsec / FACTOR < others)
-      continue;
-    pthread_mutex_lock (&p->lock);
-    *lag = (struct lag){ lag->requests + 1, lag->sectors + count, lag->own_nsec + results[i].nsec,
-                         lag->others_nsec + others };
-    pthread_mutex_unlock (&p->lock);
-  }
-  __atomic_add_fetch (&p->requests[kind], 1, __ATOMIC_RELAXED);
+  FOR_EACH_LEG (i, legs)
+    if (results[i].nsec >= LAG_FLOOR_NSEC)
+      note_long (m->pace, i, kind, count, legs & members_in_sync (m) & ~(1UL << i), results);
+  __atomic_add_fetch (&m->pace->requests[kind], 1, __ATOMIC_RELAXED);
 }
 
 /* When a server is given up, not all of its requests get ETIMEDOUT. */
@@ -152,14 +156,6 @@ pace_note_failures (struct dm_mirror *m, unsigned long failed, const struct dm_i
 /*----------------------------------------------------------------------
  * Rounds.  Called with the lock.
  */
-
-static void
-convict (struct pace *p, unsigned int leg, enum pace_request kind)
-{
-  p->legs[leg].slow_in = kind;
-  p->legs[leg].evidence = p->legs[leg].lags[kind];
-  STORE (p->slow, p->slow | 1UL << leg);
-}
 
 /* Returns true if the leg is slow, and holds clients up now. */
 static bool
@@ -184,10 +180,10 @@ review_leg (struct pace *p, unsigned int leg, enum pace_request kind, uint64_t r
                                 l->bad_rounds[kind] < SUSPECT_ROUNDS)
     return false;
   if (kind != PACE_WRITE)
-    convict (p, leg, kind);
+    convict (p, leg, kind, lag);
   else if (!(p->slow & 1UL << leg) && now >= p->cleared_until)
     STORE (p->suspects, p->suspects | 1UL << leg);
-  return p->slow & 1UL << leg;
+  return kind != PACE_WRITE || p->slow & 1UL << leg;
 }
 
 /* Returns those of LEGS for which review_leg is true. */
@@ -221,9 +217,8 @@ static void
 begin_ban (struct paced_leg *l, uint64_t first)
 {
   const uint64_t now = clock_now ();
-  const bool is_relapse = l->back_since != 0 && now < l->back_since + MAX (RELAPSE_NSEC, l->ban);
 
-  l->ban = is_relapse ? CLAMP (l->ban * BAN_GROWTH, FIRST_BAN_NSEC, LAST_BAN_NSEC) : first;
+  l->ban = lag_next_ban (l->ban, l->back_since, first);
   l->owes_proof = true;
   l->out_since = l->judged_at = now;
   l->proof = (struct pace_proof){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->ban };
@@ -234,9 +229,9 @@ ban_slow (struct paced_leg *l)
 {
   const struct lag *e = &l->evidence;
   const uint64_t n = MAX (e->requests, 1);
-  const uint64_t limit = MAX (RETURN_FACTOR * e->others_nsec / n, RETURN_FLOOR_NSEC);
+  const uint64_t limit = lag_limit (e->others_nsec / n);
 
-  begin_ban (l, FIRST_BAN_NSEC);
+  begin_ban (l, LAG_BAN_NSEC);
   l->is_taken_out = true;
   l->proof.count = CLAMP (e->sectors / n, DM_SUM_SECTORS, MOST_PROOF_SECTORS);
   *(l->slow_in == PACE_FLUSH ? &l->proof.flush_nsec : &l->proof.write_nsec) = limit;
@@ -297,6 +292,9 @@ pace_review (struct dm_mirror *m, bool may_drop)
   STORE (p->slow, before);
   for (unsigned int kind = 0; kind < PACE_REQUESTS; kind++)
     found |= end_round (p, kind, legs, now);
+  found |= p->stalling & legs;
+  p->stalling = 0;
+  STORE (p->slow, p->slow | found);
   FOR_EACH_LEG (i, found) {
     evidence[i] = p->legs[i].evidence;
     in_flushes |= p->legs[i].slow_in == PACE_FLUSH ? 1UL << i : 0;

@@ -193,6 +193,15 @@ deliver (const struct repair *r, const struct finding *f)
             BYTES (to - from));
 }
 
+static int
+write_stale (struct repair *r, const struct finding *f)
+{
+  if (r->kind != REPAIR_RESYNC || f->data == NULL)
+    return mend_write (&r->survey, f, f->stale);
+  return leg_io_burst_copy (r->mirror, &r->burst, f->stale, 1UL << f->source, f->data, f->sector,
+                            f->count);
+}
+
 static int repair_part (struct repair *r, sector_t sector, sector_t count);
 
 /* There is no data.  Each leg may have a bad sector at another place of a block. */
@@ -254,7 +263,7 @@ settle (struct repair *r, struct finding *f)
   if (result == 0 &&
       (repaired || (f->right & s->legs && (f->wrong == 0 || r->kind != REPAIR_SCRUB))))
     evidence_learn (s, f, r->kind == REPAIR_READ);
-  result = worse_result (result, mend_write (s, f, f->stale));
+  result = worse_result (result, write_stale (r, f));
   if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
     return -EBADMSG;
   deliver (r, f);
@@ -421,11 +430,12 @@ repair_resync (struct repair *r, sector_t sector, sector_t count)
 {
   unsigned long lacking[SURVEY_BLOCKS];
   const unsigned long sources = members_in_sync (r->mirror) & ~members_offline (r->mirror);
+  const bool is_sieved = sieve_run (r->mirror, r->survey.targets, sector, count, lacking);
+  const int result =
+    is_sieved ? repair_sieved (r, sector, count, lacking) : repair_part (r, sector, count);
 
-  if (!sieve_run (r->mirror, r->survey.targets, sector, count, lacking))
-    return repair_part (r, sector, count);
-  r->sources |= sources;
-  return repair_sieved (r, sector, count, lacking);
+  r->sources |= is_sieved ? sources : 0;
+  return worse_result (result, leg_io_end_burst (r->mirror, &r->burst));
 }
 
 static int

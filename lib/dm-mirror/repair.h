@@ -45,6 +45,7 @@ struct repair {
 
   sector_t first, end; /* of the call */
   struct survey survey;
+  struct burst *burst; /* RESYNC: see leg_io_burst_copy */
 };
 
 /* Do it for the blocks of these sectors, as far as they are in the volume.  They are locked piece

@@ -202,7 +202,7 @@ has_work (const struct dm_mirror *m)
 static bool
 is_wanted (struct dm_mirror *m, unsigned int others)
 {
-  return others == 0 || !jobs_clients_are_active (m);
+  return others == 0 || !scan_gives_way (m);
 }
 
 /* True if the caller takes part in a pass now, which may be a new one. */

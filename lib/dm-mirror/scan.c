@@ -50,14 +50,19 @@ convert_rate (uint64_t until, uint64_t old, uint64_t limit)
   return until <= now || limit == 0 ? now : now + (double)(until - now) * old / limit;
 }
 
+bool
+scan_gives_way (struct dm_mirror *m)
+{
+  return jobs_clients_are_active (m) && members_needed_for_quorum (m) == 0;
+}
+
 /* A step has taken since BEGUN; BYTES of it count for the limit.  INTERRUPTS is of that time. */
 static void
 pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts)
 {
   struct throttle *t = m->throttle;
   const uint64_t now = clock_now ();
-  const uint64_t polite =
-    jobs_clients_are_active (m) ? now + MIN (2 * (now - begun), NSEC_PER_SEC) : now;
+  const uint64_t polite = scan_gives_way (m) ? now + MIN (2 * (now - begun), NSEC_PER_SEC) : now;
 
   pthread_mutex_lock (&t->lock);
   uint64_t limit = t->limit, until = now;

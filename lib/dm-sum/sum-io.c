@@ -377,6 +377,27 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
   return left;
 }
 
+/* All parts have ended.  The quickest on each copy has met no queue. */
+static void
+note_times (const struct dm_sum *s, const struct sum_transfer *t)
+{
+  const char *places[SUM_MAX_COPIES];
+  uint64_t nsec[SUM_MAX_COPIES];
+  unsigned long done = 0;
+
+  for (unsigned int i = 0; i < t->parts->len; i++) {
+    const struct part *part = get_part (t, i);
+
+    if (part->result.error != 0 ||
+        (done & 1UL << part->copy && nsec[part->copy] <= part->result.nsec))
+      continue;
+    done |= 1UL << part->copy;
+    places[part->copy] = s->copies[part->copy].place;
+    nsec[part->copy] = part->result.nsec;
+  }
+  dm_log_note_times (s->log, done, places, nsec);
+}
+
 void
 sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
 {
@@ -394,6 +415,7 @@ sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
       return;
     }
   }
+  note_times (s, t);
   free_transfer (t);
 }
 

@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "block-device/file/probe.h"
 #include "volume/discover.h"
 #include "volume/identity.h"
 #include "volume/recognise.h"
+#include "volume/record.h"
 #include "volume/seeds.h"
 #include "volume/sidecar.h"
 
@@ -251,7 +253,7 @@ lacks_leg (const struct search *s)
   for (unsigned int i = 0; i < s->regions->len; i++) {
     const struct spec *region = s->regions->pdata[i];
 
-    if (SLOT (s, i) >= 0 && (region->is_uri || access (region->absolute, F_OK) == 0))
+    if (SLOT (s, i) >= 0 && (region->is_uri || spec_exists (region)))
       there |= 1UL << SLOT (s, i);
   }
   for (unsigned int i = 0; i < log->num_legs; i++)
@@ -499,6 +501,36 @@ conclude (struct discovery *found, struct params *p, struct search *s,
   return found->is_provisional || decide_degraded (p, s, error);
 }
 
+static unsigned int
+find_timeout (const struct search *s)
+{
+  g_autofree char *recorded =
+    s->where.log != NULL ? record_get (s->where.log->record, "timeout") : NULL;
+  unsigned int seconds;
+
+  if (s->params->timeout != 0)
+    return s->params->timeout;
+  return recorded != NULL && spec_parse_timeout (recorded, &seconds, NULL) ? seconds :
+                                                                             DM_BDEV_TIMEOUT;
+}
+
+/* A member that hangs is missing (P2).  Only the others can tell how long to wait for it. */
+static bool
+search_past_hangs (struct search *s, const struct dm_log_copy *copies, unsigned int n, char **error)
+{
+  const unsigned int hangs = probe_count_hangs ();
+
+  probe_set_patience (1, !s->params->readonly);
+  const bool ok = search_run (s, copies, n, error);
+
+  probe_set_patience (find_timeout (s), !s->params->readonly);
+  if (probe_count_hangs () == hangs)
+    return ok;
+  search_clear (s);
+  g_clear_pointer (error, g_free);
+  return search_run (s, copies, n, error);
+}
+
 bool
 discover (struct discovery *found, struct params *p, const struct dm_log_copy *copies,
           unsigned int n, const struct volume_owner *owner, char **error)
@@ -507,8 +539,8 @@ discover (struct discovery *found, struct params *p, const struct dm_log_copy *c
   struct search s = { .params = p };
   bool ok;
 
-  while ((ok = search_run (&s, copies, n, error)) && p->degraded_auto && p->init == INIT_NOT_SAID &&
-         s.is_waiting && clock_now () < until) {
+  while ((ok = search_past_hangs (&s, copies, n, error)) && p->degraded_auto &&
+         p->init == INIT_NOT_SAID && s.is_waiting && clock_now () < until) {
     search_clear (&s);
     g_usleep (WAIT_STEP_USEC);
   }

@@ -127,8 +127,8 @@ was_written_unlabelled (const struct facts *f)
   struct stat st;
 
   return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC && !is_other_thing (f) &&
-         f->place == NULL && lacks_label (f) && stat (f->c->spec->absolute, &st) == 0 &&
-         st.st_blocks > 0 && clock_nsec (st.st_mtim) > MAX (f->known.stamp.mtime, f->known.until);
+         f->place == NULL && lacks_label (f) && spec_stat (f->c->spec, &st) && st.st_blocks > 0 &&
+         clock_nsec (st.st_mtim) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
 static bool
@@ -153,7 +153,7 @@ is_copied_with_label (const struct facts *f)
   struct stat st;
 
   return is_other_thing (f) && f->is_labelled && stamp != NULL && stamp->valid &&
-         stat (f->c->spec->absolute, &st) == 0 && (uint64_t)st.st_size == stamp->size &&
+         spec_stat (f->c->spec, &st) && (uint64_t)st.st_size == stamp->size &&
          clock_nsec (st.st_mtim) == stamp->mtime;
 }
 

@@ -122,7 +122,7 @@ label_mtime (const struct spec *region)
 {
   struct stat st;
 
-  return !region->is_uri && stat (region->absolute, &st) == 0 ? clock_nsec (st.st_mtim) : 0;
+  return spec_stat (region, &st) ? clock_nsec (st.st_mtim) : 0;
 }
 
 bool

@@ -616,7 +616,8 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
   if (limit != NULL)
     remark (legs->owner, dialogue, G_LOG_LEVEL_CRITICAL,
             "the volume stays smaller than its regions: %s", limit);
-  if (volume == before && bdev_is_away (smallest->region.bdev))
+  if (volume == before &&
+      (bdev_is_away (smallest->region.bdev) || bdev_is_given_up (smallest->region.bdev)))
     return refuse (error,
                    "the volume cannot grow: region '%s' cannot be reached, so its size is not "
                    "known; try again after 'dmioctl wait'",

@@ -245,7 +245,7 @@ retry_named (struct log_files *f, struct copy *c)
   sector_t least, whole;
 
   dm_log_copy_sizes (f->log, &least, &whole);
-  if (c->mode != 0 &&
+  if (c->mode != 0 && !sidecar_hangs (c->place) &&
       (c->dev.remains != REMAINS_NONE || access (c->dev.spec->absolute, F_OK) == -1) &&
       copy_create (c, whole, &why))
     owner_message (

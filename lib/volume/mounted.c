@@ -20,7 +20,7 @@
 
 #include <glib.h>
 
-#include "block-device/file/loop-probe.h"
+#include "block-device/file/probe.h"
 #include "block-device/file/storage.h"
 #include "volume/mounted.h"
 
@@ -98,7 +98,7 @@ loop_overlaps (const char *device, const char *directory, const char *path,
   const uint64_t size = number (directory, "size") * DM_IO_SECTOR_SIZE;
   struct storage loop;
 
-  return file != NULL && (g_strcmp0 (file, path) == 0 || !loop_probe_hangs (device, file)) &&
+  return file != NULL && (g_strcmp0 (file, path) == 0 || !probe_loop_hangs (device, file)) &&
          (find_storage (device, 0, size, &loop) ||
           find_storage (file, number (directory, "loop/offset"), size, &loop)) &&
          storage_overlaps (&loop, region);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "block-device/file/guard.h"
 #include "volume/finds.h"
 #include "volume/identity.h"
 #include "volume/overwrite.h"
@@ -62,7 +63,10 @@ locate (const char *record, const char *spare, char **error)
     finds_free (finds);
   }
   if (found == NULL)
-    spec_refuse (error, spec, "is gone, or something else is in its place");
+    spec_refuse (error, spec, "%s",
+                 guard_path_hangs (spec->absolute, NULL) ?
+                   "does not answer" :
+                   "is gone, or something else is in its place");
   return found;
 }
 
@@ -76,13 +80,18 @@ find (const char *record, const struct spec *spec)
 {
   g_auto (GStrv) spares = record_spares (record);
 
+  for (char **spare = spares; *spare != NULL; spare++) { /* without a look at one that may hang */
+    AUTO_SPEC *was = spec_parse_region (*spare, NULL);
+
+    if (was != NULL && strcmp (was->absolute, spec->absolute) == 0)
+      return g_strdup (*spare);
+  }
   for (char **spare = spares; *spare != NULL; spare++) {
     AUTO_SPEC *was = spec_parse_region (*spare, NULL);
     AUTO_SPEC *is = locate (record, *spare, NULL);
 
     if ((is != NULL && spec_is_same_path (is, spec)) ||
-        (was != NULL &&
-         (strcmp (was->absolute, spec->absolute) == 0 || spec_is_same_path (was, spec))))
+        (was != NULL && spec_is_same_path (was, spec)))
       return g_strdup (*spare);
   }
   return NULL;

@@ -381,6 +381,21 @@ spec_id (const struct spec *spec)
   return make_id (spec, spec->absolute);
 }
 
+bool
+spec_stat (const struct spec *spec, struct stat *st)
+{
+  return !spec->is_uri && !guard_path_hangs (spec->absolute, NULL) &&
+         stat (spec->absolute, st) == 0;
+}
+
+bool
+spec_exists (const struct spec *spec)
+{
+  struct stat st;
+
+  return spec != NULL && spec_stat (spec, &st);
+}
+
 char *
 spec_former_id (const struct spec *spec)
 {

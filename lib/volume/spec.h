@@ -10,6 +10,8 @@
 #ifndef DMIO_SPEC_H
 #define DMIO_SPEC_H
 
+#include <sys/stat.h>
+
 #include "dm-io.h"
 #include "volume/owner.h"
 
@@ -106,5 +108,9 @@ extern bool spec_ids_meet (const char *a, const char *b);
  */
 extern bool spec_resolve (const struct spec *spec, struct block_device *bdev,
                           struct io_region *region, char **error);
+
+/* False for a URI, and for a path that is not there or hangs; spec_exists also for NULL. */
+extern bool spec_stat (const struct spec *spec, struct stat *st);
+extern bool spec_exists (const struct spec *spec);
 
 #endif /* DMIO_SPEC_H */

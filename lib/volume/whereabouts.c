@@ -17,20 +17,11 @@
     if ((d)->legs[i].names.id != NULL)
 
 static bool
-exists (const struct spec *spec)
-{
-  struct stat st;
-
-  return spec != NULL && !spec->is_uri && stat (spec->absolute, &st) == 0;
-}
-
-static bool
 is_same_file (const struct spec *a, const struct spec *b)
 {
   struct stat x, y;
 
-  if (a == NULL || b == NULL || a->is_uri || b->is_uri || stat (a->absolute, &x) == -1 ||
-      stat (b->absolute, &y) == -1)
+  if (a == NULL || b == NULL || !spec_stat (a, &x) || !spec_stat (b, &y))
     return false;
   return S_ISBLK (x.st_mode) ? x.st_rdev == y.st_rdev :
                                x.st_dev == y.st_dev && x.st_ino == y.st_ino;
@@ -87,7 +78,7 @@ relocation_find_log (const struct relocation *r, const char *place)
   AUTO_SPEC *recorded = spec_parse_log (place, NULL);
   AUTO_SPEC *moved = follow (r, recorded);
 
-  if (r->is_copy || (!exists (recorded) && exists (moved)))
+  if (r->is_copy || (!spec_exists (recorded) && spec_exists (moved)))
     return g_steal_pointer (&moved);
   return g_steal_pointer (&recorded);
 }
@@ -177,7 +168,7 @@ has_stayed (const struct whereabouts *w, const struct log_description *d, unsign
   const char *identity = d->legs[slot].names.identity;
   AUTO_SPEC *place = spec_parse_region (d->legs[slot].names.id, NULL);
 
-  if (!exists (place) || is_same_file (place, region))
+  if (!spec_exists (place) || is_same_file (place, region))
     return false;
   if (identity == NULL)
     return sidecar_file_mode (place->absolute) != 0;
@@ -210,7 +201,7 @@ standing_of (const struct whereabouts *w, const struct log_description *d,
   g_autofree char *id = spec_id (region);
 
   *slot = -1;
-  if (!region->is_uri && !exists (region))
+  if (!region->is_uri && !spec_exists (region))
     return STRANGER;
   FOR_EACH_SLOT (i, d)
     if (spec_ids_meet (d->legs[i].names.id, id))
@@ -325,7 +316,7 @@ whereabouts_has_returned (const struct whereabouts *w, const struct spec *region
     AUTO_SPEC *place = spec_parse_region (w->log->legs[i].names.id, NULL);
 
     if (is_leg (w, w->log, i, region) && !has_stayed (w, w->log, i, region) &&
-        (!w->has_labels || sidecar_file_mode (region->absolute) == 0 || !exists (place) ||
+        (!w->has_labels || sidecar_file_mode (region->absolute) == 0 || !spec_exists (place) ||
          (label != NULL && label_slot (label) == (int)i)))
       return true;
   }
@@ -353,7 +344,7 @@ whereabouts_moved_place (const struct whereabouts *w, const struct spec *region)
     AUTO_SPEC *moved = follow (&w->relocation, place);
 
     if (moved != NULL && moved->sector == region->sector && spec_is_same_path (moved, region) &&
-        (w->relocation.is_copy || !exists (place)))
+        (w->relocation.is_copy || !spec_exists (place)))
       return (int)i;
   }
   return -1;
@@ -480,7 +471,8 @@ whereabouts_place (const struct whereabouts *w, unsigned int slot, const GPtrArr
 
   if (w->relocation.is_copy && moved != NULL && is_any_original (w->log, moved))
     return NULL;
-  if (w->relocation.is_copy || (!exists (place) && moved != NULL && label_of (w, moved) != NULL))
+  if (w->relocation.is_copy ||
+      (!spec_exists (place) && moved != NULL && label_of (w, moved) != NULL))
     best = &moved;
   return is_free (*best, taken) ? g_steal_pointer (best) : NULL;
 }

@@ -32,6 +32,7 @@
 /* Microseconds.  After SIGTERM nbdkit waits for idle clients for ever; SIGKILL loses nothing. */
 #define TERM_PATIENCE (INT64_C (10) * G_USEC_PER_SEC)
 #define KILL_PATIENCE (INT64_C (60) * G_USEC_PER_SEC)
+#define EXIT_PATIENCE G_USEC_PER_SEC
 #define LOOK_INTERVAL 10000
 
 /*----------------------------------------------------------------------
@@ -160,16 +161,31 @@ has_ended (pid_t pid)
          (strstr (status, "\nState:\tZ") != NULL && strstr (status, "\nThreads:\t1\n") != NULL);
 }
 
+/* It has called exit, and only the kernel is still at work. */
 static bool
-end_by (pid_t pid, int signal, int64_t patience)
+has_exited (pid_t pid)
+{
+  size_t length = 0;
+
+  g_free (read_proc (pid, "cmdline", &length));
+  return length == 0;
+}
+
+static bool
+await (bool (*is_done) (pid_t pid), pid_t pid, int64_t patience)
 {
   const int64_t end = g_get_monotonic_time () + patience;
 
+  while (!is_done (pid) && g_get_monotonic_time () < end)
+    g_usleep (LOOK_INTERVAL);
+  return is_done (pid);
+}
+
+static void
+send_signal (pid_t pid, int signal)
+{
   if (kill (pid, signal) == -1 && errno != ESRCH)
     die ("process %d: %m", (int)pid);
-  while (!has_ended (pid) && g_get_monotonic_time () < end)
-    g_usleep (LOOK_INTERVAL);
-  return has_ended (pid);
 }
 
 /* nbdkit leaves them, and does not start while its socket is there. */
@@ -189,14 +205,20 @@ daemon_stop (const struct mirror *mirror)
 
   if (pid == 0)
     return false;
-  if (!end_by (pid, SIGTERM, TERM_PATIENCE)) {
+  send_signal (pid, SIGTERM);
+  if (!await (has_exited, pid, TERM_PATIENCE)) {
     note ("mirror '%s' still has clients, or hangs: its server is killed, which loses nothing that "
           "it has acknowledged",
           mirror->name);
-    if (!end_by (pid, SIGKILL, KILL_PATIENCE))
+    send_signal (pid, SIGKILL);
+    if (!await (has_ended, pid, KILL_PATIENCE))
       die ("mirror '%s': process %d does not end; it probably waits for a disk", mirror->name,
            (int)pid);
   }
+  else if (!await (has_ended, pid, EXIT_PATIENCE))
+    note (
+      "mirror '%s': process %d has done its work, but remains until a disk that hangs has answered",
+      mirror->name, (int)pid);
   remove_runtime_files (mirror);
   return true;
 }
@@ -293,6 +315,9 @@ await_pid_file (const struct mirror *mirror, pid_t pid)
   while (!has_ended (pid)) {
     if (stat (mirror->pid, &st) == 0 && st.st_size > 0)
       return true;
+    /* The command line is also empty for a moment during exec. */
+    if (has_exited (pid) && !await (has_ended, pid, EXIT_PATIENCE) && has_exited (pid))
+      break;
     g_usleep (LOOK_INTERVAL);
   }
   return false;

@@ -73,6 +73,17 @@ refused ()
   diff <(echo "$before") <(printf '%s\n' "$(inventory)")
 }
 
+# restart_with NAME SETTING...
+restart_with ()
+{
+  local setting
+  for setting in "${@:2}"; do
+    dmioctl -m "$1" set "$setting"
+  done
+  dmioctl stop "$1"
+  dmioctl start "$1"
+}
+
 # status NAME FILTER: of jq.
 status ()
 {

@@ -127,11 +127,31 @@ nothing_happens ()
   end
 }
 
+# Each stall is far shorter than timeout=, and most requests are quick.
+stalls ()
+{
+  depth=2 begin "0 0 0"
+  thaw_commands+=("kill -CONT ${named_pid[2]} 2> /dev/null")
+  for n in {1..6}; do
+    kill -STOP "${named_pid[2]}"
+    sleep 1.5
+    kill -CONT "${named_pid[2]}"
+    sleep 0.5
+    [ "$n" -gt 2 ] || [ "$(count leg-slow)" -eq 0 ]
+  done
+  told leg-slow
+  told leg-failed
+  wait_in_sync 120
+  end
+  same {0,1,2}.img
+}
+
 comes_back
 nothing_happens "15 15 30"
 stays_with_warning "0 200"
 [ -z "${DMIO_SHORT:-}" ] || exit 0
 
+stalls
 is_needed
 nothing_happens "30 30 30"
 stays_with_warning "0 0 200" slow=keep

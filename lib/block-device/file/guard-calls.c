@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "block-device/file/guard-private.h"
+#include "block-device/file/probe.h"
 
 /* How long it is waited for what nobody depends on; and for a file to be closed. */
 #define BRIEF_NSEC NSEC_PER_SEC
@@ -257,8 +258,9 @@ guard_path_hangs (const char *path, char **real)
     hangs = call_by_errand (g, &(struct arguments){ PROBE, .result = -ETIMEDOUT }) < 0;
   else
     pthread_mutex_unlock (&guard_lock);
+  hangs = hangs || (g == NULL && probe_path_hangs (path));
   if (hangs && real != NULL)
-    *real = g_steal_pointer (&known);
+    *real = g_strdup (known != NULL ? known : path);
   return hangs;
 }
 
@@ -272,6 +274,7 @@ guard_use_path (const char *path, void (*use) (void *data), void *data, size_t s
   struct guard *g = guard_find (path, &hangs, &known);
   if (g == NULL || hangs) {
     pthread_mutex_unlock (&guard_lock);
+    hangs = hangs || probe_path_hangs (path);
     if (!hangs)
       use (data);
     return !hangs;

@@ -50,29 +50,30 @@ swap_sitter (struct guard_seat *seat, struct guard_sitter *from, struct guard_si
                                       __ATOMIC_SEQ_CST);
 }
 
-static struct guard_seat *
+/* The number of the seat; or -1. */
+static int
 try_seats (struct guard *g, struct guard_sitter *sitter)
 {
-  for (unsigned int i = 0; i < GUARD_SEATS; i++)
+  for (int i = 0; i < GUARD_SEATS; i++)
     if (swap_sitter (&g->seats[i], NULL, sitter))
-      return &g->seats[i];
-  return NULL;
+      return i;
+  return -1;
 }
 
-/* NULL if the device is given up. */
-static struct guard_seat *
+/* -1 if the device is given up. */
+static int
 await_seat (const struct block_device *bdev, struct guard_sitter *sitter)
 {
   struct guard *g = guard_of (bdev);
-  struct guard_seat *seat = NULL;
+  int number = -1;
 
   pthread_mutex_lock (&guard_lock);
   __atomic_add_fetch (&g->standing, 1, __ATOMIC_SEQ_CST);
-  while (!bdev_is_given_up (bdev) && (seat = try_seats (g, sitter)) == NULL)
+  while (!bdev_is_given_up (bdev) && (number = try_seats (g, sitter)) < 0)
     pthread_cond_wait (&g->seat_is_free, &guard_lock);
   __atomic_sub_fetch (&g->standing, 1, __ATOMIC_SEQ_CST);
   pthread_mutex_unlock (&guard_lock);
-  return seat;
+  return number;
 }
 
 static void
@@ -123,13 +124,15 @@ guard_write_here (struct bdev_io *io, uint64_t *now)
   struct guard_sitter sitter;
 
   sitter.deputy = own_deputy;
-  struct guard_seat *seat = try_seats (g, &sitter);
-  if (seat == NULL) {
-    seat = await_seat (io->bdev, &sitter);
+  int number = try_seats (g, &sitter);
+  if (number < 0) {
+    number = await_seat (io->bdev, &sitter);
     *now = clock_now ();
   }
-  if (seat == NULL)
+  if (number < 0)
     return ETIMEDOUT;
+  struct guard_seat *seat = &g->seats[number];
+
   __atomic_store_n (&seat->since, *now, __ATOMIC_RELAXED);
   const int error = bdev_is_given_up (io->bdev) ? ETIMEDOUT : bdev_run_here (io, now);
   __atomic_store_n (&seat->since, 0, __ATOMIC_RELAXED);

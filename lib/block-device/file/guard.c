@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "block-device/file/guard-private.h"
+#include "block-device/file/probe.h"
 
 /* Requests that one device has under way (P1). */
 #define MOST_RUNNING 64
@@ -27,25 +28,14 @@ static GSList *guards;
  * The list
  */
 
-/* Sidecars are named like their leg, with a suffix such as ".dmlog". */
-static size_t
-stem_length (const char *path)
-{
-  const char *suffix = strrchr (path, '.');
-
-  return suffix != NULL && g_str_has_prefix (suffix, ".dm") && strchr (suffix, '/') == NULL ?
-           (size_t)(suffix - path) :
-           strlen (path);
-}
-
 void
 guard_enlist (struct guard *g)
 {
   const char *path = g->file->path;
   char *real = realpath (path, NULL);
 
-  g->stem = g_strndup (path, stem_length (path));
-  g->real_stem = real != NULL ? g_strndup (real, stem_length (real)) : g_strdup (g->stem);
+  g->stem = g_strndup (path, probe_stem_length (path));
+  g->real_stem = real != NULL ? g_strndup (real, probe_stem_length (real)) : g_strdup (g->stem);
   free (real);
   pthread_mutex_lock (&guard_lock);
   FOR_EACH_GUARD (l) {
@@ -109,7 +99,7 @@ has_left_behind (const struct guard *g)
 struct guard *
 guard_find (const char *path, bool *is_stuck, char **real)
 {
-  g_autofree char *stem = g_strndup (path, stem_length (path));
+  g_autofree char *stem = g_strndup (path, probe_stem_length (path));
   struct guard *found = NULL;
 
   *is_stuck = false;

@@ -40,9 +40,10 @@ struct guard_deputy {
 /* Returns the former one.  Both may be NULL. */
 extern struct guard_deputy *guard_set_deputy (struct guard_deputy *deputy);
 
-/* True if PATH is a guarded device that does not answer, or a sidecar of one: a system call with it
- * might never return.  Waits for up to a second.  Then *REAL, unless REAL is NULL, is set to where
- * the path has led before, to be freed with g_free.
+/* True if PATH does not answer, or is a sidecar of what does not: a system call with it might never
+ * return.  Waits for up to a second for a guarded device; for others see probe.h.  Then *REAL,
+ * unless REAL is NULL, is set to where the path has led before, or else to the path, to be freed
+ * with g_free.
  */
 extern bool guard_path_hangs (const char *path, char **real);
 
