@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/notice.h"
 #include "block-device/hangs.h"
+#include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
 /* The delay before a copy that was dropped is tried again. */
@@ -84,7 +85,11 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
 {
   struct sum_copy *c = &s->copies[copy];
 
-  if (why != NULL && !c->told)
+  if (why != NULL && !c->told && c->region.bdev != NULL && window_is_stale (c->region.bdev))
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
+            "the checksums beside log copy %s: they are written again, as that copy was out of use",
+            c->place);
+  else if (why != NULL && !c->told)
     notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
             "the checksums beside log copy %s: %s; %s", c->place, why,
             sum_usable (s) == 1UL << copy ?

@@ -130,8 +130,8 @@ file_check_size (struct file_bdev *f)
   if (f->must_not_seek && file_has_size (f))
     return 0;
   size = lseek (f->fd, 0, SEEK_END);
-  if (size == -1 && errno == EBADF)
-    return -EBADF;              /* it was released */
+  if (size == -1)
+    return errno == EBADF ? -EBADF : -EIO; /* it was released, or its file system has failed */
   return size < (off_t) bdev_size (&f->common) ? file_shrunk (f) : 0;
 }
 
