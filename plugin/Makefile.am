@@ -162,6 +162,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-names.h \
 	tool/dmioctl-place.c \
 	tool/dmioctl-place.h \
+	tool/dmioctl-probe.c \
+	tool/dmioctl-probe.h \
 	tool/dmioctl-register.c \
 	tool/dmioctl-register.h \
 	tool/dmioctl-scrub.c \

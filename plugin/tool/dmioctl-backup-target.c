@@ -200,7 +200,10 @@ target_open (const char *text, const struct target_options *options)
   place_lock (t->place, t->devices);
 
   const bool is_labelled = backup_label_find (&t->label, t->place->dev.spec, t->image);
-  if (is_labelled && t->place->size > 0 && (holds = why_foreign (t)) == NULL)
+  const bool is_ours = is_labelled && t->place->size > 0 && (holds = why_foreign (t)) == NULL;
+  if (!is_ours || t->o.overwrite)
+    t->o.check_place (t->o.context);
+  if (is_ours)
     go_on (t);
   else if (!is_labelled && t->label.is_sidecar && !contents_are_blank (&t->label.region))
     start_afresh (t, g_strdup_printf ("%s is no valid label", t->label.region.bdev->name));

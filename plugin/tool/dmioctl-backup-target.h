@@ -21,6 +21,8 @@ struct target_options {
   bool full, overwrite;
   /* Called before the last whole image is given up, or when there turns out to be none. */
   void (*broken) (void *context);
+  /* Called before anything is taken that may not be the last backup; exits to refuse it. */
+  void (*check_place) (void *context);
   void *context;
 };
 

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/escape.h"
+#include "block-device/nbd/nbd-uri.h"
 #include "tool/dmioctl-backup-hook.h"
 #include "tool/dmioctl-backup-show.h"
 #include "tool/dmioctl-backup-source.h"
@@ -20,6 +21,7 @@
 #include "tool/dmioctl-backup-target.h"
 #include "tool/dmioctl-backup.h"
 #include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "volume/identity.h"
@@ -29,7 +31,11 @@
 #define SPOOL_BYTES (UINT64_C (1) << 30)
 #define MAX_TIMEOUT 86400
 
+#define IS_MEMBER "backup '%s': is a part of this mirror; name another place"
+
 struct run {
+  const char *name; /* of the target */
+  GVariant *status;
   struct source *source;
   struct target *target;
   struct spool *spool;
@@ -57,33 +63,64 @@ identity_of_uri (const char *text)
   return spec != NULL && spec->is_uri ? identity_of_export (spec->absolute, 0, 0) : NULL;
 }
 
-/* Locks do not cover the members that are on plain NBD servers, or closed. */
 static void
-check_not_among (const char *target, GVariant *object, const char *list, const char *key)
+add_members (GPtrArray *texts, GVariant *object, const char *list, const char *key)
 {
   g_autoptr (GPtrArray) members = value_get_list (object, list);
-  g_autofree char *export = identity_of_uri (target);
 
   for (unsigned int i = 0; i < members->len; i++) {
     const char *shown = key != NULL ? value_get_string (members->pdata[i], key) :
                                       g_variant_get_string (members->pdata[i], NULL);
-    g_autofree char *text = escape_undo (shown != NULL ? shown : "");
-    g_autofree char *other = identity_of_uri (text);
 
-    if (export != NULL ? g_strcmp0 (export, other) == 0 :
-                         *text == '/' && spec_ids_meet (target, text))
-      die ("backup '%s': is a part of this mirror; name another place", target);
+    if (shown != NULL && (*shown == '/' || nbdev_is_uri (shown)))
+      g_ptr_array_add (texts, escape_undo (shown));
   }
 }
 
-static void
-check_not_member (const char *target, GVariant *status)
+/* Returns their SPECs.  Locks do not cover those that are on plain NBD servers, or closed. */
+static GPtrArray *
+list_members (GVariant *status)
 {
   g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
+  GPtrArray *texts = g_ptr_array_new_with_free_func (g_free);
 
-  check_not_among (target, status, "legs", "spec");
-  check_not_among (target, status, "spares", NULL);
-  check_not_among (target, log, "places", "place");
+  add_members (texts, status, "legs", "spec");
+  add_members (texts, status, "spares", NULL);
+  add_members (texts, log, "places", "place");
+  return texts;
+}
+
+/* By names alone: no member is touched. */
+static void
+check_not_member (const struct run *r)
+{
+  g_autoptr (GPtrArray) members = list_members (r->status);
+  g_autofree char *export = identity_of_uri (r->name);
+
+  for (unsigned int i = 0; i < members->len; i++) {
+    g_autofree char *other = (export != NULL ? identity_of_uri : name_target) (members->pdata[i]);
+
+    if (g_strcmp0 (export != NULL ? export : r->name, other) == 0)
+      die (IS_MEMBER, r->name);
+  }
+}
+
+/* Through symbolic links.  The target has answered, so a member that hangs is somewhere else. */
+static void
+check_no_alias (void *run)
+{
+  const struct run *r = run;
+
+  if (nbdev_is_uri (r->name))
+    return;
+
+  g_autoptr (GPtrArray) members = list_members (r->status);
+  const char **texts = g_memdup2 (members->pdata, members->len * sizeof *texts);
+  probe_drop_silent (texts, members->len);
+  for (unsigned int i = 0; i < members->len; i++)
+    if (texts[i] != NULL && spec_ids_meet (r->name, texts[i]))
+      die (IS_MEMBER, r->name);
+  g_free (texts);
 }
 
 /* The address of a machine stands for an export there, which is made if it is missing. */
@@ -110,14 +147,15 @@ resolve (const char *text, const struct target_options *o)
 }
 
 static void
-on_broken (void *source)
+on_broken (void *run)
 {
-  source_tell_broken (source);
+  source_tell_broken (((const struct run *)run)->source);
 }
 
 static struct target *
-open_target (const struct run *r, const char *text, GVariant *status)
+open_target (struct run *r, const char *text)
 {
+  GVariant *const status = r->status;
   const struct target_options o = {
     .uuid = value_get_string (status, "uuid"),
     .name = value_get_string (status, "name"),
@@ -127,7 +165,8 @@ open_target (const struct run *r, const char *text, GVariant *status)
     .full = options.full,
     .overwrite = options.overwrite,
     .broken = on_broken,
-    .context = r->source,
+    .check_place = check_no_alias,
+    .context = r,
   };
   g_autofree char *spec = resolve (text, &o);
 
@@ -187,6 +226,8 @@ command_backup (char **arguments)
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autoptr (GVariant) status = call (stream, "status", no_params ());
   struct run r = {
+    .name = name,
+    .status = status,
     .timeout = options.timeout == FOREVER ? DM_BDEV_TIMEOUT :
                                             (unsigned int)CLAMP (options.timeout, 1, MAX_TIMEOUT),
   };
@@ -194,9 +235,10 @@ command_backup (char **arguments)
   if (!g_variant_lookup (status, "backups", "*", NULL))
     die ("the server is of a release without backups; stop it, and start it again");
   r.source = source_begin (stream, name);
-  check_not_member (name, status);
+  check_not_member (&r);
+  probe_or_die (arguments[0], r.timeout);
   r.spool = spool_new ();
-  r.target = open_target (&r, arguments[0], status);
+  r.target = open_target (&r, arguments[0]);
   copy_ahead (&r);
 
   const uint64_t instant = spool_instant (&r);

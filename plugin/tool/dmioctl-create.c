@@ -21,6 +21,7 @@
 #include "tool/dmioctl-image.h"
 #include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-place.h"
+#include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
 #include "volume/disk-label.h"
@@ -89,6 +90,8 @@ is_sidecar (const struct spec *file, const struct spec *owner)
 static void
 add_place (struct creation *c, const char *text, bool is_log)
 {
+  probe_or_die (text, 0);
+
   struct place *place = place_new (text, is_log);
   const struct spec *spec = place->dev.spec;
 
@@ -456,6 +459,7 @@ command_create (char **arguments)
   g_autofree char *uuid = NULL;
 
   if (options.from != NULL) {
+    probe_or_die (options.from, 0);
     image_open (&c.image, options.from);
     if (!image_is_backup (&c.image))
       machines_tell_of_image (&c.image);

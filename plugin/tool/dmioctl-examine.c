@@ -21,6 +21,7 @@
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-examine.h"
 #include "tool/dmioctl-label.h"
+#include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
@@ -40,11 +41,11 @@ struct examination {
  * Finding out
  */
 
+/* PLACE is NULL if it is not known, or hangs. */
 static void
-read_copy (struct examination *e, unsigned int number)
+read_copy (struct examination *e, unsigned int number, const char *place)
 {
   const struct log_description *own = &e->member.description;
-  const char *const place = own->places[number];
   AUTO_SPEC *spec = place != NULL ? spec_parse_log (place, NULL) : NULL;
   struct log_description d;
   const bool is_read = label_read (spec, &d);
@@ -61,6 +62,20 @@ read_copy (struct examination *e, unsigned int number)
   }
   else if (is_read)
     log_description_clear (&d);
+}
+
+static void
+read_copies (struct examination *e)
+{
+  const struct log_description *own = &e->member.description;
+  const char *places[DM_IO_MAX_REGIONS];
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    places[i] = own->copies >> i & 1 ? own->places[i] : NULL;
+  probe_drop_silent (places, DM_IO_MAX_REGIONS);
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if (own->copies >> i & 1)
+      read_copy (e, i, places[i]);
 }
 
 static bool
@@ -94,7 +109,7 @@ find_leg (const struct log_description *d, const char *identity, const char *id)
 static const struct log_leg_description *
 own_leg (const struct member *m, const char *identity, const char *id)
 {
-  const int slot = label_slot (&m->description);
+  const int slot = member_slot (m);
 
   if (slot >= 0 && !g_file_test (m->log->absolute, G_FILE_TEST_IS_SYMLINK))
     return &m->description.legs[slot];
@@ -325,9 +340,7 @@ examine_member (const char *text)
 
   member_read (&e->member, text);
   e->newest = &e->member.description;
-  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
-    if (e->member.description.copies >> i & 1)
-      read_copy (e, i);
+  read_copies (e);
   all = describe (e);
   node = json_node_init_object (json_node_alloc (), all);
   if (options.as_json)
@@ -343,6 +356,7 @@ examine_member (const char *text)
 void
 command_examine (char **arguments)
 {
+  probe_or_die (arguments[0], 0);
   if (!backup_examine (arguments[0]))
     examine_member (arguments[0]);
 }

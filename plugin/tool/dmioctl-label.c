@@ -16,6 +16,7 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-log.h"
+#include "tool/dmioctl-probe.h"
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/label.h"
@@ -107,12 +108,31 @@ member_clear (struct member *member)
   log_description_clear (&member->description);
 }
 
+int
+member_slot (const struct member *member)
+{
+  struct log_description d = member->description;
+  const char *ids[DM_IO_MAX_REGIONS] = { NULL };
+
+  if (d.leg >= 0) /* then no path is followed */
+    return label_slot (&d);
+  for (unsigned int i = 0; i < d.num_legs; i++)
+    ids[i] = d.legs[i].names.id;
+  probe_drop_silent (ids, d.num_legs);
+  for (unsigned int i = 0; i < d.num_legs; i++)
+    if (ids[i] == NULL)
+      d.legs[i].names.id = NULL;
+  return label_slot (&d);
+}
+
 bool
 print_log_of (const char *file, char **error)
 {
   g_autofree char *text = spec_quote (file, ""), *place = NULL;
-  AUTO_SPEC *label = member_find_log (text);
 
+  probe_or_die (text, 0);
+
+  AUTO_SPEC *label = member_find_log (text);
   if (label == NULL)
     return print_log_file (file, 0, error);
   place = escape_line (label->text);

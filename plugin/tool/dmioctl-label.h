@@ -27,6 +27,9 @@ extern struct spec *member_find_log (const char *text);
 extern void member_read (struct member *member, const char *text);
 extern void member_clear (struct member *member);
 
+/* As label_slot, among the legs that answer. */
+extern int member_slot (const struct member *member);
+
 /* As print_log_file; but if FILE is a leg, for its label. */
 extern bool print_log_of (const char *file, char **error);
 

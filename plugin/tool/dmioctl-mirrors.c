@@ -18,12 +18,12 @@
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-mirrors.h"
+#include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-service.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "volume/label.h"
 #include "volume/record.h"
 #include "volume/sidecar.h"
 
@@ -110,8 +110,7 @@ read_seed (struct member *seed, const char *text)
 
   member_read (seed, text);
   path = seed->given->absolute;
-  if (seed->leg != NULL || !g_str_has_suffix (path, SIDECAR_LOG) ||
-      label_slot (&seed->description) < 0)
+  if (seed->leg != NULL || !g_str_has_suffix (path, SIDECAR_LOG) || member_slot (seed) < 0)
     return;
   file = g_strndup (path, strlen (path) - strlen (SIDECAR_LOG));
   leg = spec_quote (file, "");
@@ -203,6 +202,7 @@ command_import (char **arguments)
 {
   const char *const name = arguments[1] != NULL ? arguments[1] : mirror_option;
 
+  probe_or_die (arguments[0], 0);
   if (!machines_import (arguments[0], name) && !backup_import (arguments[0], name))
     import_member (arguments);
 }
