@@ -284,6 +284,8 @@ libdmio_util_la_LIBADD = $(LIBUDEV_LIBS)
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
 	volume/assemble.c \
+	volume/backup-header.c \
+	volume/backup-header.h \
 	volume/backups.c \
 	volume/backups.h \
 	volume/claim.c \

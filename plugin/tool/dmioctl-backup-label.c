@@ -16,24 +16,10 @@
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-label.h"
 #include "tool/dmioctl-die.h"
-#include "volume/contents.h"
 #include "volume/label.h"
 #include "volume/sidecar.h"
 
-#define MAGIC "DMIO BAK"
-#define FORMAT 1
-#define BLOCK_SECTORS ((sector_t)BACKUP_BLOCK / DM_IO_SECTOR_SIZE)
 #define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
-
-/* All that counts is in the first sector, so it is not torn. */
-struct stored_header {
-  char magic[8];
-  uint64_t format, state, volume, piece, instant, mtime, writer, table_hash;
-  char uuid[40], name[184];
-  uint64_t hash;
-  char unused[BACKUP_BLOCK - 304];
-};
-G_STATIC_ASSERT (sizeof (struct stored_header) == BACKUP_BLOCK);
 
 static uint64_t
 table_blocks (struct pieces pieces)
@@ -44,13 +30,13 @@ table_blocks (struct pieces pieces)
 static sector_t
 label_sectors (struct pieces pieces)
 {
-  return (1 + table_blocks (pieces)) * BLOCK_SECTORS;
+  return (1 + table_blocks (pieces)) * BACKUP_SECTORS;
 }
 
 uint64_t
 backup_label_least_bytes (struct pieces pieces)
 {
-  return (pieces.volume + label_sectors (pieces) + BLOCK_SECTORS - 1) / BLOCK_SECTORS *
+  return (pieces.volume + label_sectors (pieces) + BACKUP_SECTORS - 1) / BACKUP_SECTORS *
          BACKUP_BLOCK;
 }
 
@@ -64,20 +50,14 @@ backup_label_flaw (const struct backup_header *h)
 static sector_t
 header_at (const struct backup_label *l)
 {
-  return l->is_sidecar ? 0 : (l->region.count / BLOCK_SECTORS - 1) * BLOCK_SECTORS;
+  return backup_header_at (&l->region, l->is_sidecar);
 }
 
 static sector_t
 table_at (const struct backup_label *l)
 {
-  return l->is_sidecar ? BLOCK_SECTORS :
-                         header_at (l) - table_blocks (l->header.pieces) * BLOCK_SECTORS;
-}
-
-static uint64_t
-hash_header (const struct stored_header *s)
-{
-  return XXH3_64bits (s, offsetof (struct stored_header, hash));
+  return l->is_sidecar ? BACKUP_SECTORS :
+                         header_at (l) - table_blocks (l->header.pieces) * BACKUP_SECTORS;
 }
 
 static uint64_t
@@ -93,28 +73,11 @@ hash_table (const struct backup_label *l)
 static bool
 read_header (const struct backup_label *l, struct backup_header *h)
 {
-  struct stored_header s;
+  const enum backup_found found = backup_header_read (&l->region, l->is_sidecar, h);
 
-  if (l->region.count < BLOCK_SECTORS ||
-      contents_read (&l->region, header_at (l), BLOCK_SECTORS, &s) != CONTENTS_DATA ||
-      memcmp (s.magic, MAGIC, sizeof s.magic) != 0 || GUINT64_FROM_LE (s.hash) != hash_header (&s))
-    return false;
-
-  const uint64_t state = GUINT64_FROM_LE (s.state);
-  if (GUINT64_FROM_LE (s.format) != FORMAT || state < BACKUP_NEW || state > BACKUP_CHANGED)
+  if (found == BACKUP_OF_LATER_RELEASE)
     die ("%s: is a backup of a later release of dmio; use that", l->region.bdev->name);
-  *h = (struct backup_header){
-    .state = state,
-    .pieces = { GUINT64_FROM_LE (s.volume), GUINT64_FROM_LE (s.piece) },
-    .instant = GUINT64_FROM_LE (s.instant),
-    .mtime = GUINT64_FROM_LE (s.mtime),
-    .writer = GUINT64_FROM_LE (s.writer),
-    .table_hash = GUINT64_FROM_LE (s.table_hash),
-  };
-  memcpy (h->uuid, s.uuid, sizeof h->uuid - 1);
-  memcpy (h->name, s.name, sizeof h->name - 1);
-  return pieces_are_valid (h->pieces) && g_uuid_string_is_valid (h->uuid) &&
-         g_utf8_validate (h->name, -1, NULL) &&
+  return found == BACKUP_FOUND &&
          label_sectors (h->pieces) + (l->is_sidecar ? 0 : h->pieces.volume) <= l->region.count;
 }
 
@@ -177,7 +140,7 @@ backup_label_load (struct backup_label *l)
   const uint64_t blocks = table_blocks (l->header.pieces);
 
   backup_label_resize (l, l->header.pieces);
-  backup_io (&l->region, DM_IO_READ, table_at (l), blocks * BLOCK_SECTORS, l->digests);
+  backup_io (&l->region, DM_IO_READ, table_at (l), blocks * BACKUP_SECTORS, l->digests);
   if (l->header.state == BACKUP_WHOLE && hash_table (l) != l->header.table_hash) {
     note ("%s: the digests in the label are damaged", l->region.bdev->name);
     l->header.state = BACKUP_NEW;
@@ -263,9 +226,9 @@ backup_label_attach (struct backup_label *l, const char *path, const struct io_r
 }
 
 static void
-store_header (const struct backup_label *l, struct stored_header *s)
+store_header (const struct backup_label *l, char block[BACKUP_BLOCK])
 {
-  backup_io (&l->region, DM_IO_WRITE, header_at (l), BLOCK_SECTORS, s);
+  backup_io (&l->region, DM_IO_WRITE, header_at (l), BACKUP_SECTORS, block);
   backup_io_flush (&l->region);
 }
 
@@ -273,25 +236,12 @@ void
 backup_label_write_header (struct backup_label *l, enum backup_state state)
 {
   struct backup_header *h = &l->header;
+  char block[BACKUP_BLOCK];
 
   h->state = state;
   h->table_hash = state == BACKUP_WHOLE ? hash_table (l) : 0;
-
-  struct stored_header s = {
-    .format = GUINT64_TO_LE (FORMAT),
-    .state = GUINT64_TO_LE (state),
-    .volume = GUINT64_TO_LE (h->pieces.volume),
-    .piece = GUINT64_TO_LE (h->pieces.each),
-    .instant = GUINT64_TO_LE (h->instant),
-    .mtime = GUINT64_TO_LE (h->mtime),
-    .writer = GUINT64_TO_LE (h->writer),
-    .table_hash = GUINT64_TO_LE (h->table_hash),
-  };
-  memcpy (s.magic, MAGIC, sizeof s.magic);
-  g_strlcpy (s.uuid, h->uuid, sizeof s.uuid);
-  g_strlcpy (s.name, h->name, sizeof s.name);
-  s.hash = GUINT64_TO_LE (hash_header (&s));
-  store_header (l, &s);
+  backup_header_encode (h, block);
+  store_header (l, block);
 }
 
 /* Scattered changes have many blocks, and a distant server should get them at once. */
@@ -300,7 +250,7 @@ backup_label_write_table (struct backup_label *l)
 {
   const uint64_t blocks = table_blocks (l->header.pieces);
   const struct io_region table = { l->region.bdev, l->region.sector + table_at (l),
-                                   blocks * BLOCK_SECTORS };
+                                   blocks * BACKUP_SECTORS };
   g_autoptr (GPtrArray) batch = g_ptr_array_new_with_free_func (g_free);
 
   for (uint64_t i = 0; i < blocks; i++)
@@ -312,7 +262,7 @@ backup_label_write_table (struct backup_label *l)
       l->unsaved[i] = false;
     }
   if (batch->len > 0) {
-    backup_io_write (&table, (struct pieces){ table.count, BLOCK_SECTORS }, batch);
+    backup_io_write (&table, (struct pieces){ table.count, BACKUP_SECTORS }, batch);
     backup_io_flush (&l->region);
   }
 }
@@ -329,7 +279,7 @@ backup_label_write_anew (struct backup_label *l, enum backup_state state)
 void
 backup_label_erase (struct backup_label *l)
 {
-  store_header (l, &(struct stored_header){ .format = 0 });
+  store_header (l, (char[BACKUP_BLOCK]){ 0 });
   if (l->is_sidecar && unlink (l->region.bdev->name) == -1)
     note ("%s: is not needed any more, but cannot be removed: %m", l->region.bdev->name);
   detach (l);

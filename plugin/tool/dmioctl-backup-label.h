@@ -11,30 +11,7 @@
 #ifndef DMIOCTL_BACKUP_LABEL_H
 #define DMIOCTL_BACKUP_LABEL_H
 
-#include "volume/pieces.h"
-#include "volume/spec.h"
-
-#define BACKUP_SIDECAR ".dmbackup"
-#define BACKUP_CLONE ".dmnew"
-#define BACKUP_BLOCK 4096
-
-/* The format stores these numbers. */
-enum backup_state {
-  BACKUP_NEW = 1, /* the table means nothing */
-  BACKUP_WRITING, /* each digest is true, or DIGEST_UNKNOWN */
-  BACKUP_WHOLE,
-  BACKUP_CHANGED, /* somebody else has written to the image */
-};
-
-struct backup_header {
-  enum backup_state state;
-  struct pieces pieces;
-  uint64_t instant; /* of the last whole image, in nsec since 1970; or 0 */
-  uint64_t mtime;   /* of a whole image with a sidecar */
-  uint64_t writer;  /* random, for each backup */
-  uint64_t table_hash;
-  char uuid[40], name[184]; /* of the volume */
-};
+#include "volume/backup-header.h"
 
 struct backup_label {
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */

@@ -20,6 +20,7 @@
 #include "block-device/file/open-file.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
+#include "volume/backup-header.h"
 #include "volume/contents.h"
 #include "volume/disk-label.h"
 #include "volume/foreign.h"
@@ -366,6 +367,7 @@ take_file (struct place *place, uint64_t size)
 
   if (!place_remove_sidecars (place))
     die_of (place, "the files of another mirror are still beside it");
+  backup_header_discard (place->dev.spec, &place->dev.region, place->dev.region.count);
   if (place->dev.spec->is_log) {
     place->is_made = place->is_missing || !place->is_zero || place->size == 0;
     if (place->is_made && !remove_file (path))
