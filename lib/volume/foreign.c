@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "dm-log/log-describe.h"
+#include "volume/backup-header.h"
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/identity.h"
@@ -43,6 +44,13 @@ foreign_clear (struct foreign *foreign)
 {
   g_clear_pointer (&foreign->uuid, g_free);
   g_clear_pointer (&foreign->evidence, g_free);
+}
+
+static void
+found_backup (struct search *s, const struct backup_header *h)
+{
+  s->found.uuid = g_strdup (h->uuid);
+  s->found.evidence = g_strdup_printf ("holds a backup of mirror %s", h->uuid);
 }
 
 /* True if a valid copy of another log is in WHERE; then *D is to be cleared. */
@@ -153,6 +161,7 @@ search_device (struct search *s)
   const sector_t size = s->device.count, tail = size - MIN (size, TAIL_SECTORS);
   const sector_t spot =
     MAX (2 * LOG_BLOCK, dm_bdev_block_size (s->device.bdev)) / DM_IO_SECTOR_SIZE;
+  struct backup_header backup;
   sector_t at;
 
   scan (s, s->region->sector, spot);
@@ -161,6 +170,8 @@ search_device (struct search *s)
   scan (s, tail, TAIL_SECTORS);
   for (at = (size - MIN (size, SPARSE_SECTORS)) / MIB * MIB; at < tail; at += MIB)
     scan (s, at, spot);
+  if (s->found.uuid == NULL && !s->unreadable && backup_header_behind (s->region, &backup))
+    found_backup (s, &backup);
 }
 
 /*----------------------------------------------------------------------
@@ -180,8 +191,11 @@ try_sidecar (struct search *s, const char *file)
 {
   g_autofree char *path = g_strconcat (file, SIDECAR_LOG, NULL);
   struct log_description d;
+  struct backup_header backup;
   struct io_region where;
 
+  if (s->found.uuid == NULL && s->region->count > 0 && backup_header_beside (file, &backup))
+    found_backup (s, &backup);
   if (s->found.uuid != NULL || sidecar_file_mode (path) == 0)
     return;
   where = sidecar_open_to_read (path, NULL);

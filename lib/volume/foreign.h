@@ -4,8 +4,8 @@
  */
 
 /* Whether a region is a leg or a log of another mirror, which need not be running.  Only a copy of
- * its log shows that: in the region, elsewhere on its device, or in a sidecar.  These functions
- * only read, and any thread can call them.
+ * its log shows that: in the region, elsewhere on its device, or in a sidecar.  A backup counts,
+ * too, of whatever mirror.  These functions only read, and any thread can call them.
  */
 
 #ifndef DMIO_FOREIGN_H

@@ -15,6 +15,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "volume/backup-header.h"
 #include "volume/identity.h"
 #include "volume/legs-private.h"
 #include "volume/overwrite.h"
@@ -505,6 +506,8 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
     return -1;
   if (!was_open)
     replica = bdev_replica (row->dev.region.bdev);
+  if (forced && !was_open)
+    backup_header_discard (row->dev.spec, &row->dev.region, dm_mirror_sectors (legs->mirror));
   legs_set (legs, &row->discarding, forced && (!known || j.is_claimed));
   announce (legs, row, replica);
   slot = dm_mirror_add (legs->mirror, &leg, error);

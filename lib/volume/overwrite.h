@@ -7,7 +7,7 @@
  * of the log.
  *
  * - What is mounted, or behind a loop device in use, is refused.
- * - A leg or a log of another mirror is refused, unless the user says --overwrite.
+ * - A leg or a log of another mirror, or a backup, is refused, unless the user says --overwrite.
  * - Of anything else that is recognised the user is told, or asked if the client can do that.
  *
  * These functions write nothing, and any thread can call them.  Those that return bool return false
