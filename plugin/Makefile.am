@@ -120,6 +120,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-backup-target.h \
 	tool/dmioctl-backup-verify.c \
 	tool/dmioctl-backup-verify.h \
+	tool/dmioctl-backup-watch.c \
+	tool/dmioctl-backup-watch.h \
 	tool/dmioctl-backup.c \
 	tool/dmioctl-backup.h \
 	tool/dmioctl-check.c \

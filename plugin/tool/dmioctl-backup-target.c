@@ -13,6 +13,7 @@
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-target.h"
 #include "tool/dmioctl-backup-verify.h"
+#include "tool/dmioctl-backup-watch.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
 #include "volume/contents.h"
@@ -31,6 +32,8 @@ struct target {
   char *path;              /* of a file that has a sidecar, or is to get one; else NULL */
   struct place *clone;     /* or NULL */
   struct io_region *image; /* of the one that is written */
+  struct watch *watch;     /* likewise */
+  bool is_cloned_suspect;  /* the watch of the last image had a sign when that was cloned */
   struct backup_label label;
   bool is_resized; /* the label has another size than the stored one */
   bool is_begun;
@@ -118,6 +121,7 @@ start_afresh (struct target *t, char *holds)
     place->is_missing = false;
     place_lock (place, t->devices);
   }
+  t->watch = watch_new (t->image->bdev, t->path != NULL);
   backup_label_resize (&t->label, t->o.pieces);
   for (uint64_t i = 0; place->is_zero && i < pieces_count (t->o.pieces); i++)
     backup_label_set (&t->label, i, digest_of (NULL, pieces_sectors (t->o.pieces, i)));
@@ -178,6 +182,7 @@ go_on (struct target *t)
   if (t->path != NULL)
     clone_tidy (t->path);
   await_late_writes (t);
+  t->watch = watch_new (t->image->bdev, t->path != NULL);
   backup_label_load (&t->label);
   check_unchanged (t);
   t->is_resized = pieces.volume != t->label.header.pieces.volume;
@@ -215,6 +220,7 @@ target_open (const char *text, const struct target_options *options)
 void
 target_close (struct target *t)
 {
+  watch_free (t->watch);
   backup_label_close (&t->label);
   if (t->clone != NULL) {
     place_close (t->clone, t->devices);
@@ -259,6 +265,9 @@ open_clone (struct target *t, const char *path)
   t->clone = place_new (text, false);
   place_lock (t->clone, t->devices);
   t->image = &t->clone->dev.region;
+  t->is_cloned_suspect = watch_look (t->watch);
+  watch_free (t->watch);
+  t->watch = watch_new (t->image->bdev, true);
 }
 
 void
@@ -281,8 +290,10 @@ target_begin (struct target *t)
     backup_label_write_anew (&t->label, BACKUP_WRITING);
   else
     backup_label_write_header (&t->label, BACKUP_WRITING);
+  watch_look (t->watch);
   if (t->path != NULL)
     backup_io_resize (t->image, t->label.header.pieces.volume);
+  watch_resume (t->watch);
 }
 
 /* A server that knows no terms keeps no second writer out. */
@@ -291,6 +302,8 @@ check_alone (const struct target *t)
 {
   if (bdev_place (t->image->bdev) != BDEV_IN_PLACE)
     die_of (t, "was moved or deleted meanwhile; try again");
+  if (bdev_place (t->label.region.bdev) != BDEV_IN_PLACE)
+    die_of (t, "its label was moved or deleted meanwhile; put that back, or say --overwrite");
   if (!backup_label_is_ours (&t->label))
     die_of (t, "its label cannot be read, or another backup has written it meanwhile; try again "
                "with --full");
@@ -304,8 +317,10 @@ target_flush (struct target *t)
     return;
   check_alone (t);
   backup_label_write_table (&t->label);
+  watch_look (t->watch);
   backup_io_write (t->image, t->label.header.pieces, t->batch);
   backup_io_flush (t->image);
+  watch_resume (t->watch);
   for (unsigned int i = 0; i < t->batch->len; i++) {
     const struct piece *piece = t->batch->pdata[i];
 
@@ -341,6 +356,23 @@ target_put (void *target, struct piece *piece)
     target_flush (t);
 }
 
+/* B5 for the time of this backup.  The stored digests stay, so the next one finds the change too.
+ */
+static void
+check_unedited (struct target *t)
+{
+  const bool is_suspect = t->is_cloned_suspect || watch_look (t->watch) ||
+                          (t->path == NULL && backup_samples_differ (&t->label, t->image));
+
+  if (!is_suspect || backup_verify (&t->label, t->image) == 0)
+    return;
+  backup_label_write_header (&t->label, BACKUP_CHANGED);
+  if (t->clone == NULL || t->is_cloned_suspect)
+    t->o.broken (t->o.context);
+  die_of (
+    t, "was changed by somebody else during the backup; end that program, and then " OR_OVERWRITE);
+}
+
 void
 target_seal (struct target *t, uint64_t instant)
 {
@@ -355,10 +387,11 @@ target_seal (struct target *t, uint64_t instant)
   const int err = t->path != NULL ? -bdev_stamp (t->image->bdev, &stamp) : 0;
   if (err != 0)
     die_of (t, "cannot be flushed: %s; mend that, and try again", g_strerror (err));
+  clock_await_tick (); /* so that a later change shows in the mtime */
+  check_unedited (t);
   t->label.header.mtime = stamp.mtime;
   t->label.header.instant = instant;
   backup_label_write_header (&t->label, BACKUP_WHOLE);
   if (t->clone != NULL)
     clone_promote (t->path);
-  clock_await_tick (); /* so that a later change shows in the mtime */
 }

@@ -30,17 +30,13 @@ has_its_stamp (const struct backup_label *l, const struct io_region *image)
 }
 
 bool
-backup_is_suspect (const struct backup_label *l, const struct io_region *image)
+backup_samples_differ (const struct backup_label *l, const struct io_region *image)
 {
   const struct pieces pieces = l->header.pieces;
   const double stride = (double)pieces_count (pieces) / RANDOM_SAMPLES;
   /* Partition tables, and superblocks on the whole device or in its first partition. */
   const sector_t telling[] = { 0, 128, 2048, 2048 + 128, pieces.volume - 1 };
 
-  if (l->header.state == BACKUP_CHANGED ||
-      (l->header.state != BACKUP_WHOLE && !bdev_is_on_server (image->bdev)) ||
-      (l->is_sidecar && !has_its_stamp (l, image)))
-    return true;
   for (size_t i = 0; i < G_N_ELEMENTS (telling); i++)
     if (differs (l, image, telling[i] / pieces.each))
       return true;
@@ -48,6 +44,14 @@ backup_is_suspect (const struct backup_label *l, const struct io_region *image)
     if (differs (l, image, (uint64_t)((i + g_random_double ()) * stride)))
       return true;
   return false;
+}
+
+bool
+backup_is_suspect (const struct backup_label *l, const struct io_region *image)
+{
+  return l->header.state == BACKUP_CHANGED ||
+         (l->header.state != BACKUP_WHOLE && !bdev_is_on_server (image->bdev)) ||
+         (l->is_sidecar && !has_its_stamp (l, image)) || backup_samples_differ (l, image);
 }
 
 uint64_t

@@ -12,6 +12,7 @@
 
 /* A quick look, by its stamp and by samples: true if somebody else may have written to IMAGE. */
 extern bool backup_is_suspect (const struct backup_label *l, const struct io_region *image);
+extern bool backup_samples_differ (const struct backup_label *l, const struct io_region *image);
 
 /* Read all of it.  Returns the bytes of the pieces that differ, whose digests become unknown. */
 extern uint64_t backup_verify (struct backup_label *l, const struct io_region *image);
