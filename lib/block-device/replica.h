@@ -42,6 +42,7 @@
 #define REPLICA_CREATE "@create="   /* after an export, and before its size in bytes */
 #define REPLICA_DISCARD "@discard=" /* and the token that came with REPLICA_DONE of that */
 #define REPLICA_LIST "@list"        /* lines of REPLICA_DONE: an export, its size, its host */
+#define REPLICA_GROW "@grow="       /* for a backup: "SIZE.TAIL", and TAIL bytes stay at its end */
 #define REPLICA_ANSWER "dmio-leg answers\n"
 #define REPLICA_DONE "done "
 #define REPLICA_EXISTS "exists "
