@@ -211,3 +211,12 @@ machine_discard (const char *text, uint32_t token, unsigned int timeout, char **
 
   return answer != NULL;
 }
+
+bool
+machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout, char **error)
+{
+  g_autofree char *question = g_strdup_printf (REPLICA_GROW "%" PRIu64 ".%" PRIu64, size, tail);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
+
+  return answer != NULL;
+}

@@ -56,4 +56,9 @@ extern bool machine_create (const char *text, unsigned int timeout, uint64_t *si
 /* Take that back. */
 extern bool machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error);
 
+/* Give the export of a backup SIZE bytes, which is at least TAIL more than it has.  Its last TAIL
+ * bytes are copied to the new end. */
+extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
+                          char **error);
+
 #endif /* DMIO_VOLUME_MACHINE_H */

@@ -22,11 +22,15 @@
 #include "leg/directory.h"
 #include "leg/label-file.h"
 #include "text/log.h"
+#include "volume/machine.h"
 
 #define IMAGE ".img"
 
 /* A copy of the log has room for a volume to grow, whatever its size. */
 #define LOG_ALLOWANCE (UINT64_C (256) << 20)
+
+/* The label of a backup of 128 TiB. */
+#define MAX_TAIL (UINT64_C (1) << 30)
 
 struct entry {
   struct export *export;
@@ -240,6 +244,14 @@ count_others (struct directory *d, const char *name)
 }
 
 static char *
+too_large (const struct directory_options *o)
+{
+  return ANSWER (REPLICA_REFUSED,
+                 "its leg server allows %" PRIu64 " bytes; start that with a larger max-size=\n",
+                 o->max_size);
+}
+
+static char *
 create (struct directory *d, const char *name, const char *path, const char *number)
 {
   const struct directory_options *o = d->options;
@@ -255,9 +267,7 @@ create (struct directory *d, const char *name, const char *path, const char *num
   if (number[strspn (number, G_CSET_DIGITS)] != '\0' || size == 0 || size % DM_IO_SECTOR_SIZE != 0)
     return ANSWER (REPLICA_REFUSED, "a size is a positive multiple of %d\n", DM_IO_SECTOR_SIZE);
   if (size > most)
-    return ANSWER (REPLICA_REFUSED,
-                   "its leg server allows %" PRIu64 " bytes; start that with a larger max-size=\n",
-                   o->max_size);
+    return too_large (o);
   if (count_others (d, name) >= o->max_replicas)
     return ANSWER (REPLICA_REFUSED,
                    "its leg server has the %u replicas that it allows; remove one, or start that "
@@ -307,15 +317,74 @@ discard (struct directory *d, const char *name, const char *path, const char *to
   return ANSWER (REPLICA_DONE, "%s\n", name);
 }
 
+/* The write itself makes the file larger, so that it ends with its tail before and after.  Returns
+ * 0 or an errno. */
+static int
+move_tail (int fd, off_t old, off_t size, ssize_t tail)
+{
+  void *data = g_try_malloc (tail + 1);
+
+  if (data == NULL)
+    return ENOMEM;
+
+  const ssize_t got = pread (fd, data, tail, old - tail);
+  const ssize_t put = got == tail ? pwrite (fd, data, tail, size - tail) : 0;
+  int err = 0;
+  if (got != tail)
+    err = EIO;
+  else if (put != tail)
+    err = put == -1 ? errno : ENOSPC;
+  else if (ftruncate (fd, size) == -1 || fsync (fd) == -1)
+    err = errno;
+  g_free (data);
+  return err != 0 && ftruncate (fd, old) == -1 ? errno : err;
+}
+
+static char *
+grow (struct directory *d, const char *name, const char *path, const char *numbers)
+{
+  const struct entry *entry =
+    g_str_has_suffix (name, MACHINE_BACKUP REPLICA_LEG) ? find (d, name) : NULL;
+  g_auto (GStrv) words = g_strsplit (numbers, ".", -1);
+  const uint64_t old = size_of (d, name);
+  struct term_report report;
+  uint64_t size, tail;
+
+  if (entry == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such backup");
+  if (g_strv_length (words) != 2 ||
+      !g_ascii_string_to_unsigned (words[1], 10, 0, MIN (old, MAX_TAIL), &tail, NULL) ||
+      !g_ascii_string_to_unsigned (words[0], 10, old + tail, UINT64_MAX, &size, NULL) ||
+      size % DM_IO_SECTOR_SIZE != 0)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "it grows by whole sectors, and by at least its tail");
+  if (size > d->options->max_size)
+    return too_large (d->options);
+  export_report (entry->export, &report);
+  if (report.in_use)
+    return ANSWER (REPLICA_REFUSED, "host %s is using it; end that first\n",
+                   term_host (&report.term));
+
+  const int fd = open (path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+  const int err = fd == -1 ? errno : move_tail (fd, (off_t)old, (off_t)size, (ssize_t)tail);
+  if (fd != -1)
+    close (fd);
+  if (err != 0)
+    return ANSWER (REPLICA_REFUSED, "%s cannot be made larger: %s\n", path, g_strerror (err));
+  bdev_grown (export_bdev (entry->export));
+  g_message ("%s: has grown to %" PRIu64 " bytes", path, size);
+  return ANSWER (REPLICA_DONE, "%" PRIu64 "\n", size);
+}
+
 char *
 directory_answer (struct directory *d, const char *name, bool may_change)
 {
   const char *question = name + strcspn (name, "@");
   const bool creates = g_str_has_prefix (question, REPLICA_CREATE);
+  const bool grows = g_str_has_prefix (question, REPLICA_GROW);
   g_autofree char *export = g_strndup (name, question - name), *path = path_of (d, export);
 
   const bool lists = strcmp (name, REPLICA_LIST) == 0;
-  if (!lists && !creates && !g_str_has_prefix (question, REPLICA_DISCARD))
+  if (!lists && !creates && !grows && !g_str_has_prefix (question, REPLICA_DISCARD))
     return NULL;
   if (!lists && path == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n",
@@ -326,6 +395,7 @@ directory_answer (struct directory *d, const char *name, bool may_change)
   pthread_mutex_lock (&d->lock);
   char *answer = lists   ? list (d) :
                  creates ? create (d, export, path, question + strlen (REPLICA_CREATE)) :
+                 grows   ? grow (d, export, path, question + strlen (REPLICA_GROW)) :
                            discard (d, export, path, question + strlen (REPLICA_DISCARD));
   pthread_mutex_unlock (&d->lock);
   return answer;

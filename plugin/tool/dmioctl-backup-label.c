@@ -40,6 +40,12 @@ backup_label_least_bytes (struct pieces pieces)
          BACKUP_BLOCK;
 }
 
+uint64_t
+backup_label_bytes (struct pieces pieces)
+{
+  return label_sectors (pieces) * DM_IO_SECTOR_SIZE;
+}
+
 const char *
 backup_label_flaw (const struct backup_header *h)
 {

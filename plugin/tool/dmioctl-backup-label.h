@@ -23,6 +23,8 @@ struct backup_label {
 
 /* The size of an image with its label at the end. */
 extern uint64_t backup_label_least_bytes (struct pieces pieces);
+/* That of the label alone. */
+extern uint64_t backup_label_bytes (struct pieces pieces);
 /* Not 0 if the leg server of IMAGE knows it as a member of a mirror (Q1). */
 extern uint64_t backup_label_replica (const struct io_region *image);
 /* Why the image is not whole. */

@@ -17,6 +17,7 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
 #include "volume/contents.h"
+#include "volume/machine.h"
 
 /* Up to two batches are sent again after an interruption. */
 #define BATCH_BYTES ((size_t)32 << 20)
@@ -58,6 +59,28 @@ take_label (struct target *t, const char *path)
 /*----------------------------------------------------------------------
  * May it be taken?
  */
+
+/* A machine makes the export of a backup larger.  TAIL is the size of the label that it has, or 0.
+ */
+static void
+make_room (struct target *t, struct pieces pieces, uint64_t tail)
+{
+  const struct spec *spec = t->place->dev.spec;
+  const uint64_t needed = backup_label_least_bytes (pieces);
+  g_autofree char *name = machine_volume_of (spec->text, REPLICA_LEG), *why = NULL;
+
+  if (t->place->size >= needed || name == NULL || !g_str_has_suffix (name, MACHINE_BACKUP) ||
+      spec->has_sector || spec->has_count || t->place->size % BACKUP_BLOCK != 0)
+    return;
+  place_close (t->place, t->devices);
+  if (!machine_grow (spec->text, MAX (needed, t->place->size + tail), tail, t->o.timeout, &why))
+    die_of (t,
+            "is too small, and its leg server does not make it larger (upgrade one that knows no "
+            "backups): %s",
+            why);
+  place_lock (t->place, t->devices);
+  backup_label_attach (&t->label, NULL, t->image);
+}
 
 static void
 check_room (const struct target *t, struct pieces pieces)
@@ -108,6 +131,8 @@ start_afresh (struct target *t, char *holds)
     g_free (place->holds);
     place->holds = holds;
   }
+  if (place->holds == NULL || t->o.overwrite)
+    make_room (t, t->o.pieces, 0);
   check_room (t, t->o.pieces);
   if (place->holds != NULL && !t->o.overwrite)
     die_of (t, "%s; " OR_OVERWRITE, place->holds);
@@ -178,6 +203,7 @@ go_on (struct target *t)
 
   if (!t->label.is_sidecar)
     g_clear_pointer (&t->path, g_free);
+  make_room (t, pieces, backup_label_bytes (t->label.header.pieces));
   check_room (t, pieces);
   if (t->path != NULL)
     clone_tidy (t->path);
