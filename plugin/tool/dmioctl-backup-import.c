@@ -16,7 +16,7 @@
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-place.h"
 
-#define ANYWAY "use another backup, or 'dmioctl create --from' to copy it as it is"
+#define ANYWAY "use another backup, or 'dmioctl create --salvage --from' to copy it as it is"
 
 struct adoption {
   struct devices *devices;

@@ -458,10 +458,12 @@ command_create (char **arguments)
                         .registration = { .legs = legs, .logs = logs } };
   g_autofree char *uuid = NULL;
 
+  if (options.salvage && options.from == NULL)
+    die ("--salvage needs --from BACKUP");
   if (options.from != NULL) {
     probe_or_die (options.from, 0);
     image_open (&c.image, options.from);
-    if (!image_is_backup (&c.image))
+    if (!image_is_backup (&c.image, options.salvage))
       machines_tell_of_image (&c.image);
   }
   if (!name_machines (&c, arguments + 1, wanted, (GPtrArray *[]){ leg_exports, log_exports }))

@@ -213,14 +213,20 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
 }
 
 bool
-image_is_backup (struct image *image)
+image_is_backup (struct image *image, bool salvage)
 {
   struct backup_label label;
   const bool is_backup = backup_label_find (&label, image->spec, &image->region);
+  const char *flaw = !is_backup && label.is_sidecar ? "its label is damaged" : NULL;
 
   if (is_backup && !backup_is_whole (&label, &image->region, true))
-    note ("--from %s: is a backup that is not whole: %s", image->spec->text,
-          backup_label_flaw (&label.header));
+    flaw = backup_label_flaw (&label.header);
+  if (flaw != NULL && !salvage)
+    die ("--from %s: is a backup that is not whole: %s; use another backup, or say --salvage to "
+         "copy it as it is",
+         image->spec->text, flaw);
+  if (flaw != NULL)
+    note ("--from %s: is a backup that is not whole: %s", image->spec->text, flaw);
   if (is_backup && !label.is_sidecar) {
     image->region.count = label.header.pieces.volume;
     image->size = image->region.count * DM_IO_SECTOR_SIZE;

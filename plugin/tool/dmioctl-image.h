@@ -29,7 +29,7 @@ extern void image_close (struct image *image);
 extern bool image_copy (const struct image *image, struct volume *volume, bool is_zero,
                         char **error);
 
-/* If so, its label is left out, and the user is warned unless it is whole. */
-extern bool image_is_backup (struct image *image);
+/* If so, its label is left out.  Exits if it is not whole, unless SALVAGE. */
+extern bool image_is_backup (struct image *image, bool salvage);
 
 #endif /* DMIOCTL_IMAGE_H */

@@ -108,6 +108,8 @@ static const GOptionEntry create_options[] = {
     "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
   { "from", 0, 0, G_OPTION_ARG_FILENAME, &options.from,
     "Copy this raw image to the volume", "IMAGE" },
+  { "salvage", 0, 0, G_OPTION_ARG_NONE, &options.salvage,
+    "Copy it also if it is a backup that is not whole", NULL },
   { "log", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &options.logs,
     "Keep a copy of the log there, and not beside the files; can be repeated", "SPEC" },
   { "no-integrity", 0, 0, G_OPTION_ARG_NONE, &options.no_integrity,
