@@ -37,13 +37,37 @@ discard (const char *path, const char *suffix)
     die ("%s: is left of a backup that has failed, and cannot be removed: %m", file);
 }
 
+/* The sidecar is made first and removed last: it shows that the clone is ours. */
+static void
+discard_both (const char *path)
+{
+  discard (path, "");
+  discard (path, BACKUP_SIDECAR);
+}
+
+void
+clone_check_names (const char *path)
+{
+  g_autofree char *clone = g_strconcat (path, BACKUP_CLONE, NULL);
+  g_autofree char *sidecar = g_strconcat (clone, BACKUP_SIDECAR, NULL);
+  const enum backup_sidecar found = backup_label_look (sidecar);
+  struct stat st;
+
+  if (found == SIDECAR_IS_OTHER || (found == SIDECAR_IS_ABSENT && lstat (clone, &st) == 0))
+    die (
+      "%s: the backup needs this name for a file of its own; move it away, or name another place",
+      found == SIDECAR_IS_OTHER ? sidecar : clone);
+}
+
 void
 clone_tidy (const char *path)
 {
+  g_autofree char *sidecar = g_strconcat (path, BACKUP_CLONE, BACKUP_SIDECAR, NULL);
+
   if (backup_label_lags (path))
     promote (path, BACKUP_SIDECAR);
-  discard (path, BACKUP_SIDECAR);
-  discard (path, "");
+  else if (backup_label_look (sidecar) == SIDECAR_IS_OURS)
+    discard_both (path);
 }
 
 /* Returns 0 or an errno. */
@@ -64,11 +88,16 @@ char *
 clone_make (const char *path, const struct block_device *image)
 {
   g_autofree char *clone = g_strconcat (path, BACKUP_CLONE, NULL);
-  int err = -open_file_create (clone, 0, &image->file->st);
+  g_autofree char *sidecar = g_strconcat (clone, BACKUP_SIDECAR, NULL);
 
+  clone_check_names (path);
+
+  int err = -open_file_create (sidecar, BACKUP_BLOCK, &image->file->st);
+  if (err == 0)
+    err = -open_file_create (clone, 0, &image->file->st);
   if (err == 0 && (err = fill (clone, image)) == 0)
     return g_steal_pointer (&clone);
-  discard (path, "");
+  discard_both (path);
   if (err == ENOSPC || err == EDQUOT || err == EIO || err == ENOMEM)
     die ("%s: cannot be made, so the last image stays: %s; mend that, and try again", clone,
          g_strerror (err));

@@ -13,6 +13,9 @@
 
 #include "block-device/block-device.h"
 
+/* Exit if a file of somebody else has the name of the clone, or of its sidecar. */
+extern void clone_check_names (const char *path);
+
 /* Complete or remove what an earlier backup has left. */
 extern void clone_tidy (const char *path);
 

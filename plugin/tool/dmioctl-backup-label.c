@@ -16,6 +16,7 @@
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-label.h"
 #include "tool/dmioctl-die.h"
+#include "volume/contents.h"
 #include "volume/label.h"
 #include "volume/sidecar.h"
 
@@ -103,6 +104,25 @@ backup_label_lags (const char *path)
                     l.header.state == BACKUP_WHOLE && l.header.mtime == clock_nsec (st.st_mtim);
   backup_label_close (&l);
   return lags;
+}
+
+enum backup_sidecar
+backup_label_look (const char *path)
+{
+  struct backup_header h;
+  struct stat st;
+
+  if (lstat (path, &st) == -1)
+    return SIDECAR_IS_ABSENT;
+  if (!S_ISREG (st.st_mode) || st.st_size % BACKUP_BLOCK != 0)
+    return SIDECAR_IS_OTHER;
+
+  const struct io_region region = sidecar_open_to_read (path, NULL);
+  const bool is_ours =
+    region.bdev != NULL &&
+    (backup_header_read (&region, true, &h) == BACKUP_FOUND || contents_are_blank (&region));
+  dm_bdev_close (region.bdev);
+  return is_ours ? SIDECAR_IS_OURS : SIDECAR_IS_OTHER;
 }
 
 static char *

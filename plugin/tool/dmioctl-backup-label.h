@@ -58,4 +58,9 @@ extern bool backup_label_is_ours (const struct backup_label *l);
 /* True if a clone has taken the place of the file at PATH, but its sidecar has not followed. */
 extern bool backup_label_lags (const char *path);
 
+/* What is at the PATH of a sidecar.  A blank file is ours: a backup was killed when it had made it.
+ */
+enum backup_sidecar { SIDECAR_IS_ABSENT, SIDECAR_IS_OURS, SIDECAR_IS_OTHER };
+extern enum backup_sidecar backup_label_look (const char *path);
+
 #endif /* DMIOCTL_BACKUP_LABEL_H */

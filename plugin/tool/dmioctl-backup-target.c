@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "tool/dmioctl-backup-clone.h"
@@ -18,6 +19,7 @@
 #include "tool/dmioctl-place.h"
 #include "volume/contents.h"
 #include "volume/machine.h"
+#include "volume/sidecar.h"
 
 /* Up to two batches are sent again after an interruption. */
 #define BATCH_BYTES ((size_t)32 << 20)
@@ -101,6 +103,27 @@ check_room (const struct target *t, struct pieces pieces)
     die_of (t,
             "has blocks of %u bytes, which do not fit the volume or the label; name another place",
             block);
+}
+
+/* Not even --overwrite gives up a file that the user has not named, but for a damaged label. */
+static void
+check_names (const struct target *t, const char *sidecar)
+{
+  static const char *const reserved[] = { SIDECAR_LOG, SIDECAR_SUMS,   ".dmscrub",  ".dmterm",
+                                          ".dmlabel",  BACKUP_SIDECAR, BACKUP_CLONE };
+  struct stat st;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (reserved); i++)
+    if (g_str_has_suffix (t->path, reserved[i]))
+      die_of (t,
+              "names that end with %s are for the files that dmio keeps beside others; choose "
+              "another name",
+              reserved[i]);
+  if (t->place->is_missing && lstat (t->path, &st) == 0)
+    die_of (t, "is a symbolic link that leads nowhere; mount or make its file, or name another");
+  if (lstat (sidecar, &st) == 0 && !S_ISREG (st.st_mode))
+    die_of (t, "%s is no regular file, and its label needs that name; move it away", sidecar);
+  clone_check_names (t->path);
 }
 
 /* Why a target with a label is not the last backup of this volume, or NULL. */
@@ -230,14 +253,18 @@ target_open (const char *text, const struct target_options *options)
     t->path = spec_canonical_path (t->place->dev.spec);
   place_lock (t->place, t->devices);
 
+  g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
+  if (sidecar != NULL)
+    check_names (t, sidecar);
+
   const bool is_labelled = backup_label_find (&t->label, t->place->dev.spec, t->image);
   const bool is_ours = is_labelled && t->place->size > 0 && (holds = why_foreign (t)) == NULL;
   if (!is_ours || t->o.overwrite)
     t->o.check_place (t->o.context);
   if (is_ours)
     go_on (t);
-  else if (!is_labelled && t->label.is_sidecar && !contents_are_blank (&t->label.region))
-    start_afresh (t, g_strdup_printf ("%s is no valid label", t->label.region.bdev->name));
+  else if (!is_labelled && sidecar != NULL && backup_label_look (sidecar) == SIDECAR_IS_OTHER)
+    start_afresh (t, g_strdup_printf ("%s is no valid label", sidecar));
   else
     start_afresh (t, holds);
   return t;
