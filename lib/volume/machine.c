@@ -220,3 +220,21 @@ machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeo
 
   return answer != NULL;
 }
+
+char *
+machine_advise (const char *text, const char *why)
+{
+  AUTO_MACHINE m;
+  g_autofree char *error = NULL;
+  const bool may_be = machine_parse (&m, text) && why != NULL && strstr (why, "no export") != NULL;
+  g_auto (GStrv) exports = may_be ? machine_list (&m, 0, &error) : NULL;
+
+  if (exports == NULL)
+    return NULL;
+
+  const char *example = g_strv_length (exports) == 1 ? exports[0] : "NAME";
+  g_autofree char *name = g_strndup (example, replica_name_length (example));
+  g_autofree char *spec = machine_spec (&m, name, REPLICA_LEG);
+  return g_strdup_printf (
+    "is a machine; name a leg or backup that 'dmioctl list ADDRESS' shows, as in %s", spec);
+}

@@ -61,4 +61,8 @@ extern bool machine_discard (const char *text, uint32_t token, unsigned int time
 extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
                           char **error);
 
+/* The SPEC TEXT could not be opened, for the reason WHY.  If that is since it names a machine, what
+ * to name instead; else NULL. */
+extern char *machine_advise (const char *text, const char *why);
+
 #endif /* DMIO_VOLUME_MACHINE_H */

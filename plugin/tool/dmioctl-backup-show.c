@@ -49,6 +49,9 @@ backup_show_result (const char *target, const struct backup_header *h, uint64_t 
 
   if (options.as_json)
     print_json (object);
+  else if (sent > h->pieces.volume * DM_IO_SECTOR_SIZE)
+    printf ("backup %s: whole, as of %s; %s sent, as parts of the %s changed meanwhile\n", line,
+            time, part, all);
   else
     printf ("backup %s: whole, as of %s; %s of %s sent\n", line, time, part, all);
 }

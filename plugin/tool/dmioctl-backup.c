@@ -22,6 +22,7 @@
 #include "tool/dmioctl-backup.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-probe.h"
+#include "tool/dmioctl-register.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "volume/identity.h"
@@ -88,6 +89,21 @@ list_members (GVariant *status)
   add_members (texts, status, "spares", NULL);
   add_members (texts, log, "places", "place");
   return texts;
+}
+
+static void
+check_not_volume (const struct run *r)
+{
+  const char *name = value_get_string (r->status, "name");
+  g_autofree char *export = identity_of_uri (r->name);
+
+  if (export == NULL || name == NULL || mirror_check_name (name) != NULL)
+    return;
+
+  g_autoptr (Mirror) mirror = mirror_new (name);
+  g_autofree char *uri = mirror_uri (mirror), *own = identity_of_uri (uri);
+  if (g_strcmp0 (export, own) == 0 && register_is_of (mirror, value_get_string (r->status, "uuid")))
+    die ("backup '%s': is this mirror itself; name the place for its image", r->name);
 }
 
 /* By names alone: no member is touched. */
@@ -235,6 +251,7 @@ command_backup (char **arguments)
   if (!g_variant_lookup (status, "backups", "*", NULL))
     die ("the server is of a release without backups; stop it, and start it again");
   r.source = source_begin (stream, name);
+  check_not_volume (&r);
   check_not_member (&r);
   probe_or_die (arguments[0], r.timeout);
   r.spool = spool_new ();

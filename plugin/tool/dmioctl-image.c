@@ -24,6 +24,7 @@
 #include "tool/dmioctl-image.h"
 #include "volume/contents.h"
 #include "volume/label.h"
+#include "volume/machine.h"
 #include "volume/mounted.h"
 
 /* In bytes: the smallest hole, what is read at a time, and the most zeroes of one request. */
@@ -65,7 +66,7 @@ image_open (struct image *image, const char *text)
     die ("--from: %s", error);
   bdev = dm_bdev_open (image->spec->device, &options, &why);
   if (bdev == NULL)
-    die ("--from %s: %s", text, why != NULL ? why : strerror (errno));
+    die ("--from %s: %s", text, why != NULL ? machine_advise (text, why) ?: why : strerror (errno));
   image->region = contents_whole (bdev);
   image->size = bdev_size (bdev);
   if (image->spec->has_sector || image->spec->has_count) {

@@ -20,6 +20,7 @@
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/label.h"
+#include "volume/machine.h"
 
 static struct spec *
 region_of (struct spec *given)
@@ -50,7 +51,8 @@ member_open_region (const struct spec *spec)
   struct io_region region;
 
   if (bdev == NULL)
-    die ("%s: %s", spec->text, why != NULL ? why : strerror (errno));
+    die ("%s: %s", spec->text,
+         why != NULL ? machine_advise (spec->text, why) ?: why : strerror (errno));
   if (!spec->has_sector && !spec->has_count)
     return contents_whole (bdev);
   if (!spec_resolve (spec, bdev, &region, &error))

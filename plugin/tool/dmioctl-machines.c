@@ -363,6 +363,7 @@ machines_import (const char *text, const char *name)
   g_autoptr (JsonArray) list = json_array_new ();
   g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
   g_autoptr (GHashTable) silent = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+  g_autofree char *backup = g_strconcat (name != NULL ? name : "", MACHINE_BACKUP, NULL);
 
   if (why != NULL && strstr (why, "does not answer") != NULL)
     die ("%s", why);
@@ -371,7 +372,7 @@ machines_import (const char *text, const char *name)
   for (unsigned int i = 0; i < rows->len; i++) {
     const struct replica_row *row = rows->pdata[i];
 
-    if (name != NULL && strcmp (row->name, name) != 0)
+    if (name != NULL && strcmp (row->name, name) != 0 && strcmp (row->name, backup) != 0)
       continue;
     if (g_str_has_suffix (row->name, MACHINE_BACKUP)) {
       g_autofree char *spec = machine_spec (&m, row->name, REPLICA_LEG);
