@@ -323,6 +323,16 @@ open_clone (struct target *t, const char *path)
   t->watch = watch_new (t->image->bdev, true);
 }
 
+/* A new one would lack the digests. */
+static void
+check_sidecar_stays (const struct target *t)
+{
+  g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
+
+  if (sidecar != NULL && t->label.header.state != BACKUP_NEW && sidecar_file_mode (sidecar) == 0)
+    die_of (t, "its label was moved or deleted meanwhile; put that back, or say --overwrite");
+}
+
 void
 target_begin (struct target *t)
 {
@@ -331,6 +341,7 @@ target_begin (struct target *t)
   if (t->is_begun)
     return;
   t->is_begun = true;
+  check_sidecar_stays (t);
 
   g_autofree char *clone =
     t->path != NULL && state == BACKUP_WHOLE ? clone_make (t->path, t->image->bdev) : NULL;
@@ -355,8 +366,7 @@ check_alone (const struct target *t)
 {
   if (bdev_place (t->image->bdev) != BDEV_IN_PLACE)
     die_of (t, "was moved or deleted meanwhile; try again");
-  if (bdev_place (t->label.region.bdev) != BDEV_IN_PLACE)
-    die_of (t, "its label was moved or deleted meanwhile; put that back, or say --overwrite");
+  check_sidecar_stays (t);
   if (!backup_label_is_ours (&t->label))
     die_of (t, "its label cannot be read, or another backup has written it meanwhile; try again "
                "with --full");
