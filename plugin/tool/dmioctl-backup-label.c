@@ -80,7 +80,8 @@ hash_table (const struct backup_label *l)
 static bool
 read_header (const struct backup_label *l, struct backup_header *h)
 {
-  const enum backup_found found = backup_header_read (&l->region, l->is_sidecar, h);
+  const struct io_region region = l->region;
+  const enum backup_found found = backup_header_read (&region, l->is_sidecar, h);
 
   if (found == BACKUP_OF_LATER_RELEASE)
     die ("%s: is a backup of a later release of dmio; use that", l->region.bdev->name);
