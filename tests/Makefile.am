@@ -119,7 +119,9 @@ unit_tests = \
 plugin_tests = \
 	backup/test-disks.sh \
 	backup/test-files.sh \
+	backup/test-hung-leg.sh \
 	backup/test-instant.sh \
+	backup/test-mistakes.sh \
 	backup/test-servers.sh \
 	compat/test-stored.sh \
 	plugin/test-background.sh \

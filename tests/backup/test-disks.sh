@@ -74,6 +74,29 @@ for target in plain/image "$disk"; do
   (( broken >= 2 ))
 done
 
+# An edit during a backup is noticed, also if the clone has taken it along.
+for target in clones/image "$disk"; do
+  byte=$((byte + 1))
+  change "write -P $byte 0 4k"
+  exits 1 'during the backup' backup "$target" \
+    --exec "echo junk | dd of=$target bs=1 seek=3000000 conv=notrunc,fsync"
+  exits 1 'changed by somebody else' backup "$target"
+  dmioctl backup --overwrite "$target"
+  cmp -n 8M legs/a "$target"
+done
+
+# A disk with a backup becomes a leg only on the user's word.
+large=''
+make_regions 256M large.disk
+new_disk large large.disk
+dmioctl backup "$large"
+exits 1 'backup of mirror' add "$large"
+dmioctl add --overwrite "$large"
+dmioctl wait
+dmioctl fail 2
+dmioctl add 2
+dmioctl remove 2
+
 # What does not fit the spool is copied ahead of the instant.
 change 'write -P 200 0 8M'
 TMPDIR=$tmp/plain sends 8192 clones/image
