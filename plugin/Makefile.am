@@ -120,6 +120,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-backup-target.h \
 	tool/dmioctl-backup-verify.c \
 	tool/dmioctl-backup-verify.h \
+	tool/dmioctl-backup-watch.c \
+	tool/dmioctl-backup-watch.h \
 	tool/dmioctl-backup.c \
 	tool/dmioctl-backup.h \
 	tool/dmioctl-check.c \
@@ -162,6 +164,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-names.h \
 	tool/dmioctl-place.c \
 	tool/dmioctl-place.h \
+	tool/dmioctl-probe.c \
+	tool/dmioctl-probe.h \
 	tool/dmioctl-register.c \
 	tool/dmioctl-register.h \
 	tool/dmioctl-scrub.c \

@@ -11,30 +11,7 @@
 #ifndef DMIOCTL_BACKUP_LABEL_H
 #define DMIOCTL_BACKUP_LABEL_H
 
-#include "volume/pieces.h"
-#include "volume/spec.h"
-
-#define BACKUP_SIDECAR ".dmbackup"
-#define BACKUP_CLONE ".dmnew"
-#define BACKUP_BLOCK 4096
-
-/* The format stores these numbers. */
-enum backup_state {
-  BACKUP_NEW = 1, /* the table means nothing */
-  BACKUP_WRITING, /* each digest is true, or DIGEST_UNKNOWN */
-  BACKUP_WHOLE,
-  BACKUP_CHANGED, /* somebody else has written to the image */
-};
-
-struct backup_header {
-  enum backup_state state;
-  struct pieces pieces;
-  uint64_t instant; /* of the last whole image, in nsec since 1970; or 0 */
-  uint64_t mtime;   /* of a whole image with a sidecar */
-  uint64_t writer;  /* random, for each backup */
-  uint64_t table_hash;
-  char uuid[40], name[184]; /* of the volume */
-};
+#include "volume/backup-header.h"
 
 struct backup_label {
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
@@ -46,6 +23,8 @@ struct backup_label {
 
 /* The size of an image with its label at the end. */
 extern uint64_t backup_label_least_bytes (struct pieces pieces);
+/* That of the label alone. */
+extern uint64_t backup_label_bytes (struct pieces pieces);
 /* Not 0 if the leg server of IMAGE knows it as a member of a mirror (Q1). */
 extern uint64_t backup_label_replica (const struct io_region *image);
 /* Why the image is not whole. */
@@ -78,5 +57,10 @@ extern bool backup_label_is_ours (const struct backup_label *l);
 
 /* True if a clone has taken the place of the file at PATH, but its sidecar has not followed. */
 extern bool backup_label_lags (const char *path);
+
+/* What is at the PATH of a sidecar.  A blank file is ours: a backup was killed when it had made it.
+ */
+enum backup_sidecar { SIDECAR_IS_ABSENT, SIDECAR_IS_OURS, SIDECAR_IS_OTHER };
+extern enum backup_sidecar backup_label_look (const char *path);
 
 #endif /* DMIOCTL_BACKUP_LABEL_H */

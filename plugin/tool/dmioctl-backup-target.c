@@ -7,15 +7,19 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "tool/dmioctl-backup-clone.h"
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-target.h"
 #include "tool/dmioctl-backup-verify.h"
+#include "tool/dmioctl-backup-watch.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
 #include "volume/contents.h"
+#include "volume/machine.h"
+#include "volume/sidecar.h"
 
 /* Up to two batches are sent again after an interruption. */
 #define BATCH_BYTES ((size_t)32 << 20)
@@ -31,6 +35,8 @@ struct target {
   char *path;              /* of a file that has a sidecar, or is to get one; else NULL */
   struct place *clone;     /* or NULL */
   struct io_region *image; /* of the one that is written */
+  struct watch *watch;     /* likewise */
+  bool is_cloned_suspect;  /* the watch of the last image had a sign when that was cloned */
   struct backup_label label;
   bool is_resized; /* the label has another size than the stored one */
   bool is_begun;
@@ -56,6 +62,28 @@ take_label (struct target *t, const char *path)
  * May it be taken?
  */
 
+/* A machine makes the export of a backup larger.  TAIL is the size of the label that it has, or 0.
+ */
+static void
+make_room (struct target *t, struct pieces pieces, uint64_t tail)
+{
+  const struct spec *spec = t->place->dev.spec;
+  const uint64_t needed = backup_label_least_bytes (pieces);
+  g_autofree char *name = machine_volume_of (spec->text, REPLICA_LEG), *why = NULL;
+
+  if (t->place->size >= needed || name == NULL || !g_str_has_suffix (name, MACHINE_BACKUP) ||
+      spec->has_sector || spec->has_count || t->place->size % BACKUP_BLOCK != 0)
+    return;
+  place_close (t->place, t->devices);
+  if (!machine_grow (spec->text, MAX (needed, t->place->size + tail), tail, t->o.timeout, &why))
+    die_of (t,
+            "is too small, and its leg server does not make it larger (upgrade one that knows no "
+            "backups): %s",
+            why);
+  place_lock (t->place, t->devices);
+  backup_label_attach (&t->label, NULL, t->image);
+}
+
 static void
 check_room (const struct target *t, struct pieces pieces)
 {
@@ -75,6 +103,27 @@ check_room (const struct target *t, struct pieces pieces)
     die_of (t,
             "has blocks of %u bytes, which do not fit the volume or the label; name another place",
             block);
+}
+
+/* Not even --overwrite gives up a file that the user has not named, but for a damaged label. */
+static void
+check_names (const struct target *t, const char *sidecar)
+{
+  static const char *const reserved[] = { SIDECAR_LOG, SIDECAR_SUMS,   ".dmscrub",  ".dmterm",
+                                          ".dmlabel",  BACKUP_SIDECAR, BACKUP_CLONE };
+  struct stat st;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (reserved); i++)
+    if (g_str_has_suffix (t->path, reserved[i]))
+      die_of (t,
+              "names that end with %s are for the files that dmio keeps beside others; choose "
+              "another name",
+              reserved[i]);
+  if (t->place->is_missing && lstat (t->path, &st) == 0)
+    die_of (t, "is a symbolic link that leads nowhere; mount or make its file, or name another");
+  if (lstat (sidecar, &st) == 0 && !S_ISREG (st.st_mode))
+    die_of (t, "%s is no regular file, and its label needs that name; move it away", sidecar);
+  clone_check_names (t->path);
 }
 
 /* Why a target with a label is not the last backup of this volume, or NULL. */
@@ -105,6 +154,8 @@ start_afresh (struct target *t, char *holds)
     g_free (place->holds);
     place->holds = holds;
   }
+  if (place->holds == NULL || t->o.overwrite)
+    make_room (t, t->o.pieces, 0);
   check_room (t, t->o.pieces);
   if (place->holds != NULL && !t->o.overwrite)
     die_of (t, "%s; " OR_OVERWRITE, place->holds);
@@ -118,6 +169,7 @@ start_afresh (struct target *t, char *holds)
     place->is_missing = false;
     place_lock (place, t->devices);
   }
+  t->watch = watch_new (t->image->bdev, t->path != NULL);
   backup_label_resize (&t->label, t->o.pieces);
   for (uint64_t i = 0; place->is_zero && i < pieces_count (t->o.pieces); i++)
     backup_label_set (&t->label, i, digest_of (NULL, pieces_sectors (t->o.pieces, i)));
@@ -174,10 +226,12 @@ go_on (struct target *t)
 
   if (!t->label.is_sidecar)
     g_clear_pointer (&t->path, g_free);
+  make_room (t, pieces, backup_label_bytes (t->label.header.pieces));
   check_room (t, pieces);
   if (t->path != NULL)
     clone_tidy (t->path);
   await_late_writes (t);
+  t->watch = watch_new (t->image->bdev, t->path != NULL);
   backup_label_load (&t->label);
   check_unchanged (t);
   t->is_resized = pieces.volume != t->label.header.pieces.volume;
@@ -199,11 +253,18 @@ target_open (const char *text, const struct target_options *options)
     t->path = spec_canonical_path (t->place->dev.spec);
   place_lock (t->place, t->devices);
 
+  g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
+  if (sidecar != NULL)
+    check_names (t, sidecar);
+
   const bool is_labelled = backup_label_find (&t->label, t->place->dev.spec, t->image);
-  if (is_labelled && t->place->size > 0 && (holds = why_foreign (t)) == NULL)
+  const bool is_ours = is_labelled && t->place->size > 0 && (holds = why_foreign (t)) == NULL;
+  if (!is_ours || t->o.overwrite)
+    t->o.check_place (t->o.context);
+  if (is_ours)
     go_on (t);
-  else if (!is_labelled && t->label.is_sidecar && !contents_are_blank (&t->label.region))
-    start_afresh (t, g_strdup_printf ("%s is no valid label", t->label.region.bdev->name));
+  else if (!is_labelled && sidecar != NULL && backup_label_look (sidecar) == SIDECAR_IS_OTHER)
+    start_afresh (t, g_strdup_printf ("%s is no valid label", sidecar));
   else
     start_afresh (t, holds);
   return t;
@@ -212,6 +273,7 @@ target_open (const char *text, const struct target_options *options)
 void
 target_close (struct target *t)
 {
+  watch_free (t->watch);
   backup_label_close (&t->label);
   if (t->clone != NULL) {
     place_close (t->clone, t->devices);
@@ -256,6 +318,19 @@ open_clone (struct target *t, const char *path)
   t->clone = place_new (text, false);
   place_lock (t->clone, t->devices);
   t->image = &t->clone->dev.region;
+  t->is_cloned_suspect = watch_look (t->watch);
+  watch_free (t->watch);
+  t->watch = watch_new (t->image->bdev, true);
+}
+
+/* A new one would lack the digests. */
+static void
+check_sidecar_stays (const struct target *t)
+{
+  g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
+
+  if (sidecar != NULL && t->label.header.state != BACKUP_NEW && sidecar_file_mode (sidecar) == 0)
+    die_of (t, "its label was moved or deleted meanwhile; put that back, or say --overwrite");
 }
 
 void
@@ -266,6 +341,7 @@ target_begin (struct target *t)
   if (t->is_begun)
     return;
   t->is_begun = true;
+  check_sidecar_stays (t);
 
   g_autofree char *clone =
     t->path != NULL && state == BACKUP_WHOLE ? clone_make (t->path, t->image->bdev) : NULL;
@@ -278,8 +354,10 @@ target_begin (struct target *t)
     backup_label_write_anew (&t->label, BACKUP_WRITING);
   else
     backup_label_write_header (&t->label, BACKUP_WRITING);
+  watch_look (t->watch);
   if (t->path != NULL)
     backup_io_resize (t->image, t->label.header.pieces.volume);
+  watch_resume (t->watch);
 }
 
 /* A server that knows no terms keeps no second writer out. */
@@ -288,6 +366,7 @@ check_alone (const struct target *t)
 {
   if (bdev_place (t->image->bdev) != BDEV_IN_PLACE)
     die_of (t, "was moved or deleted meanwhile; try again");
+  check_sidecar_stays (t);
   if (!backup_label_is_ours (&t->label))
     die_of (t, "its label cannot be read, or another backup has written it meanwhile; try again "
                "with --full");
@@ -301,8 +380,10 @@ target_flush (struct target *t)
     return;
   check_alone (t);
   backup_label_write_table (&t->label);
+  watch_look (t->watch);
   backup_io_write (t->image, t->label.header.pieces, t->batch);
   backup_io_flush (t->image);
+  watch_resume (t->watch);
   for (unsigned int i = 0; i < t->batch->len; i++) {
     const struct piece *piece = t->batch->pdata[i];
 
@@ -338,6 +419,23 @@ target_put (void *target, struct piece *piece)
     target_flush (t);
 }
 
+/* B5 for the time of this backup.  The stored digests stay, so the next one finds the change too.
+ */
+static void
+check_unedited (struct target *t)
+{
+  const bool is_suspect = t->is_cloned_suspect || watch_look (t->watch) ||
+                          (t->path == NULL && backup_samples_differ (&t->label, t->image));
+
+  if (!is_suspect || backup_verify (&t->label, t->image) == 0)
+    return;
+  backup_label_write_header (&t->label, BACKUP_CHANGED);
+  if (t->clone == NULL || t->is_cloned_suspect)
+    t->o.broken (t->o.context);
+  die_of (
+    t, "was changed by somebody else during the backup; end that program, and then " OR_OVERWRITE);
+}
+
 void
 target_seal (struct target *t, uint64_t instant)
 {
@@ -352,10 +450,11 @@ target_seal (struct target *t, uint64_t instant)
   const int err = t->path != NULL ? -bdev_stamp (t->image->bdev, &stamp) : 0;
   if (err != 0)
     die_of (t, "cannot be flushed: %s; mend that, and try again", g_strerror (err));
+  clock_await_tick (); /* so that a later change shows in the mtime */
+  check_unedited (t);
   t->label.header.mtime = stamp.mtime;
   t->label.header.instant = instant;
   backup_label_write_header (&t->label, BACKUP_WHOLE);
   if (t->clone != NULL)
     clone_promote (t->path);
-  clock_await_tick (); /* so that a later change shows in the mtime */
 }

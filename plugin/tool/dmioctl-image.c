@@ -24,6 +24,7 @@
 #include "tool/dmioctl-image.h"
 #include "volume/contents.h"
 #include "volume/label.h"
+#include "volume/machine.h"
 #include "volume/mounted.h"
 
 /* In bytes: the smallest hole, what is read at a time, and the most zeroes of one request. */
@@ -65,7 +66,7 @@ image_open (struct image *image, const char *text)
     die ("--from: %s", error);
   bdev = dm_bdev_open (image->spec->device, &options, &why);
   if (bdev == NULL)
-    die ("--from %s: %s", text, why != NULL ? why : strerror (errno));
+    die ("--from %s: %s", text, why != NULL ? machine_advise (text, why) ?: why : strerror (errno));
   image->region = contents_whole (bdev);
   image->size = bdev_size (bdev);
   if (image->spec->has_sector || image->spec->has_count) {
@@ -213,14 +214,20 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
 }
 
 bool
-image_is_backup (struct image *image)
+image_is_backup (struct image *image, bool salvage)
 {
   struct backup_label label;
   const bool is_backup = backup_label_find (&label, image->spec, &image->region);
+  const char *flaw = !is_backup && label.is_sidecar ? "its label is damaged" : NULL;
 
   if (is_backup && !backup_is_whole (&label, &image->region, true))
-    note ("--from %s: is a backup that is not whole: %s", image->spec->text,
-          backup_label_flaw (&label.header));
+    flaw = backup_label_flaw (&label.header);
+  if (flaw != NULL && !salvage)
+    die ("--from %s: is a backup that is not whole: %s; use another backup, or say --salvage to "
+         "copy it as it is",
+         image->spec->text, flaw);
+  if (flaw != NULL)
+    note ("--from %s: is a backup that is not whole: %s", image->spec->text, flaw);
   if (is_backup && !label.is_sidecar) {
     image->region.count = label.header.pieces.volume;
     image->size = image->region.count * DM_IO_SECTOR_SIZE;

@@ -16,9 +16,11 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-log.h"
+#include "tool/dmioctl-probe.h"
 #include "volume/contents.h"
 #include "volume/foreign.h"
 #include "volume/label.h"
+#include "volume/machine.h"
 
 static struct spec *
 region_of (struct spec *given)
@@ -49,7 +51,8 @@ member_open_region (const struct spec *spec)
   struct io_region region;
 
   if (bdev == NULL)
-    die ("%s: %s", spec->text, why != NULL ? why : strerror (errno));
+    die ("%s: %s", spec->text,
+         why != NULL ? machine_advise (spec->text, why) ?: why : strerror (errno));
   if (!spec->has_sector && !spec->has_count)
     return contents_whole (bdev);
   if (!spec_resolve (spec, bdev, &region, &error))
@@ -107,12 +110,31 @@ member_clear (struct member *member)
   log_description_clear (&member->description);
 }
 
+int
+member_slot (const struct member *member)
+{
+  struct log_description d = member->description;
+  const char *ids[DM_IO_MAX_REGIONS] = { NULL };
+
+  if (d.leg >= 0) /* then no path is followed */
+    return label_slot (&d);
+  for (unsigned int i = 0; i < d.num_legs; i++)
+    ids[i] = d.legs[i].names.id;
+  probe_drop_silent (ids, d.num_legs);
+  for (unsigned int i = 0; i < d.num_legs; i++)
+    if (ids[i] == NULL)
+      d.legs[i].names.id = NULL;
+  return label_slot (&d);
+}
+
 bool
 print_log_of (const char *file, char **error)
 {
   g_autofree char *text = spec_quote (file, ""), *place = NULL;
-  AUTO_SPEC *label = member_find_log (text);
 
+  probe_or_die (text, 0);
+
+  AUTO_SPEC *label = member_find_log (text);
   if (label == NULL)
     return print_log_file (file, 0, error);
   place = escape_line (label->text);
