@@ -23,6 +23,7 @@
 #define MAX_SECTORS 320         /* of a request */
 /* By then all legs have to be in sync, seconds. */
 #define PATIENCE 3000
+#define HANG_TRIES 6
 
 /* Each client has its own. */
 static struct dm_mirror_client connections[MAX_CLIENTS];
@@ -302,14 +303,13 @@ end_change (const struct change *c, bool ok, bool sure)
 }
 
 static void
-do_write (unsigned char *buffer)
+write_range (unsigned char *buffer, uint32_t sector, uint32_t count)
 {
   struct volume_outcome outcome;
-  struct change c = { .value = sim_oracle_new_value () };
+  struct change c = { sector, count, .value = sim_oracle_new_value () };
   uint32_t i;
   bool ok;
 
-  pick_range (&c.sector, &c.count);
   c.flags = sim_chance (&sim_plan, 25) ? DM_IO_FUA : 0;
   for (i = 0; i < c.count; i++)
     sim_encode (buffer + i * SECTOR, c.value, c.sector + i);
@@ -320,6 +320,15 @@ do_write (unsigned char *buffer)
                         c.count, &outcome);
   end_change (&c, ok, true);
   check_success (ok, "a write");
+}
+
+static void
+do_write (unsigned char *buffer)
+{
+  uint32_t sector, count;
+
+  pick_range (&sector, &count);
+  write_range (buffer, sector, count);
 }
 
 /* A discard that one of the legs cannot do may do nothing. */
@@ -625,6 +634,31 @@ client (void *arg)
   return NULL;
 }
 
+static void *
+write_hot (void *buffer)
+{
+  write_range (buffer, plan.hot - plan.hot % plan.block, plan.block);
+  return NULL;
+}
+
+/* A file hangs with a write under way.  A second write to that place is the newer data on which the first must not
+ * land (P2).
+ */
+static void *
+provoke_hang (void *unused)
+{
+  for (unsigned int i = 0; i < HANG_TRIES && sim_awaits_hang (); i++) {
+    struct sim_fiber *first = sim_spawn (write_hot, buffers[MAX_CLIENTS - 2], "client");
+    const uint64_t until = sim_hang_in_change ();
+
+    write_hot (buffers[MAX_CLIENTS - 1]);
+    sim_join (first);
+    if (until > sim_now && sim_chance (&sim_plan, 50))
+      sim_sleep (until - sim_now + sim_next (&sim_plan) % (2 * NSEC_PER_SEC));
+  }
+  return NULL;
+}
+
 /*----------------------------------------------------------------------
  * All of them
  */
@@ -653,6 +687,8 @@ sim_run_clients (void)
     fibers[n++] = sim_spawn (sim_bad_luck, NULL, "bad luck");
     fibers[n++] = sim_spawn (sim_user, NULL, "user");
   }
+  if (sim_awaits_hang ())
+    fibers[n++] = sim_spawn (provoke_hang, NULL, "hang");
   if (sim_with_sums)
     fibers[n++] = sim_spawn (sim_sums_fiber, NULL, "sums");
   while (n > 0)

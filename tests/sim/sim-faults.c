@@ -222,34 +222,81 @@ strike_one (void)
     strike (other, kind);
 }
 
+bool
+sim_awaits_hang (void)
+{
+  return sim_with_hangs && !plan.has_left_behind;
+}
+
 void
 sim_note_given_up (struct sim_device *dev)
 {
-  if (!plan.has_given_up)
+  if (sim_awaits_hang () && sim_io_oldest (dev) != SIM_NEVER) {
     sim_count (SIM_HANG_HISTORY);
-  plan.has_given_up = true;
+    plan.has_left_behind = true;
+    if (phase.cut_later != 0)
+      sim_cut_after (phase.cut_later);
+  }
   if (dev->kind != SIM_SUMS)
     sim_note_stray (dev);
   sim_update_losses ();
 }
 
-/* A file hangs for longer than timeout=, if possible with a change under way; often all of its disk does. */
+/* The file hangs, or all of its disk; or only what is under way there, so that later requests can overtake that. */
+static void
+hang_until (struct sim_device *dev, uint64_t until)
+{
+  const unsigned int kind = sim_below (&sim_plan, 3);
+
+  sim_trace ("%s: hangs, kind %u", dev->name, kind);
+  sim_io_stall (dev, until);
+  for (unsigned int i = 0; kind > 0 && i < sim_num_devices; i++)
+    if (sim_devices[i] == dev || (kind == 2 && sim_devices[i]->number == dev->number))
+      sim_io_delay (sim_devices[i], until);
+}
+
+/* For longer than timeout=, if possible with a change under way. */
 static void
 hang_file (void)
 {
   struct sim_device *dev = pick_device ();
-  const bool whole_disk = sim_chance (&sim_plan, 40);
 
   for (unsigned int i = 0; i < 10 && (dev->remote || !dev->is_open); i++)
     dev = pick_device ();
   for (unsigned int i = sim_pick (0, 2); i > 0; i--)
     await_change (dev);
-  const uint64_t until = sim_now + sim_pick (1000, 9000) * UINT64_C (1000000);
+  hang_until (dev, sim_now + sim_pick (1000, 9000) * UINT64_C (1000000));
+}
 
-  sim_trace ("%s: hangs", dev->name);
-  for (unsigned int i = 0; i < sim_num_devices; i++)
-    if (sim_devices[i] == dev || (whole_disk && sim_devices[i]->number == dev->number))
-      sim_io_delay (sim_devices[i], until);
+static bool
+answers (const struct sim_device *dev)
+{
+  return dev->is_open && !sim_is_faulty (dev) && dev->slow_until <= sim_now;
+}
+
+static bool
+can_be_given_up (const struct sim_device *dev)
+{
+  for (unsigned int i = 0; !dev->remote && answers (dev) && i < sim_num_devices; i++)
+    if (sim_devices[i] != dev && sim_devices[i]->kind == dev->kind && answers (sim_devices[i]))
+      return true;
+  return false;
+}
+
+uint64_t
+sim_hang_in_change (void)
+{
+  struct sim_device *dev = pick_device ();
+
+  for (unsigned int i = 0; i < 20 && !can_be_given_up (dev); i++)
+    dev = pick_device ();
+  await_change (dev);
+  if (sim_io_oldest (dev) == SIM_NEVER)
+    return 0;
+  const uint64_t until = sim_now + sim_pick (1300, 6000) * UINT64_C (1000000);
+
+  hang_until (dev, until);
+  return until;
 }
 
 void *
@@ -257,7 +304,7 @@ sim_bad_luck (void *unused)
 {
   unsigned int i;
 
-  for (i = sim_with_hangs ? sim_pick (1, 2) : 0; i > 0; i--)
+  for (i = sim_with_hangs ? sim_pick (1, 2) - sim_awaits_hang () : 0; i > 0; i--)
     hang_file ();
   for (i = 0; i < plan.faults; i++) {
     if (sim_chance (&sim_plan, 50))

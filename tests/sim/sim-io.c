@@ -493,9 +493,15 @@ sim_io_step (void)
 void
 sim_io_delay (struct sim_device *dev, uint64_t until)
 {
+  dev->slow_until = until;
+  sim_io_stall (dev, until);
+}
+
+void
+sim_io_stall (const struct sim_device *dev, uint64_t until)
+{
   unsigned int i;
 
-  dev->slow_until = until;
   for (i = 0; i < num_ops; i++)
     if (ops[i].dev == dev)
       ops[i].not_before = MAX (ops[i].not_before, until);

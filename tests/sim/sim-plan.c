@@ -55,6 +55,8 @@ plan_volume (void)
   };
 
   plan.num_legs = num_legs[sim_below (&sim_plan, sizeof num_legs)];
+  if (sim_with_hangs)
+    plan.num_legs = MAX (plan.num_legs, 2);
   plan.num_copies = sim_pick (1, 3);
   plan.quorum = sim_chance (&sim_plan, 15) ?
     MIN (sim_pick (2, 3), plan.num_legs) : 1;
@@ -136,14 +138,15 @@ sim_make_leg (unsigned int i, uint32_t start, bool remote)
   return legs[i];
 }
 
-/* The default layout needs a leg that is a file. */
+/* The default layout needs a leg that is a file, and so does a hang. */
 static void
 make_leg (unsigned int i)
 {
   static const unsigned char write_back[] = { 0, 10, 90 };
+  const bool needs_file = plan.beside || sim_with_hangs;
   uint32_t start = sim_chance (&sim_plan, 30) ? 8 : 0;
 
-  sim_make_leg (i, start, sim_chance (&sim_plan, sim_with_hangs ? 15 : 40) && (i > 0 || !plan.beside));
+  sim_make_leg (i, start, sim_chance (&sim_plan, sim_with_hangs ? 15 : 40) && (i > 0 || !needs_file));
   if (legs[i]->remote && sim_chance (&sim_plan, 70))
     legs[i]->bdev.late = 5 * NSEC_PER_SEC;
   legs[i]->write_back = write_back[sim_below (&sim_plan, 3)];
@@ -201,7 +204,7 @@ make_devices (void)
 void
 sim_make_plan (void)
 {
-  plan.has_given_up = false;
+  plan.has_left_behind = false;
   sim_after_give_up = sim_note_given_up;
   plan_volume ();
   plan_course ();

@@ -23,7 +23,7 @@ struct plan {
   bool init_sync;
   bool beside;                  /* no log=: copies are beside legs, and fail with them */
   bool clock_jumps;
-  bool has_given_up;            /* a device, so far */
+  bool has_left_behind;         /* a request, so far */
   uint64_t resync_rate;
   unsigned int phases, clients, requests, faults;
   uint32_t hot;                 /* where most requests go */
@@ -78,6 +78,10 @@ extern void sim_pause (void);
 
 /* sim-faults.c.  A fiber: devices fail. */
 extern void *sim_bad_luck (void *unused);
+/* Is a request still to be left behind in this history?  The steps to a cut count only from then on. */
+extern bool sim_awaits_hang (void);
+/* A file that another can stand in for hangs in its next change.  Returns until when, or 0 if none comes soon. */
+extern uint64_t sim_hang_in_change (void);
 extern void sim_note_given_up (struct sim_device *dev);
 /* Somebody sets the clock, right or wrong. */
 extern void sim_set_clock (void);

@@ -36,7 +36,7 @@ sim_note_change (void)
     return;
   if (phase.assembling)
     sim_record_read (&loaded, false, phase.copies);
-  if (phase.cut_later != 0)
+  if (phase.cut_later != 0 && !sim_awaits_hang ())
     sim_cut_after (phase.cut_later);
   phase.first_write = sim_steps;
   phase.written = true;

@@ -473,6 +473,8 @@ extern void sim_io_cut (bool power);
 extern int sim_connection_error (const struct block_device *bdev);
 /* The device does nothing before UNTIL, also of what is in flight. */
 extern void sim_io_delay (struct sim_device *dev, uint64_t until);
+/* The same, but only for the operations that are under way. */
+extern void sim_io_stall (const struct sim_device *dev, uint64_t until);
 /* When the oldest operation through its own handle has begun, or SIM_NEVER. */
 extern uint64_t sim_io_oldest (const struct sim_device *dev);
 /* Those operations go on, but nobody waits for them (P2). */

@@ -113,7 +113,7 @@ static const char *const event_names[SIM_EVENTS] = {
   [SIM_CAUGHT] = "a client is caught in a leg",
   [SIM_CAUGHT_COPY] = "the same, in the exact record",
   [SIM_CAUGHT_SUMS] = "the same, in the journal of the checksums",
-  [SIM_HANG_HISTORY] = "histories in which a device is given up",
+  [SIM_HANG_HISTORY] = "histories in which a request is left behind",
 };
 
 /*----------------------------------------------------------------------
