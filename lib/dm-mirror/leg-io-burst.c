@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <semaphore.h>
 #include <string.h>
 
 #include "dm-mirror/leg-io-private.h"
@@ -24,9 +25,8 @@ struct copy {
 };
 
 struct burst {
-  pthread_mutex_t lock; /* owns ended; a leaf */
-  pthread_cond_t changed;
-  unsigned int n, ended;
+  sem_t ended; /* posted for each copy */
+  unsigned int n;
   struct copy copies[MOST_COPIES];
 };
 
@@ -35,10 +35,7 @@ copy_has_ended (unsigned long error, void *context)
 {
   struct burst *b = context;
 
-  pthread_mutex_lock (&b->lock);
-  if (++b->ended == b->n)
-    pthread_cond_signal (&b->changed);
-  pthread_mutex_unlock (&b->lock);
+  sem_post (&b->ended);
 }
 
 static void
@@ -80,16 +77,12 @@ send_burst (struct dm_mirror *m, struct burst *b)
 {
   int r = 0;
 
-  pthread_mutex_init (&b->lock, NULL);
-  pthread_cond_init (&b->changed, NULL);
+  sem_init (&b->ended, 0, 0);
   for (unsigned int i = 0; i < b->n; i++)
     begin_copy (m, b, &b->copies[i]);
-  pthread_mutex_lock (&b->lock);
-  while (b->ended < b->n)
-    pthread_cond_wait (&b->changed, &b->lock);
-  pthread_mutex_unlock (&b->lock);
-  pthread_cond_destroy (&b->changed);
-  pthread_mutex_destroy (&b->lock);
+  for (unsigned int ended = 0; ended < b->n;)
+    ended += sem_wait (&b->ended) == 0;
+  sem_destroy (&b->ended);
   for (unsigned int i = 0; i < b->n; i++)
     r = end_copy (m, &b->copies[i]) < 0 ? -EIO : r;
   return r;
@@ -114,7 +107,7 @@ leg_io_burst_copy (struct dm_mirror *m, struct burst **burst, unsigned long targ
   FOR_EACH_LEG (i, targets)
     fits = fits && bdev_is_on_server (members_bdev (m, i));
   if (fits && *burst == NULL && (*burst = g_try_new (struct burst, 1)) != NULL)
-    (*burst)->n = (*burst)->ended = 0;
+    (*burst)->n = 0;
   if (!fits || *burst == NULL)
     return leg_io_write_copy (m, targets, source, 0, data, sector, count);
   struct copy *c = &(*burst)->copies[(*burst)->n++];
