@@ -53,6 +53,7 @@ struct op {
   uint32_t since;               /* a flush covers what had completed by this sim_tick */
   int error;
   uint64_t begun, not_before;
+  int64_t clock_error;          /* when it began */
 };
 
 static struct op ops[MAX_OPS];
@@ -263,8 +264,12 @@ transfer (struct op *op, uint32_t n)
     op->done = op->count;
     return;
   }
+  const int64_t clock_error = sim_clock_error;
+
+  sim_clock_error = op->clock_error; /* a file gets the time that the clock showed when the change began */
   for (; n > 0 && op->done < end; n--)
     do_sector (op);
+  sim_clock_error = clock_error;
 }
 
 /* Data that a failed flush did not make stable can still be read, as from a page cache, until
@@ -680,7 +685,7 @@ add_op (struct request *request, const struct dm_io_request *req,
     .op = req->op, .flags = req->flags, .index = index,
     .sector = req->op == DM_IO_FLUSH ? 0 : where->sector,
     .count = req->op == DM_IO_FLUSH ? 0 : where->count,
-    .begun = sim_now,
+    .begun = sim_now, .clock_error = sim_clock_error,
   };
   if (op->count > 0) {
     op->stride = coprime (op->count);
