@@ -87,6 +87,15 @@ sim_add_leg (struct sim_device *dev, struct sim_device *replaced)
   dev->leg = dm_mirror_find_leg (mirror, dev->spec);
 }
 
+/* The block size of a volume that is served cannot grow.  The refusal tells the user to say direct=off. */
+static void
+overwrite_leg (struct sim_device *dev)
+{
+  if (!SIM_COMMAND (volume_leg_add, "add", .what = dev->spec, .dialogue.overwrite = true) &&
+      dev->bdev.block_size > dm_mirror_block_size (mirror))
+    dev->bdev.block_size = DM_IO_SECTOR_SIZE;
+}
+
 void
 sim_overwrite_foreign (void)
 {
@@ -96,7 +105,7 @@ sim_overwrite_foreign (void)
     /* After the clock was set back, a leg may seem to have been written later than the log. */
     if (legs[i] != NULL && (legs[i]->ever_edited || plan.clock_jumps) &&
         (sim_has_state (legs[i], DM_MIRROR_FAILED) || sim_has_state (legs[i], DM_MIRROR_MISSING)))
-      SIM_COMMAND (volume_leg_add, "add", .what = legs[i]->spec, .dialogue.overwrite = true);
+      overwrite_leg (legs[i]);
 }
 
 /* What is new may be zero, or anything. */
