@@ -643,7 +643,7 @@ simulated = pthread_mutex_init pthread_mutex_destroy pthread_mutex_lock \
 	pthread_cond_init pthread_cond_destroy pthread_cond_wait \
 	pthread_cond_timedwait pthread_cond_clockwait pthread_cond_signal \
 	pthread_cond_broadcast pthread_create pthread_join pthread_detach pthread_self \
-	sem_init sem_destroy sem_post sem_clockwait \
+	sem_init sem_destroy sem_post sem_wait sem_clockwait \
 	clock_gettime g_get_monotonic_time g_get_real_time g_usleep nanosleep \
 	getrandom g_log g_checksum_new g_checksum_free g_checksum_reset \
 	g_checksum_update g_checksum_get_digest \

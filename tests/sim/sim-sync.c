@@ -276,7 +276,7 @@ sim_sem_clockwait (sem_t *sem, clockid_t clock, const struct timespec *until)
 
   while (s->value == 0 && woken) {
     s->waiters++;
-    woken = sim_block (sem, virtual_time (until), "semaphore");
+    woken = sim_block (sem, until != NULL ? virtual_time (until) : SIM_NEVER, "semaphore");
     s->waiters--;
   }
   if (s->value == 0) {
@@ -285,6 +285,13 @@ sim_sem_clockwait (sem_t *sem, clockid_t clock, const struct timespec *until)
   }
   s->value--;
   return 0;
+}
+
+int sim_sem_wait (sem_t *) __asm__ ("__wrap_sem_wait");
+int
+sim_sem_wait (sem_t *sem)
+{
+  return sim_sem_clockwait (sem, CLOCK_MONOTONIC, NULL);
 }
 
 /*----------------------------------------------------------------------
