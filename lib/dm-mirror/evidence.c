@@ -56,6 +56,9 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
 
   const bool is_dirty = survey_is_dirty (s, f);
 
+  /* A weak one tells the next start that no write explains a difference between legs in sync. */
+  if (!sure && is_dirty && members_await_drops (m) < 0)
+    return;
   if (dm_sum_learn (m->sums, s->ticket, &run, replaces || is_dirty) && replaces && !is_dirty &&
       f->trust == DM_SUM_EARLIER)
     members_tell (m, f->source, NOTICE_DATA_CHOSEN,

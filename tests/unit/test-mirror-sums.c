@@ -684,6 +684,38 @@ test_fill_differs (struct volume *v, unsigned int unused)
   g_assert_true (d.count == BLOCK && d.wrong == 0 && !d.repaired);
 }
 
+/* Leg 1 loses a write, and the log cannot record that: it is in sync again at the next start.  A weak checksum from
+ * leg 0 would say that no write explains the difference.
+ */
+static void
+test_fill_unrecorded_drop (struct volume *v, unsigned int unused)
+{
+  volume_again (v, 2, SECTORS, CHUNK, 3, &volume_plain);
+  volume_fill (v, 1);
+  volume_with_sums (v, 1);
+  for (unsigned int i = 0; i < 2; i++)
+    mock_set_cache_id (v->sum_copies[i], 1);
+  volume_start_quiet (v);
+  g_assert_cmpint (dm_sum_turn (v->options.sums, false), ==, 0);
+  g_assert_true (volume_write (v, 2, BLOCK, BLOCK));
+  g_assert_cmpint (dm_sum_turn (v->options.sums, true), ==, 0);
+  audit_make_sum_copies (v->mirror);
+  for (unsigned int i = 0; i < 2; i++)
+    mock_fault (v->copies[i], &(struct mock_fault) { .ops = MOCK_WRITE, .error = EIO });
+  leg_set (v, 1, 1, BLOCK, BLOCK);
+  volume_fail_once (v, BIT (1), MOCK_FLUSH, EIO);
+  g_assert_false (volume_flush (v));
+  fill_in (v);
+  volume_stop (v);
+  volume_heal (v);
+  for (unsigned int i = 0; i < 2; i++)
+    mock_clear_faults (v->copies[i]);
+  volume_start_quiet (v);
+  g_assert_cmpuint (volume_in_sync (v), ==, 2);
+  g_assert_cmpint (volume_read (v, BLOCK), >=, 0);
+  volume_assert_alike (v, 3);
+}
+
 /* The legs cannot be read for a while.  Their blocks are not passed over. */
 static void
 test_fill_waits (struct volume *v, unsigned int unused)
@@ -805,6 +837,7 @@ static const struct volume_test tests[] = {
   { "scrub/without/2", test_scrub_without, 2, &volume_plain },
   { "scrub/without/3", test_scrub_without, 3, &volume_plain },
   { "fill-differs", test_fill_differs, 0, &volume_plain },
+  { "fill-unrecorded-drop", test_fill_unrecorded_drop, 0, &volume_plain },
   { "fill-waits", test_fill_waits, 0, &volume_plain },
   { "retake", test_retake, 0, &volume_plain },
   { "doubt-among-zeroes", test_doubt_among_zeroes, 0, &volume_plain },
