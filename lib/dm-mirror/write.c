@@ -202,6 +202,9 @@ without_dropped (struct dm_mirror *m, unsigned long legs)
   return dm_log_await_drops (m->log) == 0 ? preferably_not (legs, ~written) : legs;
 }
 
+/* dm_log_begin and dm_log_keep_lease leave more than this of the lease. */
+#define LEASED_NSEC (3 * NSEC_PER_SEC)
+
 /* A write under its range lock.  Its thread may be caught in the log, in the journal or on a leg
  * (P2).  Then a deputy goes on from that step, and unlocks the range; the thread only answers late.
  */
@@ -215,6 +218,7 @@ struct write {
   bool is_lone; /* see pace_wants_lone_write */
   unsigned int losses;
   unsigned long legs, absent;
+  uint64_t leased_at;
   enum { STEP_LOG, STEP_JOURNAL, STEP_LEGS } step;
   bool ok;
   struct dm_io_result *results;
@@ -233,6 +237,7 @@ begin_write (struct write *w)
       dm_log_end (m->log, w->sector, w->count);
       return false;
     }
+    w->leased_at = clock_now ();
     w->step = STEP_JOURNAL;
   }
   const bool ok = w->sums == NULL || dm_sum_begin_write (m->sums, &w->sums->write) == 0;
@@ -272,26 +277,57 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
   return ok && w->losses == members_losses (m);
 }
 
+/* Returns none if the write has waited for long, and the lease cannot be renewed: the next start
+ * would take it for an edit (S4).
+ */
+static unsigned long
+find_legs (struct write *w)
+{
+  struct dm_mirror *m = w->mirror;
+
+  for (;;) {
+    /* A leg may have joined before dm_log_begin: then it is not absent, and would miss this write.
+     */
+    const unsigned long legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
+
+    if (m->log == NULL || clock_now () - w->leased_at < LEASED_NSEC)
+      return legs;
+    if (dm_log_keep_lease (m->log) < 0)
+      return 0;
+    w->leased_at = clock_now ();
+  }
+}
+
+/* WAS_SENT: a thread that is caught may have written some legs. */
+static void
+abandon_write (const struct write *w, bool was_sent)
+{
+  if (was_sent)
+    members_unreconcile (w->mirror, w->sector, w->count);
+  if (w->sums != NULL)
+    end_sums (w->mirror, w->sums, 0, !was_sent, false);
+  dm_log_end (w->mirror->log, w->sector, w->count);
+}
+
 /* Do the steps that are left, and unlock the range. */
 static void
 go_on (struct write *w)
 {
   struct dm_mirror *m = w->mirror;
   struct dm_io_result results[DM_IO_MAX_REGIONS];
-  unsigned long legs = 0, failed = 0;
+  const bool was_sent = w->step == STEP_LEGS, has_begun = was_sent || begin_write (w);
+  const unsigned long legs = has_begun ? find_legs (w) : 0;
+  const unsigned long failed =
+    legs != 0 ? leg_io_run (m, w->request, legs, w->sector, w->count, results) : 0;
 
-  if (w->step == STEP_LEGS || begin_write (w)) {
-    /* A leg may have joined before dm_log_begin: then it is not absent, and would miss this write.
-     */
-    legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
-    failed = leg_io_run (m, w->request, legs, w->sector, w->count, results);
-  }
   guard_set_deputy (NULL);
   if (w->deputy.has_taken_over)
     return;
   memset (w->results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
   FOR_EACH_LEG (i, legs)
     w->results[i] = results[i];
+  if (has_begun && legs == 0)
+    abandon_write (w, was_sent);
   w->ok = legs != 0 && end_write (w, legs, failed);
   range_unlock (m->ranges, &w->range);
 }
