@@ -22,6 +22,7 @@ inspect_mirror (struct dm_mirror *m)
     .partial = m->members->partial,
     .in_doubt = m->members->in_doubt,
     .unflushed = m->members->unflushed,
+    .questioned = members_questioned (m),
     .partial_changes = m->members->partial_changes,
     .has_untold_loss = m->members->losses != m->members->losses_told,
   };

@@ -22,6 +22,7 @@ struct mirror_view {
   unsigned long partial;        /* recovering, and in sync but for chunks in doubt (S5) */
   unsigned long in_doubt;       /* old writes may still land (S5) */
   unsigned long unflushed;      /* in sync although a flush has failed (F1) */
+  unsigned long questioned;     /* perhaps edited, and not yet compared (S6) */
   unsigned int partial_changes; /* differs after each change of partial */
   bool has_untold_loss;         /* no client has been told of the last loss (F1) */
 };

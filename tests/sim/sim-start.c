@@ -396,7 +396,8 @@ note_start (void)
   note_leaving_copies ();
   behind = legs_behind (&loaded) | sim_beside_old_copies ();
   phase.in_sync = loaded.in_sync & legs_present () & ~sim_edited ();
-  sim_note_looked (legs_present ());
+  /* The time of a file that has grown shows nothing: it is compared later. */
+  sim_note_looked (legs_present () & ~sim_legs_of (inspect_mirror (mirror).questioned));
   if (loaded.missing && phase.degraded)
     phase.in_sync &= believed_legs ();
   else
