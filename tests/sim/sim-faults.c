@@ -71,6 +71,8 @@ void
 sim_cache_lost (struct sim_device *dev)
 {
   dev->faulty = true;
+  if (dev->kind == SIM_SUMS)
+    sim_note_journal_lost ();
   if (dev->kind != SIM_LEG)
     return;
   phase.lossy = dev->lost = true;

@@ -167,6 +167,8 @@ extern void sim_make_sums (const struct sim_device *copy, bool beside);
 extern const char *sim_integrity_param (bool possible);
 /* The volume has been assembled, or is gone. */
 extern void sim_follow_sums (void);
+/* A copy has lost its cache; the server may be killed before it hears of that. */
+extern void sim_note_journal_lost (void);
 /* Fail if it is a false alarm. */
 extern void sim_judge_notice (const struct notice *notice);
 /* A fiber: the user scrubs and turns checksums off and on. */

@@ -40,6 +40,12 @@ static bool all_at_start;               /* and none was failing */
  */
 
 void
+sim_note_journal_lost (void)
+{
+  journal_failed = true;
+}
+
+void
 sim_judge_notice (const struct notice *notice)
 {
   journal_failed |= notice->kind == NOTICE_SUMS_COPY_FAILED;
@@ -48,7 +54,7 @@ sim_judge_notice (const struct notice *notice)
   if (notice->kind == NOTICE_WRITES_LOST && strstr (notice->message, "was overruled after the crash") != NULL) {
     sim_news++;                 /* E2: clients are told */
     overruled = true;
-    /* Only a journal that could not be written may lack a write whose leg has kept it (E4). */
+    /* Only a journal that could not be written, or was destroyed, may lack a write whose leg has kept it (E4). */
     if (journal_failed)
       sim_oracle_overruled ();
   }
@@ -67,7 +73,6 @@ sim_make_sums (const struct sim_device *copy, bool beside)
 {
   if (!sim_with_sums)
     return;
-  journal_failed = false;
   devices[copy->number] = sim_device_new (SIM_SUMS, copy->number,
                                           dm_sum_sectors (plan.larger), 0);
   sim_names_add (devices[copy->number], beside, false);
@@ -158,17 +163,22 @@ sim_damage_sums (void)
   sim_read_sectors (dev, 0, 1, page);
   if (dev->saved && sim_chance (&rng, 70)) {
     sim_count (SIM_SUMS_OLD);
+    journal_failed = true;
     sim_set_back (dev);
   }
   else if (sim_chance (&rng, 70)) {
     sim_count (SIM_SUMS_TORN);
     sim_trace ("%s is damaged", dev->name);
     memset (page, 1 + sim_below (&rng, 255), SECTOR);
-    overwrite (dev, sim_chance (&rng, 20) ? 0 :
+    const bool in_header = sim_chance (&rng, 20);
+
+    journal_failed |= in_header;
+    overwrite (dev, in_header ? 0 :
                (1 + sum_directory_at (0)) * SUM_PAGE_SECTORS + sim_below (&rng, SUM_PAGE_SECTORS + 3), page);
   }
   else {                        /* even its tokens are right */
     sim_count (SIM_SUMS_FOREIGN);
+    journal_failed = true;
     sim_trace ("%s is another mirror's", dev->name);
     sum_decode_header (page, "00000000-0000-4000-8000-000000000000", &header);
     sim_device_blank (dev);
@@ -181,6 +191,7 @@ void
 sim_plan_sums (uint64_t seed)
 {
   sums = NULL;
+  journal_failed = false;
   if (!sim_with_sums)
     return;
   rng.state = seed * 3 + UINT64_C (0x300000003);
