@@ -368,6 +368,7 @@ open_file_create (const char *path, uint64_t size, const struct stat *like)
   if (dev == NULL || dev->is_open)
     sim_fail ("%s is created, which is no sidecar, or is still open", path);
   sim_trace ("%s: created", path);
+  sim_io_abort (dev, EIO); /* what was left behind on the old file cannot reach this one */
   sim_device_blank (dev);
   dev->room = dev->sectors;
   sim_names_renew (dev);
