@@ -31,6 +31,7 @@ static struct sim_device *devices[SIM_MAX_COPIES];
 static bool turned_off;                 /* by the user */
 static struct dm_sum *sums;
 static unsigned long at_start;          /* copies that were in use then */
+static unsigned long torn;              /* copies whose tables were damaged in this history */
 static bool overruled;                  /* in this phase: writes under way have failed */
 static bool journal_failed;             /* in this history */
 static bool all_at_start;               /* and none was failing */
@@ -117,7 +118,7 @@ sim_sums_are_faulty (void)
   return false;
 }
 
-/* While none can, writes fail (E5). */
+/* While none can, writes fail (E5).  One to a part of a block also has to read its checksum from some copy (I5). */
 bool
 sim_sums_can_be_written (void)
 {
@@ -132,7 +133,7 @@ sim_sums_can_be_written (void)
       const bool good = !copies[i]->faulty && !copies[i]->closed && !devices[i]->faulty &&
         (leg == NULL || !leg->leaving);
 
-      if (good && at_start & 1UL << i && devices[i]->is_open)
+      if (good && at_start & ~torn & 1UL << i && devices[i]->is_open)
         return true;
       all = all && good;
     }
@@ -173,6 +174,7 @@ sim_damage_sums (void)
     const bool in_header = sim_chance (&rng, 20);
 
     journal_failed |= in_header;
+    torn |= in_header ? 0 : 1UL << copy->number;
     overwrite (dev, in_header ? 0 :
                (1 + sum_directory_at (0)) * SUM_PAGE_SECTORS + sim_below (&rng, SUM_PAGE_SECTORS + 3), page);
   }
@@ -192,6 +194,7 @@ sim_plan_sums (uint64_t seed)
 {
   sums = NULL;
   journal_failed = false;
+  torn = 0;
   if (!sim_with_sums)
     return;
   rng.state = seed * 3 + UINT64_C (0x300000003);
