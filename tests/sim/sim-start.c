@@ -29,13 +29,24 @@ sim_is_assembling (void)
   return phase.assembling;
 }
 
+/* L3: while a copy of the log is missing, no lease explains a write after the stamp of a leg. */
+static void
+note_unexplained (void)
+{
+  for (unsigned int i = 0; phase.degraded && loaded.missing && i < SIM_MAX_LEGS; i++)
+    if (legs[i] != NULL && !legs[i]->remote && legs[i]->mtime > loaded.stamp[i])
+      legs[i]->ever_edited = true;
+}
+
 void
 sim_note_change (void)
 {
   if (phase.written)
     return;
-  if (phase.assembling)
+  if (phase.assembling) {
     sim_record_read (&loaded, false, phase.copies);
+    note_unexplained (); /* the start may record that, and be cut short */
+  }
   if (phase.cut_later != 0 && !sim_awaits_hang ())
     sim_cut_after (phase.cut_later);
   phase.first_write = sim_steps;
@@ -361,15 +372,6 @@ judge_copies (void)
     if (plan.beside && i >= SIM_MAX_LEGS)
       sim_count (SIM_COPY_BY_RECORD);
   }
-}
-
-/* L3: while a copy of the log is missing, no lease explains a write after the stamp of a leg. */
-static void
-note_unexplained (void)
-{
-  for (unsigned int i = 0; phase.degraded && loaded.missing && i < SIM_MAX_LEGS; i++)
-    if (legs[i] != NULL && !legs[i]->remote && legs[i]->mtime > loaded.stamp[i])
-      legs[i]->ever_edited = true;
 }
 
 static void
