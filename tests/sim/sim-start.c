@@ -119,6 +119,17 @@ take_slots (const struct sim_record *record)
       legs[i]->leg = record->legs & 1UL << i ? record->slot[i] : -1;
 }
 
+/* A copy that is beside no leg may be known only to one that cannot be read. */
+static unsigned long
+copies_surely_read (void)
+{
+  const unsigned long beside = (1UL << SIM_MAX_LEGS) - 1;
+
+  if (phase.with_log_params || (phase.findable & ~phase.copies) == 0)
+    return phase.copies;
+  return phase.copies & beside;
+}
+
 /* False if there is to be no start.  With "degraded" the user vouches for an outdated log: that
  * would prove nothing. */
 static bool
@@ -129,7 +140,7 @@ prepare_start (void)
   sim_record_read (&truth, false, SIM_ALL_COPIES);
   sim_record_read (&seen, false, phase.findable);
   in_sync_before = truth.in_sync;
-  phase.stale = phase.created && (truth.current & phase.copies) == 0;
+  phase.stale = phase.created && (truth.current & copies_surely_read ()) == 0;
   phase.stale_unseen = phase.stale && any_set_back ();
   if (seen.valid) {
     plan.sectors = seen.volume;
