@@ -53,6 +53,7 @@ struct op {
   uint32_t since;               /* a flush covers what had completed by this sim_tick */
   int error;
   uint64_t begun, not_before;
+  int64_t clock_error;          /* when it began */
 };
 
 static struct op ops[MAX_OPS];
@@ -263,8 +264,12 @@ transfer (struct op *op, uint32_t n)
     op->done = op->count;
     return;
   }
+  const int64_t clock_error = sim_clock_error;
+
+  sim_clock_error = op->clock_error; /* a file gets the time that the clock showed when the change began */
   for (; n > 0 && op->done < end; n--)
     do_sector (op);
+  sim_clock_error = clock_error;
 }
 
 /* Data that a failed flush did not make stable can still be read, as from a page cache, until
@@ -332,6 +337,14 @@ end_request (struct request *request)
 }
 
 static void
+note_answer (const struct request *request)
+{
+  for (unsigned int i = 0; request->legs != 0 && i < sim_num_devices; i++)
+    if (sim_devices[i]->kind == SIM_LEG && request->legs & 1UL << sim_devices[i]->number)
+      sim_devices[i]->answered_at = sim_now;
+}
+
+static void
 end (struct op *op)
 {
   struct request *request = op->request;
@@ -340,6 +353,7 @@ end (struct op *op)
   if (op->op == DM_IO_FLUSH)
     end_flush (op);
   else if (changes (op->op)) {
+    note_answer (request);
     end_durably (op);
     /* Of the only one it may be that what it shows cannot be written again. */
     sim_news += op->error != 0 &&
@@ -493,9 +507,15 @@ sim_io_step (void)
 void
 sim_io_delay (struct sim_device *dev, uint64_t until)
 {
+  dev->slow_until = until;
+  sim_io_stall (dev, until);
+}
+
+void
+sim_io_stall (const struct sim_device *dev, uint64_t until)
+{
   unsigned int i;
 
-  dev->slow_until = until;
   for (i = 0; i < num_ops; i++)
     if (ops[i].dev == dev)
       ops[i].not_before = MAX (ops[i].not_before, until);
@@ -674,7 +694,7 @@ add_op (struct request *request, const struct dm_io_request *req,
     .op = req->op, .flags = req->flags, .index = index,
     .sector = req->op == DM_IO_FLUSH ? 0 : where->sector,
     .count = req->op == DM_IO_FLUSH ? 0 : where->count,
-    .begun = sim_now,
+    .begun = sim_now, .clock_error = sim_clock_error,
   };
   if (op->count > 0) {
     op->stride = coprime (op->count);

@@ -29,14 +29,25 @@ sim_is_assembling (void)
   return phase.assembling;
 }
 
+/* L3: while a copy of the log is missing, no lease explains a write after the stamp of a leg. */
+static void
+note_unexplained (void)
+{
+  for (unsigned int i = 0; phase.degraded && loaded.missing && i < SIM_MAX_LEGS; i++)
+    if (legs[i] != NULL && !legs[i]->remote && legs[i]->mtime > loaded.stamp[i])
+      legs[i]->ever_edited = true;
+}
+
 void
 sim_note_change (void)
 {
   if (phase.written)
     return;
-  if (phase.assembling)
+  if (phase.assembling) {
     sim_record_read (&loaded, false, phase.copies);
-  if (phase.cut_later != 0)
+    note_unexplained (); /* the start may record that, and be cut short */
+  }
+  if (phase.cut_later != 0 && !sim_awaits_hang ())
     sim_cut_after (phase.cut_later);
   phase.first_write = sim_steps;
   phase.written = true;
@@ -108,6 +119,17 @@ take_slots (const struct sim_record *record)
       legs[i]->leg = record->legs & 1UL << i ? record->slot[i] : -1;
 }
 
+/* A copy that is beside no leg may be known only to one that cannot be read. */
+static unsigned long
+copies_surely_read (void)
+{
+  const unsigned long beside = (1UL << SIM_MAX_LEGS) - 1;
+
+  if (phase.with_log_params || (phase.findable & ~phase.copies) == 0)
+    return phase.copies;
+  return phase.copies & beside;
+}
+
 /* False if there is to be no start.  With "degraded" the user vouches for an outdated log: that
  * would prove nothing. */
 static bool
@@ -118,7 +140,7 @@ prepare_start (void)
   sim_record_read (&truth, false, SIM_ALL_COPIES);
   sim_record_read (&seen, false, phase.findable);
   in_sync_before = truth.in_sync;
-  phase.stale = phase.created && (truth.current & phase.copies) == 0;
+  phase.stale = phase.created && (truth.current & copies_surely_read ()) == 0;
   phase.stale_unseen = phase.stale && any_set_back ();
   if (seen.valid) {
     plan.sectors = seen.volume;
@@ -363,15 +385,6 @@ judge_copies (void)
   }
 }
 
-/* L3: while a copy of the log is missing, no lease explains a write after the stamp of a leg. */
-static void
-note_unexplained (void)
-{
-  for (unsigned int i = 0; phase.degraded && loaded.missing && i < SIM_MAX_LEGS; i++)
-    if (legs[i] != NULL && !legs[i]->remote && legs[i]->mtime > loaded.stamp[i])
-      legs[i]->ever_edited = true;
-}
-
 static void
 note_start (void)
 {
@@ -396,7 +409,8 @@ note_start (void)
   note_leaving_copies ();
   behind = legs_behind (&loaded) | sim_beside_old_copies ();
   phase.in_sync = loaded.in_sync & legs_present () & ~sim_edited ();
-  sim_note_looked (legs_present ());
+  /* The time of a file that has grown shows nothing: it is compared later. */
+  sim_note_looked (legs_present () & ~sim_legs_of (inspect_mirror (mirror).questioned));
   if (loaded.missing && phase.degraded)
     phase.in_sync &= believed_legs ();
   else

@@ -330,6 +330,7 @@ struct sim_device {
   uint32_t caches_lost;         /* calls of sim_lose_cache */
   uint64_t mtime, stable_mtime; /* by the clock, also if it was set back */
   uint64_t mtime_set_at;        /* sim_now, when that was written */
+  uint64_t answered_at;         /* a change that was sent to this leg has last ended on some leg then */
   bool mtime_kept;              /* as some data written since is stable */
   uint64_t changed;             /* of a copy: blocks, the stable contents */
   bool is_decoded;              /* sim-record.c knows what is read from it now */
@@ -473,6 +474,8 @@ extern void sim_io_cut (bool power);
 extern int sim_connection_error (const struct block_device *bdev);
 /* The device does nothing before UNTIL, also of what is in flight. */
 extern void sim_io_delay (struct sim_device *dev, uint64_t until);
+/* The same, but only for the operations that are under way. */
+extern void sim_io_stall (const struct sim_device *dev, uint64_t until);
 /* When the oldest operation through its own handle has begun, or SIM_NEVER. */
 extern uint64_t sim_io_oldest (const struct sim_device *dev);
 /* Those operations go on, but nobody waits for them (P2). */
