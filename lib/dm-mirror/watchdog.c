@@ -60,7 +60,9 @@ watch_legs (struct dm_mirror *m, struct hang_watch *watch)
     else
       edits_end_own (m, 1UL << i);
   edits_end_own (m, verdict.drained);
-  members_note_changed (m, verdict.drained);
+  FOR_EACH_LEG (i, verdict.drained)
+    if (members_awaits_stamp (m, i)) /* else no change was sent since its stamp */
+      members_note_changed (m, 1UL << i);
   hangs_take_back (&legs, verdict.drained);
 }
 
