@@ -154,6 +154,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-merge.c \
 	dm-log/log-new.c \
 	dm-log/log-pace.c \
+	dm-log/log-proof.c \
 	dm-log/log-private.h \
 	dm-log/log-quorum.c \
 	dm-log/log-read.c \

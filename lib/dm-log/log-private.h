@@ -10,6 +10,7 @@
  * log-lease.c      changes leases and stamps in memory
  * log-io.c         writes to copies and flushes them, but does not wait for one that hangs and is to go
  * log-pace.c       which votes are too slow to be waited for
+ * log-proof.c      whether they are quick again
  * log-quorum.c     which legs stay recorded as in sync
  * log-voters.c     which copies have a vote
  * log-write.c      writes blocks to copies
@@ -655,7 +656,7 @@ extern void log_set_state (struct dm_log *log, unsigned int leg,
 extern void log_drop_legs (struct dm_log *log, unsigned long legs);
 
 /*----------------------------------------------------------------------
- * log-pace.c
+ * log-pace.c, log-proof.c
  */
 
 /* Locked.  The copies on the machines of LEGS. */

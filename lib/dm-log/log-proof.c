@@ -1,0 +1,54 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A vote that rests shows that it is quick again before a commit waits for it (P3). */
+
+#include <config.h>
+
+#include "dm-log/log-private.h"
+#include "dm-log/log-read.h"
+
+#define PROOF_WRITES 3
+#define PAUSE_NSEC (5 * NSEC_PER_SEC)
+
+/* Its label is written back as it is. */
+static bool
+is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
+{
+  struct log_writer writer = { 0 };
+  bool ok = log_writer_init (&writer) &&
+            log_read_blocks (&log->copies[i].region, LOG_LABEL_AT, 1, writer.buffer) == 0;
+  unsigned int in_time = 0;
+
+  for (unsigned int n = 0; ok && n < PROOF_WRITES; n++) {
+    const uint64_t begun = clock_now ();
+
+    ok = log_copies_io (log, &writer, 1UL << i, DM_IO_WRITE, DM_IO_FUA, LOG_LABEL_AT, 1) == 0;
+    in_time += clock_now () - begun <= limit;
+  }
+  log_writer_fini (&writer);
+  return ok && in_time > PROOF_WRITES / 2;
+}
+
+bool
+log_may_end_rest (struct dm_log *log, unsigned int i)
+{
+  struct log_pace *pace = &log->copies[i].pace;
+
+  pthread_mutex_lock (&log->lock);
+  bool may = !pace->rests || log->dead;
+  if (!may && clock_now () >= pace->not_before) {
+    const uint64_t limit = pace->limit;
+
+    pthread_mutex_unlock (&log->lock);
+    may = is_quick (log, i, limit);
+    pthread_mutex_lock (&log->lock);
+    pace->rests = !may;
+    pace->not_before = clock_now () + PAUSE_NSEC;
+    pace->back_since = may ? clock_now () : pace->back_since;
+  }
+  pthread_mutex_unlock (&log->lock);
+  return may;
+}
