@@ -60,7 +60,8 @@ read_medium (const char *path)
 {
   const int flags = O_RDONLY | O_DIRECT | O_NONBLOCK | O_CLOEXEC;
   _Alignas (BLOCK) char block[BLOCK];
-  const int fd = open (path, flags);
+  const int quiet = open (path, flags | O_NOATIME); /* only its owner may */
+  const int fd = quiet != -1 ? quiet : open (path, flags);
   const bool ok = fd != -1 && read (fd, block, sizeof block) >= 0;
 
   if (fd != -1)
