@@ -88,8 +88,21 @@ is_sidecar (const struct spec *file, const struct spec *owner)
 }
 
 static void
+check_no_setting (const struct creation *c, const char *text)
+{
+  const char *key;
+
+  for (unsigned int i = 0; (key = params_setting (i)) != NULL; i++)
+    if (g_str_has_prefix (text, key) && text[strlen (key)] == '=')
+      die ("'%s' is a setting, not a place: run 'dmioctl -m %s set %s' afterwards, or write ./%s "
+           "for a file",
+           text, c->mirror->name, text, text);
+}
+
+static void
 add_place (struct creation *c, const char *text, bool is_log)
 {
+  check_no_setting (c, text);
   probe_or_die (text, 0);
 
   struct place *place = place_new (text, is_log);

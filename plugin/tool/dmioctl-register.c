@@ -137,6 +137,7 @@ register_forget (const struct mirror *mirror)
 
   service_stop (mirror);
   service_disable (mirror);
+  service_end_backups (mirror);
   remove_file (mirror->config);
   sync_directory_of (mirror->config);
   remove_file (mirror->state);

@@ -19,7 +19,7 @@
 /* Seconds for the first answer of a server that has assembled its mirror. */
 #define PATIENCE 60
 
-enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2 };
+enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3 };
 
 /*----------------------------------------------------------------------
  * systemd
@@ -51,6 +51,8 @@ systemctl (const char *verb, const struct mirror *mirror, unsigned int units, ch
   g_ptr_array_add (argv, g_strdup (verb));
   if (units & TIMER)
     g_ptr_array_add (argv, g_strdup_printf ("dmio-scrub@%s.timer", mirror->name));
+  if (units & BACKUP)
+    g_ptr_array_add (argv, g_strdup_printf ("dmio-backup@%s.timer", mirror->name));
   if (units & SOCKET)
     g_ptr_array_add (argv, g_strdup_printf ("dmio@%s.socket", mirror->name));
   if (units & SERVICE)
@@ -237,4 +239,15 @@ service_disable (const struct mirror *mirror)
       !systemctl ("disable", mirror, SOCKET | SERVICE, &error))
     note ("%s", error);
   systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL);
+}
+
+void
+service_end_backups (const struct mirror *mirror)
+{
+  g_autofree char *error = NULL;
+
+  if (mirrors_use_systemd () && systemctl ("is-enabled", mirror, BACKUP, NULL) &&
+      !(systemctl ("stop", mirror, BACKUP, &error) &&
+        systemctl ("disable", mirror, BACKUP, &error)))
+    note ("%s", error);
 }

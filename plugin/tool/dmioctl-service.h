@@ -25,5 +25,7 @@ extern bool service_stop (const struct mirror *mirror);
  */
 extern void service_enable (const struct mirror *mirror);
 extern void service_disable (const struct mirror *mirror);
+/* The same for the timer of its backup, which the user has enabled. */
+extern void service_end_backups (const struct mirror *mirror);
 
 #endif /* DMIOCTL_SERVICE_H */

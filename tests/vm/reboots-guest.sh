@@ -217,6 +217,7 @@ step_destroy ()
   [ ! -e /dev/dmio/tank ]
   ! systemctl is-enabled dmio-attach@tank || return 1
   ctl attach tank
+  systemctl enable dmio-backup@tank.timer
   ctl destroy tank
   [ ! -e /dev/dmio/tank ]
   [ -z "$(find /etc/systemd/system /etc/dmio ! -type d -name '*tank*')" ]
