@@ -171,6 +171,8 @@ extern void dm_log_distrust (struct dm_log *log, unsigned long legs);
 
 /* Before dm_log_start: nothing vouches for any leg in sync (L4).  All chunks are dirty and unreconciled. */
 extern void dm_log_set_unproven (struct dm_log *log);
+/* All have been compared since, and the differences are in the list of damage. */
+extern void dm_log_end_unproven (struct dm_log *log);
 /* True if legs that differ in these unreconciled sectors may do so for that reason, also after another start: then no
  * write was in flight that would let any of them be chosen.
  */

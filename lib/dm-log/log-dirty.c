@@ -166,6 +166,17 @@ dm_log_clean_begin (struct dm_log *log)
   return n;
 }
 
+/* Locked.  True if the superblock has to say so. */
+static bool
+end_unproven (struct dm_log *log)
+{
+  if (!log->unproven || log_next_bit (log->unreconciled, 0, log->g.chunks) < log->g.chunks)
+    return false;
+  log->unproven = false;
+  log->super_wanted++;
+  return true;
+}
+
 int
 dm_log_clean_end (struct dm_log *log)
 {
@@ -190,10 +201,7 @@ dm_log_clean_end (struct dm_log *log)
     log->super_wanted++;
   }
   log->next_sums = 0;
-  if (log->unproven && log_next_bit (log->unreconciled, 0, log->g.chunks) == log->g.chunks) {
-    log->unproven = false;
-    log->super_wanted++;
-  }
+  end_unproven (log);
   for (i = 0; n > 0 && i < log->num_legs; i++)
     log->lacking |= log->legs[i].info.state != DM_LOG_IN_SYNC ? 1UL << i : 0;
   if (n > 0)
@@ -229,6 +237,15 @@ dm_log_set_unproven (struct dm_log *log)
   }
   log->unproven = true;
   log->super_wanted++;
+  pthread_mutex_unlock (&log->lock);
+}
+
+void
+dm_log_end_unproven (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  if (end_unproven (log))
+    log_commit (log, false);
   pthread_mutex_unlock (&log->lock);
 }
 

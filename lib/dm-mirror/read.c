@@ -240,14 +240,23 @@ recheck_damage (struct dm_mirror *m, sector_t sector, sector_t end)
 }
 
 static bool
+needs_verifying (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  return dm_sum_is_on (m->sums) || mirror_damage_count_sound (m, sector, count) < count;
+}
+
+static bool
 read_checked (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
               struct dm_io_result *results)
 {
   JOBS_VISIT (m);
   jobs_note_request (m);
-  const bool ok = dm_sum_is_on (m->sums) || mirror_damage_count_sound (m, sector, count) < count ?
-                    read_verified (m, data, sector, count, results) :
-                    read_settled (m, data, sector, count, false, results);
+  const bool is_plain = !needs_verifying (m, sector, count);
+  bool ok = is_plain && read_settled (m, data, sector, count, false, results);
+
+  /* The reconcile that a read begins with may have listed a difference. */
+  if (!is_plain || (ok && needs_verifying (m, sector, count)))
+    ok = read_verified (m, data, sector, count, results);
   if (ok)
     recheck_damage (m, sector, sector + count);
   else

@@ -15,6 +15,7 @@
 
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
+#include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
@@ -431,6 +432,10 @@ end_pass (struct dm_mirror *m, bool stuck)
   }
   sieve_rest (m);
   repair_tell_chosen (m);
+  if (members_may_differ (m) &&
+      members_count_equal (m, 0, mirror_sectors (m)) == mirror_sectors (m) &&
+      mirror_damage_record (m))
+    dm_log_end_unproven (m->log);
   members_end_reconcile (m);
 }
 

@@ -582,6 +582,44 @@ test_r16_all_changed (struct volume *v, unsigned int unused)
   g_assert_cmpint (volume_read (v, 0), ==, 1);
 }
 
+static void
+change_all_legs (struct volume *v)
+{
+  volume_fill (v, 1);
+  for (unsigned int i = 0; i < LEGS; i++)
+    change_leg (v, i, 2);
+}
+
+/* The read that finds an undecided block gets what all later ones get. */
+static void
+test_l4_first_read (struct volume *v, unsigned int unused)
+{
+  change_all_legs (v);
+  volume_start_quiet (v);
+  leg_set_offline (v, 0, true);         /* it answers, but others are preferred */
+  for (unsigned int i = 0; i < LEGS; i++)
+    leg_set (v, i, 2 + i, 0, SECTORS);
+  for (sector_t sector = 0; sector < SECTORS; sector += CHUNK) {
+    const int first = volume_read (v, sector);
+
+    g_assert_cmpint (first, >=, 2);
+    g_assert_cmpint (volume_read (v, sector), ==, first);
+  }
+}
+
+/* Once all is compared, a crash is an ordinary one, also before any chunk is clean. */
+static void
+test_l4_ends (struct volume *v, unsigned int unused)
+{
+  change_all_legs (v);
+  volume_start (v);
+  volume_await_in_sync (v);
+  volume_crash (v, 1);
+  volume_load (v);
+  g_assert_true (log_is_dirty (v, 1));
+  g_assert_false (dm_log_is_unproven (v->log, 0, SECTORS));
+}
+
 /* After a crash the time of a leg may be any in the lease, since the server may have written until
  * then; but no other.
  */
@@ -743,6 +781,8 @@ static const struct volume_test tests[] = {
   { "r16-changed/1", test_r16_changed, 1, &volume_stamped },
   { "r16-changed/idle", test_r16_idle, 0, &volume_stamped },
   { "r16-changed/all", test_r16_all_changed, 0, &volume_stamped },
+  { "l4-first-read", test_l4_first_read, 0, &volume_stamped },
+  { "l4-ends", test_l4_ends, 0, &volume_stamped },
   { "s4-behind/as-when-quiet", test_s4_behind, AS_WHEN_QUIET,
     &volume_stamped },
   { "s4-behind/some-time", test_s4_behind, SOME_TIME, &volume_stamped },
