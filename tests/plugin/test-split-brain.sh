@@ -230,6 +230,7 @@ for who in none a b; do
     [ $who = none ] || client "read 1048576 4096 0xcc"
     client "read 0 1048576 0x61"
     if [ $who = none ]; then expected=0; else expected=65536; fi
+    logged 'is being recovered'
     [ "$(sed -n 's/.*being recovered: \([0-9]*\) bytes.*/\1/p' "$server_log")" \
       = $expected ]
     all_well
