@@ -311,3 +311,9 @@ edits_end_own (const struct dm_mirror *m, unsigned long legs)
     __atomic_sub_fetch (&w->writing, 1, __ATOMIC_RELEASE);
   }
 }
+
+bool
+edits_is_changing (const struct dm_mirror *m, unsigned int leg)
+{
+  return LOAD (m->edits->legs[leg].writing) != 0;
+}

@@ -32,6 +32,7 @@ extern void edits_stamp_left (struct dm_mirror *m, unsigned int leg);
 /* Around all by which the mirror itself changes LEGS, or their times. */
 extern void edits_begin_own (const struct dm_mirror *m, unsigned long legs);
 extern void edits_end_own (const struct dm_mirror *m, unsigned long legs);
+extern bool edits_is_changing (const struct dm_mirror *m, unsigned int leg);
 /* A leg is about to be written again: what has happened so far is dealt with by others.  With
  * IS_COMPARED all of it will be, so it is no longer questioned.
  */

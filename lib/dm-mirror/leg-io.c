@@ -14,6 +14,8 @@
 #include "dm-mirror/read-balance.h"
 
 #define MAX_EXTENTS 16
+/* How much later than the others a part of a request may have begun. */
+#define SKEW_NSEC (NSEC_PER_SEC / 4)
 
 /* All fields are atomic. */
 struct leg_io {
@@ -64,6 +66,24 @@ leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs, sector_
   return n;
 }
 
+/* A leg that has left may have answered long before one that hangs.  What has happened to its file
+ * since then is an edit (S4).
+ */
+static void
+note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result *some)
+{
+  uint64_t longest = 0;
+
+  for (int i = 0; i < __builtin_popcountl (legs); i++)
+    longest = MAX (longest, some[i].nsec);
+  FOR_EACH_LEG (i, legs) {
+    const uint64_t ended = some++->nsec + SKEW_NSEC;
+
+    if (!(members_written (m) & 1UL << i))
+      members_note_changed (m, i, longest - MIN (longest, ended));
+  }
+}
+
 inline unsigned long
 leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
             const struct dm_io_result *some, struct dm_io_result *results)
@@ -71,8 +91,9 @@ leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
   unsigned long failed = 0;
 
   if (op != DM_IO_FLUSH) {
+    if (legs & ~members_written (m))
+      note_changed (m, legs, some);
     edits_end_own (m, legs);
-    members_note_changed (m, legs);
   }
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
   FOR_EACH_LEG (i, legs) {

@@ -74,9 +74,9 @@ is_written (enum dm_mirror_state state)
 }
 
 static void
-note_left (struct leg *l)
+note_left (struct leg *l, uint64_t date)
 {
-  STORE (l->left, clock_date ());
+  STORE (l->left, date);
   STORE (l->unstamped, true);
 }
 
@@ -112,7 +112,7 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   STORE (ms->suspect, ms->suspect & ~proved);
   STORE (ms->unflushed, with (ms->unflushed, leg, false));
   if (is_written (l->state))
-    note_left (l);
+    note_left (l, clock_date ());
   if (is_written (state)) /* for the next start */
     STORE (region->bdev->needed_size, BYTES (region->sector + mirror_sectors (m)));
   if (state != l->state)
@@ -162,11 +162,13 @@ members_copy_again (struct dm_mirror *m)
   }
 }
 
-inline void
-members_note_changed (struct dm_mirror *m, unsigned long legs)
+void
+members_note_changed (struct dm_mirror *m, unsigned int leg, uint64_t ago)
 {
-  FOR_EACH_LEG (i, legs & ~members_written (m))
-    note_left (&m->members->legs[i]);
+  struct leg *l = &m->members->legs[leg];
+  const uint64_t left = LOAD (l->left), now = clock_date ();
+
+  note_left (l, CLAMP (left, now - ago, now));
 }
 
 /*----------------------------------------------------------------------

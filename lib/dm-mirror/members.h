@@ -130,8 +130,8 @@ extern bool members_expect_quorum (struct dm_mirror *m, unsigned long stuck, sec
                                    sector_t count);
 /* The legs that are used in part, if there is no quorum without them. */
 extern unsigned long members_needed_for_quorum (const struct dm_mirror *m);
-/* A change that was sent to LEGS has ended.  Some may have been dropped meanwhile. */
-extern void members_note_changed (struct dm_mirror *m, unsigned long legs);
+/* A change of a leg that is no longer written has ended, so many nanoseconds AGO. */
+extern void members_note_changed (struct dm_mirror *m, unsigned int leg, uint64_t ago);
 
 /* How often legs that stayed in sync may have lost writes (F1).  members_tell_of_loss is true if
  * the client has not been told of the last: the caller does that now, by failing its flush.

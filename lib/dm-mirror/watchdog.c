@@ -61,8 +61,8 @@ watch_legs (struct dm_mirror *m, struct hang_watch *watch)
       edits_end_own (m, 1UL << i);
   edits_end_own (m, verdict.drained);
   FOR_EACH_LEG (i, verdict.drained)
-    if (members_awaits_stamp (m, i)) /* else no change was sent since its stamp */
-      members_note_changed (m, 1UL << i);
+    if (edits_is_changing (m, i) || members_awaits_stamp (m, i)) /* else its stamp still holds */
+      members_note_changed (m, i, 0);
   hangs_take_back (&legs, verdict.drained);
 }
 

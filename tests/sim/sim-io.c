@@ -337,14 +337,6 @@ end_request (struct request *request)
 }
 
 static void
-note_answer (const struct request *request)
-{
-  for (unsigned int i = 0; request->legs != 0 && i < sim_num_devices; i++)
-    if (sim_devices[i]->kind == SIM_LEG && request->legs & 1UL << sim_devices[i]->number)
-      sim_devices[i]->answered_at = sim_now;
-}
-
-static void
 end (struct op *op)
 {
   struct request *request = op->request;
@@ -353,7 +345,6 @@ end (struct op *op)
   if (op->op == DM_IO_FLUSH)
     end_flush (op);
   else if (changes (op->op)) {
-    note_answer (request);
     end_durably (op);
     /* Of the only one it may be that what it shows cannot be written again. */
     sim_news += op->error != 0 &&

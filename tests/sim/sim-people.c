@@ -548,8 +548,7 @@ sim_edit_lost (void)
     sim_sleep (LATE);
   if (!sim_can_edit (dev) || !dev->bdev.failed || is_used (dev) ||
       inspect_mirror (mirror).log->dead || inspect_leg (mirror, dev->leg).state == DM_MIRROR_MISSING ||
-      sim_date () < inspect_leg (mirror, dev->leg).left + LATE ||
-      sim_now < dev->answered_at + LATE) /* its thread may not have seen the end yet */
+      sim_date () < inspect_leg (mirror, dev->leg).left + LATE)
     return;
   sim_record_read (&record, true, SIM_ALL_COPIES);
   if (!sim_in_sync (&record, dev) && sim_date () > record.until[dev->number])

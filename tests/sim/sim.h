@@ -330,7 +330,6 @@ struct sim_device {
   uint32_t caches_lost;         /* calls of sim_lose_cache */
   uint64_t mtime, stable_mtime; /* by the clock, also if it was set back */
   uint64_t mtime_set_at;        /* sim_now, when that was written */
-  uint64_t answered_at;         /* a change that was sent to this leg has last ended on some leg then */
   bool mtime_kept;              /* as some data written since is stable */
   uint64_t changed;             /* of a copy: blocks, the stable contents */
   bool is_decoded;              /* sim-record.c knows what is read from it now */

@@ -156,7 +156,11 @@ run_rare (void)
   sim_findings = 0;
   for (size_t i = 0; i < G_N_ELEMENTS (rare_seeds); i++)
     sim_run_histories (rare_seeds[i], 1);
-  sim_with_sums = false;
+  sim_with_wide = false;
+  sim_with_hangs = true;
+  sim_run_histories (168497, 1); /* a failed leg is edited while its last write waits for another */
+  sim_with_wide = true;
+  sim_with_sums = sim_with_hangs = false;
   sim_run_histories (16270, 1); /* a repair outlasts the lease, which a dead log cannot renew */
   printf ("%s %d - rare histories\n", sim_findings == 0 ? "ok" : "not ok", ++tests_done);
 }
