@@ -688,7 +688,7 @@ sim_test_sim_SOURCES = \
 	sim/sim-sums.c \
 	sim/sim-wide.c
 sim_test_sim_LDADD = ../lib/libdmio-volume.la $(sim_test_takeover_LDADD)
-sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files) dm_log_begin)
+sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files) dm_log_begin dm_log_begin_lone)
 sim_test_evidence_SOURCES = \
 	sim/test-evidence.c \
 	sim/evidence.h \

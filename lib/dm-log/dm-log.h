@@ -398,6 +398,8 @@ extern void dm_log_set_loss (struct dm_log *log, uint64_t date);
  */
 extern int dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
                          unsigned long *absent);
+/* The same for a write that is no sign of more to come: it widens no marks (P4). */
+extern int dm_log_begin_lone (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent);
 /* The write has succeeded or failed.  Call this once for each dm_log_begin that returned 0. */
 extern void dm_log_end (struct dm_log *log, sector_t sector, sector_t count);
 

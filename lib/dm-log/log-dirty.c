@@ -75,23 +75,26 @@ count_in_flight (struct dm_log *log, uint64_t first, uint64_t end, int n)
   }
 }
 
-int
-dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
-              unsigned long *absent)
+static int
+begin (struct dm_log *log, sector_t sector, sector_t count, bool widens, unsigned long *absent)
 {
   uint64_t first, end, now = clock_date ();
 
   log_get_chunks (log, sector, count, &first, &end);
   pthread_mutex_lock (&log->lock);
   count_in_flight (log, first, end, 1);
-  log_wide_count (log, first, end);
-  for (; !log->dead; now = clock_date ())
-    if (!mark (log, first, end, now))
+  if (widens)
+    log_wide_count (log, first, end);
+  for (; !log->dead; now = clock_date ()) {
+    const bool is_durable = mark (log, first, end, now);
+
+    if (!is_durable && widens)
       log_wide_step (log, first, end);
-    else if (log_exact_needs_commit (log))
+    else if (!is_durable || log_exact_needs_commit (log))
       log_step (log);
     else if (log_exact_note (log, first, end))
       break;
+  }
   if (log->dead) {
     count_in_flight (log, first, end, -1);
     pthread_mutex_unlock (&log->lock);
@@ -100,6 +103,18 @@ dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
   *absent = log->absent;
   pthread_mutex_unlock (&log->lock);
   return 0;
+}
+
+int
+dm_log_begin (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent)
+{
+  return begin (log, sector, count, true, absent);
+}
+
+int
+dm_log_begin_lone (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent)
+{
+  return begin (log, sector, count, false, absent);
 }
 
 void

@@ -117,7 +117,7 @@ passes (struct dm_mirror *m, unsigned int leg, struct pace_proof *proof)
   unsigned long absent;
 
   proof->count = MIN ((proof->count + block - 1) / block * block, mirror_sectors (m));
-  if (dm_log_begin (m->log, 0, proof->count, &absent) < 0)
+  if (dm_log_begin_lone (m->log, 0, proof->count, &absent) < 0)
     return false;
   void *data = g_malloc (BYTES (proof->count));
   const bool ok = absent & 1UL << leg && time_writes (m, leg, proof, data);

@@ -73,18 +73,30 @@ sim_wide_assembled (bool unproven)
   wide.caches_lost = count_caches_lost ();
 }
 
-extern int __real_dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
-                                unsigned long *absent);
-extern int __wrap_dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
-                                unsigned long *absent);
+extern __typeof__ (dm_log_begin) __real_dm_log_begin, __wrap_dm_log_begin, __real_dm_log_begin_lone,
+  __wrap_dm_log_begin_lone;
 
-/* Repairs are writes, too. */
-int
-__wrap_dm_log_begin (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent)
+/* Repairs and proofs are writes, too. */
+static void
+note_written (sector_t sector, sector_t count)
 {
   for (uint32_t i = sector / plan.chunk; (sector_t)i * plan.chunk < sector + count; i++)
     wide.written[i] = true;
+}
+
+int
+__wrap_dm_log_begin (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent)
+{
+  note_written (sector, count);
   return __real_dm_log_begin (log, sector, count, absent);
+}
+
+int
+__wrap_dm_log_begin_lone (struct dm_log *log, sector_t sector, sector_t count,
+                          unsigned long *absent)
+{
+  note_written (sector, count);
+  return __real_dm_log_begin_lone (log, sector, count, absent);
 }
 
 /* The last chunk also becomes dirty when legs grow or move. */

@@ -160,6 +160,7 @@ run_rare (void)
   sim_with_hangs = true;
   sim_run_histories (168497, 1); /* a failed leg is edited while its last write waits for another */
   sim_with_wide = true;
+  sim_run_histories (56461, 1); /* a leg fails its proofs for a minute */
   sim_with_sums = sim_with_hangs = false;
   sim_run_histories (16270, 1); /* a repair outlasts the lease, which a dead log cannot renew */
   printf ("%s %d - rare histories\n", sim_findings == 0 ? "ok" : "not ok", ++tests_done);
