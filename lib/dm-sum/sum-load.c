@@ -162,6 +162,15 @@ take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
   return kept;
 }
 
+/* A start that was cut short has left records of a run that no header names.  So each LIMIT has a
+ * number of its own, above those of starts that trust more.
+ */
+static uint64_t
+next_run (uint64_t last, enum dm_sum_trust limit)
+{
+  return (last / DM_SUM_SURE + 1) * DM_SUM_SURE + (DM_SUM_SURE - limit);
+}
+
 /* False if they cannot be read. */
 static bool
 load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
@@ -170,7 +179,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   const unsigned long kept = take_copies (s, f, copies, header);
 
   s->id = header->id;
-  s->run = header->run + 1;
+  s->run = next_run (header->run, limit);
   s->filled = MIN (header->filled, s->blocks);
   s->weak_below = header->weak_below;
   s->earlier_below = header->earlier_below;

@@ -123,6 +123,14 @@ tell_in_use (struct dm_sum *s)
   }
 }
 
+/* Not while a copy that lacks them has the log's token: a start might find only that one. */
+static void
+note_durable (struct dm_sum *s, uint64_t changes)
+{
+  if (sum_is_ready (s))
+    s->journal.durable_changes = MAX (s->journal.durable_changes, changes);
+}
+
 bool
 sum_sync_headers (struct dm_sum *s, bool new_token)
 {
@@ -159,7 +167,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   s->idle_head = head;
   j->tail = header.tail;
   j->durable = MAX (j->durable, j->live ? head : 0);
-  j->durable_changes = MAX (j->durable_changes, changes);
+  note_durable (s, changes);
   j->live = true;
   s->headless = 0;
   tell_in_use (s);
@@ -192,7 +200,7 @@ bool
 sum_sync (struct dm_sum *s)
 {
   sum_follow_log (s);
-  const uint64_t lapses = s->lapses;
+  const uint64_t lapses = s->lapses, changes = s->journal.changes;
   const bool new_token = s->token_is_stale;
 
   if (s->current == 0)
@@ -207,6 +215,7 @@ sum_sync (struct dm_sum *s)
       return false;
   }
   s->lapses_mended = lapses;
+  note_durable (s, changes);
   s->token_is_stale = s->token_is_stale && !sum_is_ready (s);
   sum_confirm (s);
   return true;

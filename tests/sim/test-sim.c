@@ -159,6 +159,9 @@ run_rare (void)
   sim_with_wide = false;
   sim_with_hangs = true;
   sim_run_histories (168497, 1); /* a failed leg is edited while its last write waits for another */
+  sim_run_histories (192192, 1); /* the checksums are set back to the middle of a start */
+  sim_run_histories (210041, 1); /* their copies fail in turn, before the log has a new token */
+  sim_run_histories (252903, 1); /* the clock jumps while a write waits */
   sim_with_wide = true;
   sim_run_histories (56461, 1); /* a leg fails its proofs for a minute */
   sim_with_sums = sim_with_hangs = false;
