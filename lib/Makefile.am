@@ -72,6 +72,7 @@ libdmio_core_la_SOURCES = \
 	block-device/file/guard-calls.c \
 	block-device/file/guard-catch.c \
 	block-device/file/guard-io.c \
+	block-device/file/guard-patrol.c \
 	block-device/file/guard-private.h \
 	block-device/file/guard-ring.c \
 	block-device/file/guard.c \
@@ -373,6 +374,7 @@ libdmio_volume_la_SOURCES = \
 	volume/seeds.c \
 	volume/seeds.h \
 	volume/sidecar-log.c \
+	volume/sidecar-sums.c \
 	volume/sidecar.c \
 	volume/sidecar.h \
 	volume/snapshot.c \

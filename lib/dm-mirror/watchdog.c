@@ -21,6 +21,7 @@
 /* It belongs to the job. */
 struct watchdog {
   uint64_t due;
+  unsigned long hung; /* legs that it has given up itself, unlike the start */
 };
 
 struct watchdog *
@@ -54,11 +55,14 @@ watch_legs (struct dm_mirror *m, struct hang_watch *watch)
   edits_begin_own (m, verdict.hung);
   FOR_EACH_LEG (i, verdict.hung)
     if (members_drop_hung (m, i, verdict.answering)) {
+      m->watchdog->hung |= 1UL << i;
       pace_demand_proof (m, i);
       jobs_wake (m, JOB_COMMIT);
     }
     else
       edits_end_own (m, 1UL << i);
+  edits_begin_own (m, verdict.drained & ~m->watchdog->hung);
+  m->watchdog->hung &= ~verdict.drained;
   edits_end_own (m, verdict.drained);
   FOR_EACH_LEG (i, verdict.drained)
     if (edits_is_changing (m, i) || members_awaits_stamp (m, i)) /* else its stamp still holds */

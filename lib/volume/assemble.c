@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "block-device/file/guard.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-io/samples.h"
 #include "volume/labelling.h"
@@ -747,6 +748,7 @@ volume_assemble (struct volume *v, char **error)
   struct findings found = { .loaded = false };
   struct labelling labels = { .n = 0 };
   bool ok = p->log_none || discover (&v->found, p, NULL, 0, &v->owner, error);
+  struct patrol *patrol = guard_patrol_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
 
   v->devices = devices_new (p->timeout, p->readonly);
   if (!p->log_none)
@@ -764,6 +766,7 @@ volume_assemble (struct volume *v, char **error)
     undo (v, &labels);
   }
   labelling_end (&labels, ok, &v->owner);
+  guard_patrol_end (patrol);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     g_free (found.lost[i]);
   return ok || params_source_locate (v->source, error);

@@ -260,11 +260,13 @@ remove_from_log (struct removal *r)
 static void
 remove_path (struct log_files *f, const char *path)
 {
-  if (guard_path_hangs (path, NULL))
+  const int err = sidecar_unlink (path);
+
+  if (err == ETIMEDOUT)
     shortfall (f, "%s is not used any more, but does not answer: remove it when it does", path);
-  else if (unlink (path) == -1 && errno != ENOENT)
+  else if (err != 0 && err != ENOENT)
     shortfall (f, "%s is not used any more, but the server cannot remove it: %s", path,
-               g_strerror (errno));
+               g_strerror (err));
 }
 
 /* Is what is at its place now a copy of another log, or another copy of this one? */

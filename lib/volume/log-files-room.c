@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "block-device/file/guard.h"
 #include "block-device/file/open-file.h"
 #include "dm-log/log-describe.h"
 #include "volume/contents.h"
@@ -135,6 +136,22 @@ measure (struct log_files *f, struct copy *c)
     owner_error (f->owner, "%s", why);
 }
 
+struct extension {
+  int fd, error;
+  uint64_t size;
+};
+
+static void
+extend_file (void *extension)
+{
+  struct extension *e = extension;
+  struct stat st;
+  const bool ok =
+    fstat (e->fd, &st) == 0 && ((uint64_t)st.st_size >= e->size || ftruncate (e->fd, e->size) == 0);
+
+  e->error = ok ? 0 : errno;
+}
+
 /* The size has to be durable before a superblock counts on it.  False if it is not larger. */
 static bool
 extend (struct log_files *f, struct copy *c, sector_t sectors)
@@ -143,14 +160,11 @@ extend (struct log_files *f, struct copy *c, sector_t sectors)
   struct dm_io_result flushed = { .error = EIO };
   const struct dm_io_request flush = { .op = DM_IO_FLUSH, .results = &flushed };
   g_autofree char *why = NULL;
-  struct stat st;
-  int err = 0;
+  struct extension e = { bdev->file->fd, ETIMEDOUT, sectors * DM_IO_SECTOR_SIZE };
 
-  if (fstat (bdev->file->fd, &st) == -1 ||
-      ((uint64_t)st.st_size < sectors * DM_IO_SECTOR_SIZE &&
-       ftruncate (bdev->file->fd, sectors * DM_IO_SECTOR_SIZE) == -1))
-    err = errno;
-  else if (dm_io (&flush, 1, &c->dev.region, NULL) != 0)
+  guard_use_device (bdev, &(struct guard_task){ extend_file, &e, .size = sizeof e });
+  int err = e.error;
+  if (err == 0 && dm_io (&flush, 1, &c->dev.region, NULL) != 0)
     err = flushed.error;
   if (err == 0 && device_resize (f->devices, &c->dev, &why))
     return true;

@@ -138,7 +138,8 @@ write_one (struct scrub_files *files, const char *path, const struct scrub_recor
   struct writing *w = g_malloc0 (size);
 
   g_stpcpy (g_stpcpy (w->strings, path) + 1, text);
-  if (guard_use_path (path, write_file, w, size) && w->why[0] != '\0' && !files->warned) {
+  if (guard_use_path (path, &(struct guard_task){ write_file, w, .size = size }) &&
+      w->why[0] != '\0' && !files->warned) {
     remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
             "what scrub finds cannot be kept there, and is lost when the server ends: %s", w->why);
     files->warned = true;
@@ -157,5 +158,5 @@ scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
   for (guint i = 0; i < old->len; i++)
     if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
         !guard_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i]))
-      unlink (old->pdata[i]);
+      sidecar_unlink (old->pdata[i]);
 }

@@ -36,7 +36,7 @@ sidecar_discard (const struct spec *region, struct dm_log *log, const struct vol
     return;
   file.count = dm_bdev_sectors (file.bdev);
   content = dm_log_look_at (log, &file, &whose);
-  if ((content == DM_LOG_OF_OTHER || content == DM_LOG_SPLIT) && unlink (path) == 0)
+  if ((content == DM_LOG_OF_OTHER || content == DM_LOG_SPLIT) && sidecar_unlink (path) == 0)
     owner_message (owner, "region '%s': %s, the log of %s, is removed, as the user wishes",
                    region->text, path, whose != NULL ? whose : "this mirror without it");
   dm_bdev_close (file.bdev);

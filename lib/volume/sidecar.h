@@ -39,6 +39,8 @@ extern bool sidecar_is_log_of (const char *place, const char *id);
 extern char *sidecar_read_link (const struct spec *region);
 /* Put such a link in the place of the file at PATH, at once but not durably.  0 or an errno. */
 extern int sidecar_make_link (const char *path, const char *target);
+/* Likewise.  Both give ETIMEDOUT if the place hangs; it may still be done later. */
+extern int sidecar_unlink (const char *path);
 
 /* The sidecar with SUFFIX of the copy of the log at PLACE; NULL if PLACE is NULL or no file. */
 extern char *sidecar_path (const char *place, const char *suffix);
@@ -50,6 +52,10 @@ extern bool sidecar_has_name (const struct spec *file, const struct spec *owner)
  * set as by dm_bdev_open.
  */
 extern struct io_region sidecar_open_to_read (const char *path, char **error);
+
+/*----------------------------------------------------------------------
+ * sidecar-sums.c
+ */
 
 /* The store of checksums for copies of the log that are files; it needs no context. */
 extern const struct dm_sum_store sidecar_sums;

@@ -86,8 +86,27 @@ guard_path_hangs (const char *path, char **real)
 }
 
 bool
-guard_use_path (const char *path, void (*use) (void *data), void *data, size_t size)
+guard_use_path (const char *path, const struct guard_task *task)
 {
-  use (data);
+  task->run (task->data);
   return true;
+}
+
+bool
+guard_use_device (struct block_device *bdev, const struct guard_task *task)
+{
+  task->run (task->data);
+  return true;
+}
+
+/* Nothing hangs during a simulated start. */
+struct patrol *
+guard_patrol_begin (unsigned int timeout)
+{
+  return NULL;
+}
+
+void
+guard_patrol_end (struct patrol *p)
+{
 }

@@ -45,7 +45,7 @@ enum operation {
   TRY_PUNCH,
   UNCACHE,
   UNTRUNCATE,
-  USE_PATH,
+  TASK,
 };
 
 struct arguments {
@@ -55,7 +55,7 @@ struct arguments {
   int max;
   struct bdev_stamp stamp;
   struct bdev_look look;
-  void (*use) (void *data);
+  void (*use) (void *data), (*undo) (void *data);
   void *output; /* extents, a message or the data of use; to be freed with free */
 };
 
@@ -128,7 +128,7 @@ perform (const struct guard *g, struct arguments *a)
   case PROBE:
     probe (g);
     break;
-  case USE_PATH:
+  case TASK:
     a->use (a->output);
     break;
   case REOPEN:
@@ -218,10 +218,11 @@ call_by_errand (struct guard *g, struct arguments *a)
   *c = (struct call){ { .guard = g,
                         .run = run_call,
                         .answer = answer_call,
+                        .undo = a->undo,
                         .waiter = &caller,
                         .buffer = a->output,
                         .takes_long = a->operation == STAMP || a->operation == RELEASE ||
-                                      a->operation == UNCACHE || a->operation == USE_PATH },
+                                      a->operation == UNCACHE || a->operation == TASK },
                       *a };
   if (a->operation == CLOSE)
     guard_close (&c->errand);
@@ -264,26 +265,45 @@ guard_path_hangs (const char *path, char **real)
   return hangs;
 }
 
+/* With the lock, which it releases. */
+static bool
+run_task (struct guard *g, const struct guard_task *t)
+{
+  struct arguments a = { TASK, -ETIMEDOUT, .use = t->run, .undo = t->undo,
+                         .output = g_memdup2 (t->data, t->size) };
+
+  if (call_by_errand (g, &a) < 0)
+    return false;
+  memcpy (t->data, a.output, t->size);
+  free (a.output);
+  return true;
+}
+
 bool
-guard_use_path (const char *path, void (*use) (void *data), void *data, size_t size)
+guard_use_path (const char *path, const struct guard_task *task)
 {
   g_autofree char *known = NULL;
   bool hangs;
 
   pthread_mutex_lock (&guard_lock);
   struct guard *g = guard_find (path, &hangs, &known);
-  if (g == NULL || hangs) {
-    pthread_mutex_unlock (&guard_lock);
-    hangs = hangs || probe_path_hangs (path);
-    if (!hangs)
-      use (data);
-    return !hangs;
-  }
-  struct arguments a = { USE_PATH, -ETIMEDOUT, .use = use, .output = g_memdup2 (data, size) };
-  if (call_by_errand (g, &a) < 0)
+  if (g != NULL && !hangs)
+    return run_task (g, task);
+  pthread_mutex_unlock (&guard_lock);
+  if (hangs || probe_path_hangs (path))
     return false;
-  memcpy (data, a.output, size);
-  free (a.output);
+  task->run (task->data);
+  return true;
+}
+
+bool
+guard_use_device (struct block_device *bdev, const struct guard_task *task)
+{
+  if (bdev_is_guarded (bdev)) {
+    pthread_mutex_lock (&guard_lock);
+    return run_task (guard_of (bdev), task);
+  }
+  task->run (task->data);
   return true;
 }
 
@@ -390,14 +410,18 @@ guarded_reopen (struct block_device *bdev, char **error)
 static void
 guarded_quiesce (struct block_device *bdev)
 {
+  pthread_mutex_lock (&guard_lock);
+  const bool is_in_vain = guard_is_any_stuck ();
+  pthread_mutex_unlock (&guard_lock);
   guard_ring_quiesce ();
-  runners_quiesce (CLOSE_NSEC);
+  runners_quiesce (is_in_vain ? BRIEF_NSEC / 10 : CLOSE_NSEC);
 }
 
 /* The library keeps no thread when it has no device. */
 static void
 guarded_close (struct block_device *bdev)
 {
+  guard_patrol_remove (guard_of (bdev));
   CALL (bdev, CLOSE, 0);
   pthread_mutex_lock (&guard_lock);
   const bool was_last = guard_are_all_closed ();
@@ -464,4 +488,5 @@ guard_attach (struct block_device *bdev, unsigned int timeout)
   bdev->always_waits |= !g->is_local;
   bdev->ops = &g->ops;
   guard_enlist (g);
+  guard_patrol_add (g);
 }

@@ -9,6 +9,7 @@
  * - guard-io.c: reads, writes and flushes; guard-ring.c: those of disks, through io_uring.
  * - guard-catch.c: writes that stay in the client's thread.
  * - guard-calls.c: the other operations of a device; attaching a guard, and closing.
+ * - guard-patrol.c: who gives them up during a start.
  *
  * guard_lock owns all guards, and is never held over I/O.  Only leaves are taken below it.
  */
@@ -35,11 +36,12 @@ struct errand {
   /* Called once, unless the waiter has gone: when it IS_DONE, or with the lock when it is given up.
    */
   void (*answer) (struct errand *e, bool is_done);
-  void *waiter;    /* NULL: it was left behind */
-  void *buffer;    /* NULL, or to be freed with free */
-  uint64_t since;  /* clock_now when it began to run */
-  bool may_queue;  /* else it runs at once, however many do */
-  bool takes_long; /* by right, as long as the medium works */
+  void (*undo) (void *buffer); /* NULL, or called at its end if it was left behind */
+  void *waiter;                /* NULL: it was left behind */
+  void *buffer;                /* NULL, or to be freed with free */
+  uint64_t since;              /* clock_now when it began to run */
+  bool may_queue;              /* else it runs at once, however many do */
+  bool takes_long;             /* by right, as long as the medium works */
 };
 
 struct guard {
@@ -102,9 +104,10 @@ extern void guard_finish (struct errand *e);
 /* The rest is called with the lock.  False if it is too late: the answer is on its way. */
 extern bool guard_leave_behind (const void *waiter);
 extern bool guard_neighbour_hangs (const struct guard *g);
-/* The guard that PATH belongs to, if possible one that IS_STUCK; or NULL. */
+/* The guard that PATH belongs to, if possible one that IS_STUCK, else its own; or NULL. */
 extern struct guard *guard_find (const char *path, bool *is_stuck, char **real);
 extern bool guard_are_all_closed (void);
+extern bool guard_is_any_stuck (void);
 
 /* See struct bdev_ops. */
 extern struct bdev_silence guard_silence (struct block_device *bdev, uint64_t timeout);
@@ -130,6 +133,10 @@ extern void guard_start (struct bdev_io *io);
 /* False if this thread's ring cannot take it. */
 extern bool guard_ring_add (struct transfer_errand *t);
 extern void guard_ring_quiesce (void);
+
+/* Without the lock: a guard is new, or about to be closed. */
+extern void guard_patrol_add (struct guard *g);
+extern void guard_patrol_remove (struct guard *g);
 
 extern bool guard_has_deputy (void);
 /* As bdev_run, in a thread that has one. */

@@ -96,6 +96,15 @@ has_left_behind (const struct guard *g)
   return !g->is_closed && (g->hangs || bdev_is_given_up (&g->file->common)) && is_busy (g);
 }
 
+bool
+guard_is_any_stuck (void)
+{
+  FOR_EACH_GUARD (l)
+    if (has_left_behind (l->data))
+      return true;
+  return false;
+}
+
 struct guard *
 guard_find (const char *path, bool *is_stuck, char **real)
 {
@@ -109,7 +118,8 @@ guard_find (const char *path, bool *is_stuck, char **real)
     if (*is_stuck || (strcmp (stem, g->stem) != 0 && strcmp (stem, g->real_stem) != 0))
       continue;
     *is_stuck = has_left_behind (g);
-    found = *is_stuck || !g->is_closed ? g : found;
+    if (*is_stuck || (!g->is_closed && (found == NULL || strcmp (found->file->path, path) != 0)))
+      found = g;
   }
   *real = found != NULL ? g_strconcat (found->real_stem, path + strlen (stem), NULL) : NULL;
   return found;
@@ -154,6 +164,8 @@ end (struct errand *e)
   pthread_mutex_unlock (&guard_lock);
   if (e->waiter != NULL)
     e->answer (e, true);
+  else if (e->undo != NULL)
+    e->undo (e->buffer);
   free_errand (e);
   return next;
 }

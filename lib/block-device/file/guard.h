@@ -47,9 +47,23 @@ extern struct guard_deputy *guard_set_deputy (struct guard_deputy *deputy);
  */
 extern bool guard_path_hangs (const char *path, char **real);
 
-/* Let USE work on PATH, with a copy of the SIZE bytes at DATA, which is copied back.  If PATH is a
- * sidecar of a guarded device, that is an errand of it; false if it is left behind.
+/* System calls of one's own, as an errand. */
+struct guard_task {
+  void (*run) (void *data);
+  void *data; /* run gets a copy, which is copied back */
+  size_t size;
+  void (*undo) (void *data); /* NULL, or called after run if that was left behind */
+};
+/* Of the guarded device that PATH is, or is a sidecar of; or of BDEV, which stays open for it.  If
+ * there is no guard, this thread runs the task.  False if it is left behind, or not begun.
  */
-extern bool guard_use_path (const char *path, void (*use) (void *data), void *data, size_t size);
+extern bool guard_use_path (const char *path, const struct guard_task *task);
+extern bool guard_use_device (struct block_device *bdev, const struct guard_task *task);
+
+/* During a start no watchdog runs.  So a *patrol* gives up devices that get their guards meanwhile,
+ * if they are silent for TIMEOUT seconds while another answers.  NULL if there cannot be one.
+ */
+extern struct patrol *guard_patrol_begin (unsigned int timeout);
+extern void guard_patrol_end (struct patrol *p);
 
 #endif /* DMIO_GUARD_H */
