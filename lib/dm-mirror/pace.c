@@ -61,6 +61,7 @@ struct paced_leg {
 
 struct pace {
   uint64_t requests[PACE_REQUESTS]; /* atomic: in this round */
+  uint64_t reading;                 /* atomic: nsec of long reads for writes, in their round */
   unsigned long suspects, slow;     /* atomic to read */
 
   pthread_mutex_t lock;   /* owns the rest; a leaf */
@@ -144,6 +145,13 @@ pace_note (struct dm_mirror *m, enum pace_request kind, sector_t count, unsigned
   __atomic_add_fetch (&m->pace->requests[kind], 1, __ATOMIC_RELAXED);
 }
 
+void
+pace_note_reading (struct dm_mirror *m, uint64_t nsec)
+{
+  if (nsec >= LAG_FLOOR_NSEC)
+    __atomic_add_fetch (&m->pace->reading, nsec, __ATOMIC_RELAXED);
+}
+
 /* When a server is given up, not all of its requests get ETIMEDOUT. */
 inline void
 pace_note_failures (struct dm_mirror *m, unsigned long failed, const struct dm_io_result *results)
@@ -165,8 +173,9 @@ review_leg (struct pace *p, unsigned int leg, enum pace_request kind, uint64_t r
   struct paced_leg *l = &p->legs[leg];
   const struct lag *lag = &l->lags[kind];
   const bool lags = lag->requests > requests / 2;
-  const bool is_bad =
-    lags && lag->own_nsec - lag->others_nsec >= (now - p->round_since[kind]) / LOST_PART;
+  const uint64_t lost =
+    lag->own_nsec - lag->others_nsec + (kind == PACE_WRITE ? LOAD (p->reading) : 0);
+  const bool is_bad = lags && lost >= (now - p->round_since[kind]) / LOST_PART;
 
   l->bad_rounds[kind] = is_bad ? l->bad_rounds[kind] + 1 : 0;
   if (lags) {
@@ -205,6 +214,8 @@ end_round (struct pace *p, enum pace_request kind, unsigned long legs, uint64_t 
     p->legs[i].lags[kind] = (struct lag){ 0 };
   }
   p->round_since[kind] = now;
+  if (kind == PACE_WRITE)
+    STORE (p->reading, 0);
   if (kind == PACE_LONE_WRITE) {
     STORE (p->suspects, 0);
     p->cleared_until = found == 0 ? now + CLEARED_NSEC : 0;

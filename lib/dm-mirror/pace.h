@@ -22,6 +22,8 @@ extern bool pace_wants_lone_write (const struct dm_mirror *m);
 enum pace_request { PACE_WRITE, PACE_LONE_WRITE, PACE_FLUSH, PACE_REQUESTS };
 extern void pace_note (struct dm_mirror *m, enum pace_request kind, sector_t count,
                        unsigned long legs, const struct dm_io_result *results);
+/* A client's write has first had to read, which took NSEC. */
+extern void pace_note_reading (struct dm_mirror *m, uint64_t nsec);
 /* Any request has FAILED on these legs. */
 extern void pace_note_failures (struct dm_mirror *m, unsigned long failed,
                                 const struct dm_io_result *results);

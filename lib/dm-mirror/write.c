@@ -79,11 +79,13 @@ merge (struct dm_mirror *m, const struct write_sums *w, sector_t sector, struct 
 {
   unsigned char block[DM_SUM_BYTES];
   sector_t count = 1;
+  const uint64_t begun = clock_now ();
   bool is_lost = false;
 
   verify_whole_blocks (m, &sector, &count);
   *run = (struct dm_sum_run){ sector / DM_SUM_SECTORS, 1, sum,
                               read_block (m, block, sector, count, &is_lost) };
+  pace_note_reading (m, clock_now () - begun);
   const sector_t from = MAX (w->sector, sector), to = MIN (w->end, sector + count);
 
   if (w->data == NULL)
@@ -218,7 +220,7 @@ struct write {
   bool is_lone; /* see pace_wants_lone_write */
   unsigned int losses;
   unsigned long legs, absent;
-  uint64_t leased_at;
+  uint64_t leased_at; /* a date, like the lease */
   enum { STEP_LOG, STEP_JOURNAL, STEP_LEGS } step;
   bool ok;
   struct dm_io_result *results;
@@ -237,7 +239,7 @@ begin_write (struct write *w)
       dm_log_end (m->log, w->sector, w->count);
       return false;
     }
-    w->leased_at = clock_now ();
+    w->leased_at = clock_date ();
     w->step = STEP_JOURNAL;
   }
   const bool ok = w->sums == NULL || dm_sum_begin_write (m->sums, &w->sums->write) == 0;
@@ -290,11 +292,11 @@ find_legs (struct write *w)
      */
     const unsigned long legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
 
-    if (m->log == NULL || clock_now () - w->leased_at < LEASED_NSEC)
+    if (m->log == NULL || clock_date () - w->leased_at < LEASED_NSEC)
       return legs;
     if (dm_log_keep_lease (m->log) < 0)
       return 0;
-    w->leased_at = clock_now ();
+    w->leased_at = clock_date ();
   }
 }
 

@@ -24,7 +24,7 @@ import nbd
 
 h = nbd.NBD()
 h.connect_uri(sys.argv[1])
-data = nbd.Buffer.from_bytearray(bytearray(os.urandom(4096)))
+data = nbd.Buffer.from_bytearray(bytearray(os.urandom(int(sys.argv[3]))))
 cookies, n = [], 0
 print("running", flush=True)
 while cookies or not os.path.exists("enough"):
@@ -43,7 +43,8 @@ serve ()
 {
   [ -z "${named_pid[$1]-}" ] || has_ended "${named_pid[$1]}" || kill_named "$1"
   rm -f "$1.sock"
-  start_leg "$1" --filter=noparallel --filter=delay serialize=all-requests "wdelay=$2ms"
+  start_leg "$1" --filter=noparallel --filter=delay serialize=all-requests "wdelay=$2ms" \
+            "rdelay=$(( $2 * ${reads:-0} ))ms"
 }
 
 # begin "MILLISECONDS..." PARAMETER...
@@ -59,7 +60,7 @@ begin ()
   done
   rm -f log* enough
   start_mirror "${legs[@]}" log=log.img init=clean "${@:2}"
-  start_in_background "$python" writer.py "$uri" "${depth:-16}"
+  start_in_background "$python" writer.py "$uri" "${depth:-16}" "${bytes:-4096}"
 }
 
 end ()
@@ -153,6 +154,10 @@ stays_with_warning "0 200"
 
 stalls
 is_needed
+# Writes to parts of blocks lose most of their time in reading the rest.
+depth=1 bytes=512 reads=5 begin "40 0 0" integrity=on
+wait_for is_out 0
+end
 nothing_happens "30 30 30"
 stays_with_warning "0 0 200" slow=keep
 begin "0 200" slow=drop
