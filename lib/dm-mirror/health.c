@@ -211,7 +211,10 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
 static void
 assess_checksums (struct health *health, const struct dm_mirror_status *status)
 {
-  if (status->sum_copies == 0)
+  if (status->sum_copies == 0 && status->log_voters != 0 && status->log_copies == 0)
+    add (health, HEALTH_CHECKSUM_COPY_UNUSED, the_volume,
+         "the checksums wait for a majority, too: bring a machine back");
+  else if (status->sum_copies == 0)
     add (health, HEALTH_CHECKSUM_COPY_UNUSED, the_volume,
          "no copy of the checksums %s: mend the cause, which 'dmioctl events' names, or give them "
          "another place with 'dmioctl log add FILE', or give them up with 'dmioctl integrity off'",

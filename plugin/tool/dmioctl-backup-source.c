@@ -14,11 +14,13 @@
 
 #include "tool/dmioctl-backup-source.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
 
 #define FAREWELL_MSEC 2000
 
 struct source {
   int fd;
+  int patience; /* msec */
   struct pieces pieces;
 };
 
@@ -52,12 +54,37 @@ receive_piece (const struct source *s, const struct wire_message *m)
   return piece;
 }
 
+static void
+check_majority (GIOStream *stream)
+{
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
+  gboolean needs_one = FALSE;
+
+  if (log != NULL && g_variant_lookup (log, "majority", "b", &needs_one) && needs_one &&
+      value_get_number (log, "copies") == 0)
+    die ("the mirror has no majority, so it cannot be read; bring a machine back, and try again");
+}
+
+/* A server may compare for long; but one without a majority holds its reads for good (Q6). */
+static bool
+await_message (const struct source *s, struct wire_message *m)
+{
+  while (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->patience) == 0) {
+    g_autoptr (GIOStream) stream = connect_to_server (0);
+
+    check_majority (stream);
+  }
+  die_if_interrupted ();
+  return wire_receive (s->fd, m, sizeof *m);
+}
+
 static struct wire_message
 receive_answer (const struct source *s, source_sink *sink, void *context)
 {
   struct wire_message m;
 
-  while (wire_receive (s->fd, &m, sizeof m)) {
+  while (await_message (s, &m)) {
     if (m.kind == WIRE_OK)
       return m;
     if (m.kind != WIRE_PIECE || sink == NULL) {
@@ -86,10 +113,12 @@ ask (const struct source *s, struct wire_message request, const void *data)
 }
 
 struct source *
-source_begin (GIOStream *stream, const char *target)
+source_begin (GIOStream *stream, const char *target, unsigned int timeout)
 {
   struct source *s = g_new0 (struct source, 1);
 
+  s->patience = (int)timeout * 1000;
+  check_majority (stream);
   g_variant_unref (call (stream, "backup_stream",
                          g_variant_new_parsed ("{'version': <%x>}", (int64_t)WIRE_VERSION)));
   s->fd = g_socket_get_fd (g_socket_connection_get_socket (G_SOCKET_CONNECTION (stream)));
@@ -135,13 +164,13 @@ source_copy (struct source *s, source_sink *sink, void *context)
 }
 
 uint64_t
-source_freeze (struct source *s, unsigned int timeout)
+source_freeze (struct source *s)
 {
   send_request (s, (struct wire_message){ .kind = WIRE_FREEZE }, NULL);
-  if (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, (int)timeout * 1000) == 0)
+  if (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->patience) == 0)
     die (
-      "the server has not ended its writes within %u seconds; see 'dmioctl status', and try again",
-      timeout);
+      "the server has not ended its writes within %d seconds; see 'dmioctl status', and try again",
+      s->patience / 1000);
   return receive_answer (s, NULL, NULL).a;
 }
 

@@ -20,7 +20,7 @@ struct source;
 typedef void source_sink (void *context, struct piece *piece);
 
 /* STREAM is good for nothing else afterwards. */
-extern struct source *source_begin (GIOStream *stream, const char *target);
+extern struct source *source_begin (GIOStream *stream, const char *target, unsigned int timeout);
 /* The target is whole.  Frees S; or exits with FAILURE, unless that is empty. */
 extern void source_end (struct source *s, const char *failure);
 /* It is not, or is about to be written. */
@@ -34,7 +34,7 @@ extern uint64_t source_copy (struct source *s, source_sink *sink, void *context)
 
 /* Returns the instant, in nsec since 1970.  source_drain has to follow at once, with a quick SINK.
  */
-extern uint64_t source_freeze (struct source *s, unsigned int timeout);
+extern uint64_t source_freeze (struct source *s);
 extern void source_drain (struct source *s, source_sink *sink, void *context);
 
 #endif /* DMIOCTL_BACKUP_SOURCE_H */

@@ -220,7 +220,7 @@ spool_instant (struct run *r)
 {
   hook_freeze (&r->hook, options.exec);
 
-  const uint64_t instant = source_freeze (r->source, r->timeout);
+  const uint64_t instant = source_freeze (r->source);
   hook_thaw (&r->hook);
   source_drain (r->source, spool_put, r->spool);
   return instant;
@@ -250,7 +250,7 @@ command_backup (char **arguments)
 
   if (!g_variant_lookup (status, "backups", "*", NULL))
     die ("the server is of a release without backups; stop it, and start it again");
-  r.source = source_begin (stream, name);
+  r.source = source_begin (stream, name, r.timeout);
   check_not_volume (&r);
   check_not_member (&r);
   probe_or_die (arguments[0], r.timeout);

@@ -224,7 +224,7 @@ image_is_backup (struct image *image, bool salvage)
     flaw = backup_label_flaw (&label.header);
   if (flaw != NULL && !salvage)
     die ("--from %s: is a backup that is not whole: %s; use another backup, or say --salvage to "
-         "copy it as it is",
+         "copy it as it is; while its mirror runs, 'dmioctl backup --full --overwrite' mends it",
          image->spec->text, flaw);
   if (flaw != NULL)
     note ("--from %s: is a backup that is not whole: %s", image->spec->text, flaw);

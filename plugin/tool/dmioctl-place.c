@@ -379,7 +379,8 @@ take_file (struct place *place, uint64_t size)
                        size != 0 ? size :
                                    (uint64_t)st.st_size / DM_IO_SECTOR_SIZE * DM_IO_SECTOR_SIZE,
                        !place->is_zero)))
-    die_of (place, "cannot be emptied: %m");
+    die_of (place, "cannot be emptied or given its size: %m; for a file of a fixed size, add "
+                   ",count=SECTORS to its name");
   place->is_zero = true;
 }
 

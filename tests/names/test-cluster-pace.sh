@@ -65,7 +65,9 @@ has_rested_twice ()
 fail_of_stopped_machine ()
 {
   dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w)"
-  restart_with vol timeout=1h
+  exits 0 'timeout=5 .*overrides it' -m vol set timeout=1h
+  sed -i /^timeout=/d "$DMIO_ROOT/etc/dmio/vol.conf"
+  restart_with vol
   thaw_commands+=("kill -CONT ${named_pid[w]} 2> /dev/null")
   kill -STOP "${named_pid[w]}"
   dmioctl -m vol fail 2
@@ -73,6 +75,27 @@ fail_of_stopped_machine ()
   kill -CONT "${named_pid[w]}"
   wait_for has_votes vol 3
   dmioctl stop vol
+}
+
+backup_without_majority ()
+{
+  dmioctl create cut --size 4M "$(at n)" "$(at s)" "$(at w)"
+  thaw_commands+=("kill -CONT ${named_pid[s]} ${named_pid[w]} 2> /dev/null")
+  dmioctl -m cut backup image
+  ask cut "write 0 4096 1" flush
+  exits 1 'no majority.*bring a machine back' -m cut backup --timeout 3 image \
+        --exec "touch frozen; timeout 120 sh -c 'until [ -e lost ]; do sleep 0.1; done'" &
+  local backup=$!
+  wait_for test -e frozen
+  kill -STOP "${named_pid[s]}" "${named_pid[w]}"
+  wait_for has_votes cut 0
+  touch lost
+  wait $backup
+  exits 1 'no majority' -m cut backup image
+  kill -CONT "${named_pid[s]}" "${named_pid[w]}"
+  dmioctl -m cut wait
+  dmioctl -m cut backup image
+  dmioctl stop cut
 }
 
 scattered_blocks ()
@@ -105,7 +128,7 @@ done
 at_exit "kill $!"
 wait_for test -S far.sock
 on one
-for case in ${DMIO_CASES:-scattered_blocks slow_witness fail_of_stopped_machine}; do
+for case in ${DMIO_CASES:-scattered_blocks slow_witness fail_of_stopped_machine backup_without_majority}; do
   $case
 done
 stop_named n s w
