@@ -120,6 +120,15 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct finding
   return true;
 }
 
+/* P2: while no copy of the log is missing, a leg that hangs can have nothing that others lack. */
+static bool
+may_leave_hung (const struct dm_mirror *m, unsigned int leg)
+{
+  g_autofree char *copies = dm_log_missing_copies (m->log);
+
+  return copies == NULL && bdev_is_given_up (members_bdev (m, leg));
+}
+
 /* If a leg that is there cannot be used the start fails, so that the user sees it before anything
  * is recorded.
  */
@@ -144,8 +153,14 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     f->then[i] = known.stamp;
     f->stamped |= known.stamp.valid ? 1UL << i : 0;
     const bool resumes = f->recorded & f->kept_cache & 1UL << i && dm_log_is_dirty (m->log);
-    if (!examine_leg (m, i, l->name, &l->region, resumes, &change, &f->now[i], error))
-      return false;
+    if (!examine_leg (m, i, l->name, &l->region, resumes, &change, &f->now[i], error)) {
+      if (!may_leave_hung (m, i))
+        return false;
+      g_clear_pointer (error, g_free);
+      f->lost |= 1UL << i; /* it has shown no stamp */
+      f->verdicts[i].why = "it does not answer";
+      continue;
+    }
     if (dm_log_is_set_back (m->log, i, l->region.bdev))
       f->set_back |= 1UL << i;
     f->changed |= change == LEG_CHANGED ? 1UL << i : 0;
@@ -401,7 +416,8 @@ is_unreadable (struct dm_mirror *m, unsigned int leg)
 static bool
 leave_unreadable (struct dm_mirror *m, struct findings *f, unsigned int source, unsigned int leg)
 {
-  if (!dm_log_is_vouched (m->log) || f->unproven != 0)
+  if (!(dm_log_is_vouched (m->log) || may_leave_hung (m, source) || may_leave_hung (m, leg)) ||
+      f->unproven != 0)
     return false;
   const unsigned long bad = 1UL << (is_unreadable (m, source) ? source : leg);
   f->unreadable |= bad;

@@ -61,6 +61,7 @@ for kind in disk file; do
   dmioctl stop $kind
   sync -f "$place"
   hang
+  [ $kind = disk ] || chmod g+r "$place" # so that a flush has something to write
   dmioctl start $kind
   goes_on
   dmioctl stop $kind
