@@ -80,7 +80,7 @@ sim_must_succeed (void)
     if (!dev->present || !dev->held || dev->faulty || dev->bdev.released)
       continue;
     if (dev->kind == SIM_COPY)  /* one that may get old writes, or was closed, may not be in use */
-      good_copies += dev->bdev.late == 0 &&
+      good_copies += dev->bdev.late == 0 && !dev->joining &&
         (!dev->closed || record.current & 1UL << dev->number);
     else if (dev->kind == SIM_LEG && counts (&record, dev))
       good_legs++;

@@ -210,7 +210,7 @@ begin_phase (bool last)
     if (last)
       sim_device_mend (dev);
     dev->lost = dev->faulty = dev->leaving = dev->is_unflushed = false;
-    dev->held = dev->closed = false;
+    dev->held = dev->closed = dev->joining = false;
     dev->present = true;
     dev->omitted = dev->kind == SIM_COPY && !dev->exists && phase.created && !last && sim_chance (&sim_plan, 50);
   }

@@ -355,10 +355,12 @@ add_copy (struct sim_device *dev)
 {
   if (dev == NULL)
     return;
+  dev->joining = !dev->held;
   if (SIM_COMMAND (volume_log_add, "log add", .what = dev->spec, .dialogue.overwrite = sim_chance (&sim_plan, 20)))
     sim_count (SIM_ADD_COPY);
   else
     note_failed_copy ();
+  dev->joining = false;
 }
 
 /* To the place TO, if that is not NULL.  If all others fail meanwhile, it cannot be used again before one of them. */

@@ -350,6 +350,7 @@ struct sim_device {
   uint64_t excused_at;
   bool faulty;                  /* something was wrong in this phase */
   bool leaving;                 /* the user is about to fail it */
+  bool joining;                 /* it is new, and "log add" has not returned yet */
   bool closed;                  /* in this phase, as the user has failed a leg; or opened late */
   bool awaited;                 /* a fiber waits for the next change */
   bool lost;                    /* its cache, and the mirror goes on with it */
