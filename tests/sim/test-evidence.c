@@ -44,6 +44,7 @@ static const uint64_t rare_seeds[] = {
   1399841,          /* a second crash, after the first has destroyed the journal */
   41058,            /* a misread is chosen after a crash, while the other leg is dropped */
   1444045,          /* the leg with the only right copy of a block dies while it is compared */
+  50523,            /* a read fails while no copy of the log can be written */
 };
 
 G_STATIC_ASSERT ((int)EVIDENCE_EVENTS <= (int)SIM_EVENTS);
