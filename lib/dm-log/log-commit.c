@@ -156,6 +156,9 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bo
       log->super.read_lease = 0;
     log->super.sequence++;
     log->super.date = clock_date ();
+    /* A start may look for them from now on, also if this commit fails. */
+    for (unsigned long joining = left & ~*copies; joining != 0; joining &= joining - 1)
+      log->copies[__builtin_ctzl (joining)].superseded = false;
     failed = put_super (log, left & *copies);
     if (failed == 0)
       failed = put_super (log, left & ~*copies);
