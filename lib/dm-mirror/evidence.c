@@ -33,22 +33,23 @@ is_proved (const struct survey *s, const struct finding *f)
          (members_all (s->mirror) & ~(s->read | (s->bad & s->legs) | targets)) == 0;
 }
 
-void
+bool
 evidence_learn (const struct survey *s, const struct finding *f, bool served)
 {
   struct dm_mirror *m = s->mirror;
   const bool replaces = f->trust != DM_SUM_UNKNOWN && !f->matches;
+  struct dm_sum_entry before[SURVEY_BLOCKS];
   uint64_t sums[SURVEY_BLOCKS];
 
   if (s->ticket == DM_SUM_NO_TICKET || !evidence_is_conclusive (f) || f->unverified ||
       (f->matches && f->trust == DM_SUM_SURE))
-    return;
+    return true;
   /* What a client has got after a crash is the content of the block, whatever other legs have. */
   const bool sure = is_proved (s, f) || (served && f->trust == DM_SUM_EARLIER);
   if (!sure && COUNT (s->legs) == 1)
     dm_sum_note_alone (m->sums);
   if (!sure && (f->matches || (replaces && !served)))
-    return;
+    return true;
   if (f->data != NULL)
     verify_sum_blocks (f->data, f->count, sums);
   const struct dm_sum_run run = { f->sector / DM_SUM_SECTORS, dm_sum_blocks (f->count),
@@ -58,7 +59,9 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
 
   /* A weak one tells the next start that no write explains a difference between legs in sync. */
   if (!sure && is_dirty && members_await_drops (m) < 0)
-    return;
+    return true;
+  if (replaces && served)
+    dm_sum_get (m->sums, run.first, run.n, before);
   if (dm_sum_learn (m->sums, s->ticket, &run, replaces || is_dirty) && replaces && !is_dirty &&
       f->trust == DM_SUM_EARLIER)
     members_tell (m, f->source, NOTICE_DATA_CHOSEN,
@@ -66,8 +69,14 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
                   "crash or degraded=yes, and are taken as they are: they were written later, or "
                   "are damaged; check that data",
                   BYTES (f->count), BYTES (f->sector));
-  if (replaces && served)
-    dm_sum_flush (m->sums);
+  if (!replaces || !served || dm_sum_flush (m->sums) == 0 || f->trust != DM_SUM_EARLIER ||
+      is_proved (s, f))
+    return true;
+  /* After a restart the old checksums would decide against this data.  So they stay. */
+  for (uint64_t i = 0; i < run.n; i++)
+    dm_sum_learn (m->sums, s->ticket,
+                  &(struct dm_sum_run){ run.first + i, 1, &before[i].sum, before[i].trust }, true);
+  return false;
 }
 
 /* Those that are sure already stay out of the journal, whose replay would make them less so. */

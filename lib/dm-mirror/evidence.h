@@ -21,9 +21,9 @@ evidence_is_conclusive (const struct finding *f)
 }
 
 /* The data is the volume's from now on: take its checksums, or confirm them.  SERVED: a client gets
- * it, so no older data may come back.
+ * it, so no older data may come back; false if that cannot be ensured now.
  */
-extern void evidence_learn (const struct survey *s, const struct finding *f, bool served);
+extern bool evidence_learn (const struct survey *s, const struct finding *f, bool served);
 /* These sectors have been found to be holes on LEGS, all that are in sync, since TICKET was taken,
  * and have no other checksums.  Confirm theirs; with ALL, also take those that are missing. Returns
  * how many are dealt with.

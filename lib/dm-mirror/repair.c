@@ -261,8 +261,9 @@ settle (struct repair *r, struct finding *f)
   evidence_list (s, f, repaired);
   /* A leg that is behind may have a write that has failed, and may leave with it. */
   if (result == 0 &&
-      (repaired || (f->right & s->legs && (f->wrong == 0 || r->kind != REPAIR_SCRUB))))
-    evidence_learn (s, f, r->kind == REPAIR_READ);
+      (repaired || (f->right & s->legs && (f->wrong == 0 || r->kind != REPAIR_SCRUB))) &&
+      !evidence_learn (s, f, r->kind == REPAIR_READ))
+    result = -EIO;
   result = worse_result (result, write_stale (r, f));
   if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
     return -EBADMSG;
