@@ -152,8 +152,11 @@ make_right (struct repair *r, const struct finding *f, int *result)
     mend_touch_others (r->mirror, later);
     ok = mend_write (s, f, later) == 0 && ok;
   }
-  /* A leg that recovers may have been copied from those that are overruled. */
-  const unsigned long copied = members_recovering (r->mirror) & ~s->targets & ~(1UL << f->source);
+  /* A leg that recovers, or has joined since, may have been copied from those that are overruled.
+   */
+  const unsigned long copied =
+    (members_recovering (r->mirror) | (members_written (r->mirror) & ~s->legs)) & ~s->targets &
+    ~(1UL << f->source);
   if (overruled != 0 && copied != 0)
     mend_durably (s, f, copied, 0);
   if (!ok && (equalizes (r) || (r->kind == REPAIR_READ && overruled & ~faulty)))
