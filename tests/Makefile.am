@@ -153,6 +153,7 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-cluster-pace.sh \
 	names/test-cluster-waits.sh \
+	names/test-cluster-attach.sh \
 	names/test-hung-sidecars.sh \
 	names/test-hung-start.sh \
 	nbd/test-far-compare.sh \

@@ -55,6 +55,7 @@ struct relay {
   GQueue flushes;        /* likewise, one at a time, so that no success overtakes a failure */
   GHashTable *in_flight; /* by cookie */
   bool is_flushing;
+  bool has_written; /* on this connection */
   GQueue unflushed; /* acknowledged writes, oldest first */
   uint64_t unflushed_bytes;
   bool has_lost; /* writes may be lost, and the client has not been told */
@@ -258,16 +259,6 @@ submit (struct nbd_handle *nbd, const struct request *r)
   }
 }
 
-static void
-send_request (struct relay *relay, struct request *request)
-{
-  request->cookie = submit (relay->nbd, request);
-  if (request->cookie == -1)
-    end_request (relay, request, last_error ());
-  else
-    g_hash_table_insert (relay->in_flight, &request->cookie, request);
-}
-
 /* Returns 0 or an error number. */
 static int
 send_and_wait (struct nbd_handle *nbd, const struct request *request)
@@ -280,6 +271,29 @@ send_and_wait (struct nbd_handle *nbd, const struct request *request)
   return done == 1 ? 0 : last_error ();
 }
 
+/* On machines, the first flush of a connection may fail for writes of earlier ones (Q3).  The relay
+ * repeats its own, so it spends that flush before it writes.
+ */
+static void
+prepare_to_write (struct relay *relay)
+{
+  if (!relay->has_written && upstream_is_shared (relay->upstream))
+    send_and_wait (relay->nbd, &(struct request){ .type = NBD_CMD_FLUSH });
+  relay->has_written = true;
+}
+
+static void
+send_request (struct relay *relay, struct request *request)
+{
+  if (request->type != NBD_CMD_READ)
+    prepare_to_write (relay);
+  request->cookie = submit (relay->nbd, request);
+  if (request->cookie == -1)
+    end_request (relay, request, last_error ());
+  else
+    g_hash_table_insert (relay->in_flight, &request->cookie, request);
+}
+
 static void
 connect_and_rewrite (struct relay *relay)
 {
@@ -287,6 +301,7 @@ connect_and_rewrite (struct relay *relay)
   if (relay->nbd == NULL)
     return;
   for (const GList *l = relay->unflushed.head; l != NULL && !relay->is_ending; l = l->next) {
+    prepare_to_write (relay);
     const int error = send_and_wait (relay->nbd, l->data);
 
     if (is_server_gone (relay, error))
@@ -302,7 +317,7 @@ disconnect (struct relay *relay)
   if (!relay->is_ending)
     nbd_shutdown (relay->nbd, 0);
   g_clear_pointer (&relay->nbd, nbd_close);
-  relay->is_ending = false;
+  relay->is_ending = relay->has_written = false;
 }
 
 static bool

@@ -23,6 +23,7 @@
 struct upstream {
   const struct mirror *mirror;
   struct export_shape shape;
+  bool is_shared;
   char *uuid;          /* empty with log=none */
   struct stat checked; /* the control socket of the last server that had this UUID */
   char *problem;       /* the last one that was told; NULL while the server answers */
@@ -82,6 +83,7 @@ upstream_new (const struct mirror *mirror)
   struct nbd_handle *nbd;
 
   upstream->mirror = mirror;
+  upstream->is_shared = mirror_is_shared (mirror);
   /* This comes first, as a connection to the other socket makes systemd try a refused start again.
    */
   upstream->uuid = ask_uuid (mirror, &error);
@@ -107,6 +109,12 @@ const struct export_shape *
 upstream_shape (const struct upstream *upstream)
 {
   return &upstream->shape;
+}
+
+bool
+upstream_is_shared (const struct upstream *upstream)
+{
+  return upstream->is_shared;
 }
 
 static bool

@@ -28,6 +28,7 @@ extern struct upstream *upstream_new (const struct mirror *mirror);
 extern void upstream_free (struct upstream *upstream);
 
 extern const struct export_shape *upstream_shape (const struct upstream *upstream);
+extern bool upstream_is_shared (const struct upstream *upstream);
 
 /* Returns a new connection; or, after a pause, NULL.  It tells when the server goes and comes. */
 extern struct nbd_handle *upstream_connect (struct upstream *upstream);
