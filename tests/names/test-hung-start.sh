@@ -17,6 +17,9 @@
 requires_python_nbd
 set -x
 
+# The search for leaks would wait for the threads that hang.
+export ASAN_OPTIONS=detect_leaks=0:${ASAN_OPTIONS:-}
+
 in_sync ()
 {
   [ "$(status "$kind" '.legs | map(select(.state == "in sync")) | length')" -eq "$1" ]
