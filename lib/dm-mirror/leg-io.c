@@ -67,7 +67,7 @@ leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs, sector_
 }
 
 /* A leg that has left may have answered long before one that hangs.  What has happened to its file
- * since then is an edit (S4).
+ * since then is an edit (S4).  Only the watchdog sees the end of what was given up.
  */
 static void
 note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result *some)
@@ -77,10 +77,11 @@ note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result
   for (int i = 0; i < __builtin_popcountl (legs); i++)
     longest = MAX (longest, some[i].nsec);
   FOR_EACH_LEG (i, legs) {
+    const bool was_given_up = some->error == ETIMEDOUT && bdev_is_guarded (members_bdev (m, i));
     const uint64_t ended = some++->nsec + SKEW_NSEC;
 
     if (!(members_written (m) & 1UL << i))
-      members_note_changed (m, i, longest - MIN (longest, ended));
+      members_note_changed (m, i, was_given_up ? UINT64_MAX : longest - MIN (longest, ended));
   }
 }
 

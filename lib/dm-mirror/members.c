@@ -168,7 +168,7 @@ members_note_changed (struct dm_mirror *m, unsigned int leg, uint64_t ago)
   struct leg *l = &m->members->legs[leg];
   const uint64_t left = LOAD (l->left), now = clock_date ();
 
-  note_left (l, CLAMP (left, now - ago, now));
+  note_left (l, CLAMP (left, now - MIN (ago, now), now));
 }
 
 /*----------------------------------------------------------------------
