@@ -93,7 +93,8 @@ check_no_setting (const struct creation *c, const char *text)
   const char *key;
 
   for (unsigned int i = 0; (key = params_setting (i)) != NULL; i++)
-    if (g_str_has_prefix (text, key) && text[strlen (key)] == '=')
+    if (g_str_has_prefix (text, key) && text[strlen (key)] == '=' &&
+        !g_file_test (text, G_FILE_TEST_EXISTS))
       die ("'%s' is a setting, not a place: run 'dmioctl -m %s set %s' afterwards, or write ./%s "
            "for a file",
            text, c->mirror->name, text, text);

@@ -21,6 +21,9 @@ refused 'how large' create m legs/a legs/b
 refused '--size 1X' create m --size 1X legs/a legs/b
 refused 'same place' create m --size 1M legs/a legs/../legs/a
 refused 'is a setting.*set timeout=2' create m --size 1M legs/a legs/b timeout=2
+touch timeout=2 # now it is a place
+refused 'same place' create m --size 1M timeout=2 ./timeout=2
+rm timeout=2
 refused 'nowhere/b.*No such file' create m --size 1M legs/a legs/other legs/nowhere/b
 refused 'no-such-disk.*No such file' create m --size 1M legs/a /dev/dmio-no-such-disk
 
