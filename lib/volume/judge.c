@@ -157,6 +157,18 @@ is_copied_with_label (const struct facts *f)
          clock_nsec (st.st_mtim) == stamp->mtime;
 }
 
+/* The label on a leg server shows that only the mirror has written there (Q1).  So a leg at the
+ * address of another has nothing to lose, however much it has missed.
+ */
+static bool
+is_misplaced_replica (const struct facts *f)
+{
+  unsigned long stale;
+
+  return identity_replica (f->identity) != NULL &&
+         (f->c->was_ousted || legs_with (f->log, f->identity, &stale) != 0);
+}
+
 static bool
 is_always (void *context, sector_t sector, sector_t count)
 {
@@ -175,7 +187,7 @@ is_stranger (const struct facts *f, bool *needs_samples)
   if (identity_is (f->known.identity, IDENTITY_LABEL) &&
       !same_identity (f->known.identity, f->identity))
     return !f->c->is_moving && disk_is_block_device (f->c->spec->absolute);
-  if (!is_other_thing (f) || is_copied_with_label (f))
+  if (!is_other_thing (f) || is_copied_with_label (f) || is_misplaced_replica (f))
     return false;
   *needs_samples = f->c->region == NULL || f->c->source == NULL ||
                    samples_count (f->c->source, f->c->region, dm_log_volume (f->log), &all, &n) < 0;
