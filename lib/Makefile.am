@@ -154,6 +154,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-memory.c \
 	dm-log/log-merge.c \
 	dm-log/log-new.c \
+	dm-log/log-overruled.c \
 	dm-log/log-pace.c \
 	dm-log/log-proof.c \
 	dm-log/log-private.h \

@@ -36,6 +36,7 @@ unit_tests = \
 	unit/test-log-lease \
 	unit/test-log-load \
 	unit/test-log-new \
+	unit/test-log-overruled \
 	unit/test-log-power-cuts \
 	unit/test-log-extension \
 	unit/test-log-grow \

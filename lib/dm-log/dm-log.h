@@ -479,6 +479,12 @@ extern void dm_log_get_damage (struct dm_log *log, struct damage_summary *damage
  */
 extern int dm_log_set_damage (struct dm_log *log, const struct damage_summary *damage, uint64_t version);
 
+/* A client gets data of these sectors that their stored checksums contradict (E3).  The log knows that until all legs
+ * are in sync.  Durable when it returns 0; else a negative errno: -ENOSPC if there are too many such ranges.
+ */
+extern int dm_log_overrule (struct dm_log *log, sector_t sector, sector_t count);
+extern bool dm_log_is_overruled (struct dm_log *log, sector_t sector);
+
 /*----------------------------------------------------------------------
  * Checksums.  The log only says which copies of them are up to date: see dm-sum.h.
  */

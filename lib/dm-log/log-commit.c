@@ -270,6 +270,8 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   log->super.sums = log->sums;
   log->super.exact = log->exact.token;
   log->super.damage = log->damage;
+  log_review_overruled (log);
+  log->super.overruled = log->overruled;
   log->super.unproven = log->unproven;
   log->super.seats = log->seats;
   log->super.voters = log_count_voters (log);

@@ -79,6 +79,10 @@
 #define LEG_FLAG_FOREIGN 8
 #define LEG_FLAG_NEW 16
 
+/* The entry of a slot that was never in use may have an overruled range. */
+#define OVERRULED_FIRST 24
+#define OVERRULED_END 32
+
 /* The label, and a block with a string. */
 #define AT_LABEL_STATE 64
 #define AT_LABEL_ERA 72
@@ -318,6 +322,35 @@ get_damage (const void *block, sector_t sectors, struct damage_summary *damage)
   }
 }
 
+/* From the last slot backward. */
+static size_t
+overruled_at (unsigned int i)
+{
+  return AT_LEGS + (LOG_MAX_LEGS - 1 - i) * LEG_SIZE;
+}
+
+static void
+put_overruled (void *block, unsigned int num_legs, const struct log_overruled *list)
+{
+  for (unsigned int i = 0; i < list->n && num_legs < LOG_MAX_LEGS - i; i++) {
+    put64 (block, overruled_at (i) + OVERRULED_FIRST, list->ranges[i].first);
+    put64 (block, overruled_at (i) + OVERRULED_END, list->ranges[i].end);
+  }
+}
+
+static void
+get_overruled (const void *block, unsigned int num_legs, struct log_overruled *list)
+{
+  for (unsigned int i = 0; num_legs < LOG_MAX_LEGS - i; i++) {
+    const struct log_range range = {
+      get64 (block, overruled_at (i) + OVERRULED_FIRST), get64 (block, overruled_at (i) + OVERRULED_END),
+    };
+
+    if (range.first < range.end)
+      list->ranges[list->n++] = range;
+  }
+}
+
 void
 log_encode_super (void *block, const struct log_super *super,
                   GChecksum *checksum)
@@ -353,6 +386,7 @@ log_encode_super (void *block, const struct log_super *super,
   put64 (block, AT_LOSS, super->loss);
   memcpy ((char *) block + AT_OWNER, super->term.owner, TERM_OWNER);
   put_damage (block, &super->damage);
+  put_overruled (block, super->num_legs, &super->overruled);
   for (i = 0; i < super->num_history; i++)
     put64 (block, AT_HISTORY + i * 8, super->history[i]);
   for (i = 0; i < super->num_legs; i++)
@@ -442,6 +476,7 @@ log_decode_super (const void *block, struct log_super *super,
   super->loss = get64 (block, AT_LOSS);
   memcpy (super->term.owner, (const char *) block + AT_OWNER, TERM_OWNER - 1);
   get_damage (block, super->volume, &super->damage);
+  get_overruled (block, super->num_legs, &super->overruled);
   super->quiet = get32 (block, AT_QUIET);
   super->orderly = get32 (block, AT_ORDERLY) != 0;
   super->map_blocks = super->version > 1 ? get32 (block, AT_MAP_BLOCKS) :

@@ -146,6 +146,12 @@ struct log_names {
 };
 extern void log_names_clear (struct log_names *names);
 
+/* Sectors: see dm_log_overrule.  A superblock has room for one range in each slot that was never in use. */
+struct log_overruled {
+  unsigned int n;
+  struct log_range { sector_t first, end; } ranges[LOG_MAX_LEGS];
+};
+
 /* HISTORY has the epochs before this one that other copies may still have, the latest first.
  * QUIET is how many of the latest epochs, including this one, have recorded no change of the
  * legs.  ORDERLY: the server has ended, and none of its writes can still land on a copy of the
@@ -166,6 +172,7 @@ struct log_super {
   uint64_t sums;                /* see dm_log_sums */
   uint64_t exact;               /* token of the exact record: see log-exact.h */
   struct damage_summary damage; /* see dm_log_get_damage */
+  struct log_overruled overruled;
   struct term term;             /* of the server that wrote it; the count is 0 */
   uint32_t reserved;            /* no other server gets so many numbers after that: see log-rivals.h */
   unsigned int voters;          /* see struct dm_log_rules */

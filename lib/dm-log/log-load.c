@@ -258,6 +258,7 @@ load (struct log_finds *f)
   log->loss = super->loss;
   log->sums = super->sums;
   log->damage = super->damage;
+  log->overruled = super->overruled;
   log->term = super->term;
   log->votes = log_count_votes (f->find, f->n, super);
   log->known = log_position_of (super);

@@ -195,6 +195,7 @@ struct dm_log {
   uint64_t sums;                /* see dm_log_sums; for the next superblock */
   struct damage_summary damage; /* for the next superblock */
   uint64_t damage_version;      /* see dm_log_set_damage */
+  struct log_overruled overruled; /* for the next superblock */
   uint64_t next_sums;           /* see dm_log_clean_sums; 0: there is none */
 
   /* Commits, which are numbered. */
@@ -654,6 +655,13 @@ extern void log_try_copies (struct dm_log *log);
 extern void log_set_state (struct dm_log *log, unsigned int leg,
                            enum dm_log_state state);
 extern void log_drop_legs (struct dm_log *log, unsigned long legs);
+
+/*----------------------------------------------------------------------
+ * log-overruled.c
+ */
+
+/* Locked.  Forget the ranges if all legs are in sync. */
+extern void log_review_overruled (struct dm_log *log);
 
 /*----------------------------------------------------------------------
  * log-pace.c, log-proof.c

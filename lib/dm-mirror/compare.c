@@ -402,7 +402,8 @@ judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entr
     f->trust = DM_SUM_EARLIER;
     judge (s, f, entry);
   }
-  if (is_outranked (f, s->read & s->legs))
+  if (is_outranked (f, s->read & s->legs) &&
+      (is_binding (f) || !dm_log_is_overruled (s->mirror->log, f->sector)))
     rescue (s, f, entry->sum);
 }
 

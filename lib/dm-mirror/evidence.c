@@ -70,10 +70,7 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
                   "are damaged; check that data",
                   BYTES (f->count), BYTES (f->sector));
   if (!replaces || !served || dm_sum_flush (m->sums) == 0 || f->trust != DM_SUM_EARLIER ||
-      is_proved (s, f))
-    return true;
-  unsigned int all;
-  if (dm_log_copies (m->log, &all) > 0) /* checksums that cannot be written stop no read (E5) */
+      is_proved (s, f) || dm_log_overrule (m->log, f->sector, f->count) == 0)
     return true;
   /* After a restart the old checksums would decide against this data.  So they stay. */
   for (uint64_t i = 0; i < run.n; i++)

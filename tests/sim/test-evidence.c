@@ -35,6 +35,7 @@
 /* Histories with events that are too rare for the others. */
 static const uint64_t rare_seeds[] = {
   479864,           /* a target with the only right copy of a block is away when it is needed */
+  4917,             /* the same is on a stale leg, and a read has overruled another block */
   266912,  472481,  /* a write needs a copy of the checksums that is just being closed */
   494936,           /* the user fails a leg while the only other copy of the log is taken out */
   324318,  1032866, /* a flush or FUA write fails on a leg that stays in sync, and loses nothing */

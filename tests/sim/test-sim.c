@@ -156,6 +156,7 @@ run_rare (void)
   sim_findings = 0;
   for (size_t i = 0; i < G_N_ELEMENTS (rare_seeds); i++)
     sim_run_histories (rare_seeds[i], 1);
+  sim_run_one (2, 2546); /* a read contradicts checksums that cannot be written, and a leg is away */
   sim_with_wide = false;
   sim_with_hangs = true;
   sim_run_histories (168497, 1); /* a failed leg is edited while its last write waits for another */
