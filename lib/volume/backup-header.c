@@ -129,8 +129,10 @@ backup_header_discard (const struct spec *spec, const struct io_region *region, 
   struct io_region block = { region->bdev, region->sector + at, BACKUP_SECTORS };
   struct backup_header h;
 
-  if (sidecar != NULL && read_sidecar (sidecar, &h))
-    unlink (sidecar);
-  if (at >= used && backup_header_read (region, false, &h) == BACKUP_FOUND)
-    dm_io_sync_vm (1, &block, WRITE, (char[BACKUP_BLOCK]){ 0 }, NULL);
+  if (sidecar != NULL && read_sidecar (sidecar, &h) && unlink (sidecar) == -1)
+    g_warning ("%s: is not needed any more, but cannot be removed: %m", sidecar);
+  if (at >= used && backup_header_read (region, false, &h) == BACKUP_FOUND &&
+      dm_io_sync_vm (1, &block, WRITE, (char[BACKUP_BLOCK]){ 0 }, NULL) != 0)
+    g_warning ("%s: the label of the backup at its end cannot be erased; check the device",
+               spec->text);
 }

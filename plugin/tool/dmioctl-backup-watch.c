@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
 #include "tool/dmioctl-backup-watch.h"
+#include "tool/dmioctl-die.h"
 
 struct watch {
   int file;   /* -1: its time shows nothing */
@@ -41,8 +42,12 @@ watch_new (const struct block_device *bdev, bool by_time)
     return w;
   w->file = by_time ? bdev->file->fd : -1;
   w->events = inotify_init1 (IN_NONBLOCK | IN_CLOEXEC);
-  if (w->events != -1)
-    inotify_add_watch (w->events, bdev->name, IN_OPEN | IN_CLOSE);
+  w->has_sign =
+    w->events == -1 || inotify_add_watch (w->events, bdev->name, IN_OPEN | IN_CLOSE) == -1;
+  if (w->has_sign)
+    note ("%s: cannot be watched for other writers (%m), so all of it is read back; raise "
+          "fs.inotify.max_user_instances and max_user_watches",
+          bdev->name);
   watch_resume (w);
   return w;
 }

@@ -18,7 +18,7 @@ struct watch;
 extern struct watch *watch_new (const struct block_device *bdev, bool by_time);
 extern void watch_free (struct watch *w);
 
-/* True if there has been a sign since watch_new. */
+/* True if there has been a sign since watch_new, or one could have been missed. */
 extern bool watch_look (struct watch *w);
 extern void watch_resume (struct watch *w);
 

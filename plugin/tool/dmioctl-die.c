@@ -142,3 +142,16 @@ note (const char *fmt, ...)
   print_line (false, fmt, args);
   va_end (args);
 }
+
+static void
+on_log (const char *domain, GLogLevelFlags level, const char *message, void *unused)
+{
+  note ("%s", message);
+}
+
+void
+note_library_messages (void)
+{
+  g_log_set_handler (G_LOG_DOMAIN, G_LOG_LEVEL_WARNING, on_log, NULL);
+  g_log_set_handler (G_LOG_DOMAIN, G_LOG_LEVEL_MESSAGE, on_log, NULL);
+}

@@ -36,5 +36,7 @@ extern void die_if_interrupted (void);
 
 /* Print one line on stderr, and go on. */
 extern void note (const char *fmt, ...) G_GNUC_PRINTF (1, 2);
+/* From now on, what the library logs is printed in that way. */
+extern void note_library_messages (void);
 
 #endif /* DMIOCTL_DIE_H */

@@ -589,6 +589,7 @@ int
 main (int argc, char *argv[])
 {
   setlocale (LC_ALL, "");
+  note_library_messages ();
   is_check = mentions_check (argv);
   parse_options (NULL, &argc, &argv);
   if (show_version)

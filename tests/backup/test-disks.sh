@@ -85,6 +85,30 @@ for target in clones/image "$disk"; do
   cmp -n 8M legs/a "$target"
 done
 
+# failing CALL ARGUMENT...: dmioctl, for which that system call fails.  What it says is in said.text.
+failing ()
+{
+  ASAN_OPTIONS=detect_leaks=0 bounded strace -o /dev/null -e "trace=$1" -e "inject=$1:error=EPERM" \
+    "${no_aslr[@]}" "$DMIOCTL" "${@:2}" > said.text 2>&1
+}
+
+# The same without inotify.
+for call in inotify_init1 inotify_add_watch; do
+  failing $call backup "$disk" --exec "echo junk | dd of=$disk bs=1 seek=3000000 conv=notrunc,fsync" &&
+    die "the edit is not noticed"
+  grep 'during the backup' said.text
+  failing $call backup --overwrite "$disk"
+  grep 'cannot be watched' said.text
+  cmp -n 8M legs/a "$disk"
+done
+
+# A label that cannot be removed is named.
+dmioctl backup clones/taken
+chattr +i clones/taken.dmbackup
+exits 0 '^dmioctl: .*taken.dmbackup: .* cannot be removed' \
+  create other --size 8M --overwrite clones/taken clones/b
+dmioctl destroy other
+
 # A disk with a backup becomes a leg only on the user's word.
 large=''
 make_regions 256M large.disk
