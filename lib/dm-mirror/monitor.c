@@ -279,11 +279,11 @@ ask_judge (struct dm_mirror *m, unsigned int leg)
   }
   if (verdict.kind == DM_MIRROR_VOUCHED)
     return 0;
-  if (dm_log_out_of_sync (m->log, leg) < mirror_chunks (m)) {
+  if (dm_log_out_of_sync (m->log, leg) < mirror_chunks (m))
     members_tell (m, leg, NOTICE_LEG_CHANGED, " is unverified (%s): all of it is compared",
                   verdict.why);
-    dm_log_set_all_out_of_sync (m->log, leg);
-  }
+  /* Also if all its bits are set: dirty chunks alone would leave it kept (Q2). */
+  dm_log_set_all_out_of_sync (m->log, leg);
   return dm_log_commit (m->log) == 0 ? 0 : ROUND_NSEC;
 }
 

@@ -187,11 +187,11 @@ is_stranger (const struct facts *f, bool *needs_samples)
   if (identity_is (f->known.identity, IDENTITY_LABEL) &&
       !same_identity (f->known.identity, f->identity))
     return !f->c->is_moving && disk_is_block_device (f->c->spec->absolute);
-  if (!is_other_thing (f) || is_copied_with_label (f) || is_misplaced_replica (f))
+  if (!is_other_thing (f) || is_copied_with_label (f))
     return false;
   *needs_samples = f->c->region == NULL || f->c->source == NULL ||
                    samples_count (f->c->source, f->c->region, dm_log_volume (f->log), &all, &n) < 0;
-  return !*needs_samples && n.different > n.equal && n.with_data > 0;
+  return !*needs_samples && n.different > n.equal && n.with_data > 0 && !is_misplaced_replica (f);
 }
 
 static void

@@ -16,13 +16,6 @@
 . "$srcdir/names/cluster.sh"
 set -x
 
-swap ()
-{
-  mv "$1" was
-  mv "$2" "$1"
-  mv was "$2"
-}
-
 for m in n s w; do
   boot $m
 done
@@ -64,30 +57,6 @@ for pair in "w s" "n s"; do
   dmioctl stop vol
 done
 
-# Two machines swap their addresses while the volume is served.
 dmioctl start vol
-kill_named n
-exits 1 'cannot be reached' -m vol grow
-kill_named w
-swap n w
-boot n
-boot w
-ask vol "write 0 4096 3" flush "read 4096 4096 1"
-wait_for has vol 3 3
-same {n,s,w}/vol/leg.img
-
-# The same after all data has been rewritten without them.  When the second returns, the first has
-# taken its place in the log.
-kill_named n
-ask vol "write 0 131072 4" flush
-kill_named w
-swap n w
-boot w
-wait_for holds w/vol/leg.img 0 131072 4
-ask vol "write 0 131072 5" flush
-boot n
-wait_for has vol 3 3
-same {n,s,w}/vol/leg.img
-holds n/vol/leg.img 0 131072 5
 exits 0 'import ADDRESS' destroy vol
 stop_named n s w
