@@ -153,6 +153,7 @@ plugin_tests = \
 	names/test-cluster-many.sh \
 	names/test-cluster-addresses.sh \
 	names/test-cluster-swaps.sh \
+	names/test-cluster-moves.sh \
 	names/test-cluster-pace.sh \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \

@@ -323,6 +323,8 @@ extern unsigned int dm_log_voters (const struct dm_log *log);
 
 /* The places of the voters, as far as they are known, to be freed with g_strfreev.  Does not wait. */
 extern char **dm_log_voter_places (struct dm_log *log);
+/* The copy with this NUMBER is at PLACE.  If it has one of SEATS, and PLACES has another of them there, the two trade. */
+extern void log_trade_places (char **places, uint64_t seats, unsigned int number, const char *place);
 
 #define DM_LOG_LEAST_VOTERS 3
 

@@ -225,6 +225,8 @@ load_where (struct log_finds *f, struct dm_log *log)
         log_read_where (&layout, log->uuid, &f->copies[i].region, &f->writer,
                         log->places, LOG_MAX_COPIES);
       }
+  for (i = 0; i < log->num_copies; i++)
+    log_trade_places (log->places, log->seats, log->copies[i].number, log->copies[i].place);
 }
 
 /* In memory the bitmaps are as long as the longest on any copy. */

@@ -85,6 +85,21 @@ renumber (struct dm_log *log, struct log_copy *copy, unsigned int number)
 }
 
 void
+log_trade_places (char **places, uint64_t seats, unsigned int number, const char *place)
+{
+  if (!(seats & BIT (number)) || places[number] == NULL || place == NULL)
+    return;
+  for (; seats != 0; seats &= seats - 1) {
+    char **other = &places[__builtin_ctzll (seats)], *taken = *other;
+
+    if (g_strcmp0 (taken, place) == 0) {
+      *other = places[number];
+      places[number] = taken;
+    }
+  }
+}
+
+void
 log_identify (struct dm_log *log, struct log_copy *copy, int number)
 {
   if (log->seats == 0 || number == (int)copy->number)
@@ -98,6 +113,7 @@ log_identify (struct dm_log *log, struct log_copy *copy, int number)
     if (log_is_there (other) && (int)other->number == number)
       renumber (log, other, log_fresh_number (log));
   renumber (log, copy, number);
+  log_trade_places (log->places, log->seats, copy->number, copy->place);
 }
 
 /* The seat that COPY would take, or -1: one that no copy has; the one at its place, or any

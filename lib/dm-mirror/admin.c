@@ -43,6 +43,14 @@ dm_mirror_set_aside (struct dm_mirror *m, unsigned int leg)
   return fail (m, leg, false);
 }
 
+bool
+dm_mirror_write_off (struct dm_mirror *m, unsigned int leg, const char *reason)
+{
+  if (members_offline (m) & 1UL << leg && members_reject (m, leg, REJECT_DATA, reason))
+    members_report (m, leg, NOTICE_LEG_FAILED, "has failed, as %s", reason);
+  return members_write_off (m, leg);
+}
+
 int
 dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
 {

@@ -309,6 +309,7 @@ struct dm_mirror_leg_status {
                                  * blocks */
   uint64_t oldest_request;      /* nsec for which one has been under way, at least */
   bool unreachable;             /* it is used, but its device is away */
+  bool meets_member;            /* its address leads to another leg (Q1) */
   bool slow;                    /* it is in sync, and much slower than the others (P3) */
   bool unflushed;               /* it is in sync, but a flush of it has failed (F1) */
   bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
@@ -383,6 +384,10 @@ extern int dm_mirror_fail (struct dm_mirror *mirror, unsigned int leg);
  * again.
  */
 extern int dm_mirror_set_aside (struct dm_mirror *mirror, unsigned int leg);
+/* The data of a leg that is away is gone, for this REASON: record that it lacks all.  False if it is in use, or the last in
+ * sync, or if that cannot be recorded.
+ */
+extern bool dm_mirror_write_off (struct dm_mirror *mirror, unsigned int leg, const char *reason);
 
 /* Add a new leg, or use one again that is FAILED or MISSING; the mirror then recovers it.  Copies
  * the chunks that are out of sync, which are all of a new leg or one that was changed, or more if

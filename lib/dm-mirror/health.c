@@ -114,7 +114,10 @@ assess_state (struct health *health, const struct dm_mirror_leg_status *leg, str
   else if (leg->state != DM_MIRROR_IN_SYNC)
     add (health, HEALTH_LEG_NOT_IN_SYNC, about, "is %s%s%s", state, colon, reason);
   if (leg->unreachable)
-    add (health, HEALTH_LEG_UNREACHABLE, about, "cannot be reached");
+    add (health, HEALTH_LEG_UNREACHABLE, about, "cannot be reached%s",
+         leg->meets_member ?
+           ": another leg has its address; if that lasts, stop and start the mirror" :
+           "");
   if (leg->unflushed)
     add (health, HEALTH_LEG_UNFLUSHED, about,
          "has failed a flush, so some of its data may not be durable");

@@ -339,6 +339,21 @@ members_reject (struct dm_mirror *m, unsigned int leg, enum rejection how, const
   return fails;
 }
 
+bool
+members_write_off (struct dm_mirror *m, unsigned int leg)
+{
+  struct members *ms = members_lock (m);
+  const bool is_unused = members_all (m) & ~members_written (m) & 1UL << leg;
+
+  if (is_unused) {
+    dm_log_drop (m->log, 1UL << leg);
+    dm_log_set_all_out_of_sync (m->log, leg);
+    members_mark_changed (ms, leg);
+  }
+  members_unlock (m);
+  return is_unused && dm_log_commit (m->log) == 0;
+}
+
 void
 members_stop_recovering (struct dm_mirror *m)
 {

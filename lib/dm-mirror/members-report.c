@@ -247,6 +247,7 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     .faults = day_count_sum (&l->faults, clock_now ()),
     .oldest_request = bdev != NULL ? request_age_sample (&bdev->age, clock_now ()) : 0,
     .unreachable = written && bdev != NULL && bdev_is_away (bdev),
+    .meets_member = bdev != NULL && bdev_has_met_other (bdev) && LOAD (bdev->has_met_member),
     .unflushed = ms->unflushed & 1UL << leg,
     .cannot_flush = written && bdev != NULL && bdev_cannot_flush (bdev),
     .on_server = bdev != NULL && bdev_is_on_server (bdev),

@@ -194,6 +194,8 @@ enum rejection {
 };
 extern bool members_reject (struct dm_mirror *m, unsigned int leg, enum rejection how,
                             const char *reason);
+/* Record that all is out of sync on a leg.  False if it is written, or the log cannot be. */
+extern bool members_write_off (struct dm_mirror *m, unsigned int leg);
 /* The mirror ends: stop writing recovering legs that have stamps, so that these can be recorded. */
 extern void members_stop_recovering (struct dm_mirror *m);
 

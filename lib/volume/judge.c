@@ -165,8 +165,7 @@ is_misplaced_replica (const struct facts *f)
 {
   unsigned long stale;
 
-  return identity_replica (f->identity) != NULL &&
-         (f->c->was_ousted || legs_with (f->log, f->identity, &stale) != 0);
+  return identity_replica (f->identity) != NULL && legs_with (f->log, f->identity, &stale) != 0;
 }
 
 static bool

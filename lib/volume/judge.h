@@ -22,7 +22,6 @@ struct candidate {
   bool has_labels;                 /* the log is beside the legs, not where log= says */
   bool is_upgrade;      /* the log is of a release to which a file at its place was the leg */
   bool is_at_old_place; /* which a leg has left: that may have had the same identity */
-  bool was_ousted;      /* it was a leg until this server found something else in its place */
   /* If both are given, samples are compared: the region, open; and a leg in sync. */
   const struct io_region *region, *source;
 };

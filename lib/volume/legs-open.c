@@ -66,7 +66,6 @@ legs_forget (struct legs *legs, struct leg_row *row)
   g_free (row->options);
   g_free (row->refusal);
   g_free (row->stranger);
-  g_free (row->ousted);
   spec_unref (row->dev.spec);
   *row = (struct leg_row){ .dev.spec = NULL };
   pthread_mutex_unlock (&legs->lock);
@@ -369,28 +368,22 @@ legs_report_foreign (struct legs *legs, const char *id, unsigned int number,
     notice (&legs->owner->notices, NOTICE_LEG_STUCK, (int)number, spec->text, "%s", j->foreign);
 }
 
-static void
-set_ousted (struct legs *legs, const struct dm_log_leg *leg)
+/* The leg in SLOT, which was FORMER, is IDENTITY now.  If that replica was another leg, the two
+ * trade: so the log has none twice, and still knows the former one if it returns (Q1).
+ */
+static int
+set_identity (struct legs *legs, unsigned int slot, const char *former, char *identity)
 {
-  pthread_mutex_lock (&legs->lock);
-  struct leg_row *row = legs_find_id (legs, leg->id);
-  if (row != NULL && identity_replica (leg->identity) != NULL) {
-    g_free (row->ousted);
-    row->ousted = g_strdup (leg->identity);
-  }
-  pthread_mutex_unlock (&legs->lock);
-}
+  const bool may_trade = identity_replica (former) != NULL && other_identity (former, identity);
+  g_autofree char *traded = g_strdup (former);
+  int r = dm_log_rename (legs->log, slot, &(struct dm_log_leg){ .identity = identity });
+  struct dm_log_leg other;
 
-static bool
-was_ousted (struct legs *legs, const char *identity)
-{
-  bool was = false;
-
-  pthread_mutex_lock (&legs->lock);
-  FOR_EACH (row, legs)
-    was = was || same_identity (row->ousted, identity);
-  pthread_mutex_unlock (&legs->lock);
-  return was;
+  for (unsigned int i = 0; r == 0 && may_trade && dm_log_next_leg (legs->log, &i, &other); i++)
+    if (i != slot && same_identity (other.identity, identity) &&
+        dm_mirror_write_off (legs->mirror, i, "its machine is at the address of another leg"))
+      r = dm_log_rename (legs->log, i, &(struct dm_log_leg){ .identity = traded });
+  return r;
 }
 
 void
@@ -403,10 +396,8 @@ legs_record_identity (struct legs *legs, const struct spec *spec, struct block_d
 
   dm_log_get_leg (legs->log, slot, &known);
   if (identity != NULL && g_strcmp0 (known.identity, identity) != 0 && bdev != NULL &&
-      bdev_place (bdev) == BDEV_IN_PLACE) {
-    set_ousted (legs, &known);
-    r = dm_log_rename (legs->log, slot, &(struct dm_log_leg){ .identity = identity });
-  }
+      bdev_place (bdev) == BDEV_IN_PLACE)
+    r = set_identity (legs, slot, known.identity, identity);
   if (r < 0)
     owner_error (
       legs->owner,
@@ -466,7 +457,6 @@ legs_judge (struct legs *legs, const char *id, const struct io_region *region,
     return verdict;
   c.region = region;
   c.source = source;
-  c.was_ousted = was_ousted (legs, identity);
   AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
   if (j.foreign != NULL || source != NULL)
     legs_report_foreign (legs, id, dm_mirror_leg_number (legs->mirror, c.slot), &j);

@@ -41,7 +41,6 @@ struct leg_row {
   uint64_t judged_replica; /* which it had then: see bdev_replica */
   char *refusal;           /* the last report that it is foreign, which is not repeated; or NULL */
   char *stranger;          /* the identity of what samples have shown to be foreign; or NULL */
-  char *ousted;            /* the identity of the replica that this leg was before; or NULL */
   bool removed;            /* from the mirror, which has not closed it yet; it was in this slot: */
   unsigned int slot;
 };

@@ -46,13 +46,13 @@ count_of_mirror (const struct descriptions *all, const char *uuid)
 }
 
 /* Of the mirror that volume= names, or that has the most copies; or NULL. */
-static const struct log_description *
+static struct log_description *
 find_ruling (const struct log_files *f, const struct descriptions *all)
 {
-  const struct log_description *ruling = NULL;
+  struct log_description *ruling = NULL;
 
   for (unsigned int i = 0; i < all->n; i++) {
-    const struct log_description *d = all->of[i];
+    struct log_description *d = all->of[i];
 
     if (d == NULL || (f->params->volume != NULL && strcmp (d->uuid, f->params->volume) != 0))
       continue;
@@ -127,6 +127,18 @@ prefer_place (struct log_files *f, struct descriptions *all, unsigned int i,
   }
 }
 
+/* A voter whose place another has taken is expected where that one was. */
+static void
+follow_moves (struct log_files *f, struct descriptions *all, struct log_description *ruling)
+{
+  for (unsigned int i = 0; i < all->n; i++)
+    if (seat_of (all, i, ruling) != 0) {
+      log_trade_places (ruling->places, ruling->super.seats, all->of[i]->copy, f->list[i].place);
+      open_unnamed (f, ruling, find_unheld (all, ruling));
+      read_new (f, all);
+    }
+}
+
 static void
 drop_retired (struct log_files *f, const struct descriptions *all,
               const struct log_description *ruling)
@@ -148,7 +160,7 @@ void
 copies_follow_voters (struct log_files *f)
 {
   struct descriptions all = { .n = 0 };
-  const struct log_description *ruling;
+  struct log_description *ruling;
 
   do {
     read_new (f, &all);
@@ -158,8 +170,10 @@ copies_follow_voters (struct log_files *f)
   } while (all.n < f->n);
   for (unsigned int i = all.n; ruling != NULL && i-- > 0;)
     prefer_place (f, &all, i, ruling);
-  if (ruling != NULL && ruling->super.appointed)
+  if (ruling != NULL && ruling->super.appointed) {
+    follow_moves (f, &all, ruling);
     drop_retired (f, &all, ruling);
+  }
 
   for (unsigned int i = 0; i < all.n; i++) {
     if (all.of[i] != NULL)

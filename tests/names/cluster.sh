@@ -29,6 +29,14 @@ boot ()
   await_named "$1" || die "the leg server $1 did not start"
 }
 
+# swap MACHINE MACHINE: each gets the address of the other.  Both are down.
+swap ()
+{
+  mv "$1" was
+  mv "$2" "$1"
+  mv was "$2"
+}
+
 # ask NAME REQUEST...: see client.py.
 ask ()
 {

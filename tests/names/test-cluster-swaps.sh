@@ -15,13 +15,6 @@
 . "$srcdir/names/cluster.sh"
 set -x
 
-swap ()
-{
-  mv "$1" was
-  mv "$2" "$1"
-  mv was "$2"
-}
-
 is_in_state ()
 {
   [ "$(status vol ".legs[$1].state")" = "$2" ]
