@@ -162,6 +162,7 @@ plugin_tests = \
 	nbd/test-far-compare.sh \
 	names/test-create.sh \
 	names/test-clones.sh \
+	names/test-twin-disks.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \
 	names/test-named.sh \

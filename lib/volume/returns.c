@@ -48,9 +48,23 @@ find_away (const struct returns *r)
   return away;
 }
 
+/* Does LABEL name another leg that has the identity of LEG, as one was cloned from the other (L1)?
+ */
+static bool
+is_of_twin (const struct returns *r, const struct log_description *label,
+            const struct dm_log_leg *leg)
+{
+  struct dm_log_leg other;
+
+  for (unsigned int slot = 0; dm_log_next_leg (r->options.log, &slot, &other); slot++)
+    if ((int)slot == label->leg)
+      return other.number != leg->number && same_identity (other.identity, leg->identity);
+  return false;
+}
+
 /* The only disk that is this LEG, or NULL.  An old image of it is left to the user. */
 static const struct spec *
-find_disk (struct finds *finds, const struct dm_log_leg *leg)
+find_disk (const struct returns *r, struct finds *finds, const struct dm_log_leg *leg)
 {
   const GPtrArray *disks = finds_disks (finds);
   const struct spec *found = NULL;
@@ -59,7 +73,8 @@ find_disk (struct finds *finds, const struct dm_log_leg *leg)
     g_autofree char *identity = identity_of (disks->pdata[i]);
     const struct log_description *label = finds_label (finds, disks->pdata[i]);
 
-    if (!same_identity (identity, leg->identity) || label == NULL || label->sequence < leg->label)
+    if (!same_identity (identity, leg->identity) || label == NULL || label->sequence < leg->label ||
+        is_of_twin (r, label, leg))
       continue;
     if (found != NULL)
       return NULL;
@@ -72,7 +87,7 @@ find_disk (struct finds *finds, const struct dm_log_leg *leg)
 static void
 take_back (const struct returns *r, struct finds *finds, const struct dm_log_leg *leg)
 {
-  const struct spec *disk = find_disk (finds, leg);
+  const struct spec *disk = find_disk (r, finds, leg);
   g_autofree char *id = disk != NULL ? spec_id (disk) : NULL;
   g_autofree char *text = NULL, *why = NULL;
 
