@@ -233,6 +233,15 @@ is_recovering (const struct dm_log *log)
   return false;
 }
 
+static bool
+are_all_in_sync (const struct dm_log *log)
+{
+  for (unsigned long legs = log_all_legs (log); legs != 0; legs &= legs - 1)
+    if (log->legs[__builtin_ctzl (legs)].info.state != DM_LOG_IN_SYNC)
+      return false;
+  return true;
+}
+
 /* Locked.  A superblock records the number that labels have already (L2). */
 static void
 note_labels (struct dm_log *log)
@@ -270,7 +279,8 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   log->super.sums = log->sums;
   log->super.exact = log->exact.token;
   log->super.damage = log->damage;
-  log_review_overruled (log);
+  if (are_all_in_sync (log))
+    log->overruled.n = 0;
   log->super.overruled = log->overruled;
   log->super.unproven = log->unproven;
   log->super.seats = log->seats;

@@ -4,7 +4,7 @@
  */
 
 /* Ranges where a client has read other data than the stored checksums say (E3).  log->lock owns
- * them.
+ * them.  A commit forgets them when all legs are in sync.
  */
 
 #include <config.h>
@@ -56,13 +56,4 @@ dm_log_is_overruled (struct dm_log *log, sector_t sector)
     is = is || (r->first <= sector && sector < r->end);
   pthread_mutex_unlock (&log->lock);
   return is;
-}
-
-void
-log_review_overruled (struct dm_log *log)
-{
-  for (unsigned long legs = log_all_legs (log); legs != 0; legs &= legs - 1)
-    if (log->legs[__builtin_ctzl (legs)].info.state != DM_LOG_IN_SYNC)
-      return;
-  log->overruled.n = 0;
 }

@@ -657,13 +657,6 @@ extern void log_set_state (struct dm_log *log, unsigned int leg,
 extern void log_drop_legs (struct dm_log *log, unsigned long legs);
 
 /*----------------------------------------------------------------------
- * log-overruled.c
- */
-
-/* Locked.  Forget the ranges if all legs are in sync. */
-extern void log_review_overruled (struct dm_log *log);
-
-/*----------------------------------------------------------------------
  * log-pace.c, log-proof.c
  */
 

@@ -120,7 +120,7 @@ backup_header_behind (const struct io_region *region, struct backup_header *h)
           region->sector < h->pieces.volume && !contents_are_blank (region));
 }
 
-void
+char *
 backup_header_discard (const struct spec *spec, const struct io_region *region, sector_t used)
 {
   g_autofree char *path = spec->is_uri ? NULL : spec_canonical_path (spec);
@@ -129,10 +129,12 @@ backup_header_discard (const struct spec *spec, const struct io_region *region, 
   struct io_region block = { region->bdev, region->sector + at, BACKUP_SECTORS };
   struct backup_header h;
 
+  const bool stays = at >= used && backup_header_read (region, false, &h) == BACKUP_FOUND &&
+                     dm_io_sync_vm (1, &block, WRITE, (char[BACKUP_BLOCK]){ 0 }, NULL) != 0;
   if (sidecar != NULL && read_sidecar (sidecar, &h) && unlink (sidecar) == -1)
-    g_warning ("%s: is not needed any more, but cannot be removed: %m", sidecar);
-  if (at >= used && backup_header_read (region, false, &h) == BACKUP_FOUND &&
-      dm_io_sync_vm (1, &block, WRITE, (char[BACKUP_BLOCK]){ 0 }, NULL) != 0)
-    g_warning ("%s: the label of the backup at its end cannot be erased; check the device",
-               spec->text);
+    return g_strdup_printf ("%s: is not needed any more, but cannot be removed: %m", sidecar);
+  if (stays)
+    return g_strdup_printf (
+      "%s: the label of the backup at its end cannot be erased; check the device", spec->text);
+  return NULL;
 }

@@ -50,8 +50,9 @@ extern bool backup_header_beside (const char *path, struct backup_header *h);
 extern bool backup_header_behind (const struct io_region *region, struct backup_header *h);
 
 /* The user gives up REGION, which is SPEC, and its first USED sectors will be overwritten: remove a
- * label that would outlast that.  If this fails, the digests still show the change (B5). */
-extern void backup_header_discard (const struct spec *spec, const struct io_region *region,
-                                   sector_t used);
+ * label that would outlast that.  Returns NULL, or a message to be freed if that fails; the digests
+ * then still show the change (B5). */
+extern char *backup_header_discard (const struct spec *spec, const struct io_region *region,
+                                    sector_t used);
 
 #endif /* DMIO_BACKUP_HEADER_H */

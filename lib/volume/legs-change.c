@@ -506,8 +506,13 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
     return -1;
   if (!was_open)
     replica = bdev_replica (row->dev.region.bdev);
-  if (forced && !was_open)
-    backup_header_discard (row->dev.spec, &row->dev.region, dm_mirror_sectors (legs->mirror));
+  if (forced && !was_open) {
+    g_autofree char *why =
+      backup_header_discard (row->dev.spec, &row->dev.region, dm_mirror_sectors (legs->mirror));
+
+    if (why != NULL)
+      remark (legs->owner, a->dialogue, G_LOG_LEVEL_MESSAGE, "%s", why);
+  }
   legs_set (legs, &row->discarding, forced && (!known || j.is_claimed));
   announce (legs, row, replica);
   slot = dm_mirror_add (legs->mirror, &leg, error);

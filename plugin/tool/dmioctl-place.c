@@ -367,7 +367,10 @@ take_file (struct place *place, uint64_t size)
 
   if (!place_remove_sidecars (place))
     die_of (place, "the files of another mirror are still beside it");
-  backup_header_discard (place->dev.spec, &place->dev.region, place->dev.region.count);
+  g_autofree char *left =
+    backup_header_discard (place->dev.spec, &place->dev.region, place->dev.region.count);
+  if (left != NULL)
+    note ("%s", left);
   if (place->dev.spec->is_log) {
     place->is_made = place->is_missing || !place->is_zero || place->size == 0;
     if (place->is_made && !remove_file (path))
