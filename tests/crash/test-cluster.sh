@@ -37,17 +37,19 @@ crash_load=(timeout 300 "${no_aslr[@]}" "$builddir/crash/crash-load")
 #-----------------------------------------------------------------------
 # Servers.  That of "vol" is on machine $here, and that of "other" on the hub.
 
-# has VOLUME: all is in sync and in use.
+# has VOLUME DEAD: all is in sync and in use, but for so many machines.
 has ()
 {
+  local alive=$(( size - $2 ))
   [ "$(status "$1" '[(.legs | map(select(.state == "in sync")), . | length), .log.copies, .log.all]
-                    | unique | join(" ")')" = "$size" ]
+                    | join(" ")')" = "$alive $size $alive $size" ]
 }
 
+# But for the machines that are still to be replaced.
 is_whole ()
 {
   on "$here"
-  has vol && on hub && has other
+  has vol ${#replacements[@]} && on hub && has other ${#replacements[@]}
 }
 
 is_served ()
@@ -222,6 +224,7 @@ replace ()
   on hub
   wait_for has_majority other
   dmioctl -m other replace "$(at "$1")" "$(at "$spare")"
+  replacements=("${replacements[@]:1}")
   wait_for is_whole || die "machine $1 is not replaced"
   members=("${members[@]/$1/$spare}")
   spare=$1
