@@ -211,9 +211,11 @@ is_decided ()
   ! is_served || [[ $(status vol .term) -gt $rival ]]
 }
 
+# Without the votes of dead machines, which are in use until they time out.
 has_majority ()
 {
-  [ "$(status "$1" ".writes_refused == null and .log.copies >= $most")" = true ]
+  local alive=".log.places[] | select(.in_use and (.place | test(\"[.][${replacements[*]}]/\") | not))"
+  [ "$(status "$1" ".writes_refused == null and ([$alive] | length) >= $most")" = true ]
 }
 
 replace ()
