@@ -105,10 +105,7 @@ unit_tests = \
 	nbd/test-revive \
 	unit/test-ring \
 	unit/test-ring-errors \
-	sim/test-evidence \
-	sim/test-operator \
-	sim/test-sim \
-	sim/test-takeover \
+	$(sim_tests) \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-value \
@@ -287,6 +284,7 @@ plain_tests = \
 	compat/test-upgrade.sh \
 	docs/test-manual.sh \
 	docs/test-rules.sh \
+	$(sim_scripts) \
 	failover/test-pacemaker.sh \
 	harness/test-listed.sh \
 	harness/test-processes.sh \
@@ -359,13 +357,12 @@ long_tests += \
 
 # The short run has the C tests only under ASan, where they do the same; but these take long there,
 # or cannot do all.
-quicker_plain = sim/test-evidence sim/test-sim sim/test-takeover unit/test-kinds unit/test-log-epochs \
-	unit/test-volumes
+quicker_plain = $(sim_quicker_plain) unit/test-kinds unit/test-log-epochs unit/test-volumes
 sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
-sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh sim/test-sim \
-	sim/test-evidence sim/test-operator crash/test-operator-real.sh crash/test-rot.sh \
+sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh $(sim_sliced) \
+	crash/test-operator-real.sh crash/test-rot.sh \
 	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh names/test-cluster-pace.sh \
 	backup/test-instant.sh backup/test-servers.sh
 
@@ -389,7 +386,7 @@ set_short_plain = $(filter-out $(long_tests) $(sanitized_tests),$(all_tests))
 set_short_asan = $(sanitized_tests)
 set_short_tsan = $(thread_tests)
 set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sanitized_tests))
-set_long_asan = $(plugin_tests) $(quicker_plain) sim/test-operator unit/test-log-power-cuts
+set_long_asan = $(sort $(plugin_tests) $(quicker_plain) $(sim_tests) unit/test-log-power-cuts)
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 # The simulators use nothing of the machine, so they would only repeat their histories on another release.
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh compat/test-upgrade.sh failover/% sim/%,\
@@ -644,99 +641,6 @@ unit_test_ring_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(ring_calls) g_usleep)
 unit_test_ring_errors_SOURCES = unit/test-ring-errors.c lib/test-files.h $(ring_faults)
 unit_test_ring_errors_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(ring_calls))
 
-# Everything that the mirror and its log stand on is simulated; what the library
-# itself has of it, the test defines instead.
-simulated = pthread_mutex_init pthread_mutex_destroy pthread_mutex_lock \
-	pthread_mutex_trylock pthread_mutex_unlock \
-	pthread_cond_init pthread_cond_destroy pthread_cond_wait \
-	pthread_cond_timedwait pthread_cond_clockwait pthread_cond_signal \
-	pthread_cond_broadcast pthread_create pthread_join pthread_detach pthread_self \
-	sem_init sem_destroy sem_post sem_wait sem_clockwait \
-	clock_gettime g_get_monotonic_time g_get_real_time g_usleep nanosleep \
-	getrandom g_log g_checksum_new g_checksum_free g_checksum_reset \
-	g_checksum_update g_checksum_get_digest \
-	g_malloc g_malloc0 g_malloc_n g_malloc0_n g_try_malloc \
-	g_try_malloc0 g_try_malloc_n g_try_malloc0_n g_strdup g_free \
-	posix_memalign free
-simulated_files = access close fstat fstatfs ftruncate lstat memfd_create open pread read __read_chk \
-	realpath rename stat statx symlink truncate unlink g_file_read_link g_file_set_contents_full g_file_test
-sim_parts = \
-	sim/sim.h \
-	sim/sim-bdev.c \
-	sim/sim-device.c \
-	sim/sim-fiber.c \
-	sim/sim-guard.c \
-	sim/sim-inspect.c \
-	sim/sim-inspect.h \
-	sim/sim-io.c \
-	sim/sim-left-out.c \
-	sim/sim-memory.c \
-	sim/sim-names.c \
-	sim/sim-names.h \
-	sim/sim-run.c \
-	sim/sim-run.h \
-	sim/sim-sync.c
-sim_test_sim_SOURCES = \
-	sim/test-sim.c \
-	$(sim_parts) \
-	sim/sim-clients.c \
-	sim/sim-command.c \
-	sim/sim-faults.c \
-	sim/sim-history.c \
-	sim/sim-open.c \
-	sim/sim-oracle.c \
-	sim/sim-people.c \
-	sim/sim-user.c \
-	sim/sim-plan.c \
-	sim/sim-plan.h \
-	sim/sim-record.c \
-	sim/sim-start.c \
-	sim/sim-sums.c \
-	sim/sim-wide.c
-sim_test_sim_LDADD = ../lib/libdmio-volume.la $(sim_test_takeover_LDADD)
-sim_test_sim_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files) dm_log_begin dm_log_begin_lone)
-sim_test_evidence_SOURCES = \
-	sim/test-evidence.c \
-	sim/evidence.h \
-	sim/evidence-clients.c \
-	sim/evidence-contents.c \
-	sim/evidence-disks.c \
-	sim/evidence-exceptions.c \
-	sim/evidence-exceptions.h \
-	sim/evidence-history.c \
-	sim/evidence-oracle.c \
-	sim/evidence-status.c \
-	sim/evidence-user.c \
-	sim/sim-open.c \
-	$(sim_parts)
-sim_test_evidence_LDADD = $(sim_test_sim_LDADD)
-sim_test_evidence_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated) $(simulated_files))
-sim_test_operator_SOURCES = \
-	sim/test-operator.c \
-	sim/operator.h \
-	sim/operator-acts.c \
-	sim/operator-client.c \
-	sim/operator-files.c \
-	sim/operator-history.c \
-	sim/operator-open.c \
-	sim/operator-oracle.c \
-	sim/operator-status.c \
-	sim/operator-user.c \
-	$(sim_parts)
-sim_test_operator_LDADD = $(sim_test_sim_LDADD)
-sim_test_operator_LDFLAGS = $(sim_test_evidence_LDFLAGS)
-sim_test_takeover_SOURCES = \
-	sim/test-takeover.c \
-	sim/sim-fiber.c \
-	sim/sim-memory.c \
-	sim/sim-run.c \
-	sim/sim-sync.c \
-	sim/takeover.h \
-	sim/takeover-net.c \
-	sim/takeover-oracle.c
-sim_test_takeover_LDADD = ../lib/libdmio-core.la $(GLIB_LIBS)
-sim_test_takeover_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(simulated))
-
 clients_client_model_SOURCES = clients/client-model.c lib/nbd-load.c lib/nbd-load.h
 clients_client_model_LDADD = $(LIBNBD_LIBS) -lpthread
 
@@ -747,6 +651,9 @@ crash_crash_load_SOURCES = \
 	lib/nbd-load.c \
 	lib/nbd-load.h
 crash_crash_load_LDADD = $(LIBNBD_LIBS) -lpthread
+
+include $(srcdir)/sim/sim.am
+include $(srcdir)/crash/files.am
 
 TEST_EXTENSIONS = .sh
 LOG_COMPILER = bash $(srcdir)/lib/timed.sh
@@ -765,53 +672,20 @@ EXTRA_DIST = \
 	backup/backup.sh \
 	backup/sequence.py \
 	backup/stalled.py \
-	compat/backup-1.tar.xz \
 	$(plugin_tests) \
 	$(plain_tests) \
 	$(vm_tests) \
+	$(process_files) \
 	.shellcheckrc \
 	README.md \
-	bench/bench \
-	bench/bench-clusters \
-	bench/callgrind.py \
-	bench/cases.py \
-	bench/clusters.py \
-	bench/comparing.py \
-	bench/count-syncs.c \
-	bench/crash.py \
-	bench/first_touch.py \
-	bench/floor.c \
-	bench/guest.py \
-	bench/helpers.py \
-	bench/large_volume.py \
-	bench/load.c \
-	bench/load.py \
-	bench/lost_leg.py \
-	bench/mounts.py \
-	bench/plot.gp \
 	data/log-version-1-clean \
 	data/log-version-1-dirty \
-	bench/recovery.py \
-	bench/report.py \
-	bench/rounds.py \
-	bench/scale.py \
-	bench/servers.py \
-	bench/slow_leg.py \
-	bench/sparse.py \
-	bench/three_copies.py \
 	lib/client.py \
 	plugin/check-metrics.py \
 	plugin/contract.c \
 	plugin/control.py \
 	plugin/control-limits.py \
 	fuzz/fuzz-control.dict \
-	compat/api-user.c \
-	compat/call.py \
-	compat/make-stored.sh \
-	compat/releases.sh \
-	compat/stored-157d0a5.tar.xz \
-	compat/stored-15858a9.tar.xz \
-	compat/stored.sh \
 	coverage.sh \
 	docs/check-pages.py \
 	docs/run-page.py \
@@ -833,20 +707,11 @@ EXTRA_DIST = \
 	lib/leg-servers.sh \
 	lib/machines.sh \
 	lib/mirror.sh \
-	crash/machines.sh \
 	names/cluster.sh \
 	names/distant.py \
 	names/named.sh \
 	lib/own-mounts.sh \
 	lib/preload.c \
-	crash/crash-compare.sh \
-	crash/operate.py \
-	crash/operator_history.py \
-	crash/operator_shelf.py \
-	crash/rot.py \
-	crash/rot_history.py \
-	crash/rot_model.py \
-	crash/rot_server.py \
 	vm/lvm-compare.sh \
 	lib/functions.sh \
 	lib/release.sh \
@@ -858,7 +723,7 @@ EXTRA_DIST = \
 	lib/remotes.sh \
 	lib/scrub.sh \
 	run.sh \
-	sim/sim-long.sh \
+	$(sim_files) \
 	lib/source.sh \
 	nbd/stuck-tls.py \
 	nbd/tls.sh \
