@@ -145,6 +145,7 @@ plugin_tests = \
 	plugin/test-debug.sh \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
+	succession/test-suspend.sh \
 	names/test-by-hand.sh \
 	names/test-cluster.sh \
 	names/test-cluster-many.sh \
@@ -712,6 +713,7 @@ EXTRA_DIST = \
 	names/named.sh \
 	lib/own-mounts.sh \
 	lib/preload.c \
+	succession/suspend.c \
 	vm/lvm-compare.sh \
 	lib/functions.sh \
 	lib/release.sh \

@@ -22,11 +22,22 @@ clock_read (clockid_t clock)
   return (uint64_t) t.tv_sec * NSEC_PER_SEC + t.tv_nsec;
 }
 
-/* Nanoseconds on a clock that is never set. */
+/* Nanoseconds on a clock that is never set, and stands still while the machine is suspended.  It is
+ * for timeouts, and for waits that must not be too short.
+ */
 static inline uint64_t
 clock_now (void)
 {
   return clock_read (CLOCK_MONOTONIC);
+}
+
+/* The same on a clock that goes on during a suspend, as the other machines do.  It is for whatever
+ * is safe only for a limited time, such as a lease.
+ */
+static inline uint64_t
+clock_since_boot (void)
+{
+  return clock_read (CLOCK_BOOTTIME);
 }
 
 /* Nanoseconds since 1970, like the times of files. */

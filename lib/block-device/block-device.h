@@ -461,7 +461,7 @@ bdev_set_mark (struct block_device *bdev, uint64_t mark)
   return bdev->ops->set_mark (bdev, mark);
 }
 
-/* When (clock_now) the last request was sent that its server has done; 0: none yet.  An idle one is probed. */
+/* When (clock_since_boot) the last request was sent that its server has done; 0: none yet.  An idle one is probed. */
 static inline uint64_t
 bdev_heard_at (const struct block_device *bdev)
 {

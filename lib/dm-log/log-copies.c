@@ -122,7 +122,7 @@ dm_log_is_set_back (struct dm_log *log, unsigned int leg,
 static bool
 came_late (const struct log_copy *copy)
 {
-  return copy->late && clock_now () < copy->doubt_until + SOON;
+  return copy->late_until != 0 && clock_since_boot () < copy->late_until + SOON;
 }
 
 /* What is in the place of a copy now? */
@@ -451,7 +451,7 @@ restore (struct dm_log *log, unsigned long copies)
     used = log_bring_in (log, copies, LOG_LABEL_USED);
   for (left = used; left != 0; left &= left - 1) {
     copy = &log->copies[__builtin_ctzl (left)];
-    copy->late = false;
+    copy->late_until = 0;
     notice (&log->sink, NOTICE_LOG_COPY_USED, -1, copy->name,
             "log copy %s: it is in use", copy->name);
   }

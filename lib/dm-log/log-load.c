@@ -167,9 +167,10 @@ add_copies (struct log_finds *f, struct dm_log *log)
       if (!f->find[i].current && keep)
         c->known = f->find[i].what == LOG_FIND_VALID ? log_position_of (&f->find[i].super) : f->find[i].known;
       c->set_back = f->find[i].set_back;
-      c->late = f->find[i].doubtful;
-      if (c->late)
+      if (f->find[i].doubtful) {
         c->doubt_until = clock_now () + f->copies[i].region.bdev->late;
+        c->late_until = clock_since_boot () + f->copies[i].region.bdev->late;
+      }
       if (c->too_small)
         warn_too_small (f, c, &f->find[i]);
       else if (f->find[i].current && keep_layout (f, c, &f->find[i])) {

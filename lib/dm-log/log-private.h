@@ -98,7 +98,7 @@ struct log_copy {
   bool held_open;               /* released, but not closed: see bdev_is_locked_out */
   bool kept;                    /* it could not be taken out of use: warn only once */
   uint64_t doubt_until;         /* clock_now until which old writes may land there (S5) */
-  bool late;                    /* the last server's writes may have landed since the start */
+  uint64_t late_until;          /* clock_since_boot until which the last server's writes may land; or 0 */
   /* The last epoch found there that this log has not seen, and the legs that were in use when it
    * was first found: these were not used with that copy.  See dm_log_split_brain.
    */

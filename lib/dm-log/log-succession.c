@@ -42,7 +42,7 @@ dm_log_may_read (struct dm_log *log, sector_t sector, sector_t count)
   if (count > 0)
     log_get_chunks (log, sector, count, &first, &end);
   pthread_mutex_lock (&log->lock);
-  const bool may = has_lease (log, clock_now ()) &&
+  const bool may = has_lease (log, clock_since_boot ()) &&
                    (log_kept (log) == 0 || log_next_bit (log->dirty.wanted, first, end) == end);
   pthread_mutex_unlock (&log->lock);
   return may;

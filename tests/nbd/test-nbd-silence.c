@@ -91,7 +91,7 @@ test_queue (struct nbd *f, gconstpointer unused)
   swallow_writes (f, (uint64_t)QUEUED * SECTOR);
   for (size_t i = 0; i <= QUEUED; i++)
     begin (&writes[i], f, DM_IO_WRITE, i * SECTOR, SECTOR);
-  const uint64_t sent = clock_now ();
+  const uint64_t sent = clock_since_boot ();
   for (size_t i = 0; i < QUEUED; i++)
     g_assert_cmpint (result_of (&writes[i]), ==, 0);
   g_assert_cmpuint (bdev_heard_at (f->bdev), >, 0);

@@ -71,6 +71,7 @@ struct nbdev_command {
   struct bdev_io *io;
   unsigned int connection;
   uint64_t sent_at, ended_at;   /* clock_now */
+  uint64_t lease_from;          /* clock_since_boot when it was sent: see bdev_heard_at */
   uint64_t ticket;              /* of nbdev_flow_sent */
   bool flying;                  /* it is in the list flying: it has no answer yet */
   bool remembered;              /* it has ended, but libnbd still keeps it: see retire */

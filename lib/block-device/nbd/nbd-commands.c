@@ -132,6 +132,7 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
     return NULL;
   c->io = io;
   c->sent_at = clock_now ();
+  c->lease_from = clock_since_boot ();
   c->connection = probed >= 0 ? (unsigned int) probed : nbdev_spread_choose (nbd, c->sent_at);
   nbd->sent_at[c->connection] = c->sent_at;
   nbdev_loan_note_command (nbd, c);

@@ -127,7 +127,7 @@ nbdev_note_end (struct nbdev *nbd, struct nbdev_command *c)
     nbd->cut_off = nbd->missed = true;
   if (c->error == 0) {
     nbd->delay = NBD_FIRST_DELAY;
-    __atomic_store_n (&nbd->common.heard_at, MAX (nbd->common.heard_at, c->sent_at), __ATOMIC_RELAXED);
+    __atomic_store_n (&nbd->common.heard_at, MAX (nbd->common.heard_at, c->lease_from), __ATOMIC_RELAXED);
   }
   if (c->flush && c->error == 0) {
     c->held_by = nbd->flushes;
