@@ -137,6 +137,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-describe.c \
 	dm-log/log-describe.h \
 	dm-log/log-epochs.c \
+	dm-log/log-forks.c \
+	dm-log/log-forks.h \
 	dm-log/log-exact.c \
 	dm-log/log-exact.h \
 	dm-log/log-format.c \

@@ -145,6 +145,7 @@ plugin_tests = \
 	plugin/test-debug.sh \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
+	succession/test-restored.sh \
 	succession/test-suspend.sh \
 	names/test-by-hand.sh \
 	names/test-cluster.sh \

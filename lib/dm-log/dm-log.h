@@ -163,6 +163,11 @@ extern void dm_log_add_copy (struct dm_log *log,
 extern bool dm_log_is_set_back (struct dm_log *log, unsigned int leg,
                                 const struct block_device *bdev);
 
+/* Before dm_log_start, and after dm_log_pair: true if the voter on the leg's machine has commits that this log has not
+ * (Q7).  Then the leg may differ anywhere.
+ */
+extern bool dm_log_has_forked (struct dm_log *log, unsigned int leg);
+
 /* Before dm_log_start, for legs that are missing: another server may have written to them.  All
  * chunks are out of sync on legs without a stamp.  A leg with a stamp shows such writes when it
  * returns.

@@ -11,7 +11,7 @@
  *
  * Copies with an epoch from the ruling copy's history are outdated.  A copy with any other epoch
  * was used without the ruling one (split brain).  Then the start is refused, unless one of the two
- * has recorded no change of the legs since (log-epochs.c).
+ * has recorded no change of the legs since (log-epochs.c), or most voters are on one side (log-forks.h).
  *
  * If the last server did not end in order, its writes may still land on copies on NBD servers,
  * over newer data (S5).  These copies are in doubt: they are not used, and written anew after the
@@ -28,6 +28,7 @@
 
 #include "base/clock.h"
 #include "dm-log/log-choose.h"
+#include "dm-log/log-forks.h"
 
 const char *
 log_name_of_find (const struct log_finds *f, const struct log_find *find)
@@ -102,7 +103,10 @@ find_ruling (struct log_finds *f)
          log_rules_over (&find->super, &f->ruling->super)))
       f->ruling = find;
   }
-  return f->ruling != NULL ? judge_invalid (f) : judge_none (f);
+  if (f->ruling == NULL)
+    return judge_none (f);
+  f->ruling = log_choose_side (f->find, f->n, f->ruling);
+  return log_check_side (f->find, f->copies, f->n, f->ruling, f->error) && judge_invalid (f);
 }
 
 /* A copy of another mirror, or with another geometry, is an error: it must not be overwritten. */
@@ -167,6 +171,9 @@ relate (const struct log_super *super, const struct log_super *ruling)
 static bool
 check_relation (struct log_finds *f, struct log_find *find)
 {
+  find->forked = log_have_forked (&find->super, &f->ruling->super);
+  if (find->forked)
+    return true;
   switch (relate (&find->super, &f->ruling->super)) {
   case CURRENT:
     find->current = true;

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "base/notice.h"
 #include "dm-io/window.h"
+#include "dm-log/log-forks.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -114,6 +115,22 @@ dm_log_is_set_back (struct dm_log *log, unsigned int leg,
   return false;
 }
 
+unsigned long
+log_forked (const struct dm_log *log)
+{
+  unsigned long copies = 0;
+
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    copies |= log->copies[i].forked ? 1UL << i : 0;
+  return copies;
+}
+
+bool
+dm_log_has_forked (struct dm_log *log, unsigned int leg)
+{
+  return (log_votes_of (log, 1UL << leg) & log_forked (log)) != 0;
+}
+
 /* True if only late writes of the last server can have changed the copy since the start.  That is
  * so until SOON after the end of its doubt: this server has had it open all the time, so no other
  * has used it.
@@ -157,7 +174,7 @@ static bool
 may_overwrite (struct dm_log *log, struct log_copy *copy)
 {
   struct log_find find;
-  bool may, later;
+  bool may, later, forked;
 
   find_there (copy, &find);
   pthread_mutex_lock (&log->lock);
@@ -169,15 +186,21 @@ may_overwrite (struct dm_log *log, struct log_copy *copy)
       (came_late (copy) &&
        memcmp (find.super.uuid, log->uuid, LOG_UUID) == 0)));
   later = is_evidence (log, copy, &find);
+  forked = find.what == LOG_FIND_VALID && log_have_forked (&find.super, &log->super);
   if (may)
     log_identify (log, copy, find.labelled && log_has_vote (&find, &log->super) ? (int) find.number : -1);
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);
-  if (!may && !copy->foreign && find.what != LOG_FIND_UNREADABLE)
+  if (!may && !copy->foreign && forked)
+    g_warning ("log copy %s: it has commits that this mirror has not (split brain), so it is neither used nor "
+               "overwritten; give them up with 'dmioctl add --overwrite' of its leg or, on a witness, by removing its "
+               "replica there", copy->name);
+  else if (!may && !copy->foreign && find.what != LOG_FIND_UNREADABLE)
     g_warning ("log copy %s: something else is there now, which is no older state "
                "of this log; it is not overwritten, so this copy is not used; "
                "move it away", copy->name);
-  copy->foreign = !may;
+  copy->foreign = !may && (copy->foreign || find.what != LOG_FIND_UNREADABLE);
+  copy->unread = copy->unread && find.what == LOG_FIND_UNREADABLE;
   if (may)
     copy->displaced = false;    /* it is overwritten now */
   return may && !later;
@@ -362,7 +385,7 @@ dm_log_add_copy (struct dm_log *log, const struct dm_log_copy *copy)
     c = log_new_copy (log, copy);
   if (c != NULL) {
     c->doubt_until = log_late_until (log, copy->region.bdev->late);
-    c->unplaced = true;
+    c->unplaced = c->unread = true;
   }
   log_end_to_lead (log);
   log_end_to_look (log);
@@ -538,20 +561,22 @@ dm_log_restore_copy (struct dm_log *log, const struct block_device *bdev)
  */
 
 /* Locked.  The copies not in use with which the leg may have been used: those beside it or on its
- * device, and those beside no leg.
+ * device, and those beside no leg.  For a leg on a machine, the voter there speaks alone.
  */
 static unsigned long
 copies_of (const struct dm_log *log, unsigned int leg,
            const struct block_device *bdev)
 {
   const struct log_copy *copy;
+  const unsigned long own = log_votes_of (log, 1UL << leg);
   unsigned long copies = 0;
   unsigned int i;
 
   for (i = 0; i < log->num_copies; i++) {
     copy = &log->copies[i];
     if (!(log->current & 1UL << i) && log_is_there (copy) &&
-        (copy->leg == NULL || is_of_leg (log, copy, leg, bdev)))
+        (own & 1UL << i || (copy->leg == NULL && (own == 0 || bdev_is_outbid (copy->region.bdev))) ||
+         is_of_leg (log, copy, leg, bdev)))
       copies |= 1UL << i;
   }
   return copies;
@@ -561,7 +586,7 @@ copies_of (const struct dm_log *log, unsigned int leg,
  * have been used with it, or if it is beside the leg and another mirror's; else 0.  -EAGAIN: the copy
  * is on an NBD server and cannot be read now.  A local copy that cannot be read counts as 0: this
  * server has locked it, so no other has used it.  So does any, if this server has a majority,
- * unless another has claimed it.
+ * unless another has claimed it, or it is on the leg's machine and has not been seen yet (Q7).
  */
 static int
 has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
@@ -569,8 +594,14 @@ has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
 {
   struct log_find find;
   const struct block_device *bdev = copy->region.bdev;
-  int unseen = bdev_is_on_server (bdev) && (log->voters == 0 || bdev_is_outbid (bdev)) ? -EAGAIN : 0;
+  bool is_own;
+  int unseen;
 
+  pthread_mutex_lock (&log->lock);
+  is_own = copy->pace.legs & 1UL << leg;
+  pthread_mutex_unlock (&log->lock);
+  unseen = bdev_is_on_server (bdev) && (log->voters == 0 || bdev_is_outbid (bdev) || (is_own && copy->unread)) ?
+    -EAGAIN : 0;
   if (revive (copy) < 0)
     return unseen;
   log_find_copy (&copy->region, writer->buffer, writer->checksum, &find);
@@ -587,7 +618,7 @@ has_seen_more (struct dm_log *log, struct log_copy *copy, unsigned int leg,
     copy->innocent = ~log->absent;
   copy->other_epoch = find.super.epoch;
   pthread_mutex_unlock (&log->lock);
-  return !(copy->innocent & 1UL << leg);
+  return is_own || !(copy->innocent & 1UL << leg);
 }
 
 /* Set *COPIES to those with which the leg may have been used and that have recorded more than this

@@ -307,7 +307,7 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   pthread_mutex_lock (&log->lock);
   set_absent (log, absent, lost);
   /* What could not be read may have a vote, which overwriting would take: dm_log_restore reads first. */
-  copies = log_unused_copies (log) & ~(log->seats != 0 ? log->unread : 0);
+  copies = log_unused_copies (log) & ~(log->seats != 0 ? log->unread : 0) & ~log_forked (log);
   log->unlabelled |= version != 0 ? mislabelled (log) : 0;
   /* The superblocks may name a copy that could not be read as one in use.  It is overwritten only
    * after they have durably recorded that it is not: otherwise, after a power cut in between, the

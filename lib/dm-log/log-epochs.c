@@ -10,8 +10,8 @@
  * together in the newest epoch that both have.  If one of them has recorded no change of the legs
  * since, the other has recorded all that matters.
  *
- * With a majority there is no split brain.  A server has read a majority of the copies before it writes one, so it
- * knows all commits of lower terms (T4): whatever else a copy of a lower term has, was never committed.
+ * With a majority a server has read most copies before it writes one, so it knows all commits of lower terms (T4):
+ * whatever else a copy of a lower term has, was never committed.  Unless that copy shows otherwise: see log-forks.h.
  */
 
 #include <config.h>
@@ -35,22 +35,62 @@ find_epoch (const struct log_super *super, uint64_t epoch)
   return -1;
 }
 
+/* With a majority, these bits of an epoch are the sequence number of its first superblock. */
+#define BEGINNING ((UINT64_C (1) << 36) - 1)
+
+uint64_t
+log_next_epoch (const struct log_super *super)
+{
+  const uint64_t random = log_random ();
+
+  return super->era != 0 ? (random & ~BEGINNING) | ((super->sequence + 1) & BEGINNING) : random;
+}
+
+/* How many epochs SUPER alone has in its history, before the newest one that both have. */
+static unsigned int
+count_own (const struct log_super *super, const struct log_super *other)
+{
+  unsigned int own = 0;
+
+  while (own < super->num_history && find_epoch (other, super->history[own]) < 0)
+    own++;
+  return own;
+}
+
+/* True if a majority had the superblock before SUPER, with changes of the legs, and OTHER does not go back to that.  An
+ * epoch of an earlier release is all random, and so seems to have begun too late to show anything.
+ */
+static bool
+has_lost_commit (const struct log_super *super, const struct log_super *other)
+{
+  const int at = find_epoch (other, super->epoch);
+  const unsigned int own = at < 0 ? count_own (super, other) : 0;
+
+  if (super->agreed == 0 || super->era != other->era)
+    return false;
+  if (at < 0)
+    return own < super->num_history ? own + 1 > super->quiet : other->num_history < LOG_HISTORY;
+  if (super->quiet > 0)
+    return false;
+  if (at == 0)                  /* within an epoch copies only join */
+    return super->term.number < other->term.number && (super->agreed & ~other->copies) != 0;
+  return super->sequence > ((at == 1 ? other->epoch : other->history[at - 2]) & BEGINNING);
+}
+
 bool
 log_knows_no_more (const struct log_super *super,
                    const struct log_super *other)
 {
-  unsigned int own = 0;
+  unsigned int own;
 
-  if (memcmp (super->uuid, other->uuid, LOG_UUID) != 0)
+  if (memcmp (super->uuid, other->uuid, LOG_UUID) != 0 || has_lost_commit (super, other))
     return false;
   if (super->era != 0 && super->era == other->era && super->term.number != other->term.number &&
       super->epoch != other->epoch)
     return super->term.number < other->term.number;
   if (find_epoch (other, super->epoch) >= 0)
     return true;
-  while (own < super->num_history &&
-         find_epoch (other, super->history[own]) < 0)
-    own++;
+  own = count_own (super, other);
   /* Both have history[own].  SUPER alone has the OWN epochs since, and its present one. */
   return own < super->num_history && own + 1 <= super->quiet;
 }
@@ -74,5 +114,9 @@ log_rules_over (const struct log_super *a, const struct log_super *b)
 {
   bool no_more = log_knows_no_more (a, b);
 
-  return no_more == log_knows_no_more (b, a) ? log_is_newer (a, b) : !no_more;
+  if (no_more != log_knows_no_more (b, a))
+    return !no_more;
+  if (!no_more && a->era != 0 && a->era == b->era && a->term.number != b->term.number)
+    return a->term.number > b->term.number;
+  return log_is_newer (a, b);
 }

@@ -184,6 +184,8 @@ struct log_super {
   uint64_t loss;                /* see dm_log_set_loss */
   bool unproven;                /* see dm_log_set_unproven */
   uint64_t date;                /* when it was written, in nsec since 1970; 0: not known */
+  uint64_t agreed;              /* not stored: the copies that are known to have had the superblock before this one,
+                                 * if they were a majority; else 0.  Set by log_find_copy */
   struct log_super_leg legs[LOG_MAX_LEGS + 1]; /* of LOG_RECORD only described and revision, which is 0 if there is none */
 };
 

@@ -167,6 +167,8 @@ add_copies (struct log_finds *f, struct dm_log *log)
       if (!f->find[i].current && keep)
         c->known = f->find[i].what == LOG_FIND_VALID ? log_position_of (&f->find[i].super) : f->find[i].known;
       c->set_back = f->find[i].set_back;
+      c->forked = f->find[i].forked;
+      c->unread = f->find[i].what == LOG_FIND_UNREADABLE;
       if (f->find[i].doubtful) {
         c->doubt_until = clock_now () + f->copies[i].region.bdev->late;
         c->late_until = clock_since_boot () + f->copies[i].region.bdev->late;

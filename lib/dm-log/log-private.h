@@ -90,6 +90,8 @@ struct log_copy {
   bool superseded;              /* the copies in use have recorded that it is out of use */
   bool unplaced;                /* the others have to record its place before it comes into use */
   bool set_back;                /* it was restored to an older state: dm_log_is_set_back */
+  bool forked;                  /* the start has found that: see log-forks.h */
+  bool unread;                  /* what it holds has not been seen since the start */
   bool foreign;                 /* it must not be overwritten: warn only once */
   bool displaced;               /* another file may be in its place */
   /* Owned by log->lock: see dm_log_release. */
@@ -626,6 +628,8 @@ extern bool log_erase (struct dm_log *log, struct log_writer *writer,
  */
 extern bool log_knows_no_more (const struct log_super *super,
                                const struct log_super *other);
+/* A new epoch, for the superblock that follows SUPER. */
+extern uint64_t log_next_epoch (const struct log_super *super);
 /* By generation, and then by sequence number. */
 extern bool log_is_newer (const struct log_super *a, const struct log_super *b);
 /* If only one of two superblocks has recorded changes of the legs that the other has not, it rules, even if the other
@@ -639,6 +643,8 @@ extern bool log_rules_over (const struct log_super *a, const struct log_super *b
 
 /* Locked.  The copies that may come into use; if none is in use, see log_revivers. */
 extern unsigned long log_unused_copies (struct dm_log *log);
+/* The copies that the start has found to have forked (Q7). */
+extern unsigned long log_forked (const struct dm_log *log);
 /* Locked.  Wait until no other thread examines copies that are not in use, and set restoring. */
 extern void log_begin_to_look (struct dm_log *log);
 /* Locked. */

@@ -72,6 +72,17 @@ find_label (const void *block, GChecksum *checksum, struct log_find *find,
   find->known = log_label_position (block);
 }
 
+/* A server writes a superblock when all copies in use have its last one, or else begins an epoch. */
+static uint64_t
+find_agreed (const struct log_super *older, const struct log_super *newer)
+{
+  const uint64_t voters = older->copies & (older->seats != 0 ? older->seats : UINT64_MAX);
+
+  return older->voters != 0 && (unsigned int) __builtin_popcountll (voters) > older->voters / 2 &&
+    older->sequence + 1 == newer->sequence && older->epoch == newer->epoch && older->era == newer->era &&
+    strcmp (older->term.owner, newer->term.owner) == 0 ? voters : 0;
+}
+
 /* The newer of the two superblocks, if any is valid. */
 static void
 find_super (const unsigned char *buffer, GChecksum *checksum,
@@ -84,10 +95,14 @@ find_super (const unsigned char *buffer, GChecksum *checksum,
   for (i = 0; i < 2; i++) {
     find->supers[i] = log_decode_super (buffer + i * LOG_BLOCK, &super,
                                         checksum);
-    if (find->supers[i] != LOG_VALID ||
-        (find->what == LOG_FIND_VALID &&
-         super.sequence < find->super.sequence))
+    if (find->supers[i] != LOG_VALID)
       continue;
+    if (find->what == LOG_FIND_VALID && super.sequence < find->super.sequence) {
+      find->super.agreed = find_agreed (&super, &find->super);
+      continue;
+    }
+    if (find->what == LOG_FIND_VALID)
+      super.agreed = find_agreed (&find->super, &super);
     find->what = LOG_FIND_VALID;
     find->super = super;
     find->newest = i;

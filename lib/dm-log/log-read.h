@@ -35,7 +35,7 @@ struct log_find {
   struct log_position known;    /* if it is labelled: see log_encode_label */
 
   enum log_verdict supers[2], label;
-  bool current, set_back, doubtful; /* for log-choose.c */
+  bool current, set_back, doubtful, forked; /* for log-choose.c */
 };
 
 /* Read N blocks.  Returns 0 or a positive errno: EFBIG if the region is too short. */

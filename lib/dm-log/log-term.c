@@ -19,6 +19,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "dm-log/log-forks.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -66,10 +67,11 @@ glance_at_device (struct glance *g, struct dm_log_outlook *o, struct block_devic
 }
 
 static bool
-glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, const struct dm_log_copy *copies)
+glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, const struct dm_log_copy *copies,
+                  char **error)
 {
   g_autofree struct log_find *finds = g_new (struct log_find, n);
-  const struct log_super *newest = NULL;
+  struct log_find *newest = NULL;
   struct log_writer writer = { 0 };
   bool ok = log_writer_init (&writer);
   unsigned int i;
@@ -94,18 +96,21 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
       g->last = copies[i].name;
     if (finds[i].super.reserved != 0)
       g->highest = MAX (g->highest, finds[i].super.term.number + finds[i].super.reserved);
-    if (newest == NULL || log_is_before (log_position_of (newest), log_position_of (&finds[i].super)))
-      newest = &finds[i].super;
+    if (newest == NULL || log_is_before (log_position_of (&newest->super), log_position_of (&finds[i].super)))
+      newest = &finds[i];
     if (copies[i].region.bdev->file != NULL && finds[i].super.term.number > g->ended.number)
       g->ended = finds[i].super.term;
   }
-  if (newest != NULL) {
-    g->highest = MAX (g->highest, newest->term.number);
-    g->voters = newest->voters;
-    g->appointed = newest->appointed;
-    g->votes = log_count_votes (finds, n, newest);
-  }
-  return ok;
+  if (!ok)
+    log_refuse (error, "not enough memory for the log");
+  if (newest == NULL)
+    return ok;
+  g->highest = MAX (g->highest, newest->super.term.number);
+  newest = log_choose_side (finds, n, newest);
+  g->voters = newest->super.voters;
+  g->appointed = newest->super.appointed;
+  g->votes = log_count_votes (finds, n, &newest->super);
+  return log_check_side (finds, copies, n, newest, error);
 }
 
 /* Once voters have been changed while the mirror ran, log= only leads to them (Q4). */
@@ -222,10 +227,8 @@ dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_l
 
   *error = NULL;
   *o = (struct dm_log_outlook) { .copy = NULL };
-  if (!glance_at_copies (&g, o, num_copies, copies)) {
-    log_refuse (error, "not enough memory for the log");
+  if (!glance_at_copies (&g, o, num_copies, copies, error))
     return false;
-  }
   for (i = 0; i < num_legs; i++)
     glance_at_device (&g, o, legs[i], false);
   for (i = 0; i < g.n; i++)

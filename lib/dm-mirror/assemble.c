@@ -163,6 +163,11 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     }
     if (dm_log_is_set_back (m->log, i, l->region.bdev))
       f->set_back |= 1UL << i;
+    if (dm_log_has_forked (m->log, i)) {
+      f->lost |= 1UL << i;
+      f->verdicts[i].why = "its machine has commits that this mirror has not";
+      continue;
+    }
     f->changed |= change == LEG_CHANGED ? 1UL << i : 0;
     if ((f->changed | f->set_back) & 1UL << i || f->verdicts[i].kind != DM_MIRROR_VOUCHED)
       f->lost |= 1UL << i;
@@ -628,6 +633,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
   for (unsigned int i = 0; i < num_legs; i++)
     if (!take_given (m, &legs[i], f, error))
       return false;
+  members_pair_votes (m);
   if (!check_legs (m, f, error) || !choose_legs (m, f, error) || !legs_are_alike (m, f, error))
     return false;
   choose_behind (m, f);

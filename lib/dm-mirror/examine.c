@@ -176,14 +176,22 @@ examine_log_copies (struct dm_mirror *m, unsigned int leg, const struct block_de
 
   if (bdev == NULL || (opened < 0 && opened != -EAGAIN))
     return RETURN_LATER;
+  members_pair_votes (m);
   const int r = dm_log_split_brain (m->log, leg, bdev, false, &copy);
   if (copy == NULL)
     return r == 0 && opened == 0 ? RETURN_NOW : RETURN_LATER;
+  /* So it is not kept as in sync (Q2), and is compared in full even if that copy is removed. */
+  if (m->has_majority)
+    members_write_off (m, leg);
+  g_autofree char *keep =
+    m->has_majority ?
+      g_strdup_printf (
+        "first save it, with 'dmioctl fail %u' and 'dmioctl create NEW --from %s LEG...'",
+        dm_mirror_leg_number (m, leg), l->id) :
+      g_strdup ("end this server and start with that region and that copy alone");
   *error = g_strdup_printf (
     "region %u (%s): log copy %s has seen changes that this mirror has not (split brain), so this "
-    "region is not used: give up what it has with 'dmioctl add --overwrite', or end this server "
-    "and "
-    "start with that region and that copy alone",
-    dm_mirror_leg_number (m, leg), l->name, copy);
+    "region is not used: give up what it has with 'dmioctl add --overwrite', or %s",
+    dm_mirror_leg_number (m, leg), l->name, copy, keep);
   return RETURN_SPLIT_BRAIN;
 }

@@ -15,6 +15,7 @@
 #include "block-device/file/open-file.h"
 #include "volume/label.h"
 #include "volume/log-files-private.h"
+#include "volume/machine.h"
 #include "volume/overwrite.h"
 #include "volume/sidecar.h"
 
@@ -330,11 +331,28 @@ open_sidecar (struct log_files *f, const struct spec *region, const char *id, ch
   return 0;
 }
 
-/* With a majority no copy has seen more, unless a rival has had the user's word. */
+/* With a majority no leg waits for all copies, unless a rival has had the user's word. */
 static bool
 may_have_seen_more (const struct log_files *f)
 {
   return dm_log_voters (f->log) == 0 || claim_number (f->claim) != claim_term (f->claim)->number;
+}
+
+/* Q7: the voter on the machine of a leg has to be seen before that leg is written.  Where nothing
+ * says which that is, all are tried.
+ */
+static int
+open_votes (struct log_files *f, const char *id)
+{
+  g_autofree char *place = machine_log_of (id);
+  int r = 0;
+
+  FOR_EACH_COPY (c, f)
+    if (!IS_OPEN (c) && (place == NULL || g_strcmp0 (c->place, place) == 0)) {
+      retry_named (f, c);
+      r = place != NULL && !IS_OPEN (c) ? -EAGAIN : r;
+    }
+  return r;
 }
 
 /* Each copy that log= names may have been used with any leg. */
@@ -349,8 +367,10 @@ log_files_open_for_leg (struct log_files *f, const char *id, char **error)
     r = open_sidecar (f, region, id, error);
   else if (!legs_is_unclaimed (f->legs, id, error))
     r = -EEXIST;
+  else if (may_have_seen_more (f))
+    r = count_unopened (f, true) > 0 ? -EAGAIN : 0;
   else
-    r = may_have_seen_more (f) && count_unopened (f, true) > 0 ? -EAGAIN : 0;
+    r = open_votes (f, id);
   copies_unlock (f);
   return r;
 }
