@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The command of 'backup --exec'.  A process of its own runs it to freeze, and then to thaw: when
- * it is told, or when dmioctl has ended, however that came about.
+/* The command of 'backup --exec'.  dmioctl runs it to freeze.  A process of its own runs it to
+ * thaw: when it is told, or when dmioctl has ended, however that came about.  If the freeze is
+ * still running then, it is ended first.
  */
 
 #ifndef DMIOCTL_BACKUP_HOOK_H

@@ -147,32 +147,45 @@ holds image 0 4096 6
 exits 1 'whole, but.*failed to thaw' backup --exec '[ $1 = freeze ]' image
 cmp image legs/a
 
-# It thaws whatever happens to dmioctl or the server.
+# It thaws whatever happens to dmioctl or the server.  A child of the freeze waits for "go".
+cat > waiting << 'END'
+#!/bin/sh
+[ $1 = freeze ] || exec touch thaw
+[ ! -e deaf ] || trap '' TERM
+sh -c 'echo $$ > freeze; until [ -e go -o ! -e freeze ]; do sleep 0.05; done'
+END
+chmod +x waiting
 freeze ()
 {
   rm -f freeze thaw go
-  "${no_aslr[@]}" "$DMIOCTL" backup "$@" --exec 'touch $1; until [ -e go -o ! -e $1 ]; do sleep 0.05; done' image &
+  "${no_aslr[@]}" "$DMIOCTL" backup "$@" --exec ./waiting image &
   backup=$!
-  wait_for test -e freeze
+  wait_for test -s freeze
 }
 thaws ()
 {
-  touch go
-  wait_for test -e thaw
+  wait_for test -e thaw || die "there is no thaw"
+  ! grep -s '^State:.[^Z]' "/proc/$(< freeze)/status" || die "the freeze goes on after the thaw"
   wait_for has_ended "$backup"
   ! wait "$backup" || die "the backup has succeeded"
 }
 freeze
 [ "$(status m '.backups[0].running')" = true ]
 exits 1 'is running' backup image
+kill -TERM "$backup"
+thaws
+touch deaf
+freeze
 kill -KILL "$backup"
 thaws
 freeze --timeout 1
 signal_server STOP m
+touch go
 thaws
 signal_server CONT m
 freeze
 dmioctl stop
+touch go
 thaws
 dmioctl start
 
