@@ -17,18 +17,40 @@
 requires_python_nbd
 set -x
 
-# The search for leaks would wait for the threads that hang.
-export ASAN_OPTIONS=detect_leaks=0:${ASAN_OPTIONS:-}
+# ending_hung COMMAND...: it starts a server that is to end while some of its threads hang.  The search for
+# leaks would wait for those.  All other servers have it.
+ending_hung ()
+{
+  ASAN_OPTIONS=detect_leaks=0:${ASAN_OPTIONS:-} "$@"
+}
 
 in_sync ()
 {
   [ "$(status "$kind" '.legs | map(select(.state == "in sync")) | length')" -eq "$1" ]
 }
 
+# pass_spare_over NAME: a new mirror, whose first spare hangs from now on.
+pass_spare_over ()
+{
+  local messages=$DMIO_ROOT/var/lib/dmio/$1.messages
+  make_regions 4M "fuse/$1.img" "$1.img"
+  dmioctl create "$1" --size 4M "$1-a.img" "$1-b.img"
+  restart_with "$1" timeout=2 spare-after=1
+  dmioctl -m "$1" spare add "fuse/$1.img"
+  dmioctl -m "$1" spare add "$1.img"
+  hang
+  sleep 1.5
+  rm "$1-b.img"
+  wait_for grep "spare.*$tmp/$1.img' replaces" "$messages"
+  grep "fuse/$1.img.*does not answer" "$messages"
+  dmioctl -m "$1" spare remove "fuse/$1.img"
+  exits 1 'does not answer' -m "$1" add "fuse/$1.img"
+}
+
 for kind in ${DMIO_KINDS:-fuse loop frozen}; do
   "make_${kind}_leg" "$([ "$kind" = loop ] && echo 96M || echo 4M)"
   dmioctl create "$kind" --size 4M "$leg,timeout=2" "$kind-a.img"
-  restart_with "$kind" timeout=2
+  ending_hung restart_with "$kind" timeout=2
   uri=$(dmioctl uri "$kind")
   wait_for in_sync 2
   hang
@@ -45,19 +67,11 @@ for kind in ${DMIO_KINDS:-fuse loop frozen}; do
   dmioctl stop "$kind"
   [ "$kind" = fuse ] || continue
 
-  kind=spares
-  make_regions 4M fuse/spare.img spare.img
-  dmioctl create spares --size 4M a.img b.img
-  restart_with spares timeout=2 spare-after=1
-  dmioctl -m spares spare add fuse/spare.img
-  dmioctl -m spares spare add spare.img
-  hang
-  sleep 1.5
-  rm b.img
-  wait_for grep "spare.*$tmp/spare.img' replaces" "$DMIO_ROOT/var/lib/dmio/spares.messages"
-  grep 'fuse/spare.img.*does not answer' "$DMIO_ROOT/var/lib/dmio/spares.messages"
-  dmioctl -m spares spare remove fuse/spare.img
-  exits 1 'does not answer' -m spares add fuse/spare.img
+  ending_hung pass_spare_over spares
   dmioctl stop spares
   go_on
+  [ -n "$DMIO_PRELOAD" ] || continue
+  pass_spare_over leaks
+  go_on
+  dmioctl stop leaks
 done
