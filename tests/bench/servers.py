@@ -114,16 +114,17 @@ def end(process):
 
 # -------------------------------------------------------------- servers
 
-def uri(socket):
-    return "nbd+unix:///?socket=" + quote(socket)
+def uri(socket, export=""):
+    return "nbd+unix:///%s?socket=%s" % (export, quote(socket))
 
 
-def serve(stack, name, command, directory, behind=(), pause=0.05):
+def serve(stack, name, command, directory, behind=(), pause=0.05, export=""):
     """Start a server and wait until it answers.
 
     stack: the ExitStack that ends it.
     command: a function of its socket that gives its command line.
     pause: seconds before it is asked again.
+    export: what it is asked for.
     """
     stem = os.path.join(directory, name.replace(" ", "-"))
     socket = stem + ".sock"
@@ -135,13 +136,13 @@ def serve(stack, name, command, directory, behind=(), pause=0.05):
         process = stack.enter_context(
             child(command(socket), directory, stdout=log, stderr=log))
     server = Server(name, process, socket, stem + ".log", behind)
-    wait_until_served(server, pause)
+    wait_until_served(server, pause, export)
     return server
 
 
-def wait_until_served(server, pause):
+def wait_until_served(server, pause, export):
     deadline = time.monotonic() + SERVER_TIMEOUT
-    while not os.path.exists(server.socket) or volume_size(server) is None:
+    while not os.path.exists(server.socket) or volume_size(server, export) is None:
         check_alive(server)
         if time.monotonic() > deadline:
             raise server_failure(server, "not ready after %d seconds"
@@ -149,10 +150,10 @@ def wait_until_served(server, pause):
         time.sleep(pause)
 
 
-def volume_size(server):
+def volume_size(server, export=""):
     """The size served, None if there is no answer (yet)."""
     try:
-        info = subprocess.run(["nbdinfo", "--size", uri(server.socket)],
+        info = subprocess.run(["nbdinfo", "--size", uri(server.socket, export)],
                               stdin=subprocess.DEVNULL, capture_output=True,
                               timeout=SERVER_TIMEOUT)
     except subprocess.TimeoutExpired:
