@@ -15,6 +15,7 @@
 # shellcheck source=compat/releases.sh
 . "$srcdir/compat/releases.sh"
 requires hostname hostname
+requires mkfs.ext4 e2fsprogs
 hostname alpha
 set -x
 
@@ -166,10 +167,79 @@ store_majority ()
   done
 }
 
+# new_setup NAME KIND: as 'dmioctl create' makes it, with the old data.  It is served, and nothing is
+# dirty.
+new_setup ()
+{
+  enter "$release" "$1"
+  create_setup "$2" $size
+  client "write 0 $size $old_byte" flush
+  named stop vol
+  named start vol
+  wait_in_sync
+}
+
+# Each with its configuration and state files.  In the third, leg b has missed the update.
+store_setups ()
+{
+  new_setup "$1-clean" "$1"
+  client "$update" flush
+  keep_status
+  named stop vol
+  switch_off "${members[@]}"
+
+  new_setup "$1-killed" "$1"
+  keep_status
+  client "$update" flush "kill $(host_pid)"
+  crash_host
+  if has_machines; then kill_named "${members[@]}"; else switch_off; fi
+
+  new_setup "$1-degraded" "$1"
+  named stop vol
+  take_b_away
+  named start vol
+  client "$update" flush
+  has_status .degraded
+  keep_status
+  named stop vol
+  [ "$kind" != files ] || bring_b_back
+  switch_off a c
+}
+
+# In a file, on a disk and on a machine.  They have missed the update.
+store_backups ()
+{
+  local target
+  new_setup backups machines
+  make_regions $(( 2 * size )) "$dir/usb.disk"
+  plug usb
+  boot_machine vault
+  for target in "$dir/copy.img" "$dir/usb" "$(address_of vault)"; do
+    named backup "$target"
+  done
+  client "$update" flush
+  keep_status
+  named stop vol
+  switch_off a b c vault
+  kind=disks switch_off
+}
+
 [ $# -eq 0 ] || releases=("$@")
 for release in "${releases[@]}"; do
   build_release "$release"
   use_release "$release"
+  stored=$release
+  if [[ $release != 157d0a5 && $release != 15858a9 ]]; then
+    stored=$release.ext4
+    make_regions 1G "$store/$stored"
+    mkfs.ext4 -q -b 4096 -N 2048 -O ^has_journal "$store/$stored"
+    mount_stored "$release"
+    rmdir "$store/$release/lost+found"
+    for kind in files disks machines witness; do
+      store_setups $kind
+    done
+    store_backups
+  fi
   store_mirrors
   if [ "$release" = 157d0a5 ]; then
     store_small_place
@@ -179,8 +249,13 @@ for release in "${releases[@]}"; do
     store_replacement
     store_majority
   fi
+  if [ "$stored" != "$release" ]; then
+    find "$store/$release" \( -type s -o -name pid \) -delete
+    fstrim "$store/$release"
+    umount "$store/$release"
+  fi
   # The stamps of legs need their times to the nanosecond, which this format has.
   tar -c --xz --format=posix --pax-option=delete=atime,delete=ctime --sparse --sort=name \
       --numeric-owner --owner=0 --group=0 -f "$srcdir/compat/stored-$release.tar.xz" \
-      -C $store "$release"
+      -C $store "$stored"
 done

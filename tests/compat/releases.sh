@@ -6,9 +6,11 @@
 # Earlier releases, built from the history.  Sourced after functions.sh.
 #
 # DMIO_GIT: a git repository with that history; else the one that holds the source.
+# DMIO_BUILDS: a directory that keeps their builds for the next run.
 
 # Oldest first.  157d0a5 stands for log version 1; 15858a9 for log version 2, and for the first
-# version of the checksum, scrub and term files.
+# version of the checksum, scrub and term files; 43df8f5 for log version 4, labels, machines and
+# backups.
 releases=(157d0a5 15858a9)
 repository=${DMIO_GIT:-$srcdir/..}
 
@@ -23,9 +25,11 @@ done
 # build_release COMMIT: its library, plugins and dmioctl, in $tmp/COMMIT.
 build_release ()
 {
-  local top
+  local top build=${DMIO_BUILDS:-$tmp}/build-$1
+  ln -sfn "$build" "$tmp/$1"
+  [ ! -e "$build/built" ] || return 0
   top=$(git -C "$repository" rev-parse --absolute-git-dir)
-  mkdir "$tmp/$1"
+  mkdir -p "$build"
   git --git-dir="$top" archive "$1" | tar -x -C "$tmp/$1"
   timeout -k 5 1800 env -C "$tmp/$1" -u MAKEFLAGS -u MAKELEVEL -u MFLAGS sh -ec '
     autoreconf -fi
@@ -33,6 +37,7 @@ build_release ()
     make -j2 -C lib
     make -j2 -C plugin' > "$tmp/build-$1.log" 2>&1 || die "commit $1 cannot be built"
   rm "$tmp/build-$1.log"
+  touch "$build/built"
 }
 
 # use_release COMMIT|today: start_mirror and dmioctl are those of that release.

@@ -6,7 +6,8 @@
 # What make-stored.sh and test-stored.sh share.  Sourced first, instead of functions.sh.
 #
 # A log knows its legs by their paths, and records the host name.  So both scripts run in namespaces
-# of their own, where the mirrors are in one private directory that every Linux has.
+# of their own, where the mirrors are in one private directory that every Linux has.  From 43df8f5
+# on, logs and labels also know the inodes of files, so what is stored is a whole file system.
 
 if [ -z "${DMIO_STORED_NAMESPACE:-}" ]; then
   unshare=(unshare --mount --uts)
@@ -20,10 +21,8 @@ fi
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/functions.sh"
-# shellcheck source=lib/mirror.sh
-. "$srcdir/lib/mirror.sh"
-# shellcheck source=lib/leg-servers.sh
-. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=compat/setups.sh
+. "$srcdir/compat/setups.sh"
 
 # What is written to the files of legs here stands for rot, which leaves no trace in their times.
 export DMIO_IGNORE_EDITS=yes
@@ -31,6 +30,15 @@ requires xz xz-utils
 
 store=/var/opt
 mount -t tmpfs tmpfs $store
+# shellcheck disable=SC2016
+at_exit 'find $store -name pid -type f -exec cat {} + | while read -r pid; do kill -KILL "$pid"; done'
+
+# mount_stored RELEASE: false without loop devices.
+mount_stored ()
+{
+  mkdir "$store/$1"
+  mount -o loop "$store/$1.ext4" "$store/$1"
+}
 
 # Each volume begins with $size bytes of $old_byte, except for the update, which was written last
 # and is what a stale leg has missed.
@@ -44,7 +52,7 @@ enter ()
 {
   dir=$store/$1/$2
   # shellcheck disable=SC2034
-  a=$dir/a.img b=$dir/b.img
+  a=$dir/a.img b=$dir/b.img control=$tmp/control.sock
 }
 
 # filled LENGTH BYTE: prints that.

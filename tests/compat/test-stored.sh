@@ -14,8 +14,9 @@ set -x
 for archive in "$srcdir"/compat/stored-*.tar.xz; do
   tar -x --no-same-owner -f "$archive" -C $store
 done
+! is_root || mount_stored 43df8f5 || echo "the file system of 43df8f5 cannot be mounted" >&2
 # A leg with a time that is still to come counts as changed.
-[ -z "$(find $store -type f -newermt now)" ] || skip "the clock is behind the stored files; set it"
+[ -z "$(find $store -type f ! -name '*.ext4' -newermt now)" ] || skip "the clock is behind the stored files; set it"
 
 update_end=$(( update_at + update_size ))
 {
@@ -64,7 +65,7 @@ open_stored ()
   [[ -n $DMIO_SHORT && $dir != *killed ]] || read_stored "$@"
   start_mirror "$@" read=first resync-rate=1
   as_stored '[.uuid, .size, .chunk_size]'
-  [ "$(upgrades)" -eq 1 ]
+  [ "$(upgrades)" -eq "$is_upgraded" ]
   read_all
 }
 
@@ -209,7 +210,7 @@ check_checksums ()
     alter "$a" $(( block * 4096 )) 0xee
   done
   open_stored "$a" "$b"
-  logged 'the checksums are upgraded'
+  (( ! is_upgraded )) || logged 'the checksums are upgraded'
   is '.integrity.copies == 2 and .integrity.to_fill == 0'
   wait_for is '[.legs[].wrong] == [5 * 4096, 0]'
   recover
@@ -287,19 +288,125 @@ check_majority_killed ()
   close_majority
 }
 
+# open_setup KIND: by its configuration.  A block has rotted on all legs but the last, which only its
+# stored checksum can tell.
+open_setup ()
+{
+  local leg
+  use_setup "$1"
+  switch_on "${members[@]}"
+  for leg in "${legs[@]:0:${#legs[@]}-1}"; do
+    find_leg "$leg"
+    alter "$leg_file" $(( leg_at + size - 8192 )) 0xee
+  done
+  start_setup
+}
+
+start_setup ()
+{
+  named start vol
+  as_stored '[.uuid, .name, .size, .chunk_size, .quorum, .log.majority, [.legs[].labelled]]'
+}
+
+close_setup ()
+{
+  read_all
+  recover
+  dmioctl scrub start --repair --wait
+  is ".health.level == \"ok\" and .integrity.copies == ${#members[@]} and .integrity.lost == 0"
+  named stop vol
+  legs_hold volume
+  switch_off "${members[@]}"
+}
+
+check_setup_clean ()
+{
+  open_setup "$1"
+  is '.integrity.to_fill == 0'
+  close_setup
+}
+
+# On machines, another host goes on.
+check_setup_killed ()
+{
+  use_setup "$1"
+  switch_on "${members[@]}"
+  find_leg b
+  alter "$leg_file" $(( leg_at + update_at )) $old_byte
+  ! has_machines || on_host two
+  start_setup
+  close_setup
+}
+
+# Of two members, only the state file knows that b is stale.
+check_setup_degraded ()
+{
+  use_setup "$1"
+  switch_on b
+  find_leg b
+  holds "$leg_file" $(( leg_at + update_at )) $update_size $old_byte
+  if [ "$kind" = disks ]; then
+    ! named start vol 2> said.text || die "the stale disk is served"
+    grep 'vol\.state' said.text
+  fi
+  switch_on "${members[0]}" "${members[@]:2}"
+  start_setup
+  close_setup
+}
+
+# Each is whole, and an update sends what it has missed.
+check_backups ()
+{
+  local target targets
+  use_setup machines
+  switch_on a b c vault
+  plug usb
+  targets=("$dir/copy.img" "$dir/usb" "$(address_of vault)")
+  filled $size $old_byte > old-volume
+  named examine "$dir/copy.img" | grep -E 'image: +whole'
+  named create restored --from "$dir/usb" restored-a.img restored-b.img
+  named stop restored
+  same old-volume restored-a.img restored-b.img
+  named start vol
+  as_stored '[.backups[] | [.target, .instant, .whole]] | sort'
+  for target in "${targets[@]}"; do
+    [ "$(dmioctl backup --full --json "$target" | jq .sent)" -eq $update_size ]
+  done
+  named stop vol
+  switch_off a b c vault
+  for target in copy.img usb.disk vault/vol.dmbackup/leg.img; do
+    cmp -n $size volume "$dir/$target"
+  done
+  kind=disks switch_off
+}
+
+# Those of 43df8f5 that the short run has.
+few='files-clean|disks-degraded|witness-killed|backups'
+
 # check RELEASE NAME...
 check ()
 {
-  local release=$1 name
+  local release=$1 name is_upgraded=1
+  [ "$release" != 43df8f5 ] || is_upgraded=0 # U1
   for name in "${@:2}"; do
     enter "$release" "$name"
-    "check_${name//-/_}"
+    [[ -z $DMIO_SHORT || $release != 43df8f5 || $name =~ $few ]] || name=left-out
+    case $name in
+      left-out) ;;
+      files-* | disks-* | machines-* | witness-*) "check_setup_${name#*-}" "${name%-*}" ;;
+      *) "check_${name//-/_}" ;;
+    esac
     rm -r "$dir"
   done
-  rmdir "$store/$release"       # no mirror is left unchecked
+  [ -z "$(ls "$store/$release")" ] || die "no checks for $(ls "$store/$release")"
+  ! mountpoint -q "$store/$release" || umount -l "$store/$release"
+  rm -rf "${store:?}/$release" "$store/$release.ext4"
 }
 
 both=(clean killed degraded failed-and-killed half-recovered)
 check 157d0a5 "${both[@]}" small-place
-check 15858a9 "${both[@]}" checksums checksums-killed scrub replacing majority majority-killed
+later=("${both[@]}" checksums checksums-killed scrub replacing majority majority-killed)
+check 15858a9 "${later[@]}"
+mountpoint -q $store/43df8f5 || skip "the mirrors of 43df8f5 need root and loop devices; the others are whole"
+check 43df8f5 {files,disks,machines,witness}-{clean,killed,degraded} backups "${later[@]}"
 [ -z "$(ls $store)" ] || die "no checks for $(ls $store)"
