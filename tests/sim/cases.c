@@ -1,0 +1,392 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Scripted histories, each of a fault that the product has had or could have.  They do not shift
+ * when the random histories change.  The same oracle judges them; the seed only chooses the order
+ * in which threads run.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "oracle.h"
+
+#define MEMBER(i) (&world.members[i])
+
+/* A block in the first chunk, another there, and one in the second. */
+#define OLD 3
+#define NEIGHBOUR 9
+#define FAR 20
+
+static struct server *server; /* the last that was started */
+
+/*----------------------------------------------------------------------
+ * Steps
+ */
+
+static bool
+try_start (struct sim_machine *host)
+{
+  machine_boot (host);
+  server = server_start ((struct start){ host, .takeover = world.setup == SETUP_MACHINES });
+  return server_await_start (server);
+}
+
+static void
+start_on (struct sim_machine *host)
+{
+  if (!try_start (host))
+    sim_fail ("it does not start: %s", server->refusal);
+}
+
+static void
+start (void)
+{
+  start_on (world.host);
+}
+
+static void
+stop (void)
+{
+  server_stop (server);
+  server_await_end (server);
+}
+
+static void
+begin_with (struct plan plan)
+{
+  plan.filled = 100;
+  plan.blocks = plan.blocks != 0 ? plan.blocks : 32;
+  plan.chunk_blocks = plan.chunk_blocks != 0 ? plan.chunk_blocks : 16;
+  world_create (&plan);
+  start ();
+}
+
+static void
+begin (enum setup setup, unsigned int legs, unsigned int witnesses)
+{
+  begin_with ((struct plan){ setup, .legs = legs, .witnesses = witnesses });
+}
+
+static bool
+order (struct client_order wish)
+{
+  return server_call (server, client_write, &wish) && wish.ok;
+}
+
+static void
+write_and_flush (uint32_t block)
+{
+  if (!order ((struct client_order){ block, 1, .flushes = true }))
+    sim_fail ("block %u cannot be written", block);
+}
+
+static void
+read_all (void)
+{
+  server_call (server, client_read_all, NULL);
+}
+
+static void
+run_wait (struct server *s, void *unused)
+{
+  if (!user_wait (s, 100))
+    sim_fail ("hang: the mirror does not become whole: %s", status_describe (s));
+}
+
+static void
+wait_until_whole (void)
+{
+  server_call (server, run_wait, NULL);
+}
+
+static void
+run_fail (struct server *s, void *member)
+{
+  if (!user_fail (s, member))
+    sim_fail ("a leg cannot be failed");
+}
+
+static void
+fail_leg (struct member *m)
+{
+  server_call (server, run_fail, m);
+}
+
+static void
+rot (struct member *m, uint32_t block)
+{
+  fault_rot (m, block, GARBAGE + 1);
+}
+
+/*----------------------------------------------------------------------
+ * Checksums and doubt (E6 to E8)
+ */
+
+static void
+rot_with_a_late_disk (unsigned int legs)
+{
+  begin (SETUP_DISKS, legs, 0);
+  stop ();
+  rot (MEMBER (0), OLD);
+  member_pull (MEMBER (legs - 1));
+  start ();
+  read_all ();
+  sim_sleep (5 * SECOND);
+  history_finish ();
+}
+
+static void
+late_disk_serves_no_rot (void)
+{
+  rot_with_a_late_disk (2);
+}
+
+static void
+late_disk_spreads_no_rot (void)
+{
+  rot_with_a_late_disk (3);
+}
+
+static void
+late_disk_gets_its_log (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  stop ();
+  member_pull (MEMBER (1));
+  start ();
+  member_plug (MEMBER (1));
+  wait_until_whole ();
+  write_and_flush (OLD);
+  stop ();
+  member_pull (MEMBER (0));
+  start ();
+  read_all ();
+  history_finish ();
+}
+
+/* The log on the first disk must not pass for current. */
+static void
+lapsed_log_is_not_believed (void)
+{
+  uint64_t offset;
+
+  begin (SETUP_FILES, 2, 0);
+  MEMBER (0)->has_had_errors = true;
+  member_log (MEMBER (0), &offset)->fault =
+    (struct sim_fault){ SIM_WRITES, 100, EIO, .until = SIM_NEVER };
+  status_doubt (MEMBER (0), sim_now + 60 * SECOND);
+  write_and_flush (OLD);
+  sim_sleep (40 * SECOND);
+  write_and_flush (OLD);
+  stop ();
+  member_log (MEMBER (0), &offset)->fault.until = 0;
+  member_pull (MEMBER (1));
+  if (try_start (world.host))
+    read_all ();
+  history_finish ();
+}
+
+static void
+power_cut_blesses_no_rot (void)
+{
+  begin (SETUP_FILES, 2, 0);
+  rot (MEMBER (0), OLD);
+  fail_leg (MEMBER (1));
+  write_and_flush (NEIGHBOUR);
+  machine_cut_power (world.host);
+  start ();
+  read_all ();
+  history_finish ();
+}
+
+static void
+takeover_keeps_checksums (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  sim_sleep (70 * SECOND);
+  rot (MEMBER (1), OLD);
+  write_and_flush (NEIGHBOUR);
+  server_kill (server);
+  machine_cut_power (MEMBER (0)->machine);
+  start_on (MEMBER (1)->machine);
+  read_all ();
+  history_finish ();
+}
+
+/* The checksums lose their last writes in all copies that are in use. */
+static void
+stale_leg_overrules_none (void)
+{
+  struct sim_medium *then[3] = { NULL };
+  uint64_t offset;
+
+  begin (SETUP_FILES, 3, 0);
+  fail_leg (MEMBER (1));
+  write_and_flush (NEIGHBOUR);
+  for (unsigned int i = 0; i < 3; i += 2)
+    medium_copy (then[i] = medium_new (MEMBER (i)->drive, 0), member_sums (MEMBER (i), &offset));
+  write_and_flush (OLD);
+  server_kill (server);
+  for (unsigned int i = 0; i < 3; i += 2) {
+    medium_copy (member_sums (MEMBER (i), &offset), then[i]);
+    MEMBER (i)->has_bad_journal = true;
+    oracle_garble (MEMBER (i), 0, 0);
+  }
+  history_finish ();
+}
+
+/*----------------------------------------------------------------------
+ * What a crash costs (E9)
+ */
+
+#define LARGE_BLOCKS 2048
+#define LARGE_CHUNK 64
+
+/* A few blocks are written in each chunk of 8 MiB.  Samples and digests take whole runs of blocks.
+ */
+static void
+crash_and_count (struct plan plan, struct member *dying)
+{
+  uint64_t read[MAX_MEMBERS], written[MAX_MEMBERS];
+
+  plan.blocks = LARGE_BLOCKS;
+  plan.chunk_blocks = LARGE_CHUNK;
+  begin_with (plan);
+  for (uint32_t b = 0; b < LARGE_BLOCKS; b += LARGE_CHUNK)
+    order ((struct client_order){ b, 1, .flushes = b % 256 == 0 });
+  server_kill (server);
+  if (dying != NULL)
+    machine_cut_power (dying->machine);
+  FOR_EACH_MEMBER (m) {
+    read[m - world.members] = member_leg (m)->bytes_read;
+    written[m - world.members] = member_leg (m)->bytes_written;
+  }
+  start ();
+  sim_sleep (10 * SECOND);
+  faults_end ();
+  wait_until_whole ();
+  FOR_EACH_MEMBER (m) {
+    const uint64_t blocks_read = (member_leg (m)->bytes_read - read[m - world.members]) / BLOCK;
+    const uint64_t blocks_written =
+      (member_leg (m)->bytes_written - written[m - world.members]) / BLOCK;
+
+    sim_trace ("%s: %" G_GUINT64_FORMAT " blocks read, %" G_GUINT64_FORMAT " written",
+               member_leg (m)->name, blocks_read, blocks_written);
+    if (blocks_written > 2 * LARGE_BLOCKS / LARGE_CHUNK ||
+        (m != dying && blocks_read > LARGE_BLOCKS / 4))
+      sim_fail ("bytes: after a crash with %d blocks under way, %s has %" G_GUINT64_FORMAT
+                " read and %" G_GUINT64_FORMAT " written (E9)",
+                LARGE_BLOCKS / LARGE_CHUNK, member_leg (m)->name, blocks_read, blocks_written);
+  }
+  history_finish ();
+}
+
+static void
+takeover_costs_little (void)
+{
+  crash_and_count ((struct plan){ SETUP_MACHINES, .legs = 3 }, NULL);
+}
+
+static void
+takeover_without_checksums_costs_little (void)
+{
+  crash_and_count ((struct plan){ SETUP_MACHINES, .legs = 3, .no_integrity = true }, NULL);
+}
+
+static void
+dead_machine_costs_little (void)
+{
+  crash_and_count ((struct plan){ SETUP_MACHINES, .legs = 3 }, MEMBER (0));
+}
+
+static void
+missed_trim_gives_room_back (enum setup setup)
+{
+  begin (setup, 3, 0);
+  member_pull (MEMBER (2));
+  order ((struct client_order){ 0, 16, .trims = true, .flushes = true });
+  history_finish ();
+  if (!medium_is_allocated (member_leg (MEMBER (0)), OLD) &&
+      medium_is_allocated (member_leg (MEMBER (2)), OLD))
+    sim_fail ("bytes: a leg that has missed a trim keeps that room (E9)");
+}
+
+static void
+file_gives_room_back (void)
+{
+  missed_trim_gives_room_back (SETUP_FILES);
+}
+
+static void
+machine_gives_room_back (void)
+{
+  missed_trim_gives_room_back (SETUP_MACHINES);
+}
+
+/*----------------------------------------------------------------------
+ * Machines (Q6, Q7)
+ */
+
+static void
+suspended_host_serves_nothing_stale (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+  write_and_flush (OLD);
+  sim_sleep (8 * SECOND);
+
+  struct server *old = server;
+  const uint64_t awake = sim_now + 30 * SECOND;
+
+  fault_suspend (old->start.host, 30 * SECOND);
+  fault_cut_off (old->start.host, awake + 10 * SECOND);
+  start_on (MEMBER (1)->machine);
+  write_and_flush (OLD);
+  sim_block (NULL, awake, "the end of the suspend");
+  server_call (old, client_read, &(struct client_order){ OLD, .count = 1 });
+  history_finish ();
+}
+
+static void
+newest_copy_is_left_alone (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  write_and_flush (OLD);
+  sim_sleep (7 * SECOND);
+  operator_back_up ();
+  machine_cut_power (MEMBER (2)->machine);
+  write_and_flush (OLD);
+  write_and_flush (FAR);
+  stop ();
+  machine_cut_power (MEMBER (0)->machine);
+  operator_restore (MEMBER (1));
+  machine_boot (MEMBER (2)->machine);
+  sim_sleep (SECOND);
+  try_start (world.host);
+  history_finish ();
+}
+
+#define CASE(name) { #name, name }
+
+const struct scripted_case scripted_cases[] = {
+  CASE (late_disk_serves_no_rot),
+  CASE (late_disk_spreads_no_rot),
+  CASE (late_disk_gets_its_log),
+  CASE (lapsed_log_is_not_believed),
+  CASE (power_cut_blesses_no_rot),
+  CASE (takeover_keeps_checksums),
+  CASE (stale_leg_overrules_none),
+  CASE (takeover_costs_little),
+  CASE (takeover_without_checksums_costs_little),
+  CASE (dead_machine_costs_little),
+  CASE (file_gives_room_back),
+  CASE (machine_gives_room_back),
+  CASE (suspended_host_serves_nothing_stale),
+  CASE (newest_copy_is_left_alone),
+  { .name = NULL },
+};

@@ -1,0 +1,281 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Clients read, write and flush, and tell the oracle. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "oracle.h"
+#include "request/reply.h"
+
+/* A client that has waited so long gives up. */
+#define PATIENCE (60 * SECOND)
+
+struct client {
+  struct server *server;
+  struct dm_mirror_client connection;
+  unsigned int heard; /* the server's losses when it connected, or was last told */
+  bool may_hear;      /* its last flush may have failed for another reason than that */
+  bool is_new;        /* it has not flushed yet */
+};
+
+/* Of the request that the fiber is making. */
+struct sim_request {
+  uint32_t begun;
+  uint64_t begun_at;
+  bool is_given_up;
+};
+
+bool
+client_pause (void *server)
+{
+  const struct server *s = server;
+  struct sim_request *r = sim_locals ()->request;
+
+  sim_count ("a request waits for a majority");
+  sim_sleep (SECOND / 4);
+  if (r == NULL)
+    return !s->is_stopping;
+  r->is_given_up = sim_now > r->begun_at + PATIENCE ||
+                   (!status_suffices (s, r->begun) && (s->is_stopping || chance (5)));
+  return !r->is_given_up;
+}
+
+static void
+begin (struct sim_request *waiting, const struct request *r)
+{
+  *waiting = (struct sim_request){ r->begun, sim_now, .is_given_up = false };
+  sim_locals ()->request = waiting;
+}
+
+static struct answer
+end (bool ok, const struct volume_outcome *outcome)
+{
+  const struct sim_request *waiting = g_steal_pointer (&sim_locals ()->request);
+
+  return (struct answer){ ok, waiting->is_given_up,
+                          ok ? 0 : reply_errno (outcome->results, outcome->num_legs) };
+}
+
+static void
+connect_client (struct client *c, struct server *s)
+{
+  *c = (struct client){ .server = s, .is_new = true };
+  dm_mirror_client_init (volume_mirror (s->volume), &c->connection);
+  c->heard = s->losses;
+}
+
+static void
+disconnect_client (const struct client *c)
+{
+  dm_mirror_client_end (volume_mirror (c->server->volume), &c->connection);
+}
+
+/*----------------------------------------------------------------------
+ * Requests
+ */
+
+static uint32_t
+sectors_of (const struct server *s)
+{
+  return MIN (dm_mirror_sectors (volume_mirror (s->volume)), world.blocks * BLOCK_SECTORS);
+}
+
+static struct request
+pick_range (struct server *s, unsigned int partial_percent)
+{
+  struct request r = { s, world_pick_block () * BLOCK_SECTORS, .count = BLOCK_SECTORS };
+
+  if (world.unit == 1 && chance (partial_percent)) {
+    r.sector += pick (0, BLOCK_SECTORS - 1);
+    r.count = chance (70) ? pick (1, 3) : pick (4, 24);
+  }
+  else if (chance (20))
+    r.count *= chance (80) ? pick (2, 3) : pick (4, 32);
+  r.sector %= sectors_of (s);
+  r.count = MIN (r.count, sectors_of (s) - r.sector);
+  return r;
+}
+
+static bool
+read_range (struct request r)
+{
+  g_autofree unsigned char *data = g_malloc (r.count * SECTOR);
+  struct volume_outcome outcome = { 0 };
+  struct sim_request waiting;
+
+  sim_trace ("client: read %u+%u", r.sector, r.count);
+  for (uint32_t i = 0; i < r.count; i++)
+    memset (data + i * SECTOR, 0xff, 8);
+  oracle_read_begin (&r);
+  begin (&waiting, &r);
+  const bool ok = volume_io_read (r.server->volume, data, r.sector, r.count, &outcome);
+
+  sim_trace ("client: read %u+%u: %s %u", r.sector, r.count, ok ? "done" : "FAILED",
+             versions_decode (data, r.sector));
+  oracle_read_end (&r, end (ok, &outcome), data);
+  return ok;
+}
+
+/* What is said to be zero has to be. */
+static void
+ask_for_extents (struct request r)
+{
+  struct bdev_extent extents[8];
+  struct sim_request waiting;
+
+  sim_trace ("client: block status of %u+%u", r.sector, r.count);
+  oracle_read_begin (&r);
+  begin (&waiting, &r);
+  const int n = volume_io_extents (r.server->volume, r.sector, r.count, extents, 8);
+  const struct answer answer = end (n > 0, &(struct volume_outcome){ 0 });
+
+  oracle_read_end (&r, answer, NULL);
+  for (int i = 0; i < n && r.sector < sectors_of (r.server); i++, r.sector += r.count) {
+    r.count = MIN (extents[i].length / SECTOR, sectors_of (r.server) - r.sector);
+    if (extents[i].zero)
+      oracle_zeroes (&r);
+  }
+}
+
+/* A trim that some leg cannot do does nothing (W7), which a server may find out late. */
+static bool
+is_trim_sure (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (!m->drive->can_punch)
+      return false;
+  return true;
+}
+
+static bool
+write_range (struct request r, enum dm_io_op op, unsigned int flags)
+{
+  g_autofree unsigned char *data = op == DM_IO_WRITE ? g_malloc (r.count * SECTOR) : NULL;
+  struct volume_outcome outcome = { 0 };
+  struct sim_request waiting;
+
+  if (r.server->start.readonly) /* nbdkit refuses that */
+    return false;
+  r.value = data != NULL ? tick () : 0;
+  r.fua = flags & DM_IO_FUA;
+  r.allocates = data != NULL || flags & DM_IO_NO_UNMAP || !is_trim_sure ();
+  for (uint32_t i = 0; data != NULL && i < r.count; i++)
+    versions_encode (data + i * SECTOR, r.value, r.sector + i);
+  sim_trace ("client: %s %u+%u = %u, flags %u", op == DM_IO_DISCARD ? "trim" : "write", r.sector,
+             r.count, r.value, flags);
+  oracle_write_begin (&r);
+  begin (&waiting, &r);
+  const bool ok = volume_io_write (r.server->volume, op, flags, data, r.sector, r.count, &outcome);
+
+  sim_trace ("client: write %u+%u: %s", r.sector, r.count, ok ? "done" : "FAILED");
+  oracle_write_end (&r, end (ok, &outcome), op != DM_IO_DISCARD || is_trim_sure ());
+  return ok;
+}
+
+static bool
+flush (struct client *c)
+{
+  struct server *s = c->server;
+  const struct request r = { s, .begun = tick (), .losses = s->losses };
+  struct volume_outcome outcome = { 0 };
+  struct sim_request waiting;
+
+  sim_trace ("client: flush");
+  begin (&waiting, &r);
+  const bool ok = volume_io_flush (s->volume, &c->connection, &outcome);
+  const struct answer answer = end (ok, &outcome);
+
+  sim_trace ("client: flush: %s", ok ? "done" : "FAILED");
+  oracle_flush_end (&r, answer, c->heard < r.losses,
+                    s->losses > 0 && (c->is_new || c->may_hear || c->heard != s->losses));
+  if (!ok) {
+    c->may_hear = r.losses != s->losses || !status_suffices (s, r.begun);
+    c->heard = s->losses;
+    s->has_told |= !c->may_hear;
+  }
+  c->is_new = false;
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Clients
+ */
+
+static void
+make_request (struct client *c)
+{
+  const unsigned int kind = pick (0, 19), fua = chance (25) ? DM_IO_FUA : 0;
+
+  if (kind < 5)
+    read_range (pick_range (c->server, 10));
+  else if (kind < 6)
+    ask_for_extents (pick_range (c->server, 10));
+  else if (kind < 7)
+    write_range (pick_range (c->server, 20), DM_IO_DISCARD, fua);
+  else if (kind < 9)
+    write_range (pick_range (c->server, 20), DM_IO_WRITE_ZEROES,
+                 fua | (chance (40) ? DM_IO_NO_UNMAP : 0));
+  else if (kind < 19)
+    write_range (pick_range (c->server, 25), DM_IO_WRITE, fua);
+  if (kind >= 15)
+    flush (c);
+}
+
+void
+client_run (struct server *s, void *unused)
+{
+  const uint32_t longest = chance (15) ? 4 * SECOND : 200 * USEC;
+  struct client c;
+
+  connect_client (&c, s);
+  for (unsigned int n = pick (1, 8); n > 0 && !s->is_stopping; n--) {
+    sim_sleep (pick (0, longest));
+    make_request (&c);
+  }
+  disconnect_client (&c);
+}
+
+void
+client_read (struct server *s, void *arg)
+{
+  struct client_order *order = arg;
+
+  order->ok = read_range (
+    (struct request){ s, order->block * BLOCK_SECTORS, .count = order->count * BLOCK_SECTORS });
+}
+
+void
+client_read_all (struct server *s, void *unused)
+{
+  const uint32_t end = sectors_of (s) / BLOCK_SECTORS;
+
+  for (uint32_t first = 0; first < end; first += 64) {
+    struct client_order all = { first, .count = MIN (64, end - first) };
+
+    client_read (s, &all);
+    for (uint32_t b = first; !all.ok && b < first + all.count && status_suffices (s, tick ()); b++)
+      client_read (s, &(struct client_order){ b, .count = 1 });
+  }
+}
+
+/* A client that is told of a loss writes again. */
+void
+client_write (struct server *s, void *arg)
+{
+  struct client_order *order = arg;
+  const struct request r = { s, order->block * BLOCK_SECTORS,
+                             .count = order->count * BLOCK_SECTORS };
+  struct client c;
+
+  connect_client (&c, s);
+  if (s->losses > 0)
+    flush (&c);
+  order->ok = (r.count == 0 || write_range (r, order->trims ? DM_IO_DISCARD : DM_IO_WRITE, 0)) &&
+              (!order->flushes || flush (&c));
+  disconnect_client (&c);
+}

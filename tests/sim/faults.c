@@ -1,0 +1,562 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What goes wrong by itself: at any time, and in any place. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "dm-sum/sum-format.h"
+#include "oracle.h"
+
+/* Something that is undone after a while. */
+struct undo {
+  void (*run) (struct member *m);
+  struct member *member;
+  uint64_t at;
+};
+
+static uint64_t
+some_time (void)
+{
+  static const uint32_t longest[] = { 1, 1000, 8000, 25000 };
+  const uint32_t msec = PICK_FROM (longest);
+
+  return sim_now + pick (0, 1000 * msec) * USEC;
+}
+
+static void *
+run_undo (void *arg)
+{
+  const struct undo *undo = arg;
+
+  sim_block (NULL, undo->at, "the end of a fault");
+  if (!world.is_ending)
+    undo->run (undo->member);
+  return NULL;
+}
+
+static void
+undo_at (uint64_t at, void (*run) (struct member *m), struct member *m)
+{
+  struct undo *undo = g_new (struct undo, 1);
+
+  *undo = (struct undo){ run, m, at };
+  sim_detach (sim_spawn (NULL, run_undo, undo, "fault"));
+}
+
+/* So that the fault meets a request under way, if one comes soon. */
+static void
+await_change (struct member *m)
+{
+  if (server_current () == NULL || server_current ()->users < 2)
+    return;
+  m->drive->is_awaited = true;
+  sim_block (&m->drive->is_awaited, sim_now + 10 * MSEC, "a change");
+  m->drive->is_awaited = false;
+}
+
+/* That of its whole drive, or of one of its files. */
+static struct sim_fault *
+pick_fault (const struct member *m)
+{
+  uint64_t offset;
+  struct sim_medium *const parts[] = { member_leg (m), member_log (m, &offset),
+                                       member_sums (m, &offset), NULL };
+  struct sim_medium *part = PICK_FROM (parts);
+
+  sim_trace ("a fault strikes %s", part != NULL ? part->name : m->drive->path);
+  return part != NULL ? &part->fault : &m->drive->fault;
+}
+
+/*----------------------------------------------------------------------
+ * Lies
+ */
+
+/* VALUE 0: all of the block becomes a hole. */
+void
+fault_rot (struct member *m, uint32_t block, uint32_t value)
+{
+  struct sim_medium *leg = member_leg (m);
+  const uint32_t sector = block * BLOCK_SECTORS + value % BLOCK_SECTORS;
+  static const unsigned char zeroes[BLOCK];
+  unsigned char data[SECTOR];
+
+  if (leg == NULL || leg->size < leg->leg->offset + (block + UINT64_C (1)) * BLOCK ||
+      (value == 0 && versions_may_match (block, zeroes)))
+    return;
+  sim_trace ("%s: block %u rots: sector %u is %u", leg->name, block, sector, value);
+  versions_encode (data, value, sector);
+  medium_poke (leg, leg->leg->offset + (uint64_t)sector * SECTOR, value != 0 ? SECTOR : BLOCK,
+               value != 0 ? data : NULL);
+  oracle_lie (block);
+}
+
+static void
+rot (void)
+{
+  sim_count ("a block rots on one leg");
+  fault_rot (member_pick_leg (), world_pick_block (), chance (20) ? 0 : GARBAGE + tick ());
+}
+
+static void
+rot_everywhere (void)
+{
+  const uint32_t block = world_pick_block (), value = GARBAGE + tick ();
+  const bool is_alike = chance (50);
+
+  sim_count ("a block rots on all legs");
+  FOR_EACH_MEMBER (m)
+    if (m->belongs)
+      fault_rot (m, block, is_alike ? value : GARBAGE + tick ());
+}
+
+static void
+lose_write (void)
+{
+  const struct member *one = member_pick_leg ();
+  const uint32_t block = world_pick_block ();
+  const bool all = chance (15);
+
+  FOR_EACH_MEMBER (m)
+    if ((all || m == one) && member_leg (m) != NULL)
+      member_leg (m)->leg->loses = 1 + block;
+}
+
+static void
+misread (void)
+{
+  const struct sim_medium *leg = member_leg (member_pick_leg ());
+
+  if (leg != NULL)
+    leg->leg->misread = 1 + world_pick_block ();
+}
+
+/* One that is not zero, from the beginning of the checksums. */
+static uint32_t
+pick_used_sector (const struct sim_medium *sums, uint64_t offset)
+{
+  const uint64_t first = offset / BLOCK, end = first + 1 + sum_end_at (world.blocks);
+  uint32_t chosen = 0, n = 0;
+
+  for (uint64_t b = medium_next_allocated (sums, first); b < end && b * BLOCK < sums->size;
+       b = medium_next_allocated (sums, b + 1))
+    for (uint32_t i = 0; i < BLOCK_SECTORS; i++)
+      if (!memory_is_zero (medium_block (sums, b) + i * SECTOR, SECTOR) && pick (0, n++) == 0)
+        chosen = (b - first) * BLOCK_SECTORS + i;
+  return chosen;
+}
+
+/* dmio-sum(5): the header, the journal, the directory, the table. */
+static void
+garble (struct member *m, uint32_t sector, unsigned char byte)
+{
+  const uint32_t directory = (1 + sum_directory_at (0)) * BLOCK_SECTORS;
+  const uint32_t record = sector - directory - BLOCK_SECTORS;
+  unsigned char data[SECTOR];
+  uint64_t offset;
+  struct sim_medium *sums = member_sums (m, &offset);
+
+  if (sums == NULL || offset + (sector + UINT64_C (1)) * SECTOR > sums->size)
+    return;
+  sim_trace ("%s: sector %u of the checksums becomes %#x", sums->name, sector, byte);
+  memset (data, byte, sizeof data);
+  medium_poke (sums, offset + (uint64_t)sector * SECTOR, SECTOR, data);
+  m->has_bad_journal |= sector < directory;
+  if (sector >= directory + BLOCK_SECTORS)
+    oracle_garble (m, record * SUM_PER_RECORD, (record + 1) * SUM_PER_RECORD);
+  else
+    oracle_garble (m, 0, sector < BLOCK_SECTORS || sector >= directory ? MAX_BLOCKS : 0);
+}
+
+static void
+garble_sums (void)
+{
+  const struct member *one = member_pick ();
+  uint64_t offset;
+  const struct sim_medium *sums = member_sums (one, &offset);
+
+  if (sums == NULL)
+    return;
+
+  const uint32_t first = pick_used_sector (sums, offset), count = chance (70) ? 1 : pick (2, 16);
+  const unsigned char byte = chance (60) ? 0 : pick (1, 255);
+  const bool all = chance (20);
+
+  sim_count ("checksums are damaged");
+  FOR_EACH_MEMBER (m)
+    for (uint32_t i = 0; (m == one || (all && m->belongs)) && i < count; i++)
+      garble (m, first + i, byte);
+}
+
+/*----------------------------------------------------------------------
+ * Errors and hangs
+ */
+
+static void
+fail_requests (void)
+{
+  static const unsigned char percents[] = { 100, 100, 50, 10 };
+  static const int errors[] = { EIO, EIO, ETIMEDOUT, EROFS };
+  struct member *m = member_pick ();
+  const uint64_t until = some_time ();
+
+  await_change (m);
+  struct sim_fault *fault = pick_fault (m);
+
+  fault->kinds = pick (1, 7);
+  fault->percent = PICK_FROM (percents);
+  fault->error = PICK_FROM (errors);
+  fault->until = until;
+  sim_trace ("requests of the kinds %u fail until %f", fault->kinds, until / 1e9);
+  sim_count ("requests to a member fail");
+  m->has_had_errors = m->may_be_rewritten = m->has_lost_cache = true;
+  status_doubt (m, until);
+}
+
+static void
+make_bad_sector (void)
+{
+  struct sim_medium *leg = member_leg (member_pick_leg ());
+  const uint32_t block = world_pick_block ();
+
+  if (leg == NULL)
+    return;
+  sim_trace ("%s: block %u gets a bad sector", leg->name, block);
+  sim_count ("a sector cannot be read");
+  medium_set_bad (leg, leg->leg->offset / SECTOR + block * BLOCK_SECTORS + pick (0, 7));
+  oracle_bad_block (block);
+}
+
+/* Not that of a plain NBD server, which then might write later than S5 allows. */
+static void
+hang (void)
+{
+  struct member *m = member_pick ();
+
+  if (m->kind == MEMBER_EXPORT)
+    return;
+  await_change (m);
+
+  const uint64_t until = sim_now + pick (500, 9000) * MSEC;
+  struct sim_fault *fault = pick_fault (m);
+
+  if (chance (20))
+    fault->slow_until = until;
+  else {
+    fault->hangs_once = chance (30);
+    fault->hangs_until = until;
+  }
+  sim_trace ("it hangs or is slow until %f", until / 1e9);
+  sim_count ("a disk hangs, or is slow");
+  m->may_be_rewritten = true;
+  status_doubt (m, until + SECOND);
+}
+
+/*----------------------------------------------------------------------
+ * Full file systems
+ */
+
+static void
+make_room (struct member *m)
+{
+  if (m->drive->free >= SIM_ROOMY / 2)
+    return;
+  sim_trace ("%s has room again", m->drive->path);
+  m->drive->free = SIM_ROOMY;
+  status_doubt (m, sim_now);
+}
+
+/* A neighbour takes all that is free. */
+void
+fault_fill (struct member *m, uint64_t until)
+{
+  sim_trace ("%s is full", m->drive->path);
+  m->drive->free = 0;
+  m->was_full = m->has_had_errors = m->may_be_rewritten = true;
+  status_doubt (m, until);
+  undo_at (until, make_room, m);
+}
+
+static void
+fill_file_systems (void)
+{
+  const struct member *one = member_pick ();
+  const uint64_t until = some_time ();
+  const bool all = chance (50);
+
+  sim_count ("a file system is full");
+  FOR_EACH_MEMBER (m)
+    if (m->kind != MEMBER_DISK && (all || m == one))
+      fault_fill (m, until);
+}
+
+/*----------------------------------------------------------------------
+ * Absence
+ */
+
+static void
+pull (void)
+{
+  struct member *m = member_pick ();
+
+  if (m->machine->is_off)
+    return;
+  await_change (m);
+  sim_count ("a member is pulled");
+  member_pull (m);
+  if (chance (60))
+    undo_at (some_time (), member_plug, m);
+}
+
+static void
+plug_all (void)
+{
+  FOR_EACH_MEMBER (m)
+    member_plug (m);
+}
+
+static void
+boot (struct member *m)
+{
+  machine_boot (m->machine);
+}
+
+static void
+cut_power_of_members (void)
+{
+  const struct member *one = member_pick ();
+  const unsigned int percent = chance (60) ? 0 : 70;
+
+  FOR_EACH_MEMBER (m)
+    if (member_is_remote (m) && (m == one || chance (percent))) {
+      sim_count ("a machine loses its power");
+      machine_cut_power (m->machine);
+      undo_at (some_time (), boot, m);
+    }
+}
+
+static void
+restart_daemon (struct member *m)
+{
+  status_doubt (m, sim_now);
+  member_start_daemon (m);
+}
+
+static void
+end_daemon (void)
+{
+  struct member *m = member_pick ();
+
+  if (m->daemon == NULL || !m->daemon->is_alive)
+    return;
+  await_change (m);
+  sim_trace ("the server on %s ends", m->machine->name);
+  sim_count ("the server of a member ends");
+  if (chance (50))
+    sim_kill (m->daemon);
+  else
+    network_stop (m->daemon);
+  m->is_daemon_ending = true;
+  m->has_lost_cache = true;
+
+  const uint64_t until = some_time () + 2 * SECOND;
+
+  status_doubt (m, until);
+  undo_at (until, restart_daemon, m);
+}
+
+/*----------------------------------------------------------------------
+ * The network
+ */
+
+static void
+doubt_all (uint64_t until)
+{
+  FOR_EACH_MEMBER (m)
+    status_doubt (m, until);
+}
+
+static void
+cut_cable (struct sim_machine *a, struct sim_machine *b, uint64_t until)
+{
+  sim_trace ("the cable between %s and %s is cut until %f", a->name, b->name, until / 1e9);
+  network_cut (a, b, until);
+  FOR_EACH_MEMBER (m)
+    if (a != b && member_is_remote (m) && (m->machine == a || m->machine == b))
+      status_doubt (m, until);
+}
+
+void
+fault_cut_off (struct sim_machine *machine, uint64_t until)
+{
+  for (unsigned int i = 0; i < world.num_machines; i++)
+    cut_cable (machine, &world.machines[i], until);
+}
+
+static struct sim_machine *
+machine_of_server (void)
+{
+  return server_alive () != NULL ? server_alive ()->process->machine : world.host;
+}
+
+static void
+cut_cables (void)
+{
+  struct member *m = member_pick ();
+
+  await_change (m);
+  sim_count ("cables are cut");
+  if (world.setup == SETUP_MACHINES && chance (40))
+    fault_cut_off (machine_of_server (), some_time ());
+  else
+    cut_cable (machine_of_server (), m->machine, some_time ());
+}
+
+static void
+reset_connections (void)
+{
+  struct member *m = member_pick ();
+
+  if (m->daemon == NULL)
+    return;
+  await_change (m);
+  sim_trace ("the connections to %s are reset", m->machine->name);
+  sim_count ("connections are reset");
+  network_reset_connections (m->daemon);
+  status_doubt (m, sim_now + world.timeout * SECOND);
+}
+
+static void
+end_lateness (struct member *m)
+{
+  network_late = 0;
+  doubt_all (sim_now + 8 * SECOND);
+}
+
+static void
+make_messages_late (void)
+{
+  const uint64_t until = some_time ();
+
+  sim_trace ("messages are late until %f", until / 1e9);
+  network_late = chance (50) ? 10 : 60;
+  FOR_EACH_MEMBER (m)
+    m->may_be_rewritten = true;
+  doubt_all (until + 8 * SECOND);
+  undo_at (until, end_lateness, NULL);
+}
+
+static void
+stop_process (void)
+{
+  struct server *s = server_alive ();
+  struct member *m = member_pick ();
+  const uint64_t until = some_time ();
+
+  sim_count ("a process is stopped for a while");
+  if (s != NULL && chance (50)) {
+    sim_trace ("server %u is stopped until %f", s->number, until / 1e9);
+    s->process->stopped_until = until;
+    doubt_all (until);
+  }
+  else {
+    sim_trace ("the server on %s is stopped until %f", m->machine->name, until / 1e9);
+    m->daemon->stopped_until = until;
+    m->may_be_rewritten = true;
+    status_doubt (m, until);
+  }
+}
+
+void
+fault_suspend (struct sim_machine *machine, uint64_t nsec)
+{
+  if (machine->is_off || machine->asleep_until > sim_now)
+    return;
+  sim_trace ("%s is suspended for %f s", machine->name, nsec / 1e9);
+  sim_count ("a machine is suspended");
+  sim_suspend (machine, nsec);
+  doubt_all (sim_now + nsec);
+}
+
+/* Its network may come back later than it does. */
+static void
+suspend (void)
+{
+  struct sim_machine *machine = machine_of_server ();
+  const uint64_t nsec = pick (1, 20) * SECOND;
+
+  fault_suspend (machine, nsec);
+  if (chance (60))
+    fault_cut_off (machine, sim_now + nsec + pick (0, 4000) * MSEC);
+}
+
+static void
+set_clock (void)
+{
+  static const int64_t errors[] = { 0, 1, 20, 3600, INT64_C (100) * 86400 };
+
+  world.host->clock_error = PICK_FROM (errors) * (int64_t)SECOND * (chance (50) ? 1 : -1);
+  sim_trace ("the clock is wrong by %g s", (double)world.host->clock_error / 1e9);
+  sim_count ("somebody sets the clock");
+  world.has_wrong_clock = true;
+  doubt_all (sim_now + 15 * SECOND);
+}
+
+/*----------------------------------------------------------------------
+ * All of them
+ */
+
+void
+faults_end (void)
+{
+  network_late = 0;
+  for (unsigned int i = 0; i < world.num_machines; i++) {
+    machine_boot (&world.machines[i]);
+    for (unsigned int k = 0; k < i; k++)
+      network_cut (&world.machines[i], &world.machines[k], 0);
+  }
+  for (unsigned int i = 0; i < sim_num_drives; i++) {
+    sim_drives[i]->fault.until = 0;
+    for (struct sim_medium *medium = sim_drives[i]->media; medium != NULL; medium = medium->next) {
+      medium->fault.until = 0;
+      if (medium->leg != NULL)
+        medium->leg->loses = medium->leg->misread = 0;
+    }
+  }
+  FOR_EACH_MEMBER (m) {
+    make_room (m);
+    if (m->is_daemon_ending)
+      sim_kill (m->daemon);
+    member_plug (m);
+  }
+  operator_end ();
+}
+
+const struct act fault_acts[] = {
+  { rot, FAULTS_LIES, { 14, 14, 14 } },
+  { rot_everywhere, FAULTS_LIES, { 2, 2, 2 } },
+  { lose_write, FAULTS_LIES, { 4, 4, 4 } },
+  { misread, FAULTS_LIES, { 3, 3, 3 } },
+  { garble_sums, FAULTS_LIES, { 3, 3, 3 } },
+  { fail_requests, FAULTS_ERRORS, { 14, 14, 10 } },
+  { make_bad_sector, FAULTS_ERRORS, { 4, 4, 4 } },
+  { hang, FAULTS_HANGS, { 14, 14, 8 } },
+  { fill_file_systems, FAULTS_FULL, { 10, 0, 10 } },
+  { pull, FAULTS_ABSENCE, { 10, 12, 4 } },
+  { plug_all, FAULTS_ABSENCE, { 4, 4, 2 } },
+  { cut_power_of_members, FAULTS_ABSENCE, { 1, 1, 8 } },
+  { end_daemon, FAULTS_ABSENCE, { 1, 1, 5 } },
+  { cut_cables, FAULTS_NETWORK, { 2, 2, 8 } },
+  { reset_connections, FAULTS_NETWORK, { 4, 4, 4 } },
+  { make_messages_late, FAULTS_NETWORK, { 0, 0, 3 } },
+  { stop_process, FAULTS_NETWORK, { 0, 0, 4 } },
+  { suspend, FAULTS_NETWORK, { 0, 0, 4 } },
+  { set_clock, FAULTS_CLOCK, { 8, 8, 0 } },
+  { .run = NULL },
+};

@@ -1,0 +1,44 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See inside.h. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "dm-log/log-private.h"
+#include "dm-mirror/members-private.h"
+#include "dm-sum/sum-private.h"
+#include "inside.h"
+#include "system/fiber.h"
+#include "volume/volume-private.h"
+
+/* The smallest cache that integrity-cache= allows would hold all checksums of these volumes. */
+void
+inside_tune (struct volume *volume, bool wide)
+{
+  if (wide)
+    volume_log (volume)->wide.often = pick (1, 3);
+  if (volume->sums != NULL && chance (50))
+    volume->sums->max_pages = pick (1, 2);
+}
+
+/* The status, 'fail' and clients need that lock. */
+static void
+check_locks (const char *why)
+{
+  const struct sim_process *p = sim_process ();
+
+  if (p != NULL && p->short_lock != NULL && sim_holds (p->short_lock) && strcmp (why, "lock") != 0)
+    sim_fail ("the lock of the legs' states is held during a wait for %s", why);
+}
+
+void
+inside_watch (struct volume *volume)
+{
+  sim_before_wait = check_locks;
+  sim_process ()->short_lock = volume != NULL ? &volume_mirror (volume)->members->lock : NULL;
+}

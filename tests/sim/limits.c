@@ -1,0 +1,550 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* When the exceptions begin and end: see limits.h. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "logs.h"
+#include "oracle.h"
+
+/* For so long after its last write, a block of a whole mirror is in the recent set (E7). */
+#define RECENT (65 * SECOND)
+
+/* So long the state file may lag behind a change of the members. */
+#define STATE_LAG SECOND
+
+struct block blocks[MAX_BLOCKS];
+
+static struct {
+  bool has_lies;
+  bool is_recovering;  /* from a crash */
+  bool has_journal;    /* that lists all writes since the last flush (E4) */
+  uint64_t whole_at;   /* when the mirror was last known to be whole */
+  uint32_t flushed;    /* tick at which the last good flush began */
+  uint32_t sums_since; /* tick from which writes get checksums, or 0 */
+  uint64_t changed_at; /* when the members last changed */
+  uint64_t generation; /* of the log, then */
+  bool state_lags, has_crashed;
+  struct log_view newest;             /* that any copy has had */
+  enum limit rollback, may_roll_back; /* the second during a start */
+} limits;
+
+void
+limit_use (enum limit limit)
+{
+  switch (limit) {
+#define X(number, name, is_reported, title)                                                        \
+  case number:                                                                                     \
+    sim_count ("limit " #number ": " title);                                                       \
+    break;
+    LIMITS (X)
+#undef X
+  default:
+    g_assert_not_reached ();
+  }
+}
+
+bool
+limit_is_reported (enum limit limit)
+{
+#define X(number, name, is_reported, title) [number] = (is_reported),
+  static const bool table[LIMIT_END] = { LIMITS (X) };
+#undef X
+
+  return table[limit];
+}
+
+void
+limits_reset (void)
+{
+  memset (&limits, 0, sizeof limits);
+  for (uint32_t b = 0; b < world.most_blocks; b++)
+    blocks[b] = (struct block){ .is_bare = true };
+}
+
+/*----------------------------------------------------------------------
+ * What the members have
+ */
+
+const unsigned char *
+leg_block (const struct member *m, uint32_t block)
+{
+  const struct sim_medium *leg = m->belongs ? member_leg (m) : NULL;
+
+  return leg != NULL ? medium_block (leg, leg->leg->offset / BLOCK + block) : NULL;
+}
+
+bool
+leg_has_right (const struct member *m, uint32_t block)
+{
+  const struct sim_medium *leg = m->belongs ? member_leg (m) : NULL;
+
+  return leg != NULL && !medium_is_bad (leg, leg->leg->offset / BLOCK + block) &&
+         versions_match (block, leg_block (m, block));
+}
+
+unsigned int
+count_right (uint32_t block, const struct member *without)
+{
+  unsigned int n = 0;
+
+  FOR_EACH_MEMBER (m)
+    n += m != without && m->leg_since != 0 && leg_has_right (m, block);
+  return n;
+}
+
+/* Durably, and no leg is about to lie. */
+static bool
+is_right_everywhere (uint32_t block)
+{
+  FOR_EACH_MEMBER (m) {
+    const struct sim_medium *leg = m->belongs ? member_leg (m) : NULL;
+
+    if (leg != NULL &&
+        (!leg_has_right (m, block) || medium_is_dirty (leg, leg->leg->offset / BLOCK + block)))
+      return false;
+  }
+  return versions_is_flushed (block);
+}
+
+/* The members whose checksums are surely current, and can be read. */
+static unsigned int
+usable_sums (void)
+{
+  unsigned int set = 0;
+
+  FOR_EACH_MEMBER (m)
+    set |= (m->copies_since != 0) << (m - world.members);
+  return set;
+}
+
+/* A leg in sync has kept its cache, and knows what was written. */
+static bool
+has_witness_of_writes (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->leg_since != 0 && !m->has_lost_cache && m->kind != MEMBER_EXPORT)
+      return true;
+  return false;
+}
+
+static bool
+is_journal_destroyed (void)
+{
+  bool is_damaged = false;
+
+  FOR_EACH_MEMBER (m) {
+    if (m->copies_since != 0 && !m->has_bad_journal)
+      return false;
+    is_damaged |= m->has_bad_journal;
+  }
+  return is_damaged;
+}
+
+static bool
+is_recent (const struct block *block)
+{
+  return block->written != 0 && block->written_at + RECENT > limits.whole_at;
+}
+
+/*----------------------------------------------------------------------
+ * Exceptions for a block
+ */
+
+static void
+excuse (uint32_t b, enum limit limit)
+{
+  if (blocks[b].excuse == limit || (blocks[b].excuse != LIMIT_NONE && limit_is_reported (limit)))
+    return;
+  sim_trace ("oracle: limit %d holds for block %u", limit, b);
+  blocks[b].excuse = limit;
+}
+
+/* E7.  The leg that knows the recent set may fail before it has been asked. */
+static bool
+is_doubted_after_crash (uint32_t b)
+{
+  const struct block *block = &blocks[b];
+
+  if (!limits.is_recovering || !block->was_dirty)
+    return false;
+  if (!has_witness_of_writes ())
+    return true;
+  if (limits.has_journal && status_is_whole ())
+    return !versions_is_flushed (b);
+  return is_recent (block);
+}
+
+void
+limits_review_block (uint32_t b, const struct member *misread)
+{
+  struct block *block = &blocks[b];
+
+  block->is_doubted |= is_doubted_after_crash (b);
+  if (block->garbled != 0 && (usable_sums () & ~block->garbled) == 0)
+    block->is_bare = block->is_destroyed = true;
+  if (block->is_doubted && limits.is_recovering && is_recent (block) && is_journal_destroyed () &&
+      !is_right_everywhere (b)) {
+    block->is_lied = true;
+    excuse (b, LIMIT_SUMS_DESTROYED);
+  }
+  block->is_lied |= block->is_edited && !status_has_other (NULL);
+  if (!block->is_lied && !block->is_bad && !block->is_edited)
+    return;
+
+  const bool is_lost = count_right (b, misread) == 0;
+
+  block->was_lost |= is_lost;
+  if (block->is_lied && block->is_bare)
+    excuse (b, block->is_destroyed ? LIMIT_SUMS_DESTROYED : LIMIT_NO_CHECKSUM);
+  else if (block->is_lied && block->is_doubted && (is_lost || !versions_is_flushed (b)))
+    excuse (b, LIMIT_DOUBT);
+  else if (block->is_lied && usable_sums () == 0)
+    excuse (b, LIMIT_SUMS_UNUSABLE);
+}
+
+void
+oracle_review (void)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    limits_review_block (b, NULL);
+}
+
+enum limit
+limits_excuse (uint32_t b, uint32_t begun)
+{
+  const struct block *block = &blocks[b];
+
+  if (limits_rollback () != LIMIT_NONE)
+    return limits_rollback ();
+  return block->excuse == LIMIT_NONE && block->last_ended > begun ? block->last : block->excuse;
+}
+
+/*----------------------------------------------------------------------
+ * Faults
+ */
+
+void
+oracle_lie (uint32_t b)
+{
+  limits.has_lies = blocks[b].is_lied = true;
+  blocks[b].leg_changed = tick ();
+  limits_review_block (b, NULL);
+}
+
+void
+oracle_edit (uint32_t b)
+{
+  limits.has_lies = blocks[b].is_edited = true;
+  limits_review_block (b, NULL);
+}
+
+void
+oracle_bad_block (uint32_t b)
+{
+  limits.has_lies = blocks[b].is_bad = true;
+  blocks[b].leg_changed = tick ();
+  limits_review_block (b, NULL);
+}
+
+bool
+oracle_has_lies (void)
+{
+  return limits.has_lies;
+}
+
+void
+oracle_garble (const struct member *m, uint32_t first, uint32_t end)
+{
+  limits.has_lies = true;
+  for (uint32_t b = first; b < MIN (end, world.most_blocks); b++)
+    blocks[b].garbled |= 1U << (m - world.members);
+  oracle_review ();
+}
+
+void
+oracle_sums_mended (void)
+{
+  for (uint32_t b = 0; b < world.most_blocks; b++)
+    blocks[b].garbled = 0;
+  FOR_EACH_MEMBER (m)
+    m->has_bad_journal = false;
+}
+
+void
+oracle_drop_sums (void)
+{
+  limits.sums_since = 0;
+  for (uint32_t b = 0; b < world.most_blocks; b++) {
+    blocks[b].is_bare = true;
+    blocks[b].is_destroyed = false;
+  }
+  oracle_review ();
+}
+
+/*----------------------------------------------------------------------
+ * Requests
+ */
+
+static bool
+covers (const struct request *r, uint32_t b)
+{
+  return r->sector <= b * BLOCK_SECTORS && (b + 1) * BLOCK_SECTORS <= r->sector + r->count;
+}
+
+void
+limits_write_begin (const struct request *write)
+{
+  FOR_EACH_BLOCK (b, write) {
+    blocks[b].written = write->begun;
+    blocks[b].written_at = sim_now;
+  }
+}
+
+/* The block has a new content for good. */
+static void
+renew (uint32_t b)
+{
+  struct block *block = &blocks[b];
+
+  if (block->excuse != LIMIT_NONE) {
+    block->last = block->excuse;
+    block->last_ended = tick ();
+  }
+  block->excuse = LIMIT_NONE;
+  block->last_lost = block->was_lost ? tick () : block->last_lost;
+  block->is_reported = block->was_lost = block->was_misread = block->was_outvoted = false;
+  block->rewritten = 0;
+  block->is_bare &= limits.sums_since == 0 || block->garbled != 0;
+  block->is_destroyed &= block->is_bare;
+  if (is_right_everywhere (b))
+    block->is_lied = block->is_bad = block->is_edited = false;
+  limits_review_block (b, NULL);
+}
+
+void
+limits_write_end (const struct request *write, bool ok)
+{
+  FOR_EACH_BLOCK (b, write) {
+    struct block *block = &blocks[b];
+
+    block->written = tick ();
+    block->written_at = sim_now;
+    block->is_doubted |= !ok;
+    if (ok && covers (write, b) && block->leg_changed < write->begun &&
+        (limits.sums_since < write->begun || !block->is_bare))
+      block->rewritten = block->written;
+    limits_review_block (b, NULL);
+  }
+}
+
+void
+limits_flushed (uint32_t begun)
+{
+  limits.flushed = MAX (limits.flushed, begun);
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].rewritten != 0 && blocks[b].rewritten < begun &&
+        blocks[b].leg_changed < blocks[b].rewritten)
+      renew (b);
+}
+
+void
+limits_loss (void)
+{
+  for (uint32_t b = 0; b < world.blocks; b++) {
+    blocks[b].is_doubted |= blocks[b].written > limits.flushed || versions_is_being_written (b);
+    blocks[b].rewritten = 0;
+  }
+  oracle_review ();
+}
+
+/*----------------------------------------------------------------------
+ * Going back as a whole
+ */
+
+void
+oracle_note_logs (void)
+{
+  FOR_EACH_MEMBER (m) {
+    const struct log_view view = logs_read (m, false);
+
+    if (logs_is_newer (&view, &limits.newest))
+      limits.newest = view;
+  }
+}
+
+static bool
+lacks_flushed_data (const struct member *m)
+{
+  for (uint32_t b = 0; leg_block (m, 0) != NULL && b < world.blocks; b++)
+    if (!versions_may_match (b, leg_block (m, b)))
+      return true;
+  return false;
+}
+
+/* On machines, any may be out of reach by the time that the start asks it. */
+static enum limit
+find_rollback_of_machines (void)
+{
+  unsigned int restored = 0, others = 0;
+
+  FOR_EACH_MEMBER (m) {
+    restored += m->belongs && m->is_restored;
+    others += m->belongs && !m->is_restored && m->copies_since == 0;
+  }
+  return restored > 0 && restored + others > 1 ? LIMIT_RESTORED : LIMIT_NONE;
+}
+
+/* No copy of the log that is there is the newest, and the best of them goes with old data. */
+static enum limit
+find_rollback (const struct server *s)
+{
+  bool is_restored = false, lacks_data = false;
+
+  if (world.setup == SETUP_MACHINES)
+    return find_rollback_of_machines ();
+  FOR_EACH_MEMBER (m) {
+    const struct log_view view = logs_read (m, false);
+
+    if (!m->belongs || !member_is_present (m))
+      continue;
+    if (view.is_valid && !logs_is_newer (&limits.newest, &view) && m->troubled_until <= sim_now &&
+        !m->is_meddled)
+      return LIMIT_NONE;
+    is_restored |= m->is_restored;
+    lacks_data |= lacks_flushed_data (m);
+  }
+  if (!lacks_data || status_has_other (NULL))
+    return LIMIT_NONE;
+  if (s->start.degraded)
+    return LIMIT_DEGRADED;
+  if (is_restored && (!world.is_named || limits.has_crashed))
+    return LIMIT_RESTORED;
+  return world.is_named && limits.state_lags ? LIMIT_STATE_LAGS : LIMIT_NONE;
+}
+
+enum limit
+limits_rollback (void)
+{
+  return limits.rollback != LIMIT_NONE ? limits.rollback : limits.may_roll_back;
+}
+
+/*----------------------------------------------------------------------
+ * Servers
+ */
+
+/* Any copy that is there may rule. */
+static void
+note_dirty_chunks (void)
+{
+  FOR_EACH_MEMBER (m) {
+    const struct log_view view = logs_read (m, false);
+    const bool may_rule = m->belongs && (m->copies_since != 0 || !status_has_other (NULL) ||
+                                         view.generation >= limits.newest.generation);
+
+    for (uint32_t b = 0; view.is_valid && may_rule && b < world.blocks; b++)
+      if (logs_is_dirty (&view, b))
+        limits.is_recovering = blocks[b].was_dirty = true;
+  }
+}
+
+void
+limits_start (const struct server *s)
+{
+  oracle_note_logs ();
+  note_dirty_chunks ();
+  limits.may_roll_back = find_rollback (s);
+  if (limits.may_roll_back != LIMIT_NONE)
+    sim_trace ("oracle: limit %d holds for this start", limits.may_roll_back);
+  oracle_review ();
+}
+
+void
+limits_started (const struct server *s, bool ok)
+{
+  if (ok && limits.rollback == LIMIT_NONE && !s->start.readonly)
+    limits.rollback = limits.may_roll_back;
+  if (!ok || !s->start.readonly)
+    limits.may_roll_back = LIMIT_NONE;
+  if (ok && world.setup == SETUP_MACHINES)
+    note_dirty_chunks ();
+  limits.changed_at = sim_now;
+  oracle_review ();
+}
+
+void
+limits_end (const struct server *s, bool in_order)
+{
+  if (s->start.readonly || s->start.copy != NULL) {
+    limits.may_roll_back = LIMIT_NONE;
+    return;
+  }
+  oracle_note_logs ();
+  if (s->serving == 0)
+    limits_started (s, true);
+  if (status_is_whole () && !limits.is_recovering)
+    limits.whole_at = sim_now;
+  limits.has_journal = world.setup != SETUP_MACHINES && !limits.is_recovering && s->serving != 0;
+  limits.has_crashed = !in_order;
+  limits.state_lags = !in_order && (sim_now < limits.changed_at + STATE_LAG ||
+                                    limits.newest.generation != limits.generation);
+  for (uint32_t b = 0; b < world.blocks; b++) {
+    blocks[b].requests = 0;
+    blocks[b].rewritten = 0;
+  }
+  note_dirty_chunks ();
+  oracle_review ();
+}
+
+static bool
+is_calm (const struct dm_mirror_status *status)
+{
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if (status->legs[i].unflushed)
+      return false;
+  FOR_EACH_MEMBER (m)
+    if (m->leg_since != 0)
+      return !status->reconciling && status->refusing == NULL && usable_sums () != 0;
+  return false;
+}
+
+void
+limits_status (const struct dm_mirror_status *status, bool is_whole)
+{
+  const bool calm = is_calm (status);
+
+  oracle_note_logs ();
+  if (limits.newest.generation != limits.generation)
+    limits.changed_at = sim_now;
+  limits.generation = limits.newest.generation;
+  if (world.integrity && status->integrity && is_whole && limits.sums_since == 0)
+    limits.sums_since = tick ();
+  oracle_review ();
+  limits.is_recovering &= !calm;
+  if (is_whole)
+    limits.whole_at = sim_now;
+  for (uint32_t b = 0; calm && b < world.blocks; b++) {
+    struct block *block = &blocks[b];
+
+    block->was_dirty = false;
+    if (block->requests > 0 || block->excuse != LIMIT_NONE || block->was_lost)
+      continue;
+    block->is_doubted &= status->to_sum != 0 || !versions_is_flushed (b);
+    if (is_whole && limits.sums_since != 0 && !block->is_bad && block->garbled == 0)
+      block->is_bare = block->is_destroyed = false;
+    if ((block->is_lied || block->is_edited || block->is_bad) && is_right_everywhere (b))
+      block->is_lied = block->is_edited = block->is_bad = false;
+  }
+}
+
+void
+oracle_note_whole (void)
+{
+  if (!limits.is_recovering)
+    limits.whole_at = sim_now;
+}

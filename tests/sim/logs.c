@@ -1,0 +1,54 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See logs.h. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "dm-log/log-format.h"
+#include "logs.h"
+
+static const unsigned char *
+block_of (const struct sim_medium *log, uint64_t offset, unsigned int block, bool stable)
+{
+  return (stable ? medium_stable_block : medium_block) (log, offset / BLOCK + block);
+}
+
+struct log_view
+logs_read (const struct member *m, bool stable)
+{
+  static struct log_super super;
+  uint64_t offset, sequence, words[LOG_BLOCK_WORDS];
+  const struct sim_medium *log = member_log (m, &offset);
+  g_autoptr (GChecksum) checksum = g_checksum_new (G_CHECKSUM_SHA256);
+  struct log_view view = { .is_valid = false };
+  unsigned char uuid[LOG_UUID];
+  char text[LOG_UUID_STRING];
+
+  for (unsigned int i = 0; log != NULL && i < 2; i++) {
+    if (log_decode_super (block_of (log, offset, LOG_SUPER_AT + i, stable), &super, checksum) !=
+        LOG_VALID)
+      continue;
+
+    const struct log_view one = { true, super.generation, super.sequence, { 0 } };
+
+    log_uuid_string (super.uuid, text);
+    if (strcmp (text, world.uuid) == 0 && logs_is_newer (&one, &view)) {
+      view = one;
+      memcpy (uuid, super.uuid, sizeof uuid);
+    }
+  }
+  if (!view.is_valid)
+    return view;
+  if (log_decode_map (block_of (log, offset, LOG_DIRTY_AT, stable), uuid,
+                      (struct log_place){ .type = LOG_DIRTY }, words, &sequence,
+                      checksum) == LOG_VALID)
+    memcpy (view.dirty, words, sizeof view.dirty);
+  else
+    memset (view.dirty, 0xff, sizeof view.dirty);
+  return view;
+}

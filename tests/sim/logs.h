@@ -1,0 +1,38 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What the copies of the log say, as 'dmioctl log' would show it: read from the media with the
+ * product's decoder, but with none of its logic.
+ */
+
+#ifndef DMIO_SIM_LOGS_H
+#define DMIO_SIM_LOGS_H
+
+#include "world.h"
+
+struct log_view {
+  bool is_valid; /* it is one of this mirror */
+  uint64_t generation, sequence;
+  uint64_t dirty[MAX_BLOCKS / 16 / 64]; /* chunks; all, if the bitmap is damaged */
+};
+
+/* STABLE: what a power cut would leave. */
+extern struct log_view logs_read (const struct member *m, bool stable);
+
+static inline bool
+logs_is_dirty (const struct log_view *view, uint32_t block)
+{
+  const uint32_t chunk = block / world.chunk_blocks;
+
+  return view->dirty[chunk / 64] >> chunk % 64 & 1;
+}
+
+static inline bool
+logs_is_newer (const struct log_view *a, const struct log_view *b)
+{
+  return a->generation != b->generation ? a->generation > b->generation : a->sequence > b->sequence;
+}
+
+#endif /* DMIO_SIM_LOGS_H */

@@ -1,0 +1,756 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What a user of a mirror was promised, with the exceptions of limits.h.
+ *
+ * - A read returns what was last written, also on a server that has been taken over (R1, R2, Q6).
+ * - What is acknowledged is on each leg in sync; after a flush or with FUA, durably (W3, W5).
+ * - A leg is written only where the log is durably dirty, and legs are equal elsewhere (W1, W2).
+ * - A loss of writes is announced, and the next flush of each client fails (F1, Q3).
+ * - No leg that has a block right gets something else written there (E2, E6).
+ * - A block that is served or copied without its checksum is reported with its place (E8).
+ * - A leg is not written what it has already (E1, E9).
+ * - Requests and starts succeed while enough members work.  On machines the others wait (Q2).
+ * - A full file system stops only writes that need room (E10).
+ * - There is no false alarm.  After a scrub all legs have a block right if any had, or it is
+ * listed.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "logs.h"
+#include "oracle.h"
+
+/* A report may come so much later than what it is about. */
+#define REPORT_DELAY (15 * SECOND)
+
+/* Of Q3: after that, a client that returns is not told of a loss. */
+#define RECONNECT_WINDOW (100 * SECOND)
+
+static struct {
+  bool has_silent_loss; /* older data was read, and no loss has been announced yet */
+  uint32_t silent_since;
+  uint64_t ended_at;     /* when the last server did */
+  uint64_t legs_written; /* bytes, before a start */
+} oracle;
+
+void
+oracle_reset (void)
+{
+  memset (&oracle, 0, sizeof oracle);
+  versions_reset ();
+  limits_reset ();
+}
+
+static void
+lose_unflushed (void)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    versions_lose (b);
+}
+
+static bool
+is_suspect (uint32_t b)
+{
+  return blocks[b].is_lied || blocks[b].is_bad || blocks[b].is_edited;
+}
+
+/*----------------------------------------------------------------------
+ * Reports
+ */
+
+/* The block is served or copied wrong.  False if no exception allows that. */
+static bool
+let_pass (uint32_t b, uint32_t begun)
+{
+  const enum limit limit = limits_excuse (b, begun);
+
+  if (limit == LIMIT_NONE)
+    return false;
+  limit_use (limit);
+  if (limit_is_reported (limit) && limit == blocks[b].excuse && !blocks[b].is_reported &&
+      blocks[b].owed_since == 0)
+    blocks[b].owed_since = sim_now;
+  return true;
+}
+
+static void
+note_report (uint64_t offset, uint64_t end)
+{
+  for (uint64_t b = offset / BLOCK; b * BLOCK < end && b < world.blocks; b++) {
+    blocks[b].is_reported = true;
+    blocks[b].owed_since = 0;
+  }
+}
+
+static void
+read_places (const char *text)
+{
+  const char *at = strstr (text, " bytes at offset "),
+             *between = strstr (text, " between offsets ");
+  char *end;
+
+  if (between != NULL) {
+    const uint64_t first = g_ascii_strtoull (between + strlen (" between offsets "), &end, 10);
+
+    note_report (first, g_ascii_strtoull (end + strlen (" and "), NULL, 10));
+  }
+  else if (at != NULL) {
+    const uint64_t offset = g_ascii_strtoull (at + strlen (" bytes at offset "), NULL, 10);
+
+    while (at > text && g_ascii_isdigit (at[-1]))
+      at--;
+    note_report (offset, offset + g_ascii_strtoull (at, NULL, 10));
+  }
+}
+
+static void
+demand_reports (uint64_t before)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].owed_since != 0 && blocks[b].owed_since <= before &&
+        limit_is_reported (blocks[b].excuse))
+      sim_fail ("wrong data in silence: block %u was served or copied wrong (limit %d), and no "
+                "event names it",
+                b, blocks[b].excuse);
+}
+
+void
+oracle_notice (struct server *s, const struct notice *notice)
+{
+  bool has_trouble = oracle_has_lies () || world.num_servers > 1;
+
+  FOR_EACH_MEMBER (m)
+    has_trouble |= m->troubled_until != 0 || m->has_bad_journal;
+  switch (notice->kind) {
+  case NOTICE_WRITES_LOST:
+    sim_count ("a loss is announced");
+    if (!has_trouble)
+      sim_fail ("false alarm: %s", notice->message);
+    s->losses++;
+    s->has_told = oracle.has_silent_loss = false;
+    lose_unflushed ();
+    limits_loss ();
+    break;
+  case NOTICE_LEG_WRONG:
+  case NOTICE_DATA_LOST:
+  case NOTICE_SCRUB_DIFFERENCE:
+    if (!oracle_has_lies () && limits_rollback () == LIMIT_NONE)
+      sim_fail ("false alarm: %s", notice->message);
+    break;
+  case NOTICE_LEG_FAILED:
+    if (!has_trouble)
+      sim_fail ("false alarm: %s", notice->message);
+    break;
+  default:
+    if (strcmp (notice_name (notice->kind), "data-unverified") == 0 ||
+        notice->kind == NOTICE_DATA_CHOSEN)
+      read_places (notice->message);
+  }
+}
+
+/*----------------------------------------------------------------------
+ * What the mirror does to the legs
+ */
+
+static void
+check_intent (const struct member *m, uint32_t b)
+{
+  if (m->leg_since == 0 || server_current () == NULL || server_current ()->is_contested)
+    return;
+  FOR_EACH_MEMBER (copy) {
+    if (copy->copies_since == 0)
+      continue;
+
+    const struct log_view view = logs_read (copy, true);
+
+    if (view.is_valid && !logs_is_dirty (&view, b))
+      sim_fail ("W1: block %u of %s is written, and is not durably dirty on member %u", b,
+                member_leg (m)->name, (unsigned int)(copy - world.members));
+  }
+}
+
+static bool
+do_two_agree_wrongly (uint32_t b)
+{
+  FOR_EACH_MEMBER (m)
+    for (const struct member *other = world.members; other < m; other++)
+      if (leg_block (m, b) != NULL && leg_block (other, b) != NULL && !leg_has_right (m, b) &&
+          memcmp (leg_block (m, b), leg_block (other, b), BLOCK) == 0)
+        return true;
+  return false;
+}
+
+/* Even without a checksum, two legs in sync that agree are not overruled by one (E2, E8). */
+static bool
+is_kept_by_majority (const struct member *m, uint32_t b)
+{
+  return m->leg_since != 0 && count_right (b, NULL) >= 2 && !blocks[b].was_misread &&
+         !blocks[b].was_lost && !blocks[b].was_outvoted && !do_two_agree_wrongly (b) &&
+         versions_is_flushed (b) && limits_rollback () == LIMIT_NONE;
+}
+
+static void
+check_overwrite (const struct member *m, uint32_t b, const unsigned char *data)
+{
+  if (!versions_is_certain (b, tick ()) || !leg_has_right (m, b) || versions_may_match (b, data))
+    return;
+  if (m->leg_since == 0 && count_right (b, m) > 0 && !is_suspect (b))
+    return; /* a late write, or one that a newer will follow */
+  if (is_kept_by_majority (m, b) || !let_pass (b, tick ()))
+    sim_fail ("lost copy: %s has block %u right, and gets %u written there", member_leg (m)->name,
+              b, versions_decode (data, b * BLOCK_SECTORS));
+  blocks[b].was_outvoted = true;
+}
+
+static void
+check_need (const struct member *m, const struct sim_medium *leg, uint32_t b)
+{
+  if (g_getenv ("NOBYTES") || m->kind == MEMBER_EXPORT || m->may_be_rewritten || is_suspect (b) ||
+      versions_is_being_written (b) || !versions_is_certain (b, tick ()) ||
+      medium_is_dirty (leg, leg->leg->offset / BLOCK + b) || !versions_is_flushed (b) ||
+      limits_rollback () != LIMIT_NONE)
+    return;
+  sim_fail ("bytes: block %u is written to %s, which has it (E1, E9)", b, leg->name);
+}
+
+static bool
+lose_write (struct sim_medium *leg, uint32_t b)
+{
+  sim_trace ("%s: loses the write of block %u", leg->name, b);
+  sim_count ("a leg loses a write");
+  leg->leg->loses = 0;
+  blocks[b].was_misread = true;
+  oracle_lie (b);
+  limits_review_block (b, member_of (leg));
+  return false;
+}
+
+bool
+sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const void *data)
+{
+  if (offset < leg->leg->offset || offset - leg->leg->offset >= (uint64_t)world.blocks * BLOCK)
+    return true;
+
+  const uint32_t b = (offset - leg->leg->offset) / BLOCK;
+  const struct member *m = member_of (leg);
+  const unsigned char *old = medium_block (leg, offset / BLOCK);
+  const bool is_new = memcmp (old + offset % BLOCK, data, length) != 0;
+  unsigned char block[BLOCK];
+
+  blocks[b].written = tick ();
+  blocks[b].written_at = sim_now;
+  if (m == NULL || !m->belongs || world.uuid[0] == '\0')
+    return true;
+  if (!is_new && length == BLOCK && !memory_is_zero (data, BLOCK))
+    check_need (m, leg, b);
+  if (!is_new)
+    return true;
+  memcpy (block, old, BLOCK);
+  memcpy (block + offset % BLOCK, data, length);
+  check_intent (m, b);
+  check_overwrite (m, b, block);
+  return leg->leg->loses != b + 1 || lose_write (leg, b);
+}
+
+void
+sim_on_read (struct sim_medium *leg, uint64_t offset, uint64_t length, void *data)
+{
+  const uint32_t b = leg->leg->misread - 1;
+  const uint64_t at = leg->leg->offset + (uint64_t)b * BLOCK;
+
+  if (leg->leg->misread == 0 || at - offset >= length)
+    return;
+  sim_trace ("%s: misreads block %u", leg->name, b);
+  sim_count ("a leg returns wrong data once");
+  leg->leg->misread = 0;
+  versions_encode ((char *)data + (at - offset), GARBAGE + tick (), b * BLOCK_SECTORS);
+  blocks[b].was_misread = true;
+  oracle_lie (b);
+  limits_review_block (b, member_of (leg));
+}
+
+/* Legs in sync have the same in the block.  STABLE: after a power cut, too. */
+static void
+check_equal (uint32_t b, bool stable, const char *when)
+{
+  const unsigned char *first = NULL;
+
+  if (is_suspect (b) || limits_excuse (b, tick ()) != LIMIT_NONE || versions_is_being_written (b))
+    return;
+  FOR_EACH_MEMBER (m) {
+    const struct sim_medium *leg = m->leg_since != 0 ? member_leg (m) : NULL;
+
+    if (leg == NULL)
+      continue;
+
+    const unsigned char *data =
+      (stable ? medium_stable_block : medium_block) (leg, leg->leg->offset / BLOCK + b);
+
+    if (first != NULL && first != data && memcmp (first, data, BLOCK) != 0)
+      sim_fail ("wrong data: legs in sync differ in block %u, %s", b, when);
+    if (!versions_may_match (b, data))
+      sim_fail ("wrong data: %s is in sync and lacks block %u, %s", leg->name, b, when);
+    first = data;
+  }
+}
+
+static void
+check_clean_chunks (void)
+{
+  FOR_EACH_MEMBER (copy) {
+    const struct log_view view = logs_read (copy, true);
+
+    for (uint32_t b = 0; copy->copies_since != 0 && view.is_valid && b < world.blocks; b++)
+      if (!logs_is_dirty (&view, b) && blocks[b].written != 0)
+        check_equal (b, true, "whose chunk is clean (W2)");
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Requests
+ */
+
+static bool
+is_out_of_room (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->was_full)
+      return true;
+  return false;
+}
+
+/* On machines, only errors of disks can end a request that does not succeed. */
+static void
+judge_failure (const struct request *r, struct answer answer, const char *what)
+{
+  bool has_errors = world.setup != SETUP_MACHINES || r->server->is_stopping || oracle_has_lies ();
+
+  if (limits_rollback () != LIMIT_NONE)
+    return;
+  if (status_suffices (r->server, r->begun))
+    sim_fail ("a %s of %u+%u %s, although enough members work", what, r->sector, r->count,
+              answer.is_given_up ? "waits for ever" : "fails");
+  FOR_EACH_MEMBER (m)
+    has_errors |= m->has_had_errors;
+  if (!has_errors && !answer.is_given_up && !r->server->is_contested)
+    sim_fail ("Q2: a %s of %u+%u fails instead of waiting", what, r->sector, r->count);
+  limit_use (LIMIT_TOO_FEW);
+}
+
+void
+oracle_write_begin (struct request *write)
+{
+  write->begun = tick ();
+  FOR_EACH_SERVER (s)
+    write->is_void |= s->has_written && s->serving > write->server->serving;
+  if (write->is_void)
+    return;
+  write->losses = write->server->losses;
+  FOR_EACH_BLOCK (b, write)
+    blocks[b].requests++;
+  versions_write_begin (write);
+  limits_write_begin (write);
+}
+
+static void
+check_written (const struct request *write, uint32_t b)
+{
+  if (is_suspect (b) || limits_excuse (b, write->begun) != LIMIT_NONE)
+    return;
+  FOR_EACH_MEMBER (m) {
+    const struct sim_medium *leg = m->leg_since != 0 ? member_leg (m) : NULL;
+
+    if (leg == NULL || m->leg_since > write->begun)
+      continue;
+
+    const uint64_t at = leg->leg->offset / BLOCK + b;
+
+    for (uint32_t s = MAX (write->sector, b * BLOCK_SECTORS);
+         s < MIN (write->sector + write->count, (b + 1) * BLOCK_SECTORS); s++) {
+      const size_t within = s % BLOCK_SECTORS * SECTOR;
+
+      if (!versions_allow (s, versions_decode (medium_block (leg, at) + within, s), tick ()) ||
+          !versions_may_return (s, versions_decode (medium_stable_block (leg, at) + within, s)))
+        sim_fail ("wrong data: %s is in sync, and lacks sector %u of a write that is "
+                  "acknowledged (W3)",
+                  leg->name, s);
+    }
+  }
+}
+
+/* One to a part of a block has to read the rest (I5). */
+static bool
+may_fail_to_merge (const struct request *write)
+{
+  FOR_EACH_BLOCK (b, write)
+    if ((b * BLOCK_SECTORS < write->sector ||
+         (b + 1) * BLOCK_SECTORS > write->sector + write->count) &&
+        (blocks[b].was_lost || limits_excuse (b, write->begun) != LIMIT_NONE ||
+         blocks[b].last_lost > write->begun))
+      return true;
+  return false;
+}
+
+void
+oracle_write_end (const struct request *write, struct answer answer, bool is_sure)
+{
+  FOR_EACH_SERVER (s)
+    if (answer.ok && s->serving > write->server->serving && s->serving < write->begun &&
+        !s->start.readonly && limits_rollback () == LIMIT_NONE)
+      sim_fail ("wrong data: a write succeeds on server %u after a takeover (T1)",
+                write->server->number);
+  if (write->is_void) {
+    sim_count ("a client of an old server is refused a write");
+    return;
+  }
+  versions_write_end (write, answer.ok && is_sure);
+  limits_write_end (write, answer.ok && is_sure);
+  write->server->has_written |= answer.ok;
+  FOR_EACH_BLOCK (b, write) {
+    blocks[b].requests -= blocks[b].requests > 0;
+    if (answer.ok && is_sure && !write->server->is_contested)
+      check_written (write, b);
+  }
+  if (answer.ok)
+    return;
+  if (may_fail_to_merge (write))
+    limit_use (LIMIT_NO_GOOD_LEG);
+  else if (answer.error == ENOSPC && is_out_of_room () && write->allocates)
+    sim_count ("a write gets ENOSPC");
+  else if (write->losses == write->server->losses)
+    judge_failure (write, answer, "write");
+}
+
+void
+oracle_read_begin (struct request *read)
+{
+  read->begun = tick ();
+  FOR_EACH_BLOCK (b, read)
+    blocks[b].requests++;
+}
+
+/* The mirror may find out that writes are lost only after it has served what was before them. */
+static void
+judge_older_data (const struct request *read, uint32_t b)
+{
+  sim_trace ("oracle: block %u has gone back", b);
+  limit_use (LIMIT_UNFLUSHED);
+  if (!oracle.has_silent_loss)
+    oracle.silent_since = tick ();
+  oracle.has_silent_loss |= !is_suspect (b) || !blocks[b].is_doubted;
+  versions_lose (b);
+}
+
+static void
+judge_sector (const struct request *read, uint32_t sector, uint32_t value)
+{
+  const uint32_t b = sector / BLOCK_SECTORS;
+
+  if (versions_allow (sector, value, read->begun)) {
+    if (!read->server->is_contested && !read->server->start.readonly && status_has_other (NULL) &&
+        limits_excuse (b, read->begun) == LIMIT_NONE)
+      versions_settle (sector, value, read->begun);
+  }
+  else if (versions_may_return (sector, value) && limits_excuse (b, read->begun) != LIMIT_NONE)
+    limit_use (LIMIT_UNFLUSHED);
+  else if (versions_may_return (sector, value) && !server_is_superseded (read->server) &&
+           (!status_has_other (NULL) || (is_suspect (b) && blocks[b].is_doubted)))
+    judge_older_data (read, b);
+  else if (!let_pass (b, read->begun))
+    sim_fail ("wrong data: server %u has %u in sector %u (block %u), whose versions are%s",
+              read->server->number, value, sector, b, versions_describe (sector));
+}
+
+static bool
+may_be_unreadable (const struct request *read)
+{
+  FOR_EACH_BLOCK (b, read)
+    if (blocks[b].was_lost || blocks[b].last_lost > read->begun ||
+        limits_excuse (b, read->begun) != LIMIT_NONE ||
+        (is_suspect (b) && !versions_is_certain (b, read->begun)))
+      return true;
+  return false;
+}
+
+void
+oracle_read_end (const struct request *read, struct answer answer, const unsigned char *data)
+{
+  for (uint32_t i = 0; answer.ok && data != NULL && i < read->count; i++)
+    judge_sector (read, read->sector + i, versions_decode (data + i * SECTOR, read->sector + i));
+  FOR_EACH_BLOCK (b, read) {
+    blocks[b].requests -= blocks[b].requests > 0;
+    if (answer.ok && blocks[b].is_lied && blocks[b].excuse == LIMIT_NONE)
+      sim_count ("a block is served right about which a leg has lied");
+  }
+  if (!answer.ok && may_be_unreadable (read))
+    limit_use (LIMIT_NO_GOOD_LEG);
+  else if (!answer.ok)
+    judge_failure (read, answer, "read");
+}
+
+void
+oracle_zeroes (const struct request *extent)
+{
+  for (uint32_t i = 0; i < extent->count; i++)
+    judge_sector (extent, extent->sector + i, 0);
+}
+
+void
+oracle_flush_end (const struct request *flush, struct answer answer, bool is_untold,
+                  bool is_excused)
+{
+  if (!answer.ok && !is_excused)
+    judge_failure (flush, answer, "flush");
+  if (!answer.ok)
+    return;
+  if (is_untold)
+    sim_fail ("wrong data: a flush succeeds for a client that has not heard of a loss (F1)");
+  if (oracle.has_silent_loss && oracle.silent_since < flush->begun)
+    sim_fail (
+      "wrong data: a flush succeeds, and no loss of acknowledged writes was announced (F1)");
+  if (server_is_superseded (flush->server) || flush->server->start.readonly)
+    return;
+  versions_flushed (flush->begun);
+  limits_flushed (flush->begun);
+  for (uint32_t b = 0; b < world.blocks; b++)
+    FOR_EACH_MEMBER (m) {
+      const struct sim_medium *leg =
+        m->leg_since != 0 && blocks[b].written != 0 ? member_leg (m) : NULL;
+
+      if (leg != NULL && m->leg_since < flush->begun && !is_suspect (b) &&
+          limits_excuse (b, flush->begun) == LIMIT_NONE &&
+          !versions_may_match (b, medium_stable_block (leg, leg->leg->offset / BLOCK + b)))
+        sim_fail ("wrong data: %s is in sync, and block %u is not durable there after a flush",
+                  leg->name, b);
+    }
+}
+
+/*----------------------------------------------------------------------
+ * Servers
+ */
+
+static uint64_t
+count_legs_written (void)
+{
+  uint64_t n = 0;
+
+  for (uint32_t b = 0; b < world.blocks; b++)
+    n = MAX (n, blocks[b].written);
+  return n;
+}
+
+void
+oracle_start (struct server *s)
+{
+  s->begun = tick ();
+  oracle.legs_written = count_legs_written ();
+  if (world.setup == SETUP_MACHINES && server_current () == NULL &&
+      sim_now > oracle.ended_at + RECONNECT_WINDOW && !status_has_other (NULL))
+    lose_unflushed ();
+  limits_start (s);
+}
+
+static bool
+has_undecided_block (void)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].excuse != LIMIT_NONE || blocks[b].was_lost)
+      return true;
+  return false;
+}
+
+static void
+judge_refusal (const struct server *s, const char *error)
+{
+  bool is_alone = true, is_missing = false, has_errors = false;
+
+  sim_count ("a start is refused");
+  FOR_EACH_SERVER (other)
+    is_alone &= other == s || other->ended < s->begun;
+  FOR_EACH_MEMBER (m) {
+    is_missing |= m->belongs && (m->troubled_until > s->begun_at || m->is_pulled || m->is_meddled);
+    has_errors |= m->belongs && m->troubled_until > s->begun_at;
+  }
+  if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
+    sim_fail ("a start writes a leg, and is refused: %s", error);
+  if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested)
+    return;
+  if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
+                                      is_missing && !world.is_named && !s->start.degraded)
+    return;
+  if (!status_suffices (s, s->begun))
+    limit_use (LIMIT_TOO_FEW);
+  else if (has_undecided_block () && strstr (error, "differ") != NULL)
+    limit_use (LIMIT_NO_START);
+  else if (has_errors && strstr (error, "cannot be flushed") != NULL)
+    limit_use (LIMIT_START_ERROR);
+  else
+    sim_fail ("it does not start: %s", error);
+}
+
+bool
+oracle_may_stay_refused (const char *error)
+{
+  bool is_meddled = false;
+
+  FOR_EACH_MEMBER (m)
+    is_meddled |= m->is_meddled;
+  if (!(has_undecided_block () && strstr (error, "differ") != NULL) &&
+      !((is_meddled || world.has_wrong_clock) && !status_has_other (NULL)) &&
+      limits_rollback () == LIMIT_NONE)
+    return false;
+  limit_use (LIMIT_NO_START);
+  return true;
+}
+
+/* The members that were away during a start from an older state have the only newer data. */
+static void
+protect_newest_copies (void)
+{
+  FOR_EACH_MEMBER (m)
+    for (uint32_t b = 0; !member_is_present (m) && m->has_log && b < world.blocks; b++) {
+      bool is_only = leg_has_right (m, b) && !is_suspect (b) && versions_is_flushed (b);
+
+      FOR_EACH_MEMBER (other)
+        is_only &= !member_is_present (other) || !leg_has_right (other, b);
+      if (is_only) {
+        sim_count ("a start goes back, and leaves a newer leg behind");
+        member_leg (m)->off_limits = "it alone has the newest data (L3, Q7)";
+      }
+    }
+}
+
+void
+oracle_started (struct server *s, const char *error)
+{
+  if (error != NULL)
+    judge_refusal (s, error);
+  limits_started (s, error == NULL);
+  if (error != NULL)
+    return;
+  s->serving = tick ();
+  FOR_EACH_SERVER (other)
+    if (other != s && other->process->is_alive && other->serving != 0) {
+      sim_count ("a server starts while an older one runs");
+      versions_abandon (other);
+    }
+  if (limits_rollback () != LIMIT_NONE && !s->start.readonly)
+    protect_newest_copies ();
+}
+
+void
+oracle_taken_over (const struct server *s)
+{
+  sim_count ("a server ends for a higher term");
+  if (!s->is_contested && !world.has_dead_claimant)
+    sim_fail ("server %u ends for a takeover, and there was none", s->number);
+}
+
+/* On machines the next server has to announce a loss.  Elsewhere the clients go with the server. */
+void
+oracle_end (const struct server *s, bool in_order)
+{
+  bool has_lost = !status_is_whole ();
+
+  versions_abandon (s);
+  if (server_is_superseded (s) || s->start.readonly || s->start.copy != NULL) {
+    if (!server_is_superseded (s))
+      limits_end (s, in_order);
+    return;
+  }
+  if (in_order)
+    demand_reports (sim_now);
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].owed_since != 0) {
+      blocks[b].owed_since = 0;
+      blocks[b].is_reported = true;
+    }
+  if (in_order && s->serving != 0 && !s->is_contested && status_suffices (s, s->stopped) &&
+      (s->losses == 0 || s->has_told)) {
+    versions_flushed (s->stopped);
+    limits_flushed (s->stopped);
+  }
+  if (world.setup != SETUP_MACHINES && has_lost) {
+    oracle.has_silent_loss = false;
+    lose_unflushed ();
+  }
+  oracle.ended_at = sim_now;
+  if (s->serving != 0 && !s->is_contested)
+    check_clean_chunks ();
+  limits_end (s, in_order);
+}
+
+void
+oracle_power_cut (const struct sim_machine *machine)
+{
+  if (world.setup != SETUP_MACHINES && machine == world.host)
+    lose_unflushed ();
+  oracle_review ();
+}
+
+void
+oracle_status (struct server *s, const struct dm_mirror_status *status, bool is_whole)
+{
+  limits_status (status, is_whole);
+  if (!status->reconciling)
+    demand_reports (sim_now - REPORT_DELAY);
+  for (uint32_t b = 0; is_whole && !s->is_contested && b < world.blocks; b++)
+    if (blocks[b].written > blocks[b].compared && blocks[b].requests == 0) {
+      blocks[b].compared = tick ();
+      check_equal (b, false, "although the mirror is whole");
+    }
+}
+
+void
+oracle_rested (void)
+{
+  sim_count ("the mirror rests");
+  FOR_EACH_MEMBER (m) {
+    const struct log_view view = logs_read (m, true);
+
+    for (uint32_t b = 0; m->copies_since != 0 && b < world.blocks; b++)
+      if (logs_is_dirty (&view, b))
+        sim_fail ("the chunk of block %u is dirty after a minute of rest (W2, P4)", b);
+  }
+  check_clean_chunks ();
+}
+
+void
+oracle_scrubbed (const struct damage_list *damage)
+{
+  demand_reports (sim_now - REPORT_DELAY);
+  for (uint32_t b = 0; b < world.blocks; b++) {
+    struct damage_range range;
+    const bool is_listed =
+      damage_find (damage, b * BLOCK_SECTORS, BLOCK_SECTORS, DAMAGE_ANY, &range);
+    const unsigned char *first = NULL;
+    unsigned int legs = 0;
+
+    FOR_EACH_MEMBER (m) {
+      const unsigned char *data = leg_block (m, b);
+
+      if (data != NULL && first != NULL && !is_listed && memcmp (data, first, BLOCK) != 0)
+        sim_fail ("wrong data: after a scrub the legs differ in block %u, which is not listed", b);
+      first = data != NULL ? data : first;
+      legs += data != NULL;
+    }
+
+    const unsigned int right = count_right (b, NULL);
+
+    if (limits_excuse (b, tick ()) != LIMIT_NONE || !versions_is_certain (b, tick ()) ||
+        (blocks[b].is_bad && blocks[b].was_lost && is_listed))
+      continue;
+    if (right < legs && (right > 0 || !is_listed))
+      sim_fail ("wrong data: after a scrub %u of %u legs have block %u right", right, legs, b);
+    if (right == legs && is_listed && range.exact)
+      sim_fail ("false alarm: after a scrub block %u is listed, which all legs have right", b);
+  }
+}

@@ -1,0 +1,306 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What the user knows of the members.  Only the status makes something certain; an event, a command
+ * or a fault ends that at once.
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "dm-mirror/health.h"
+#include "oracle.h"
+
+static unsigned int doubts, voters;
+
+void
+status_reset (void)
+{
+  doubts = voters = 0;
+}
+
+/* A server takes its time to notice, and to act on it. */
+void
+status_doubt (struct member *m, uint64_t until)
+{
+  const uint64_t margin = (member_is_remote (m) ? world.timeout + 2 : 1) * SECOND;
+
+  doubts++;
+  if (status_is_whole ())
+    oracle_note_whole ();
+  m->leg_since = m->copies_since = 0;
+  m->troubled_until = MAX (m->troubled_until, until + (server_alive () != NULL ? margin : 0));
+  oracle_review ();
+}
+
+bool
+status_is_whole (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && ((m->has_leg && m->leg_since == 0) || (m->has_log && m->copies_since == 0)))
+      return false;
+  return true;
+}
+
+bool
+status_has_other (const struct member *without)
+{
+  bool has_leg = false, has_log = false;
+
+  FOR_EACH_MEMBER (m)
+    if (m != without && !m->is_leaving) {
+      has_leg |= m->leg_since != 0 && (!m->has_log || m->copies_since != 0);
+      has_log |= m->copies_since != 0;
+    }
+  return has_leg && has_log;
+}
+
+bool
+status_suffices (const struct server *s, uint32_t since)
+{
+  unsigned int legs = 0, copies = 0;
+
+  FOR_EACH_MEMBER (m) {
+    const bool has_copies = m->copies_since != 0 && m->copies_since < since && !m->is_leaving;
+
+    copies += has_copies;
+    legs +=
+      m->leg_since != 0 && m->leg_since < since && !m->is_leaving && (has_copies || !m->has_log);
+  }
+  return !s->is_contested && legs >= world.quorum && copies > voters / 2;
+}
+
+/*----------------------------------------------------------------------
+ * Events
+ */
+
+void
+status_wake (struct server *s)
+{
+  sim_wake (&s->losses, true);
+}
+
+void
+status_notice (void *server, const struct notice *notice)
+{
+  struct server *s = server;
+
+  sim_trace ("event %s: %s", notice_name (notice->kind), notice->message);
+  if (s->start.copy != NULL)
+    return;
+  oracle_notice (s, notice);
+  if (server_is_superseded (s) || s->start.readonly)
+    return;
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->number == notice->leg && notice->leg >= 0 &&
+        (notice->kind == NOTICE_LEG_FAILED || notice->kind == NOTICE_LEG_OUT_OF_SYNC ||
+         notice->kind == NOTICE_LEG_REMOVED || notice->kind == NOTICE_LEG_CHANGED)) {
+      m->may_be_rewritten |= notice->kind == NOTICE_LEG_FAILED;
+      status_doubt (m, 0);
+    }
+  status_wake (s);
+}
+
+/*----------------------------------------------------------------------
+ * The status
+ */
+
+static bool
+is_troubled (const struct server *s, const struct member *m)
+{
+  return m->troubled_until > sim_now || m->is_changing || !member_is_present (m) ||
+         sim_has_dead_device (s->process, m->drive);
+}
+
+/* A local device is what the server has open under that name, if anything. */
+static struct member *
+find_member (const struct server *s, const char *name)
+{
+  g_autofree char *path = g_strndup (name, strcspn (name, ","));
+  const struct sim_medium *open = sim_opened_as (s->process, path);
+
+  FOR_EACH_MEMBER (m) {
+    if (open != NULL && open->drive == m->drive)
+      return m;
+    if (open != NULL || m->kind == MEMBER_DISK)
+      continue;
+
+    g_autofree char *spec = member_spec (m, "");
+
+    if (g_str_has_prefix (path, spec) && strchr ("/.", path[strlen (spec)]) != NULL)
+      return m;
+  }
+  return NULL;
+}
+
+/* A leg that is not open has the number that it had. */
+static const struct dm_mirror_leg_status *
+find_leg (const struct dm_mirror_status *status, struct member *const *owners,
+          const struct member *m)
+{
+  const struct dm_mirror_leg_status *found = NULL;
+
+  for (unsigned int i = 0; i < status->num_legs; i++) {
+    const struct dm_mirror_leg_status *leg = &status->legs[i];
+
+    if (leg->state != DM_MIRROR_REMOVED && owners[i] == m)
+      return leg;
+    if (leg->state != DM_MIRROR_REMOVED && owners[i] == NULL && m->belongs &&
+        (m->number == (int)leg->number || m->number < 0))
+      found = leg;
+  }
+  return found;
+}
+
+static void
+learn_leg (const struct server *s, const struct dm_mirror_status *status, struct member *m,
+           const struct dm_mirror_leg_status *leg)
+{
+  const bool is_sound = leg != NULL && leg->state == DM_MIRROR_IN_SYNC && !leg->unreachable &&
+                        !leg->unflushed && !is_troubled (s, m) &&
+                        (!m->is_meddled || !status->reconciling) &&
+                        (member_is_remote (m) || find_member (s, leg->name) == m);
+
+  if (m->is_changing)
+    return;
+  if (m->belongs && leg == NULL)
+    sim_trace ("member %u has no leg in the mirror any more", (unsigned int)(m - world.members));
+  m->belongs = leg != NULL;
+  m->number = leg != NULL ? (int)leg->number : -1;
+  m->is_leaving = false;
+  for (unsigned int i = 0; leg != NULL && i < status->num_legs; i++)
+    m->is_leaving |= status->legs[i].replaces == m->number;
+  if (!is_sound)
+    m->leg_since = 0;
+  else if (m->leg_since == 0)
+    m->leg_since = tick ();
+}
+
+static bool
+has_copy_in_use (const struct server *s, const struct dm_mirror_status *status,
+                 const struct member *m, bool *is_known)
+{
+  bool in_use = false;
+
+  *is_known = false;
+  for (unsigned int i = 0; i < status->log_copies_all; i++)
+    if (status->copies[i].place != NULL && find_member (s, status->copies[i].place) == m) {
+      *is_known = true;
+      in_use |= status->copies[i].in_use;
+    }
+  return in_use;
+}
+
+static void
+learn_copies (const struct server *s, const struct dm_mirror_status *status, struct member *m,
+              bool is_complete)
+{
+  bool is_known;
+  const bool in_use = has_copy_in_use (s, status, m, &is_known);
+
+  if (!m->has_leg && !m->is_changing && (is_known || is_complete))
+    m->belongs = is_known;
+  if (m->kind == MEMBER_MACHINE && !m->is_changing && (is_known || (is_complete && m->is_added)))
+    m->has_log = is_known; /* 'add' may have ended before it had a vote */
+  if (!m->belongs || !in_use)
+    m->copies_since = 0;
+  else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))
+    m->copies_since = tick ();
+  if (is_complete && m->belongs && m->has_log && !in_use && !is_troubled (s, m) && world.is_ending)
+    sim_fail ("lost copy: the mirror is complete, and does not use the log of member %u",
+              (unsigned int)(m - world.members));
+}
+
+static void
+learn (struct server *s, const struct dm_mirror_status *status, bool is_complete)
+{
+  struct member *owners[DM_IO_MAX_REGIONS];
+
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    owners[i] = find_member (s, status->legs[i].name);
+  if (status_is_whole ())
+    oracle_note_whole ();
+  FOR_EACH_MEMBER (m) {
+    if (m->has_leg)
+      learn_leg (s, status, m, find_leg (status, owners, m));
+    if (m->has_log || m->kind == MEMBER_MACHINE)
+      learn_copies (s, status, m, is_complete);
+  }
+  world.quorum = status->quorum;
+  voters = status->log_voters;
+
+  const bool is_whole = is_complete && status_is_whole ();
+
+  FOR_EACH_MEMBER (m) {
+    if (is_whole)
+      m->has_lost_cache = m->may_be_rewritten = m->is_meddled = m->is_restored = m->is_moved =
+        false;
+    m->was_full &= !is_whole || m->drive->free < SIM_ROOMY / 2;
+  }
+  oracle_status (s, status, is_whole);
+}
+
+bool
+status_look (struct server *s)
+{
+  struct dm_mirror_status status;
+  struct health health;
+  bool is_complete, is_stale;
+
+  do {
+    const unsigned int before = doubts;
+
+    dm_mirror_get_status (volume_mirror (s->volume), &status);
+    health_assess (&status, &health);
+    is_complete = health.complete;
+    is_stale = before != doubts;
+    if (!is_stale && !s->is_contested && !s->start.readonly && s->start.copy == NULL)
+      learn (s, &status, is_complete);
+    health_clear (&health);
+    dm_mirror_status_clear (&status);
+  } while (is_stale);
+  return is_complete;
+}
+
+/* Also when the trouble of a member is over. */
+void
+status_watch (struct server *s, void *unused)
+{
+  while (!s->is_stopping) {
+    uint64_t next = SIM_NEVER;
+
+    status_look (s);
+    FOR_EACH_MEMBER (m)
+      if (m->troubled_until > sim_now)
+        next = MIN (next, m->troubled_until);
+    if (!s->is_stopping)
+      sim_block (&s->losses, next, "an event");
+  }
+}
+
+char *
+status_describe (struct server *s)
+{
+  struct dm_mirror_status status;
+  struct health health;
+
+  dm_mirror_get_status (volume_mirror (s->volume), &status);
+  health_assess (&status, &health);
+  return health_describe (&health, true);
+}
+
+bool
+status_has_leg_to_add (struct server *s)
+{
+  struct dm_mirror_status status;
+  bool has = false;
+
+  dm_mirror_get_status (volume_mirror (s->volume), &status);
+  for (unsigned int i = 0; i < status.num_legs; i++)
+    has |= status.legs[i].by_user || status.legs[i].stuck;
+  dm_mirror_status_clear (&status);
+  return has;
+}

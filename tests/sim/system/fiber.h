@@ -1,0 +1,161 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Machines, processes and threads of the simulator.  Threads are fibers: one runs at a time, and a
+ * seeded scheduler chooses the next.  So nothing in the simulator has locks, and all that happens
+ * follows from the seed.  Time is virtual, in nanoseconds.
+ */
+
+#ifndef DMIO_SIM_FIBER_H
+#define DMIO_SIM_FIBER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <glib.h>
+
+#define SIM_NEVER UINT64_MAX
+#define USEC UINT64_C (1000)
+#define MSEC (1000 * USEC)
+#define SECOND (1000 * MSEC)
+#define SIM_MAX_MACHINES 10
+
+/* The linker sends the calls of NAME to __wrap_NAME. */
+#define WRAP(name) extern __typeof__ (name) __wrap_##name, __real_##name
+
+/*----------------------------------------------------------------------
+ * Random numbers
+ */
+
+extern uint64_t sim_random (void);
+
+/* From LOW to HIGH. */
+static inline uint32_t
+pick (uint32_t low, uint32_t high)
+{
+  return low + (uint32_t)((sim_random () >> 32) * (high - low + UINT64_C (1)) >> 32);
+}
+
+static inline bool
+chance (unsigned int percent)
+{
+  return pick (0, 99) < percent;
+}
+
+#define PICK_FROM(array) ((array)[pick (0, G_N_ELEMENTS (array) - 1)])
+
+/*----------------------------------------------------------------------
+ * Findings and the trace: run.c
+ */
+
+/* Something is wrong: ends the history. */
+extern void sim_fail (const char *fmt, ...) G_GNUC_NORETURN G_GNUC_PRINTF (1, 2);
+
+extern bool sim_verbose;
+extern void sim_trace_line (const char *fmt, ...) G_GNUC_PRINTF (1, 2);
+#define sim_trace(...) (sim_verbose ? sim_trace_line (__VA_ARGS__) : (void)0)
+
+/* Count that WHAT, a string literal, has happened.  A long run fails if some never does. */
+struct sim_counter {
+  const char *what;
+};
+extern void sim_count_at (const struct sim_counter *counter);
+#define sim_count(what)                                                                            \
+  do {                                                                                             \
+    static const struct sim_counter counter                                                        \
+      __attribute__ ((__section__ ("sim_counters"), __used__)) = { what };                         \
+    sim_count_at (&counter);                                                                       \
+  } while (0)
+
+/*----------------------------------------------------------------------
+ * Machines and processes
+ */
+
+struct sim_machine {
+  const char *name;
+  unsigned int number;
+  bool is_off;
+  uint64_t asleep_until; /* it is suspended */
+  uint64_t slept;        /* in all: its CLOCK_MONOTONIC lacks that */
+  int64_t clock_error;   /* of its date */
+};
+
+struct sim_process {
+  const char *name;
+  struct sim_machine *machine;
+  bool is_alive;
+  uint64_t stopped_until;
+  void *owner;                       /* for who has started it */
+  const pthread_mutex_t *short_lock; /* NULL, or one that is never held during a wait */
+  unsigned char *statics;            /* see sim_per_process */
+};
+
+extern struct sim_process *sim_process_new (const char *name, struct sim_machine *machine);
+
+/* Each process has its own copy of this static variable of the product.  Before the first run. */
+extern void sim_per_process (void *variable, size_t size);
+
+/* End its fibers at once; the caller's at its next sim_yield.  See also sim_kill. */
+extern void sim_end_fibers (struct sim_process *process);
+
+/* No process of the machine runs for so long, and its timers stand still. */
+extern void sim_suspend (struct sim_machine *machine, uint64_t nsec);
+
+/* Those of the running fiber.  Fibers of the simulator itself have no process. */
+extern struct sim_process *sim_process (void);
+extern uint64_t sim_monotonic (void);
+extern uint64_t sim_date (void);
+
+/*----------------------------------------------------------------------
+ * Fibers
+ */
+
+struct sim_fiber;
+
+/* What each fiber has for itself; zero at first. */
+struct sim_locals {
+  struct guard_deputy *deputy;
+  struct nbdkit_call *call;
+  struct sim_request *request;
+};
+
+extern uint64_t sim_now, sim_steps;
+
+/* In percent: how often a point at which others may run is used for that. */
+extern unsigned int sim_yield_chance;
+
+/* Forget all memory and fibers, and run MAIN until it returns. */
+extern void sim_run (void (*main) (void), uint64_t seed);
+
+extern struct sim_fiber *sim_spawn (struct sim_process *process, void *(*run) (void *), void *arg,
+                                    const char *name);
+extern void *sim_join (struct sim_fiber *fiber);
+extern void sim_detach (struct sim_fiber *fiber);
+extern struct sim_fiber *sim_self (void);
+extern const char *sim_fiber_name (void);
+extern struct sim_locals *sim_locals (void);
+
+/* A point where others may run. */
+extern void sim_yield (void);
+
+/* Wait to be woken with ADDRESS, or until a time.  False: it has timed out. */
+extern bool sim_block (const void *address, uint64_t until, const char *why);
+extern void sim_wake (const void *address, bool all);
+extern void sim_sleep (uint64_t nsec);
+
+/* Go on right after so many steps of others, or at UNTIL.  For at most two fibers at a time. */
+extern void sim_await_steps (uint64_t steps, uint64_t until);
+
+/* NULL, or called before each wait. */
+extern void (*sim_before_wait) (const char *why);
+
+/* threads.c: true if the running fiber has this lock. */
+extern bool sim_holds (const pthread_mutex_t *mutex);
+
+/* memory.c: nothing that was allocated is needed any more. */
+extern void sim_memory_reset (void);
+
+#endif /* DMIO_SIM_FIBER_H */

@@ -1,0 +1,736 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Files and disks as devices, instead of lib/block-device/file and like it: a device keeps its
+ * inode whatever happens to the path, until it is revived or opened again.  A request that meets a
+ * hang goes on as an errand, which its guard can leave behind (P2).
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "block-device/file/block-device-file.h"
+#include "block-device/file/guard.h"
+#include "block-device/file/open-file.h"
+#include "descriptors.h"
+
+struct sim_lock {
+  struct open_file file;
+  struct sim_process *process;
+  unsigned int attachment;
+};
+
+struct errand {
+  struct errand *next;
+  struct bdev_io io;
+  uint64_t begun, until;
+  int error;
+  bool has_ended;
+};
+
+struct file {
+  struct block_device bdev;
+  struct bdev_ops ops;
+  struct file *next;
+  struct sim_process *process;
+  struct sim_medium *medium;
+  struct sim_lock *lock; /* NULL with BDEV_NO_LOCK */
+  const char *node;      /* the name of its disk */
+  unsigned int attachment, flags;
+  bool is_closed, is_renewed;
+  struct stat left; /* when it was released */
+  struct errand *errands;
+  uint64_t timeout, excused_at;
+};
+
+static struct file *files;
+
+void
+sim_files_reset (void)
+{
+  files = NULL;
+}
+
+struct sim_medium *
+sim_opened_as (const struct sim_process *process, const char *name)
+{
+  for (const struct file *f = files; f != NULL; f = f->next)
+    if (f->process == process && f->lock != NULL && !f->bdev.released &&
+        strcmp (f->bdev.name, name) == 0)
+      return f->medium;
+  return NULL;
+}
+
+bool
+sim_has_dead_device (const struct sim_process *process, const struct sim_drive *drive)
+{
+  for (const struct file *f = files; f != NULL; f = f->next)
+    if (f->process == process && f->medium->drive == drive && !f->bdev.released &&
+        (f->attachment != drive->attachment || f->medium->links == 0 || f->bdev.given_up))
+      return true;
+  return false;
+}
+
+bool
+sim_is_device_name_free (const char *path)
+{
+  for (const struct file *f = files; f != NULL; f = f->next)
+    if (f->process->is_alive && !f->bdev.released && strcmp (f->node, path) == 0)
+      return false;
+  return names_find (path).type == NODE_NONE;
+}
+
+const char *
+sim_left_open (const struct sim_process *process)
+{
+  for (const struct file *f = files; f != NULL; f = f->next)
+    if (f->process == process)
+      return f->bdev.name;
+  return NULL;
+}
+
+static struct file *
+file_of (const struct block_device *bdev)
+{
+  struct file *f = (struct file *)bdev;
+
+  if (f->is_closed && f->errands == NULL)
+    sim_fail ("%s is used although it is closed", f->medium->name);
+  return f;
+}
+
+/*----------------------------------------------------------------------
+ * Faults
+ */
+
+static int
+error_by (const struct sim_fault *fault, unsigned int kind)
+{
+  return fault->kinds & kind && sim_now < fault->until && chance (fault->percent) ? fault->error :
+                                                                                    0;
+}
+
+int
+sim_fault_error (const struct sim_medium *m, unsigned int kind)
+{
+  const int error = error_by (&m->fault, kind);
+
+  return error != 0 ? error : error_by (&m->drive->fault, kind);
+}
+
+static bool
+is_dead (const struct file *f)
+{
+  return f->bdev.released || f->attachment != f->medium->drive->attachment;
+}
+
+/* Until when the operation that begins now hangs. */
+static uint64_t
+take_hang (struct sim_medium *m)
+{
+  const uint64_t until = MAX (m->fault.hangs_until, m->drive->fault.hangs_until);
+
+  if (m->fault.hangs_once)
+    m->fault.hangs_until = 0;
+  if (m->drive->fault.hangs_once)
+    m->drive->fault.hangs_until = 0;
+  return until;
+}
+
+/* The time of an operation passes.  Returns its error, or 0. */
+static int
+await_medium (struct file *f, unsigned int kind)
+{
+  struct sim_medium *m = f->medium;
+
+  if (!bdev_is_guarded (&f->bdev))
+    sim_block (NULL, take_hang (m), "a hanging disk");
+  if (sim_now < MAX (m->fault.slow_until, m->drive->fault.slow_until))
+    sim_sleep (pick (0, 400) * MSEC);
+  else if (chance (kind == SIM_FLUSHES ? 70 : 25))
+    sim_sleep (pick (1, 60) * USEC);
+  else
+    sim_yield ();
+  return is_dead (f) ? EIO : sim_fault_error (m, kind);
+}
+
+/*----------------------------------------------------------------------
+ * Requests
+ */
+
+static void
+check_range (const struct file *f, uint64_t offset, uint64_t length)
+{
+  if (offset + length > bdev_size (&f->bdev) || (offset | length) % f->bdev.block_size != 0)
+    sim_fail ("bad range on %s: %" G_GUINT64_FORMAT "+%" G_GUINT64_FORMAT, f->bdev.name, offset,
+              length);
+}
+
+static ssize_t
+file_readv (struct block_device *bdev, const struct iovec *iov, int n, uint64_t offset)
+{
+  struct file *f = file_of (bdev);
+  int error = await_medium (f, SIM_READS);
+
+  check_range (f, offset, iov->iov_len);
+  if (error == 0)
+    error = medium_read (f->medium, offset, iov->iov_len, iov->iov_base);
+  return error != 0 ? -error : (ssize_t)iov->iov_len;
+}
+
+/* In any order, and in parts between which others run: so a crash tears it anywhere.  One that
+ * fails may have been done in part.
+ */
+static int
+change (struct file *f, uint64_t offset, uint64_t length, const char *data, bool punches)
+{
+  const uint32_t unit = f->bdev.block_size;
+  const uint64_t split = chance (25) ? (uint64_t)pick (0, length / unit) * unit : 0;
+  const uint64_t parts[2][2] = { { 0, split }, { split, length - split } };
+  const unsigned int first = chance (50);
+
+  check_range (f, offset, length);
+  sim_trace ("%s: %s %" G_GUINT64_FORMAT "+%" G_GUINT64_FORMAT, f->bdev.name,
+             data != NULL ? "write" : "zero", offset / SECTOR, length / SECTOR);
+  for (unsigned int i = 0; i < 2; i++) {
+    const uint64_t at = parts[first ^ i][0], n = parts[first ^ i][1];
+    int error = n > 0 ? await_medium (f, SIM_WRITES) : 0;
+
+    if (error == 0 && n > 0 && punches)
+      medium_punch (f->medium, offset + at, n);
+    else if (error == 0 && n > 0)
+      error = medium_write (f->medium, offset + at, n, data != NULL ? data + at : NULL);
+    if (error != 0) {
+      sim_trace ("%s: that fails: %s", f->bdev.name, g_strerror (error));
+      return -error;
+    }
+  }
+  return 0;
+}
+
+static ssize_t
+file_writev (struct block_device *bdev, const struct iovec *iov, int n, uint64_t offset, bool fua)
+{
+  const int r = change (file_of (bdev), offset, iov->iov_len, iov->iov_base, false);
+
+  return r < 0 ? r : (ssize_t)iov->iov_len;
+}
+
+static int
+file_punch (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  return change (file_of (bdev), offset, length, NULL, true);
+}
+
+static int
+file_zero (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  return change (file_of (bdev), offset, length, NULL, false);
+}
+
+static int
+file_flush (struct block_device *bdev)
+{
+  struct file *f = file_of (bdev);
+  const uint64_t version = f->medium->version;
+  const int error = await_medium (f, SIM_FLUSHES);
+
+  sim_trace ("%s: flush%s", bdev->name, error != 0 ? " fails" : "");
+  if (error == 0)
+    medium_flush (f->medium, version);
+  else if (!is_dead (f))
+    medium_fail_flush (f->medium);
+  return -error;
+}
+
+/*----------------------------------------------------------------------
+ * The guard
+ */
+
+static void *
+run_errand (void *arg)
+{
+  struct errand *e = arg;
+  struct file *f = (struct file *)e->io.bdev;
+  struct errand **link = &f->errands;
+
+  sim_block (NULL, e->until, "a hanging disk");
+  if (e->io.length > 0 || e->io.op == DM_IO_FLUSH)
+    e->error = bdev_run_here (&e->io, &(uint64_t){ sim_monotonic () });
+  while (*link != e)
+    link = &(*link)->next;
+  *link = e->next;
+  e->has_ended = true;
+  sim_wake (f, true);
+  return NULL;
+}
+
+static void *
+relieve (void *deputy)
+{
+  ((struct guard_deputy *)deputy)->take_over (deputy);
+  return NULL;
+}
+
+static bool
+is_seated (const struct bdev_io *io)
+{
+  const struct file *f = file_of (io->bdev);
+
+  return io->op == DM_IO_WRITE && io->flags == 0 && sim_locals ()->deputy != NULL &&
+         f->medium->drive->disk == NULL && f->timeout == 0;
+}
+
+/* The errand has memory of its own.  Returns as bdev_run does. */
+static int
+hang (struct file *f, struct bdev_io *io, uint64_t until)
+{
+  struct errand *e = g_new (struct errand, 1);
+  void *data = g_malloc0 (io->op == DM_IO_READ || io->op == DM_IO_WRITE ? io->length : 0);
+
+  *e = (struct errand){ f->errands, *io, sim_monotonic (), .until = until };
+  if (io->op == DM_IO_WRITE)
+    memory_copy_out (io->data, data, io->length);
+  e->io.data = (struct memory_cursor){ .type = DM_IO_VM, .at.vm = data };
+  f->errands = e;
+  sim_detach (sim_spawn (f->process, run_errand, e, "errand"));
+  while (!e->has_ended && !f->bdev.given_up)
+    sim_block (f, SIM_NEVER, "an errand");
+  if (io->op == DM_IO_READ && data != NULL)
+    memory_copy_in (io->data, data, io->length);
+  if (e->has_ended)
+    return e->error;
+  sim_count ("a request is left behind");
+  if (!is_seated (io))
+    return ETIMEDOUT;
+  sim_count ("a client is caught in a write");
+  sim_join (sim_spawn (f->process, relieve, sim_locals ()->deputy, "deputy"));
+  while (!e->has_ended)
+    sim_block (f, SIM_NEVER, "an errand");
+  guard_set_deputy (NULL)->has_taken_over = true;
+  return BDEV_CAUGHT;
+}
+
+static int
+file_run (struct bdev_io *io, uint64_t *now)
+{
+  struct file *f = file_of (io->bdev);
+  struct sim_drive *drive = f->medium->drive;
+
+  if (drive->is_awaited && io->op != DM_IO_READ) {
+    drive->is_awaited = false;
+    sim_wake (&drive->is_awaited, true);
+    sim_sleep (100 * USEC);
+  }
+  if (f->bdev.given_up)
+    return ETIMEDOUT;
+
+  const uint64_t until = bdev_is_guarded (io->bdev) ? take_hang (f->medium) : 0;
+
+  if (until <= sim_now)
+    return bdev_run_here (io, now);
+
+  const int error = hang (f, io, until);
+
+  *now = sim_monotonic ();
+  return error;
+}
+
+/* For calls that are no requests.  Returns 0 or an errno. */
+static int
+await_answer (struct file *f)
+{
+  const int error = file_run (&(struct bdev_io){ .bdev = &f->bdev, .op = DM_IO_READ },
+                              &(uint64_t){ sim_monotonic () });
+
+  sim_yield ();
+  return error != 0 ? error : is_dead (f) ? EIO : 0;
+}
+
+static enum bdev_way
+file_way (const struct bdev_io *io)
+{
+  return is_seated (io) ? BDEV_SEATED : chance (30) ? BDEV_COPY : BDEV_WAIT;
+}
+
+static uint64_t
+age_of (const struct file *f)
+{
+  uint64_t age = 0;
+
+  for (const struct errand *e = f->errands; e != NULL; e = e->next)
+    age = MAX (age, sim_monotonic () - e->begun);
+  return age;
+}
+
+static uint64_t
+unexcused_of (const struct file *f)
+{
+  return MIN (age_of (f), sim_monotonic () - f->excused_at);
+}
+
+static struct bdev_silence
+guard_silence (struct block_device *bdev, uint64_t timeout)
+{
+  const struct file *f = file_of (bdev);
+  struct bdev_silence s = { age_of (f), unexcused_of (f), f->timeout != 0 ? f->timeout : timeout,
+                            .is_busy = f->errands != NULL };
+
+  for (const struct file *other = files; other != NULL; other = other->next)
+    s.neighbour_hangs |= other->process == f->process && other->medium->drive == f->medium->drive &&
+                         other->errands != NULL && unexcused_of (other) >= s.timeout;
+  return s;
+}
+
+static void
+guard_excuse (struct block_device *bdev)
+{
+  file_of (bdev)->excused_at = sim_monotonic ();
+}
+
+static void
+guard_give_up (struct block_device *bdev)
+{
+  sim_trace ("%s: is given up", bdev->name);
+  bdev->given_up = true;
+  sim_wake (bdev, true);
+  bdev_wake_stampers (bdev);
+}
+
+void
+guard_attach (struct block_device *bdev, unsigned int timeout)
+{
+  struct file *f = file_of (bdev);
+
+  f->timeout = timeout * SECOND;
+  f->ops.silence = guard_silence;
+  f->ops.excuse = guard_excuse;
+  f->ops.give_up = guard_give_up;
+}
+
+bool
+guard_path_hangs (const char *path, char **real)
+{
+  for (const struct file *f = files; f != NULL; f = f->next)
+    if (f->process == sim_process () && f->bdev.given_up && f->errands != NULL &&
+        g_str_has_prefix (path, f->bdev.name)) {
+      if (real != NULL)
+        *real = g_strdup (path);
+      return true;
+    }
+  return false;
+}
+
+/*----------------------------------------------------------------------
+ * Questions
+ */
+
+static int
+file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
+              struct bdev_extent *extents, int max)
+{
+  const int error = await_answer (file_of (bdev));
+  const struct sim_medium *m = file_of (bdev)->medium;
+  int n = 0;
+
+  for (uint64_t at = offset; error == 0 && n < max && at < offset + length; n++) {
+    uint64_t end = medium_next_allocated (m, at / BLOCK);
+    const bool is_hole = end > at / BLOCK;
+
+    while (!is_hole && end * BLOCK < offset + length && medium_is_allocated (m, end))
+      end++;
+    extents[n] = (struct bdev_extent){ MIN (end * BLOCK, offset + length) - at, is_hole, is_hole };
+    at += extents[n].length;
+  }
+  return error != 0 ? -error : n;
+}
+
+static bool
+file_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  struct file *f = file_of (bdev);
+
+  return await_answer (f) == 0 &&
+         (medium_uncache (f->medium, offset, length) || f->medium->drive->disk != NULL);
+}
+
+static uint64_t
+file_cache_id (struct block_device *bdev)
+{
+  const struct file *f = file_of (bdev);
+  const uint64_t drive = f->medium->drive->number + SIM_MAX_DRIVES * (uint64_t)f->attachment;
+
+  return is_dead (f) ? 0 : 1 + (f->medium->inode + drive * 1000003) % BDEV_MAX_CACHE_ID;
+}
+
+static bool
+file_is_thick (struct block_device *bdev)
+{
+  return medium_count_allocated (file_of (bdev)->medium) * BLOCK >= file_of (bdev)->medium->size;
+}
+
+static void
+file_grown (struct block_device *bdev)
+{
+  bdev->size = MAX (bdev->size, file_of (bdev)->medium->size);
+}
+
+static void
+file_glance (struct block_device *bdev, struct bdev_stamp *stamp)
+{
+  const struct file *f = file_of (bdev);
+
+  if (!is_dead (f) && !bdev->given_up)
+    *stamp = (struct bdev_stamp){ f->lock->file.users == 1, f->medium->size, f->medium->mtime };
+}
+
+static int
+file_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
+{
+  int r = -await_answer (file_of (bdev));
+
+  if (r == 0)
+    r = file_flush (bdev);
+  if (r == 0) {
+    file_of (bdev)->is_renewed = false;
+    file_glance (bdev, stamp);
+  }
+  return r;
+}
+
+static int
+file_touch (struct block_device *bdev)
+{
+  struct file *f = file_of (bdev);
+  const int error = await_answer (f);
+
+  if (error == 0) {
+    medium_check_limits (f->medium, "touched");
+    medium_touch (f->medium);
+    f->medium->atime = f->medium->mtime;
+  }
+  return -error;
+}
+
+static bool
+file_touched (struct block_device *bdev, uint64_t date)
+{
+  const struct file *f = file_of (bdev);
+
+  return is_dead (f) || bdev->given_up || f->is_renewed || sim_date () < date ||
+         MAX (f->medium->mtime, f->medium->ctime) > date;
+}
+
+/* As without inotify. */
+static bool
+file_look (struct block_device *bdev, struct bdev_look *look)
+{
+  const struct file *f = file_of (bdev);
+  const struct sim_medium *m = f->medium;
+
+  *look = (struct bdev_look){ m->size, m->atime, m->mtime, m->ctime, .is_local = true };
+  return !is_dead (f) && !bdev->given_up && f->lock != NULL && f->lock->file.users == 1;
+}
+
+static enum bdev_place
+file_place (struct block_device *bdev)
+{
+  const struct file *f = file_of (bdev);
+  const struct sim_medium *there = names_follow (bdev->name, NULL).medium;
+
+  if (bdev->released || (there == f->medium && !is_dead (f)))
+    return BDEV_IN_PLACE;
+  return there != NULL ? BDEV_REPLACED : f->medium->links > 0 ? BDEV_MOVED : BDEV_DELETED;
+}
+
+/*----------------------------------------------------------------------
+ * Opening and closing
+ */
+
+static bool
+is_locked (const struct sim_medium *m)
+{
+  return m->lock != NULL && m->lock->process->is_alive && m->lock->file.users > 0 &&
+         m->lock->attachment == m->drive->attachment;
+}
+
+/* F uses M from now on.  Returns 0 or an errno. */
+static int
+take (struct file *f, struct sim_medium *m)
+{
+  if (f->flags & BDEV_NO_LOCK)
+    ;
+  else if (!is_locked (m)) {
+    m->lock = g_new (struct sim_lock, 1);
+    *m->lock = (struct sim_lock){
+      { .fd = sim_fd_open ((struct sim_node){ NODE_MEDIUM, m, .drive = m->drive }),
+        .direct = m->drive->disk != NULL,
+        .in_parts = f->flags & BDEV_IN_PARTS,
+        .name = g_strdup (f->bdev.name),
+        .holder = f->lock != NULL ? f->lock->file.holder : NULL },
+      f->process,
+      m->drive->attachment,
+    };
+    fstat (m->lock->file.fd, &m->lock->file.st);
+  }
+  else if (m->lock->process != f->process || !m->lock->file.in_parts || !(f->flags & BDEV_IN_PARTS))
+    return EBUSY;
+  if (!(f->flags & BDEV_NO_LOCK)) {
+    f->lock = m->lock;
+    f->lock->file.users++;
+    f->bdev.file = &f->lock->file;
+  }
+  f->medium = m;
+  f->node = m->name;
+  f->attachment = m->drive->attachment;
+  return 0;
+}
+
+/* Returns 0 or a negative errno. */
+static int
+open_anew (struct file *f)
+{
+  struct sim_lock *old = f->bdev.released ? NULL : f->lock;
+
+  if (names_follow (f->bdev.name, NULL).type == NODE_NONE && f->flags & BDEV_REMAKE &&
+      f->medium->drive->disk == NULL)
+    open_file_create (f->bdev.name, f->bdev.size, &f->left);
+
+  struct sim_medium *m = names_follow (f->bdev.name, NULL).medium;
+
+  if (m == NULL)
+    return -ENOENT;
+  if (m == f->medium && m->size < f->bdev.size && f->flags & BDEV_REMAKE)
+    medium_resize (m, f->bdev.size);
+  if (m->size < f->bdev.size || (old != NULL && f->flags & BDEV_REMAKE && m->size > f->bdev.size))
+    return -EINVAL;
+
+  const int error = take (f, m);
+
+  if (error != 0)
+    return -error;
+  sim_trace ("%s: is opened again", f->bdev.name);
+  if (old != NULL)
+    old->file.users--;
+  f->is_renewed |= old != NULL || m->inode != f->left.st_ino ||
+                   m->mtime != f->left.st_mtim.tv_sec * SECOND + f->left.st_mtim.tv_nsec ||
+                   m->ctime != f->left.st_ctim.tv_sec * SECOND + f->left.st_ctim.tv_nsec;
+  f->bdev.released = f->bdev.failed = false;
+  return 0;
+}
+
+static int
+file_revive (struct block_device *bdev)
+{
+  sim_yield ();
+  const int r = file_place (bdev) == BDEV_IN_PLACE ? 0 : open_anew (file_of (bdev));
+
+  return r == 0 || r == -EINVAL ? r : -EAGAIN;
+}
+
+static int
+file_release (struct block_device *bdev)
+{
+  struct file *f = file_of (bdev);
+
+  sim_yield ();
+  if (bdev->given_up)
+    return -ETIMEDOUT;
+  if (bdev->released)
+    return 0;
+  sim_trace ("%s: is closed for a while", bdev->name);
+  names_describe ((struct sim_node){ NODE_MEDIUM, .medium = f->medium }, &f->left);
+  bdev->released = bdev->failed = true;
+  return --f->lock->file.users > 0;
+}
+
+static int
+file_reopen (struct block_device *bdev, char **error)
+{
+  sim_yield ();
+  const int r = bdev->released ? open_anew (file_of (bdev)) : 0;
+
+  if (r < 0)
+    bdev_open_failed (-r, error, "%s: %s", bdev->name, g_strerror (-r));
+  return r;
+}
+
+/* Its memory stays, so that later use is seen. */
+static void
+file_close (struct block_device *bdev)
+{
+  struct file *f = file_of (bdev), **link = &files;
+
+  if (f->errands != NULL && !bdev->given_up)
+    sim_fail ("%s is closed while a request is in flight", bdev->name);
+  while (f->errands != NULL && f->lock != NULL) /* they keep the file locked */
+    sim_block (f, SIM_NEVER, "an errand");
+  while (*link != f)
+    link = &(*link)->next;
+  *link = f->next;
+  if (f->lock != NULL && !bdev->released && --f->lock->file.users == 0)
+    close (f->lock->file.fd);
+  f->is_closed = true;
+  bdev_fini (bdev);
+  sim_yield ();
+}
+
+#define COMMON_OPS                                                                                 \
+  .readv = file_readv, .writev = file_writev, .flush = file_flush, .punch = file_punch,            \
+  .zero = file_zero, .way = file_way, .run = file_run, .grown = file_grown,                        \
+  .uncache = file_uncache, .cache_id = file_cache_id, .release = file_release,                     \
+  .reopen = file_reopen, .close = file_close
+
+static const struct bdev_ops disk_ops = { COMMON_OPS };
+static const struct bdev_ops file_ops = {
+  COMMON_OPS,
+  .is_thick = file_is_thick,
+  .revive = file_revive,
+  .stamp = file_stamp,
+  .glance = file_glance,
+  .look = file_look,
+  .touch = file_touch,
+  .touched = file_touched,
+  .place = file_place,
+  .extents = file_extents,
+};
+
+struct block_device *
+file_bdev_open (const char *path, const struct dm_bdev_options *options, char **error)
+{
+  sim_yield ();
+  struct sim_medium *m = names_follow (path, NULL).medium;
+  struct file *f = g_new0 (struct file, 1);
+
+  f->process = sim_process ();
+  f->flags = options->flags;
+  f->bdev.name = (char *)path;
+
+  const int err = m != NULL ? take (f, m) : ENOENT;
+
+  if (err != 0) {
+    g_free (f);
+    bdev_open_failed (err, error, "%s: %s", path, g_strerror (err));
+    return NULL;
+  }
+  f->ops = m->drive->disk != NULL ? disk_ops : file_ops;
+  bdev_init (&f->bdev, &f->ops, path, m->size);
+  f->bdev.file = f->lock != NULL ? &f->lock->file : NULL;
+  f->bdev.in_use = f->lock == NULL && is_locked (m) && m->lock->process != f->process;
+  f->bdev.read_only = options->flags & DM_BDEV_READ_ONLY;
+  f->bdev.fua_by_flush = true;
+  f->bdev.can_punch = m->drive->can_punch && !f->bdev.read_only ? CAN_PUNCH : CANNOT_PUNCH;
+  if (m->drive->disk != NULL && !(options->flags & DM_BDEV_BUFFERED)) {
+    f->bdev.block_size = m->drive->block_size;
+    f->bdev.mem_align = 2; /* direct */
+    f->bdev.always_waits = true;
+  }
+  f->next = files;
+  files = f;
+  return &f->bdev;
+}

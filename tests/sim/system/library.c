@@ -1,0 +1,374 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Parts of the product that keep state for a whole process, or ask the kernel; and the libraries
+ * that these use.  What is defined here is not linked from the product's archives.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include <blkid.h>
+#include <libudev.h>
+
+#include "base/mempool.h"
+#include "base/worker.h"
+#include "block-device/file/guard.h"
+#include "block-device/file/probe.h"
+#include "block-device/file/ring.h"
+#include "block-device/file/storage.h"
+#include "storage.h"
+#include "volume/mounted.h"
+
+/*----------------------------------------------------------------------
+ * Each piece of work gets a thread, and memory never runs out
+ */
+
+int
+create_thread (pthread_t *thread, void *(*run) (void *), void *arg)
+{
+  return pthread_create (thread, NULL, run, arg);
+}
+
+void
+workers_get (void)
+{
+}
+
+void
+workers_put (void)
+{
+}
+
+void
+workers_quiesce (void)
+{
+}
+
+static void *
+run_work (void *work)
+{
+  ((struct work *)work)->run (work);
+  return NULL;
+}
+
+bool
+worker_push (struct work *work)
+{
+  sim_detach (sim_spawn (sim_process (), run_work, work, "worker"));
+  return true;
+}
+
+bool
+worker_cancel (struct work *work)
+{
+  return false;
+}
+
+bool
+mempool_grow (struct mempool *pool, unsigned int n)
+{
+  return true;
+}
+
+bool
+mempool_shrink (struct mempool *pool, unsigned int n)
+{
+  return true;
+}
+
+void *
+mempool_alloc (struct mempool *pool)
+{
+  void *element = NULL;
+
+  return posix_memalign (&element, pool->align, pool->size) == 0 ? element : NULL;
+}
+
+void *
+mempool_try_alloc (struct mempool *pool)
+{
+  return mempool_alloc (pool);
+}
+
+void
+mempool_free (struct mempool *pool, void *element)
+{
+  free (element);
+}
+
+/*----------------------------------------------------------------------
+ * There is no io_uring.  A start waits for a hang to end.
+ */
+
+void
+ring_add (struct ring_batch *batch, struct ring_transfer *transfer, struct bdev_io *io)
+{
+  g_assert_not_reached ();
+}
+
+bool
+ring_begin (struct ring_batch *batch, bool submit)
+{
+  g_assert_not_reached ();
+}
+
+void
+ring_end (struct ring_batch *batch)
+{
+  g_assert_not_reached ();
+}
+
+void
+guard_submit (void)
+{
+}
+
+void
+guard_await (void)
+{
+}
+
+static void *
+run_unattended (void *arg)
+{
+  struct bdev_io *io = arg;
+
+  io->done (io, bdev_run (io, &(uint64_t){ sim_monotonic () }));
+  return NULL;
+}
+
+void
+guard_start_unattended (struct bdev_io *io)
+{
+  sim_detach (sim_spawn (sim_process (), run_unattended, io, "runner"));
+}
+
+struct guard_deputy *
+guard_set_deputy (struct guard_deputy *deputy)
+{
+  struct guard_deputy *former = sim_locals ()->deputy;
+
+  sim_locals ()->deputy = deputy;
+  return former;
+}
+
+bool
+guard_use_path (const char *path, const struct guard_task *task)
+{
+  if (guard_path_hangs (path, NULL))
+    return false;
+  task->run (task->data);
+  return true;
+}
+
+bool
+guard_use_device (struct block_device *bdev, const struct guard_task *task)
+{
+  if (bdev_is_given_up (bdev))
+    return false;
+  task->run (task->data);
+  return true;
+}
+
+struct patrol *
+guard_patrol_begin (unsigned int timeout)
+{
+  return NULL;
+}
+
+void
+guard_patrol_end (struct patrol *p)
+{
+}
+
+void
+probe_set_patience (unsigned int seconds, bool will_write)
+{
+}
+
+unsigned int
+probe_count_hangs (void)
+{
+  return 0;
+}
+
+/*----------------------------------------------------------------------
+ * Nothing is mounted on a leg or stacked, and libblkid finds nothing
+ */
+
+char *
+mounted_how (const struct spec *spec, sector_t count, char **idle)
+{
+  return *idle = NULL;
+}
+
+char *
+mounted_how_path (const char *path, uint64_t offset, uint64_t length, char **idle)
+{
+  return *idle = NULL;
+}
+
+char *
+mounted_backing_file (const struct spec *spec)
+{
+  return NULL;
+}
+
+WRAP (memfd_create);
+WRAP (blkid_new_probe_from_filename);
+
+int
+__wrap_memfd_create (const char *name, unsigned int flags)
+{
+  errno = ENOSYS;
+  return -1;
+}
+
+blkid_probe
+__wrap_blkid_new_probe_from_filename (const char *path)
+{
+  return NULL;
+}
+
+/*----------------------------------------------------------------------
+ * libudev.  A device, and an entry of the list, is the place of its drive in sim_drives.
+ */
+
+#define DRIVE(device) (*(struct sim_drive **)(device))
+
+static void *
+next_disk (struct sim_drive **from)
+{
+  for (; from < sim_drives + sim_num_drives; from++)
+    if ((*from)->disk != NULL && (*from)->is_present)
+      return (void *)from;
+  return NULL;
+}
+
+struct udev *
+udev_new (void)
+{
+  return NULL;
+}
+
+struct udev *
+udev_unref (struct udev *udev)
+{
+  return NULL;
+}
+
+struct udev_enumerate *
+udev_enumerate_new (struct udev *udev)
+{
+  return NULL;
+}
+
+struct udev_enumerate *
+udev_enumerate_unref (struct udev_enumerate *all)
+{
+  return NULL;
+}
+
+int
+udev_enumerate_add_match_subsystem (struct udev_enumerate *all, const char *subsystem)
+{
+  return 0;
+}
+
+int
+udev_enumerate_scan_devices (struct udev_enumerate *all)
+{
+  return 0;
+}
+
+struct udev_list_entry *
+udev_enumerate_get_list_entry (struct udev_enumerate *all)
+{
+  return next_disk (sim_drives);
+}
+
+struct udev_list_entry *
+udev_list_entry_get_next (struct udev_list_entry *entry)
+{
+  return next_disk ((struct sim_drive **)entry + 1);
+}
+
+const char *
+udev_list_entry_get_name (struct udev_list_entry *entry)
+{
+  return DRIVE (entry)->path;
+}
+
+struct udev_device *
+udev_device_new_from_syspath (struct udev *udev, const char *path)
+{
+  const struct sim_drive *drive = names_find (path).drive;
+
+  return drive != NULL ? (struct udev_device *)&sim_drives[drive->number] : NULL;
+}
+
+struct udev_device *
+udev_device_new_from_devnum (struct udev *udev, char type, dev_t number)
+{
+  return (struct udev_device *)&sim_drives[(number - 1) % SIM_MAX_DRIVES];
+}
+
+struct udev_device *
+udev_device_unref (struct udev_device *device)
+{
+  return NULL;
+}
+
+struct udev_device *
+udev_device_get_parent_with_subsystem_devtype (struct udev_device *device, const char *subsystem,
+                                               const char *type)
+{
+  return NULL;
+}
+
+const char *
+udev_device_get_devtype (struct udev_device *device)
+{
+  return "disk";
+}
+
+const char *
+udev_device_get_devnode (struct udev_device *device)
+{
+  return DRIVE (device)->path;
+}
+
+const char *
+udev_device_get_syspath (struct udev_device *device)
+{
+  return DRIVE (device)->path;
+}
+
+const char *
+udev_device_get_sysname (struct udev_device *device)
+{
+  return strrchr (DRIVE (device)->path, '/') + 1;
+}
+
+const char *
+udev_device_get_property_value (struct udev_device *device, const char *key)
+{
+  return NULL;
+}
+
+const char *
+udev_device_get_sysattr_value (struct udev_device *device, const char *attribute)
+{
+  static char wwid[16];
+
+  g_snprintf (wwid, sizeof wwid, "sim.%u", DRIVE (device)->number);
+  return strcmp (attribute, "wwid") == 0 ? wwid : NULL;
+}

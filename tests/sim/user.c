@@ -1,0 +1,482 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The user, who gives the commands of dmioctl, one at a time. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "oracle.h"
+#include "volume/scrub.h"
+
+/* Seconds in which a mirror whose members work has to become whole. */
+#define PATIENCE 400
+
+#define COMMAND(s, command, ...) run (s, command, #command, (struct volume_change){ __VA_ARGS__ })
+
+static bool
+run (struct server *s, volume_command *command, const char *name, struct volume_change change)
+{
+  g_autofree char *error = NULL;
+
+  sim_trace ("$ %s %s %s%s%s", name, change.what != NULL ? change.what : "",
+             change.to != NULL ? change.to : "", change.full ? " --full" : "",
+             change.dialogue.overwrite ? " --overwrite" : "");
+  const bool ok = command (s->volume, &change, &error);
+
+  sim_trace ("%s: %s", name, ok ? "done" : error);
+  if (ok != (error == NULL))
+    sim_fail ("%s %s", name, ok ? "succeeds with an error" : "is refused without a reason");
+  return ok;
+}
+
+static bool
+await (struct server *s, bool (*is_done) (struct server *s), unsigned int seconds)
+{
+  const uint64_t until = sim_now + seconds * SECOND;
+
+  for (uint64_t delay = 2 * MSEC; !is_done (s); delay = MIN (4 * delay, 2 * SECOND)) {
+    if (sim_now > until || s->is_stopping)
+      return false;
+    sim_sleep (delay);
+  }
+  return true;
+}
+
+static bool
+is_whole (struct server *s)
+{
+  return status_look (s) && status_is_whole ();
+}
+
+bool
+user_wait (struct server *s, unsigned int seconds)
+{
+  return await (s, is_whole, seconds);
+}
+
+static char *
+number_of (const struct member *m)
+{
+  return g_strdup_printf ("%d", m->number);
+}
+
+static char *
+spec_of (const struct member *m)
+{
+  return member_spec (m, m->kind == MEMBER_WITNESS ? "/,witness" : "/");
+}
+
+static void
+begin_change (struct member *m)
+{
+  m->is_changing = true;
+  status_doubt (m, 0);
+}
+
+static bool
+end_change (struct server *s, struct member *m, bool ok)
+{
+  m->is_changing = false;
+  status_look (s);
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Legs
+ */
+
+bool
+user_fail (struct server *s, struct member *m)
+{
+  begin_change (m);
+  return end_change (s, m, COMMAND (s, volume_leg_fail, .what = number_of (m)));
+}
+
+static bool
+add_again (struct server *s, struct member *m, bool full, bool overwrite)
+{
+  for (struct sim_medium *file = m->drive->media; overwrite && file != NULL; file = file->next)
+    file->off_limits = NULL;
+  begin_change (m);
+  return end_change (s, m,
+                     COMMAND (s, volume_leg_add, .what = spec_of (m), .full = full,
+                              .dialogue.overwrite = overwrite));
+}
+
+bool
+user_add (struct server *s, struct member *m)
+{
+  return add_again (s, m, false, false);
+}
+
+static void
+fail_leg (struct server *s)
+{
+  struct member *m = member_pick_leg ();
+
+  if (!user_fail (s, m))
+    return;
+  sim_count ("dmioctl fail");
+  sim_sleep (chance (70) ? pick (0, 300) * USEC : pick (0, 4000) * MSEC);
+  if (chance (60) && member_is_present (m) && add_again (s, m, chance (20), false))
+    sim_count ("dmioctl add, of a leg that was there");
+}
+
+static void
+add_failed_legs (struct server *s)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->leg_since == 0 && member_is_present (m))
+      user_add (s, m);
+}
+
+static struct member *
+new_leg (void)
+{
+  static const enum member_kind kinds[] = { MEMBER_FILE, MEMBER_DISK, MEMBER_MACHINE };
+  struct member *m = NULL;
+
+  if (world.blocks != world.most_blocks || world.setup != SETUP_MACHINES)
+    m = member_new (world.setup != SETUP_MACHINES && world.timeout != 0 && !world.is_named &&
+                        chance (20) ?
+                      MEMBER_EXPORT :
+                      kinds[world.setup]);
+  if (m != NULL) {
+    m->belongs = true;
+    begin_change (m);
+    sim_sleep (MSEC);
+  }
+  return m;
+}
+
+static void
+add_leg (struct server *s)
+{
+  unsigned int legs = 0;
+
+  FOR_EACH_MEMBER (m)
+    legs += m->belongs && m->has_leg;
+
+  struct member *m = legs < 4 ? new_leg () : NULL;
+
+  if (m != NULL && end_change (s, m, COMMAND (s, volume_leg_add, .what = spec_of (m))))
+    sim_count ("dmioctl add, of a new leg");
+}
+
+/* A machine may keep its vote, and a plain server may write late. */
+static void
+retire (struct member *m)
+{
+  if (!m->belongs && !member_is_remote (m) && member_leg (m) != NULL &&
+      m->troubled_until < sim_now && m->kind != MEMBER_DISK)
+    member_leg (m)->off_limits = "it is no leg any more (M2)";
+}
+
+static void
+remove_leg (struct server *s)
+{
+  struct member *m = member_pick_leg ();
+
+  if (!status_has_other (m) && chance (80))
+    return;
+  begin_change (m);
+  if (!end_change (s, m, COMMAND (s, volume_leg_remove, .what = number_of (m))))
+    return;
+  sim_count ("dmioctl remove");
+  retire (m);
+}
+
+static void
+replace_leg (struct server *s)
+{
+  struct member *old = member_pick_leg (), *m = new_leg ();
+
+  if (m == NULL)
+    return;
+  begin_change (old);
+  old->is_leaving = true;
+  const bool ok = COMMAND (s, volume_leg_replace, .what = number_of (old), .to = spec_of (m));
+
+  old->is_changing = false;
+  if (!end_change (s, m, ok))
+    return;
+  sim_count ("dmioctl replace");
+  if (chance (80))
+    return;
+  sim_sleep (pick (0, 300) * USEC);
+  begin_change (m);
+  if (end_change (s, m, COMMAND (s, volume_leg_replace, .what = number_of (old))))
+    sim_count ("dmioctl replace --cancel");
+}
+
+/* The user fails the leg, and copies it; or takes a blank file for such a copy. */
+static void
+move_leg (struct server *s)
+{
+  struct member *old = member_pick_leg ();
+
+  if (old->kind != MEMBER_FILE || !member_is_present (old) || member_leg (old) == NULL ||
+      !user_fail (s, old))
+    return;
+
+  struct member *m = member_new (MEMBER_FILE);
+
+  if (m == NULL)
+    return;
+  if (chance (80) && member_leg (old) != NULL)
+    medium_copy (member_leg (m), member_leg (old));
+  m->belongs = true;
+  begin_change (m);
+  begin_change (old);
+  const bool ok = COMMAND (s, volume_leg_move, .what = number_of (old), .to = spec_of (m));
+
+  old->is_changing = false;
+  if (!end_change (s, m, ok))
+    return;
+  sim_count ("dmioctl move");
+  retire (old);
+}
+
+static void
+rename_leg (struct server *s)
+{
+  char name[] = { (char)('a' + pick (0, 2)), '\0' };
+
+  if (COMMAND (s, volume_leg_rename, .what = number_of (member_pick_leg ()), .to = name))
+    sim_count ("dmioctl rename");
+}
+
+/* Servers tell a new size only to new connections, so this is for local legs. */
+static void
+grow (struct server *s)
+{
+  const uint32_t more = world.most_blocks - world.blocks;
+
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && (member_is_remote (m) ||
+                       (m->kind == MEMBER_DISK && m->has_log && world.blocks < LEAST_DISK_BLOCKS)))
+      return;
+  if (!status_is_whole ())
+    return;
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && more > 0) {
+      member_leg (m)->size += (uint64_t)more * BLOCK;
+      medium_touch (member_leg (m));
+    }
+  world.blocks = world.most_blocks;
+  sim_sleep (pick (0, 300) * USEC);
+  if (!COMMAND (s, volume_grow, .what = NULL))
+    return;
+  sim_count ("dmioctl grow");
+  if (dm_mirror_sectors (volume_mirror (s->volume)) != world.blocks * BLOCK_SECTORS)
+    sim_fail ("the volume has not grown to the size of its legs");
+}
+
+static void
+change_pace (struct server *s)
+{
+  g_autofree char *error = NULL;
+
+  sim_trace ("$ pause or resume, and rate");
+  if (!volume_resync_pause (s->volume, chance (50), &error) ||
+      !volume_resync_rate (s->volume, chance (50) ? 0 : world.blocks * BLOCK / pick (1, 20),
+                           &error))
+    sim_fail ("the pace of the resync cannot be changed: %s", error);
+}
+
+/*----------------------------------------------------------------------
+ * Copies of the log
+ */
+
+static struct member *
+new_copy (void)
+{
+  struct member *m = member_new (world.setup == SETUP_MACHINES ? MEMBER_WITNESS : MEMBER_LOG);
+
+  if (m != NULL) {
+    m->belongs = true;
+    begin_change (m);
+    sim_sleep (MSEC);
+  }
+  return m;
+}
+
+static void
+add_copy (struct server *s)
+{
+  struct member *m = new_copy ();
+
+  if (m != NULL &&
+      end_change (s, m,
+                  m->kind == MEMBER_WITNESS ? COMMAND (s, volume_leg_add, .what = spec_of (m)) :
+                                              COMMAND (s, volume_log_add, .what = spec_of (m))))
+    sim_count ("dmioctl log add");
+}
+
+static void
+remove_copy (struct server *s)
+{
+  struct member *old = member_pick (), *m = NULL;
+
+  if (old->has_leg)
+    return;
+
+  char *what = member_spec (old, "/v/log");
+
+  if (old->kind == MEMBER_LOG && chance (40))
+    m = new_copy ();
+  begin_change (old);
+  const bool ok = m != NULL ? COMMAND (s, volume_log_move, .what = what, .to = spec_of (m)) :
+                              COMMAND (s, volume_log_remove, .what = what);
+
+  old->belongs &= !ok;
+  if (m != NULL)
+    m->is_changing = false;
+  if (end_change (s, old, ok))
+    sim_count ("dmioctl log remove, or move");
+}
+
+/*----------------------------------------------------------------------
+ * Checksums
+ */
+
+static bool
+is_scrubbed (struct server *s)
+{
+  bool is_waiting;
+  g_autofree struct scrub_record *record = scrub_get_record (volume_scrub (s->volume), &is_waiting);
+
+  return record->state == SCRUB_NONE;
+}
+
+/* True if it has run to its end. */
+static bool
+scrub (struct server *s, bool repair, uint64_t rate, unsigned int seconds)
+{
+  if (!is_scrubbed (s))
+    COMMAND (s, volume_scrub_stop, .what = NULL);
+  return COMMAND (s, volume_scrub_start, .repair = repair, .rate = rate) &&
+         await (s, is_scrubbed, seconds);
+}
+
+static void
+scrub_some_time (struct server *s)
+{
+  if (scrub (s, chance (70), chance (70) ? 0 : world.blocks * BLOCK / 5, chance (70) ? 2 : 0))
+    sim_count ("a scrub runs to its end");
+  else if (chance (50) && COMMAND (s, volume_scrub_pause, .what = NULL) && chance (50))
+    COMMAND (s, volume_scrub_resume, .what = NULL);
+}
+
+static void
+turn_checksums (struct server *s)
+{
+  if (world.integrity && chance (60))
+    return;
+  world.integrity = !world.integrity;
+  oracle_drop_sums ();
+  if (world.integrity ? COMMAND (s, volume_integrity_on, .what = NULL) :
+                        COMMAND (s, volume_integrity_off, .what = NULL))
+    sim_count ("dmioctl integrity");
+}
+
+/*----------------------------------------------------------------------
+ * All that the user does
+ */
+
+static void
+give_command (struct server *s, void *unused)
+{
+  static void (*const commands[]) (struct server *s) = {
+    fail_leg,       fail_leg,   fail_leg,    fail_leg,    add_failed_legs, add_failed_legs,
+    add_leg,        remove_leg, replace_leg, move_leg,    rename_leg,      grow,
+    change_pace,    add_copy,   remove_copy, remove_copy, scrub_some_time, scrub_some_time,
+    turn_checksums,
+  };
+
+  PICK_FROM (commands) (s);
+  s->has_command = false;
+}
+
+static void
+command (void)
+{
+  struct server *s = server_current ();
+
+  if (s == NULL || s->has_command || s->is_contested || s->start.readonly)
+    return;
+  s->has_command = true;
+  server_spawn (s, give_command, NULL, "dmioctl");
+}
+
+/* After a crash during a command, a refusal tells what has come of it. */
+void
+user_heed (const char *refusal)
+{
+  FOR_EACH_MEMBER (m) {
+    g_autofree char *spec = member_spec (m, ""), *quoted = g_strconcat ("'", spec, NULL);
+
+    if (strstr (refusal, "is not a leg of this mirror") != NULL &&
+        g_str_has_prefix (refusal + strlen ("region "), quoted))
+      m->belongs = false;
+  }
+}
+
+/* The user's word is needed for a leg that others have written, or that may have been elsewhere. */
+static void
+take_legs_back (struct server *s, bool insists)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->leg_since == 0 && !user_add (s, m) && insists &&
+        m->may_be_foreign)
+      add_again (s, m, true, true);
+}
+
+/* A resync or reconciliation does not end before that. */
+static void
+write_unreadable_blocks (struct server *s, struct damage_list *damage)
+{
+  struct damage_range range;
+
+  dm_mirror_get_damage (volume_mirror (s->volume), damage);
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].is_bad && blocks[b].was_lost &&
+        damage_find (damage, b * BLOCK_SECTORS, BLOCK_SECTORS, 1U << DAMAGE_UNREADABLE, &range))
+      client_write (s, &(struct client_order){ b, 1, .flushes = true });
+}
+
+void
+user_mend (struct server *s, void *unused)
+{
+  g_autofree struct damage_list *damage = g_new (struct damage_list, 1);
+  g_autofree char *error = NULL;
+
+  volume_resync_pause (s->volume, false, &error);
+  volume_resync_rate (s->volume, 0, &error);
+  for (unsigned int round = 0; !user_wait (s, round == 0 ? 0 : PATIENCE / 8); round++) {
+    if (round > 8)
+      sim_fail ("hang: the mirror does not become whole: %s", status_describe (s));
+    if (round > 0 || status_has_leg_to_add (s))
+      take_legs_back (s, round > 0);
+    if (round > 0)
+      write_unreadable_blocks (s, damage);
+  }
+  client_read_all (s, NULL);
+  if (!scrub (s, true, 0, PATIENCE))
+    sim_fail ("hang: a scrub does not end");
+  if (!user_wait (s, PATIENCE))
+    sim_fail ("hang: the mirror is not whole after a scrub: %s", status_describe (s));
+  dm_mirror_get_damage (volume_mirror (s->volume), damage);
+  oracle_scrubbed (damage);
+  oracle_sums_mended ();
+  status_look (s);
+}
+
+const struct act user_acts[] = {
+  { command, FAULTS_CHANGES, { 30, 30, 24 } },
+  { .run = NULL },
+};

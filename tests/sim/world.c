@@ -1,0 +1,428 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The members of a mirror and their machines: see world.h. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "oracle.h"
+#include "volume/disk-label.h"
+#include "volume/sum-store.h"
+
+struct world world;
+
+static uint32_t ticks;
+
+uint32_t
+tick (void)
+{
+  return ++ticks;
+}
+
+uint32_t
+world_pick_block (void)
+{
+  return chance (world.is_wide ? 50 : 80) ? PICK_FROM (world.hot) : pick (0, world.blocks - 1);
+}
+
+/*----------------------------------------------------------------------
+ * Where things are
+ */
+
+void
+sim_on_name (struct sim_medium *m)
+{
+  if (m->leg == NULL && g_str_has_suffix (m->name, ".img") &&
+      !g_str_has_suffix (m->name, "log.img"))
+    m->leg = g_new0 (struct leg, 1);
+}
+
+static struct sim_medium *
+file_of (const struct member *m, const char *suffix)
+{
+  char path[80];
+
+  g_stpcpy (g_stpcpy (path, m->stem), suffix);
+  return names_on_drive (m->drive, path);
+}
+
+struct sim_medium *
+member_leg (const struct member *m)
+{
+  if (!m->has_leg)
+    return NULL;
+  return m->kind == MEMBER_DISK ? m->drive->disk :
+                                  file_of (m, m->kind == MEMBER_MACHINE ? "/v/leg.img" : "");
+}
+
+struct sim_medium *
+member_log (const struct member *m, uint64_t *offset)
+{
+  *offset = m->kind == MEMBER_DISK ? DISK_LABEL_LOG_SECTOR * SECTOR : 0;
+  if (!m->has_log)
+    return NULL;
+  return m->kind == MEMBER_DISK ? m->drive->disk :
+                                  file_of (m, member_is_remote (m) ? "/v/log.img" : ".dmlog");
+}
+
+struct sim_medium *
+member_sums (const struct member *m, uint64_t *offset)
+{
+  struct sim_medium *log = member_log (m, offset);
+
+  if (m->kind == MEMBER_FILE || m->kind == MEMBER_LOG)
+    return m->has_log ? file_of (m, ".dmsum") : NULL;
+  *offset += (uint64_t)SUM_STORE_OFFSET * SECTOR;
+  return log;
+}
+
+struct member *
+member_of (const struct sim_medium *leg)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->drive == leg->drive && member_leg (m) == leg)
+      return m;
+  return NULL;
+}
+
+char *
+member_spec (const struct member *m, const char *export)
+{
+  switch (m->kind) {
+  case MEMBER_DISK:
+    return g_strdup (m->drive->alias != NULL ? m->drive->alias : m->drive->path);
+  case MEMBER_FILE:
+  case MEMBER_LOG:
+    return g_strconcat (m->drive->path, m->stem, m->kind == MEMBER_LOG ? ".dmlog" : "", NULL);
+  default:
+    return g_strconcat ("nbd://", m->machine->name, export, NULL);
+  }
+}
+
+bool
+member_is_remote (const struct member *m)
+{
+  return m->kind == MEMBER_EXPORT || m->kind == MEMBER_MACHINE || m->kind == MEMBER_WITNESS;
+}
+
+bool
+member_is_present (const struct member *m)
+{
+  return m->drive->is_present && (!member_is_remote (m) || m->daemon->is_alive);
+}
+
+static struct member *
+pick_member (bool with_leg)
+{
+  struct member *chosen = world.members;
+  unsigned int n = 0;
+
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && (m->has_leg || !with_leg) && pick (0, n++) == 0)
+      chosen = m;
+  return chosen;
+}
+
+struct member *
+member_pick_leg (void)
+{
+  return pick_member (true);
+}
+
+struct member *
+member_pick (void)
+{
+  return pick_member (false);
+}
+
+/*----------------------------------------------------------------------
+ * Coming and going
+ */
+
+char *
+world_free_device (void)
+{
+  char path[] = "/dev/sima";
+
+  for (unsigned int skipped = world.has_aliases ? pick (0, 3) : pick (0, 1);; path[8]++)
+    if (sim_is_device_name_free (path) && skipped-- == 0)
+      return g_strdup (path);
+}
+
+void
+member_start_daemon (struct member *m)
+{
+  if (!member_is_remote (m) || !m->drive->is_present || (m->daemon != NULL && m->daemon->is_alive))
+    return;
+
+  const char *path = g_strconcat (m->drive->path, m->stem, NULL);
+
+  sim_trace ("the server on %s starts", m->machine->name);
+  m->is_daemon_ending = false;
+  m->daemon = m->kind == MEMBER_EXPORT ? network_serve_file (m->machine, path) :
+                                         network_serve_legs (m->machine, path);
+}
+
+/* Mostly a disk has its old name again. */
+static void
+attach (struct member *m)
+{
+  if (m->drive->is_present || m->is_pulled || m->machine->is_off)
+    return;
+  if (m->kind == MEMBER_DISK && (m->drive->path == NULL || (world.has_labels && chance (30)) ||
+                                 !sim_is_device_name_free (m->drive->path)))
+    drive_plug (m->drive, world_free_device ());
+  else
+    drive_plug (m->drive, NULL);
+  sim_trace ("member %u is there, at %s", (unsigned int)(m - world.members), m->drive->path);
+}
+
+void
+member_plug (struct member *m)
+{
+  if (m->is_pulled || !member_is_present (m))
+    status_doubt (m, sim_now);
+  m->is_pulled = false;
+  attach (m);
+  member_start_daemon (m);
+}
+
+/* Nobody serves a directory that is gone. */
+void
+member_pull (struct member *m)
+{
+  if (m->is_pulled)
+    return;
+  sim_trace ("member %u is pulled", (unsigned int)(m - world.members));
+  m->is_pulled = m->has_lost_cache = true;
+  if (m->daemon != NULL)
+    sim_kill (m->daemon);
+  drive_pull (m->drive);
+  operator_note_pull (m);
+  status_doubt (m, sim_now);
+}
+
+void
+machine_cut_power (struct sim_machine *machine)
+{
+  if (machine->is_off)
+    return;
+  sim_trace ("**** %s loses its power", machine->name);
+  machine->is_off = true;
+  machine->asleep_until = 0;
+  FOR_EACH_MEMBER (m)
+    if (m->machine == machine) {
+      m->has_lost_cache = true;
+      if (m->daemon != NULL)
+        sim_kill (m->daemon);
+    }
+  FOR_EACH_SERVER (s)
+    if (s->process->machine == machine)
+      server_kill (s);
+  for (unsigned int i = 0; i < sim_num_drives; i++)
+    if (sim_drives[i]->machine == machine && sim_drives[i]->is_present) {
+      drive_pull (sim_drives[i]);
+      sim_drives[i]->is_powered_down = true;
+    }
+  FOR_EACH_MEMBER (m)
+    if (m->machine == machine && member_is_remote (m))
+      status_doubt (m, sim_now);
+  oracle_power_cut (machine);
+}
+
+void
+machine_boot (struct sim_machine *machine)
+{
+  if (!machine->is_off)
+    return;
+  sim_trace ("%s boots", machine->name);
+  machine->is_off = false;
+  FOR_EACH_MEMBER (m)
+    if (m->machine == machine) {
+      attach (m);
+      m->drive->is_powered_down = false;
+      member_start_daemon (m);
+      if (member_is_remote (m))
+        status_doubt (m, sim_now);
+    }
+  for (unsigned int i = 0; i < sim_num_drives; i++)
+    if (sim_drives[i]->machine == machine && sim_drives[i]->is_powered_down) {
+      sim_drives[i]->is_powered_down = false;
+      drive_plug (sim_drives[i], sim_drives[i]->disk != NULL ? world_free_device () : NULL);
+    }
+}
+
+/*----------------------------------------------------------------------
+ * New ones
+ */
+
+static struct sim_machine *
+machine_new (void)
+{
+  static const char *const names[SIM_MAX_MACHINES] = { "host", "north", "south", "west",  "east",
+                                                       "five", "six",   "seven", "eight", "nine" };
+  const unsigned int i = world.num_machines++;
+
+  world.machines[i] = (struct sim_machine){ names[i], .number = i };
+  return &world.machines[i];
+}
+
+/* The label of a disk takes more of a larger one. */
+static void
+make_disk (struct member *m)
+{
+  const uint64_t size =
+    (uint64_t)MAX (world.blocks, world.has_labels ? LEAST_DISK_BLOCKS : 0) * BLOCK;
+  uint64_t head = 0;
+
+  while (world.has_labels && disk_label_data_sector ((head + size) / SECTOR) * SECTOR > head)
+    head = disk_label_data_sector ((head + size) / SECTOR) * SECTOR;
+  m->drive = drive_new_disk (m->machine, head + size);
+  m->drive->disk->leg = g_new0 (struct leg, 1);
+  m->drive->disk->leg->offset = head;
+  m->drive->block_size = world.unit * SECTOR;
+  m->drive->can_punch = chance (80);
+  if (world.has_aliases)
+    m->drive->alias = g_strdup_printf ("/dev/disk/by-id/sim-%u", m->drive->number);
+  attach (m);
+}
+
+struct member *
+member_new (enum member_kind kind)
+{
+  if (world.num_members == MAX_MEMBERS || world.host->is_off)
+    return NULL;
+
+  struct member *m = &world.members[world.num_members++];
+
+  *m = (struct member){ kind, .stem = "", .number = -1, .is_added = world.uuid[0] != '\0' };
+  m->has_leg = kind != MEMBER_LOG && kind != MEMBER_WITNESS;
+  m->has_log = kind != MEMBER_EXPORT && (world.has_labels || kind > MEMBER_EXPORT);
+  m->machine = member_is_remote (m) ? machine_new () : world.host;
+  if (kind == MEMBER_DISK) {
+    make_disk (m);
+    return m;
+  }
+
+  g_autofree char *path = g_strdup_printf ("/sim/%u", (unsigned int)(m - world.members));
+
+  m->drive = drive_new_file_system (m->machine, path);
+  if (kind == MEMBER_LOG)
+    m->stem = "/v";
+  else if (kind == MEMBER_FILE || kind == MEMBER_EXPORT) {
+    g_autofree char *leg = g_strconcat (path, m->stem = "/v.img", NULL);
+
+    names_put (leg, medium_new (m->drive, (uint64_t)world.blocks * BLOCK));
+    m->drive->can_punch = chance (90);
+  }
+  member_start_daemon (m);
+  return m;
+}
+
+/* Large volumes take much time, so they are rare. */
+static void
+choose_size (const struct plan *plan)
+{
+  const unsigned int kind = pick (0, 199);
+  uint32_t chunks = pick (1, world.is_wide ? 8 : 3);
+
+  world.chunk_blocks = DM_LOG_MIN_CHUNK / BLOCK_SECTORS;
+  if (kind < 10)
+    chunks = pick (4, 24);
+  else if (kind == 10 && plan->blocks == 0) {
+    sim_count ("bitmaps have several words");
+    chunks = pick (65, 70);
+  }
+  else if (kind < 20)
+    world.chunk_blocks <<= pick (1, 2);
+  else if (kind == 20 && plan->blocks == 0) {
+    sim_count ("chunks are copied in several pieces");
+    world.chunk_blocks = 512;
+    chunks = pick (1, 2);
+  }
+  world.blocks = chunks * world.chunk_blocks - (chance (30) ? pick (0, world.chunk_blocks - 2) : 0);
+  if (plan->blocks != 0) {
+    world.blocks = plan->blocks;
+    world.chunk_blocks = plan->chunk_blocks;
+  }
+  world.most_blocks = MIN (world.blocks + pick (1, 40), MAX_BLOCKS);
+  for (size_t i = 0; i < G_N_ELEMENTS (world.hot); i++)
+    world.hot[i] = chance (30) && i > 0 ? MIN (world.hot[i - 1] + 1, world.blocks - 1) :
+                                          pick (0, world.blocks - 1);
+}
+
+/* The file systems are clones, so their files have one identity (L1). */
+static void
+make_twins (void)
+{
+  sim_count ("legs are twins");
+  FOR_EACH_MEMBER (m)
+    if (m->kind == MEMBER_FILE) {
+      m->drive->uuid = world.members->drive->uuid;
+      member_leg (m)->inode = member_leg (world.members)->inode;
+    }
+}
+
+static void
+make_members (const struct plan *plan)
+{
+  static const enum member_kind kinds[] = { MEMBER_FILE, MEMBER_DISK, MEMBER_MACHINE };
+
+  for (unsigned int i = 0; i < plan->legs; i++) {
+    const bool is_export = plan->is_unusual && plan->setup != SETUP_MACHINES &&
+                           (i > 0 || !world.has_labels) && chance (30);
+
+    member_new (is_export ? MEMBER_EXPORT : kinds[plan->setup]);
+  }
+  for (unsigned int i = 0; i < plan->witnesses; i++)
+    member_new (MEMBER_WITNESS);
+  for (unsigned int n = world.has_labels ? 0 : pick (1, 2); n > 0; n--)
+    member_new (MEMBER_LOG);
+  FOR_EACH_MEMBER (m)
+    m->belongs = true;
+  if (plan->setup == SETUP_FILES && plan->is_unusual && world.has_labels && chance (20))
+    make_twins ();
+}
+
+void
+world_create (const struct plan *plan)
+{
+  static const unsigned char yields[] = { 100, 50, 20, 5, 5 };
+  const bool is_local = plan->setup != SETUP_MACHINES;
+
+  ticks = 0;
+  sim_yield_chance = PICK_FROM (yields);
+  sim_storage_reset ();
+  sim_descriptors_reset ();
+  network_reset ();
+  world = (struct world){
+    .setup = plan->setup,
+    .faults = plan->faults,
+    .unit = plan->setup == SETUP_DISKS && chance (20) ? BLOCK_SECTORS : 1,
+    .quorum = 1,
+    .timeout = !is_local                                       ? 5 :
+               plan->is_unusual || plan->faults & FAULTS_HANGS ? 2 :
+                                                                 0,
+    .is_named = !is_local || !plan->is_unusual || chance (30),
+    .has_labels = !is_local || !plan->is_unusual || chance (60),
+    .is_wide = plan->blocks == 0 && chance (25),
+    .integrity = !plan->no_integrity,
+  };
+  world.has_aliases = !world.has_labels || !world.is_named || chance (50);
+  if (plan->is_unusual && is_local && chance (25))
+    world.quorum = MIN (2, plan->legs);
+  network_timeout = world.timeout;
+  world.host = machine_new ();
+  drive_new_file_system (world.host, "/sim/state");
+  choose_size (plan);
+  oracle_reset ();
+  status_reset ();
+  operator_reset ();
+  make_members (plan);
+  sim_sleep (MSEC);
+  server_create (plan);
+}

@@ -1,0 +1,370 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* One history of a mirror: what the parts of the simulator share.  tests/README.md describes them.
+ *
+ * The oracle knows what a user can: what was done to the mirror, the answers to requests and
+ * commands, events, the status, and the bytes on the media.  A *tick* counts up with each thing
+ * that it hears of, to tell which came first; 0 is never.
+ */
+
+#ifndef DMIO_SIM_WORLD_H
+#define DMIO_SIM_WORLD_H
+
+#include "system/network.h"
+#include "volume/volume.h"
+
+#define MAX_MEMBERS 9
+#define MAX_SERVERS 64
+#define MAX_BLOCKS 4096
+
+/* A labelled disk has room for at least so many. */
+#define LEAST_DISK_BLOCKS 256
+
+enum setup { SETUP_FILES, SETUP_DISKS, SETUP_MACHINES, SETUPS };
+
+/* What may happen in a history besides requests, stops and crashes: a set. */
+enum {
+  FAULTS_LIES = 1 << 0,     /* rot, lost writes, misreads, damaged checksums */
+  FAULTS_ERRORS = 1 << 1,   /* requests fail, sectors are bad */
+  FAULTS_ABSENCE = 1 << 2,  /* disks are pulled and late, machines are off */
+  FAULTS_HANGS = 1 << 3,    /* disks hang or are slow */
+  FAULTS_CHANGES = 1 << 4,  /* commands of dmioctl */
+  FAULTS_OPERATOR = 1 << 5, /* edits, swaps, restored images, clones */
+  FAULTS_NETWORK = 1 << 6,  /* cables, late messages, suspends, rival servers */
+  FAULTS_FULL = 1 << 7,     /* file systems */
+  FAULTS_CLOCK = 1 << 8,    /* somebody sets the date */
+  FAULTS_KINDS = 9
+};
+
+/* What a medium that holds the volume is going to do wrong. */
+struct leg {
+  uint64_t offset;  /* bytes before the volume */
+  uint32_t loses;   /* 0, or 1 + the block whose next write it loses */
+  uint32_t misread; /* likewise, that it returns wrong once */
+};
+
+enum member_kind {
+  MEMBER_FILE,    /* with sidecars, unless the log is elsewhere */
+  MEMBER_DISK,    /* labelled, unless the log is elsewhere */
+  MEMBER_EXPORT,  /* of a plain NBD server */
+  MEMBER_LOG,     /* a file with a copy of the log, and its checksums */
+  MEMBER_MACHINE, /* a leg server */
+  MEMBER_WITNESS,
+};
+
+/* A leg, a copy of the log with its checksums, or both: what fails together. */
+struct member {
+  enum member_kind kind;
+  struct sim_machine *machine;
+  struct sim_drive *drive;
+  const char *stem; /* the path of its leg or log */
+  bool has_leg, has_log;
+  struct sim_process *daemon; /* its NBD server, or NULL */
+
+  /* What has been done to it. */
+  bool is_pulled;
+  bool is_daemon_ending;
+  uint64_t troubled_until; /* a fault lasts until then, or the server may not have noticed */
+  bool has_lost_cache;     /* since the mirror was last whole; so are the next three */
+  bool may_be_rewritten;   /* after an error its cache proves nothing (E1) */
+  bool is_meddled;         /* the operator has changed its files */
+  bool is_restored;        /* and put back an older log */
+  bool has_bad_journal;    /* of the checksums */
+  bool has_had_errors;     /* ever */
+  bool may_be_foreign;     /* ever: the mirror may want the user's word for it (L3) */
+  bool was_full;           /* its file system, since the mirror was last whole */
+  bool is_moved;           /* to another path, since the mirror was last whole */
+  bool is_changing;        /* a command is under way for it */
+
+  /* What the status has said of it. */
+  bool belongs;          /* to the mirror, perhaps */
+  bool is_added;         /* by a command */
+  bool is_leaving;       /* another is to replace it */
+  int number;            /* of its leg, or -1 */
+  uint32_t leg_since;    /* tick from which its leg is in sync, and nothing is wrong with it */
+  uint32_t copies_since; /* the same of its log and checksums */
+};
+
+/* A command line.  Without these it is the configuration that 'dmioctl create' writes. */
+struct start {
+  struct sim_machine *host;
+  bool takeover, degraded, readonly;
+  const char *copy; /* NULL, or the only leg that it names, in a copy of the mirror */
+};
+
+/* A process of nbdkit with the plugin. */
+struct server {
+  unsigned int number;
+  struct sim_process *process;
+  struct start start;
+  struct volume *volume;                   /* NULL until it serves */
+  uint32_t begun, serving, stopped, ended; /* ticks; the last is UINT32_MAX while it lives */
+  uint64_t begun_at;
+  const char *refusal; /* of its start, or NULL */
+  bool is_stopping;
+  bool is_contested;   /* another may have claimed the volume */
+  bool has_written;    /* for a client */
+  unsigned int users;  /* fibers of clients and commands */
+  bool has_command;    /* one of these */
+  unsigned int losses; /* that it has announced */
+  bool has_told;       /* a client of the last one */
+};
+
+struct world {
+  enum setup setup;
+  unsigned int faults;
+  uint32_t blocks, most_blocks; /* of the volume; after it has grown */
+  uint32_t chunk_blocks;
+  unsigned int unit;    /* sectors of which requests are multiples */
+  unsigned int quorum;  /* of legs */
+  unsigned int timeout; /* seconds */
+  bool is_named;        /* as by 'dmioctl create': with state= and degraded=auto */
+  bool has_labels;      /* no log= */
+  bool has_aliases;     /* disks are named by links; else their names change */
+  bool is_wide;         /* a few commits are enough for wide marks */
+  bool integrity;       /* the user wants checksums */
+  uint32_t hot[4];      /* blocks at which most things happen */
+  char uuid[40];
+  GPtrArray *line; /* the legs and logs that the configuration names */
+
+  struct sim_machine machines[SIM_MAX_MACHINES];
+  unsigned int num_machines;
+  struct sim_machine *host;
+  struct member members[MAX_MEMBERS];
+  unsigned int num_members;
+  struct server servers[MAX_SERVERS];
+  unsigned int num_servers;
+
+  bool has_dead_claimant; /* a server has ended during its start on machines */
+  bool has_wrong_clock;   /* somebody has set that of the host */
+  bool is_ending;         /* nothing goes wrong any more */
+  bool is_over;           /* nothing more is promised */
+};
+
+extern struct world world;
+
+/* NOLINTBEGIN(bugprone-macro-parentheses) */
+#define FOR_EACH_MEMBER(m)                                                                         \
+  for (struct member *m = world.members; m < world.members + world.num_members; m++)
+#define FOR_EACH_SERVER(s)                                                                         \
+  for (struct server *s = world.servers; s < world.servers + world.num_servers; s++)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
+extern uint32_t tick (void);
+
+/*----------------------------------------------------------------------
+ * world.c: members and machines
+ */
+
+/* What a history begins with.  Zero is the default of 'dmioctl create', or else chosen. */
+struct plan {
+  enum setup setup;
+  unsigned int faults;
+  unsigned int legs, witnesses;
+  uint32_t blocks, chunk_blocks;
+  unsigned int filled; /* percent of the blocks */
+  bool no_integrity;
+  bool is_unusual; /* command lines that 'create' does not write: log=, exports, quorum= ... */
+};
+
+/* Make the devices and the mirror.  No server runs afterwards. */
+extern void world_create (const struct plan *plan);
+
+/* An empty one that does not belong to the mirror yet; NULL if there can be no more. */
+extern struct member *member_new (enum member_kind kind);
+
+/* What the user says for it, to be freed with g_free; or for one of its exports. */
+extern char *member_spec (const struct member *m, const char *export);
+
+/* Where its parts are now, also while it is pulled; NULL if it has none.  OFFSET is set in bytes.
+ */
+extern struct sim_medium *member_leg (const struct member *m);
+extern struct sim_medium *member_log (const struct member *m, uint64_t *offset);
+extern struct sim_medium *member_sums (const struct member *m, uint64_t *offset);
+
+/* The one whose leg this is, or NULL. */
+extern struct member *member_of (const struct sim_medium *leg);
+
+/* One that belongs to the mirror and has a leg; or has anything. */
+extern struct member *member_pick_leg (void);
+extern struct member *member_pick (void);
+extern bool member_is_remote (const struct member *m);
+extern bool member_is_present (const struct member *m);
+
+extern void member_pull (struct member *m);
+extern void member_plug (struct member *m);
+extern void member_start_daemon (struct member *m);
+
+/* A name for a disk that no other has now. */
+extern char *world_free_device (void);
+
+extern void machine_cut_power (struct sim_machine *machine);
+extern void machine_boot (struct sim_machine *machine);
+
+/* Mostly a hot one. */
+extern uint32_t world_pick_block (void);
+
+/*----------------------------------------------------------------------
+ * server.c
+ */
+
+/* These return at once.  A start is left out, and NULL returned, if there have been too many. */
+extern struct server *server_start (struct start start);
+extern void server_stop (struct server *s);
+extern void server_kill (struct server *s);
+
+/* Until it serves or has ended; until it has ended; until no client or command is at work. */
+extern bool server_await_start (const struct server *s);
+extern void server_await_end (const struct server *s);
+extern void server_await_idle (const struct server *s);
+
+/* The last that has begun to serve, if it still does; the last that is alive.  Or NULL. */
+extern struct server *server_current (void);
+extern struct server *server_alive (void);
+
+/* Has a later one begun to serve? */
+extern bool server_is_superseded (const struct server *s);
+
+/* RUN is a user of S until it returns. */
+extern void server_spawn (struct server *s, void (*run) (struct server *s, void *arg), void *arg,
+                          const char *name);
+
+/* The same, and wait for it.  False if the server has ended. */
+extern bool server_call (struct server *s, void (*run) (struct server *s, void *arg), void *arg);
+
+/* The configuration names the members that the mirror has now. */
+extern void server_update_line (void);
+
+/* For a volume that is none of these. */
+extern const struct volume_owner quiet_owner;
+
+/* Make the volume, as 'dmioctl create' does. */
+extern void server_create (const struct plan *plan);
+
+/*----------------------------------------------------------------------
+ * client.c: in a fiber of the server
+ */
+
+/* A few requests of all kinds. */
+extern void client_run (struct server *s, void *unused);
+extern void client_read_all (struct server *s, void *unused);
+
+/* Write whole blocks, or trim them, and perhaps flush. */
+struct client_order {
+  uint32_t block, count;
+  bool trims, flushes;
+  bool ok; /* the result */
+};
+extern void client_write (struct server *s, void *order);
+extern void client_read (struct server *s, void *order);
+
+/* For pause of struct volume_owner. */
+extern bool client_pause (void *server);
+
+/*----------------------------------------------------------------------
+ * status.c: what the user knows of the members
+ */
+
+extern void status_reset (void);
+extern void status_notice (void *server, const struct notice *notice);
+
+/* In a fiber of the server: read the status.  True if 'dmioctl wait' would return. */
+extern bool status_look (struct server *s);
+
+/* Likewise: why it would not; and whether a leg waits for the user. */
+extern char *status_describe (struct server *s);
+extern bool status_has_leg_to_add (struct server *s);
+
+/* A fiber that does so after each event; and its wake-up. */
+extern void status_watch (struct server *s, void *unused);
+extern void status_wake (struct server *s);
+
+/* Nothing is certain of the member until the status says so again, after that time. */
+extern void status_doubt (struct member *m, uint64_t until);
+
+/* All members are known to be in sync and in use. */
+extern bool status_is_whole (void);
+
+/* Is there one besides M, which may be NULL, that has all data, the log and the checksums? */
+extern bool status_has_other (const struct member *m);
+
+/* Enough members have worked since that tick: a request, or a start, has to succeed. */
+extern bool status_suffices (const struct server *s, uint32_t since);
+
+/*----------------------------------------------------------------------
+ * Acts.  Each may do nothing, if its time is not right.
+ */
+
+struct act {
+  void (*run) (void);
+  unsigned int faults; /* the history needs all of these */
+  unsigned int weights[SETUPS];
+};
+
+/* Each list ends with an empty act. */
+extern const struct act fault_acts[], user_acts[], operator_acts[];
+
+/* faults.c */
+extern void fault_rot (struct member *m, uint32_t block, uint32_t value);
+extern void fault_fill (struct member *m, uint64_t until);
+extern void fault_cut_off (struct sim_machine *machine, uint64_t until);
+extern void fault_suspend (struct sim_machine *machine, uint64_t nsec);
+extern void faults_end (void);
+
+/* user.c, in a fiber of the server. */
+extern bool user_fail (struct server *s, struct member *m);
+extern bool user_add (struct server *s, struct member *m);
+
+/* 'dmioctl wait', for at most so many seconds. */
+extern bool user_wait (struct server *s, unsigned int seconds);
+
+/* The user does what the refusal of a start says; in any fiber. */
+extern void user_heed (const char *refusal);
+
+/* Nothing goes wrong any more: the user makes the mirror whole, and scrubs it. */
+extern void user_mend (struct server *s, void *unused);
+
+/* operator.c */
+extern void operator_reset (void);
+extern void operator_back_up (void);
+extern void operator_restore (struct member *m);
+
+/* A disk is about to be pulled, or has been. */
+extern void operator_note_pull (struct member *m);
+
+/* A server has ended. */
+extern void operator_note_end (const struct server *s, bool in_order);
+
+/* Nothing goes wrong any more. */
+extern void operator_end (void);
+
+/*----------------------------------------------------------------------
+ * history.c, cases.c
+ */
+
+struct history_options {
+  int setup;         /* or -1: by the seed */
+  int faults;        /* likewise */
+  unsigned int bans; /* faults that it does not have */
+  uint64_t cut_at;   /* 0, or the step after the first start at which all power is cut */
+  int scripted;      /* the number of a case, or -1 */
+};
+
+extern void history_run (uint64_t seed, const struct history_options *options);
+
+/* Make the mirror whole, and see that it is right. */
+extern void history_finish (void);
+
+/* The steps from the first start to the beginning of that, in the last history. */
+extern uint64_t history_steps;
+
+struct scripted_case {
+  const char *name;
+  void (*run) (void);
+};
+extern const struct scripted_case scripted_cases[];
+
+#endif /* DMIO_SIM_WORLD_H */
