@@ -12,6 +12,7 @@
 
 #include <errno.h>
 
+#include "logs.h"
 #include "oracle.h"
 
 #define MEMBER(i) (&world.members[i])
@@ -117,6 +118,14 @@ fail_leg (struct member *m)
 }
 
 static void
+fail_requests (struct member *m, struct sim_medium *part, unsigned int kinds, unsigned int seconds)
+{
+  part->fault = (struct sim_fault){ kinds, 100, EIO, .until = sim_now + seconds * SECOND };
+  m->has_had_errors = m->may_be_rewritten = m->has_lost_cache = true;
+  status_doubt (m, part->fault.until);
+}
+
+static void
 rot (struct member *m, uint32_t block)
 {
   fault_rot (m, block, GARBAGE + 1);
@@ -175,10 +184,7 @@ lapsed_log_is_not_believed (void)
   uint64_t offset;
 
   begin (SETUP_FILES, 2, 0);
-  MEMBER (0)->has_had_errors = true;
-  member_log (MEMBER (0), &offset)->fault =
-    (struct sim_fault){ SIM_WRITES, 100, EIO, .until = SIM_NEVER };
-  status_doubt (MEMBER (0), sim_now + 60 * SECOND);
+  fail_requests (MEMBER (0), member_log (MEMBER (0), &offset), SIM_WRITES, 100);
   write_and_flush (OLD);
   sim_sleep (40 * SECOND);
   write_and_flush (OLD);
@@ -187,6 +193,41 @@ lapsed_log_is_not_believed (void)
   member_pull (MEMBER (1));
   if (try_start (world.host))
     read_all ();
+  history_finish ();
+}
+
+/* Only the log beside the missing leg knows that this leg has failed. */
+static void
+log_of_missing_leg_rules (void)
+{
+  uint64_t offset;
+
+  begin_with ((struct plan){ SETUP_FILES, .legs = 2, .is_unnamed = true });
+  write_and_flush (OLD);
+  fail_requests (MEMBER (0), member_log (MEMBER (0), &offset), SIM_WRITES, 60);
+  fail_requests (MEMBER (1), member_leg (MEMBER (1)), SIM_FLUSHES, 60);
+  write_and_flush (OLD);
+  stop ();
+  faults_end ();
+  names_put ("/sim/1/v.img", NULL);
+  start ();
+  read_all ();
+  history_finish ();
+}
+
+static void
+returned_file_gets_its_checksums (void)
+{
+  begin (SETUP_FILES, 2, 0);
+  write_and_flush (OLD);
+  member_pull (MEMBER (1));
+  sim_sleep (2 * SECOND);
+  write_and_flush (OLD);
+  sim_sleep (400 * MSEC);
+  member_plug (MEMBER (1));
+  wait_until_whole ();
+  member_pull (MEMBER (0));
+  write_and_flush (OLD);
   history_finish ();
 }
 
@@ -327,6 +368,55 @@ machine_gives_room_back (void)
   missed_trim_gives_room_back (SETUP_MACHINES);
 }
 
+/* The marks are wider than what was written, but the copies know that, too (P4). */
+static void
+kill_costs_no_marks (void)
+{
+  begin_with ((struct plan){ SETUP_FILES, .legs = 2, .blocks = LARGE_BLOCKS, .is_wide = true,
+                             .no_integrity = true });
+  for (uint32_t b = 0; b < LARGE_BLOCKS; b += 8 * world.chunk_blocks)
+    order ((struct client_order){ b, .count = 1 });
+  server_kill (server);
+
+  const struct log_view view = logs_read (MEMBER (0), false);
+  const uint64_t before = member_leg (MEMBER (0))->bytes_read;
+
+  if (!logs_is_dirty (&view, LARGE_BLOCKS - 7 * world.chunk_blocks))
+    sim_fail ("the marks have not become wide");
+  start ();
+  wait_until_whole ();
+  if (member_leg (MEMBER (0))->bytes_read - before > LARGE_BLOCKS / 2 * BLOCK)
+    sim_fail ("bytes: after a crash of the process, chunks are compared that nobody wrote (P4)");
+  history_finish ();
+}
+
+/*----------------------------------------------------------------------
+ * Members that return
+ */
+
+static void
+machine_returns_after_failed_flush (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  fail_requests (MEMBER (1), member_leg (MEMBER (1)), SIM_FLUSHES, 1);
+  write_and_flush (OLD);
+  sim_sleep (2 * SECOND);
+  wait_until_whole ();
+  history_finish ();
+}
+
+static void
+disk_returns_under_its_link (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_aliases = true });
+  member_pull (MEMBER (1));
+  write_and_flush (OLD);
+  sim_sleep (2 * SECOND);
+  member_plug (MEMBER (1));
+  wait_until_whole ();
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * Machines (Q6, Q7)
  */
@@ -378,6 +468,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (late_disk_spreads_no_rot),
   CASE (late_disk_gets_its_log),
   CASE (lapsed_log_is_not_believed),
+  CASE (log_of_missing_leg_rules),
+  CASE (returned_file_gets_its_checksums),
   CASE (power_cut_blesses_no_rot),
   CASE (takeover_keeps_checksums),
   CASE (stale_leg_overrules_none),
@@ -386,6 +478,9 @@ const struct scripted_case scripted_cases[] = {
   CASE (dead_machine_costs_little),
   CASE (file_gives_room_back),
   CASE (machine_gives_room_back),
+  CASE (kill_costs_no_marks),
+  CASE (machine_returns_after_failed_flush),
+  CASE (disk_returns_under_its_link),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

@@ -39,6 +39,26 @@ is_any_absent (void)
   return false;
 }
 
+/* One leg with its label is enough to find the rest (M1). */
+static void
+vary (struct start *how)
+{
+  const struct member *m = member_pick_leg ();
+  bool has_moved = false;
+
+  FOR_EACH_MEMBER (other)
+    has_moved |= other->is_moved || (other->kind == MEMBER_DISK && !world.has_aliases);
+  if (m->has_log && !has_moved && !world.is_named && chance (30)) {
+    sim_count ("a start names one leg");
+    how->seed = m;
+  }
+  if (world.faults & FAULTS_CHANGES && operator_has_ended_whole () && chance (10) &&
+      world_enlarge_legs ()) {
+    sim_count ("a start has grow=yes");
+    how->grows = true;
+  }
+}
+
 static struct server *
 start (void)
 {
@@ -47,6 +67,10 @@ start (void)
   machine_boot (world.host);
   how.takeover = world.setup == SETUP_MACHINES && (world.is_ending || chance (85));
   how.degraded = !world.is_named && is_any_absent () && (world.is_ending || chance (70));
+  if (how.degraded) /* then only the legs are used that are named (M2) */
+    server_update_line ();
+  if (world.setup != SETUP_MACHINES && !world.is_ending && status_is_whole () && !is_any_absent ())
+    vary (&how);
   if (is_any_absent ())
     sim_count ("a start lacks a member");
   return server_start (how);
@@ -328,7 +352,7 @@ history_finish (void)
 static unsigned int
 choose_faults (void)
 {
-  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 20, 40, 10, 4 };
+  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30, 40, 15, 4 };
   unsigned int faults = 0;
 
   for (unsigned int i = 0; i < FAULTS_KINDS; i++)

@@ -25,12 +25,12 @@ static struct {
   struct sim_drive *stranger;            /* with a leg of another mirror */
   uint64_t ended_at;
   bool has_ended_whole; /* the last server, and in order */
-} operator;
+} done;
 
 void
 operator_reset (void)
 {
-  memset (&operator, 0, sizeof operator);
+  memset (&done, 0, sizeof done);
 }
 
 void
@@ -38,8 +38,14 @@ operator_note_end (const struct server *s, bool in_order)
 {
   if (s->start.readonly || s->start.copy != NULL || (in_order && s->serving == 0))
     return;
-  operator.ended_at = sim_now;
-  operator.has_ended_whole = in_order && status_is_whole ();
+  done.ended_at = sim_now;
+  done.has_ended_whole = in_order && status_is_whole ();
+}
+
+bool
+operator_has_ended_whole (void)
+{
+  return done.has_ended_whole && server_alive () == NULL;
 }
 
 static bool
@@ -93,12 +99,22 @@ end_meddling (struct member *m, unsigned int parts, bool shows)
   }
 }
 
+/* An old log still has the legs that were removed since. */
+static void
+note_restored (struct member *m, bool has_old_log)
+{
+  m->is_restored |= has_old_log;
+  FOR_EACH_MEMBER (other)
+    if (has_old_log && !other->belongs)
+      forbid (other->drive, NULL);
+}
+
 /* Of a file that gets the time of now, or another inode. */
 static bool
 does_new_time_show (const struct member *m)
 {
   return m->kind == MEMBER_FILE && server_alive () == NULL &&
-         (operator.has_ended_whole || sim_now> operator.ended_at + LEASE);
+         (done.has_ended_whole || sim_now > done.ended_at + LEASE);
 }
 
 /* One whose files no server has open.  Mostly another is left. */
@@ -170,14 +186,14 @@ copy_files (struct member *m, const struct sim_drive *from, unsigned int parts)
     medium_copy (file, source);
     medium_set_mtime (file, keeps_time ? source->mtime : sim_date ());
   }
-  m->is_restored |= parts & LOG;
-  end_meddling (m, parts, operator.has_ended_whole || (!keeps_time && does_new_time_show (m)));
+  note_restored (m, parts & LOG);
+  end_meddling (m, parts, done.has_ended_whole || (!keeps_time && does_new_time_show (m)));
 }
 
 static void
 restore_files (void)
 {
-  struct member *m = operator.imaged != 0 ? pick_victim (MEMBER_FILE) : NULL;
+  struct member *m = done.imaged != 0 ? pick_victim (MEMBER_FILE) : NULL;
   const unsigned int parts = pick_parts ();
   const bool all = chance (20);
 
@@ -186,8 +202,8 @@ restore_files (void)
   sim_count ("files are restored");
   FOR_EACH_MEMBER (other)
     if ((other == m || (all && other->belongs && !member_is_remote (other))) &&
-        other->drive->is_present && operator.images[other - world.members] != NULL)
-      copy_files (other, operator.images[other - world.members], parts);
+        other->drive->is_present && done.images[other - world.members] != NULL)
+      copy_files (other, done.images[other - world.members], parts);
 }
 
 static struct member *
@@ -246,12 +262,17 @@ move (void)
   if (m == NULL || !status_is_whole ())
     return;
 
-  g_autofree char *path = g_strdup_printf ("/sim/moved%u", tick ());
+  const bool all = chance (30);
 
-  sim_trace ("$ %s is mounted at %s", m->drive->path, path);
-  sim_count ("a leg moves to another path");
-  drive_plug (m->drive, path);
-  m->is_moved = true;
+  sim_count ("legs move to other paths");
+  FOR_EACH_MEMBER (other)
+    if (other == m || (all && other->belongs && other->kind == MEMBER_FILE)) {
+      g_autofree char *path = g_strdup_printf ("/sim/moved%u", tick ());
+
+      sim_trace ("$ %s is mounted at %s", other->drive->path, path);
+      drive_plug (other->drive, path);
+      other->is_moved = true;
+    }
   server_update_line ();
 }
 
@@ -355,16 +376,16 @@ operator_back_up (void)
   if (!can_have_drives (world.num_members + 4))
     return;
   sim_trace ("$ images are taken");
-  operator.imaged = tick ();
+  done.imaged = tick ();
   FOR_EACH_MEMBER (m)
-    operator.images[m - world.members] = m->belongs ? copy_of (m->drive) : NULL;
+    done.images[m - world.members] = m->belongs ? copy_of (m->drive) : NULL;
 }
 
 /* IMAGE NULL: it is blank. */
 static void
 replace_drive (struct member *m, const struct sim_drive *image)
 {
-  const bool shows = server_current () != NULL ? status_has_other (m) : operator.has_ended_whole;
+  const bool shows = server_current () != NULL ? status_has_other (m) : done.has_ended_whole;
   const bool was_pulled = m->is_pulled;
 
   sim_trace ("$ member %u %s", (unsigned int)(m - world.members),
@@ -372,7 +393,7 @@ replace_drive (struct member *m, const struct sim_drive *image)
   member_pull (m);
   begin_meddling (m);
   drive_copy (m->drive, image != NULL ? image : drive_new_file_system (m->machine, "/sim/blank"));
-  m->is_restored |= image != NULL;
+  note_restored (m, image != NULL);
   end_meddling (m, ALL, shows || image == NULL);
   if (!was_pulled)
     member_plug (m);
@@ -381,7 +402,7 @@ replace_drive (struct member *m, const struct sim_drive *image)
 void
 operator_restore (struct member *m)
 {
-  replace_drive (m, operator.images[m - world.members]);
+  replace_drive (m, done.images[m - world.members]);
 }
 
 static void
@@ -389,9 +410,8 @@ restore_image (void)
 {
   struct member *m = member_pick ();
 
-  if (operator.images[m - world.members] == NULL ||
-      m->is_changing || (!status_has_other (m) && chance (70)) ||
-      world.blocks == world.most_blocks)
+  if (done.images[m - world.members] == NULL || m->is_changing ||
+      (!status_has_other (m) && chance (70)) || world.blocks == world.most_blocks)
     return;
   sim_count ("a disk or machine is restored from an image");
   operator_restore (m);
@@ -420,21 +440,21 @@ plug_clone (void)
   struct member *m = member_pick_leg ();
   const size_t i = m - world.members;
 
-  if (m->kind != MEMBER_DISK ||
-      operator.images[i] == NULL || operator.clones[i] != NULL || server_current () == NULL ||
-      server_current ()->begun < operator.imaged || !status_is_whole () || !can_have_drives (1))
+  if (m->kind != MEMBER_DISK || done.images[i] == NULL || done.clones[i] != NULL ||
+      server_current () == NULL || server_current ()->begun < done.imaged || !status_is_whole () ||
+      !can_have_drives (1))
     return;
-  operator.clones[i] = copy_of (operator.images[i]);
-  drive_plug (operator.clones[i], world_free_device ());
-  forbid (operator.clones[i], "it is an old clone of a disk that is there (M3)");
-  sim_trace ("$ a clone of member %zu is plugged in at %s", i, operator.clones[i]->path);
+  done.clones[i] = copy_of (done.images[i]);
+  drive_plug (done.clones[i], world_free_device ());
+  forbid (done.clones[i], "it is an old clone of a disk that is there (M3)");
+  sim_trace ("$ a clone of member %zu is plugged in at %s", i, done.clones[i]->path);
   sim_count ("an old clone of a disk is plugged in");
 }
 
 void
 operator_note_pull (struct member *m)
 {
-  struct sim_drive *clone = g_steal_pointer (&operator.clones[m - world.members]);
+  struct sim_drive *clone = g_steal_pointer (&done.clones[m - world.members]);
   unsigned char data[SECTOR];
 
   if (clone != NULL) {
@@ -474,15 +494,20 @@ bring_stranger (void)
 {
   struct member *m = world.has_labels && world.is_named ? pick_victim (MEMBER_FILE) : NULL;
 
-  if (m == NULL || !m->has_leg || operator.stranger != NULL || !can_have_drives (1))
+  if (m == NULL || !m->has_leg || done.stranger != NULL || !can_have_drives (1))
     return;
-  operator.stranger = drive_new_file_system (world.host, "/sim/stranger");
-  names_put ("/sim/stranger/v.img", medium_new (operator.stranger, (uint64_t)world.blocks * BLOCK));
+  done.stranger = drive_new_file_system (world.host, "/sim/stranger");
+  names_put ("/sim/stranger/v.img", world_new_leg (done.stranger));
   sim_join (sim_spawn (sim_process_new ("stranger", world.host), make_stranger, NULL, "main"));
+  if (chance (30)) {
+    sim_count ("checksums of another mirror turn up");
+    copy_files (m, done.stranger, SUMS);
+    return;
+  }
   sim_trace ("$ a leg of another mirror is mounted at %s", m->drive->path);
   sim_count ("a leg of another mirror turns up");
   begin_meddling (m);
-  drive_copy (m->drive, operator.stranger);
+  drive_copy (m->drive, done.stranger);
   end_meddling (m, ALL, true);
   for (unsigned int i = 0; i < 2; i++)
     file_on (m->drive, m, i)->off_limits = "it is of another mirror (L3)";
@@ -554,7 +579,7 @@ operator_end (void)
 {
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->kind == MEMBER_FILE && m->drive->is_present && member_leg (m) == NULL)
-      put_file (m, 0, medium_new (m->drive, (uint64_t)world.blocks * BLOCK));
+      put_file (m, 0, world_new_leg (m->drive));
 }
 
 const struct act operator_acts[] = {

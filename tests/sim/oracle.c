@@ -37,8 +37,10 @@
 static struct {
   bool has_silent_loss; /* older data was read, and no loss has been announced yet */
   uint32_t silent_since;
-  uint64_t ended_at;     /* when the last server did */
-  uint64_t legs_written; /* bytes, before a start */
+  uint64_t ended_at;          /* when the last server did */
+  uint64_t legs_written;      /* tick, before a start */
+  unsigned int names_changed; /* then */
+  unsigned int in_sync;       /* members, when the last server has stopped; or 0 */
 } oracle;
 
 void
@@ -193,8 +195,8 @@ static bool
 is_kept_by_majority (const struct member *m, uint32_t b)
 {
   return m->leg_since != 0 && count_right (b, NULL) >= 2 && !blocks[b].was_misread &&
-         !blocks[b].was_lost && !blocks[b].was_outvoted && !do_two_agree_wrongly (b) &&
-         versions_is_flushed (b) && limits_rollback () == LIMIT_NONE;
+         !blocks[b].was_lost && !blocks[b].was_outvoted && !blocks[b].is_destroyed &&
+         !do_two_agree_wrongly (b) && versions_is_flushed (b) && limits_rollback () == LIMIT_NONE;
 }
 
 static void
@@ -354,10 +356,32 @@ oracle_write_begin (struct request *write)
   if (write->is_void)
     return;
   write->losses = write->server->losses;
+  write->quorum = write->server->has_command ? 0 : world.quorum;
   FOR_EACH_BLOCK (b, write)
     blocks[b].requests++;
   versions_write_begin (write);
   limits_write_begin (write);
+}
+
+/* Also a leg that has failed since. */
+static void
+check_quorum (const struct request *write)
+{
+  const uint32_t s = write->sector, b = s / BLOCK_SECTORS;
+  unsigned int legs = 0;
+
+  FOR_EACH_MEMBER (m) {
+    const unsigned char *data = leg_block (m, b);
+
+    legs +=
+      m->has_leg &&
+      (m->has_lost_cache || m->is_meddled || m->is_spare || m->is_changing ||
+       (data != NULL &&
+        versions_allow (s, versions_decode (data + s % BLOCK_SECTORS * SECTOR, s), write->begun)));
+  }
+  if (legs < write->quorum && !is_suspect (b) && limits_excuse (b, write->begun) == LIMIT_NONE)
+    sim_fail ("a write of %u+%u succeeds on %u legs, which is no quorum (W3)", s, write->count,
+              legs);
 }
 
 static void
@@ -419,6 +443,8 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
     if (answer.ok && is_sure && !write->server->is_contested)
       check_written (write, b);
   }
+  if (answer.ok && is_sure && write->quorum == world.quorum && !write->server->has_command)
+    check_quorum (write);
   if (answer.ok)
     return;
   if (may_fail_to_merge (write))
@@ -552,6 +578,7 @@ oracle_start (struct server *s)
 {
   s->begun = tick ();
   oracle.legs_written = count_legs_written ();
+  oracle.names_changed = sim_names_changed;
   if (world.setup == SETUP_MACHINES && server_current () == NULL &&
       sim_now > oracle.ended_at + RECONNECT_WINDOW && !status_has_other (NULL))
     lose_unflushed ();
@@ -581,6 +608,8 @@ judge_refusal (const struct server *s, const char *error)
   }
   if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
     sim_fail ("a start writes a leg, and is refused: %s", error);
+  if (world.setup != SETUP_MACHINES && !has_errors && sim_names_changed != oracle.names_changed)
+    sim_fail ("a start makes or removes a file, and is refused: %s", error);
   if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested)
     return;
   if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
@@ -590,7 +619,8 @@ judge_refusal (const struct server *s, const char *error)
     limit_use (LIMIT_TOO_FEW);
   else if (has_undecided_block () && strstr (error, "differ") != NULL)
     limit_use (LIMIT_NO_START);
-  else if (has_errors && strstr (error, "cannot be flushed") != NULL)
+  else if (has_errors && (strstr (error, "cannot be flushed") != NULL ||
+                          strstr (error, "cannot be compared") != NULL))
     limit_use (LIMIT_START_ERROR);
   else
     sim_fail ("it does not start: %s", error);
@@ -628,6 +658,19 @@ protect_newest_copies (void)
     }
 }
 
+/* Without degraded= nothing starts while a leg in sync is missing. */
+static void
+check_complete (const struct server *s)
+{
+  for (unsigned int i = 0; i < world.num_members; i++)
+    if (oracle.in_sync & 1U << i && world.members[i].is_meddled)
+      return;
+  FOR_EACH_MEMBER (m)
+    if (oracle.in_sync & 1U << (m - world.members) && m->is_pulled && m->pulled_at < s->begun_at &&
+        !world.is_named && !s->start.degraded && s->start.copy == NULL && !s->start.readonly)
+      sim_fail ("it starts although a leg in sync is missing, and nobody said degraded");
+}
+
 void
 oracle_started (struct server *s, const char *error)
 {
@@ -636,6 +679,7 @@ oracle_started (struct server *s, const char *error)
   limits_started (s, error == NULL);
   if (error != NULL)
     return;
+  check_complete (s);
   s->serving = tick ();
   FOR_EACH_SERVER (other)
     if (other != s && other->process->is_alive && other->serving != 0) {
@@ -683,6 +727,11 @@ oracle_end (const struct server *s, bool in_order)
     lose_unflushed ();
   }
   oracle.ended_at = sim_now;
+  oracle.in_sync = 0;
+  FOR_EACH_MEMBER (m)
+    oracle.in_sync |=
+      (unsigned int)(in_order && m->leg_since != 0 && m->copies_since != 0 && !m->is_leaving)
+      << (m - world.members);
   if (s->serving != 0 && !s->is_contested)
     check_clean_chunks ();
   limits_end (s, in_order);

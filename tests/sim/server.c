@@ -133,14 +133,16 @@ server_call (struct server *s, void (*run) (struct server *s, void *arg), void *
 
 /* As with --size, the rest of a larger disk is no part of the leg. */
 static void
-say_leg (const struct member *m)
+say_leg (GPtrArray *line, const struct member *m)
 {
   g_autofree char *spec = member_spec (m, m->kind == MEMBER_MACHINE ? "/v/leg" : "/");
 
   if (m->kind == MEMBER_DISK && m->has_log && world.blocks < LEAST_DISK_BLOCKS)
-    SAY (world.line, "region=%s,count=%u", spec, world.blocks * BLOCK_SECTORS);
+    SAY (line, "region=%s,count=%u", spec, world.blocks * BLOCK_SECTORS);
+  else if (world.file_offset != 0)
+    SAY (line, "region=%s,sector=%u", spec, world.file_offset / SECTOR);
   else
-    SAY (world.line, "region=%s", spec);
+    SAY (line, "region=%s%s", spec, world.is_wide && m == &world.members[1] ? ",write-mostly" : "");
 }
 
 void
@@ -149,7 +151,7 @@ server_update_line (void)
   world.line = g_ptr_array_new ();
   FOR_EACH_MEMBER (m) {
     if (m->belongs && m->has_leg)
-      say_leg (m);
+      say_leg (world.line, m);
     if (m->belongs && m->has_log && (world.setup == SETUP_MACHINES || !world.has_labels))
       SAY (world.line, "log=%s", member_spec (m, "/v/log"));
   }
@@ -162,8 +164,10 @@ say_members (GPtrArray *line, const struct start *start, bool is_new)
   const unsigned int n = world.line->len, first = is_new || world.is_named ? 0 : pick (0, n - 1);
 
   if (start->copy != NULL)
-    SAY (line, "region=%s", start->copy);
-  for (unsigned int i = 0; i < n && start->copy == NULL; i++)
+    SAY (line, "region=%s,sector=%u", start->copy, world.file_offset / SECTOR);
+  if (start->seed != NULL)
+    say_leg (line, start->seed);
+  for (unsigned int i = 0; i < n && start->copy == NULL && start->seed == NULL; i++)
     g_ptr_array_add (line, world.line->pdata[(first + i) % n]);
   SAY (line, "name=v");
   if (world.setup == SETUP_MACHINES)
@@ -186,12 +190,16 @@ say_settings (GPtrArray *line, const struct start *start)
     SAY (line, "degraded=yes");
   if (start->takeover)
     SAY (line, "takeover=yes");
+  if (start->grows)
+    SAY (line, "grow=yes");
   if (start->readonly)
     SAY (line, "readonly=yes");
   if (start->readonly || world.is_ending)
     return;
   if (chance (70)) /* only then a scrub continues by itself */
     SAY (line, "control=/sim/state/control");
+  if (world.faults & FAULTS_CHANGES)
+    SAY (line, "spare-after=2");
   if (chance (20))
     SAY (line, "read=first");
   if (world.faults != 0 && chance (20))

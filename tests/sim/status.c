@@ -168,6 +168,8 @@ learn_leg (const struct server *s, const struct dm_mirror_status *status, struct
     return;
   if (m->belongs && leg == NULL)
     sim_trace ("member %u has no leg in the mirror any more", (unsigned int)(m - world.members));
+  if (!m->belongs && leg != NULL && m->is_spare)
+    sim_count ("a spare takes the place of a leg");
   m->belongs = leg != NULL;
   m->number = leg != NULL ? (int)leg->number : -1;
   m->is_leaving = false;
@@ -219,8 +221,14 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
 {
   struct member *owners[DM_IO_MAX_REGIONS];
 
-  for (unsigned int i = 0; i < status->num_legs; i++)
+  bool has_one = false;
+
+  for (unsigned int i = 0; i < status->num_legs; i++) {
     owners[i] = find_member (s, status->legs[i].name);
+    has_one |= status->legs[i].state == DM_MIRROR_IN_SYNC;
+  }
+  if (!has_one)
+    sim_fail ("no leg is in sync (W4)");
   if (status_is_whole ())
     oracle_note_whole ();
   FOR_EACH_MEMBER (m) {

@@ -67,7 +67,11 @@ number_of (const struct member *m)
 static char *
 spec_of (const struct member *m)
 {
-  return member_spec (m, m->kind == MEMBER_WITNESS ? "/,witness" : "/");
+  char *spec = member_spec (m, m->kind == MEMBER_WITNESS ? "/,witness" : "/");
+
+  return m->has_leg && world.file_offset != 0 ?
+           g_strdup_printf ("%s,sector=%u", spec, world.file_offset / SECTOR) :
+           spec;
 }
 
 static void
@@ -167,6 +171,19 @@ add_leg (struct server *s)
     sim_count ("dmioctl add, of a new leg");
 }
 
+static void
+add_spare (struct server *s)
+{
+  struct member *m = new_leg ();
+
+  if (m == NULL)
+    return;
+  m->belongs = false;
+  m->is_spare = true;
+  if (end_change (s, m, COMMAND (s, volume_spare_add, .what = spec_of (m))))
+    sim_count ("dmioctl spare add");
+}
+
 /* A machine may keep its vote, and a plain server may write late. */
 static void
 retire (struct member *m)
@@ -184,6 +201,7 @@ remove_leg (struct server *s)
   if (!status_has_other (m) && chance (80))
     return;
   begin_change (m);
+  m->is_removed = true;
   if (!end_change (s, m, COMMAND (s, volume_leg_remove, .what = number_of (m))))
     return;
   sim_count ("dmioctl remove");
@@ -250,24 +268,11 @@ rename_leg (struct server *s)
     sim_count ("dmioctl rename");
 }
 
-/* Servers tell a new size only to new connections, so this is for local legs. */
 static void
 grow (struct server *s)
 {
-  const uint32_t more = world.most_blocks - world.blocks;
-
-  FOR_EACH_MEMBER (m)
-    if (m->belongs && (member_is_remote (m) ||
-                       (m->kind == MEMBER_DISK && m->has_log && world.blocks < LEAST_DISK_BLOCKS)))
-      return;
-  if (!status_is_whole ())
+  if (!world_enlarge_legs ())
     return;
-  FOR_EACH_MEMBER (m)
-    if (m->belongs && m->has_leg && more > 0) {
-      member_leg (m)->size += (uint64_t)more * BLOCK;
-      medium_touch (member_leg (m));
-    }
-  world.blocks = world.most_blocks;
   sim_sleep (pick (0, 300) * USEC);
   if (!COMMAND (s, volume_grow, .what = NULL))
     return;
@@ -395,7 +400,7 @@ give_command (struct server *s, void *unused)
     fail_leg,       fail_leg,   fail_leg,    fail_leg,    add_failed_legs, add_failed_legs,
     add_leg,        remove_leg, replace_leg, move_leg,    rename_leg,      grow,
     change_pace,    add_copy,   remove_copy, remove_copy, scrub_some_time, scrub_some_time,
-    turn_checksums,
+    turn_checksums, add_spare,  grow,
   };
 
   PICK_FROM (commands) (s);
@@ -430,6 +435,9 @@ user_heed (const char *refusal)
 static void
 take_legs_back (struct server *s, bool insists)
 {
+  FOR_EACH_MEMBER (m) /* what is left of a 'remove' that was cut short */
+    if (!m->belongs && m->kind == MEMBER_MACHINE && m->has_log && m->is_removed)
+      COMMAND (s, volume_log_remove, .what = member_spec (m, "/v/log"));
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_leg && m->leg_since == 0 && !user_add (s, m) && insists &&
         m->may_be_foreign)

@@ -28,6 +28,7 @@ struct request {
   bool allocates;      /* it is no trim */
   bool is_void;        /* it cannot reach a leg, as a later server has written */
   unsigned int losses; /* of the server, when it began */
+  unsigned int quorum; /* of legs, then; 0 if that may change */
   uint32_t begun;      /* tick */
 };
 

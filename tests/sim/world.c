@@ -37,8 +37,39 @@ void
 sim_on_name (struct sim_medium *m)
 {
   if (m->leg == NULL && g_str_has_suffix (m->name, ".img") &&
-      !g_str_has_suffix (m->name, "log.img"))
+      !g_str_has_suffix (m->name, "log.img")) {
     m->leg = g_new0 (struct leg, 1);
+    m->leg->offset = world.file_offset;
+  }
+}
+
+struct sim_medium *
+world_new_leg (struct sim_drive *drive)
+{
+  return medium_new (drive, world.file_offset + (uint64_t)world.blocks * BLOCK);
+}
+
+/* Servers tell a new size only to new connections, so this is for local legs. */
+bool
+world_enlarge_legs (void)
+{
+  const uint32_t more = world.most_blocks - world.blocks;
+
+  FOR_EACH_MEMBER (m)
+    if (m->is_spare ||
+        (m->belongs && (member_is_remote (m) || (m->kind == MEMBER_DISK && m->has_log &&
+                                                 world.blocks < LEAST_DISK_BLOCKS))))
+      return false;
+  if (!status_is_whole ())
+    return false;
+  sim_trace ("$ the legs are enlarged");
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && more > 0) {
+      member_leg (m)->size += (uint64_t)more * BLOCK;
+      medium_touch (member_leg (m));
+    }
+  world.blocks = world.most_blocks;
+  return true;
 }
 
 static struct sim_medium *
@@ -199,6 +230,7 @@ member_pull (struct member *m)
     return;
   sim_trace ("member %u is pulled", (unsigned int)(m - world.members));
   m->is_pulled = m->has_lost_cache = true;
+  m->pulled_at = sim_now;
   if (m->daemon != NULL)
     sim_kill (m->daemon);
   drive_pull (m->drive);
@@ -316,7 +348,7 @@ member_new (enum member_kind kind)
   else if (kind == MEMBER_FILE || kind == MEMBER_EXPORT) {
     g_autofree char *leg = g_strconcat (path, m->stem = "/v.img", NULL);
 
-    names_put (leg, medium_new (m->drive, (uint64_t)world.blocks * BLOCK));
+    names_put (leg, world_new_leg (m->drive));
     m->drive->can_punch = chance (90);
   }
   member_start_daemon (m);
@@ -407,12 +439,14 @@ world_create (const struct plan *plan)
     .timeout = !is_local                                       ? 5 :
                plan->is_unusual || plan->faults & FAULTS_HANGS ? 2 :
                                                                  0,
-    .is_named = !is_local || !plan->is_unusual || chance (30),
+    .is_named = !plan->is_unnamed && (!is_local || !plan->is_unusual || chance (30)),
     .has_labels = !is_local || !plan->is_unusual || chance (60),
-    .is_wide = plan->blocks == 0 && chance (25),
+    .is_wide = plan->is_wide || (plan->blocks == 0 && chance (25)),
     .integrity = !plan->no_integrity,
   };
-  world.has_aliases = !world.has_labels || !world.is_named || chance (50);
+  world.has_aliases = plan->has_aliases || !world.has_labels || !world.is_named || chance (50);
+  if (plan->is_unusual && plan->setup == SETUP_FILES && chance (25))
+    world.file_offset = BLOCK;
   if (plan->is_unusual && is_local && chance (25))
     world.quorum = MIN (2, plan->legs);
   network_timeout = world.timeout;

@@ -66,6 +66,7 @@ struct member {
 
   /* What has been done to it. */
   bool is_pulled;
+  uint64_t pulled_at;
   bool is_daemon_ending;
   uint64_t troubled_until; /* a fault lasts until then, or the server may not have noticed */
   bool has_lost_cache;     /* since the mirror was last whole; so are the next three */
@@ -82,6 +83,8 @@ struct member {
   /* What the status has said of it. */
   bool belongs;          /* to the mirror, perhaps */
   bool is_added;         /* by a command */
+  bool is_removed;       /* or the user has tried to */
+  bool is_spare;         /* it may come to belong without a command */
   bool is_leaving;       /* another is to replace it */
   int number;            /* of its leg, or -1 */
   uint32_t leg_since;    /* tick from which its leg is in sync, and nothing is wrong with it */
@@ -91,8 +94,9 @@ struct member {
 /* A command line.  Without these it is the configuration that 'dmioctl create' writes. */
 struct start {
   struct sim_machine *host;
-  bool takeover, degraded, readonly;
-  const char *copy; /* NULL, or the only leg that it names, in a copy of the mirror */
+  bool takeover, degraded, readonly, grows;
+  const struct member *seed; /* NULL, or the only one that it names */
+  const char *copy;          /* NULL, or the only leg that it names, in a copy of the mirror */
 };
 
 /* A process of nbdkit with the plugin. */
@@ -125,6 +129,7 @@ struct world {
   bool has_labels;      /* no log= */
   bool has_aliases;     /* disks are named by links; else their names change */
   bool is_wide;         /* a few commits are enough for wide marks */
+  uint32_t file_offset; /* bytes in a file before its leg */
   bool integrity;       /* the user wants checksums */
   uint32_t hot[4];      /* blocks at which most things happen */
   char uuid[40];
@@ -166,7 +171,7 @@ struct plan {
   unsigned int legs, witnesses;
   uint32_t blocks, chunk_blocks;
   unsigned int filled; /* percent of the blocks */
-  bool no_integrity;
+  bool no_integrity, is_unnamed, has_aliases, is_wide;
   bool is_unusual; /* command lines that 'create' does not write: log=, exports, quorum= ... */
 };
 
@@ -175,6 +180,12 @@ extern void world_create (const struct plan *plan);
 
 /* An empty one that does not belong to the mirror yet; NULL if there can be no more. */
 extern struct member *member_new (enum member_kind kind);
+
+/* A blank file of the size of a leg. */
+extern struct sim_medium *world_new_leg (struct sim_drive *drive);
+
+/* Make all legs larger, unless they cannot be or are already. */
+extern bool world_enlarge_legs (void);
 
 /* What the user says for it, to be freed with g_free; or for one of its exports. */
 extern char *member_spec (const struct member *m, const char *export);
@@ -337,6 +348,9 @@ extern void operator_note_pull (struct member *m);
 
 /* A server has ended. */
 extern void operator_note_end (const struct server *s, bool in_order);
+
+/* The last one has, in order and with a mirror that was whole. */
+extern bool operator_has_ended_whole (void);
 
 /* Nothing goes wrong any more. */
 extern void operator_end (void);

@@ -24,7 +24,7 @@ struct entry {
 };
 
 struct sim_drive *sim_drives[SIM_MAX_DRIVES];
-unsigned int sim_num_drives, sim_announcements;
+unsigned int sim_num_drives, sim_announcements, sim_names_changed;
 const char *sim_names_off_limits, *sim_names_why;
 
 static struct entry *entries[SIM_MAX_DRIVES];
@@ -277,6 +277,7 @@ names_set (const char *path, struct sim_node node)
   if (sim_names_off_limits != NULL && sim_process () != NULL &&
       g_str_has_prefix (path, sim_names_off_limits))
     sim_fail ("the name %s is changed, although %s", path, sim_names_why);
+  sim_names_changed += sim_process () != NULL && !g_str_has_prefix (path, "/sim/state");
   set_entry (drive, e, node);
   return 0;
 }

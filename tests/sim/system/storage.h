@@ -137,6 +137,9 @@ extern unsigned int sim_num_drives;
 /* Grows whenever a drive comes or goes. */
 extern unsigned int sim_announcements;
 
+/* Grows whenever the product changes the name of a file beside a leg. */
+extern unsigned int sim_names_changed;
+
 /* NULL, or why it is a finding if the product changes a name that begins so. */
 extern const char *sim_names_off_limits, *sim_names_why;
 
