@@ -417,6 +417,17 @@ disk_returns_under_its_link (void)
   history_finish ();
 }
 
+static void
+disk_under_an_old_name_is_left_alone (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_no_aliases = true });
+  fail_leg (MEMBER (1));
+  member_pull (MEMBER (1));
+  operator_reuse_name (MEMBER (1));
+  member_plug (MEMBER (1));
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * Machines (Q6, Q7)
  */
@@ -481,6 +492,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (kill_costs_no_marks),
   CASE (machine_returns_after_failed_flush),
   CASE (disk_returns_under_its_link),
+  CASE (disk_under_an_old_name_is_left_alone),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

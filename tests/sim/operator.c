@@ -455,14 +455,21 @@ void
 operator_note_pull (struct member *m)
 {
   struct sim_drive *clone = g_steal_pointer (&done.clones[m - world.members]);
-  unsigned char data[SECTOR];
 
   if (clone != NULL) {
     drive_pull (clone);
     clone->is_powered_down = false;
   }
-  if (m->kind != MEMBER_DISK || !m->has_log || world.is_ending || !chance (30) ||
-      !can_have_drives (1) || m->machine->is_off || !sim_is_device_name_free (m->drive->path))
+  if (m->kind == MEMBER_DISK && m->has_log && !world.is_ending && chance (30))
+    operator_reuse_name (m);
+}
+
+void
+operator_reuse_name (const struct member *m)
+{
+  unsigned char data[SECTOR];
+
+  if (!can_have_drives (1) || m->machine->is_off || !sim_is_device_name_free (m->drive->path))
     return;
 
   struct sim_drive *other = drive_new_disk (m->machine, m->drive->disk->size);

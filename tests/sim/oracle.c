@@ -598,6 +598,7 @@ static void
 judge_refusal (const struct server *s, const char *error)
 {
   bool is_alone = true, is_missing = false, has_errors = false;
+  bool is_misnamed = false; /* a path that has never been a leg, and does not exist (M2) */
 
   sim_count ("a start is refused");
   FOR_EACH_SERVER (other)
@@ -605,12 +606,13 @@ judge_refusal (const struct server *s, const char *error)
   FOR_EACH_MEMBER (m) {
     is_missing |= m->belongs && (m->troubled_until > s->begun_at || m->is_pulled || m->is_meddled);
     has_errors |= m->belongs && m->troubled_until > s->begun_at;
+    is_misnamed |= m->is_moved && m->is_pulled;
   }
   if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
     sim_fail ("a start writes a leg, and is refused: %s", error);
   if (world.setup != SETUP_MACHINES && !has_errors && sim_names_changed != oracle.names_changed)
     sim_fail ("a start makes or removes a file, and is refused: %s", error);
-  if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested)
+  if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested || is_misnamed)
     return;
   if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
                                       is_missing && !world.is_named && !s->start.degraded)

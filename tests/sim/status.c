@@ -300,6 +300,24 @@ status_describe (struct server *s)
   return health_describe (&health, true);
 }
 
+int
+status_find_stray_leg (struct server *s)
+{
+  struct dm_mirror_status status;
+  int found = -1;
+
+  dm_mirror_get_status (volume_mirror (s->volume), &status);
+  for (unsigned int i = 0; i < status.num_legs; i++) {
+    bool is_stray = status.legs[i].stuck;
+
+    FOR_EACH_MEMBER (m)
+      is_stray &= !m->belongs || m->number != (int)status.legs[i].number;
+    found = is_stray ? (int)status.legs[i].number : found;
+  }
+  dm_mirror_status_clear (&status);
+  return found;
+}
+
 bool
 status_has_leg_to_add (struct server *s)
 {

@@ -425,7 +425,7 @@ user_heed (const char *refusal)
   FOR_EACH_MEMBER (m) {
     g_autofree char *spec = member_spec (m, ""), *quoted = g_strconcat ("'", spec, NULL);
 
-    if (strstr (refusal, "is not a leg of this mirror") != NULL &&
+    if (!m->is_moved && strstr (refusal, "is not a leg of this mirror") != NULL &&
         g_str_has_prefix (refusal + strlen ("region "), quoted))
       m->belongs = false;
   }
@@ -435,6 +435,10 @@ user_heed (const char *refusal)
 static void
 take_legs_back (struct server *s, bool insists)
 {
+  const int stray = status_find_stray_leg (s);
+
+  if (stray >= 0)
+    COMMAND (s, volume_leg_remove, .what = g_strdup_printf ("%d", stray));
   FOR_EACH_MEMBER (m) /* what is left of a 'remove' that was cut short */
     if (!m->belongs && m->kind == MEMBER_MACHINE && m->has_log && m->is_removed)
       COMMAND (s, volume_log_remove, .what = member_spec (m, "/v/log"));

@@ -434,7 +434,7 @@ world_create (const struct plan *plan)
   world = (struct world){
     .setup = plan->setup,
     .faults = plan->faults,
-    .unit = plan->setup == SETUP_DISKS && chance (20) ? BLOCK_SECTORS : 1,
+    .unit = plan->setup == SETUP_DISKS && !plan->is_unusual && chance (20) ? BLOCK_SECTORS : 1,
     .quorum = 1,
     .timeout = !is_local                                       ? 5 :
                plan->is_unusual || plan->faults & FAULTS_HANGS ? 2 :
@@ -444,7 +444,8 @@ world_create (const struct plan *plan)
     .is_wide = plan->is_wide || (plan->blocks == 0 && chance (25)),
     .integrity = !plan->no_integrity,
   };
-  world.has_aliases = plan->has_aliases || !world.has_labels || !world.is_named || chance (50);
+  world.has_aliases = plan->has_aliases || !world.has_labels || !world.is_named ||
+                      (!plan->has_no_aliases && chance (50));
   if (plan->is_unusual && plan->setup == SETUP_FILES && chance (25))
     world.file_offset = BLOCK;
   if (plan->is_unusual && is_local && chance (25))

@@ -171,7 +171,7 @@ struct plan {
   unsigned int legs, witnesses;
   uint32_t blocks, chunk_blocks;
   unsigned int filled; /* percent of the blocks */
-  bool no_integrity, is_unnamed, has_aliases, is_wide;
+  bool no_integrity, is_unnamed, has_aliases, has_no_aliases, is_wide;
   bool is_unusual; /* command lines that 'create' does not write: log=, exports, quorum= ... */
 };
 
@@ -289,6 +289,9 @@ extern bool status_look (struct server *s);
 extern char *status_describe (struct server *s);
 extern bool status_has_leg_to_add (struct server *s);
 
+/* And the number of one that is no member, which an 'add' that was cut short can leave; or -1. */
+extern int status_find_stray_leg (struct server *s);
+
 /* A fiber that does so after each event; and its wake-up. */
 extern void status_watch (struct server *s, void *unused);
 extern void status_wake (struct server *s);
@@ -343,8 +346,9 @@ extern void operator_reset (void);
 extern void operator_back_up (void);
 extern void operator_restore (struct member *m);
 
-/* A disk is about to be pulled, or has been. */
+/* A disk has been pulled; another gets its name, if that is free. */
 extern void operator_note_pull (struct member *m);
+extern void operator_reuse_name (const struct member *m);
 
 /* A server has ended. */
 extern void operator_note_end (const struct server *s, bool in_order);

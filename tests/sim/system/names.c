@@ -277,7 +277,8 @@ names_set (const char *path, struct sim_node node)
   if (sim_names_off_limits != NULL && sim_process () != NULL &&
       g_str_has_prefix (path, sim_names_off_limits))
     sim_fail ("the name %s is changed, although %s", path, sim_names_why);
-  sim_names_changed += sim_process () != NULL && !g_str_has_prefix (path, "/sim/state");
+  if (sim_process () != NULL && !g_str_has_prefix (path, "/sim/state"))
+    sim_names_changed += g_str_hash (path) * (node.type - e->now.type);
   set_entry (drive, e, node);
   return 0;
 }

@@ -137,7 +137,7 @@ extern unsigned int sim_num_drives;
 /* Grows whenever a drive comes or goes. */
 extern unsigned int sim_announcements;
 
-/* Grows whenever the product changes the name of a file beside a leg. */
+/* A hash of the names that the product has made or removed beside the legs. */
 extern unsigned int sim_names_changed;
 
 /* NULL, or why it is a finding if the product changes a name that begins so. */
