@@ -141,6 +141,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-forks.h \
 	dm-log/log-exact.c \
 	dm-log/log-exact.h \
+	dm-log/log-features.c \
 	dm-log/log-format.c \
 	dm-log/log-format.h \
 	dm-log/log-geometry.c \

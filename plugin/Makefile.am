@@ -29,6 +29,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	dmio.c \
 	farewell.c \
 	farewell.h \
+	peer.c \
+	peer.h \
 	$(in_both_plugins) \
 	control/backup-stream.c \
 	control/backup-stream.h \
@@ -178,6 +180,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-survey.h \
 	tool/dmioctl-text.c \
 	tool/dmioctl-text.h \
+	tool/dmioctl-upgrade.c \
+	tool/dmioctl-upgrade.h \
 	tool/dmioctl-value.c \
 	tool/dmioctl-value.h \
 	tool/dmioctl.c

@@ -35,6 +35,7 @@
 #include "control/control-socket.h"
 #include "control/control.h"
 #include "farewell.h"
+#include "peer.h"
 #include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"
@@ -325,7 +326,7 @@ dmio_open (int readonly)
     return NULL;
   }
   farewell_enter ();
-  dm_mirror_client_init (dmio.mirror, client);
+  dm_mirror_client_init_born (dmio.mirror, client, dm_mirror_asks_birth (dmio.mirror) ? peer_birth () : 0);
   farewell_leave (true);
   pthread_mutex_lock (&dmio.lock);
   g_hash_table_add (dmio.clients, client);

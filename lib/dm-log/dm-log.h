@@ -274,6 +274,27 @@ extern bool dm_log_get_copy (struct dm_log *log, unsigned int i,
                              struct dm_log_copy_status *status);
 
 /*----------------------------------------------------------------------
+ * Features (U1).  A new log has all.  Releases that do not know one of those that a log has refuse it.
+ */
+
+/* The format stores these bits. */
+enum dm_log_feature {
+  DM_LOG_OWN_CHECKSUMS = 1,     /* no server writes a leg behind the back of its own copy (E6) */
+  DM_LOG_NEW_CLIENTS = 2,       /* a client that is younger than the term has lost nothing (Q3) */
+};
+#define DM_LOG_FEATURES UINT32_C (3)
+
+/* The set of those that the log has.  Does not wait. */
+extern uint32_t dm_log_features (struct dm_log *log);
+
+/* Give it all.  Durable when it returns 0.  -EIO: no copy can be written; then they are recorded when one can. */
+extern int dm_log_upgrade (struct dm_log *log);
+
+/* The name of a feature, and a sentence about what it brings. */
+extern const char *dm_log_feature_name (enum dm_log_feature feature);
+extern const char *dm_log_feature_text (enum dm_log_feature feature);
+
+/*----------------------------------------------------------------------
  * Terms: one server at a time.  See also term.h.
  */
 

@@ -93,9 +93,9 @@ find_ruling (struct log_finds *f)
 
   for (find = f->find; find < f->find + f->n; find++) {
     if (find->what == LOG_FIND_UNKNOWN) {
-      log_refuse (f->error, "log copy %s: it has format version %" PRIu32 ", but "
-                  "this program knows only versions up to %d; use a newer program",
-                  log_name_of_find (f, find), find->version, LOG_VERSION);
+      g_autofree char *why = log_why_unknown (find->version);
+
+      log_refuse (f->error, "log copy %s: %s", log_name_of_find (f, find), why);
       return false;
     }
     if (find->what == LOG_FIND_VALID &&

@@ -283,6 +283,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
     log->overruled.n = 0;
   log->super.overruled = log->overruled;
   log->super.unproven = log->unproven;
+  log->super.features = log->features;
   log->super.seats = log->seats;
   log->super.voters = log_count_voters (log);
   log->super.loss = log->loss;

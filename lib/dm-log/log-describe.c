@@ -76,11 +76,12 @@ describe_head (struct describer *r, char **error)
     *error = g_strdup_printf ("%s: it is empty, there is no log in it",
                               name);
     break;
-  case LOG_FIND_UNKNOWN:
-    *error = g_strdup_printf ("%s: it has format version %" PRIu32 ", but this "
-                              "program knows only versions up to %d; use a newer "
-                              "program", name, r->find.version, LOG_VERSION);
+  case LOG_FIND_UNKNOWN: {
+    g_autofree char *why = log_why_unknown (r->find.version);
+
+    *error = g_strdup_printf ("%s: %s", name, why);
     break;
+  }
   case LOG_FIND_CORRUPT:
     *error = g_strdup_printf ("%s: it is not a copy of a log, or neither of "
                               "its superblocks is valid", name);

@@ -330,8 +330,8 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   log->starting = false;
   pthread_mutex_unlock (&log->lock);
   log_put_labels (log, log->unlabelled & log->current);
-  if (r == 0 && version != 0 && version < LOG_VERSION && !is_read_only)
+  if (r == 0 && version != 0 && version < LOG_PLAIN_VERSION && !is_read_only)
     g_message ("the log is upgraded from format version %u to %d: the older version of dmio that "
-               "wrote it cannot use it any more", version, LOG_VERSION);
+               "wrote it cannot use it any more", version, LOG_PLAIN_VERSION);
   return r;
 }

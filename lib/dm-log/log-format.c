@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -28,6 +29,7 @@
 #define CHECKSUM_SIZE 32
 
 /* The superblock. */
+#define AT_FEATURES AT_SLOT
 #define AT_LOSS 48
 #define AT_SEATS 56
 #define AT_GENERATION 64
@@ -162,7 +164,7 @@ begin_block (void *block, const unsigned char *uuid, uint64_t sequence,
 {
   memset (block, 0, LOG_BLOCK);
   memcpy (block, LOG_MAGIC, MAGIC_SIZE);
-  put32 (block, AT_VERSION, place.type == LOG_SUPER ? LOG_VERSION : LOG_BLOCK_VERSION);
+  put32 (block, AT_VERSION, place.type == LOG_SUPER ? LOG_PLAIN_VERSION : LOG_BLOCK_VERSION);
   put32 (block, AT_TYPE, place.type);
   memcpy ((char *) block + AT_UUID, uuid, LOG_UUID);
   put64 (block, AT_SEQUENCE, sequence);
@@ -186,6 +188,15 @@ uint32_t
 log_block_version (const void *block)
 {
   return get32 (block, AT_VERSION);
+}
+
+char *
+log_why_unknown (uint32_t version)
+{
+  if (version == LOG_VERSION)
+    return g_strdup ("it has features that this program does not know; use a newer program");
+  return g_strdup_printf ("it has format version %" PRIu32 ", but this program knows only versions up to %d; "
+                          "use a newer program", version, LOG_VERSION);
 }
 
 void
@@ -359,6 +370,9 @@ log_encode_super (void *block, const struct log_super *super,
 
   begin_block (block, super->uuid, super->sequence,
                (struct log_place) { LOG_SUPER, 0, 0 });
+  if (super->features != 0)
+    put32 (block, AT_VERSION, LOG_VERSION);
+  put32 (block, AT_FEATURES, super->features);
   put64 (block, AT_GENERATION, super->generation);
   put64 (block, AT_EPOCH, super->epoch);
   put64 (block, AT_VOLUME, super->volume);
@@ -448,6 +462,9 @@ log_decode_super (const void *block, struct log_super *super,
     return verdict;
   memset (super, 0, sizeof *super);
   super->version = log_block_version (block);
+  super->features = super->version > LOG_PLAIN_VERSION ? get32 (block, AT_FEATURES) : 0;
+  if (super->features & ~DM_LOG_FEATURES)
+    return LOG_UNKNOWN;
   memcpy (super->uuid, (const char *) block + AT_UUID, LOG_UUID);
   super->sequence = get64 (block, AT_SEQUENCE);
   super->generation = get64 (block, AT_GENERATION);

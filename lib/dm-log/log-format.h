@@ -19,7 +19,8 @@
 
 #define LOG_BLOCK 4096
 #define LOG_BLOCK_SECTORS (LOG_BLOCK / DM_IO_SECTOR_SIZE)
-#define LOG_VERSION 4           /* of the superblocks that are written; all before can be read, too */
+#define LOG_VERSION 5           /* of superblocks that have features; all before can be read, too */
+#define LOG_PLAIN_VERSION 4     /* of those that have none, so that earlier releases can read them (U1) */
 #define LOG_BLOCK_VERSION 2     /* of other blocks */
 #define LOG_EXTENDED_VERSION 3  /* the first that can have an extension */
 #define LOG_MAX_LEGS 64
@@ -183,6 +184,7 @@ struct log_super {
   uint32_t read_lease;          /* msec for which its server may read after it has last heard a majority (Q6) */
   uint64_t loss;                /* see dm_log_set_loss */
   bool unproven;                /* see dm_log_set_unproven */
+  uint32_t features;            /* a set of enum dm_log_feature */
   uint64_t date;                /* when it was written, in nsec since 1970; 0: not known */
   uint64_t agreed;              /* not stored: the copies that are known to have had the superblock before this one,
                                  * if they were a majority; else 0.  Set by log_find_copy */
@@ -257,6 +259,8 @@ extern enum log_verdict log_decode_super (const void *block,
                                           GChecksum *checksum);
 /* The version and the UUID that a block states, without checking it. */
 extern uint32_t log_block_version (const void *block);
+/* For a message about a copy with a superblock of this VERSION that is LOG_UNKNOWN, to be freed with g_free. */
+extern char *log_why_unknown (uint32_t version);
 extern void log_block_uuid (const void *block, unsigned char *uuid);
 /* True if the checksum is right.  Checks nothing else. */
 extern bool log_checksum_right (const void *block, GChecksum *checksum);

@@ -85,6 +85,7 @@ add_legs (struct dm_log *log)
   }
   log->legs[LOG_RECORD].info = log->super.legs[LOG_RECORD];
   log->unproven = log->super.unproven;
+  log->features = log->super.features;
   log->absent = log->reusable = log->vacant;
   return true;
 }

@@ -196,6 +196,7 @@ dm_log_new (const unsigned char *uuid, unsigned int num_copies, const struct dm_
     log_new_copy (log, &copies[i]);
   if (!new_legs (log, num_legs, legs))
     goto no_memory;
+  log->features = DM_LOG_FEATURES;
   log->super.generation = 1;
   log->super.epoch = log_random ();
   log->super_wanted++;

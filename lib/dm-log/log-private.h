@@ -146,6 +146,7 @@ struct dm_log {
   unsigned long reusable;       /* those of them that nobody uses any more */
   struct log_leg legs[LOG_MAX_LEGS + 1]; /* and LOG_RECORD, whose text is names.id */
   bool unproven;                /* see dm_log_set_unproven; for the next superblock */
+  uint32_t features;            /* see dm_log_features; likewise */
   struct log_map dirty, out_of_sync[LOG_MAX_LEGS];
   unsigned long absent;         /* legs that writes are not sent to */
   /* Copies, at the start: those that have missed the newest superblock, and those whose other slot

@@ -104,6 +104,7 @@ enum dm_mirror_read {
  *   sync count.  For a write, a recovering leg counts, too, if only chunks in doubt (S5) are out of
  *   sync on it and the write is to none of these.  0 is 1; with a majority log, see dm_log_set_quorum.
  * reconnect_window: in nsec: see struct dm_mirror_client.
+ * new_clients_after: see dm_mirror_client_init_born; 0: no client is new.
  * pause: with a majority log, requests that lack a majority or the quorum wait instead of failing (Q6).
  *   Their threads call this to wait for a moment; if it returns false the request fails.  NULL: none waits.
  * resync_rate: what dm_mirror_set_rate would set.
@@ -150,7 +151,7 @@ struct dm_mirror_options {
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
   unsigned int quorum;
-  uint64_t resync_rate, reconnect_window;
+  uint64_t resync_rate, reconnect_window, new_clients_after;
   bool (*pause) (void *context);
   bool (*reopen) (void *context, const char *name, struct io_region *region);
   void (*unopen) (void *context, struct io_region *region);
@@ -258,6 +259,14 @@ struct dm_mirror_client {
 };
 extern void dm_mirror_client_init (struct dm_mirror *mirror,
                                    struct dm_mirror_client *client);
+
+/* The same for a client whose process began at BORN, in nsec of CLOCK_BOOTTIME; 0: not known.  If that is after
+ * new_clients_after, and the log has DM_LOG_NEW_CLIENTS, it has been the client of no earlier server.
+ */
+extern void dm_mirror_client_init_born (struct dm_mirror *mirror, struct dm_mirror_client *client, uint64_t born);
+
+/* True while that can make a difference. */
+extern bool dm_mirror_asks_birth (struct dm_mirror *mirror);
 
 extern void dm_mirror_client_end (struct dm_mirror *mirror, const struct dm_mirror_client *client);
 

@@ -7,7 +7,8 @@
  *
  * NBD cannot tell a client that returns from a new one.  So with a majority the log has the last
  * date at which a client may have been connected that has not heard of a loss, and the next server
- * tells all that connect soon after that.
+ * tells all that connect soon after that.  Only a process that is younger than that server's term
+ * is known to be new.
  */
 
 #include <config.h>
@@ -57,6 +58,13 @@ members_note_loss (struct dm_mirror *m)
   members_announce_loss (m);
 }
 
+static bool
+knows_new_clients (const struct dm_mirror *m)
+{
+  return m->has_majority && m->options.new_clients_after != 0 &&
+         dm_log_features (m->log) & DM_LOG_NEW_CLIENTS;
+}
+
 void
 members_inherit_loss (struct dm_mirror *m, bool is_new)
 {
@@ -78,8 +86,9 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
     notice (&m->options.sink, NOTICE_WRITES_LOST, -1, NULL,
             "before this start " LOST
             ": the first flush fails for each client that connects within "
-            "%" PRIu64 " s (reconnect-window=)",
-            left / NSEC_PER_SEC);
+            "%" PRIu64 " s (reconnect-window=)%s",
+            left / NSEC_PER_SEC,
+            knows_new_clients (m) ? ", unless it is a program on this host that starts from now on" : "");
 }
 
 void
@@ -90,12 +99,28 @@ members_record_loss (struct dm_mirror *m)
   members_unlock (m);
 }
 
+bool
+dm_mirror_asks_birth (struct dm_mirror *m)
+{
+  const bool tells = clock_now () < members_lock_now (m)->tell_until;
+
+  members_unlock (m);
+  return tells && knows_new_clients (m);
+}
+
 void
 dm_mirror_client_init (struct dm_mirror *m, struct dm_mirror_client *client)
 {
+  dm_mirror_client_init_born (m, client, 0);
+}
+
+void
+dm_mirror_client_init_born (struct dm_mirror *m, struct dm_mirror_client *client, uint64_t born)
+{
+  const bool is_new = knows_new_clients (m) && born > m->options.new_clients_after;
   struct members *ms = members_lock_now (m);
 
-  client->told = clock_now () < ms->tell_until ? ms->losses - 1 : ms->losses_told;
+  client->told = clock_now () < ms->tell_until && !is_new ? ms->losses - 1 : ms->losses_told;
   ms->clients++;
   ms->untold += m->has_majority && client->told != ms->losses;
   record (m);

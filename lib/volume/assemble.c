@@ -88,6 +88,7 @@ take_term (struct volume *v, char **error)
   get_devices (v, &devices);
   if (!claim_take (v->claim, &devices, error))
     return false;
+  v->claimed_at = clock_read (CLOCK_BOOTTIME);
   legs_close_unclaimed (v->legs);
   if (v->files != NULL)
     log_files_close_unclaimed (v->files);
@@ -539,6 +540,7 @@ make_mirror (struct volume *v, char **error)
     .quorum = p->quorum,
     .resync_rate = p->resync_rate,
     .reconnect_window = p->has_reconnect_window ? p->reconnect_window : RECONNECT_WINDOW_NSEC,
+    .new_clients_after = p->has_reconnect_window ? 0 : v->claimed_at,
     .pause = v->owner.pause != NULL && !p->readonly ? pause_request : NULL,
     .reopen = reopen,
     .unopen = unopen,

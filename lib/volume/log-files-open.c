@@ -287,6 +287,16 @@ log_files_unopened (struct log_files *f, bool retry)
   return n;
 }
 
+/* While its leg was missing, nothing showed that this is a labelled disk, and has no sidecar. */
+static bool
+was_mistaken (const struct copy *c, const struct spec *region)
+{
+  AUTO_SPEC *on_disk =
+    region != NULL && c->dev.is_sidecar && !IS_OPEN (c) ? label_on_disk (region) : NULL;
+
+  return on_disk != NULL;
+}
+
 /* The sidecar of the leg with this id, which is REGION, or the copy to which a link there leads;
  * NULL if there cannot be one.  If the leg was added after the start, it is put into the list here.
  */
@@ -296,8 +306,12 @@ find_sidecar (struct log_files *f, const struct spec *region, const char *id)
   struct copy *linked;
 
   FOR_EACH_COPY (c, f)
-    if (g_strcmp0 (c->leg, id) == 0 && !copy_is_left_behind (f, c))
-      return c;
+    if (g_strcmp0 (c->leg, id) == 0 && !copy_is_left_behind (f, c)) {
+      if (!was_mistaken (c, region))
+        return c;
+      copies_drop (f, c);
+      return find_sidecar (f, region, id);
+    }
   if (region == NULL || region->is_uri)
     return NULL;
   linked = copies_follow_link (f, region);

@@ -585,6 +585,14 @@ set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **erro
 }
 
 bool
+volume_upgrade (struct volume *v, struct volume_change *c, char **error)
+{
+  return volume_may_change (v, true, error) &&
+         (dm_log_upgrade (v->log) == 0 ||
+          refuse (error, "the log cannot be written now; the upgrade is recorded when it can"));
+}
+
+bool
 volume_integrity_on (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v,

@@ -27,6 +27,7 @@ struct volume {
   struct stats *stats;
   struct trackers *trackers;
   struct claim *claim;
+  uint64_t claimed_at;   /* when it had its term, in nsec of CLOCK_BOOTTIME */
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;

@@ -125,6 +125,7 @@ extern volume_command volume_spare_add;     /* what, dialogue */
 extern volume_command volume_spare_remove;  /* what */
 extern volume_command volume_set;           /* what: KEY=VALUE, for later starts */
 extern volume_command volume_grow;          /* no arguments */
+extern volume_command volume_upgrade;       /* no arguments */
 extern volume_command volume_log_add;       /* what, dialogue */
 extern volume_command volume_log_remove;    /* what */
 extern volume_command volume_log_move;      /* what, to, dialogue */

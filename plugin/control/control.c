@@ -126,6 +126,7 @@ static const struct change_method {
   { "spare_remove", "spec", CHANGE_NO_TO, volume_spare_remove },
   { "set", "setting", CHANGE_NO_TO, volume_set },
   { "grow", NULL, CHANGE_NO_TO, volume_grow },
+  { "upgrade", NULL, CHANGE_NO_TO, volume_upgrade },
   { "log_add", "copy", CHANGE_NO_TO, volume_log_add },
   { "log_remove", "copy", CHANGE_NO_TO, volume_log_remove },
   { "log_move", "copy", CHANGE_NEEDS_TO, volume_log_move },

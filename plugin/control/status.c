@@ -339,6 +339,21 @@ count_old_servers (const struct dm_mirror_status *status)
   return n;
 }
 
+static GVariant *
+missing_features_as_variant (struct dm_log *log)
+{
+  GVariantBuilder list, object;
+
+  g_variant_builder_init (&list, G_VARIANT_TYPE ("av"));
+  for (uint32_t left = log != NULL ? DM_LOG_FEATURES & ~dm_log_features (log) : 0; left != 0; left &= left - 1) {
+    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    message_put (&object, "feature", g_variant_new_string (dm_log_feature_name (left & -left)));
+    message_put (&object, "brings", g_variant_new_string (dm_log_feature_text (left & -left)));
+    g_variant_builder_add (&list, "v", g_variant_builder_end (&object));
+  }
+  return g_variant_builder_end (&list);
+}
+
 GVariant *
 status_as_variant (struct volume *volume)
 {
@@ -354,6 +369,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
   message_put (&object, "quorum", g_variant_new_uint32 (status.quorum));
   message_put (&object, "old_servers", g_variant_new_uint32 (count_old_servers (&status)));
+  message_put (&object, "missing_features", missing_features_as_variant (volume_log (volume)));
   message_put (&object, "legs", legs_as_variant (volume, &status));
   message_put (&object, "in_sync", g_variant_new_uint32 (status.in_sync));
   message_put (&object, "degraded",

@@ -15,7 +15,7 @@
 /* The options of the command line. */
 struct dmioctl_options {
   gboolean as_json, takeover, full, overwrite, cancel, repair;
-  gboolean watch, check, wait, classic, foreground, no_integrity, salvage;
+  gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
   double timeout;               /* seconds */
   gint64 since;                 /* number of an event */
   char *exec, *listen, *rate, *repair_from;

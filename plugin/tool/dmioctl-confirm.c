@@ -33,12 +33,12 @@ find_terminal (void)
 }
 
 static bool
-agrees (FILE *terminal, const char *finding)
+agrees (FILE *terminal, const char *finding, const char *question)
 {
   g_autofree char *line = escape_line (finding);
   char answer[256];
 
-  fprintf (terminal, "dmioctl: %s.\nOverwrite it? [y/N] ", line);
+  fprintf (terminal, "dmioctl: %s.\n%s [y/N] ", line, question);
   fflush (terminal);
   if (fgets (answer, sizeof answer, stdin) == NULL) {
     fputc ('\n', terminal);
@@ -46,6 +46,15 @@ agrees (FILE *terminal, const char *finding)
   }
   g_strstrip (answer);
   return g_ascii_strcasecmp (answer, "y") == 0 || g_ascii_strcasecmp (answer, "yes") == 0;
+}
+
+void
+confirm (const char *warning, const char *question)
+{
+  FILE *const terminal = find_terminal ();
+
+  if (terminal != NULL && !agrees (terminal, warning, question))
+    die ("nothing was changed");
 }
 
 static void
@@ -87,7 +96,7 @@ call_confirmed (GIOStream *stream, const char *method, GVariantDict *params, con
   const char *finding;
 
   if (terminal != NULL && g_variant_lookup (result, "would_overwrite", "&s", &finding)) {
-    if (!agrees (terminal, finding))
+    if (!agrees (terminal, finding, "Overwrite it?"))
       die ("nothing was changed");
     g_variant_unref (result);
     result = call_with (stream, method, given, yes_means);

@@ -10,6 +10,9 @@
 
 #include <gio/gio.h>
 
+/* If a person is at the terminal: show WARNING and QUESTION, and exit unless the answer is yes. */
+extern void confirm (const char *warning, const char *question);
+
 /* Like call, and prints the server's remarks on stderr.  If a person is at the terminal and the
  * server finds something that METHOD would overwrite, it asks, and exits unless the answer is yes.
  * Then the parameter YES_MEANS, unless that is NULL, is set to true.  PARAMS is cleared.

@@ -461,6 +461,20 @@ print_backups (GVariant *status)
   }
 }
 
+static void
+print_missing_features (GVariant *status)
+{
+  g_autoptr (GPtrArray) features = value_get_list (status, "missing_features");
+
+  for (guint i = 0; i < features->len; i++) {
+    g_autofree char *name = value_get_line (features->pdata[i], "feature");
+
+    printf ("%s%s", i == 0 ? "features that it lacks until 'dmioctl upgrade': " : ", ", name);
+  }
+  if (features->len > 0)
+    putchar ('\n');
+}
+
 void
 text_print_status (GVariant *status)
 {
@@ -471,6 +485,7 @@ text_print_status (GVariant *status)
     text_print_spares (status);
   print_backups (status);
   text_print_log (status);
+  print_missing_features (status);
 }
 
 /* Progress bars for the legs that are recovering. */

@@ -29,6 +29,7 @@
 #include "tool/dmioctl-mirrors.h"
 #include "tool/dmioctl-names.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-upgrade.h"
 
 /* The streams of jsonrpc-glib use threads of GLib.  GLib is not built with
  * ThreadSanitizer, which therefore reports races where GLib passes data between
@@ -205,6 +206,14 @@ static const GOptionEntry backup_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry upgrade_options[] = {
+  { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
+    "Only say what it would bring", NULL },
+  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
+    "Do not ask", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry attach_options[] = {
   { "foreground", 0, 0, G_OPTION_ARG_NONE, &options.foreground,
     "Stay until SIGTERM, as dmio-attach@.service does", NULL },
@@ -320,6 +329,10 @@ static const struct command {
     "make the volume as large as the legs are now",
     "Make the volume as large as the smallest leg is now.  Clients see the new size when they\n"
     "connect again." },
+  { "upgrade", "[MIRROR]", command_upgrade, upgrade_options,
+    "give a volume of an earlier release the new features",
+    "Give the volume of a running mirror the features that it lacks, and say what they bring.  There is\n"
+    "no way back: earlier releases cannot start it afterwards.  This can be repeated." },
   { "rate", "SIZE|none", command_rate, NULL,
     "how many bytes per second recovery compares at most",
     "Change how many bytes per second are compared at most between legs, from now on until\n"
@@ -547,7 +560,8 @@ expand_home (char **path)
 static bool
 is_about_name (const struct command *command)
 {
-  return strstr (command->arguments, "MIRROR") != NULL || command->run == command_create ||
+  return (strstr (command->arguments, "MIRROR") != NULL && command->run != command_upgrade) ||
+    command->run == command_create ||
     command->run == command_import || command->run == command_list;
 }
 

@@ -1,0 +1,54 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The features of a log (U1).  log->lock owns the set. */
+
+#include <config.h>
+
+#include "dm-log/log-private.h"
+
+/* In the order of their bits. */
+static const struct {
+  const char *name, *text;
+} features[] = {
+  { "own-checksums", "the checksums of a leg stay sure when other legs are missing at a start" },
+  { "new-clients",
+    "after a power cut of all machines, a program that starts later gets no error at its first "
+    "flush; if clients reach the socket through a proxy that forks, first set reconnect-window=" },
+};
+
+G_STATIC_ASSERT (DM_LOG_FEATURES == (1U << G_N_ELEMENTS (features)) - 1);
+
+const char *
+dm_log_feature_name (enum dm_log_feature feature)
+{
+  return features[__builtin_ctz (feature)].name;
+}
+
+const char *
+dm_log_feature_text (enum dm_log_feature feature)
+{
+  return features[__builtin_ctz (feature)].text;
+}
+
+uint32_t
+dm_log_features (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const uint32_t set = log->features;
+  pthread_mutex_unlock (&log->lock);
+  return set;
+}
+
+int
+dm_log_upgrade (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  log->super_wanted += log->features != DM_LOG_FEATURES;
+  log->features = DM_LOG_FEATURES;
+  const int r = log_commit (log, false);
+  pthread_mutex_unlock (&log->lock);
+  return r;
+}
