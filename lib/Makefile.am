@@ -14,6 +14,8 @@ noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-volume.la
 libdmio_core_la_SOURCES = \
 	dm-io.h \
 	base/clock.h \
+	base/block-list.c \
+	base/block-list.h \
 	base/damage.c \
 	base/damage.h \
 	base/day-count.h \
@@ -149,6 +151,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-hangs.c \
 	dm-log/log-io.c \
 	dm-log/log-join.c \
+	dm-log/log-lapses.c \
 	dm-log/log-lease.c \
 	dm-log/log-legs.c \
 	dm-log/log-load.c \
@@ -227,6 +230,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/hold.h \
 	dm-mirror/jobs.c \
 	dm-mirror/jobs.h \
+	dm-mirror/lapse.c \
+	dm-mirror/lapse.h \
 	dm-mirror/leg-io-burst.c \
 	dm-mirror/leg-io-private.h \
 	dm-mirror/leg-io.c \
@@ -258,6 +263,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/read-balance.c \
 	dm-mirror/read-balance.h \
 	dm-mirror/read.c \
+	dm-mirror/recent.c \
+	dm-mirror/recent.h \
 	dm-mirror/reconcile.c \
 	dm-mirror/reconcile.h \
 	dm-mirror/release.c \
@@ -271,6 +278,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/sieve.c \
 	dm-mirror/sieve.h \
 	dm-mirror/status.c \
+	dm-mirror/unverified.c \
+	dm-mirror/unverified.h \
 	dm-mirror/verify.c \
 	dm-mirror/verify.h \
 	dm-mirror/watchdog.c \

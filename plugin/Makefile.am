@@ -72,6 +72,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/label-file.c \
 	leg/label-file.h \
 	leg/leg.c \
+	leg/recent-writes.c \
+	leg/recent-writes.h \
 	leg/options.c \
 	leg/options.h \
 	$(in_both_plugins)

@@ -94,6 +94,7 @@ unit_tests = \
 	unit/test-read-balance \
 	unit/test-release \
 	nbd/test-reconnect \
+	unit/test-recent-writes \
 	unit/test-recognise \
 	unit/test-recovery \
 	unit/test-recovery-return \
@@ -122,6 +123,9 @@ plugin_tests = \
 	backup/test-mistakes.sh \
 	backup/test-servers.sh \
 	compat/test-stored.sh \
+	integrity/test-disks.sh \
+	integrity/test-files.sh \
+	integrity/test-machines.sh \
 	plugin/test-background.sh \
 	plugin/test-bad-input.sh \
 	plugin/test-block-device.sh \
@@ -454,6 +458,7 @@ unit_test_control_SOURCES = \
 unit_test_control_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
 unit_test_control_LDADD = ../lib/libdmio-util.la $(GLIB_LIBS) $(JSON_GLIB_LIBS)
 unit_test_escape_LDADD = ../lib/libdmio-util.la $(LDADD)
+unit_test_recent_writes_SOURCES = unit/test-recent-writes.c ../plugin/leg/recent-writes.c
 unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 
 unit_test_log_version_1_SOURCES = unit/test-log-version-1.c
@@ -682,6 +687,7 @@ EXTRA_DIST = \
 	README.md \
 	data/log-version-1-clean \
 	data/log-version-1-dirty \
+	integrity/rot.sh \
 	lib/client.py \
 	plugin/check-metrics.py \
 	plugin/contract.c \

@@ -102,6 +102,8 @@ static const struct {
     "df495ab293934783b59fa9b9a84d3e9c" },
   [NOTICE_DATA_CHOSEN] = { "data-chosen", G_LOG_LEVEL_MESSAGE,
     "c00c8218422b461dbf70f8ca7d55585d" },
+  [NOTICE_DATA_UNVERIFIED] = { "data-unverified", G_LOG_LEVEL_MESSAGE,
+    "7028778c8134451fa17a2198aa64208a" },
   [NOTICE_SPARE_USED] = { "spare-used", G_LOG_LEVEL_WARNING,
     "f729408f875c40f9b3a02efb85fd5cf0" },
   [NOTICE_BACKUP_DONE] = { "backup-done", G_LOG_LEVEL_INFO,

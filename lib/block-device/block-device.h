@@ -140,7 +140,7 @@ struct bdev_ops {
   /* Needed if leg_server is set.  See bdev_claim. */
   int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
   /* Optional.  See bdev_set_mark. */
-  int (*set_mark) (struct block_device *bdev, uint64_t mark);
+  int (*set_mark) (struct block_device *bdev, struct replica_mark mark);
   /* Optional.  See bdev_welcome. */
   void (*welcome) (struct block_device *bdev, bool overwrite);
 
@@ -458,7 +458,14 @@ bdev_is_on_old_server (const struct block_device *bdev)
 static inline int
 bdev_set_mark (struct block_device *bdev, uint64_t mark)
 {
-  return bdev->ops->set_mark (bdev, mark);
+  return bdev->ops->set_mark (bdev, (struct replica_mark) { .number = mark });
+}
+
+/* The same, but tell its server that a CHECKPOINT begins; or, with SECTORS, has ended: see REPLICA_RECENT. */
+static inline int
+bdev_tell_checkpoint (struct block_device *bdev, uint64_t checkpoint, sector_t sectors)
+{
+  return bdev->ops->set_mark (bdev, (struct replica_mark) { .checkpoint = checkpoint, .sectors = sectors });
 }
 
 /* When (clock_since_boot) the last request was sent that its server has done; 0: none yet.  An idle one is probed. */

@@ -89,6 +89,27 @@ replica_parse (const char *text, struct replica_wish *wish)
   return false;
 }
 
+char *
+replica_format_mark (const struct replica_mark *mark)
+{
+  if (mark->checkpoint == 0)
+    return g_strdup_printf ("%" PRIu64 ".%" PRIu32, mark->number, mark->cache);
+  return g_strdup_printf ("%" PRIu64 ".%" PRIu32 ".%" PRIu64 ".%" PRIu64, mark->number, mark->cache,
+                          mark->checkpoint, mark->sectors);
+}
+
+bool
+replica_parse_mark (const char *text, struct replica_mark *mark)
+{
+  uint64_t fields[4] = { 0 };
+  unsigned int n = 0;
+
+  for (char *end; n < G_N_ELEMENTS (fields) && g_ascii_isdigit (*text); text = end + (*end == '.'))
+    fields[n++] = g_ascii_strtoull (text, &end, 10);
+  *mark = (struct replica_mark){ fields[0], (uint32_t)fields[1], fields[2], fields[3] };
+  return (n == 2 || n == 4) && fields[0] < INT64_MAX && fields[1] <= UINT32_MAX;
+}
+
 enum replica_verdict
 replica_judge (const struct replica_wish *wish, const struct replica *there, bool in_use)
 {

@@ -22,13 +22,41 @@
 #define REPLICA_USE 41 /* bytes, with the NUL */
 #define REPLICA_QUESTION "@replica"
 
-/* Before the label: "@mark=NUMBER.CACHE" sets bdev_mark, if the server still has that
- * bdev_cache_id. */
+/* Before the label: "@mark=NUMBER.CACHE", or "@mark=NUMBER.CACHE.CHECKPOINT.SECTORS".  It counts
+ * only if the server still has that bdev_cache_id.
+ */
 #define REPLICA_MARK "@mark="
+
+struct replica_mark {
+  uint64_t number; /* the new bdev_mark; 0: that stays */
+  uint32_t cache;
+  /* 0; or the checkpoint with this number begins, if SECTORS is 0, or else has ended (E7). */
+  uint64_t checkpoint, sectors;
+};
+
+/* This export lists the blocks that were written since the last checkpoint that has ended began:
+ * a header, and its entries.  All numbers are little-endian.  Where the server does not know those
+ * blocks, it has no magic.  An older server takes it for the export itself.
+ */
+#define REPLICA_RECENT "@recent"
+#define REPLICA_RECENT_MAGIC "DMIO NEW"
+#define REPLICA_MOST_RECENT (UINT64_C (1) << 19) /* entries */
+
+struct replica_recent_header {
+  char magic[8];
+  uint64_t replica, cache; /* of the export */
+  uint64_t sectors;        /* of that checkpoint: all from there on counts as written */
+  uint64_t entries;
+};
+
+struct replica_recent_entry {
+  uint64_t word, bits; /* bit i stands for block 64 * WORD + i */
+};
 
 /* This export has dm_sum_of each whole block, in 8 bytes, little-endian; in its second half the
  * same of what the medium has, or 0 where that cannot be read past the cache.  Each half has a
- * multiple of REPLICA_DIGEST_UNIT.
+ * multiple of REPLICA_DIGEST_UNIT.  After REPLICA_RECENT, it may have 0 for blocks that are not
+ * recent.
  */
 #define REPLICA_DIGESTS "@digests"
 #define REPLICA_DIGEST_UNIT 64 /* blocks */
@@ -76,6 +104,10 @@ extern bool replica_is_foreign (const struct replica *replica, const char *use);
 /* One word, to be freed with g_free; and back, false if TEXT is something else. */
 extern char *replica_format (const struct replica_wish *wish);
 extern bool replica_parse (const char *text, struct replica_wish *wish);
+
+/* What follows REPLICA_MARK, to be freed with g_free; and back, false if TEXT begins otherwise. */
+extern char *replica_format_mark (const struct replica_mark *mark);
+extern bool replica_parse_mark (const char *text, struct replica_mark *mark);
 
 /* What a leg server that has THERE does with a connection, before it looks at its term. */
 enum replica_verdict {

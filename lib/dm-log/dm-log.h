@@ -490,6 +490,7 @@ extern void dm_log_set_label (struct dm_log *log, unsigned int leg, uint64_t num
  * written; then no leg may be written.
  */
 extern int dm_log_keep_lease (struct dm_log *log);
+#define DM_LOG_LEASE UINT64_C (15000000000) /* nsec: it reaches no further ahead */
 
 /* Call this when the server ends: nobody writes any more, and all legs have done what they were
  * sent.  The next commit records that the server ended in order, unless old writes may still reach
@@ -537,6 +538,16 @@ extern void dm_log_clean_sums (struct dm_log *log, uint64_t token);
 extern void dm_log_current_places (struct dm_log *log, const char **places);
 /* True if the copy at one of these places is beside a leg that is FAILED: dm_log_release will take it out. */
 extern bool dm_log_place_is_leaving (struct dm_log *log, const char *place);
+
+/* E6.  True if the leg's own copy, which is beside it, is in use. */
+extern bool dm_log_has_own_copy (struct dm_log *log, unsigned int leg);
+
+/* Those of LEGS whose own copies have lapsed: they are out of use, and a start that found only these could not tell that the
+ * legs were written later.  *UNTIL is the end of the last lease that they may have, in nsec since 1970.  Does not wait.
+ */
+extern unsigned long dm_log_lapsed_legs (struct dm_log *log, unsigned long legs, uint64_t *until);
+/* The stamps of LEGS are durably later than that.  So they show the lapse, until the copies have been in use again. */
+extern void dm_log_note_lapse (struct dm_log *log, unsigned long legs, uint64_t until);
 
 /* Checksums share the device BDEV with a copy, through a window (window.h), and their I/O may have failed there.  If the
  * device has failed the copy goes out of use, so that dm_log_restore revives it; else flushes can succeed again.

@@ -297,6 +297,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
     if (log->super.legs[i].state == DM_LOG_IN_SYNC)
       log->maybe_in_sync |= 1UL << i;
   }
+  log_note_leases (log, log->current | log->joining);
 }
 
 /* Locked.  These blocks have been written to all copies in use. */

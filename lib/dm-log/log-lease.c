@@ -21,7 +21,7 @@
  * this long before it ends.  LEASE_MARGIN: dm_log_begin extends it this long before it ends, so
  * that a slow write still falls within it.
  */
-#define LEASE (15 * NSEC_PER_SEC)
+#define LEASE DM_LOG_LEASE
 #define LEASE_LEFT (8 * NSEC_PER_SEC)
 #define LEASE_MARGIN (4 * NSEC_PER_SEC)
 

@@ -165,6 +165,7 @@ add_copies (struct log_finds *f, struct dm_log *log)
       if (f->find[i].what == LOG_FIND_UNREADABLE)
         log->unread |= 1UL << (log->num_copies - 1);
       c->labelled_leg = f->find[i].leg;
+      log_note_found (c, &f->find[i]);
       if (!f->find[i].current && keep)
         c->known = f->find[i].what == LOG_FIND_VALID ? log_position_of (&f->find[i].super) : f->find[i].known;
       c->set_back = f->find[i].set_back;

@@ -99,6 +99,9 @@ struct log_copy {
   struct log_pace pace;
   bool held_open;               /* released, but not closed: see bdev_is_locked_out */
   bool kept;                    /* it could not be taken out of use: warn only once */
+  uint64_t lease_end;           /* of the leases that its superblocks may have */
+  bool lapse_recorded;          /* see dm_log_note_lapse */
+
   uint64_t doubt_until;         /* clock_now until which old writes may land there (S5) */
   uint64_t late_until;          /* clock_since_boot until which the last server's writes may land; or 0 */
   /* The last epoch found there that this log has not seen, and the legs that were in use when it
@@ -286,6 +289,10 @@ extern unsigned long log_same_layout (const struct dm_log *log, unsigned long co
 extern struct log_names log_copy_names (const struct dm_log_leg *leg);
 /* The leg whose description is in the first block of SLOT, LOG_RECORD, or -1.  Locked or leading. */
 extern int log_described_at (const struct dm_log *log, unsigned int slot);
+/* Locked.  log-lapses.c: a commit is about to write the superblock to COPIES; and a start has FOUND the copy so. */
+extern void log_note_leases (struct dm_log *log, unsigned long copies);
+struct log_find;
+extern void log_note_found (struct log_copy *copy, const struct log_find *found);
 /* The leg whose label the copy is, as it is beside it; or -1.  Locked. */
 extern int log_leg_of (const struct dm_log *log, const struct log_copy *copy);
 /* Flag all blocks that a copy needs, except the superblocks and the label.  Locked or leading. */

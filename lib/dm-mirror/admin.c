@@ -308,7 +308,7 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   if (extends_block)
     range_lock (m->ranges, &range, last, DM_SUM_SECTORS);
   if (r == 0 && extends_block && dm_sum_is_on (m->sums)) {
-    dm_sum_distrust (m->sums, last / DM_SUM_SECTORS, 1);
+    dm_sum_distrust (m->sums, last / DM_SUM_SECTORS, 1, DM_SUM_EARLIER);
     r = dm_sum_flush (m->sums);
   }
   if (r == 0)

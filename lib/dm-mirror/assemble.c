@@ -31,6 +31,7 @@
 #include "dm-mirror/audit.h"
 #include "dm-mirror/checkpoint.h"
 #include "dm-mirror/examine.h"
+#include "dm-mirror/recent.h"
 #include "dm-mirror/verify.h"
 
 /* After a crash the mtimes of legs differ as much as writes in flight did, and after a power cut
@@ -58,12 +59,13 @@ struct findings {
   unsigned long unchanged;  /* stamps show that nobody has written them */
   unsigned long stamped;    /* with a stamp in the log */
   unsigned long distrusted; /* perhaps written without the copies of the log that are there */
-  enum dm_sum_trust trust;  /* that is left to the checksums if the source may have been, too */
+  bool sums_lapsed;         /* the source may have been, too, and so without the checksums (E6) */
   bool sums_loaded;
   unsigned long unproven;               /* in sync although nothing vouches for them */
   unsigned long outvoted;               /* of the lost ones: a sample has not had its checksum */
   unsigned long unreadable;             /* no sample could be read */
   unsigned long kept_cache, lost_cache; /* since the last server used them (Q3) */
+  unsigned long know_recent;            /* they make the recent set (E7) */
   unsigned long in_doubt;               /* writes of the last server may still land there (S5) */
   uint64_t late;                        /* how long after the start they may */
   unsigned long behind;                 /* last written earlier than other legs */
@@ -144,7 +146,7 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     f->recorded |= known.state == DM_LOG_IN_SYNC ? 1UL << i : 0;
     if (!(f->there & 1UL << i))
       continue;
-    if (m->has_majority && dm_log_is_dirty (m->log))
+    if (dm_log_is_dirty (m->log))
       STORE (l->region.bdev->has_old_changes, true);
 
     const uint64_t cache = bdev_cache_id (l->region.bdev);
@@ -186,6 +188,14 @@ is_blank (struct dm_mirror *m, unsigned int leg)
   return samples_count (region, region, mirror_sectors (m), NULL, &n) == 0 && n.with_data == 0;
 }
 
+/* True if the leg cannot have been written without the copy of the log that is beside it (E6). */
+static bool
+has_own_sums (struct dm_mirror *m, const struct findings *f, unsigned int leg)
+{
+  return dm_log_features (m->log) & DM_LOG_OWN_CHECKSUMS && !(f->unproven & 1UL << leg) &&
+         dm_log_has_own_copy (m->log, leg);
+}
+
 /* The user has agreed to a start without some copy of the log, which may have recorded later
  * writes. That only chooses the source.  All other legs are distrusted, since they may have been
  * written without the source, unless their stamps show that nobody has written them.
@@ -196,8 +206,7 @@ trust_one (struct dm_mirror *m, struct findings *f)
   const unsigned long source = 1UL << members_given_first (m, f->in_sync);
 
   f->distrusted = members_all (m) & ~source;
-  if (!(f->unchanged & source)) /* without a stamp, nothing limits how old they are (E3) */
-    f->trust = f->stamped & source ? DM_SUM_EARLIER : DM_SUM_WEAK;
+  f->sums_lapsed = !(f->unchanged & source) && !has_own_sums (m, f, FIRST (source));
   if (f->stamped & source)
     f->distrusted &= ~f->unchanged;
   else /* nothing shows whether the source has changed */
@@ -213,7 +222,10 @@ load_sums (struct dm_mirror *m, struct findings *f, char **error)
   if (m->sums == NULL || f->sums_loaded)
     return true;
   f->sums_loaded = true;
-  return dm_sum_load (m->sums, m->options.integrity, f->trust, m->options.degraded, error);
+
+  const struct dm_sum_past past = { f->sums_lapsed, m->options.degraded, recent_blocks (m) };
+
+  return dm_sum_load (m->sums, m->options.integrity, &past, error);
 }
 
 static bool
@@ -480,12 +492,35 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
   return true;
 }
 
-/* Q3: a leg that has lost its cache would have to be trusted after the next crash. */
+/* E7.  Legs of which nobody knows what they hold may differ anywhere. */
+static void
+find_recent (struct dm_mirror *m, struct findings *f)
+{
+  if (dm_log_is_dirty (m->log) && !m->options.read_only &&
+      !dm_log_is_unproven (m->log, 0, mirror_sectors (m)))
+    f->know_recent = recent_load (m, f->recorded & f->kept_cache & ~f->lost);
+}
+
+/* A leg that has lost its cache would have to be trusted after the next crash (Q3); and the others
+ * would have to be compared with it in all dirty chunks (E9).
+ */
 static void
 prefer_kept_caches (const struct dm_mirror *m, struct findings *f)
 {
-  if (m->has_majority && dm_log_is_dirty (m->log) && (f->in_sync & f->kept_cache) != 0)
+  if (m->has_majority ? dm_log_is_dirty (m->log) && (f->in_sync & f->kept_cache) != 0 :
+                        COUNT (f->in_sync & f->know_recent) >= mirror_quorum (m))
     f->in_sync &= ~f->lost_cache;
+}
+
+/* A leg in sync that has no part in the set may have a write that nobody else has seen. */
+static void
+check_recent (struct dm_mirror *m, const struct findings *f)
+{
+  if ((f->in_sync & ~f->know_recent) == 0)
+    return;
+  recent_forget (m);
+  if (f->sums_loaded)
+    dm_sum_forget_recent (m->sums);
 }
 
 /* After a crash, writes of the last server may still land on some legs (S5).  If enough other legs
@@ -628,17 +663,21 @@ bool
 assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_leg *legs,
                  char **error)
 {
-  struct findings *f = &(struct findings){ .trust = DM_SUM_SURE };
+  struct findings *f = &(struct findings){ 0 };
 
   for (unsigned int i = 0; i < num_legs; i++)
     if (!take_given (m, &legs[i], f, error))
       return false;
   members_pair_votes (m);
-  if (!check_legs (m, f, error) || !choose_legs (m, f, error) || !legs_are_alike (m, f, error))
+  if (!check_legs (m, f, error))
+    return false;
+  find_recent (m, f);
+  if (!choose_legs (m, f, error) || !legs_are_alike (m, f, error))
     return false;
   choose_behind (m, f);
   prefer_kept_caches (m, f);
   choose_doubtful (m, f);
+  check_recent (m, f);
   if (!start_log (m, f, error))
     return false;
   FOR_EACH_LEG (i, members_all (m))

@@ -235,7 +235,7 @@ retake (struct dm_mirror *m, sector_t sector, sector_t end)
     count = repair_skip_holes (&r, sector, end - sector);
     if (count > 0)
       continue;
-    count = MIN (SURVEY_SECTORS, end - sector);
+    count = verify_count_unsure (m, sector, MIN (SURVEY_SECTORS, end - sector));
     result = cut_at_failure (&r, repair_range (&r, sector, count), sector, &count);
   }
   repair_clear (&r);

@@ -12,6 +12,7 @@
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
+#include "dm-mirror/recent.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/resync.h"
 
@@ -195,6 +196,7 @@ checkpoint_job (struct dm_mirror *m)
   follow_edits (m);
   mirror_damage_record (m);
   clean (m, round % THOROUGH_ROUNDS == 0);
+  recent_checkpoint (m, round % THOROUGH_ROUNDS == 0);
   dm_log_narrow (m->log, round % THOROUGH_ROUNDS == 0);
   /* With a majority, one more copy that fails stops the volume: so none is kept waiting. */
   if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&

@@ -21,6 +21,10 @@
  * The list of damage is evidence, too (H3).  A block that is listed as lost is judged by its
  * checksum, even if that is no longer sure or known; and on one that is listed as undecided no
  * majority counts, as it may consist of copies.
+ *
+ * A block is disputed if two legs agree against its checksum after a crash, while another is stale
+ * (E8).  It is listed as lost, and its checksum is weak.  Reads of it fail, and each leg
+ * keeps what it has, until it is written or the user names the leg that is right.
  */
 
 #include <config.h>
@@ -265,7 +269,9 @@ judge_by_legs (const struct survey *s, struct finding *f, const struct dm_sum_en
   else if (in_flight)
     conclude_for (s, f, VERDICT_CHOSEN, choose (s, f, voters, entry));
   else {
-    conclude_for (s, f, VERDICT_UNDECIDED, voters);
+    const unsigned long known = having_sum (s, f, voters, entry->sum);
+
+    conclude_for (s, f, VERDICT_UNDECIDED, known != 0 ? known : voters);
     FOR_EACH_LEG (i, f->wrong) /* a target that has one of the versions keeps it */
       f->stale &= ~having_data (s, f, f->stale & s->read, data_of (s, i, f->sector));
   }
@@ -277,21 +283,54 @@ is_binding (const struct finding *f)
   return f->trust == DM_SUM_SURE || f->listed == DAMAGE_LOST;
 }
 
-/* Would a leg that has the checksum be right, though none of those in sync has it? */
 static bool
-is_outranked (const struct finding *f, unsigned long legs)
+is_disputed (const struct finding *f)
 {
-  return f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED ||
-         (f->trust == DM_SUM_EARLIER && f->verdict != VERDICT_PROVED &&
-          (f->verdict != VERDICT_AGREED || COUNT (legs) < 2));
+  return f->trust == DM_SUM_WEAK && f->listed == DAMAGE_LOST;
+}
+
+/* Does it matter if another leg has the checksum, as none of those in sync has? */
+static bool
+is_outranked (const struct survey *s, const struct finding *f)
+{
+  if (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED)
+    return true;
+  if (f->matches || COUNT (f->right & s->legs) > 1)
+    return false;
+  return f->trust == DM_SUM_EARLIER || (f->trust == DM_SUM_WEAK && f->verdict == VERDICT_AGREED &&
+                                        !may_have_been_in_flight (s, f));
+}
+
+/* No leg in sync that was read has the checksum; or some have, and it is disputed. */
+static void
+conclude_lost (const struct survey *s, struct finding *f, uint64_t sum)
+{
+  const unsigned long legs = s->read & s->legs, known = having_sum (s, f, legs, sum);
+  const unsigned long others =
+    known != 0 ?
+      preferably_not (legs, having_data (s, f, legs, data_of (s, FIRST (known), f->sector))) :
+      legs;
+  const unsigned long most = majority (s, f, others);
+
+  conclude_for (s, f, legs == s->legs ? VERDICT_LOST : VERDICT_UNPROVED, most != 0 ? most : others);
+  f->wrong = legs;
+}
+
+/* A dispute ends by itself only when all legs have the checksum. */
+static unsigned long
+find_proved (const struct survey *s, const struct finding *f, uint64_t sum)
+{
+  const unsigned long legs = s->read & s->legs;
+
+  if (is_disputed (f) && (legs != members_all (s->mirror) || like_first (s, f, legs) != legs))
+    return 0;
+  return is_binding (f) || f->trust == DM_SUM_EARLIER ? having_sum (s, f, legs, sum) : 0;
 }
 
 static void
 judge (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
 {
-  const unsigned long legs = s->read & s->legs;
-  const bool decides = is_binding (f) || f->trust == DM_SUM_EARLIER;
-  const unsigned long right = decides ? having_sum (s, f, legs, entry->sum) : 0;
+  const unsigned long legs = s->read & s->legs, right = find_proved (s, f, entry->sum);
 
   if (right != 0)
     conclude_for (s, f, VERDICT_PROVED, right);
@@ -301,14 +340,17 @@ judge (const struct survey *s, struct finding *f, const struct dm_sum_entry *ent
     f->data = NULL;
     f->right = f->wrong = f->stale = 0;
   }
-  else if (is_binding (f)) {
-    conclude_for (s, f, legs == s->legs ? VERDICT_LOST : VERDICT_UNPROVED, legs);
-    f->wrong = legs;
-  }
+  else if (is_binding (f))
+    conclude_lost (s, f, entry->sum);
   else
     judge_by_legs (s, f, entry);
-  f->matches = right != 0 || (f->trust == DM_SUM_WEAK && !decides && legs != 0 &&
-                              having_sum (s, f, 1UL << f->source, entry->sum) != 0);
+
+  const unsigned long source = legs != 0 && !is_binding (f) ? 1UL << f->source : 0;
+
+  f->matches =
+    right != 0 || (f->trust == DM_SUM_WEAK && having_sum (s, f, source, entry->sum) != 0);
+  f->was_before = !f->matches && having_sum (s, f, source, entry->before) != 0;
+  f->by_user = false;
 }
 
 void
@@ -316,6 +358,7 @@ survey_overrule (const struct survey *s, struct finding *f, unsigned int leg)
 {
   conclude_for (s, f, VERDICT_MAJORITY, 1UL << leg);
   f->matches = false;
+  f->by_user = true;
 }
 
 /*----------------------------------------------------------------------
@@ -356,9 +399,50 @@ find_rescuers (struct dm_mirror *m)
   return legs | (members_written (m) & ~members_offline (m));
 }
 
+/* Read the block from LEG, with the help of OTHERS, to DATA.  True if it has this checksum.  A
+ * target that does not answer must not be overwritten, so it is dropped.
+ */
+static bool
+has_block (const struct survey *s, const struct finding *f, unsigned int leg, unsigned long others,
+           uint64_t sum, unsigned char *data)
+{
+  struct dm_mirror *m = s->mirror;
+
+  if (having_sum (s, f, s->read & ~s->legs & 1UL << leg, sum) != 0) {
+    memcpy (data, data_of (s, leg, f->sector), BYTES (f->count));
+    return true;
+  }
+
+  int error = piece_together (m, f, leg, others, data);
+
+  if (error == 0 && !(s->read & 1UL << leg) && dm_sum_of (data, f->count) != sum)
+    error = piece_together (m, f, leg, others, data);
+  if (error != 0 && error != EIO && s->targets & ~s->legs & 1UL << leg) {
+    struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = s->legs };
+
+    leg_failure_add (&failure, leg, error);
+    members_drop (m, &failure);
+  }
+  return error == 0 && dm_sum_of (data, f->count) == sum;
+}
+
+/* The only leg in sync lacks a weak checksum that these stale legs have (E6).  Once they are in
+ * sync, too, the checksum has to show which data clients have had.
+ */
+static void
+leave_undecided (const struct survey *s, struct finding *f, unsigned long having)
+{
+  const uint64_t sum = dm_sum_of (f->data, f->count);
+
+  f->verdict = VERDICT_UNDECIDED;
+  if (having & s->targets)
+    dm_sum_learn (s->mirror->sums, s->ticket,
+                  &(struct dm_sum_run){ f->sector / DM_SUM_SECTORS, 1, &sum, DM_SUM_WEAK }, true);
+}
+
 /* One that is behind may have the block, whatever the log says; a leg may return the right data
- * the second time; and legs may have bad sectors at different places of the block.  The checksum
- * proves any of that.  A target that does not answer must not be overwritten, so it is dropped.
+ * the second time; and legs may have bad sectors at different places of the block.  A checksum that
+ * is not weak proves any of that.  A weak one only keeps those legs from being overwritten.
  */
 static void
 rescue (const struct survey *s, struct finding *f, uint64_t sum)
@@ -367,27 +451,32 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
   const unsigned long legs =
     find_rescuers (m) | ((s->read | (s->targets & members_written (m))) & ~s->legs);
   unsigned char *data = room_behind (s, ~0UL, f->sector);
+  unsigned long having = 0;
 
   FOR_EACH_LEG (i, sum != 0 ? legs : 0) {
-    const bool is_known = having_sum (s, f, s->read & ~s->legs & 1UL << i, sum) != 0;
-    int error = is_known ? 0 : piece_together (m, f, i, legs & ~(1UL << i), data);
-
-    if (error == 0 && !(s->read & 1UL << i) && dm_sum_of (data, f->count) != sum)
-      error = piece_together (m, f, i, legs & ~(1UL << i), data);
-    if (is_known)
-      memcpy (data, data_of (s, i, f->sector), BYTES (f->count));
-    if (error == 0 && dm_sum_of (data, f->count) == sum) {
+    if (!has_block (s, f, i, legs & ~(1UL << i), sum, data))
+      continue;
+    if (f->trust != DM_SUM_WEAK) {
       conclude (s, f, VERDICT_PROVED, i, data);
       f->matches = true;
       return;
     }
-    if (error != 0 && error != EIO && s->targets & ~s->legs & 1UL << i) {
-      struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = s->legs };
-
-      leg_failure_add (&failure, i, error);
-      members_drop (m, &failure);
-    }
+    having |= 1UL << i;
   }
+  if (having != 0 && !is_binding (f))
+    leave_undecided (s, f, having);
+  f->stale &= ~having;
+}
+
+/* After a crash, the copies of the checksums may have lost their last writes.  Two legs that agree
+ * against them are then as likely to be right as a stale leg is (E8).
+ */
+static bool
+must_dispute (const struct survey *s, const struct finding *f)
+{
+  return f->trust == DM_SUM_SURE && COUNT (f->right & s->legs) > 1 &&
+         (members_all (s->mirror) & ~s->legs) != 0 &&
+         members_count_equal (s->mirror, f->sector, f->count) < f->count;
 }
 
 /* A leg in sync whose flush has failed can lose those writes at any time, until they have been
@@ -396,14 +485,23 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
 static void
 judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
 {
+  struct dm_mirror *m = s->mirror;
+  const uint64_t block = f->sector / DM_SUM_SECTORS;
+
   if (f->trust == DM_SUM_SURE && s->unflushed != 0 && f->wrong != 0 && survey_is_dirty (s, f) &&
-      dm_sum_was_doubted (s->mirror->sums, f->sector / DM_SUM_SECTORS)) {
-    dm_sum_distrust (s->mirror->sums, f->sector / DM_SUM_SECTORS, 1);
+      dm_sum_was_doubted (m->sums, block)) {
     f->trust = DM_SUM_EARLIER;
+    dm_sum_distrust (m->sums, block, 1, f->trust);
     judge (s, f, entry);
   }
-  if (is_outranked (f, s->read & s->legs) &&
-      (is_binding (f) || !dm_log_is_overruled (s->mirror->log, f->sector)))
+  if (must_dispute (s, f)) {
+    f->trust = DM_SUM_WEAK;
+    f->listed = DAMAGE_LOST;
+    mirror_damage_add (m, f->listed, f->sector, f->count);
+    if (mirror_damage_record (m)) /* first: a weak checksum alone fails no read */
+      dm_sum_distrust (m->sums, block, 1, f->trust);
+  }
+  if (is_outranked (s, f) && (is_binding (f) || !dm_log_is_overruled (m->log, f->sector)))
     rescue (s, f, entry->sum);
 }
 
@@ -462,7 +560,7 @@ continues (const struct finding *last, const struct finding *f)
   return f->verdict == last->verdict && f->source == last->source && f->right == last->right &&
          f->wrong == last->wrong && f->stale == last->stale && f->listed == last->listed &&
          f->trust == last->trust && f->matches == last->matches &&
-         f->unverified == last->unverified &&
+         f->was_before == last->was_before && f->unverified == last->unverified &&
          f->data == (last->data != NULL ? last->data + BYTES (last->count) : NULL);
 }
 
@@ -538,7 +636,7 @@ survey_run (struct survey *s, sector_t sector, sector_t count)
     s->unflushed |= members_snapshot (m).unflushed;
   }
   for (unsigned int i = 0; i < s->n && is_unchanged (s, losses); i++)
-    if (is_outranked (&s->findings[i], s->read & s->legs))
+    if (is_outranked (s, &s->findings[i]))
       judge_again (s, &s->findings[i], &entries[i]);
   join_findings (s);
   return is_unchanged (s, losses) ? 0 : -EAGAIN;

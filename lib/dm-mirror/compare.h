@@ -40,7 +40,9 @@ struct finding {
   enum damage_kind listed;   /* what the list of damage said of exactly these blocks before */
   enum dm_sum_trust trust;   /* of their checksums; */
   bool matches;              /* and the data has these */
+  bool was_before;           /* or those from before a write that was not flushed */
   bool unverified;           /* the checksums cannot be read now */
+  bool by_user;              /* see survey_overrule */
 };
 
 /* The caller sets the first five fields, and the others to zero. */

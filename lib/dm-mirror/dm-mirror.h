@@ -128,8 +128,8 @@ enum dm_mirror_read {
  *   sync.  Reports a FOREIGN one itself.  NULL: all are VOUCHED.
  * before_recovery: called by that job just before a recovery begins.  If all of the leg is to be
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
- * open_digests: called by a job of the mirror with the id of a leg on a leg server.  Opens its export
- *   REPLICA_DIGESTS, for close_digests; or returns NULL.  Both may be NULL.
+ * open_export: called by the start or a job of the mirror with the id of a leg on a leg server.  Opens the export that has
+ *   this SUFFIX after the leg's (replica.h), for close_export; or returns NULL.  Both may be NULL.
  * before_write, after_write: called once for each dm_mirror_write, with no lock held.  If its thread is caught (P2),
  *   another calls after_write.  May be NULL.
  * log_of: the place of the copy of the log on the machine of the leg with this id, to be freed with g_free; or
@@ -164,8 +164,8 @@ struct dm_mirror_options {
                                      const struct io_region *source);
   void (*before_recovery) (void *context, const char *id, const struct io_region *region,
                            const struct io_region *source);
-  struct block_device *(*open_digests) (void *context, const char *id);
-  void (*close_digests) (struct block_device *bdev);
+  struct block_device *(*open_export) (void *context, const char *id, const char *suffix);
+  void (*close_export) (struct block_device *bdev);
   void (*before_write) (void *context, sector_t sector, sector_t count);
   void (*after_write) (void *context, sector_t sector, sector_t count);
   char *(*log_of) (const char *id);
@@ -351,6 +351,7 @@ struct dm_mirror_status {
   uint64_t to_sum;              /* but not yet of so many bytes */
   bool sums_refusing;           /* it has copies that are up to date, but can write none */
   uint64_t lost;                /* how often a block was needed that has its checksum on no leg */
+  uint64_t unverified;          /* bytes that were served, copied or taken without their checksums (E8) */
   bool reconciling;             /* to_reconcile is not 0, or the last of it is not recorded yet */
   uint64_t damaged[DAMAGE_KINDS]; /* bytes in the list of damage (H3) */
   bool damaged_exactly;         /* else these are upper limits */

@@ -10,6 +10,7 @@
 #include "dm-mirror/evidence.h"
 #include "dm-mirror/members.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/unverified.h"
 #include "dm-mirror/verify.h"
 
 /*----------------------------------------------------------------------
@@ -26,6 +27,8 @@ is_proved (const struct survey *s, const struct finding *f)
 {
   const unsigned long targets = s->targets & members_written (s->mirror) & ~s->away & ~s->bad;
 
+  if (f->by_user)
+    return true;
   if (f->verdict == VERDICT_CHOSEN && COUNT (f->right) < 2)
     return (f->wrong & ~members_in_sync (s->mirror)) == 0;
   return (f->verdict == VERDICT_PROVED && f->matches) || f->verdict == VERDICT_CHOSEN ||
@@ -48,7 +51,8 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
   const bool sure = is_proved (s, f) || (served && f->trust == DM_SUM_EARLIER);
   if (!sure && COUNT (s->legs) == 1)
     dm_sum_note_alone (m->sums);
-  if (!sure && (f->matches || (replaces && !served)))
+  /* Unless a crash explains the difference, the old checksum may yet show that a leg is right. */
+  if (!sure && (f->matches || (replaces && !(f->trust == DM_SUM_WEAK && survey_may_differ (s, f)))))
     return true;
   if (f->data != NULL)
     verify_sum_blocks (f->data, f->count, sums);
@@ -62,13 +66,7 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
     return true;
   if (replaces && served)
     dm_sum_get (m->sums, run.first, run.n, before);
-  if (dm_sum_learn (m->sums, s->ticket, &run, replaces || is_dirty) && replaces && !is_dirty &&
-      f->trust == DM_SUM_EARLIER)
-    members_tell (m, f->source, NOTICE_DATA_CHOSEN,
-                  ": %" PRIu64 " bytes at offset %" PRIu64 " differ from what they were before a "
-                  "crash or degraded=yes, and are taken as they are: they were written later, or "
-                  "are damaged; check that data",
-                  BYTES (f->count), BYTES (f->sector));
+  dm_sum_learn (m->sums, s->ticket, &run, replaces || is_dirty);
   if (!replaces || !served || dm_sum_flush (m->sums) == 0 || f->trust != DM_SUM_EARLIER ||
       is_proved (s, f) || dm_log_overrule (m->log, f->sector, f->count) == 0)
     return true;
@@ -77,6 +75,45 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
     dm_sum_learn (m->sums, s->ticket,
                   &(struct dm_sum_run){ run.first + i, 1, &before[i].sum, before[i].trust }, true);
   return false;
+}
+
+enum digest_finding { DIGEST_NO_NEWS, DIGEST_CONFIRMS, DIGEST_REPLACES, DIGEST_OPEN };
+
+/* As a survey would, where that needs neither the data nor another leg. */
+static enum digest_finding
+judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long legs)
+{
+  if (digest == 0 || (entry->trust == DM_SUM_SURE && entry->sum == digest))
+    return DIGEST_NO_NEWS;
+  if (entry->trust == DM_SUM_EARLIER && entry->sum == digest)
+    return DIGEST_CONFIRMS;
+  if (COUNT (legs) < 2 || entry->trust == DM_SUM_SURE || entry->unread)
+    return DIGEST_OPEN;
+  return entry->trust == DM_SUM_UNKNOWN || entry->sum == digest || entry->before == digest ?
+           DIGEST_CONFIRMS :
+           DIGEST_REPLACES;
+}
+
+void
+evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
+                        unsigned int n, const uint64_t *digests, bool *is_open)
+{
+  const uint64_t first = sector / DM_SUM_SECTORS;
+  struct dm_sum_entry entries[SURVEY_BLOCKS];
+
+  dm_sum_get (m->sums, first, n, entries);
+  for (unsigned int i = 0, end; i < n; i = end) {
+    const enum digest_finding found = judge_digest (&entries[i], digests[i], legs);
+
+    for (end = i; end < n && judge_digest (&entries[end], digests[end], legs) == found; end++)
+      is_open[end] = is_open[end] || found == DIGEST_OPEN;
+    if (found == DIGEST_REPLACES)
+      unverified_add (m, UNVERIFIED_IN_DOUBT, legs, (first + i) * DM_SUM_SECTORS,
+                      (sector_t)(end - i) * DM_SUM_SECTORS);
+    if (found == DIGEST_CONFIRMS || found == DIGEST_REPLACES)
+      dm_sum_learn (m->sums, ticket,
+                    &(struct dm_sum_run){ first + i, end - i, digests + i, DM_SUM_SURE }, true);
+  }
 }
 
 /* Those that are sure already stay out of the journal, whose replay would make them less so. */
@@ -163,6 +200,17 @@ evidence_list (const struct survey *s, const struct finding *f, bool repaired)
 }
 
 void
+evidence_tell_unverified (const struct survey *s, const struct finding *f, bool is_used)
+{
+  if (f->unverified && is_used)
+    unverified_add (s->mirror, UNVERIFIED_UNREAD, f->right, f->sector, f->count);
+  else if (f->trust != DM_SUM_UNKNOWN && f->verdict >= VERDICT_AGREED && !f->matches &&
+           !f->was_before && !f->by_user)
+    unverified_add (s->mirror, f->trust == DM_SUM_WEAK ? UNVERIFIED_WEAK : UNVERIFIED_IN_DOUBT,
+                    f->right & s->legs, f->sector, f->count);
+}
+
+void
 evidence_tell_lost (const struct survey *s, const struct finding *f)
 {
   mirror_damage_count_hit (s->mirror);
@@ -171,6 +219,7 @@ evidence_tell_lost (const struct survey *s, const struct finding *f)
                 "reads of them fail; write them again, in whole blocks of %d bytes, from a backup; "
                 "or take what one region has with 'dmioctl scrub start --repair-from LEG'",
                 BYTES (f->count), BYTES (f->sector),
+                f->trust == DM_SUM_WEAK ? "which may be outdated and prove no other region right" :
                 f->verdict == VERDICT_LOST ? "nor have they on any other region in sync" :
                                              "and other regions in sync cannot be read now",
                 DM_SUM_BYTES);

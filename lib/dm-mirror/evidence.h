@@ -24,6 +24,14 @@ evidence_is_conclusive (const struct finding *f)
  * it, so no older data may come back; false if that cannot be ensured now.
  */
 extern bool evidence_learn (const struct survey *s, const struct finding *f, bool served);
+/* The same for N blocks of a dirty chunk that have had these DIGESTS on LEGS, all that are in sync,
+ * since TICKET was taken; 0 stands for one that is left out.  Sets IS_OPEN for those that need a
+ * survey.
+ */
+extern void evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
+                                    sector_t sector, unsigned int n, const uint64_t *digests,
+                                    bool *is_open);
+
 /* These sectors have been found to be holes on LEGS, all that are in sync, since TICKET was taken,
  * and have no other checksums.  Confirm theirs; with ALL, also take those that are missing. Returns
  * how many are dealt with.
@@ -33,6 +41,11 @@ extern sector_t evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsi
 
 /* Update the list of damage.  REPAIRED: the legs that were wrong have been written again. */
 extern void evidence_list (const struct survey *s, const struct finding *f, bool repaired);
+/* Report data that lacks its checksums, before it is taken (E8).  IS_USED: it is served or copied.
+ */
+extern void evidence_tell_unverified (const struct survey *s, const struct finding *f,
+                                      bool is_used);
+
 /* Report blocks that are needed, and that no leg has right. */
 extern void evidence_tell_lost (const struct survey *s, const struct finding *f);
 /* The legs that were wrong have got the data, though they may only have had a newer write. */

@@ -18,11 +18,13 @@
 #include "dm-mirror/monitor.h"
 #include "dm-mirror/pace.h"
 #include "dm-mirror/proof.h"
+#include "dm-mirror/recent.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
 #include "dm-mirror/sieve.h"
+#include "dm-mirror/unverified.h"
 #include "dm-mirror/watchdog.h"
 
 /* A mirror without a log has at most the first, and one that is read-only the first three. */
@@ -76,6 +78,8 @@ free_parts (struct dm_mirror *m)
   repair_counts_free (m->repair_counts);
   sieve_rest (m);
   sieve_free (m->sieve);
+  recent_free (m->recent);
+  unverified_free (m->unverified);
   mend_free (m->mend);
   mirror_damage_fini (m);
   leg_io_free (m->leg_io);
@@ -113,6 +117,8 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   mirror_damage_init (m);
   m->repair_counts = repair_counts_new ();
   m->mend = mend_new ();
+  m->unverified = unverified_new ();
+  m->recent = recent_new ();
   m->sieve = sieve_new ();
   m->throttle = scan_throttle_new (options->resync_rate);
   m->reconcile = reconcile_new ();
@@ -156,6 +162,8 @@ dm_mirror_start (struct dm_mirror *m)
     return on_server && m->watcher.look != NULL ? jobs_start (m, jobs, 1) : 0;
   mirror_damage_follow_sums (m);
   r = dm_log_watch (m->log);
+  if (r == 0 && !m->options.read_only && !dm_log_is_dirty (m->log))
+    recent_checkpoint (m, false);
   return r < 0 ? r : jobs_start (m, jobs, m->options.read_only ? 3 : G_N_ELEMENTS (jobs));
 }
 
@@ -167,5 +175,6 @@ dm_mirror_free (struct dm_mirror *m)
   jobs_stop (m, scan_interrupt);
   if (m->log != NULL && !m->options.read_only && !mirror_is_superseded (m))
     checkpoint_final (m);
+  unverified_tell (m);
   free_parts (m);
 }

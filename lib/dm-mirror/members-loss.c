@@ -83,12 +83,12 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
   m->members->tell_until = clock_now () + left;
   members_unlock (m);
   if (!is_told)
-    notice (&m->options.sink, NOTICE_WRITES_LOST, -1, NULL,
-            "before this start " LOST
-            ": the first flush fails for each client that connects within "
-            "%" PRIu64 " s (reconnect-window=)%s",
-            left / NSEC_PER_SEC,
-            knows_new_clients (m) ? ", unless it is a program on this host that starts from now on" : "");
+    notice (
+      &m->options.sink, NOTICE_WRITES_LOST, -1, NULL,
+      "before this start " LOST ": the first flush fails for each client that connects within "
+      "%" PRIu64 " s (reconnect-window=)%s",
+      left / NSEC_PER_SEC,
+      knows_new_clients (m) ? ", unless it is a program on this host that starts from now on" : "");
 }
 
 void

@@ -3,7 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Legs that leave although no request has failed on them, as they hold the others up (P3). */
+/* Legs that leave although no request has failed on them, as they hold the others up (P3), or
+ * their labels cannot be written (E6).
+ */
 
 #include <config.h>
 
@@ -62,6 +64,24 @@ members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick, u
                   "is taken out, as it is much slower than the others (it comes back by itself "
                   "when it is quick again, or is needed; slow=keep keeps it)");
   return true;
+}
+
+bool
+members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others,
+                     const char *reason)
+{
+  const struct members *ms = members_lock (m);
+  const bool is_used = members_written (m) & 1UL << leg;
+  const bool can =
+    !(ms->in_sync & 1UL << leg) || COUNT (find_stand_ins (m, leg, others)) >= mirror_quorum (m);
+
+  if (can && is_used)
+    members_set_failed (m, 1UL << leg, reason);
+  members_unlock (m);
+  if (can && is_used)
+    members_report (m, leg, NOTICE_LEG_FAILED,
+                    "has failed, as %s (it comes back by itself when that has passed)", reason);
+  return can;
 }
 
 void

@@ -302,8 +302,9 @@ struct member_state
 members_get (struct dm_mirror *m, unsigned int leg)
 {
   const struct leg *l = &members_lock_now (m)->legs[leg];
-  const struct member_state now = { l->state, l->member.region.bdev != NULL, l->by_user, l->is_new,
-                                    LOAD (l->left) };
+  const struct member_state now = { l->state,   l->member.region.bdev != NULL,
+                                    l->by_user, l->is_new,
+                                    l->to_copy, LOAD (l->left) };
 
   members_unlock (m);
   return now;

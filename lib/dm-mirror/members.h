@@ -86,9 +86,10 @@ members_device_has_failed (const struct dm_mirror *m, unsigned int leg)
 struct member_state {
   enum dm_mirror_state state;
   bool is_open;
-  bool by_user;  /* it is not retried until the user adds it */
-  bool is_new;   /* as far as is known, it has never been in sync */
-  uint64_t left; /* clock_date of the mirror's last write to it, if it is not written (S4) */
+  bool by_user;     /* it is not retried until the user adds it */
+  bool is_new;      /* as far as is known, it has never been in sync */
+  uint64_t to_copy; /* chunks that were out of sync when its last recovery began */
+  uint64_t left;    /* clock_date of the mirror's last write to it, if it is not written (S4) */
 };
 extern struct member_state members_get (struct dm_mirror *m, unsigned int leg);
 
@@ -239,6 +240,12 @@ extern bool members_drop_hung (struct dm_mirror *m, unsigned int leg, unsigned l
 /* Fail a slow leg, with its copy of the log; false unless NEEDED of the QUICK ones can stand in. */
 extern bool members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick,
                                unsigned int needed);
+/* Fail a disk whose own copy of the log has lapsed (E6); false if it is in sync, and the quorum
+ * cannot do with the OTHERS.  For members_await_drops.
+ */
+extern bool members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others,
+                                 const char *reason);
+
 /* Tell the log which of its votes are on the machines of legs. */
 extern void members_pair_votes (struct dm_mirror *m);
 

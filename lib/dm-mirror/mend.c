@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mend.h"
+#include "dm-mirror/verify.h"
 
 /* How long a new time of the files counts. */
 #define TOUCH_NSEC (10 * NSEC_PER_SEC)
@@ -82,6 +83,42 @@ mend_write (const struct survey *s, const struct finding *f, unsigned long legs)
   return f->data == NULL ?
            write_zeroes (s, f, legs) :
            leg_io_write_copy (s->mirror, legs, 1UL << f->source, 0, f->data, f->sector, f->count);
+}
+
+/* Nothing shows if a hole of the source was ever filled.  So a file that has all its space keeps
+ * it, unless it has missed something in a chunk that is all a hole, which only a trim explains.
+ */
+static bool
+has_missed_trim (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t sector)
+{
+  const sector_t chunk = dm_log_chunk (m->log), first = sector - sector % chunk;
+  const sector_t count = MIN (chunk, mirror_sectors (m) - first);
+
+  return !bdev_is_thick (members_bdev (m, leg)) ||
+         (members_get (m, leg).to_copy < mirror_chunks (m) &&
+          leg_io_count_zero (m, 1UL << source, first, count) == count);
+}
+
+int
+mend_make_hole (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
+{
+  const unsigned int source = survey_choose_source (m, members_in_sync (m));
+
+  FOR_EACH_LEG (i, targets) {
+    struct block_device *bdev = members_bdev (m, i);
+
+    if ((!bdev_shows_changes (bdev) && bdev->leg_server == NULL) || !leg_io_can_punch (m, i))
+      targets &= ~(1UL << i);
+  }
+  if (targets == 0 || bdev_is_thick (members_bdev (m, source)) ||
+      verify_count_zero (m, sector, count) < count ||
+      leg_io_count_zero (m, 1UL << source, sector, count) < count)
+    return 0;
+  FOR_EACH_LEG (i, targets)
+    if (leg_io_count_zero (m, 1UL << i, sector, count) == count ||
+        !has_missed_trim (m, source, i, sector))
+      targets &= ~(1UL << i);
+  return leg_io_write_copy (m, targets, 1UL << source, BDEV_SPARSE, NULL, sector, count);
 }
 
 /* That lasts until stamps are recorded, or it is long ago.  Like a write, it needs the lease. */

@@ -12,10 +12,12 @@
 #include "dm-mirror/admin.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
+#include "dm-mirror/lapse.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
 #include "dm-mirror/pace.h"
 #include "dm-mirror/proof.h"
+#include "dm-mirror/unverified.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 /* How long a leg that has only lost its connection gets to be the first back after an outage. */
@@ -142,6 +144,7 @@ monitor_watch_job (struct dm_mirror *m)
     watch_legs (m);
     watch_caches (m);
     watch_quality (m);
+    unverified_tell (m);
   }
   monitor_report_health (m);
   return clock_now () + ROUND_NSEC;
@@ -314,7 +317,8 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
   if (m->options.before_recovery != NULL)
     m->options.before_recovery (m->options.context, l->id, &l->region,
                                 all ? &members_leg (m, FIRST (sources))->region : NULL);
-  return members_recover (m, leg, version, &stamp, dm_mirror_is_paused (m));
+  return lapse_allows_recovery (m, leg) &&
+         members_recover (m, leg, version, &stamp, dm_mirror_is_paused (m));
 }
 
 /* Then the leg is FAILED until a later try.  That is told once. */

@@ -36,6 +36,8 @@ struct dm_mirror {
   struct mirror_damage *damage;
   struct repair_counts *repair_counts;
   struct mend *mend;
+  struct unverified *unverified;
+  struct recent *recent;
   struct sieve *sieve;
   struct throttle *throttle;
   struct reconcile *reconcile;

@@ -26,6 +26,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/recent.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/sieve.h"
 #include "dm-mirror/verify.h"
@@ -252,6 +253,8 @@ settle (struct repair *r, struct finding *f)
     return settle_unread (r, *f);
   if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
     return scans (r) ? -EAGAIN : -EIO;
+  evidence_tell_unverified (s, f, r->data != NULL || f->stale != 0);
+
   const bool repaired = make_right (r, f, &result);
 
   if (r->kind == REPAIR_SCRUB && wrong != 0)
@@ -368,9 +371,12 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
  * Where this server has written, the legs in sync are flushed first.  One that has lost writes
  * fails that and is dropped, so that it cannot be the source; or it stays, and keeps its cache.  A
  * leg in sync has lost nothing that the last server flushed.
+ *
+ * A leg server that has kept its cache has had no flush fail, so the next one makes durable what it
+ * shows.  HOLES are in no cache of data.
  */
 static unsigned long
-expose_media (const struct repair *r, sector_t sector, sector_t count)
+expose_media (const struct repair *r, sector_t sector, sector_t count, bool holes)
 {
   struct dm_mirror *m = r->mirror;
   const unsigned long targets = r->survey.targets;
@@ -388,7 +394,12 @@ expose_media (const struct repair *r, sector_t sector, sector_t count)
     return forced | members_unflushed (m);
   const unsigned long legs =
     r->kind == REPAIR_REWRITE ? 0 : members_in_sync (m) & ~members_unflushed (m);
-  unsigned long cached = legs & ~leg_io_uncache (m, legs, sector, count);
+  const unsigned long servers = sieve_legs (m, legs);
+  const unsigned long exposed =
+    holes ? servers :
+            (servers & members_kept_cache (m)) |
+              sieve_uncache (m, servers & ~members_kept_cache (m), sector, count);
+  unsigned long cached = legs & ~exposed & ~leg_io_uncache (m, legs, sector, count);
 
   FOR_EACH_LEG (i, cached & ~members_offline (m)) /* the last server's writes may keep it there */
     if (!bdev_is_on_server (members_bdev (m, i)) && leg_io_flush (m, 1UL << i) == 0)
@@ -396,16 +407,21 @@ expose_media (const struct repair *r, sector_t sector, sector_t count)
   return forced | cached | members_unflushed (m);
 }
 
+/* Recovering legs may have been copied from a leg that has lost data since; but not in chunks that
+ * have been unreconciled ever since the start.
+ */
 static void
-prepare_survey (struct repair *r)
+prepare_survey (struct repair *r, sector_t sector, sector_t count)
 {
+  struct dm_mirror *m = r->mirror;
   struct survey *s = &r->survey;
+  const bool all = r->kind == REPAIR_REWRITE || (r->kind == REPAIR_RECONCILE &&
+                                                 recent_count_inherited (m, sector, count) < count);
 
-  s->mirror = r->mirror;
+  s->mirror = m;
   s->sparing = r->kind == REPAIR_RESYNC;
   s->in_part = r->kind == REPAIR_READ;
-  /* Recovering legs may have been copied from a leg that has lost data since. */
-  s->targets = (equalizes (r) ? ~0UL : r->targets) & members_recovering (r->mirror);
+  s->targets = (all ? ~0UL : r->kind == REPAIR_RESYNC ? r->targets : 0) & members_recovering (m);
 }
 
 /* Blocks that are known to differ need not be read from the targets. */
@@ -433,30 +449,105 @@ static int
 repair_resync (struct repair *r, sector_t sector, sector_t count)
 {
   unsigned long lacking[SURVEY_BLOCKS];
+  const unsigned long targets = r->survey.targets;
   const unsigned long sources = members_in_sync (r->mirror) & ~members_offline (r->mirror);
   const bool is_sieved = sieve_run (r->mirror, r->survey.targets, sector, count, lacking);
-  const int result =
+
+  if (!is_sieved)
+    r->survey.forced &= ~sieve_uncache (
+      r->mirror, sieve_legs (r->mirror, r->survey.forced & ~members_failed_flush (r->mirror)),
+      sector, count);
+
+  int result =
     is_sieved ? repair_sieved (r, sector, count, lacking) : repair_part (r, sector, count);
 
   r->sources |= is_sieved ? sources : 0;
-  return worse_result (result, leg_io_end_burst (r->mirror, &r->burst));
+  result = worse_result (result, leg_io_end_burst (r->mirror, &r->burst));
+  return result == 0 ?
+           mend_make_hole (r->mirror, targets & members_written (r->mirror), sector, count) :
+           result;
+}
+
+static int
+repair_exposed (struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  unsigned long absent;
+
+  prepare_survey (r, sector, count);
+  if (r->kind == REPAIR_RESYNC && r->survey.targets == 0)
+    return -EIO;
+  r->survey.forced = expose_media (r, sector, count, false);
+  if (equalizes (r) && dm_log_begin (m->log, sector, count, &absent) < 0)
+    return -EIO;
+
+  const int result = (r->kind == REPAIR_RESYNC ? repair_resync : repair_part) (r, sector, count);
+
+  if (equalizes (r))
+    dm_log_end (m->log, sector, count);
+  return result;
+}
+
+/* Set IS_OPEN for the blocks of a piece that a crash may have left different, or with other
+ * checksums, as far as the recent set and digests do not show that it has not (E9).
+ */
+static void
+find_open_blocks (struct repair *r, sector_t sector, sector_t count, bool *is_open)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned long legs = members_in_sync (m);
+  const unsigned int losses = members_losses (m), n = dm_sum_blocks (count);
+  const uint64_t ticket = verify_ticket (m, sector, count);
+  uint64_t digests[SURVEY_BLOCKS];
+  bool any = false;
+
+  memset (is_open, 0, n * sizeof *is_open);
+  for (sector_t at = 0, open; at < count; at += open) {
+    open = count - at;
+    at += recent_skip (m, sector + at, &open);
+    for (sector_t i = at; i < at + open; i += DM_SUM_SECTORS)
+      any = is_open[i / DM_SUM_SECTORS] = true;
+  }
+  r->sources |= legs;
+  if (!any || members_unflushed (m) != 0 ||
+      !sieve_agree (m, legs, recent_is_known (m), sector, count, digests) ||
+      legs != members_in_sync (m) || losses != members_losses (m))
+    return;
+  for (unsigned int i = 0; i < n; i++) {
+    digests[i] = is_open[i] ? digests[i] : 0;
+    is_open[i] = is_open[i] && digests[i] == 0;
+  }
+  if (ticket != DM_SUM_NO_TICKET)
+    evidence_learn_digests (m, ticket, legs, sector, n, digests, is_open);
+}
+
+static int
+repair_inherited (struct repair *r, sector_t sector, sector_t count)
+{
+  const sector_t n = dm_sum_blocks (count);
+  bool is_open[SURVEY_BLOCKS];
+  int result = 0;
+
+  find_open_blocks (r, sector, count, is_open);
+  for (sector_t i = 0, end; i < n; i = end + 1) {
+    for (end = i; end < n && is_open[end];)
+      end++;
+    if (end > i)
+      result = worse_result (
+        result, repair_exposed (r, sector + i * DM_SUM_SECTORS,
+                                MIN (end * DM_SUM_SECTORS, count) - i * DM_SUM_SECTORS));
+  }
+  return result;
 }
 
 static int
 repair_piece (struct repair *r, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = r->mirror;
-  unsigned long absent;
+  const bool is_inherited =
+    r->kind == REPAIR_RECONCILE && recent_count_inherited (m, sector, count) == count;
+  const int result = (is_inherited ? repair_inherited : repair_exposed) (r, sector, count);
 
-  prepare_survey (r);
-  if (r->kind == REPAIR_RESYNC && r->survey.targets == 0)
-    return -EIO;
-  r->survey.forced = expose_media (r, sector, count);
-  if (equalizes (r) && dm_log_begin (m->log, sector, count, &absent) < 0)
-    return -EIO;
-  const int result = (r->kind == REPAIR_RESYNC ? repair_resync : repair_part) (r, sector, count);
-  if (equalizes (r))
-    dm_log_end (m->log, sector, count);
   if (r->kind >= REPAIR_RESYNC)
     __atomic_add_fetch (&m->repair_counts->compared, BYTES (count), __ATOMIC_RELAXED);
   return result;
@@ -542,14 +633,18 @@ repair_skip_holes (struct repair *r, sector_t sector, sector_t count)
     r->kind == REPAIR_RESYNC ? 1UL << survey_choose_source (m, in_sync) : in_sync;
   struct range_lock range;
 
-  prepare_survey (r);
+  if (r->kind == REPAIR_RECONCILE && recent_is_known (m)) {
+    r->sources |= sources;
+    return recent_skip (m, sector, &count);
+  }
+  prepare_survey (r, sector, count);
   /* First without the lock, so that writes do not have to wait if there is data. */
   count = count_holes (m, sources | r->survey.targets, sector, count);
   if (count == 0)
     return 0;
   range_lock (m->ranges, &range, sector, count);
   const uint64_t ticket = verify_ticket (m, sector, count);
-  if (equalizes (r) && (expose_media (r, sector, count) & in_sync) != 0)
+  if (equalizes (r) && (expose_media (r, sector, count, true) & in_sync) != 0)
     count = 0;
   count = count_holes (m, sources | r->survey.targets, sector, count);
   if ((sources & ~members_in_sync (m)) != 0 || (scans (r) && !may_scan (r, sources, sector, count)))

@@ -65,7 +65,8 @@ extern void repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t
                                sector_t count);
 
 /* How many of these sectors, from the beginning of a block on, need none of that, in whole blocks:
- * they are holes on all legs concerned, and nothing says that they should not be.  Locks them.
+ * they are holes on all legs concerned, and nothing says that they should not be; or, for a
+ * RECONCILE, they are not in the recent set.  Locks them.
  */
 extern sector_t repair_skip_holes (struct repair *r, sector_t sector, sector_t count);
 

@@ -16,6 +16,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/recent.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
@@ -437,6 +438,8 @@ end_pass (struct dm_mirror *m, bool stuck)
       mirror_damage_record (m))
     dm_log_end_unproven (m->log);
   members_end_reconcile (m);
+  if (!members_may_differ (m))
+    recent_forget (m);
 }
 
 /* Called and returns with the lock.  The last job that leaves ends the pass. */

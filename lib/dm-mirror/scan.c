@@ -7,6 +7,7 @@
 
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/leg-io.h"
+#include "dm-mirror/recent.h"
 #include "dm-mirror/scan.h"
 
 /* Data and holes are taken in multiples of so many sectors. */
@@ -137,7 +138,9 @@ scan_step (struct repair *r, sector_t sector, sector_t *count)
     *count = holes;
     return 1;
   }
-  *count = count_data (m, sector, *count);
+  *count = r->kind == REPAIR_RECONCILE && recent_is_known (m) ?
+             MIN (*count, SURVEY_SECTORS - sector % SURVEY_SECTORS) :
+             count_data (m, sector, *count);
   if (r->kind == REPAIR_SCRUB)
     leg_io_uncache (m, members_in_sync (m), sector, *count);
   const int result = repair_range (r, sector, *count);

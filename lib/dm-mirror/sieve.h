@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Finds the blocks that a resync has to copy between leg servers by digests that these compute, so
- * that equal blocks do not cross the network.  Owns the connections for that. */
+/* Compares legs on leg servers by digests that these compute, so that equal blocks do not cross the
+ * network, and are not written (E9).  Owns the connections for that.
+ */
 
 #ifndef DMIO_SIEVE_H
 #define DMIO_SIEVE_H
@@ -23,7 +24,20 @@ extern void sieve_free (struct sieve *sieve);
 extern bool sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count,
                        unsigned long *lacking);
 
-/* End the connections.  Nobody may be in sieve_run. */
+/* The same for the legs in sync, which are LEGS.  Sets DIGESTS to the one that all have for each
+ * block, or to 0.  With ONLY_RECENT, blocks that their servers have not written lately may get 0.
+ */
+extern bool sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t sector,
+                         sector_t count, uint64_t *digests);
+
+/* As leg_io_uncache, for a piece on leg servers. */
+extern unsigned long sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
+                                    sector_t count);
+
+/* Those of LEGS whose servers can tell their media from their caches. */
+extern unsigned long sieve_legs (struct dm_mirror *m, unsigned long legs);
+
+/* End the connections, as soon as nobody uses them. */
 extern void sieve_rest (struct dm_mirror *m);
 
 #endif /* DMIO_SIEVE_H */

@@ -21,6 +21,7 @@
 #include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
+#include "dm-mirror/unverified.h"
 
 static void
 get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)
@@ -79,6 +80,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->rate_limit = scan_rate_limit (m);
   s->timeout = m->watcher.timeout;
   s->reconciling = members_may_differ (m);
+  s->unverified = unverified_bytes (m);
   mirror_damage_get_status (m, s);
   if (m->log != NULL)
     get_log_status (m, s);

@@ -75,6 +75,16 @@ verify_count_trusted (struct dm_mirror *m, sector_t sector, sector_t count, enum
   return MIN (n * DM_SUM_SECTORS, count);
 }
 
+sector_t
+verify_count_unsure (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  bool sure;
+  const uint64_t n =
+    dm_sum_count_alike (m->sums, sector / DM_SUM_SECTORS, dm_sum_blocks (count), &sure);
+
+  return MIN ((sure ? 1 : n) * DM_SUM_SECTORS, count);
+}
+
 uint64_t
 verify_ticket (struct dm_mirror *m, sector_t sector, sector_t count)
 {

@@ -32,6 +32,9 @@ extern sector_t verify_count_right (struct dm_mirror *m, const void *data, secto
 extern sector_t verify_count_trusted (struct dm_mirror *m, sector_t sector, sector_t count,
                                       enum dm_sum_trust least);
 
+/* How many of them, at least one block, come before the first whose checksum is sure. */
+extern sector_t verify_count_unsure (struct dm_mirror *m, sector_t sector, sector_t count);
+
 /* dm_sum_ticket, for checksums of what is about to be read from the legs in sync; DM_SUM_NO_TICKET
  * if these sectors can have none, or an old write may still change them (S5).
  */

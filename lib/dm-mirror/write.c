@@ -26,6 +26,7 @@
 #include "block-device/file/guard.h"
 #include "dm-mirror/hold.h"
 #include "dm-mirror/jobs.h"
+#include "dm-mirror/lapse.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/pace.h"
@@ -280,7 +281,7 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
 }
 
 /* Returns none if the write has waited for long, and the lease cannot be renewed: the next start
- * would take it for an edit (S4).
+ * would take it for an edit (S4).  Nor if a leg is needed whose label would not know of it (E6).
  */
 static unsigned long
 find_legs (struct write *w)
@@ -292,9 +293,11 @@ find_legs (struct write *w)
      */
     const unsigned long legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
 
-    if (m->log == NULL || clock_date () - w->leased_at < LEASED_NSEC)
+    const enum lapse_verdict lapse = w->sums != NULL ? lapse_before_write (m, legs) : LAPSE_NONE;
+
+    if (m->log == NULL || (lapse == LAPSE_NONE && clock_date () - w->leased_at < LEASED_NSEC))
       return legs;
-    if (dm_log_keep_lease (m->log) < 0)
+    if (lapse == LAPSE_REFUSED || dm_log_keep_lease (m->log) < 0)
       return 0;
     w->leased_at = clock_date ();
   }

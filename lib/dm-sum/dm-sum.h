@@ -90,13 +90,21 @@ extern struct dm_sum *dm_sum_new (struct dm_log *log, const struct dm_sum_store 
 /* Close the copies, and free SUMS, which may be NULL.  Writes nothing. */
 extern void dm_sum_free (struct dm_sum *sums);
 
-/* Read the copies; they stay valid as they are.  ON: the mirror is to have checksums.  From now on
- * none that is stored is trusted more than LIMIT.  If no copy is up to date and one cannot be read,
- * the start is refused unless DEGRADED is set.  False with a message in *ERROR, to be freed with
- * g_free.
+/* What a start knows of the time before it. */
+struct dm_sum_past {
+  bool lapsed;   /* the legs may have been written without these checksums: all are weak (E6) */
+  bool degraded; /* the start is not refused if no copy is up to date, and one cannot be read */
+  /* A block-list.h of all that was written since checksums were last made durable (E7); or NULL. */
+  const GArray *recent;
+};
+
+/* Read the copies; they stay valid as they are.  ON: the mirror is to have checksums.  False with a
+ * message in *ERROR, to be freed with g_free.
  */
-extern bool dm_sum_load (struct dm_sum *sums, bool on, enum dm_sum_trust limit, bool degraded,
+extern bool dm_sum_load (struct dm_sum *sums, bool on, const struct dm_sum_past *past,
                          char **error);
+/* Before dm_sum_start: a leg is read that may have had other writes than the recent ones. */
+extern void dm_sum_forget_recent (struct dm_sum *sums);
 /* Then, just before dm_log_start. */
 extern void dm_sum_start (struct dm_sum *sums);
 /* Call this when dm_log_start has succeeded.  From then on the copies are not up to date for an
@@ -157,8 +165,9 @@ extern uint64_t dm_sum_ticket (const struct dm_sum *sums);
  */
 extern bool dm_sum_learn (struct dm_sum *sums, uint64_t ticket, const struct dm_sum_run *run,
                           bool replaces);
-/* The checksums of these blocks are not sure any more. */
-extern void dm_sum_distrust (struct dm_sum *sums, uint64_t first, uint64_t n);
+/* The checksums of these blocks have at most this TRUST, EARLIER or WEAK, from now on. */
+extern void dm_sum_distrust (struct dm_sum *sums, uint64_t first, uint64_t n,
+                             enum dm_sum_trust trust);
 
 /* Writes that were not flushed may be lost: their checksums are not sure; nor any of a chunk that
  * is dirty now, if the journal has had no room for them all.  Does not wait.
@@ -227,6 +236,8 @@ extern void dm_sum_begin_flush (struct dm_sum *sums, struct dm_sum_flush *flush)
 extern int dm_sum_end_flush (struct dm_sum *sums, struct dm_sum_flush *flush, bool flushed);
 /* Only the checksums. */
 extern int dm_sum_flush (struct dm_sum *sums);
+/* The same; true if the copies then also know of each doubt. */
+extern bool dm_sum_flush_doubts (struct dm_sum *sums);
 
 /*----------------------------------------------------------------------
  * The copies

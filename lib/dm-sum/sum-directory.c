@@ -124,15 +124,15 @@ load_group (struct dm_sum *s, uint64_t group)
 }
 
 bool
-sum_directory_load (struct dm_sum *s, uint64_t blocks, enum dm_sum_trust limit)
+sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed)
 {
   blocks = MIN (blocks, s->blocks);
   for (uint64_t group = 0; group < sum_groups (blocks); group++)
     if (!load_group (s, group))
       return false;
-  for (uint64_t page = 0; limit < DM_SUM_SURE && page < sum_pages (blocks); page++)
+  for (uint64_t page = 0; lapsed && page < sum_pages (blocks); page++)
     if (sum_listed (s, page) > SUM_PAGE_STORED)
-      sum_list (s, page, limit == DM_SUM_EARLIER ? SUM_PAGE_ZERO_EARLIER : SUM_PAGE_UNKNOWN);
+      sum_list (s, page, SUM_PAGE_ZERO_EARLIER);
   return true;
 }
 

@@ -213,6 +213,32 @@ sum_doubt_dirty (struct dm_sum *s, bool unflushed_only)
 }
 
 void
+sum_doubt_recent (struct dm_sum *s, const GArray *recent)
+{
+  sum_void_tickets (s);
+  sum_suspects_set_recent (s, recent);
+  for (uint64_t at = 0, n; sum_suspects_next (s, &at, &n, s->blocks);) {
+    const uint64_t chunk = at / s->chunk, dirty = dm_log_next_dirty (s->log, chunk);
+
+    if (dirty == chunk) {
+      s->num_doubtful += put_bit (s->doubtful, chunk, true);
+      set_lacking (s, at, 1);
+      s->exact = false;
+    }
+    at = MAX (dirty, chunk + 1) * s->chunk;
+  }
+}
+
+void
+dm_sum_forget_recent (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  if (s->suspects_are_recent)
+    sum_doubt_dirty (s, false);
+  pthread_mutex_unlock (&s->lock);
+}
+
+void
 sum_weaken_dirty (struct dm_sum *s)
 {
   for (uint64_t i = 0; (i = dm_log_next_dirty (s->log, i)) * s->chunk < s->blocks; i++) {
@@ -334,9 +360,9 @@ dm_sum_learn (struct dm_sum *s, uint64_t ticket, const struct dm_sum_run *run, b
 }
 
 void
-dm_sum_distrust (struct dm_sum *s, uint64_t first, uint64_t n)
+dm_sum_distrust (struct dm_sum *s, uint64_t first, uint64_t n, enum dm_sum_trust trust)
 {
-  const struct sum_change change = { { first, n, NULL, DM_SUM_EARLIER }, .limit = true };
+  const struct sum_change change = { { first, n, NULL, trust }, .limit = true };
 
   pthread_mutex_lock (&s->lock);
   if (s->on)
@@ -367,7 +393,8 @@ get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_ent
   struct dm_sum_entry all = { .unread = listing == SUM_PAGE_STORED };
 
   if (listing > SUM_PAGE_STORED)
-    all = (struct dm_sum_entry){ dm_sum_of (NULL, 0), .trust = (int)listing };
+    all = (struct dm_sum_entry){ dm_sum_of (NULL, 0),
+                                 .trust = sum_listed_trust (s, first / SUM_PER_PAGE) };
   for (size_t at = first % SUM_PER_PAGE; n > 0; n--, at++, first++, entries++) {
     *entries =
       page != NULL ? (struct dm_sum_entry){ page->values[at], .trust = page->trust[at] } : all;
@@ -449,7 +476,9 @@ dm_sum_count_trusted (struct dm_sum *s, uint64_t first, uint64_t n, enum dm_sum_
   const bool sure = least == DM_SUM_SURE;
 
   pthread_mutex_lock (&s->lock);
-  n = count_blocks (s, first, n, LISTED (ZERO) | (sure ? 0 : LISTED (ZERO_EARLIER)),
+  const bool has_weak = sum_has_weak_zeroes (s, (first + n) / SUM_PER_PAGE);
+
+  n = count_blocks (s, first, n, LISTED (ZERO) | (sure || has_weak ? 0 : LISTED (ZERO_EARLIER)),
                     sure ? is_sure : decides);
   for (uint64_t i = first / s->chunk; sure && s->num_doubtful > 0 && i * s->chunk < first + n; i++)
     if (test_bit (s->doubtful, i))

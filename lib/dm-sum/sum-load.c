@@ -6,8 +6,9 @@
 /* What a start believes of the copies of the checksums (E3, E4).
  *
  * Those that have the log's token are up to date.  Their journal is replayed; unless the lead has
- * kept its cache, and was certain, the checksums of dirty chunks are in doubt.  If no copy is up to
- * date an older one is still evidence, but weak.  Then a new run begins, with a new token.
+ * kept its cache, and was certain, the checksums of what may have been written lately are in doubt
+ * (E7).  Checksums that have lapsed, as when no copy is up to date, are still evidence, but weak
+ * (E6).  Then a new run begins, with a new token.
  */
 
 #include <config.h>
@@ -114,9 +115,8 @@ replay_change (struct dm_sum *s, const struct sum_change *change)
 {
   struct sum_change limited = *change;
 
-  if (s->weak_below == s->run || s->earlier_below == s->run)
-    limited.run.trust =
-      MIN (change->run.trust, s->weak_below == s->run ? DM_SUM_WEAK : DM_SUM_EARLIER);
+  if (s->weak_below == s->run)
+    limited.run.trust = MIN (change->run.trust, DM_SUM_WEAK);
   if (limited.run.trust == DM_SUM_EARLIER && change->run.values != NULL)
     sum_keep_before (s, &change->run);
   sum_apply (s, &limited, s->ticket);
@@ -125,11 +125,9 @@ replay_change (struct dm_sum *s, const struct sum_change *change)
 }
 
 static void
-limit_all (struct dm_sum *s, enum dm_sum_trust limit)
+weaken_all (struct dm_sum *s)
 {
-  if (limit == DM_SUM_SURE)
-    return;
-  *(limit == DM_SUM_EARLIER ? &s->earlier_below : &s->weak_below) = s->run;
+  s->weak_below = s->run;
   s->filled = 0;
   s->exact = false;
 }
@@ -162,30 +160,31 @@ take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
   return kept;
 }
 
-/* A start that was cut short has left records of a run that no header names.  So each LIMIT has a
- * number of its own, above those of starts that trust more.
+/* A start that was cut short has left records of a run that no header names.  So a start whose
+ * checksums have LAPSED has a number of its own, above that of one that trusts them.
  */
 static uint64_t
-next_run (uint64_t last, enum dm_sum_trust limit)
+next_run (uint64_t last, bool lapsed)
 {
-  return (last / DM_SUM_SURE + 1) * DM_SUM_SURE + (DM_SUM_SURE - limit);
+  return (last / 3 + 1) * 3 + (lapsed ? 2 : 0);
 }
 
 /* False if they cannot be read. */
 static bool
 load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
-             const struct sum_header *header, enum dm_sum_trust limit)
+             const struct sum_header *header, const struct dm_sum_past *past)
 {
   const unsigned long kept = take_copies (s, f, copies, header);
 
   s->id = header->id;
-  s->run = next_run (header->run, limit);
+  s->run = next_run (header->run, past->lapsed);
   s->filled = MIN (header->filled, s->blocks);
   s->weak_below = header->weak_below;
   s->earlier_below = header->earlier_below;
   s->alone = header->alone != 0;
-  limit_all (s, limit);
-  if (!sum_directory_load (s, header->blocks, limit))
+  if (past->lapsed)
+    weaken_all (s);
+  if (!sum_directory_load (s, header->blocks, past->lapsed))
     return false;
   sum_forget_beyond (s, MIN (header->blocks, s->blocks));
   const enum dm_sum_trust left = sum_journal_replay (s, header, kept, replay_change);
@@ -195,8 +194,10 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
             "written last are taken anew from the regions");
     sum_weaken_dirty (s);
   }
-  else if (limit == DM_SUM_WEAK) /* so that a start after another crash knows that, too */
+  else if (past->lapsed) /* so that a start after another crash knows that, too */
     sum_weaken_dirty (s);
+  else if (left != DM_SUM_SURE && past->recent != NULL)
+    sum_doubt_recent (s, past->recent);
   else if (left != DM_SUM_SURE)
     sum_doubt_dirty (s, false);
   return true;
@@ -204,13 +205,13 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
 
 /* Checksums that are not sure do not stop a start. */
 static bool
-upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header,
-         enum dm_sum_trust limit, char **error)
+upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header, bool lapsed,
+         char **error)
 {
-  s->upgraded = sum_upgrade (s, copies, header, limit, error);
-  if (limit == DM_SUM_SURE)
+  s->upgraded = sum_upgrade (s, copies, header, lapsed ? DM_SUM_WEAK : DM_SUM_SURE, error);
+  if (!lapsed)
     return s->upgraded;
-  limit_all (s, limit);
+  weaken_all (s);
   if (!s->upgraded) {
     g_clear_pointer (error, g_free);
     notice (
@@ -254,7 +255,7 @@ sum_begin_run (struct dm_sum *s)
 }
 
 static bool
-load (struct dm_sum *s, struct found *f, enum dm_sum_trust limit, bool degraded, char **error)
+load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
 {
   const uint64_t token = dm_log_sums (s->log);
 
@@ -264,11 +265,11 @@ load (struct dm_sum *s, struct found *f, enum dm_sum_trust limit, bool degraded,
   unsigned long copies = having_token (f, token);
   const bool is_outdated = copies == 0;
 
-  if (is_outdated && f->unread != 0 && !degraded)
+  if (is_outdated && f->unread != 0 && !past.degraded)
     return refuse_unread (s, f->unread, error);
   if (is_outdated && f->valid != 0) {
     copies = 1UL << find_newest (f, f->valid);
-    limit = DM_SUM_WEAK;
+    past.lapsed = true;
   }
   const struct sum_header *header = copies != 0 ? &f->headers[find_newest (f, copies)] : NULL;
   const bool is_old = header != NULL && header->version == 1;
@@ -280,21 +281,21 @@ load (struct dm_sum *s, struct found *f, enum dm_sum_trust limit, bool degraded,
             "have been taken anew from the regions");
   if (copies == 0)
     return true;
-  if (is_old && !upgrade (s, copies, header, limit, error))
+  if (is_old && !upgrade (s, copies, header, past.lapsed, error))
     return false;
-  if (!is_old && !load_tables (s, f, copies, header, limit)) {
+  if (!is_old && !load_tables (s, f, copies, header, &past)) {
     sum_drop_copies (s, s->written);
-    return degraded || refuse_unread (s, copies, error);
+    return past.degraded || refuse_unread (s, copies, error);
   }
-  s->limited = limit != DM_SUM_SURE;
+  s->limited = past.lapsed;
   return true;
 }
 
 bool
-sum_load (struct dm_sum *s, enum dm_sum_trust limit, bool degraded, char **error)
+sum_load (struct dm_sum *s, const struct dm_sum_past *past, char **error)
 {
   struct found *f = g_new0 (struct found, 1);
-  const bool ok = load (s, f, limit, degraded, error);
+  const bool ok = load (s, f, *past, error);
 
   s->opening = 0;
   g_free (f);

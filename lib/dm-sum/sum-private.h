@@ -141,9 +141,10 @@ struct dm_sum {
    */
   uint64_t *doubtful;
   uint64_t num_doubtful;
-  GArray *suspects;  /* which blocks of them: see sum-suspects.c */
-  bool settling;     /* a thread is marking some */
-  uint64_t *lacking; /* a bit for each chunk: see dm_sum_next_lacking */
+  GArray *suspects;         /* which blocks of them: see sum-suspects.c */
+  bool suspects_are_recent; /* they are the recent set of the start */
+  bool settling;            /* a thread is marking some */
+  uint64_t *lacking;        /* a bit for each chunk: see dm_sum_next_lacking */
   uint64_t num_lacking;
   uint64_t lacks;     /* how often one was set */
   GHashTable *before; /* see struct dm_sum_entry; by block */
@@ -263,6 +264,24 @@ sum_listed (const struct dm_sum *s, uint64_t page)
   return sum_get_pair (s->directory, page);
 }
 
+/* The trust in the checksums of a page that is not STORED.  The directory has no room for "weak",
+ * so one that has lapsed is listed as ZERO_EARLIER until two legs have been compared there.
+ */
+static inline bool
+sum_has_weak_zeroes (const struct dm_sum *s, uint64_t page)
+{
+  return s->weak_below != 0 && (s->alone || s->filled < MIN ((page + 1) * SUM_PER_PAGE, s->blocks));
+}
+
+static inline enum dm_sum_trust
+sum_listed_trust (const struct dm_sum *s, uint64_t page)
+{
+  const enum sum_listing listing = sum_listed (s, page);
+
+  return listing == SUM_PAGE_ZERO_EARLIER && sum_has_weak_zeroes (s, page) ? DM_SUM_WEAK :
+                                                                             (int)listing;
+}
+
 extern void sum_list (struct dm_sum *s, uint64_t page, enum sum_listing listing);
 /* How many of N pages from FIRST on have one of these LISTINGS, a set. */
 extern uint64_t sum_count_listed (const struct dm_sum *s, uint64_t first, uint64_t n,
@@ -271,10 +290,10 @@ extern uint64_t sum_count_listed (const struct dm_sum *s, uint64_t first, uint64
 extern bool sum_directory_resize (struct dm_sum *s, uint64_t blocks);
 /* All of it has to be written; with FORGET, all pages become UNKNOWN first. */
 extern void sum_directory_renew (struct dm_sum *s, bool forget);
-/* I/O.  Read what the copies have for so many blocks, with no more trust than LIMIT.  False if a
- * part can be read on none.
+/* I/O.  Read what the copies have for so many blocks; if they have LAPSED, no page is surely zero.
+ * False if a part can be read on none.
  */
-extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks, enum dm_sum_trust limit);
+extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed);
 /* What has changed, to be written by the second function, which does I/O and frees it. */
 extern GArray *sum_directory_snapshot (struct dm_sum *s);
 extern void sum_directory_write (struct dm_sum *s, GArray *snapshot);
@@ -352,6 +371,8 @@ extern void sum_change (struct dm_sum *s, const struct sum_change *change, uint6
 extern void sum_keep_before (struct dm_sum *s, const struct dm_sum_run *run);
 /* I/O, at a start.  The checksums of dirty chunks may be older than flushed data. */
 extern void sum_weaken_dirty (struct dm_sum *s);
+/* At a start.  Those of the RECENT blocks of dirty chunks are not sure. */
+extern void sum_doubt_recent (struct dm_sum *s, const GArray *recent);
 /* See dm_sum_doubt and sum_suspects_add. */
 extern void sum_doubt_dirty (struct dm_sum *s, bool unflushed_only);
 /* I/O.  Mark the checksums of some doubtful chunks.  False if there are none. */
@@ -369,6 +390,7 @@ extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
 extern void sum_suspects_add (struct dm_sum *s, bool unflushed_only);
 /* Set *FIRST and *N to the next of them from *FIRST on and before END.  False if there are none. */
 extern bool sum_suspects_next (const struct dm_sum *s, uint64_t *first, uint64_t *n, uint64_t end);
+extern void sum_suspects_set_recent (struct dm_sum *s, const GArray *recent);
 extern void sum_suspects_reset (struct dm_sum *s);
 extern void sum_suspects_free (struct dm_sum *s);
 
@@ -415,7 +437,7 @@ extern bool sum_upgrade (struct dm_sum *s, unsigned long copies, const struct su
                          enum dm_sum_trust limit, char **error);
 extern void sum_end_upgrade (struct dm_sum *s);
 /* See dm_sum_load; and dm_sum_start, which cannot fail, and sets s->token for the log. */
-extern bool sum_load (struct dm_sum *s, enum dm_sum_trust limit, bool degraded, char **error);
+extern bool sum_load (struct dm_sum *s, const struct dm_sum_past *past, char **error);
 extern void sum_begin_run (struct dm_sum *s);
 
 #endif /* DMIO_SUM_PRIVATE_H */

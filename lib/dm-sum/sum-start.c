@@ -124,7 +124,7 @@ dm_sum_was_kept (const struct dm_sum *s)
 }
 
 bool
-dm_sum_load (struct dm_sum *s, bool on, enum dm_sum_trust limit, bool degraded, char **error)
+dm_sum_load (struct dm_sum *s, bool on, const struct dm_sum_past *past, char **error)
 {
   sum_lock_both (s);
   bool ok = !on || allocate (s, s->blocks);
@@ -133,7 +133,7 @@ dm_sum_load (struct dm_sum *s, bool on, enum dm_sum_trust limit, bool degraded, 
   s->on = on;
   s->token = s->token_before = on ? sum_random () : 0;
   if (ok && on && dm_log_sums (s->log) != 0)
-    ok = sum_load (s, limit, degraded, error);
+    ok = sum_load (s, past, error);
   sum_unlock_both (s);
   return ok;
 }

@@ -199,3 +199,12 @@ dm_sum_flush (struct dm_sum *s)
   dm_sum_begin_flush (s, &flush);
   return dm_sum_end_flush (s, &flush, false);
 }
+
+bool
+dm_sum_flush_doubts (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool is_settled = s->num_doubtful == 0;
+  pthread_mutex_unlock (&s->lock);
+  return is_settled && dm_sum_flush (s) == 0;
+}

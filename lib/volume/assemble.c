@@ -446,18 +446,17 @@ is_superseded (void *context)
 }
 
 static struct block_device *
-open_digests (void *context, const char *id)
+open_export (void *context, const char *id, const char *suffix)
 {
   const struct volume *v = context;
   const struct dm_bdev_options options = { DM_BDEV_READ_ONLY, .timeout = v->params.timeout };
   AUTO_SPEC *spec = legs_find_spec (v->legs, id);
-  g_autofree char *uri =
-    spec != NULL ? nbdev_uri_with_suffix (spec->absolute, REPLICA_DIGESTS) : NULL;
+  g_autofree char *uri = spec != NULL ? nbdev_uri_with_suffix (spec->absolute, suffix) : NULL;
   char *why = NULL;
   struct block_device *bdev = uri != NULL ? dm_bdev_open (uri, &options, &why) : NULL;
 
   if (bdev == NULL && why != NULL)
-    owner_message (&v->owner, "%s; so this resync compares the data itself, over the network", why);
+    owner_message (&v->owner, "%s; so this resync compares more, or the data itself", why);
   free (why);
   return bdev;
 }
@@ -550,8 +549,8 @@ make_mirror (struct volume *v, char **error)
     .how_used = how_used,
     .judge = judge,
     .before_recovery = before_recovery,
-    .open_digests = open_digests,
-    .close_digests = dm_bdev_close,
+    .open_export = open_export,
+    .close_export = dm_bdev_close,
     .is_superseded = is_superseded,
     .context = v,
     .sink = v->reader != NULL ? reader_sink (v->reader) : v->owner.notices,

@@ -64,6 +64,8 @@ volume (GString *text, const struct dm_mirror_status *status)
   gauge (text, "checksum_copies_wanted", NULL, "Copies of the checksums that there should be.",
          status->sum_copies_all);
   gauge (text, "checksums_to_fill_bytes", "bytes", "What has got no checksums yet.", status->to_sum);
+  gauge (text, "unverified_bytes", "bytes", "What this server has used although it did not have its checksums.",
+         status->unverified);
   family (text, "compared_bytes", "counter", "bytes", "Compared between legs by resync.");
   g_string_append_printf (text, "dmio_compared_bytes_total %" PRIu64 "\n", status->compared);
   family (text, "copied_bytes", "counter", "bytes", "Written from leg to leg by resync and repair.");

@@ -149,6 +149,7 @@ integrity_as_variant (const struct dm_mirror_status *status)
   message_put (&object, "all", g_variant_new_uint32 (status->sum_copies_all));
   message_put (&object, "to_fill", g_variant_new_uint64 (status->to_sum));
   message_put (&object, "lost", g_variant_new_uint64 (status->lost));
+  message_put (&object, "unverified", g_variant_new_uint64 (status->unverified));
   return g_variant_builder_end (&object);
 }
 

@@ -26,6 +26,7 @@ struct export
 {
   struct block_device *bdev;
   struct fence *fence;
+  struct recent_writes *recent;
   uint32_t cache; /* atomic */
   pthread_mutex_t lock;
   struct label_file *file;
@@ -96,6 +97,7 @@ export_open (const char *path, const char *terms, unsigned int direct)
   struct export *e = g_new0 (struct export, 1);
 
   pthread_mutex_init (&e->lock, NULL);
+  e->recent = recent_writes_new ();
   export_note_loss (e);
   if (!open_device (e, path, direct) || !is_unused (e, path) || !open_label (e, path, terms))
     g_clear_pointer (&e, export_close);
@@ -116,6 +118,7 @@ export_close (struct export *e)
   dm_bdev_close (e->bdev);
   g_clear_pointer (&e->file, label_file_free);
   fence_close (e->fence);
+  recent_writes_free (e->recent);
   pthread_mutex_destroy (&e->lock);
   g_free (e);
 }
@@ -132,6 +135,22 @@ export_fence (const struct export *e)
   return e->fence;
 }
 
+struct recent_writes *
+export_recent (const struct export *e)
+{
+  return e->recent;
+}
+
+GBytes *
+export_list_recent (struct export *e)
+{
+  pthread_mutex_lock (&e->lock);
+  GBytes *list =
+    recent_writes_list (e->recent, e->label.id, __atomic_load_n (&e->cache, __ATOMIC_RELAXED));
+  pthread_mutex_unlock (&e->lock);
+  return list;
+}
+
 static bool
 relabel (struct export *e, const struct replica *label)
 {
@@ -145,6 +164,7 @@ relabel (struct export *e, const struct replica *label)
     g_message ("%s: this no longer passes for %s, as a client that names no mirror may write it",
                e->bdev->name, what);
   e->label = *label;
+  recent_writes_forget (e->recent);
   return true;
 }
 
@@ -172,13 +192,17 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
 }
 
 void
-export_set_mark (struct export *e, fence_pass pass, uint64_t mark, uint32_t cache)
+export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark)
 {
   pthread_mutex_lock (&e->lock);
   if (fence_enter (e->fence, pass)) {
-    if (e->label.id != 0 && mark > label_file_mark (e->file) &&
-        cache == __atomic_load_n (&e->cache, __ATOMIC_RELAXED))
-      label_file_set (e->file, &e->label, mark);
+    const bool counts =
+      e->label.id != 0 && mark->cache == __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
+
+    if (counts && mark->number > label_file_mark (e->file))
+      label_file_set (e->file, &e->label, mark->number);
+    if (counts && mark->checkpoint != 0)
+      recent_writes_checkpoint (e->recent, mark->checkpoint, mark->sectors);
     fence_leave (e->fence);
   }
   pthread_mutex_unlock (&e->lock);
@@ -188,6 +212,7 @@ void
 export_note_loss (struct export *e)
 {
   __atomic_store_n (&e->cache, g_random_int () | 1, __ATOMIC_RELAXED);
+  recent_writes_forget (e->recent);
 }
 
 void

@@ -12,6 +12,7 @@
 
 #include "block-device/block-device.h"
 #include "leg/fence.h"
+#include "leg/recent-writes.h"
 
 struct export;
 
@@ -27,13 +28,17 @@ extern void export_close (struct export *e);
 
 extern struct block_device *export_bdev (const struct export *e);
 extern struct fence *export_fence (const struct export *e);
+extern struct recent_writes *export_recent (const struct export *e);
+
+/* The content of REPLICA_RECENT. */
+extern GBytes *export_list_recent (struct export *e);
 
 /* As fence_connect. */
 extern bool export_connect (struct export *e, const struct replica_wish *wish,
                             const struct term *term, fence_pass *pass);
 
 /* For a connection with this PASS: see REPLICA_MARK.  Its client sees the result in the report. */
-extern void export_set_mark (struct export *e, fence_pass pass, uint64_t mark, uint32_t cache);
+extern void export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark);
 
 /* A flush has failed: the export no longer passes for one that has kept its cache (Q3). */
 extern void export_note_loss (struct export *e);

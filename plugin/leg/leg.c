@@ -44,10 +44,10 @@ struct client {
   struct export *export;
   struct block_device *bdev;    /* of that */
   char *name;                   /* of that, with dir= */
-  char *answer;
+  GBytes *answer;
   bool has_term;                /* else it can only read, and needs no pass */
   bool knows_labels;
-  bool is_digests, is_mark;     /* see replica.h */
+  bool is_digests, is_recent, is_mark; /* see replica.h */
   fence_pass pass;
 };
 
@@ -72,7 +72,7 @@ free_client (void *data)
   struct client *client = data;
 
   g_free (client->name);
-  g_free (client->answer);
+  g_clear_pointer (&client->answer, g_bytes_unref);
   g_free (client);
 }
 
@@ -177,11 +177,10 @@ parse_export_name (const char *text, struct replica_wish *wish, struct term *ter
 static void
 set_mark (const struct client *client, const char *text)
 {
-  char *end;
-  const uint64_t mark = strtoull (text, &end, 10);
+  struct replica_mark mark;
 
-  if (*end == '.' && mark < TERM_MAX)
-    export_set_mark (client->export, client->pass, mark, strtoul (end + 1, NULL, 10));
+  if (replica_parse_mark (text, &mark))
+    export_set_mark (client->export, client->pass, &mark);
 }
 
 /* False after an error. */
@@ -205,6 +204,11 @@ connect_client (struct client *client, const char *name, bool readonly)
   client->bdev = export_bdev (client->export);
   client->is_digests = g_str_has_suffix (name, REPLICA_DIGESTS) ||
     g_str_has_suffix (name, REPLICA_DIGESTS REPLICA_QUESTION);
+  client->is_recent = strstr (name, REPLICA_RECENT) != NULL;
+  if (g_str_has_suffix (name, REPLICA_RECENT) || g_str_has_suffix (name, REPLICA_RECENT REPLICA_QUESTION)) {
+    client->answer = export_list_recent (client->export);
+    return true;
+  }
   client->has_term = parse_export_name (name, &wish, &term) && !readonly;
   client->knows_labels = wish.replica.id != 0 || g_str_has_suffix (name, REPLICA_QUESTION);
   client->is_mark = mark != NULL && client->has_term && wish.replica.id != 0;
@@ -236,6 +240,7 @@ leg_open (int readonly)
 {
   const char *name = nbdkit_export_name ();
   struct client *client;
+  char *answer;
 
   if (name == NULL || !options_admit (&leg.options))
     return NULL;
@@ -244,7 +249,8 @@ leg_open (int readonly)
   g_hash_table_add (leg.clients, client);
   pthread_mutex_unlock (&leg.lock);
 
-  client->answer = leg.directory != NULL ? directory_answer (leg.directory, name, !readonly) : NULL;
+  answer = leg.directory != NULL ? directory_answer (leg.directory, name, !readonly) : NULL;
+  client->answer = answer != NULL ? g_bytes_new_take (answer, strlen (answer)) : NULL;
   if (client->answer != NULL || connect_client (client, name, readonly))
     return client;
   leg_close (client);
@@ -302,7 +308,7 @@ leg_get_size (void *handle)
   const struct client *client = handle;
 
   if (client->answer != NULL)
-    return (strlen (client->answer) / DM_IO_SECTOR_SIZE + 1) * DM_IO_SECTOR_SIZE;
+    return (g_bytes_get_size (client->answer) / DM_IO_SECTOR_SIZE + 1) * DM_IO_SECTOR_SIZE;
   if (client->is_digests)
     return digests_size (client->bdev);
   return bdev_size (client->bdev) - bdev_size (client->bdev) % client->bdev->block_size;
@@ -407,6 +413,8 @@ run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint3
 
   if (!begin (handle, failure_log_op_name (op), count, offset))
     return -1;
+  if (op != DM_IO_READ && op != DM_IO_FLUSH)
+    recent_writes_add (export_recent (client->export), offset, count);
   r = dm_io (&request, 1, &where, NULL);
   if (r < 0 && op == DM_IO_FLUSH) {
     export_note_loss (client->export);
@@ -432,12 +440,16 @@ leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t fl
   if (is_plain (client))
     return run (handle, DM_IO_READ, 0, buf, count, offset);
   if (client->answer != NULL) {
-    strncpy (buf, client->answer + MIN (offset, strlen (client->answer)), count);
+    gsize size;
+    const char *answer = g_bytes_get_data (client->answer, &size);
+
+    memset (buf, 0, count);
+    memcpy (buf, answer + MIN (offset, size), MIN (count, size - MIN (offset, size)));
     return 0;
   }
   if (!request_is_aligned ("read", count, offset, DM_IO_SECTOR_SIZE))
     return -1;
-  err = digests_read (client->bdev, buf, count, offset);
+  err = digests_read (client->bdev, client->is_recent ? export_recent (client->export) : NULL, buf, count, offset);
   if (err != 0)
     nbdkit_set_error (err);
   return err != 0 ? -1 : 0;

@@ -139,6 +139,11 @@ scrub_print_integrity (GVariant *status, bool also_off)
   if (lost > 0)
     printf ("; blocks that no leg has right were needed %" PRIu64 " time%s", lost, lost == 1 ? "" : "s");
   printf ("\n");
+  if (value_get_number (integrity, "unverified") > 0) {
+    g_autofree char *bytes = text_size (value_get_number (integrity, "unverified"));
+
+    printf ("unverified: %s were used without their checksums; the events data-unverified say where\n", bytes);
+  }
 }
 
 /* The member KEY of the scrub in a status, an object; or NULL. */

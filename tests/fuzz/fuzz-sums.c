@@ -61,7 +61,7 @@ start (const struct sums_input *input)
   struct dm_sum *sums = dm_sum_new (mirror_log, &store, (uint64_t)input->cache * DM_SUM_BYTES);
   g_autofree char *error = NULL;
 
-  if (!dm_sum_load (sums, true, DM_SUM_SURE, false, &error)) {
+  if (!dm_sum_load (sums, true, &(struct dm_sum_past){ .lapsed = false }, &error)) {
     g_assert_nonnull (error);
     g_assert_false (is_readable (&copies[0]) && is_readable (&copies[1]));
     g_assert_true (BOTH (edited) || EITHER (forged));

@@ -102,7 +102,20 @@ for m in n s w; do
 done
 on two
 dmioctl import "$(at s)" vol
+# Only a client that is older than the new server can have lost it (Q3).
+mkfifo go
+bounded /usr/bin/python3 -c 'import os, sys
+open("waiting", "w").close()
+os.execv(sys.executable, [sys.executable, sys.argv[1], open("go").read().strip()] + sys.argv[2:])' \
+  "$srcdir/lib/client.py" "flush EIO" flush &
+older=$!
+wait_for test -e waiting
 dmioctl start vol
+ask vol flush
+dmioctl uri vol > go
+wait $older
+# A window that the user has given is for all, as a proxy may hide their age.
+restart_with vol reconnect-window=120
 ask vol "flush EIO" flush
 dmioctl stop vol
 stop_named n s w

@@ -35,7 +35,7 @@ offers ()
 }
 
 offers 'dmioctl ' add attach backup create destroy detach events examine fail grow help import integrity keygen list log \
-       metrics move pause rate remove rename replace resume scrub set spare start status stop uri wait
+       metrics move pause rate remove rename replace resume scrub set spare start status stop upgrade uri wait
 offers 'dmioctl re' remove rename replace resume
 offers 'dmioctl help r' rate remove rename replace resume
 offers 'dmioctl log ' add list move remove

@@ -39,7 +39,7 @@ kill_server
 
 # After a crash: dirty.
 describe a.img.dmlog
-grep -x "log: $uuid, version 4" description.text
+grep -x "log: $uuid, version 5" description.text
 grep -x 'volume: 64 MiB, 1024 chunks of 64 KiB' description.text
 grep -E '^(1|1\.[0-9]) MiB dirty: ' description.text
 grep -x "copy 0     $PWD/a\.img\.dmlog  in use" description.text
@@ -62,7 +62,7 @@ describe a.img.dmlog
 grep -E "^region 1 .* failed, [12](\.[0-9])? MiB out of sync" description.text
 sha256sum -c before.text
 describe b.img.dmlog
-grep -x "log: $uuid, version 4" description.text
+grep -x "log: $uuid, version 5" description.text
 
 # No log at all.
 wrong 'No such file' missing.dmlog

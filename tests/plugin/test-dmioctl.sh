@@ -29,7 +29,7 @@ fails ()
 export DMIO_ROOT=$tmp/root
 all='create, keygen, list, start, stop, uri, attach, detach, destroy, import, examine, '
 all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add, spare remove, set, '
-all+='rename, grow, rate, pause, resume, '
+all+='rename, grow, upgrade, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
 all+='integrity on, integrity off, scrub start, scrub pause, scrub resume, scrub stop, scrub status, '
 all+='backup, backup forget, help'

@@ -140,7 +140,7 @@ dmioctl grow
 [ "$(status .size)" -eq $(( 5 << 40 )) ]
 miss_last_chunk
 kill_server
-dmioctl log small.log | grep '^log: .*, version 4$'
+dmioctl log small.log | grep '^log: .*, version 5$'
 start_mirror c.img d.img log=away.log log=small.log log=roomy.log
 [ "$(status '.log.copies')" -eq 3 ]
 stop_server

@@ -37,7 +37,7 @@ refused_mirror 'control=.*another server uses this socket' c.img init=clean \
 grep -i lock qemu.log
 dmioctl log a.img.dmlog > log.text
 grep '^in use: a server.*has this copy open.*may be changing$' log.text
-grep -x "log: $first, version 4" log.text
+grep -x "log: $first, version 5" log.text
 
 # The first one does not notice.
 [ "$(status .uuid)" = "$first" ]

@@ -215,7 +215,7 @@ check_overwrite (const struct member *m, uint32_t b, const unsigned char *data)
 static void
 check_need (const struct member *m, const struct sim_medium *leg, uint32_t b)
 {
-  if (g_getenv ("NOBYTES") || m->kind == MEMBER_EXPORT || m->may_be_rewritten || is_suspect (b) ||
+  if (m->kind == MEMBER_EXPORT || m->may_be_rewritten || is_suspect (b) ||
       versions_is_being_written (b) || !versions_is_certain (b, tick ()) ||
       medium_is_dirty (leg, leg->leg->offset / BLOCK + b) || !versions_is_flushed (b) ||
       limits_rollback () != LIMIT_NONE)

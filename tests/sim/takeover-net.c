@@ -234,14 +234,16 @@ welcome (struct block_device *bdev, bool overwrite)
 }
 
 static int
-set_mark (struct block_device *bdev, uint64_t mark)
+set_mark (struct block_device *bdev, struct replica_mark wanted)
 {
+  const uint64_t mark = wanted.number;
   const struct link *l = (struct link *) bdev;
 
   sim_yield ();
   if (!l->connected || !is_reachable (l) || l->pass != l->export->pass || l->cache != l->export->cache)
     return -ESTALE;
-  bdev->mark = l->export->mark = mark;
+  if (mark != 0)
+    bdev->mark = l->export->mark = mark;
   return 0;
 }
 

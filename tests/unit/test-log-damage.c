@@ -67,10 +67,10 @@ test_r12_unknown_version (void)
 
   logs_make (&f, 2);
   for (i = 0; i < 2; i++)
-    copy_block (&f, 0, i)[8] = 5;
-  logs_refused (&f, 3, "log copy copy-a: it has format version 5, but this "
-                "program knows only versions up to 4; use a newer program");
-  logs_refused (&f, 1, "*version 5*");
+    copy_block (&f, 0, i)[8] = 6;
+  logs_refused (&f, 3, "log copy copy-a: it has format version 6, but this "
+                "program knows only versions up to 5; use a newer program");
+  logs_refused (&f, 1, "*version 6*");
   logs_load (&f, 2);
   logs_close (&f);
 }

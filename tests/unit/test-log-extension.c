@@ -121,11 +121,11 @@ test_grow (void)
   struct logs f;
 
   make_roomy (&f);
-  g_assert_cmpuint (copy_super (&f, 0).version, ==, 4);
+  g_assert_cmpuint (copy_super (&f, 0).version, ==, 5);
   g_assert_cmpint (grow (&f, WIDE), ==, 0);
   assert_grown (&f);
   for (unsigned int i = 0; i < f.n; i++) {
-    g_assert_cmpuint (copy_super (&f, i).version, ==, 4);
+    g_assert_cmpuint (copy_super (&f, i).version, ==, 5);
     assert_valid (&f, i, dm_log_count_dirty (f.log));
     logs_load (&f, 1 << i);
     assert_grown (&f);

@@ -300,11 +300,11 @@ static void
 test_taken_as_it_is (struct volume *v, unsigned int unused)
 {
   begin (v);
-  dm_sum_distrust (v->options.sums, 1, 1);
+  dm_sum_distrust (v->options.sums, 1, 1, DM_SUM_EARLIER);
   leg_set (v, 0, WRONG, BLOCK, 1);
   leg_set (v, 1, WRONG, BLOCK, 1);
   g_assert_cmpint (volume_read (v, BLOCK), ==, WRONG);
-  g_assert_cmpuint (log_lines_count ("*4096 bytes at offset 4096 differ*taken as they are*"), ==, 1);
+  g_assert_cmpuint (log_lines_count ("*4096 bytes at offset 4096 do not match*taken as they are*"), ==, 1);
 }
 
 /*----------------------------------------------------------------------

@@ -171,13 +171,13 @@ test_limited (void)
 
     if (full)
       fill_disk (f->devices[0], 0);
-    g_assert_true (sums_try_start (f, DM_SUM_EARLIER));
+    g_assert_true (sums_try_start (f, DM_SUM_WEAK));
     sums_restart (f, 1);
     for (uint64_t i = CHUNK_BLOCKS; i < FILLED; i += 100) {
       const struct dm_sum_entry e = sums_entry (f, i);
 
-      g_assert_true (full ? e.trust <= DM_SUM_WEAK :
-                            e.trust == DM_SUM_EARLIER && e.sum == old_sum (i));
+      g_assert_true (full || !is_stored (i) ? e.trust <= DM_SUM_WEAK :
+                                              e.trust == DM_SUM_WEAK && e.sum == old_sum (i));
     }
     g_assert_cmpuint (sums_status (f).filled, ==, 0);
     sums_close (f);

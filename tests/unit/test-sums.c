@@ -203,13 +203,12 @@ test_limit_lasts (void)
   sums_write (f, 0, 5);
   sums_clean (f);
   sums_crash (f, KILL);
-  g_assert_true (sums_try_start (f, DM_SUM_EARLIER));
+  g_assert_true (sums_try_start (f, DM_SUM_WEAK));
   sums_write (f, SPAN, 1);
   sums_clean (f);
   sums_restart (f, 1);
-  sums_check (f, DM_SUM_EARLIER);
   for (uint64_t i = 0; i < BLOCKS; i++)
-    g_assert_cmpint (sums_entry (f, i).trust, ==, i == SPAN ? DM_SUM_SURE : DM_SUM_EARLIER);
+    g_assert_cmpint (sums_entry (f, i).trust, ==, i == SPAN ? DM_SUM_SURE : DM_SUM_WEAK);
   sums_close (f);
 }
 

@@ -344,7 +344,7 @@ extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, str
 /* True if the device was claimed, and its server says that it obeys another now; that has then been told (T3). */
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
 /* See bdev_set_mark.  Takes the lock. */
-extern int nbdev_set_mark (struct block_device *bdev, uint64_t mark);
+extern int nbdev_set_mark (struct block_device *bdev, struct replica_mark mark);
 
 /* Ask the server what it has, without a term, and wait a short time for its answer. */
 extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);

@@ -101,18 +101,20 @@ await_beside (const struct nbdev *nbd, struct nbdev_attempt *attempt, struct nbd
 
 /* By a connection of its own. */
 int
-nbdev_set_mark (struct block_device *bdev, uint64_t mark)
+nbdev_set_mark (struct block_device *bdev, struct replica_mark mark)
 {
   struct nbdev *nbd = (struct nbdev *) bdev;
   struct nbdev_connections connections;
   struct nbdev_attempt *attempt;
-  g_autofree char *prefix = NULL, *error = NULL;
+  g_autofree char *text = NULL, *prefix = NULL, *error = NULL;
   struct replica replica;
   int err;
 
   pthread_mutex_lock (&nbd->lock);
   replica = nbd->wish.replica;
-  prefix = g_strdup_printf (REPLICA_MARK "%" PRIu64 ".%" PRIu32, mark, nbd->cache);
+  mark.cache = nbd->cache;
+  text = replica_format_mark (&mark);
+  prefix = g_strconcat (REPLICA_MARK, text, NULL);
   attempt = nbdev_begin_beside (nbd, prefix);
   pthread_mutex_unlock (&nbd->lock);
 
@@ -124,11 +126,18 @@ nbdev_set_mark (struct block_device *bdev, uint64_t mark)
   if (err != 0)
     return -err;
   nbdev_connections_close (&connections);
-  if (!replica_equal (&connections.export.report.replica, &replica) || connections.export.report.mark != mark)
+  if (!replica_equal (&connections.export.report.replica, &replica))
     return -ESTALE;
+  if (mark.number == 0)
+    return connections.export.report.cache == mark.cache ? 0 : -ESTALE;
+  /* A failed flush gives the server another cache, and ends no connection.  The caller takes this for a loss. */
+  if (connections.export.report.mark != mark.number) {
+    __atomic_store_n (&nbd->cache, connections.export.report.cache, __ATOMIC_RELAXED);
+    return -ESTALE;
+  }
   pthread_mutex_lock (&nbd->lock);
   if (replica_equal (&nbd->wish.replica, &replica))
-    __atomic_store_n (&bdev->mark, mark, __ATOMIC_RELAXED);
+    __atomic_store_n (&bdev->mark, mark.number, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&nbd->lock);
   return 0;
 }

@@ -1,0 +1,75 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Where checksums cannot tell which leg is right, no leg is overwritten, and the user is told (E6, E8).
+# A leg that has missed a trim gives that room back (E9).
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=integrity/rot.sh
+. "$srcdir/integrity/rot.sh"
+set -x
+
+dmioctl create vol --size 8M legs/a legs/b legs/c
+use "write 0 8388608 0x11" flush
+dmioctl -m vol wait
+
+# All of the leg has room, and a part of what is trimmed is zero on it already.
+use "write 6291456 1048576 0" flush
+dmioctl -m vol fail legs/b
+use "trim 5242880 3145728" flush
+dmioctl -m vol add legs/b
+dmioctl -m vol wait
+[ "$(stat -c %b legs/b)" -le $(($(stat -c %b legs/a) + 128)) ]
+
+# Both copies of the checksums lose a flushed write, which the stale leg has missed.
+dmioctl -m vol fail legs/b
+use "write 0 4096 0x11" flush
+cp legs/a.dmsum legs/c.dmsum .
+use "write 65536 4096 0x22" flush
+crash_server
+dd if=a.dmsum of=legs/a.dmsum conv=notrunc
+dd if=c.dmsum of=legs/c.dmsum conv=notrunc
+dmioctl start vol
+use "read 65536 4096 0 EIO"
+dmioctl -m vol add legs/b
+dmioctl -m vol wait
+dmioctl stop vol
+dmioctl start vol
+exits 2 . -m vol scrub start --repair --wait
+use "read 65536 4096 0 EIO"
+block_is legs/a 65536 22
+block_is legs/b 65536 11
+dmioctl -m vol scrub start --repair-from legs/a --wait
+use "read 65536 4096 0x22"
+block_is legs/b 65536 22
+
+# The checksums of the only leg in sync are outdated.  Its data is served, and the others keep theirs.
+dmioctl -m vol fail legs/b
+dmioctl -m vol fail legs/c
+cp legs/a.dmsum .
+use "write 2097152 4096 0x33" flush
+dmioctl stop vol
+dd if=a.dmsum of=legs/a.dmsum conv=notrunc
+rm legs/b.dmsum legs/c.dmsum
+dmioctl start vol
+use "read 2097152 4096 0x33" "read 2097152 4096 0x33"
+has_event data-unverified '4096 bytes at offset 2097152 '
+[ "$(status vol .integrity.unverified)" -eq 4096 ]
+dmioctl -m vol status | grep '^unverified: 4 KiB'
+dmioctl -m vol add legs/b
+dmioctl -m vol add legs/c
+dmioctl -m vol wait
+use "read 2097152 4096 0x33"
+block_is legs/b 2097152 11
+block_is legs/c 2097152 11
+exits 2 'undecided|differ' -m vol status --check
+dmioctl -m vol scrub start --repair-from legs/a --wait
+cmp legs/a legs/b
+cmp legs/a legs/c
+dmioctl -m vol status --check
+dmioctl stop vol
