@@ -89,6 +89,19 @@ is_absent (const char *path)
                                    S_ISREG (st.st_mode) && st.st_size < DM_IO_SECTOR_SIZE;
 }
 
+/* A copy of the log whose file system is away for now is still to have checksums beside it. */
+static int
+why_no_path (const char *place, char **error)
+{
+  AUTO_SPEC *copy = spec_parse_log (place, NULL);
+  struct stat st;
+
+  if (stat (copy->absolute, &st) == 0 && !S_ISREG (st.st_mode))
+    return -ENOTSUP;
+  refuse (error, "that copy is not in its place");
+  return -EIO;
+}
+
 /* The file is changed only when it is open, and so locked: it may be something else that somebody
  * uses.  One that is open may be in a directory that this process cannot search any more.
  */
@@ -102,7 +115,7 @@ open_now (const char *place, sector_t sectors, struct io_region *region, char **
   const char *why;
 
   if (path == NULL)
-    return -ENOTSUP;
+    return why_no_path (place, error);
   if (!was_open && sectors == 0 && is_absent (path))
     return -ENOENT;
   if ((!was_open && !(create_sums (path, place, size, error) &&
