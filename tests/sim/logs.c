@@ -18,18 +18,17 @@ block_of (const struct sim_medium *log, uint64_t offset, unsigned int block, boo
   return (stable ? medium_stable_block : medium_block) (log, offset / BLOCK + block);
 }
 
-struct log_view
-logs_read (const struct member *m, bool stable)
+static struct log_view
+decode (const struct sim_medium *log, uint64_t offset, bool stable)
 {
   static struct log_super super;
-  uint64_t offset, sequence, words[LOG_BLOCK_WORDS];
-  const struct sim_medium *log = member_log (m, &offset);
+  uint64_t sequence, words[LOG_BLOCK_WORDS];
   g_autoptr (GChecksum) checksum = g_checksum_new (G_CHECKSUM_SHA256);
   struct log_view view = { .is_valid = false };
   unsigned char uuid[LOG_UUID];
   char text[LOG_UUID_STRING];
 
-  for (unsigned int i = 0; log != NULL && i < 2; i++) {
+  for (unsigned int i = 0; i < 2; i++) {
     if (log_decode_super (block_of (log, offset, LOG_SUPER_AT + i, stable), &super, checksum) !=
         LOG_VALID)
       continue;
@@ -51,4 +50,30 @@ logs_read (const struct member *m, bool stable)
   else
     memset (view.dirty, 0xff, sizeof view.dirty);
   return view;
+}
+
+static struct remembered {
+  const struct sim_medium *log;
+  uint64_t version;
+  struct log_view view;
+} remembered[MAX_MEMBERS][2];
+
+void
+logs_reset (void)
+{
+  memset (remembered, 0, sizeof remembered);
+}
+
+struct log_view
+logs_read (const struct member *m, bool stable)
+{
+  struct remembered *last = &remembered[m - world.members][stable];
+  uint64_t offset;
+  const struct sim_medium *log = member_log (m, &offset);
+
+  if (log == NULL || world.uuid[0] == '\0')
+    return (struct log_view){ .is_valid = false };
+  if (log != last->log || log->version != last->version)
+    *last = (struct remembered){ log, log->version, decode (log, offset, stable) };
+  return last->view;
 }

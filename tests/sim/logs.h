@@ -18,6 +18,8 @@ struct log_view {
   uint64_t dirty[MAX_BLOCKS / 16 / 64]; /* chunks; all, if the bitmap is damaged */
 };
 
+extern void logs_reset (void);
+
 /* STABLE: what a power cut would leave. */
 extern struct log_view logs_read (const struct member *m, bool stable);
 

@@ -47,6 +47,7 @@ void
 oracle_reset (void)
 {
   memset (&oracle, 0, sizeof oracle);
+  logs_reset ();
   versions_reset ();
   limits_reset ();
 }
