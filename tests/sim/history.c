@@ -264,7 +264,7 @@ static bool
 has_lost_its_last (const struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if (sim_has_dead_device (s->process, m->drive) && (!status_has_other (m) || !m->has_log))
+    if ((sim_has_dead_device (s->process, m->drive) || (m->is_meddled && member_is_remote (m))) && (!status_has_other (m) || !m->has_log))
       return true;
   return false;
 }

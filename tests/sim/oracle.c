@@ -650,7 +650,7 @@ protect_newest_copies (void)
 {
   FOR_EACH_MEMBER (m)
     for (uint32_t b = 0; !member_is_present (m) && m->has_log && b < world.blocks; b++) {
-      bool is_only = leg_has_right (m, b) && !is_suspect (b) && versions_is_flushed (b);
+      bool is_only = leg_has_right (m, b) && versions_is_flushed (b);
 
       FOR_EACH_MEMBER (other)
         is_only &= !member_is_present (other) || !leg_has_right (other, b);
