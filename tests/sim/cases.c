@@ -177,6 +177,26 @@ late_disk_gets_its_log (void)
   history_finish ();
 }
 
+/* The state file knows that the first is stale. */
+static void
+disk_that_goes_during_a_start_is_missed (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  stop ();
+  member_pull (MEMBER (0));
+  start ();
+  write_and_flush (OLD);
+  sim_sleep (2 * SECOND);
+  stop ();
+  member_plug (MEMBER (0));
+  server = server_start ((struct start){ .host = world.host });
+  sim_await_steps (pick (1, 300), sim_now + SECOND);
+  member_pull (MEMBER (1));
+  if (server_await_start (server))
+    read_all ();
+  history_finish ();
+}
+
 /* The log on the first disk must not pass for current. */
 static void
 lapsed_log_is_not_believed (void)
@@ -413,12 +433,11 @@ disk_returns_under_its_link (void)
   write_and_flush (OLD);
   sim_sleep (2 * SECOND);
   member_plug (MEMBER (1));
-  wait_until_whole ();
   history_finish ();
 }
 
 static void
-disk_under_an_old_name_is_left_alone (void)
+disk_returns_under_a_new_name (void)
 {
   begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_no_aliases = true });
   fail_leg (MEMBER (1));
@@ -478,6 +497,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (late_disk_serves_no_rot),
   CASE (late_disk_spreads_no_rot),
   CASE (late_disk_gets_its_log),
+  CASE (disk_that_goes_during_a_start_is_missed),
   CASE (lapsed_log_is_not_believed),
   CASE (log_of_missing_leg_rules),
   CASE (returned_file_gets_its_checksums),
@@ -492,7 +512,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (kill_costs_no_marks),
   CASE (machine_returns_after_failed_flush),
   CASE (disk_returns_under_its_link),
-  CASE (disk_under_an_old_name_is_left_alone),
+  CASE (disk_returns_under_a_new_name),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

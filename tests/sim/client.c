@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "oracle.h"
 #include "request/reply.h"
 
@@ -20,7 +21,7 @@ struct client {
   struct dm_mirror_client connection;
   unsigned int heard; /* the server's losses when it connected, or was last told */
   bool may_hear;      /* its last flush may have failed for another reason than that */
-  bool is_new;        /* it has not flushed yet */
+  bool may_be_old;    /* it may have used an earlier server, and has not flushed yet (Q3) */
 };
 
 /* Of the request that the fiber is making. */
@@ -64,8 +65,10 @@ end (bool ok, const struct volume_outcome *outcome)
 static void
 connect_client (struct client *c, struct server *s)
 {
-  *c = (struct client){ .server = s, .is_new = true };
-  dm_mirror_client_init (volume_mirror (s->volume), &c->connection);
+  *c = (struct client){ .server = s, .may_be_old = chance (70) };
+  dm_mirror_client_init_born (volume_mirror (s->volume), &c->connection,
+                              c->may_be_old ? 0 : clock_since_boot ());
+  c->may_be_old |= s->losses > s->inherited;
   c->heard = s->losses;
 }
 
@@ -192,13 +195,13 @@ flush (struct client *c)
 
   sim_trace ("client: flush: %s", ok ? "done" : "FAILED");
   oracle_flush_end (&r, answer, c->heard < r.losses,
-                    s->losses > 0 && (c->is_new || c->may_hear || c->heard != s->losses));
+                    s->losses > 0 && (c->may_be_old || c->may_hear || c->heard != s->losses));
   if (!ok) {
     c->may_hear = r.losses != s->losses || !status_suffices (s, r.begun);
     c->heard = s->losses;
     s->has_told |= !c->may_hear;
   }
-  c->is_new = false;
+  c->may_be_old = false;
   return ok;
 }
 

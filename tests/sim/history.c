@@ -67,7 +67,7 @@ start (void)
   machine_boot (world.host);
   how.takeover = world.setup == SETUP_MACHINES && (world.is_ending || chance (85));
   how.degraded = !world.is_named && is_any_absent () && (world.is_ending || chance (70));
-  if (how.degraded) /* then only the legs are used that are named (M2) */
+  if (!world.is_named && is_any_absent ()) /* degraded=yes uses only what is named (M2) */
     server_update_line ();
   if (world.setup != SETUP_MACHINES && !world.is_ending && status_is_whole () && !is_any_absent ())
     vary (&how);
@@ -264,7 +264,8 @@ static bool
 has_lost_its_last (const struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if ((sim_has_dead_device (s->process, m->drive) || (m->is_meddled && member_is_remote (m))) && (!status_has_other (m) || !m->has_log))
+    if ((sim_has_dead_device (s->process, m->drive) || (m->is_meddled && member_is_remote (m))) &&
+        (!status_has_other (m) || !m->has_log))
       return true;
   return false;
 }

@@ -22,13 +22,15 @@ struct block blocks[MAX_BLOCKS];
 
 static struct {
   bool has_lies;
-  bool is_recovering;  /* from a crash */
-  bool has_journal;    /* that lists all writes since the last flush (E4) */
-  uint64_t whole_at;   /* when the mirror was last known to be whole */
-  uint32_t flushed;    /* tick at which the last good flush began */
-  uint32_t sums_since; /* tick from which writes get checksums, or 0 */
-  uint64_t changed_at; /* when the members last changed */
-  uint64_t generation; /* of the log, then */
+  bool may_have_lapsed; /* the checksums, ever */
+  bool is_recovering;   /* from a crash */
+  bool has_journal;     /* that lists all writes since the last flush (E4) */
+  uint64_t whole_at;    /* when the mirror was last known to be whole */
+  uint32_t flushed;     /* tick at which the last good flush began */
+  uint32_t stopped;     /* tick at which a whole mirror was last stopped in order */
+  uint32_t sums_since;  /* tick from which writes get checksums, or 0 */
+  uint64_t changed_at;  /* when the members last changed */
+  uint64_t generation;  /* of the log, then */
   bool state_lags, has_crashed;
   struct log_view newest;             /* that any copy has had */
   enum limit rollback, may_roll_back; /* the second during a start */
@@ -149,7 +151,7 @@ is_journal_destroyed (void)
 static bool
 is_recent (const struct block *block)
 {
-  return block->written != 0 && block->written_at + RECENT > limits.whole_at;
+  return block->written > limits.stopped && block->written_at + RECENT > limits.whole_at;
 }
 
 /*----------------------------------------------------------------------
@@ -163,6 +165,12 @@ excuse (uint32_t b, enum limit limit)
     return;
   sim_trace ("oracle: limit %d holds for block %u", limit, b);
   blocks[b].excuse = limit;
+}
+
+bool
+limits_was_under_way (uint32_t b)
+{
+  return blocks[b].is_doubted && blocks[b].asked > limits.stopped;
 }
 
 /* E7.  The leg that knows the recent set may fail before it has been asked. */
@@ -209,8 +217,34 @@ limits_review_block (uint32_t b, const struct member *misread)
 }
 
 void
+limits_note_report (uint32_t b)
+{
+  FOR_EACH_MEMBER (m)
+    if (limits.may_have_lapsed && m->leg_since == 0 && leg_block (m, b) != NULL) {
+      limit_use (LIMIT_SUMS_UNUSABLE);
+      blocks[b].is_undecided = true;
+    }
+}
+
+void
+limits_note_sums_lost (const char *message)
+{
+  bool is_garbled = false;
+
+  for (uint32_t b = 0; b < world.most_blocks; b++) {
+    is_garbled |= blocks[b].garbled != 0;
+    blocks[b].is_bare = blocks[b].is_destroyed = true;
+  }
+  if (usable_sums () != 0 && !is_garbled && !is_journal_destroyed () &&
+      limits_rollback () == LIMIT_NONE)
+    sim_fail ("lost copy: one of the checksums is in order, and yet %s", message);
+  oracle_review ();
+}
+
+void
 oracle_review (void)
 {
+  limits.may_have_lapsed |= limits.sums_since != 0 && usable_sums () == 0;
   for (uint32_t b = 0; b < world.blocks; b++)
     limits_review_block (b, NULL);
 }
@@ -301,7 +335,7 @@ void
 limits_write_begin (const struct request *write)
 {
   FOR_EACH_BLOCK (b, write) {
-    blocks[b].written = write->begun;
+    blocks[b].written = blocks[b].asked = write->begun;
     blocks[b].written_at = sim_now;
   }
 }
@@ -319,6 +353,7 @@ renew (uint32_t b)
   block->excuse = LIMIT_NONE;
   block->last_lost = block->was_lost ? tick () : block->last_lost;
   block->is_reported = block->was_lost = block->was_misread = block->was_outvoted = false;
+  block->is_undecided = false;
   block->rewritten = 0;
   block->is_bare &= limits.sums_since == 0 || block->garbled != 0;
   block->is_destroyed &= block->is_bare;
@@ -490,6 +525,9 @@ limits_end (const struct server *s, bool in_order)
   if (status_is_whole () && !limits.is_recovering)
     limits.whole_at = sim_now;
   limits.has_journal = world.setup != SETUP_MACHINES && !limits.is_recovering && s->serving != 0;
+  if (in_order && s->serving != 0 && status_is_whole () && !limits.is_recovering &&
+      !s->is_contested)
+    limits.stopped = tick ();
   limits.has_crashed = !in_order;
   limits.state_lags = !in_order && (sim_now < limits.changed_at + STATE_LAG ||
                                     limits.newest.generation != limits.generation);

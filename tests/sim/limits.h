@@ -25,7 +25,9 @@
   X (9, NO_GOOD_LEG, false, "A block cannot be read while no leg in use has it")                   \
   X (10, TOO_FEW, false, "Requests fail or wait while too few members work")                       \
   X (11, NO_START, false, "A start is refused if nothing shows which legs are right")              \
-  X (12, START_ERROR, false, "An error of one member can refuse a start")
+  X (12, START_ERROR, false, "An error of one member can refuse a start")                          \
+  X (13, REPLUGGED, false, "A disk that is back under its old name waits for you")                 \
+  X (14, NAME_REUSED, false, "A disk that gets the name of a failed leg can be written")
 
 enum limit {
   LIMIT_NONE,
@@ -49,6 +51,7 @@ struct block {
   bool was_dirty;        /* its chunk, at a crash that is not dealt with yet */
   bool was_lost;         /* no leg in sync had it, at some time since it was written */
   bool was_misread;      /* or a write to it was lost, since then */
+  bool is_undecided;     /* a stale leg may keep its version, which has an outdated checksum */
   bool was_outvoted;     /* on a leg that had it right, since then */
   uint32_t last_lost;    /* tick at which was_lost has ended */
   uint32_t compared;     /* tick at which the legs were last found equal */
@@ -60,6 +63,7 @@ struct block {
   uint64_t owed_since;   /* sim_now when it was served or copied wrong without that; or 0 */
   uint64_t written_at;   /* sim_now: by a client, or to a leg */
   uint32_t written;      /* tick of the same */
+  uint32_t asked;        /* tick at which a client last began to write it */
   uint32_t leg_changed;  /* tick at which a leg last lied about it */
   uint32_t rewritten;    /* tick of a write of all of it, which a flush has yet to follow */
   unsigned int requests; /* under way */
@@ -78,6 +82,15 @@ extern void limits_reset (void);
 
 /* See if an exception begins for the block now.  MISREAD: NULL, or a leg that counts as wrong. */
 extern void limits_review_block (uint32_t block, const struct member *misread);
+
+/* An event has named the block as one that lacks its checksum. */
+extern void limits_note_report (uint32_t block);
+
+/* One has said that no copy of the checksums is left. */
+extern void limits_note_sums_lost (const char *message);
+
+/* A crash may have met a write to it, so that its checksum says nothing (E9). */
+extern bool limits_was_under_way (uint32_t block);
 
 /* The exception for a read that began at this tick. */
 extern enum limit limits_excuse (uint32_t block, uint32_t begun);

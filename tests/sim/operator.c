@@ -465,7 +465,7 @@ operator_note_pull (struct member *m)
 }
 
 void
-operator_reuse_name (const struct member *m)
+operator_reuse_name (struct member *m)
 {
   unsigned char data[SECTOR];
 
@@ -477,7 +477,7 @@ operator_reuse_name (const struct member *m)
   memset (data, 0x5a, sizeof data);
   if (chance (50))
     medium_poke (other->disk, 0, sizeof data, data);
-  drive_plug (other, m->drive->path);
+  drive_plug (m->successor = other, m->drive->path);
   forbid (other, "it is another disk, under the name of one that has gone (L3)");
   sim_trace ("another disk is at %s", other->path);
   sim_count ("the name of a disk is used again");

@@ -65,6 +65,13 @@ is_suspect (uint32_t b)
   return blocks[b].is_lied || blocks[b].is_bad || blocks[b].is_edited;
 }
 
+/* On legs in sync. */
+static bool
+may_differ (uint32_t b, uint32_t begun)
+{
+  return is_suspect (b) || blocks[b].is_undecided || limits_excuse (b, begun) != LIMIT_NONE;
+}
+
 /*----------------------------------------------------------------------
  * Reports
  */
@@ -90,6 +97,7 @@ note_report (uint64_t offset, uint64_t end)
   for (uint64_t b = offset / BLOCK; b * BLOCK < end && b < world.blocks; b++) {
     blocks[b].is_reported = true;
     blocks[b].owed_since = 0;
+    limits_note_report (b);
   }
 }
 
@@ -137,6 +145,8 @@ oracle_notice (struct server *s, const struct notice *notice)
     sim_count ("a loss is announced");
     if (!has_trouble)
       sim_fail ("false alarm: %s", notice->message);
+    FOR_EACH_MEMBER (m)
+      m->may_be_rewritten |= s->serving != 0;
     s->losses++;
     s->has_told = oracle.has_silent_loss = false;
     lose_unflushed ();
@@ -152,10 +162,15 @@ oracle_notice (struct server *s, const struct notice *notice)
     if (!has_trouble)
       sim_fail ("false alarm: %s", notice->message);
     break;
+  case NOTICE_DATA_UNVERIFIED:
+  case NOTICE_DATA_CHOSEN:
+    read_places (notice->message);
+    break;
+  case NOTICE_SUMS_LOST:
+    limits_note_sums_lost (notice->message);
+    break;
   default:
-    if (strcmp (notice_name (notice->kind), "data-unverified") == 0 ||
-        notice->kind == NOTICE_DATA_CHOSEN)
-      read_places (notice->message);
+    break;
   }
 }
 
@@ -205,8 +220,9 @@ check_overwrite (const struct member *m, uint32_t b, const unsigned char *data)
 {
   if (!versions_is_certain (b, tick ()) || !leg_has_right (m, b) || versions_may_match (b, data))
     return;
-  if (m->leg_since == 0 && count_right (b, m) > 0 && !is_suspect (b))
-    return; /* a late write, or one that a newer will follow */
+  FOR_EACH_MEMBER (other)
+    if (m->leg_since == 0 && other != m && leg_has_right (other, b) && !is_suspect (b))
+      return; /* a late write, or one that a newer will follow */
   if (is_kept_by_majority (m, b) || !let_pass (b, tick ()))
     sim_fail ("lost copy: %s has block %u right, and gets %u written there", member_leg (m)->name,
               b, versions_decode (data, b * BLOCK_SECTORS));
@@ -216,10 +232,10 @@ check_overwrite (const struct member *m, uint32_t b, const unsigned char *data)
 static void
 check_need (const struct member *m, const struct sim_medium *leg, uint32_t b)
 {
-  if (m->kind == MEMBER_EXPORT || m->may_be_rewritten || is_suspect (b) ||
-      versions_is_being_written (b) || !versions_is_certain (b, tick ()) ||
-      medium_is_dirty (leg, leg->leg->offset / BLOCK + b) || !versions_is_flushed (b) ||
-      limits_rollback () != LIMIT_NONE)
+  if (m->kind == MEMBER_EXPORT || m->may_be_rewritten || leg->was_opaque || is_suspect (b) ||
+      blocks[b].was_misread || limits_was_under_way (b) || versions_is_being_written (b) ||
+      !versions_is_certain (b, tick ()) || medium_is_dirty (leg, leg->leg->offset / BLOCK + b) ||
+      !versions_is_flushed (b) || limits_rollback () != LIMIT_NONE)
     return;
   sim_fail ("bytes: block %u is written to %s, which has it (E1, E9)", b, leg->name);
 }
@@ -259,7 +275,8 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
   memcpy (block, old, BLOCK);
   memcpy (block + offset % BLOCK, data, length);
   check_intent (m, b);
-  check_overwrite (m, b, block);
+  if (length == BLOCK || !blocks[b].was_lost) /* half of a wrong block can mend another */
+    check_overwrite (m, b, block);
   return leg->leg->loses != b + 1 || lose_write (leg, b);
 }
 
@@ -286,7 +303,7 @@ check_equal (uint32_t b, bool stable, const char *when)
 {
   const unsigned char *first = NULL;
 
-  if (is_suspect (b) || limits_excuse (b, tick ()) != LIMIT_NONE || versions_is_being_written (b))
+  if (may_differ (b, tick ()) || versions_is_being_written (b))
     return;
   FOR_EACH_MEMBER (m) {
     const struct sim_medium *leg = m->leg_since != 0 ? member_leg (m) : NULL;
@@ -388,7 +405,7 @@ check_quorum (const struct request *write)
 static void
 check_written (const struct request *write, uint32_t b)
 {
-  if (is_suspect (b) || limits_excuse (b, write->begun) != LIMIT_NONE)
+  if (may_differ (b, write->begun))
     return;
   FOR_EACH_MEMBER (m) {
     const struct sim_medium *leg = m->leg_since != 0 ? member_leg (m) : NULL;
@@ -552,8 +569,7 @@ oracle_flush_end (const struct request *flush, struct answer answer, bool is_unt
       const struct sim_medium *leg =
         m->leg_since != 0 && blocks[b].written != 0 ? member_leg (m) : NULL;
 
-      if (leg != NULL && m->leg_since < flush->begun && !is_suspect (b) &&
-          limits_excuse (b, flush->begun) == LIMIT_NONE &&
+      if (leg != NULL && m->leg_since < flush->begun && !may_differ (b, flush->begun) &&
           !versions_may_match (b, medium_stable_block (leg, leg->leg->offset / BLOCK + b)))
         sim_fail ("wrong data: %s is in sync, and block %u is not durable there after a flush",
                   leg->name, b);
@@ -798,7 +814,7 @@ oracle_scrubbed (const struct damage_list *damage)
     const unsigned int right = count_right (b, NULL);
 
     if (limits_excuse (b, tick ()) != LIMIT_NONE || !versions_is_certain (b, tick ()) ||
-        (blocks[b].is_bad && blocks[b].was_lost && is_listed))
+        (is_listed && (blocks[b].is_undecided || (blocks[b].is_bad && blocks[b].was_lost))))
       continue;
     if (right < legs && (right > 0 || !is_listed))
       sim_fail ("wrong data: after a scrub %u of %u legs have block %u right", right, legs, b);

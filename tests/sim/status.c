@@ -205,8 +205,9 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
 
   if (!m->has_leg && !m->is_changing && (is_known || is_complete))
     m->belongs = is_known;
-  if (m->kind == MEMBER_MACHINE && !m->is_changing && (is_known || (is_complete && m->is_added)))
-    m->has_log = is_known; /* 'add' may have ended before it had a vote */
+  if (m->kind == MEMBER_MACHINE && !m->is_changing &&
+      (is_known || (is_complete && (m->is_added || m->is_removed))))
+    m->has_log = is_known; /* the command may have been cut short */
   if (!m->belongs || !in_use)
     m->copies_since = 0;
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))
@@ -245,7 +246,9 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
   FOR_EACH_MEMBER (m) {
     if (is_whole)
       m->has_lost_cache = m->may_be_rewritten = m->is_meddled = m->is_restored = m->is_moved =
-        false;
+        m->is_failed_by_user = false;
+    if (is_whole && member_leg (m) != NULL)
+      member_leg (m)->was_opaque = false;
     m->was_full &= !is_whole || m->drive->free < SIM_ROOMY / 2;
   }
   oracle_status (s, status, is_whole);
@@ -308,7 +311,7 @@ status_find_stray_leg (struct server *s)
 
   dm_mirror_get_status (volume_mirror (s->volume), &status);
   for (unsigned int i = 0; i < status.num_legs; i++) {
-    bool is_stray = status.legs[i].stuck;
+    bool is_stray = status.legs[i].state == DM_MIRROR_FAILED;
 
     FOR_EACH_MEMBER (m)
       is_stray &= !m->belongs || m->number != (int)status.legs[i].number;

@@ -96,6 +96,7 @@ end_change (struct server *s, struct member *m, bool ok)
 bool
 user_fail (struct server *s, struct member *m)
 {
+  m->is_failed_by_user = true;
   begin_change (m);
   return end_change (s, m, COMMAND (s, volume_leg_fail, .what = number_of (m)));
 }
@@ -105,6 +106,10 @@ add_again (struct server *s, struct member *m, bool full, bool overwrite)
 {
   for (struct sim_medium *file = m->drive->media; overwrite && file != NULL; file = file->next)
     file->off_limits = NULL;
+  if (m->successor != NULL && m->successor->disk->off_limits != NULL && m->is_failed_by_user) {
+    limit_use (LIMIT_NAME_REUSED);
+    m->successor->disk->off_limits = NULL;
+  }
   begin_change (m);
   return end_change (s, m,
                      COMMAND (s, volume_leg_add, .what = spec_of (m), .full = full,
@@ -431,6 +436,14 @@ user_heed (const char *refusal)
   }
 }
 
+static bool
+may_wait_for_user (const struct server *s, const struct member *m)
+{
+  return m->kind == MEMBER_DISK &&
+         (m->has_had_errors ||
+          (m->drive->alias != NULL && sim_has_dead_device (s->process, m->drive)));
+}
+
 /* The user's word is needed for a leg that others have written, or that may have been elsewhere. */
 static void
 take_legs_back (struct server *s, bool insists)
@@ -439,9 +452,10 @@ take_legs_back (struct server *s, bool insists)
 
   if (stray >= 0)
     COMMAND (s, volume_leg_remove, .what = g_strdup_printf ("%d", stray));
-  FOR_EACH_MEMBER (m) /* what is left of a 'remove' that was cut short */
-    if (!m->belongs && m->kind == MEMBER_MACHINE && m->has_log && m->is_removed)
-      COMMAND (s, volume_log_remove, .what = member_spec (m, "/v/log"));
+
+  FOR_EACH_MEMBER (m)
+    if (insists && m->belongs && m->leg_since == 0 && may_wait_for_user (s, m) && user_fail (s, m))
+      limit_use (LIMIT_REPLUGGED);
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_leg && m->leg_since == 0 && !user_add (s, m) && insists &&
         m->may_be_foreign)

@@ -67,6 +67,8 @@ struct member {
   /* What has been done to it. */
   bool is_pulled;
   uint64_t pulled_at;
+  bool is_failed_by_user;      /* since the mirror was last whole */
+  struct sim_drive *successor; /* NULL, or another disk that has got its name */
   bool is_daemon_ending;
   uint64_t troubled_until; /* a fault lasts until then, or the server may not have noticed */
   bool has_lost_cache;     /* since the mirror was last whole; so are the next three */
@@ -109,12 +111,13 @@ struct server {
   uint64_t begun_at;
   const char *refusal; /* of its start, or NULL */
   bool is_stopping;
-  bool is_contested;   /* another may have claimed the volume */
-  bool has_written;    /* for a client */
-  unsigned int users;  /* fibers of clients and commands */
-  bool has_command;    /* one of these */
-  unsigned int losses; /* that it has announced */
-  bool has_told;       /* a client of the last one */
+  bool is_contested;      /* another may have claimed the volume */
+  bool has_written;       /* for a client */
+  unsigned int users;     /* fibers of clients and commands */
+  bool has_command;       /* one of these */
+  unsigned int losses;    /* that it has announced */
+  unsigned int inherited; /* of these, during its start */
+  bool has_told;          /* a client of the last one */
 };
 
 struct world {
@@ -348,7 +351,7 @@ extern void operator_restore (struct member *m);
 
 /* A disk has been pulled; another gets its name, if that is free. */
 extern void operator_note_pull (struct member *m);
-extern void operator_reuse_name (const struct member *m);
+extern void operator_reuse_name (struct member *m);
 
 /* A server has ended. */
 extern void operator_note_end (const struct server *s, bool in_order);

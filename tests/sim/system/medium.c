@@ -202,8 +202,10 @@ medium_read (struct sim_medium *m, uint64_t offset, uint64_t length, void *data)
     while (page == &no_page && n < length - done &&
            find_page (m, (offset + done + n) / BLOCK) == page)
       n = MIN (length - done, n + BLOCK);
-    if (page->bad != 0 && page->bad & sectors_of (at, n))
+    if (page->bad != 0 && page->bad & sectors_of (at, n)) {
+      m->was_opaque = true;
       return EIO;
+    }
     if (page->data != NULL)
       copy_bytes ((char *)data + done, page->data + at, n);
     else
@@ -351,7 +353,6 @@ medium_fail_flush (struct sim_medium *m)
 {
   const bool evicts = chance (30);
 
-  m->failed_flushes++;
   for (struct cached_page **link = &m->dirty; *link != NULL;) {
     (*link)->is_forgotten |= (*link)->is_allocated && chance (50);
     if ((*link)->is_forgotten && evicts)
@@ -377,6 +378,7 @@ medium_uncache (struct sim_medium *m, uint64_t offset, uint64_t length)
       link = &(*link)->next_dirty;
     lose_page (m, link, 0);
   }
+  m->was_opaque |= !all && m->drive->disk == NULL;
   return all;
 }
 
