@@ -40,6 +40,8 @@ libdmio_core_la_SOURCES = \
 	base/same-identity.h \
 	base/scheduler.c \
 	base/scheduler.h \
+	base/small-file.c \
+	base/small-file.h \
 	base/worker.c \
 	base/worker.h \
 	block-device/attend.c \
@@ -124,6 +126,8 @@ libdmio_core_la_SOURCES = \
 	dm-io/open-bdev.h \
 	dm-io/overlay.c \
 	dm-io/overlay.h \
+	dm-io/reserve.c \
+	dm-io/reserve.h \
 	dm-io/samples.c \
 	dm-io/samples.h \
 	dm-io/window.c \
@@ -173,6 +177,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-remove.c \
 	dm-log/log-rivals.c \
 	dm-log/log-rivals.h \
+	dm-log/log-room.c \
 	dm-log/log-seats.c \
 	dm-log/log-slots.c \
 	dm-log/log-stamps.c \
@@ -197,6 +202,7 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-journal.c \
 	dm-sum/sum-load.c \
 	dm-sum/sum-private.h \
+	dm-sum/sum-room.c \
 	dm-sum/sum-start.c \
 	dm-sum/sum-suspects.c \
 	dm-sum/sum-sync.c \
@@ -275,9 +281,15 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/resync.h \
 	dm-mirror/scan.c \
 	dm-mirror/scan.h \
+	dm-mirror/shed.c \
+	dm-mirror/shed.h \
 	dm-mirror/sieve.c \
 	dm-mirror/sieve.h \
+	dm-mirror/space.c \
+	dm-mirror/space.h \
 	dm-mirror/status.c \
+	dm-mirror/undo.c \
+	dm-mirror/undo.h \
 	dm-mirror/unverified.c \
 	dm-mirror/unverified.h \
 	dm-mirror/verify.c \

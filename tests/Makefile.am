@@ -149,6 +149,10 @@ plugin_tests = \
 	plugin/test-debug.sh \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
+	space/test-file-systems.sh \
+	space/test-files.sh \
+	space/test-machines.sh \
+	space/test-upgrade.sh \
 	succession/test-restored.sh \
 	succession/test-suspend.sh \
 	names/test-by-hand.sh \
@@ -329,6 +333,7 @@ long_tests += \
 	crash/test-crash-log-servers.sh \
 	crash/test-failover.sh \
 	crash/test-life.sh \
+	space/test-file-systems.sh \
 	names/test-cluster-many.sh \
 	nbd/test-far-compare.sh \
 	names/test-clones.sh \
@@ -720,6 +725,8 @@ EXTRA_DIST = \
 	names/named.sh \
 	lib/own-mounts.sh \
 	lib/preload.c \
+	space/load.py \
+	space/space.sh \
 	succession/suspend.c \
 	vm/lvm-compare.sh \
 	lib/functions.sh \

@@ -65,6 +65,12 @@ groups:
         annotations:
           summary: A server of the mirror {{ $labels.instance }} offers neither flush nor FUA.
 
+      - alert: DmioSpaceLow
+        expr: dmio_problem{cause="space-low"}
+        annotations:
+          summary: A file system of the mirror {{ $labels.instance }} is nearly full.
+          description: "'dmioctl status' says which.  Free space there, or trim the volume."
+
       - alert: DmioReconciling
         expr: dmio_problem{cause="reconciling"}
         for: 10m

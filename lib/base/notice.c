@@ -110,6 +110,10 @@ static const struct {
     "2da71c10236c42dd9c841e2a1f11003c" },
   [NOTICE_BACKUP_FAILED] = { "backup-failed", G_LOG_LEVEL_WARNING,
     "4d70488fda60474594f92f99923b3585" },
+  [NOTICE_SPACE_LOW] = { "space-low", G_LOG_LEVEL_WARNING,
+    "e66cb1be830e4388a012cfe7c02ff847" },
+  [NOTICE_SPACE_ENOUGH] = { "space-enough", G_LOG_LEVEL_MESSAGE,
+    "33977fc7372a48cda51004d02ad776d2" },
 };
 
 const char *

@@ -15,6 +15,7 @@
 #ifndef DMIO_BLOCK_DEVICE_H
 #define DMIO_BLOCK_DEVICE_H
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <sys/types.h>
@@ -181,6 +182,8 @@ struct bdev_ops {
   uint64_t (*cache_id) (struct block_device *bdev);
   /* Optional.  See bdev_is_thick. */
   bool (*is_thick) (struct block_device *bdev);
+  /* Optional.  See bdev_space. */
+  struct bdev_space (*space) (struct block_device *bdev);
 
   void (*close) (struct block_device *bdev);
 };
@@ -229,6 +232,7 @@ struct block_device {
   struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
                                  * see sparse-zero.c */
+  bool may_fill;                /* it may have holes, and then a write there can find no room (E10) */
   bool fua_by_flush;            /* FUA is a flush after the write */
   unsigned int block_size;      /* dm_bdev_block_size */
   size_t mem_align;             /* alignment of buffer addresses, at most a page; 1: lengths and
@@ -686,6 +690,20 @@ extern uint64_t bdev_cache_id (struct block_device *bdev);
  * longer than fstat.
  */
 extern bool bdev_is_thick (struct block_device *bdev);
+
+/* Of a file, also on a leg server: that is asked, which may take two seconds. */
+static inline struct bdev_space
+bdev_space (struct block_device *bdev)
+{
+  return bdev->ops != NULL && bdev->ops->space != NULL ? bdev->ops->space (bdev) : (struct bdev_space) { 0 };
+}
+
+/* True if this errno, positive, says that a file system is full, or a quota is used up. */
+static inline bool
+bdev_lacks_room (int error)
+{
+  return error == ENOSPC || error == EDQUOT;
+}
 
 /* True if the device can discard, and can quickly write zeroes without DM_IO_NO_UNMAP.  The
  * first call may block.

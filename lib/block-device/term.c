@@ -20,6 +20,9 @@
 #define IN_USE " in use"
 #define MARK " mark="
 #define CACHE " cache="
+#define SIZE " size="
+#define FREE " free="
+#define WANTED " wanted="
 
 void
 term_init (struct term *term, uint64_t highest, uint64_t id, const char *host)
@@ -117,10 +120,12 @@ term_describe (const struct term_report *report)
   g_autofree char *term = term_format (&report->term);
   g_autofree char *label = replica_format (&(struct replica_wish) { .replica = report->replica });
   g_autofree char *state = g_strdup_printf (MARK "%" PRIu64 CACHE "%" PRIu32, report->mark, report->cache);
+  g_autofree char *space = g_strdup_printf (SIZE "%" PRIu64 FREE "%" PRIu64 WANTED "%" PRIu64, report->space.size,
+                                            report->space.free, report->space.wanted);
   const bool has_label = report->replica.id != 0;
 
   return g_strconcat (DESCRIPTION, term, has_label ? " " : "", has_label ? label : "",
-                      report->mark != 0 ? state : "", report->in_use ? IN_USE : "",
+                      report->mark != 0 ? state : "", report->space.size != 0 ? space : "", report->in_use ? IN_USE : "",
                       NULL);
 }
 
@@ -147,6 +152,7 @@ term_parse_description (const char *text, struct term_report *report)
   report->replica = label.replica;
   report->mark = number_after (text, MARK);
   report->cache = number_after (text, CACHE);
+  report->space = (struct bdev_space) { number_after (text, SIZE), number_after (text, FREE), number_after (text, WANTED) };
   report->in_use = g_str_has_suffix (text, IN_USE);
   return words[0] != NULL && term_parse (words[0], &report->term);
 }

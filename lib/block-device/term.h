@@ -50,6 +50,13 @@ enum term_verdict {
 };
 extern enum term_verdict term_judge (const struct term *term, const struct term *highest);
 
+/* The file system of a file, in bytes.  All are 0 if nothing is known. */
+struct bdev_space {
+  uint64_t size;                /* what is used, and what is free */
+  uint64_t free;                /* for this process */
+  uint64_t wanted;              /* what writes to the file may still need */
+};
+
 /* What a leg server says of itself. */
 struct term_report {
   struct term term;             /* the one that it obeys */
@@ -57,6 +64,7 @@ struct term_report {
   struct replica replica;       /* its label */
   uint64_t mark;                /* see bdev_mark; 0: an older release, which has neither that nor the next, nor digests */
   uint32_t cache;               /* see bdev_cache_id */
+  struct bdev_space space;      /* only for a client without a term */
 };
 /* The description of the export, to be freed with g_free; and back, false if it is not that of a leg server. */
 extern char *term_describe (const struct term_report *report);

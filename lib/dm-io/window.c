@@ -40,7 +40,7 @@ forward (struct block_device *bdev, struct dm_io_request request, uint64_t offse
     dm_io (&request, 1, &where, NULL);
   if (result.error == 0 && window_is_stale (bdev))
     result.error = EIO;
-  if (result.error != 0 && request.op != DM_IO_READ)
+  if (result.error != 0 && request.op != DM_IO_READ && !bdev_lacks_room (result.error))
     __atomic_store_n (&w->told, true, __ATOMIC_SEQ_CST);
   return -result.error;
 }
@@ -167,6 +167,7 @@ window_open (const struct io_region *region)
   w->common.losses = __atomic_load_n (&parent->losses, __ATOMIC_SEQ_CST);
   w->common.block_size = parent->block_size;
   w->common.read_only = parent->read_only;
+  w->common.may_fill = parent->may_fill;
   w->common.always_waits =
     parent->always_waits || bdev_is_on_server (parent) || parent->mem_align > 1;
   w->common.can_punch = NOT_TRIED;

@@ -305,6 +305,8 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
     return r;
   log_write_where (log, &log->writer, log->current);
   pthread_mutex_lock (&log->lock);
+  log_defer_descriptions (log);
+  log_reserve (log, log->current);
   set_absent (log, absent, lost);
   /* What could not be read may have a vote, which overwriting would take: dm_log_restore reads first. */
   copies = log_unused_copies (log) & ~(log->seats != 0 ? log->unread : 0) & ~log_forked (log);

@@ -110,6 +110,7 @@ write_all (struct dm_log *log, struct log_writer *writer,
   log_write_where (log, writer, told | (copies & ~failed));
   failed |= log_write_blocks (log, writer, copies & ~failed, blocks, LOG_AS_ON_DISK);
   pthread_mutex_lock (&log->lock);
+  log_reserve (log, copies & ~failed);
   return failed;
 }
 

@@ -15,6 +15,7 @@
  * log-voters.c     which copies have a vote
  * log-write.c      writes blocks to copies
  * log-where.c      records the places of all copies
+ * log-room.c       reserves room in sparse copies
  * log-commit.c     makes the state in memory durable on all copies in use
  * log-exact.c      keeps the exact record
  * log-wide.c       marks spans as dirty while first writes are frequent
@@ -59,6 +60,8 @@ struct log_map {
 
 struct log_leg {
   struct log_names names;       /* changed by a thread that has set both restoring and leading */
+  bool is_renamed;              /* at the start, and the copies still have */
+  struct log_names recorded;    /* this description, whose strings are in old_strings */
   struct log_super_leg info;    /* for the next superblock */
   uint64_t until, stamp;        /* on the copies: end of its lease; mtime of stamp, or 0 */
 };
@@ -575,6 +578,17 @@ extern bool log_records_places (const struct log_copy *copy);
 extern void log_write_where (struct dm_log *log,
                              const struct log_writer *writer,
                              unsigned long copies);
+
+/*----------------------------------------------------------------------
+ * log-room.c.  Locked, but for the I/O, by a thread that alone writes to those copies.
+ */
+
+/* Reserve what COPIES are going to need, as far as there is room. */
+extern void log_reserve (struct dm_log *log, unsigned long copies);
+/* The copies in use that have room for the block of a description, and for the bitmaps of so many SLOTS. */
+extern unsigned long log_room_for (struct dm_log *log, unsigned int described, unsigned int slots);
+/* Before the first commit: legs that were renamed keep their descriptions if a copy has no room for the new ones. */
+extern void log_defer_descriptions (struct dm_log *log);
 
 /*----------------------------------------------------------------------
  * log-commit.c.  Locked, but for the I/O.

@@ -105,7 +105,13 @@ take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
 
   if (slot < 0)
     return slot;
+  if (!log->starting && !log_are_enough (log, log_room_for (log, block, slot + 1))) {
+    if (slot == (int) log->num_legs)
+      log_map_fini (&log->out_of_sync[slot]);
+    return -EDQUOT;
+  }
   leg = &log->legs[slot];
+  leg->is_renamed = false;
   keep_old_names (log, &leg->names);
   leg->names = log_copy_names (given);
   leg->info = (struct log_super_leg) {
@@ -315,10 +321,16 @@ take_names (struct dm_log *log, unsigned int leg, const struct log_names *names)
   struct log_leg *l = &log->legs[leg];
   struct log_names old = l->names;
   unsigned int described = l->info.described, revision = l->info.revision;
+  const bool was_renamed = l->is_renamed;
   int block = free_block (log);
 
   if (block < 0)
     return block;
+  if (!log->starting && log_room_for (log, block, 0) != log->current)
+    return -EDQUOT;
+  if (log->starting && log->super.version != 0 && !l->is_renamed)
+    l->recorded = old;
+  l->is_renamed = log->starting && log->super.version != 0;
   l->names = *names;
   l->info.described = block;
   l->info.revision = new_revision ();
@@ -328,6 +340,7 @@ take_names (struct dm_log *log, unsigned int leg, const struct log_names *names)
     keep_old_names (log, &old);
     return 0;
   }
+  l->is_renamed = was_renamed;
   l->names = old;
   l->info.described = described;
   l->info.revision = revision;

@@ -24,7 +24,7 @@ encode_leg (struct dm_log *log, GChecksum *checksum, int leg, void *buffer)
     memset (buffer, 0, LOG_BLOCK);
   else
     log_encode_leg (buffer, log->uuid, leg, log->legs[leg].info.revision,
-                    &log->legs[leg].names, checksum);
+                    log->legs[leg].is_renamed ? &log->legs[leg].recorded : &log->legs[leg].names, checksum);
 }
 
 static void

@@ -18,6 +18,7 @@
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/pace.h"
 #include "dm-mirror/release.h"
+#include "dm-mirror/space.h"
 
 static int
 fail (struct dm_mirror *m, unsigned int leg, bool lasting)
@@ -70,6 +71,7 @@ dm_mirror_free_slot (struct dm_mirror *m, unsigned long kept)
     edits_clear (m, 1UL << slot, UINT64_MAX);
     leg_io_forget (m, slot);
     pace_forget (m, slot);
+    space_forget (m, slot);
     release_free_slot (m);
   }
   release_resume (m);

@@ -15,6 +15,7 @@
 #include "dm-mirror/recent.h"
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/resync.h"
+#include "dm-mirror/space.h"
 
 /* The delay between two rounds while the mirror is idle. */
 #define IDLE_NSEC (10 * NSEC_PER_SEC)
@@ -202,8 +203,10 @@ checkpoint_job (struct dm_mirror *m)
   if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&
       dm_log_copies (m->log, &all) < all)
     dm_log_restore (m->log);
-  if (jobs_are_idle (m))
+  if (jobs_are_idle (m)) {
+    space_job (m);
     monitor_report_health (m);
+  }
   if (is_quiet (m))
     jobs_mark_quiet (m);
   else
@@ -247,8 +250,8 @@ checkpoint_final (struct dm_mirror *m)
   mirror_damage_record (m);
   checkpoint_clean (m);
   checkpoint_clean (m);
-  if (dm_sum_is_on (m->sums))
-    dm_sum_sync (m->sums); /* those that were taken of clean chunks */
+  if (dm_sum_is_on (m->sums) && dm_sum_sync (m->sums)) /* those that were taken of clean chunks */
+    dm_sum_give_back (m->sums);
   if (dm_log_is_dirty (m->log))
     end_leases (m);
   else

@@ -324,6 +324,8 @@ struct dm_mirror_leg_status {
   bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
   bool on_server;               /* then its requests time out by themselves, and may queue for long (P1) */
   bool old_server;              /* see bdev_is_on_old_server */
+  struct bdev_space space;      /* as it was seen last */
+  bool is_low, was_full;        /* that is little; a write has found no room there lately */
   char *why_not_replaced;       /* NULL, or why it stays although its successor is in sync */
   bool by_user;                 /* FAILED until dm_mirror_add, as by dm_mirror_fail */
   bool stuck;                   /* it does not come back before the user does something */
@@ -350,6 +352,7 @@ struct dm_mirror_status {
   unsigned int sum_copies_all;  /* of so many that there should be, */
   uint64_t to_sum;              /* but not yet of so many bytes */
   bool sums_refusing;           /* it has copies that are up to date, but can write none */
+  bool sums_lack_room;          /* see struct dm_sum_status */
   uint64_t lost;                /* how often a block was needed that has its checksum on no leg */
   uint64_t unverified;          /* bytes that were served, copied or taken without their checksums (E8) */
   bool reconciling;             /* to_reconcile is not 0, or the last of it is not recorded yet */

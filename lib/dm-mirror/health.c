@@ -27,6 +27,7 @@ static const struct {
   [HEALTH_LEG_SLOW] = { "leg-slow", HEALTH_WARNING, false },
   [HEALTH_LEG_UNRELIABLE] = { "leg-unreliable", HEALTH_WARNING, false },
   [HEALTH_NO_FLUSH] = { "no-flush", HEALTH_WARNING, false },
+  [HEALTH_SPACE_LOW] = { "space-low", HEALTH_WARNING, false },
   [HEALTH_RECONCILING] = { "reconciling", HEALTH_WARNING, true },
   [HEALTH_REPLACING] = { "replacing", HEALTH_OK, true },
   [HEALTH_REPLACE_STUCK] = { "replace-stuck", HEALTH_WARNING, true },
@@ -145,6 +146,20 @@ assess_device (struct health *health, const struct dm_mirror_leg_status *leg, st
 }
 
 static void
+assess_space (struct health *health, const struct dm_mirror_leg_status *leg, struct subject about)
+{
+  if (leg->is_low)
+    add (
+      health, HEALTH_SPACE_LOW, about,
+      "is on a file system with only %" PRIu64 " MiB free (%" PRIu64
+      " %%), and writes to new blocks fail when it is full: free space there, or trim the volume",
+      leg->space.free >> 20, leg->space.free / MAX (leg->space.size / 100, 1));
+  else if (leg->was_full)
+    add (health, HEALTH_SPACE_LOW, about,
+         "has had no room for a write: free space there, raise its quota, or trim the volume");
+}
+
+static void
 assess_replace (struct health *health, const struct dm_mirror_status *status,
                 const struct dm_mirror_leg_status *leg, struct subject about)
 {
@@ -170,6 +185,7 @@ assess_legs (struct health *health, const struct dm_mirror_status *status)
 
     assess_state (health, leg, about);
     assess_device (health, leg, about, status->timeout);
+    assess_space (health, leg, about);
     if (leg->replaces >= 0)
       assess_replace (health, status, leg, about);
   }
@@ -228,6 +244,9 @@ assess_checksums (struct health *health, const struct dm_mirror_status *status)
     add (health, HEALTH_CHECKSUM_COPY_UNUSED, the_volume,
          "%u of %u copies of the checksums are up to date", status->sum_copies,
          status->sum_copies_all);
+  if (status->sums_lack_room)
+    add (health, HEALTH_SPACE_LOW, the_volume,
+         "some checksums are only in memory, as their file system is full: free space there");
   if (status->to_sum > 0)
     add (health, HEALTH_CHECKSUMS_FILLING, the_volume, "%" PRIu64 " bytes have no checksums yet",
          status->to_sum);

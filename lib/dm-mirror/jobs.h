@@ -29,6 +29,7 @@ enum job_kind {
   JOB_WATCHDOG = 1 << 9, /* goes on after jobs_stop, since the last steps may hang, too */
   JOB_COMMIT = 1 << 10,
   JOB_PROOF = 1 << 11,
+  JOB_SPACE = 1 << 12,
 };
 
 struct mirror_job {

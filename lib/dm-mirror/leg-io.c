@@ -12,6 +12,7 @@
 #include "dm-mirror/leg-io-private.h"
 #include "dm-mirror/pace.h"
 #include "dm-mirror/read-balance.h"
+#include "dm-mirror/space.h"
 
 #define MAX_EXTENTS 16
 /* How much later than the others a part of a request may have begun. */
@@ -322,6 +323,9 @@ int
 leg_io_end_copy (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
                  const struct dm_io_result *results)
 {
+  FOR_EACH_LEG (i, failed)
+    if (bdev_lacks_room (results[i].error))
+      space_note_unfit (m, 1UL << i);
   failed = drop (m, failure, failed, results);
   __atomic_add_fetch (&m->leg_io->copied, BYTES (failure->count), __ATOMIC_RELAXED);
   return (failed & members_in_sync (m)) == 0 ? 0 : -EIO;

@@ -24,6 +24,7 @@
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
 #include "dm-mirror/sieve.h"
+#include "dm-mirror/space.h"
 #include "dm-mirror/unverified.h"
 #include "dm-mirror/watchdog.h"
 
@@ -38,6 +39,7 @@ static const struct mirror_job jobs[] = {
   { JOB_RELEASE, release_job, 0 },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
+  { JOB_SPACE, space_job, 0 },
   { JOB_FILL_SUMS, audit_fill_job, 0 },
   { JOB_CHECK_EDITS, edits_check_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
@@ -67,6 +69,7 @@ free_parts (struct dm_mirror *m)
   jobs_free (m->jobs);
   checkpoint_free (m->checkpoint);
   monitor_free (m->monitor);
+  space_free (m->space);
   watchdog_free (m->watchdog);
   proofs_free (m->proofs);
   release_free (m->release);
@@ -128,6 +131,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->proofs = proofs_new ();
   m->watchdog = watchdog_new ();
   m->monitor = monitor_new (options->unopened_copies);
+  m->space = space_new ();
   m->checkpoint = checkpoint_new ();
   if (m->log != NULL && !assemble_mirror (m, num_legs, legs, error)) {
     free_parts (m);

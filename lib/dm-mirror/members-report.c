@@ -176,6 +176,13 @@ members_log_failure (struct dm_mirror *m, const struct leg_failure *f, unsigned 
 }
 
 void
+members_log_full (struct dm_mirror *m, const struct leg_failure *f)
+{
+  FOR_EACH_LEG (i, f->legs & members_in_sync (m))
+    members_log_failure (m, f, i, "it stays in sync, since too few legs have room");
+}
+
+void
 members_log_unread (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
                     int error, const char *consequence)
 {

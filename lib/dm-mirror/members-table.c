@@ -256,6 +256,7 @@ static bool
 check_recorded (const struct dm_mirror_leg *leg, int r, char **error)
 {
   return r >= 0 || REFUSE (error, "region '%s' cannot be recorded in the log: %s", leg->name,
+                           r == -EDQUOT ? "its file system is full; free some space there" :
                            r != -ENOSPC ? g_strerror (-r) :
                                           "there can be at most 64 legs, and one that was removed "
                                           "counts until all requests to it have ended");
@@ -665,7 +666,9 @@ dm_mirror_rename (struct dm_mirror *m, unsigned int leg, const char *label, char
     members_lock (m);
     if (r < 0)
       *error = g_strdup_printf ("region '%s' cannot get another name: %s", l->member.name,
-                                r == -EIO ? "the log cannot be written" : g_strerror (-r));
+                                r == -EIO    ? "the log cannot be written" :
+                                r == -EDQUOT ? "the file system of a copy of the log is full" :
+                                               g_strerror (-r));
   }
   if (r == 0) {
     g_free (l->label);

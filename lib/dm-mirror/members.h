@@ -392,6 +392,8 @@ extern void members_tell_corrected (struct dm_mirror *m, unsigned int leg, secto
 /* Log that a read has failed with ERROR, and what follows from that. */
 extern void members_log_unread (struct dm_mirror *m, unsigned int leg, sector_t sector,
                                 sector_t count, int error, const char *consequence);
+/* The same for a write that is refused, as these legs have no room (E10). */
+extern void members_log_full (struct dm_mirror *m, const struct leg_failure *failure);
 /* From time to time: tell of each tenth of a recovery, and of lines that were left out; and whether
  * writes are refused.
  */

@@ -48,6 +48,7 @@ struct dm_mirror {
   struct proofs *proofs;
   struct watchdog *watchdog;
   struct monitor *monitor;
+  struct space *space;
   struct checkpoint *checkpoint;
 };
 

@@ -29,6 +29,7 @@
 #include "dm-mirror/recent.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/sieve.h"
+#include "dm-mirror/undo.h"
 #include "dm-mirror/verify.h"
 
 /* How often a survey is tried while the legs keep changing. */
@@ -349,9 +350,12 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
   int result = -EAGAIN;
 
   r->failed_at = sector;
-  for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++)
+  for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++) {
     if ((result = survey_run (s, sector, count)) == 0 && equalizes (r))
       result = drop_away (s);
+    if (result == 0 && equalizes (r) && i < TRIES / 2 && undo_unfinished (s))
+      result = -EAGAIN;
+  }
   if (result < 0 || (scans (r) && must_wait (r)))
     return scans (r) ? -EAGAIN : -EIO;
   r->unreadable &= ~s->bad; /* it shows where */

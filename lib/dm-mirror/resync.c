@@ -20,6 +20,7 @@
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
+#include "dm-mirror/shed.h"
 #include "dm-mirror/sieve.h"
 
 /* How much one job takes at once: so many bytes, or this part of the volume if that is more.
@@ -452,6 +453,7 @@ work (struct dm_mirror *m)
 
   while (r->in_pass && is_wanted (m, r->busy - 1) && (r->in_pass = find_run (m, &run))) {
     unlock (m);
+    shed_trimmed (m);
     copy_run (&batch, &run);
     lock (m);
   }

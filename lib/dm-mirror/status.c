@@ -21,6 +21,7 @@
 #include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
+#include "dm-mirror/space.h"
 #include "dm-mirror/unverified.h"
 
 static void
@@ -55,6 +56,7 @@ get_sums_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->sum_copies = sums.copies;
   s->sum_copies_all = sums.wanted;
   s->sums_refusing = sums.refusing;
+  s->sums_lack_room = sums.lack_room;
   s->to_sum = BYTES (audit_sectors_to_fill (m));
 }
 
@@ -91,6 +93,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
     const char *why_open = l->by_user ? release_why_open (m, l->slot) : NULL;
     g_autofree char *reason = why_open != NULL ? l->reason : NULL;
 
+    space_get_status (m, l);
     l->slow = pace_slow (m) & 1UL << l->slot;
     if (reason != NULL)
       l->reason = g_strdup_printf ("%s; %s", reason, why_open);

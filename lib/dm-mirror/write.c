@@ -33,6 +33,8 @@
 #include "dm-mirror/reconcile.h"
 #include "dm-mirror/repair.h"
 #include "dm-mirror/resync.h"
+#include "dm-mirror/space.h"
+#include "dm-mirror/undo.h"
 #include "dm-mirror/verify.h"
 
 /*----------------------------------------------------------------------
@@ -224,6 +226,7 @@ struct write {
   uint64_t leased_at; /* a date, like the lease */
   enum { STEP_LOG, STEP_JOURNAL, STEP_LEGS } step;
   bool ok;
+  bool is_refused; /* for want of room: it is not tried again */
   struct dm_io_result *results;
 };
 
@@ -249,6 +252,57 @@ begin_write (struct write *w)
     dm_log_end (m->log, w->sector, w->count);
   w->step = STEP_LEGS;
   return ok && !w->deputy.has_taken_over;
+}
+
+/* Of the LEGS to which it was sent, those that had no room for it, if they are needed for the
+ * quorum (E10); else none.  What all refuse with various errors is a case of W4.
+ */
+static unsigned long
+find_needed_full (const struct write *w, unsigned long legs, unsigned long failed)
+{
+  struct dm_mirror *m = w->mirror;
+  const unsigned long in_sync = members_in_sync (m) & legs;
+  unsigned long full = 0, broken = 0;
+
+  FOR_EACH_LEG (i, m->log != NULL ? failed : 0)
+    if (bdev_lacks_room (w->results[i].error))
+      full |= 1UL << i;
+    else if (w->results[i].error != ENOTCONN && w->results[i].error != ETIMEDOUT)
+      broken |= 1UL << i;
+  if ((full & in_sync) == 0 || ((in_sync & ~failed) == 0 && in_sync & broken) ||
+      members_have_quorum (m, legs & ~failed & ~members_offline (m), w->sector, w->count))
+    return 0;
+  return full;
+}
+
+/* The FULL legs stay, and the others that have FAILED are dropped.  False if the legs cannot be
+ * made equal: then the write has not ended.
+ */
+static bool
+refuse_write (const struct write *w, unsigned long full, unsigned long failed)
+{
+  struct dm_mirror *m = w->mirror;
+  const struct dm_io_request *req = w->request;
+
+  space_note_full (m, full);
+  if ((failed != full && !drop (m, req, w->sector, w->count, failed & ~full, w->results)) ||
+      !undo_write (m, req->op == DM_IO_WRITE ? req->mem.ptr.vm : NULL, w->sector, w->count,
+                   w->sums != NULL ? w->sums->write.runs : NULL))
+    return false;
+  if (w->sums != NULL)
+    end_sums (m, w->sums, 0, true, false);
+  if (w->sums != NULL && w->losses != members_losses (m))
+    dm_sum_doubt (m->sums);
+  dm_log_end (m->log, w->sector, w->count);
+
+  struct leg_failure failure = { req->op, w->sector, .count = w->count };
+  FOR_EACH_LEG (i, failed) {
+    if (full & 1UL << i)
+      leg_failure_add (&failure, i, w->results[i].error);
+    w->results[i].error = full & 1UL << i ? ENOSPC : 0;
+  }
+  members_log_full (m, &failure);
+  return true;
 }
 
 /* It was sent to LEGS, and has FAILED on these. */
@@ -333,7 +387,9 @@ go_on (struct write *w)
     w->results[i] = results[i];
   if (has_begun && legs == 0)
     abandon_write (w, was_sent);
-  w->ok = legs != 0 && end_write (w, legs, failed);
+  const unsigned long full = failed != 0 ? find_needed_full (w, legs, failed) : 0;
+  w->is_refused = full != 0 && refuse_write (w, full, failed);
+  w->ok = legs != 0 && !w->is_refused && end_write (w, legs, failed);
   range_unlock (m->ranges, &w->range);
 }
 
@@ -417,10 +473,11 @@ reconcile_ends (struct dm_mirror *m, sector_t sector, sector_t end)
     reconcile_chunks (m, end - 1, 1);
 }
 
-/* Sets *IS_TOLD if a deputy has called tell_of_end. */
+/* Sets *IS_TOLD if a deputy has called tell_of_end, and *IS_REFUSED as in struct write. */
 static bool
 write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
-            sector_t sector, sector_t count, struct dm_io_result *results, bool *is_told)
+            sector_t sector, sector_t count, struct dm_io_result *results, bool *is_told,
+            bool *is_refused)
 {
   JOBS_VISIT (m);
   /* A discard has to say if it does nothing, for the checksums and the list of damage. */
@@ -450,6 +507,7 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   /* A thread that was caught answers long after its write was done (F1). */
   const bool ok = w.ok && w.losses == members_losses (m);
   *is_told = w.deputy.has_taken_over;
+  *is_refused = w.is_refused;
   if (with_sums && sums.values != sums.few)
     g_free (sums.values);
   /* FUA has not covered the rest of a block, so its checksum would not be sure after a crash. */
@@ -467,16 +525,16 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
 {
   struct hold hold = { m, op, sector, count, .results = results };
   struct range_lock turn;
-  bool ok = false, is_told = false;
+  bool ok = false, is_told = false, is_refused = false;
 
   if (m->options.before_write != NULL)
     m->options.before_write (m->options.context, sector, count);
   if (!m->has_majority)
-    ok = write_once (m, op, flags, data, sector, count, results, &is_told);
+    ok = write_once (m, op, flags, data, sector, count, results, &is_told, &is_refused);
   else {
     range_lock (m->held, &turn, sector, count);
-    while (!ok && hold_next_try (&hold))
-      ok = write_once (m, op, flags, data, sector, count, results, &is_told);
+    while (!ok && !is_refused && hold_next_try (&hold))
+      ok = write_once (m, op, flags, data, sector, count, results, &is_told, &is_refused);
     range_unlock (m->held, &turn);
   }
   if (!is_told)

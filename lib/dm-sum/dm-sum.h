@@ -245,6 +245,8 @@ extern bool dm_sum_flush_doubts (struct dm_sum *sums);
 
 /* Write all checksums to the tables, durably.  False if no copy can be written. */
 extern bool dm_sum_sync (struct dm_sum *sums);
+/* After the last of that: free the room that the journal has reserved, and not used. */
+extern void dm_sum_give_back (struct dm_sum *sums);
 /* In place of dm_log_clean_end, which it calls if that has succeeded (I1). */
 extern void dm_sum_clean_end (struct dm_sum *sums);
 
@@ -278,6 +280,7 @@ struct dm_sum_status {
   bool on;
   bool refusing;       /* no copy that is up to date can be written */
   bool alone;          /* see dm_sum_note_alone */
+  bool lack_room;      /* some are only in memory, as the file system of the copies is full */
   unsigned int copies; /* that are up to date, and in use */
   unsigned int wanted; /* one for each copy of the log in use that can have one */
   uint64_t filled;     /* see dm_sum_filled */

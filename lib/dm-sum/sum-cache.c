@@ -49,10 +49,11 @@ choose_victim (struct dm_sum *s)
   for (unsigned int i = 0; pages->len >= s->max_pages && i < 2 * (pages->len - s->held); i++) {
     s->hand = MAX (s->held, (s->hand + 1) % pages->len);
     struct sum_page *page = pages->pdata[s->hand];
+    const bool is_held = page->dirty || page->unsynced || page->unstored;
 
-    if (!page->reading && !page->dirty && !page->unsynced && !(page->cached && page->used))
+    if (!page->reading && !is_held && !(page->cached && page->used))
       return page;
-    all_held = all_held && (page->dirty || page->unsynced);
+    all_held = all_held && is_held;
     page->used = false;
   }
   if (all_held)
@@ -71,6 +72,7 @@ make_page (struct dm_sum *s, uint64_t index, enum dm_sum_trust trust)
   sum_uncache (s, page);
   g_hash_table_insert (s->table, GSIZE_TO_POINTER (index), page);
   page->cached = page->used = true;
+  page->is_new = false;
   page->index = index;
   page->sequence = 0;
   for (size_t i = 0; i < SUM_PER_PAGE; i++)
@@ -86,10 +88,10 @@ sum_forget_pages (struct dm_sum *s)
     struct sum_page *page = s->pages->pdata[i];
 
     sum_uncache (s, page);
-    page->dirty = page->unsynced = false;
+    page->dirty = page->unsynced = page->unstored = false;
   }
   g_hash_table_remove_all (s->pending);
-  s->num_dirty = s->held = 0;
+  s->num_dirty = s->num_unstored = s->held = 0;
 }
 
 static struct sum_page *
@@ -296,6 +298,7 @@ sum_store_page (struct dm_sum *s, uint64_t index, bool insist)
   if (listing == SUM_PAGE_STORED)
     return insist ? get_pending (s, index) : NULL;
   page = make_page (s, index, sum_listed_trust (s, index));
+  page->is_new = true;
   sum_list (s, index, SUM_PAGE_STORED);
   sum_set_dirty (s, page);
   return page;
@@ -365,19 +368,27 @@ by_index (const void *a, const void *b)
   return (first->index > second->index) - (first->index < second->index);
 }
 
-/* Neighbours are written by one request. */
 static void
+begin_writing (struct dm_sum *s, struct sum_page *page)
+{
+  page->sequence = MAX (page->sequence + 1, s->sequence);
+  s->num_dirty -= page->dirty;
+  page->dirty = false;
+  page->unsynced = true;
+}
+
+/* Neighbours are written by one request.  Returns the copies that have no room for some. */
+static unsigned long
 write_batch (struct dm_sum *s, struct sum_page *const *pages, size_t n)
 {
   struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
+  unsigned long full = 0;
 
+  sum_transfer_excuse (t, &full);
   for (size_t i = 0, from = 0; i < n; i++) {
     struct sum_page *page = pages[i];
 
-    page->sequence = MAX (page->sequence + 1, s->sequence);
-    page->dirty = false;
-    page->unsynced = true;
-    s->num_dirty--;
+    begin_writing (s, page);
     sum_encode_page (s, page, sum_transfer_page (t, i));
     if (i + 1 < n && sum_page_at (pages[i + 1]->index) == sum_page_at (page->index) + 1)
       continue;
@@ -386,20 +397,48 @@ write_batch (struct dm_sum *s, struct sum_page *const *pages, size_t n)
     from = i + 1;
   }
   sum_transfer_run (s, t);
+  return full;
+}
+
+/* Once one finds no room again, the others are not tried. */
+static void
+write_unstored (struct dm_sum *s, const GPtrArray *pages)
+{
+  bool has_room = true;
+
+  for (unsigned int i = 0; i < pages->len; i++) {
+    struct sum_page *page = pages->pdata[i];
+
+    if (has_room)
+      sum_note_room (s, page, write_batch (s, &page, 1));
+    else
+      begin_writing (s, page);
+    has_room = !page->unstored;
+  }
 }
 
 void
 sum_write_dirty (struct dm_sum *s)
 {
-  GPtrArray *dirty = g_ptr_array_sized_new (s->num_dirty);
+  g_autoptr (GPtrArray) dirty = g_ptr_array_sized_new (s->num_dirty);
+  g_autoptr (GPtrArray) unstored = g_ptr_array_new ();
 
-  for (unsigned int i = 0; s->num_dirty > 0 && i < s->pages->len; i++)
-    if (((struct sum_page *)s->pages->pdata[i])->dirty)
-      g_ptr_array_add (dirty, s->pages->pdata[i]);
+  for (unsigned int i = 0; s->num_dirty + s->num_unstored > 0 && i < s->pages->len; i++) {
+    struct sum_page *page = s->pages->pdata[i];
+
+    if (page->dirty || page->unstored)
+      g_ptr_array_add (page->unstored ? unstored : dirty, page);
+  }
   g_ptr_array_sort (dirty, by_index);
-  for (size_t i = 0; i < dirty->len; i += BATCH)
-    write_batch (s, (struct sum_page **)dirty->pdata + i, MIN (BATCH, dirty->len - i));
-  g_ptr_array_unref (dirty);
+  sum_await_reservations (s);
+  write_unstored (s, unstored);
+  for (size_t i = 0; i < dirty->len; i += BATCH) {
+    struct sum_page **pages = (struct sum_page **)dirty->pdata + i;
+    const size_t n = MIN (BATCH, dirty->len - i);
+
+    for (size_t k = write_batch (s, pages, n) != 0 ? 0 : n; k < n; k++)
+      sum_note_room (s, pages[k], write_batch (s, &pages[k], 1));
+  }
 }
 
 void
@@ -411,8 +450,10 @@ sum_end_writing (struct dm_sum *s, bool durable)
 
     if (page->unsynced && !durable)
       sum_set_dirty (s, page);
+    else if (page->unsynced && !page->unstored)
+      page->is_new = false;
     page->unsynced = false;
-    if (s->pages->len > s->max_pages && !page->dirty && !page->reading) {
+    if (s->pages->len > s->max_pages && !page->dirty && !page->reading && !page->unstored) {
       sum_uncache (s, page);
       g_ptr_array_remove_index_fast (s->pages, i);
     }

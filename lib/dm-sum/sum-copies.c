@@ -27,6 +27,8 @@
 #define STEP 64
 /* The delay between tries of the last copies. */
 #define RETRY_NSEC NSEC_PER_SEC
+/* And between those of pages that have found no room. */
+#define UNSTORED_NSEC (5 * NSEC_PER_SEC)
 
 /*----------------------------------------------------------------------
  * Opening and closing
@@ -242,14 +244,16 @@ find_displaced (struct dm_sum *s)
  * New copies
  */
 
-/* Old pages do no harm, as the directory does not list them. */
-static void
-erase_header (struct dm_sum *s, unsigned int copy)
+/* Old pages do no harm, as the directory does not list them.  Without the magic, a file that has
+ * grown in an upgrade would be taken for somebody else's.
+ */
+void
+sum_erase_headers (struct dm_sum *s, unsigned long copies)
 {
   struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, 1);
 
-  memset (sum_transfer_page (t, 0), 0, SUM_PAGE);
-  sum_transfer_add (s, t, 1UL << copy, SUM_HEADER, 0, 1);
+  sum_encode_header (sum_transfer_page (t, 0), dm_log_uuid (s->log), &(struct sum_header){ 0 });
+  sum_transfer_add (s, t, copies, SUM_HEADER, 0, 1);
   sum_transfer_run (s, t);
 }
 
@@ -283,7 +287,11 @@ erase_journal (struct dm_sum *s, unsigned int copy)
 
   if (n == 0)
     return;
-  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE_ZEROES, 0, 0);
+  const bool keeps_room = s->copies[copy].region.bdev->may_fill;
+  struct sum_transfer *t =
+    keeps_room ? sum_transfer_new (DM_IO_WRITE, 0, n) : sum_transfer_new (DM_IO_WRITE_ZEROES, 0, 0);
+  if (keeps_room)
+    memset (sum_transfer_page (t, 0), 0, n * SUM_PAGE);
   sum_transfer_add (s, t, s->written & 1UL << copy, 0, 0, n);
   sum_transfer_run (s, t);
 }
@@ -296,8 +304,11 @@ begin_copy (struct dm_sum *s, unsigned int copy)
   if (!prepare (s, copy))
     return;
   s->written |= 1UL << copy;
-  erase_header (s, copy);
+  sum_erase_headers (s, 1UL << copy);
   erase_journal (s, copy);
+  if (s->written & 1UL << copy && !sum_reserve_least (s, copy))
+    sum_fail_copy (s, copy, g_strerror (ENOSPC));
+  sum_reserve_journal (s, s->written & 1UL << copy, s->current == 0);
   s->cursor = 0;
   if (s->current != 0)
     return;
@@ -338,7 +349,9 @@ fill_copy (struct dm_sum *s, unsigned int copy)
       break;
     const struct sum_page *page = sum_get_page (s, s->cursor);
     ok = page != NULL || sum_listed (s, s->cursor) != SUM_PAGE_STORED;
-    if (page != NULL) {
+    if (page != NULL && page->unstored) /* it gets that with the others */
+      s->cursor++;
+    else if (page != NULL) {
       sum_encode_page (s, page, sum_transfer_page (t, i));
       sum_transfer_add (s, t, s->written & 1UL << copy, sum_page_at (s->cursor++), i, 1);
     }
@@ -404,6 +417,10 @@ sum_tend (struct dm_sum *s)
 {
   sum_follow_log (s);
   flush_if_idle (s);
+  if (s->num_unstored > 0 && clock_now () >= s->unstored_retry_at) {
+    s->unstored_retry_at = clock_now () + UNSTORED_NSEC;
+    s->repairs = true;
+  }
   sync_if_needed (s);
   if ((s->written & ~s->current) != 0)
     return fill_copy (s, __builtin_ctzl (s->written & ~s->current));

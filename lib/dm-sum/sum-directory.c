@@ -160,6 +160,25 @@ sum_directory_snapshot (struct dm_sum *s)
 }
 
 void
+sum_directory_amend (struct dm_sum *s, GArray *snapshot, uint64_t page, enum sum_listing listing)
+{
+  const uint64_t per_record = SUM_GROUP / SUM_RECORDS;
+  const unsigned int record = page % SUM_GROUP / per_record;
+  const uint64_t seed = sum_seed (s->id, sum_directory_at (page / SUM_GROUP), record);
+  struct image *images = (void *)snapshot->data;
+  uint64_t words[SUM_WORDS];
+
+  for (struct image *image = images; image < images + snapshot->len; image++)
+    if (image->group == page / SUM_GROUP) {
+      unsigned char *data = image->data + record * SUM_RECORD;
+      const uint64_t sequence = sum_decode_record (data, seed, words);
+
+      sum_set_pair (words, page % per_record, listing);
+      sum_encode_record (data, seed, sequence, words);
+    }
+}
+
+void
 sum_directory_write (struct dm_sum *s, GArray *snapshot)
 {
   const struct image *images = (void *)snapshot->data;

@@ -260,6 +260,7 @@ struct sum_transfer {
   unsigned int flags;
   unsigned char *buffer;
   GArray *parts;
+  unsigned long *full;       /* see sum_transfer_excuse; or NULL */
   sem_t ended;               /* posted by each part */
   unsigned int unfinished;   /* posts that are still to come */
   struct sum_transfer *next; /* in given_up */
@@ -314,6 +315,12 @@ sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned long copies
     s->copies[i].users++;
     g_array_append_val (t->parts, part);
   }
+}
+
+void
+sum_transfer_excuse (struct sum_transfer *t, unsigned long *full)
+{
+  t->full = full;
 }
 
 /* Called by any thread.  The transfer may be gone when sem_post has returned. */
@@ -375,7 +382,11 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
     else if (!part->counted) {
       part->counted = true;
       end_request (&s->copies[part->copy], t->op, t->flags);
-      if (part->result.error != 0 && !given_up)
+      if (part->result.error == 0 || given_up)
+        continue;
+      if (t->full != NULL && bdev_lacks_room (part->result.error) && part->where.bdev->may_fill)
+        *t->full |= 1UL << part->copy;
+      else
         sum_fail_copy (s, part->copy, g_strerror (part->result.error));
     }
   }

@@ -203,21 +203,21 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   return true;
 }
 
-/* Checksums that are not sure do not stop a start. */
+/* Checksums that are not sure do not stop a start, nor does a full file system. */
 static bool
 upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header, bool lapsed,
          char **error)
 {
   s->upgraded = sum_upgrade (s, copies, header, lapsed ? DM_SUM_WEAK : DM_SUM_SURE, error);
-  if (!lapsed)
+  if (!lapsed && (s->upgraded || *error != NULL))
     return s->upgraded;
   weaken_all (s);
   if (!s->upgraded) {
     g_clear_pointer (error, g_free);
-    notice (
-      dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
-      "the checksums are not sure, and cannot be upgraded from format version 1: reads are not "
-      "verified until the checksums have been taken anew from the regions");
+    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+            "the checksums %s, and cannot be upgraded from format version 1: reads are not "
+            "verified until the checksums have been taken anew from the regions",
+            lapsed ? "are not sure" : "have no room");
     sum_drop_copies (s, s->written);
     sum_forget_pages (s);
   }
@@ -242,6 +242,7 @@ void
 sum_begin_run (struct dm_sum *s)
 {
   sum_follow_log (s);
+  sum_reserve_journal (s, sum_usable (s), true);
   const uint64_t lapses = s->lapses;
 
   if (sum_usable (s) != 0 && sum_sync_headers (s, true)) {

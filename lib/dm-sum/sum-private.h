@@ -8,6 +8,7 @@
  * sum-format.c     encodes and decodes
  * sum-io.c         reads and writes copies, and notes those that fail
  * sum-directory.c  which pages of the table are stored, and which are zero
+ * sum-room.c       room in a file system that is full
  * sum-cache.c      pages of the table in memory
  * sum-journal.c    changes that the tables of the copies may not have yet
  * sum-entries.c    gets and sets checksums
@@ -49,6 +50,8 @@ struct sum_page {
   bool used;         /* lately: it is not the next to be replaced */
   bool dirty;        /* it has to be written */
   bool unsynced;     /* it has been, but not durably: so it stays in memory */
+  bool is_new;       /* no sync has stored it yet */
+  bool unstored;     /* it is new, and has found no room: so it stays in memory */
   uint64_t sequence; /* the highest of its records on any copy */
   uint64_t values[SUM_PER_PAGE];
   uint8_t trust[SUM_PER_PAGE];
@@ -164,6 +167,13 @@ struct dm_sum {
    * value, its trust is the most that the stored checksum keeps.
    */
   GHashTable *pending;
+
+  /* See sum-room.c. */
+  GQueue reservations;
+  unsigned int num_unstored;
+  uint64_t unstored_from;     /* no block before it has been unstored since all had room */
+  bool has_dropped;           /* some such pages were forgotten */
+  uint64_t unstored_retry_at; /* clock_now */
 };
 
 static inline unsigned long
@@ -245,6 +255,8 @@ extern struct sum_transfer *sum_transfer_new (enum dm_io_op op, unsigned int fla
 extern unsigned char *sum_transfer_page (struct sum_transfer *t, size_t page);
 extern void sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned long copies,
                               uint64_t at, size_t from, size_t n);
+/* Copies whose file system is full do not fail, but are added to *FULL by sum_transfer_end. */
+extern void sum_transfer_excuse (struct sum_transfer *t, unsigned long *full);
 extern void sum_transfer_start (struct dm_sum *s, struct sum_transfer *t);
 extern void sum_transfer_end (struct dm_sum *s, struct sum_transfer *t);
 /* I/O: both. */
@@ -297,6 +309,33 @@ extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed);
 /* What has changed, to be written by the second function, which does I/O and frees it. */
 extern GArray *sum_directory_snapshot (struct dm_sum *s);
 extern void sum_directory_write (struct dm_sum *s, GArray *snapshot);
+/* Give a page another listing in that alone. */
+extern void sum_directory_amend (struct dm_sum *s, GArray *snapshot, uint64_t page,
+                                 enum sum_listing listing);
+
+/*----------------------------------------------------------------------
+ * sum-room.c
+ */
+
+/* I/O, with tending, for copies whose journal nobody writes.  The first two return false if there
+ * is no room: for the directory of so many BLOCKS; for that and one page of the journal.
+ * MAY_SHORTEN: the journal has no changes, and gets as many pages as there is room for.
+ */
+extern bool sum_reserve_directory (struct dm_sum *s, unsigned int copy, uint64_t blocks);
+extern bool sum_reserve_least (struct dm_sum *s, unsigned int copy);
+extern void sum_reserve_journal (struct dm_sum *s, unsigned long copies, bool may_shorten);
+/* I/O.  Reserve the pages that a write is going to need, if there is room. */
+extern void sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run);
+/* I/O.  Until that cannot overwrite a page any more that is STORED now. */
+extern void sum_await_reservations (struct dm_sum *s);
+/* PAGE was written, but the copies in FULL had no room: they fail, or it is unstored. */
+extern void sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full);
+/* Before a snapshot of the directory, with NULL; and with it, once the pages are written. */
+extern void sum_relist_unstored (struct dm_sum *s, GArray *snapshot);
+/* With tending, after a sync.  Forget unstored pages if they are too many; and have those taken
+ * anew when there is room.
+ */
+extern void sum_limit_unstored (struct dm_sum *s);
 
 /*----------------------------------------------------------------------
  * sum-cache.c.  A page that is returned stays until the lock is released.
@@ -424,6 +463,8 @@ extern bool sum_tend (struct dm_sum *s);
 extern bool sum_close_unused (struct dm_sum *s);
 /* Do what is needed so that a write can go on.  False if that is not possible now. */
 extern bool sum_make_ready (struct dm_sum *s);
+/* I/O.  These copies are not valid any more. */
+extern void sum_erase_headers (struct dm_sum *s, unsigned long copies);
 
 /*----------------------------------------------------------------------
  * sum-upgrade.c, sum-load.c.  With tending; I/O.  False with a message in *ERROR.
@@ -431,7 +472,7 @@ extern bool sum_make_ready (struct dm_sum *s);
 
 /* COPIES, which are open, are up to date and of version 1, with this HEADER: give them tables of
  * this version, with no more trust than LIMIT, for the next sync to make valid.  Then the second
- * function frees the old ones.
+ * function frees the old ones.  False without a message if they are lost for want of room.
  */
 extern bool sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header,
                          enum dm_sum_trust limit, char **error);

@@ -50,6 +50,7 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
   s->ticket = DM_SUM_NO_TICKET + 1;
   s->run = 1;
   s->exact = true;
+  s->unstored_from = UINT64_MAX;
   s->pages = g_ptr_array_new_with_free_func (g_free);
   s->table = g_hash_table_new (NULL, NULL);
   s->pending = g_hash_table_new_full (NULL, NULL, NULL, g_free);
@@ -215,6 +216,10 @@ grow_copies (struct dm_sum *s, uint64_t blocks)
     if (s->written & 1UL << i &&
         sum_open_copy (s, i, s->copies[i].base + sum_end_at (blocks), &errors[i]) < 0)
       failed |= 1UL << i;
+    else if (s->written & 1UL << i && !sum_reserve_directory (s, i, blocks)) {
+      errors[i] = g_strdup (g_strerror (ENOSPC));
+      failed |= 1UL << i;
+    }
   const bool ok = s->current == 0 || (sum_usable (s) & ~failed) != 0;
   FOR_EACH_COPY (i, failed) {
     if (ok)
@@ -345,6 +350,7 @@ dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
   *status = (struct dm_sum_status){ .on = s->on,
                                     .refusing = s->current != 0 && copies == 0 && s->headless == 0,
                                     .alone = s->alone,
+                                    .lack_room = s->num_unstored > 0,
                                     .copies = copies,
                                     .wanted = MAX (wanted, copies),
                                     .filled = s->filled };

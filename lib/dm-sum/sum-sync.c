@@ -43,9 +43,11 @@ write_tables (struct dm_sum *s)
   sum_end_pending (s);
   s->sequence = MAX (s->sequence + 1, s->run << SUM_RUN_SHIFT);
   s->repairs = g_hash_table_size (s->pending) > 0;
+  sum_relist_unstored (s, NULL);
   GArray *directory = sum_directory_snapshot (s);
 
   sum_write_dirty (s);
+  sum_relist_unstored (s, directory);
   sum_journal_write (s, s->current, false);
   sum_transfer_end (s, sum_start_flush (s, sum_usable (s)));
   sum_directory_write (s, directory);
@@ -152,7 +154,9 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
 
   choose_lead (s);
   write_tables (s);
-  header.filled = MIN (header.filled, s->filled);
+  if (s->num_unstored == 0)
+    sum_limit_unstored (s);
+  header.filled = MIN (MIN (header.filled, s->filled), s->unstored_from);
   if (new_token) {
     s->token_before = dm_log_sums (s->log);
     s->token = sum_random ();
@@ -170,6 +174,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   note_durable (s, changes);
   j->live = true;
   s->headless = 0;
+  sum_limit_unstored (s);
   tell_in_use (s);
   return true;
 }

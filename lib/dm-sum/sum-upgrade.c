@@ -4,7 +4,8 @@
  */
 
 /* Copies of version 1 get the tables of version 2 behind their own, which stay valid until a header
- * of version 2 replaces theirs.  So a crash loses nothing.
+ * of version 2 replaces theirs.  So a crash loses nothing.  But if the file system is full, the old
+ * tables are given up as they are read, and the new ones get their room (E10).
  *
  * Version 1 has records of 62 checksums behind its header, with the seed of the id plus their
  * number.  One that is all zero says that its blocks are zero, as far as they are filled in.  It
@@ -122,8 +123,54 @@ store_step (struct dm_sum *s, uint64_t first, uint64_t n, const struct step *ste
   }
 }
 
+struct upgrade {
+  const struct sum_header *old;
+  bool is_full; /* the old headers are erased */
+};
+
+static unsigned long
+find_full (struct dm_sum *s)
+{
+  unsigned long full = 0;
+
+  FOR_EACH_COPY (i, sum_usable (s))
+    full |= sum_reserve_least (s, i) ? 0 : 1UL << i;
+  return full;
+}
+
+/* Holes in an old table would say that those blocks are zero, so its header goes first. */
+static void
+give_up_old (struct dm_sum *s, struct upgrade *u, uint64_t blocks)
+{
+  sum_erase_headers (s, u->is_full ? 0 : sum_usable (s));
+  u->is_full = true;
+  FOR_EACH_COPY (i, sum_usable (s))
+    sum_io (s, i, DM_IO_DISCARD, old_page_at (&s->copies[i], 0), old_pages (blocks), NULL);
+  sum_transfer_end (s, sum_start_flush (s, sum_usable (s)));
+}
+
+/* Write what has been converted: so many BLOCKS. */
 static bool
-convert (struct dm_sum *s, const struct sum_header *old, enum dm_sum_trust trust)
+store (struct dm_sum *s, struct upgrade *u, uint64_t blocks)
+{
+  if (!u->is_full && find_full (s) == 0) {
+    if (!sum_sync_tables (s))
+      return false;
+    if (s->num_unstored == 0)
+      return true;
+  }
+  give_up_old (s, u, blocks);
+
+  const unsigned long full = find_full (s);
+  if (full == sum_usable (s))
+    return false;
+  FOR_EACH_COPY (i, full)
+    sum_fail_copy (s, i, g_strerror (ENOSPC));
+  return sum_sync_tables (s);
+}
+
+static bool
+convert (struct dm_sum *s, struct upgrade *u, enum dm_sum_trust trust)
 {
   struct step *step = g_new (struct step, 1);
   bool ok = true;
@@ -135,10 +182,10 @@ convert (struct dm_sum *s, const struct sum_header *old, enum dm_sum_trust trust
     if (n > 0)
       continue;
     n = MIN (STEP_BLOCKS, s->blocks - at);
-    ok = read_step (s, old, at, n, step);
+    ok = read_step (s, u->old, at, n, step);
     if (ok)
       store_step (s, at, n, step, trust);
-    ok = ok && (s->num_dirty < s->max_pages || sum_sync_tables (s));
+    ok = ok && (s->num_dirty < s->max_pages || store (s, u, at + n));
   }
   g_free (step);
   return ok;
@@ -148,6 +195,8 @@ bool
 sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header,
              enum dm_sum_trust limit, char **error)
 {
+  struct upgrade u = { .old = header };
+
   FOR_EACH_COPY (i, copies) {
     struct sum_copy *c = &s->copies[i];
     char *why = NULL;
@@ -161,15 +210,15 @@ sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *he
   }
   s->id = sum_random ();
   s->filled = MIN (header->filled, s->blocks);
-  if (s->current != 0 && convert (s, header, limit)) {
+  if (s->current != 0 && convert (s, &u, limit)) {
     sum_weaken_dirty (s);
-    if (sum_sync_tables (s))
+    if (store (s, &u, s->blocks))
       return true;
   }
-  *error =
-    g_strdup ("the checksums cannot be upgraded from format version 1 to 2, which needs room "
-              "for a second copy of them; they are as they were: see to the disk of the log, "
-              "or say integrity=off to give them up");
+  if (!u.is_full)
+    *error =
+      g_strdup ("the checksums cannot be upgraded from format version 1 to 2; they are as they "
+                "were: see to the disk of the log, or say integrity=off to give them up");
   return false;
 }
 

@@ -163,7 +163,7 @@ verify_pages (struct dm_sum *s, uint64_t first, uint64_t n)
       continue;
     struct sum_page *page = sum_store_page (s, first + i, true);
 
-    if (page != NULL && !page->dirty) {
+    if (page != NULL && !page->dirty && !page->unstored) {
       tell (s, wrong[i]);
       sum_set_dirty (s, page);
     }

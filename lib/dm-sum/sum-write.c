@@ -71,6 +71,7 @@ dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
 
   pthread_mutex_lock (&s->lock);
   sum_follow_log (s);
+  FOR_EACH_RUN (run, w) { sum_reserve_run (s, run); }
   if (s->num_dirty > s->max_pages || 8 * sum_journal_used (s, j->tail) > 7 * sum_journal_size (s))
     sum_make_ready (s);
   if (!is_ready (s)) {

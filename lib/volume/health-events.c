@@ -32,6 +32,7 @@ static const struct {
   [HEALTH_LEG_SLOW] = { NOTICE_LEG_SLOW, NO_EVENT, LIBRARY },
   [HEALTH_LEG_UNRELIABLE] = { NOTICE_LEG_UNRELIABLE, NO_EVENT, HERE },
   [HEALTH_NO_FLUSH] = { NOTICE_NO_FLUSH, NO_EVENT, HERE_UNLOGGED },
+  [HEALTH_SPACE_LOW] = { NOTICE_SPACE_LOW, NOTICE_SPACE_ENOUGH, HERE },
   [HEALTH_RECONCILING] = { NO_EVENT, NO_EVENT, LIBRARY },
   [HEALTH_REPLACING] = { NO_EVENT, NO_EVENT, LIBRARY },
   [HEALTH_REPLACE_STUCK] = { NOTICE_REPLACE_STUCK, NO_EVENT, HERE },
@@ -121,6 +122,22 @@ is_back (const struct dm_mirror_status *status, const struct health_problem *pro
   return false;
 }
 
+/* To be freed with g_free; NULL if its end is nothing to tell. */
+static char *
+describe_end (const struct dm_mirror_status *status, const struct health_problem *problem)
+{
+  if (problem->cause == HEALTH_SPACE_LOW && problem->leg < 0)
+    return g_strdup ("the checksums have room again");
+  if (problem->cause == HEALTH_SPACE_LOW)
+    return g_strdup_printf ("region %d (%s) is not short of space any more", problem->leg,
+                            problem->name);
+  if (!is_back (status, problem))
+    return NULL;
+  return g_strdup_printf ("%s %d (%s) can be reached again",
+                          problem->leg >= 0 ? "region" : "log copy",
+                          MAX (problem->leg, problem->copy), problem->name);
+}
+
 /* Returns true if there was any. */
 static bool
 report_ended (const struct health_events *h, const struct dm_mirror_status *status,
@@ -136,12 +153,9 @@ report_ended (const struct health_events *h, const struct dm_mirror_status *stat
     if (has_problem (now, problem))
       continue;
     any = true;
-    if (kind == NO_EVENT || !is_back (status, problem))
-      continue;
-    message =
-      g_strdup_printf ("%s %d (%s) can be reached again", problem->leg >= 0 ? "region" : "log copy",
-                       MAX (problem->leg, problem->copy), problem->name);
-    report (h, kind, problem, message);
+    message = kind != NO_EVENT ? describe_end (status, problem) : NULL;
+    if (message != NULL)
+      report (h, kind, problem, message);
   }
   return any;
 }

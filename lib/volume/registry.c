@@ -107,6 +107,10 @@ registry_end (struct registry *r, char *record, char **error)
                    "with more than %d legs the log has no room for settings, spares and "
                    "retired legs",
                    DM_LOG_RECORD_LEGS);
+  if (err == EDQUOT)
+    return refuse (error,
+                   "settings and spares cannot be recorded, as the file system of a copy of the "
+                   "log is full; free some space there");
   if (err == ENAMETOOLONG)
     return refuse (
       error,

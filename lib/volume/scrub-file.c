@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/small-file.h"
 #include "block-device/file/guard.h"
 #include "volume/scrub-file.h"
 #include "volume/sidecar.h"
@@ -110,6 +111,30 @@ is_foreign (const char *path)
   return stat (path, &st) == 0 && (!S_ISREG (st.st_mode) || st.st_size > SCRUB_RECORD_MAX);
 }
 
+static void
+reserve_file (void *path)
+{
+  const int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+  if (fd == -1)
+    return;
+  if (pwrite (fd, "\n", 1, 0) != 1)
+    unlink (path);
+  close (fd);
+}
+
+void
+scrub_files_reserve (const struct scrub_files *files)
+{
+  g_autoptr (GPtrArray) paths = find_paths (files->log);
+
+  for (guint i = 0; i < paths->len; i++) {
+    char *path = paths->pdata[i];
+
+    guard_use_path (path, &(struct guard_task){ reserve_file, path, .size = strlen (path) + 1 });
+  }
+}
+
 /* It may outlive its caller. */
 struct writing {
   char why[512];  /* it has failed; or empty */
@@ -119,13 +144,11 @@ struct writing {
 static void
 write_file (void *data)
 {
-  const int flags = G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE;
   struct writing *w = data;
   const char *path = w->strings, *text = path + strlen (path) + 1;
   g_autoptr (GError) error = NULL;
 
-  /* NOLINTNEXTLINE(*.EnumCastOutOfRange): these are flags */
-  if (!is_foreign (path) && !g_file_set_contents_full (path, text, -1, flags, 0600, &error))
+  if (!is_foreign (path) && !small_file_write (path, text, 0600, &error))
     g_strlcpy (w->why, error->message, sizeof w->why);
 }
 

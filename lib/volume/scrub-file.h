@@ -23,6 +23,9 @@ extern struct scrub_files *scrub_files_open (struct dm_log *log, const struct vo
                                              struct scrub_record *record);
 extern void scrub_files_free (struct scrub_files *files);
 
+/* Make those that are missing, with no record: so that one can be saved when there is no room
+ * (E10). */
+extern void scrub_files_reserve (const struct scrub_files *files);
 /* Save RECORD durably for the copies that the log has now, and remove the files of former ones. */
 extern void scrub_files_write (struct scrub_files *files, const struct scrub_record *record);
 

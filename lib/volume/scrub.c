@@ -399,6 +399,12 @@ scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct scheduler *sched
 }
 
 void
+scrub_reserve (struct scrub *s)
+{
+  scrub_files_reserve (s->files);
+}
+
+void
 scrub_continue (struct scrub *s)
 {
   pthread_mutex_lock (&s->lock);

@@ -24,6 +24,8 @@ extern struct scrub *scrub_new (struct dm_mirror *mirror, struct dm_log *log,
                                 struct scheduler *scheduler, const struct volume_owner *owner);
 /* After dm_mirror_start: continue a scrub that was running. */
 extern void scrub_continue (struct scrub *s);
+/* Make its files now, while there is room (E10). */
+extern void scrub_reserve (struct scrub *s);
 /* Before dm_mirror_free: stop the job, and save.  Only scrub_damage_changed may still be called. */
 extern void scrub_close (struct scrub *s);
 extern void scrub_free (struct scrub *s);

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/small-file.h"
 #include "volume/state-file.h"
 
 #define VOLUME "volume "
@@ -127,10 +128,8 @@ state_file_compose (struct dm_log *log, struct dm_log_progress progress)
 bool
 state_file_write (const char *path, const char *text, char **error)
 {
-  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): they are bits */
-  const GFileSetContentsFlags flags = G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE;
   g_autoptr (GError) why = NULL;
 
-  return g_file_set_contents_full (path, text, -1, flags, 0600, &why) ||
+  return small_file_write (path, text, 0600, &why) ||
          refuse (error, "state=%s: cannot be written: %s", path, why->message);
 }

@@ -90,6 +90,8 @@ volume_start_jobs (struct volume *v, char **error)
       &(struct backups_options){ v->mirror, v->log, v->registry, v->trackers, v->events });
   if (!v->params.readonly)
     claim_defend (v->claim, v->log, timeout, v->scheduler);
+  if (!v->params.readonly && v->log != NULL && volume_name (v) != NULL)
+    scrub_reserve (v->scrub);
   r = scheduler_start (v->scheduler);
   if (r == 0)
     r = dm_mirror_start (v->mirror);

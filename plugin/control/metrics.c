@@ -131,6 +131,10 @@ states (GString *text, const struct dm_mirror_status *status, char **labels)
   family (text, "leg_faults", "gauge", NULL, "Failures, and wrong or unreadable blocks, of a leg in 24 hours.");
   for (i = 0; i < status->num_legs; i++)
     g_string_append_printf (text, "dmio_leg_faults{%s} %" PRIu64 "\n", labels[i], status->legs[i].faults);
+  family (text, "leg_free_bytes", "gauge", "bytes", "What is free in the file system of a leg, if that is known.");
+  for (i = 0; i < status->num_legs; i++)
+    if (status->legs[i].space.size != 0)
+      g_string_append_printf (text, "dmio_leg_free_bytes{%s} %" PRIu64 "\n", labels[i], status->legs[i].space.free);
   family (text, "leg_out_of_sync_bytes", "gauge", "bytes", "What a leg lacks.");
   for (i = 0; i < status->num_legs; i++)
     g_string_append_printf (text, "dmio_leg_out_of_sync_bytes{%s} %" PRIu64 "\n", labels[i],

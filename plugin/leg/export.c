@@ -151,11 +151,18 @@ export_list_recent (struct export *e)
   return list;
 }
 
+/* It was served by a release without labels, and goes on like that while there is no room (E10). */
+static bool
+stays_unlabelled (const struct export *e)
+{
+  return e->label.id == 0 && label_file_lacks_room (e->file);
+}
+
 static bool
 relabel (struct export *e, const struct replica *label)
 {
   if (!label_file_set (e->file, label, 1))
-    return false;
+    return stays_unlabelled (e);
 
   g_autofree char *what = replica_describe (label->id != 0 ? label : &e->label);
   if (label->id != 0)
@@ -221,7 +228,7 @@ export_report (struct export *e, struct term_report *report)
   pthread_mutex_lock (&e->lock);
   fence_report (e->fence, report);
   report->replica = e->label;
-  report->mark = label_file_mark (e->file);
+  report->mark = stays_unlabelled (e) ? 0 : label_file_mark (e->file);
   report->cache = __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&e->lock);
 }

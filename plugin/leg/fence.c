@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The fence: see fence.h.  Its file has one line, NUMBER.OWNER.COUNT, and is replaced as a whole.
+/* The fence: see fence.h.  Its file has one line, NUMBER.OWNER.COUNT, and is written as a whole.
  *
  * Locks: fence->lock owns the fields below it.  Requests hold it for reading while they run, so a new term, which takes
  * it for writing, waits for their end (T2).  Writers come first, or an old server that keeps sending would keep the new
@@ -21,6 +21,7 @@
 
 #include <glib.h>
 
+#include "base/small-file.h"
 #include "leg/fence.h"
 #include "text/log.h"
 
@@ -38,8 +39,7 @@ record (struct fence *fence, const struct term *term)
   g_autofree char *text = term_format (term), *line = g_strconcat (text, "\n", NULL);
   g_autoptr (GError) error = NULL;
 
-  if (g_file_set_contents_full (fence->path, line, -1, G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
-                                0644, &error))
+  if (small_file_write (fence->path, line, 0644, &error))
     return true;
   report_error ("the term cannot be kept in %s: %s; make its directory writable, or name another file with terms=",
                 fence->path, error->message);

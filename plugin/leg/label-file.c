@@ -11,6 +11,7 @@
 
 #include <glib.h>
 
+#include "base/small-file.h"
 #include "leg/fence.h"
 #include "leg/label-file.h"
 #include "text/log.h"
@@ -22,11 +23,12 @@ struct label_file {
   char *path;
   char *identity; /* of what is served; NULL: it has none */
   uint64_t mark;
+  bool lacks_room; /* so it could not be made */
 };
 
 /* STAMP is valid only while no request can come. */
 static bool
-record (const struct label_file *file, const struct replica *label, uint64_t mark,
+record (struct label_file *file, const struct replica *label, uint64_t mark,
         const struct bdev_stamp *stamp)
 {
   g_autoptr (GKeyFile) keys = g_key_file_new ();
@@ -42,13 +44,13 @@ record (const struct label_file *file, const struct replica *label, uint64_t mar
     g_key_file_set_uint64 (keys, GROUP, "mtime", stamp->mtime);
   }
   g_autofree char *text = g_key_file_to_data (keys, NULL, NULL);
-  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): they are bits */
-  const GFileSetContentsFlags flags = G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE;
-  if (g_file_set_contents_full (file->path, text, -1, flags, 0644, &error))
-    return true;
-  report_error ("the label cannot be kept in %s: %s; make its directory writable", file->path,
-                error->message);
-  return false;
+  const bool ok = small_file_write (file->path, text, 0644, &error), was_told = file->lacks_room;
+
+  file->lacks_room = !ok && small_file_lacks_room (error);
+  if (!ok && !(file->lacks_room && was_told))
+    report_error ("the label cannot be kept in %s: %s; %s", file->path, error->message,
+                  file->lacks_room ? "free some space there" : "make its directory writable");
+  return ok;
 }
 
 bool
@@ -67,8 +69,13 @@ label_file_mark (const struct label_file *file)
 }
 
 bool
-label_file_seal (const struct label_file *file, const struct replica *label,
-                 struct block_device *bdev)
+label_file_lacks_room (const struct label_file *file)
+{
+  return file->lacks_room;
+}
+
+bool
+label_file_seal (struct label_file *file, const struct replica *label, struct block_device *bdev)
 {
   struct bdev_stamp stamp;
   const int r = label->id != 0 ? bdev_stamp (bdev, &stamp) : 0;
@@ -126,7 +133,7 @@ label_file_open (const char *terms, bool has_term, const char *served, struct bl
 {
   const size_t stem =
     strlen (terms) - (g_str_has_suffix (terms, FENCE_SUFFIX) ? strlen (FENCE_SUFFIX) : 0);
-  struct label_file *file = g_new (struct label_file, 1);
+  struct label_file *file = g_new0 (struct label_file, 1);
   g_autoptr (GKeyFile) keys = g_key_file_new ();
 
   file->path = g_strdup_printf ("%.*s" LABEL_FILE_SUFFIX, (int)stem, terms);

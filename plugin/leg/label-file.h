@@ -29,9 +29,11 @@ extern bool label_file_set (struct label_file *file, const struct replica *label
 
 /* See bdev_mark. */
 extern uint64_t label_file_mark (const struct label_file *file);
+/* True if it could not be written last time, as its file system is full. */
+extern bool label_file_lacks_room (const struct label_file *file);
 
 /* After the last request: record how BDEV is left. */
-extern bool label_file_seal (const struct label_file *file, const struct replica *label,
+extern bool label_file_seal (struct label_file *file, const struct replica *label,
                              struct block_device *bdev);
 
 #endif /* DMIO_LABEL_FILE_H */

@@ -285,6 +285,8 @@ leg_export_description (void *handle)
   export_report (client->export, &report);
   if (!client->knows_labels)
     report.replica.id = report.mark = 0;
+  else if (!client->has_term)
+    report.space = bdev_space (client->bdev);
   text = term_describe (&report);
   return nbdkit_strdup_intern (text);
 }

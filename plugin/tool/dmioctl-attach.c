@@ -141,6 +141,8 @@ open_messages (const struct mirror *mirror)
 
   if (g_mkdir_with_parents (directory, 0755) == 0)
     fd = open (mirror->messages, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (fd == -1 && (errno == ENOSPC || errno == EDQUOT))
+    fd = open ("/dev/null", O_RDWR | O_CLOEXEC);
   if (fd == -1)
     die ("%s: %m", mirror->messages);
   return fd;

@@ -241,11 +241,11 @@ open_messages (const struct mirror *mirror)
       rename (mirror->messages, old) == -1)
     note ("%s: %m", old);
   fd = open (mirror->messages, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd == -1)
+  if (fd == -1 && errno != ENOSPC && errno != EDQUOT)
     die ("%s: %m", mirror->messages);
-  if (dprintf (fd, "dmioctl: start at %s\n", time) < 0)
+  if (fd == -1 || dprintf (fd, "dmioctl: start at %s\n", time) < 0)
     note ("%s: %m; what the server says is lost", mirror->messages);
-  return fd;
+  return fd != -1 ? fd : open ("/dev/null", O_WRONLY | O_CLOEXEC);
 }
 
 static char *

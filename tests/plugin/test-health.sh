@@ -35,6 +35,7 @@ leg-hanging           warning   no   leg-hanging
 leg-slow              warning   no   leg-slow
 leg-unreliable        warning   no   leg-unreliable
 no-flush              warning   no   no-flush
+space-low             warning   no   space-low
 reconciling           warning   yes  health-changed
 replacing             ok        yes  health-changed
 replace-stuck         warning   yes  replace-stuck
@@ -272,6 +273,14 @@ new_mirror a.img "${remote_uri[c]}"
 shows no-flush
 restart
 shows no-flush
+stop_server
+end_remote c
+
+# The only leg has no room.
+start_remote c nbdkit --filter=error file "$tmp/c.img" error-pwrite=ENOSPC error-pwrite-rate=100%
+new_mirror "${remote_uri[c]}" log=c.img.log
+client "write 0 4096 1 ENOSPC"
+shows space-low
 stop_server
 end_remote c
 

@@ -157,6 +157,7 @@ set_up (struct file_bdev *f, const char *path, enum kind kind,
   f->common.in_use = kind != MEMORY_DEVICE && f->file == NULL &&
     file_is_written (f->fd);
   f->common.fua_by_flush = true;
+  f->common.may_fill = kind == REGULAR_FILE;
   if (!read_only && kind != MEMORY_DEVICE)
     f->common.can_punch = NOT_TRIED;
   if (f->file != NULL)

@@ -31,6 +31,7 @@ enum operation {
   LOOK,
   PLACE,
   PROBE,
+  SPACE,
   TOUCHED,
   /* These may wait for any medium. */
   CLOSE,
@@ -55,6 +56,7 @@ struct arguments {
   int max;
   struct bdev_stamp stamp;
   struct bdev_look look;
+  struct bdev_space space;
   void (*use) (void *data), (*undo) (void *data);
   void *output; /* extents, a message or the data of use; to be freed with free */
 };
@@ -127,6 +129,9 @@ perform (const struct guard *g, struct arguments *a)
     break;
   case PROBE:
     probe (g);
+    break;
+  case SPACE:
+    a->space = ops->space (bdev);
     break;
   case TASK:
     a->use (a->output);
@@ -360,6 +365,15 @@ guarded_glance (struct block_device *bdev, struct bdev_stamp *stamp)
   *stamp = a.stamp;
 }
 
+static struct bdev_space
+guarded_space (struct block_device *bdev)
+{
+  struct arguments a = { .operation = SPACE };
+
+  call (bdev, &a);
+  return a.space;
+}
+
 static int
 guarded_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 {
@@ -450,6 +464,7 @@ replace_operations (struct bdev_ops *ops)
   REPLACE (release);
   REPLACE (reopen);
   REPLACE (revive);
+  REPLACE (space);
   REPLACE (stamp);
   REPLACE (touch);
   REPLACE (touched);

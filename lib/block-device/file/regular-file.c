@@ -26,6 +26,8 @@
 #include "base/clock.h"
 #include "block-device/file/file-bdev.h"
 
+#define ZFS_SUPER_MAGIC 0x2fc12fc1
+
 static uint64_t
 count_bytes (const struct iovec *iov, int iovcnt)
 {
@@ -264,11 +266,31 @@ file_is_thick (struct block_device *bdev)
   return fstat (((struct file_bdev *) bdev)->fd, &st) == 0 && st.st_blocks * 512 >= st.st_size;
 }
 
+/* Where nothing is overwritten in place, each write needs room. */
+static struct bdev_space
+file_space (struct block_device *bdev)
+{
+  const struct file_bdev *f = (struct file_bdev *) bdev;
+  struct statfs fs;
+  struct statx stx;
+
+  if (statx (f->fd, "", AT_EMPTY_PATH, STATX_TYPE | STATX_BLOCKS, &stx) == -1 || !S_ISREG (stx.stx_mode) ||
+      fstatfs (f->fd, &fs) == -1)
+    return (struct bdev_space) { 0 };
+
+  const bool copies = (unsigned long) fs.f_type == BTRFS_SUPER_MAGIC || (unsigned long) fs.f_type == ZFS_SUPER_MAGIC;
+  return (struct bdev_space) {
+    .size = (fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize,
+    .free = fs.f_bavail * fs.f_frsize,
+    .wanted = bdev_size (bdev) - (copies ? 0 : MIN (stx.stx_blocks * 512, bdev_size (bdev))),
+  };
+}
+
 #define FILE_OPS                                                        \
   .readv = file_readv, .writev = file_writev, .flush = file_flush,      \
   .try_punch = file_try_punch, .punch = file_punch, .zero = file_zero,  \
   .uncache = fd_uncache, .cache_id = fd_cache_id,                       \
-  .is_thick = file_is_thick,                                            \
+  .is_thick = file_is_thick, .space = file_space,                       \
   .locked_out = file_locked_out,                                        \
   .grown = file_grown, .release = file_release, .reopen = file_reopen,  \
   .revive = file_revive, .stamp = file_stamp, .glance = file_glance,    \

@@ -507,7 +507,7 @@ nbdev_cache_id (struct block_device *bdev)
 }
 
 static const struct bdev_ops ops = {
-  .cache_id = nbdev_cache_id, .set_mark = nbdev_set_mark,
+  .cache_id = nbdev_cache_id, .set_mark = nbdev_set_mark, .space = nbdev_space,
   .start = nbdev_start,
   .attend = nbdev_attend,
   .activate = nbdev_activate,
@@ -558,6 +558,7 @@ init_common (struct nbdev *nbd, const char *name, unsigned int flags)
     nbd->common.leg_server = &export->report;
   else
     nbd->common.late = nbd->timeout * NSEC_PER_SEC;
+  nbd->common.may_fill = true;
   nbd->common.zeroes_may_fill = !export->is_leg_server;
   nbd->common.block_size = export->block_size;
   nbd->common.rotational = export->rotational;

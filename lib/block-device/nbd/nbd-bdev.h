@@ -343,6 +343,9 @@ extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, str
                           char **error);
 /* True if the device was claimed, and its server says that it obeys another now; that has then been told (T3). */
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
+/* See bdev_space. */
+extern struct bdev_space nbdev_space (struct block_device *bdev);
+
 /* See bdev_set_mark.  Takes the lock. */
 extern int nbdev_set_mark (struct block_device *bdev, struct replica_mark mark);
 

@@ -176,6 +176,16 @@ nbdev_ask (struct nbdev *nbd, struct nbdev_export *export)
   return ask_until (nbd, UINT64_MAX, export);
 }
 
+struct bdev_space
+nbdev_space (struct block_device *bdev)
+{
+  struct nbdev_export export;
+
+  if (bdev->leg_server == NULL || !nbdev_ask ((struct nbdev *) bdev, &export) || !export.is_leg_server)
+    return (struct bdev_space) { 0 };
+  return export.report.space;
+}
+
 void
 nbdev_await_free (struct nbdev *nbd, uint64_t since)
 {

@@ -1,0 +1,74 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <glib.h>
+
+#include "dm-io/reserve.h"
+
+#define PAGE_SECTORS ((sector_t)DM_IO_PAGE_SIZE / DM_IO_SECTOR_SIZE)
+#define MOST_SECTORS (256 * PAGE_SECTORS)
+
+/* Returns 0 or an errno, positive.  It is read, since some servers call data a hole. */
+static int
+rewrite (const struct io_region *where, void *buffer)
+{
+  struct dm_io_result result = { 0 };
+  struct dm_io_request request = {
+    .op = DM_IO_READ,
+    .mem = { .type = DM_IO_VM, .length = where->count * DM_IO_SECTOR_SIZE, .ptr.vm = buffer },
+    .results = &result,
+  };
+
+  if (dm_io (&request, 1, where, NULL) != 0)
+    return EIO;
+  request.op = DM_IO_WRITE;
+  return dm_io (&request, 1, where, NULL) == 0 ? 0 : result.error != 0 ? result.error : EIO;
+}
+
+/* The sectors of WHERE, in whole pages, that are like its first: *IS_HOLE, or not. */
+static sector_t
+count_alike (const struct io_region *where, bool *is_hole)
+{
+  struct bdev_extent extent;
+
+  if (bdev_extents (where->bdev, where->sector * DM_IO_SECTOR_SIZE,
+                    where->count * DM_IO_SECTOR_SIZE, &extent, 1) < 1) {
+    *is_hole = false;
+    return where->count;
+  }
+  *is_hole = extent.hole || extent.length < DM_IO_PAGE_SIZE;
+  return MIN (MAX (extent.length / DM_IO_PAGE_SIZE, 1) * PAGE_SECTORS, where->count);
+}
+
+sector_t
+region_reserve (const struct io_region *region)
+{
+  g_autofree void *buffer = NULL;
+  sector_t most = MOST_SECTORS;
+
+  for (sector_t done = 0; region->bdev->may_fill && done < region->count;) {
+    struct io_region where = { region->bdev, region->sector + done, region->count - done };
+    bool is_hole;
+
+    where.count = count_alike (&where, &is_hole);
+    if (is_hole) {
+      where.count = MIN (where.count, most);
+      buffer = buffer != NULL ? buffer : g_malloc (MIN (region->count, most) * DM_IO_SECTOR_SIZE);
+    }
+
+    const int error = is_hole ? rewrite (&where, buffer) : 0;
+    if (error == 0)
+      done += where.count;
+    else if (!bdev_lacks_room (error))
+      break;
+    else if (where.count > PAGE_SECTORS)
+      most = PAGE_SECTORS;
+    else
+      return done;
+  }
+  return region->count;
+}

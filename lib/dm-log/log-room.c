@@ -1,0 +1,117 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* E10: a copy in a sparse file gets the room for its next changes ahead of them, so that commits go
+ * on when its file system is full.  Bitmaps and superblocks are overwritten in place.  What is new
+ * is a description, the slot of a leg, the place of a copy, and the exact record.
+ */
+
+#include <config.h>
+
+#include "dm-io/reserve.h"
+#include "dm-log/log-private.h"
+
+/* So many slots and places beyond those in use.  Two slots have the descriptions of the record and
+ * of its successor.
+ */
+#define SPARE 4
+/* The next leg has room for its bitmap, too, if that has at most so many blocks. */
+#define SMALL_MAP 32
+
+static bool
+reserve (const struct log_copy *copy, unsigned int first, unsigned int end)
+{
+  const struct io_region where = { copy->region.bdev,
+                                   copy->region.sector + (sector_t)first * LOG_BLOCK_SECTORS,
+                                   (sector_t)(end - first) * LOG_BLOCK_SECTORS };
+
+  return (sector_t)end * LOG_BLOCK_SECTORS > copy->region.count ||
+         region_reserve (&where) == where.count;
+}
+
+static bool
+reserve_description (const struct log_copy *copy, unsigned int slot)
+{
+  return reserve (copy, log_leg_at (&copy->layout, slot), log_leg_at (&copy->layout, slot) + 1);
+}
+
+/* The bitmaps and descriptions of so many slots. */
+static bool
+reserve_slots (const struct log_copy *copy, unsigned int slots)
+{
+  bool ok = true;
+
+  for (unsigned int i = 0, first, end;
+       ok && log_used_part (&copy->layout, MIN (slots, LOG_MAX_LEGS), i, &first, &end); i++)
+    ok = reserve (copy, first, end);
+  return ok;
+}
+
+/* What is needed most comes first. */
+static void
+reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int places)
+{
+  const struct log_geometry *g = &copy->layout;
+  bool ok = true;
+
+  for (unsigned int i = slots; ok && i < MIN (slots + SPARE, LOG_MAX_LEGS); i++)
+    ok = reserve_description (copy, i);
+  ok = ok && reserve_slots (copy, slots + (g->map_blocks <= SMALL_MAP)) &&
+       reserve (copy, log_where_at (g, 0), log_where_at (g, MIN (places + SPARE, LOG_MAX_COPIES)));
+  for (unsigned int i = 0; ok && i < log_least_blocks (g->volume, g->chunk); i++) {
+    const unsigned int at =
+      log_block_at (g, (struct log_place){ LOG_OUT_OF_SYNC, LOG_MAX_LEGS - 1, i });
+
+    ok = reserve (copy, at, at + 1);
+  }
+}
+
+void
+log_reserve (struct dm_log *log, unsigned long copies)
+{
+  const unsigned int slots = log->num_legs, places = MAX (log->num_copies, log_fresh_number (log));
+
+  pthread_mutex_unlock (&log->lock);
+  for (; copies != 0; copies &= copies - 1)
+    reserve_ahead (&log->copies[__builtin_ctzl (copies)], slots, places);
+  pthread_mutex_lock (&log->lock);
+}
+
+unsigned long
+log_room_for (struct dm_log *log, unsigned int described, unsigned int slots)
+{
+  unsigned long copies = log->current;
+
+  pthread_mutex_unlock (&log->lock);
+  for (unsigned long left = copies; left != 0; left &= left - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+
+    if (!reserve_description (copy, described) || (slots > 0 && !reserve_slots (copy, slots)))
+      copies &= ~(left & -left);
+  }
+  pthread_mutex_lock (&log->lock);
+  return copies;
+}
+
+void
+log_defer_descriptions (struct dm_log *log)
+{
+  bool any = false;
+
+  for (unsigned int i = 0; i <= LOG_RECORD; i++) {
+    struct log_leg *leg = &log->legs[i];
+
+    if (!leg->is_renamed)
+      continue;
+    leg->is_renamed = log_room_for (log, leg->info.described, 0) != log->current;
+    if (leg->is_renamed) {
+      leg->info.described = log->super.legs[i].described;
+      leg->info.revision = log->super.legs[i].revision;
+      any = true;
+    }
+  }
+  if (any)
+    g_message ("the file system of the log is full: new descriptions are left to the next start");
+}

@@ -1,0 +1,269 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* E10: the checksums go on while the file system of their copies is full.
+ *
+ * The journal and the directory get their room when a copy is made, or at a start.  A page of the
+ * table gets it just before the first write of data to its blocks: so a thin volume has a thin
+ * table, and its data cannot take the room of its checksums.
+ *
+ * A page that finds no room all the same is *unstored*.  It stays in memory, and the directory on
+ * the copies claims no more of it than it can without the page.  If the server ends meanwhile, the
+ * next one takes those checksums from the legs.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/notice.h"
+#include "dm-io/reserve.h"
+#include "dm-sum/sum-private.h"
+
+/* At most this part of the cache is kept for unstored pages. */
+#define UNSTORED_PART 4
+/* So many pages are reserved by one request. */
+#define BATCH 16
+/* The journal keeps so many for the next start. */
+#define KEPT_PAGES 4
+
+/* As for the data: the full copies fail only if enough others have room. */
+static bool
+are_enough (struct dm_sum *s, unsigned long copies)
+{
+  const unsigned long usable = sum_usable (s);
+
+  return (usable & ~copies) == 0 ||
+         (unsigned int)__builtin_popcountl (copies & usable) >= dm_log_quorum (s->log);
+}
+
+static unsigned long
+find_sparse (const struct dm_sum *s)
+{
+  unsigned long copies = 0;
+
+  FOR_EACH_COPY (i, sum_usable (s))
+    copies |= s->copies[i].region.bdev->may_fill ? 1UL << i : 0;
+  return copies;
+}
+
+/*----------------------------------------------------------------------
+ * The journal and the directory
+ */
+
+/* How many of N pages have room. */
+static uint64_t
+reserve (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n)
+{
+  struct sum_copy *c = &s->copies[copy];
+  const struct io_region where = sum_locate (c, at, n);
+
+  if (!where.bdev->may_fill)
+    return n;
+  c->users++;
+  pthread_mutex_unlock (&s->lock);
+  n = region_reserve (&where) / SUM_PAGE_SECTORS;
+  pthread_mutex_lock (&s->lock);
+  c->users--;
+  c->unflushed = true;
+  return n;
+}
+
+bool
+sum_reserve_directory (struct dm_sum *s, unsigned int copy, uint64_t blocks)
+{
+  for (uint64_t group = 0; group < sum_groups (blocks); group++)
+    if (reserve (s, copy, sum_directory_at (group), 1) == 0)
+      return false;
+  return true;
+}
+
+bool
+sum_reserve_least (struct dm_sum *s, unsigned int copy)
+{
+  return sum_reserve_directory (s, copy, s->blocks) && reserve (s, copy, 0, 1) == 1;
+}
+
+/* The copies may share a file system, so they take turns. */
+void
+sum_reserve_journal (struct dm_sum *s, unsigned long copies, bool may_shorten)
+{
+  const unsigned long all = copies;
+  uint64_t shortest = s->journal.pages;
+
+  for (uint64_t at = 0, n = 1; at < s->journal.pages;
+       at += n, n = MIN (3 * at, s->journal.pages - at))
+    FOR_EACH_COPY (i, copies) {
+      const uint64_t got = s->written & 1UL << i ? reserve (s, i, at, n) : n;
+
+      if (got < n)
+        copies &= ~(1UL << i);
+      if (got < n && at + got > 0)
+        shortest = MIN (shortest, at + got);
+    }
+  if (!may_shorten || copies == all || (copies != 0 && are_enough (s, copies)) ||
+      shortest == s->journal.pages)
+    return;
+  s->journal.pages = shortest;
+  g_message ("the file system of the checksums is full: their journal has only %" PRIu64
+             " KiB until the next start, which slows writes down",
+             shortest * SUM_PAGE / 1024);
+}
+
+void
+dm_sum_give_back (struct dm_sum *s)
+{
+  sum_lock_both (s);
+  const uint64_t kept = MAX (sum_journal_used (s, 0) / SUM_RECORDS + 1, KEPT_PAGES);
+
+  FOR_EACH_COPY (i, kept < s->journal.pages ? find_sparse (s) : 0)
+    if (sum_usable (s) & 1UL << i && !s->copies[i].region.bdev->zeroes_may_fill)
+      sum_io (s, i, DM_IO_DISCARD, kept, s->journal.pages - kept, NULL);
+  sum_unlock_both (s);
+}
+
+/*----------------------------------------------------------------------
+ * Pages of the table
+ */
+
+/* Zeroes that are being written to pages which were not stored. */
+struct reservation {
+  GList link;
+  uint64_t first, n;
+};
+
+static void
+reserve_pages (struct dm_sum *s, unsigned long copies, uint64_t first, uint64_t n)
+{
+  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
+  struct reservation r = { { .data = &r }, first, n };
+  unsigned long full = 0;
+
+  memset (sum_transfer_page (t, 0), 0, n * SUM_PAGE);
+  sum_transfer_excuse (t, &full);
+  sum_transfer_add (s, t, copies, sum_page_at (first), 0, n);
+  g_queue_push_tail_link (&s->reservations, &r.link);
+  sum_transfer_run (s, t);
+  g_queue_unlink (&s->reservations, &r.link);
+  pthread_cond_broadcast (&s->idle);
+}
+
+void
+sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run)
+{
+  const uint64_t end = run->values != NULL && run->n > 0 ? sum_pages (run->first + run->n) : 0;
+
+  for (uint64_t at = run->first / SUM_PER_PAGE, n; at < end; at += MAX (n, 1)) {
+    const uint64_t most = MIN (MIN (end - at, BATCH), SUM_GROUP - at % SUM_GROUP);
+
+    n = sum_count_listed (s, at, most, ~(1U << SUM_PAGE_STORED));
+    if (n > 0 && find_sparse (s) != 0)
+      reserve_pages (s, find_sparse (s), at, n);
+  }
+}
+
+void
+sum_await_reservations (struct dm_sum *s)
+{
+  for (const GList *l = s->reservations.head; l != NULL;) {
+    const struct reservation *r = l->data;
+
+    if (sum_count_listed (s, r->first, r->n, ~(1U << SUM_PAGE_STORED)) == r->n)
+      l = l->next;
+    else {
+      pthread_cond_wait (&s->idle, &s->lock);
+      l = s->reservations.head;
+    }
+  }
+}
+
+static enum sum_listing
+listing_without (const struct sum_page *page)
+{
+  const uint64_t zero = dm_sum_of (NULL, 0);
+  enum sum_listing listing = SUM_PAGE_ZERO;
+
+  for (size_t i = 0; i < SUM_PER_PAGE; i++)
+    if (page->values[i] != zero || page->trust[i] < DM_SUM_EARLIER)
+      return SUM_PAGE_UNKNOWN;
+    else if (page->trust[i] == DM_SUM_EARLIER)
+      listing = SUM_PAGE_ZERO_EARLIER;
+  return listing;
+}
+
+static void
+set_unstored (struct dm_sum *s, struct sum_page *page, bool unstored)
+{
+  s->num_unstored += (int)unstored - (int)page->unstored;
+  page->unstored = unstored;
+}
+
+/* The page may be of a write that is refused, and then is not needed.  So it is tried twice. */
+void
+sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full)
+{
+  const bool is_needed = page->unstored && listing_without (page) == SUM_PAGE_UNKNOWN;
+  const bool unstored =
+    page->is_new && full & sum_usable (s) && !(is_needed && are_enough (s, ~full));
+
+  set_unstored (s, page, unstored);
+  FOR_EACH_COPY (i, unstored ? 0 : full & s->written)
+    sum_fail_copy (s, i, g_strerror (ENOSPC));
+}
+
+void
+sum_relist_unstored (struct dm_sum *s, GArray *snapshot)
+{
+  for (unsigned int i = 0; s->num_unstored > 0 && i < s->pages->len; i++) {
+    const struct sum_page *page = s->pages->pdata[i];
+
+    if (page->unstored && snapshot == NULL)
+      s->group_changed[page->index / SUM_GROUP] = true;
+    else if (page->unstored) {
+      const enum sum_listing listing = listing_without (page);
+
+      sum_directory_amend (s, snapshot, page->index, listing);
+      if (listing == SUM_PAGE_UNKNOWN)
+        s->unstored_from = MIN (s->unstored_from, page->index * SUM_PER_PAGE);
+    }
+  }
+}
+
+static void
+note_dropped (struct dm_sum *s)
+{
+  if (!s->has_dropped)
+    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+            "the file system of the checksums is full, and too many wait in memory: reads of "
+            "some blocks are not verified until there is room, and they have been taken anew");
+  s->has_dropped = true;
+}
+
+void
+sum_limit_unstored (struct dm_sum *s)
+{
+  if (s->num_unstored == 0) {
+    s->filled = MIN (s->filled, s->has_dropped ? s->unstored_from : UINT64_MAX);
+    s->unstored_from = UINT64_MAX;
+    s->has_dropped = false;
+  }
+  for (unsigned int i = 0; s->num_unstored > 0 && i < s->pages->len; i++) {
+    struct sum_page *page = s->pages->pdata[i];
+
+    if (!page->unstored || page->dirty)
+      continue;
+
+    const enum sum_listing listing = listing_without (page);
+    if (listing == SUM_PAGE_UNKNOWN && s->num_unstored <= s->max_pages / UNSTORED_PART + 1)
+      continue;
+    if (listing == SUM_PAGE_UNKNOWN)
+      note_dropped (s);
+    sum_list (s, page->index, listing);
+    set_unstored (s, page, false);
+    sum_uncache (s, page);
+    s->held = 0;
+  }
+}
