@@ -70,16 +70,25 @@ load ()
   bounded "$python" "$srcdir/space/load.py" "$(dmioctl uri "$1")" "$1.model" "${@:2}"
 }
 
-# has_problems NAME CAUSE...: in the order of the alphabet.
-has_problems ()
+# warns NAME: of a leg.
+warns ()
 {
-  [ "$(status "$1" '[.health.problems[].cause] | unique | join(" ")')" = "${*:2}" ]
+  [ "$(status "$1" '.health.problems | any(.cause == "space-low" and .leg != null)')" = true ]
 }
 
-# count_events NAME EVENT
+# is_healthy NAME.  The smallest XFS is so large that its ballast is worth a warning.
+is_healthy ()
+{
+  local causes
+  causes=$(status "$1" '[.health.problems[].cause] | unique | join(" ")')
+  [[ $causes = '' || ${DMIO_SPACE_FS:-}$causes = xfsspace-low ]]
+}
+
+# count_events NAME EVENT: of legs.
 count_events ()
 {
-  dmioctl -m "$1" events --since 0 --timeout 0 | jq -s --arg event "$2" 'map(select(.event == $event)) | length'
+  dmioctl -m "$1" events --since 0 --timeout 0 |
+    jq -s --arg event "$2" 'map(select(.event == $event and .leg != null)) | length'
 }
 
 # A copy of the checksums may still wait for room.

@@ -21,7 +21,7 @@ on one
 dmioctl create quiet --size 4M "$(at n)" "$(at s)" "$(at w),witness"
 dmioctl create greedy --size 64M "$(at n)" "$(at s)" "$(at w)"
 ask quiet "write 0 4194304 1" flush
-has_problems greedy
+is_healthy greedy
 
 # A witness needs no room.
 brim w
@@ -31,7 +31,7 @@ ask quiet "write 0 4096 1" flush
 has quiet 2 3
 
 # One machine is full, and is left out.  Then the others are, and stay.
-wait_for has_problems greedy space-low
+wait_for warns greedy
 load greedy fill mixed=40
 [ "$(status greedy '.legs | map(.state == "in sync") | join(" ")')" = "true true false" ]
 brim n s w
@@ -61,7 +61,7 @@ load greedy check rewrite
 load greedy trim=0
 relieve w
 is_whole greedy
-wait_for has_problems greedy
+wait_for is_healthy greedy
 
 # Rot is neither spread nor blessed by a write that is refused.
 ask greedy "write 0 8192 1" flush
