@@ -411,6 +411,52 @@ kill_costs_no_marks (void)
 }
 
 /*----------------------------------------------------------------------
+ * Full file systems (E10)
+ */
+
+static void
+fill_all (void)
+{
+  FOR_EACH_MEMBER (m)
+    fault_fill (m, sim_now + 500 * SECOND);
+}
+
+/* The write has room for some of its blocks on one leg, and for none on the others. */
+static void
+run_out_of_room (enum setup setup, unsigned int legs)
+{
+  begin (setup, legs, 0);
+  order ((struct client_order){ 8, 16, .trims = true, .flushes = true });
+  fill_all ();
+  MEMBER (0)->drive->free = 3;
+  if (order ((struct client_order){ 4, .count = 16 }))
+    sim_fail ("a write succeeds without room");
+  read_all ();
+  write_and_flush (OLD);
+  sim_sleep (10 * SECOND);
+  if (!status_is_whole ())
+    sim_fail ("lost copy: a full file system has cost a leg (E10)");
+  fill_all ();
+  server_kill (server);
+  start ();
+  read_all ();
+  order ((struct client_order){ 0, 8, .trims = true, .flushes = true });
+  history_finish ();
+}
+
+static void
+full_files_keep_their_data (void)
+{
+  run_out_of_room (SETUP_FILES, 2);
+}
+
+static void
+full_machines_keep_their_data (void)
+{
+  run_out_of_room (SETUP_MACHINES, 3);
+}
+
+/*----------------------------------------------------------------------
  * Members that return
  */
 
@@ -510,6 +556,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (file_gives_room_back),
   CASE (machine_gives_room_back),
   CASE (kill_costs_no_marks),
+  CASE (full_files_keep_their_data),
+  CASE (full_machines_keep_their_data),
   CASE (machine_returns_after_failed_flush),
   CASE (disk_returns_under_its_link),
   CASE (disk_returns_under_a_new_name),

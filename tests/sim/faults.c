@@ -269,7 +269,6 @@ make_room (struct member *m)
     return;
   sim_trace ("%s has room again", m->drive->path);
   m->drive->free = SIM_ROOMY;
-  status_doubt (m, sim_now);
 }
 
 /* A neighbour takes all that is free. */
@@ -278,8 +277,8 @@ fault_fill (struct member *m, uint64_t until)
 {
   sim_trace ("%s is full", m->drive->path);
   m->drive->free = 0;
-  m->was_full = m->has_had_errors = m->may_be_rewritten = true;
-  status_doubt (m, until);
+  m->was_full = true;
+  m->full_until = MAX (m->full_until, until);
   undo_at (until, make_room, m);
 }
 

@@ -67,7 +67,8 @@ start (void)
   machine_boot (world.host);
   how.takeover = world.setup == SETUP_MACHINES && (world.is_ending || chance (85));
   how.degraded = !world.is_named && is_any_absent () && (world.is_ending || chance (70));
-  if (!world.is_named && is_any_absent ()) /* degraded=yes uses only what is named (M2) */
+  if (!world.is_named &&
+      (is_any_absent () || !server_line_has_log ())) /* degraded=yes uses only what is named (M2) */
     server_update_line ();
   if (world.setup != SETUP_MACHINES && !world.is_ending && status_is_whole () && !is_any_absent ())
     vary (&how);
@@ -327,6 +328,7 @@ history_finish (void)
   faults_end ();
 
   struct server *s;
+  bool is_done;
 
   do {
     s = world.is_over ? NULL : start_at_last ();
@@ -338,9 +340,11 @@ history_finish (void)
       sim_sleep (30 * SECOND);
       return;
     }
-  } while (!server_call (s, user_mend, NULL));
-  server_stop (s);
-  server_await_end (s);
+    is_done = true;
+    is_done = server_call (s, user_mend, &is_done) && is_done;
+    server_stop (s);
+    server_await_end (s);
+  } while (!is_done);
   if (chance (25))
     lose_a_member ();
 }

@@ -67,6 +67,8 @@ struct block {
   uint32_t leg_changed;  /* tick at which a leg last lied about it */
   uint32_t rewritten;    /* tick of a write of all of it, which a flush has yet to follow */
   unsigned int requests; /* under way */
+  unsigned int zeroing;  /* those of them that may make a hole */
+  uint32_t zeroed;       /* tick at which the last of these has ended */
 };
 
 extern struct block blocks[MAX_BLOCKS];

@@ -133,10 +133,25 @@ demand_reports (uint64_t before)
                 b, blocks[b].excuse);
 }
 
+/* Only if the others make the quorum (E10). */
+static bool
+may_fail_for_room (int number)
+{
+  unsigned int others = 0;
+  bool is_full = false;
+
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->number == number)
+      is_full = m->was_full;
+    else
+      others += m->belongs && m->has_leg;
+  return is_full && others >= world.quorum;
+}
+
 void
 oracle_notice (struct server *s, const struct notice *notice)
 {
-  bool has_trouble = oracle_has_lies () || world.num_servers > 1;
+  bool has_trouble = oracle_has_lies () || world.num_servers > 2;
 
   FOR_EACH_MEMBER (m)
     has_trouble |= m->troubled_until != 0 || m->has_bad_journal;
@@ -159,7 +174,7 @@ oracle_notice (struct server *s, const struct notice *notice)
       sim_fail ("false alarm: %s", notice->message);
     break;
   case NOTICE_LEG_FAILED:
-    if (!has_trouble)
+    if (!has_trouble && !may_fail_for_room (notice->leg))
       sim_fail ("false alarm: %s", notice->message);
     break;
   case NOTICE_DATA_UNVERIFIED:
@@ -167,7 +182,8 @@ oracle_notice (struct server *s, const struct notice *notice)
     read_places (notice->message);
     break;
   case NOTICE_SUMS_LOST:
-    limits_note_sums_lost (notice->message);
+    if (g_str_has_prefix (notice->message, "no copy"))
+      limits_note_sums_lost (notice->message);
     break;
   default:
     break;
@@ -339,12 +355,29 @@ check_clean_chunks (void)
  */
 
 static bool
-is_out_of_room (void)
+needs_room (const struct request *write)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->was_full)
-      return true;
+    FOR_EACH_BLOCK (b, write)
+      if (leg_block (m, b) != NULL &&
+          (!medium_is_allocated (member_leg (m), member_leg (m)->leg->offset / BLOCK + b) ||
+           blocks[b].zeroing > 0 || blocks[b].zeroed > write->begun))
+        return true;
   return false;
+}
+
+/* Fewer legs in sync than the quorum have had room. */
+static bool
+is_out_of_room (const struct request *write)
+{
+  unsigned int roomy = 0, full = 0;
+
+  FOR_EACH_MEMBER (m) {
+    roomy += m->leg_since != 0 && m->leg_since < write->begun && !m->was_full && !m->is_leaving;
+    full += m->was_full;
+  }
+  return full > 0 && roomy < world.quorum && write->allocates &&
+         (write->meets_hole || needs_room (write));
 }
 
 /* On machines, only errors of disks can end a request that does not succeed. */
@@ -375,8 +408,12 @@ oracle_write_begin (struct request *write)
     return;
   write->losses = write->server->losses;
   write->quorum = write->server->has_command ? 0 : world.quorum;
-  FOR_EACH_BLOCK (b, write)
+  FOR_EACH_BLOCK (b, write) {
+    blocks[b].zeroing += write->value == 0;
+
     blocks[b].requests++;
+  }
+  write->meets_hole = needs_room (write);
   versions_write_begin (write);
   limits_write_begin (write);
 }
@@ -458,6 +495,10 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
   write->server->has_written |= answer.ok;
   FOR_EACH_BLOCK (b, write) {
     blocks[b].requests -= blocks[b].requests > 0;
+    if (write->value == 0) {
+      blocks[b].zeroing -= blocks[b].zeroing > 0;
+      blocks[b].zeroed = tick ();
+    }
     if (answer.ok && is_sure && !write->server->is_contested)
       check_written (write, b);
   }
@@ -467,7 +508,7 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
     return;
   if (may_fail_to_merge (write))
     limit_use (LIMIT_NO_GOOD_LEG);
-  else if (answer.error == ENOSPC && is_out_of_room () && write->allocates)
+  else if (answer.error == ENOSPC && is_out_of_room (write))
     sim_count ("a write gets ENOSPC");
   else if (write->losses == write->server->losses)
     judge_failure (write, answer, "write");
@@ -648,12 +689,18 @@ judge_refusal (const struct server *s, const char *error)
 bool
 oracle_may_stay_refused (const char *error)
 {
-  bool is_meddled = false;
+  unsigned int meddled = 0, members = 0;
 
-  FOR_EACH_MEMBER (m)
-    is_meddled |= m->is_meddled;
+  FOR_EACH_MEMBER (m) {
+    meddled += m->is_meddled;
+    members += m->belongs && m->has_log;
+  }
+  if (world.setup == SETUP_MACHINES && 2 * meddled >= members) {
+    limit_use (LIMIT_TOO_FEW);
+    return true;
+  }
   if (!(has_undecided_block () && strstr (error, "differ") != NULL) &&
-      !((is_meddled || world.has_wrong_clock) && !status_has_other (NULL)) &&
+      !((meddled > 0 || world.has_wrong_clock) && !status_has_other (NULL)) &&
       limits_rollback () == LIMIT_NONE)
     return false;
   limit_use (LIMIT_NO_START);

@@ -150,11 +150,21 @@ server_update_line (void)
 {
   world.line = g_ptr_array_new ();
   FOR_EACH_MEMBER (m) {
+    m->is_on_line = m->belongs;
     if (m->belongs && m->has_leg)
       say_leg (world.line, m);
     if (m->belongs && m->has_log && (world.setup == SETUP_MACHINES || !world.has_labels))
       SAY (world.line, "log=%s", member_spec (m, "/v/log"));
   }
+}
+
+bool
+server_line_has_log (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->is_on_line && m->belongs && m->has_log && (m->has_leg || !world.has_labels))
+      return true;
+  return false;
 }
 
 /* In any order.  With labels, one is enough. */

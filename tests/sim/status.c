@@ -101,6 +101,10 @@ status_notice (void *server, const struct notice *notice)
       m->may_be_rewritten |= notice->kind == NOTICE_LEG_FAILED;
       status_doubt (m, 0);
     }
+  FOR_EACH_MEMBER (m)
+    if (m->was_full &&
+        (notice->kind == NOTICE_SUMS_COPY_FAILED || notice->kind == NOTICE_LOG_COPY_FAILED))
+      status_doubt (m, 0);
   status_wake (s);
 }
 
@@ -249,7 +253,7 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
         m->is_failed_by_user = false;
     if (is_whole && member_leg (m) != NULL)
       member_leg (m)->was_opaque = false;
-    m->was_full &= !is_whole || m->drive->free < SIM_ROOMY / 2;
+    m->was_full &= !is_whole || m->full_until + 10 * SECOND > sim_now;
   }
   oracle_status (s, status, is_whole);
 }

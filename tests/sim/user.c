@@ -462,6 +462,17 @@ take_legs_back (struct server *s, bool insists)
       add_again (s, m, true, true);
 }
 
+/* Something has happened to a disk under this server, and it is not back. */
+static bool
+needs_restart (const struct server *s)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->kind == MEMBER_DISK && m->troubled_until > s->begun_at &&
+        (m->leg_since == 0 || m->copies_since == 0))
+      return true;
+  return false;
+}
+
 /* A resync or reconciliation does not end before that. */
 static void
 write_unreadable_blocks (struct server *s, struct damage_list *damage)
@@ -476,7 +487,7 @@ write_unreadable_blocks (struct server *s, struct damage_list *damage)
 }
 
 void
-user_mend (struct server *s, void *unused)
+user_mend (struct server *s, void *is_done)
 {
   g_autofree struct damage_list *damage = g_new (struct damage_list, 1);
   g_autofree char *error = NULL;
@@ -484,6 +495,11 @@ user_mend (struct server *s, void *unused)
   volume_resync_pause (s->volume, false, &error);
   volume_resync_rate (s->volume, 0, &error);
   for (unsigned int round = 0; !user_wait (s, round == 0 ? 0 : PATIENCE / 8); round++) {
+    if (round > 3 && needs_restart (s)) {
+      limit_use (LIMIT_REPLUGGED);
+      *(bool *)is_done = false;
+      return;
+    }
     if (round > 8)
       sim_fail ("hang: the mirror does not become whole: %s", status_describe (s));
     if (round > 0 || status_has_leg_to_add (s))

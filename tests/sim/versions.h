@@ -26,6 +26,7 @@ struct request {
   uint32_t value; /* of a write */
   bool fua;
   bool allocates;      /* it is no trim */
+  bool meets_hole;     /* on some leg, when it began */
   bool is_void;        /* it cannot reach a leg, as a later server has written */
   unsigned int losses; /* of the server, when it began */
   unsigned int quorum; /* of legs, then; 0 if that may change */

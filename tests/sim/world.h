@@ -78,12 +78,14 @@ struct member {
   bool has_bad_journal;    /* of the checksums */
   bool has_had_errors;     /* ever */
   bool may_be_foreign;     /* ever: the mirror may want the user's word for it (L3) */
-  bool was_full;           /* its file system, since the mirror was last whole */
-  bool is_moved;           /* to another path, since the mirror was last whole */
-  bool is_changing;        /* a command is under way for it */
+  uint64_t full_until;
+  bool was_full;    /* its file system, since the mirror was last whole */
+  bool is_moved;    /* to another path, since the mirror was last whole */
+  bool is_changing; /* a command is under way for it */
 
   /* What the status has said of it. */
   bool belongs;          /* to the mirror, perhaps */
+  bool is_on_line;       /* the configuration names it */
   bool is_added;         /* by a command */
   bool is_removed;       /* or the user has tried to */
   bool is_spare;         /* it may come to belong without a command */
@@ -252,6 +254,9 @@ extern bool server_call (struct server *s, void (*run) (struct server *s, void *
 /* The configuration names the members that the mirror has now. */
 extern void server_update_line (void);
 
+/* Does it still lead to a copy of the log? */
+extern bool server_line_has_log (void);
+
 /* For a volume that is none of these. */
 extern const struct volume_owner quiet_owner;
 
@@ -341,8 +346,9 @@ extern bool user_wait (struct server *s, unsigned int seconds);
 /* The user does what the refusal of a start says; in any fiber. */
 extern void user_heed (const char *refusal);
 
-/* Nothing goes wrong any more: the user makes the mirror whole, and scrubs it. */
-extern void user_mend (struct server *s, void *unused);
+/* Nothing goes wrong any more: the user makes the mirror whole, and scrubs it.  The bool at IS_DONE
+ * is cleared if that needs a restart. */
+extern void user_mend (struct server *s, void *is_done);
 
 /* operator.c */
 extern void operator_reset (void);

@@ -474,6 +474,19 @@ file_is_thick (struct block_device *bdev)
   return medium_count_allocated (file_of (bdev)->medium) * BLOCK >= file_of (bdev)->medium->size;
 }
 
+static struct bdev_space
+file_space (struct block_device *bdev)
+{
+  const struct sim_medium *m = file_of (bdev)->medium;
+
+  if (await_answer (file_of (bdev)) != 0)
+    return (struct bdev_space){ 0 };
+  return (struct bdev_space){ .size = SIM_ROOMY * BLOCK,
+                              .free = CLAMP (m->drive->free, 0, SIM_ROOMY) * BLOCK,
+                              .wanted =
+                                m->size - MIN (m->size, medium_count_allocated (m) * BLOCK) };
+}
+
 static void
 file_grown (struct block_device *bdev)
 {
@@ -690,6 +703,7 @@ static const struct bdev_ops disk_ops = { COMMON_OPS };
 static const struct bdev_ops file_ops = {
   COMMON_OPS,
   .is_thick = file_is_thick,
+  .space = file_space,
   .revive = file_revive,
   .stamp = file_stamp,
   .glance = file_glance,
@@ -724,6 +738,7 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
   f->bdev.in_use = f->lock == NULL && is_locked (m) && m->lock->process != f->process;
   f->bdev.read_only = options->flags & DM_BDEV_READ_ONLY;
   f->bdev.fua_by_flush = true;
+  f->bdev.may_fill = m->drive->disk == NULL;
   f->bdev.can_punch = m->drive->can_punch && !f->bdev.read_only ? CAN_PUNCH : CANNOT_PUNCH;
   if (m->drive->disk != NULL && !(options->flags & DM_BDEV_BUFFERED)) {
     f->bdev.block_size = m->drive->block_size;
