@@ -278,6 +278,22 @@ takeover_keeps_checksums (void)
   history_finish ();
 }
 
+/* The client reconnects.  The machine that has died has the block that goes with the checksum. */
+static void
+flush_after_takeover_covers_old_writes (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  order ((struct client_order){ OLD, .count = 1 });
+  server_kill (server);
+  machine_cut_power (MEMBER (0)->machine);
+  start_on (MEMBER (1)->machine);
+  sim_sleep (pick (0, 3) * SECOND);
+  order ((struct client_order){ .flushes = true });
+  if (chance (50))
+    server_kill (server);
+  history_finish ();
+}
+
 /* The checksums lose their last writes in all copies that are in use. */
 static void
 stale_leg_overrules_none (void)
@@ -549,6 +565,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (returned_file_gets_its_checksums),
   CASE (power_cut_blesses_no_rot),
   CASE (takeover_keeps_checksums),
+  CASE (flush_after_takeover_covers_old_writes),
   CASE (stale_leg_overrules_none),
   CASE (takeover_costs_little),
   CASE (takeover_without_checksums_costs_little),

@@ -65,7 +65,8 @@ start (void)
   struct start how = { .host = pick_host () };
 
   machine_boot (world.host);
-  how.takeover = world.setup == SETUP_MACHINES && (world.is_ending || chance (85));
+  how.takeover =
+    world.setup == SETUP_MACHINES && !world.omits_takeover && (world.is_ending || chance (85));
   how.degraded = !world.is_named && is_any_absent () && (world.is_ending || chance (70));
   if (!world.is_named &&
       (is_any_absent () || !server_line_has_log ())) /* degraded=yes uses only what is named (M2) */

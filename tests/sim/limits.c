@@ -183,9 +183,12 @@ is_doubted_after_crash (uint32_t b)
     return false;
   if (!has_witness_of_writes ())
     return true;
-  if (limits.has_journal && status_is_whole ())
-    return !versions_is_flushed (b);
-  return is_recent (block);
+  if (world.setup == SETUP_MACHINES)
+    return is_recent (block);
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_log && (m->has_bad_journal || m->copies_since == 0))
+      return true;
+  return !limits.has_journal || !versions_is_flushed (b);
 }
 
 void

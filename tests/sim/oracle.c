@@ -162,6 +162,8 @@ oracle_notice (struct server *s, const struct notice *notice)
       sim_fail ("false alarm: %s", notice->message);
     FOR_EACH_MEMBER (m)
       m->may_be_rewritten |= s->serving != 0;
+    if (strstr (notice->message, "cannot be written again yet") != NULL)
+      break; /* the same loss once more */
     s->losses++;
     s->has_told = oracle.has_silent_loss = false;
     lose_unflushed ();

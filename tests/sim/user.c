@@ -427,6 +427,7 @@ command (void)
 void
 user_heed (const char *refusal)
 {
+  world.omits_takeover = strstr (refusal, "start without takeover=") != NULL;
   FOR_EACH_MEMBER (m) {
     g_autofree char *spec = member_spec (m, ""), *quoted = g_strconcat ("'", spec, NULL);
 

@@ -149,6 +149,7 @@ struct world {
   unsigned int num_servers;
 
   bool has_dead_claimant; /* a server has ended during its start on machines */
+  bool omits_takeover;    /* as a refusal has said */
   bool has_wrong_clock;   /* somebody has set that of the host */
   bool is_ending;         /* nothing goes wrong any more */
   bool is_over;           /* nothing more is promised */
