@@ -14,19 +14,23 @@
 
 /* Returns 0 or an errno, positive.  It is read, since some servers call data a hole. */
 static int
-rewrite (const struct io_region *where, void *buffer)
+rewrite (const struct io_region *where)
 {
+  const size_t length = where->count * DM_IO_SECTOR_SIZE;
   struct dm_io_result result = { 0 };
   struct dm_io_request request = {
     .op = DM_IO_READ,
-    .mem = { .type = DM_IO_VM, .length = where->count * DM_IO_SECTOR_SIZE, .ptr.vm = buffer },
+    .mem = { .type = DM_IO_VM, .length = length, .ptr.vm = g_malloc (length) },
     .results = &result,
   };
+  int error = EIO;
 
-  if (dm_io (&request, 1, where, NULL) != 0)
-    return EIO;
-  request.op = DM_IO_WRITE;
-  return dm_io (&request, 1, where, NULL) == 0 ? 0 : result.error != 0 ? result.error : EIO;
+  if (dm_io (&request, 1, where, NULL) == 0) {
+    request.op = DM_IO_WRITE;
+    error = dm_io (&request, 1, where, NULL) == 0 ? 0 : result.error != 0 ? result.error : EIO;
+  }
+  g_free (request.mem.ptr.vm);
+  return error;
 }
 
 /* The sectors of WHERE, in whole pages, that are like its first: *IS_HOLE, or not. */
@@ -47,7 +51,6 @@ count_alike (const struct io_region *where, bool *is_hole)
 sector_t
 region_reserve (const struct io_region *region)
 {
-  g_autofree void *buffer = NULL;
   sector_t most = MOST_SECTORS;
 
   for (sector_t done = 0; region->bdev->may_fill && done < region->count;) {
@@ -55,12 +58,10 @@ region_reserve (const struct io_region *region)
     bool is_hole;
 
     where.count = count_alike (&where, &is_hole);
-    if (is_hole) {
+    if (is_hole)
       where.count = MIN (where.count, most);
-      buffer = buffer != NULL ? buffer : g_malloc (MIN (region->count, most) * DM_IO_SECTOR_SIZE);
-    }
 
-    const int error = is_hole ? rewrite (&where, buffer) : 0;
+    const int error = is_hole ? rewrite (&where) : 0;
     if (error == 0)
       done += where.count;
     else if (!bdev_lacks_room (error))

@@ -244,21 +244,22 @@ undo_write (struct dm_mirror *m, const void *data, sector_t sector, sector_t cou
   struct undo u = { m, data, sector, sector + count, runs, .legs = before.written };
 
   u.in_sync = u.legs & members_in_sync (m);
-  g_autofree unsigned char *memory = g_try_malloc ((COUNT (u.legs) + 1) * BYTES (PIECE_SECTORS));
-  if (memory == NULL || u.in_sync == 0)
+  u.wanted = u.in_sync != 0 ? g_try_malloc ((COUNT (u.legs) + 1) * BYTES (PIECE_SECTORS)) : NULL;
+  if (u.wanted == NULL)
     return false;
-  u.wanted = memory;
-  u.read = memory + BYTES (PIECE_SECTORS);
+  u.read = u.wanted + BYTES (PIECE_SECTORS);
   verify_whole_blocks (m, &sector, &count);
-  for (u.sector = sector; u.sector < sector + count; u.sector += u.count) {
+
+  bool ok = true;
+  for (u.sector = sector; ok && u.sector < sector + count; u.sector += u.count) {
     u.count = count_empty (&u, sector + count);
     if (u.count > 0)
       continue;
     u.count = MIN (PIECE_SECTORS, sector + count - u.sector);
-    if (dm_log_keep_lease (m->log) < 0 || !undo_piece (&u))
-      return false;
+    ok = dm_log_keep_lease (m->log) == 0 && undo_piece (&u);
   }
-  return (members_in_sync (m) & ~u.legs) == 0;
+  g_free (u.wanted);
+  return ok && (members_in_sync (m) & ~u.legs) == 0;
 }
 
 /*----------------------------------------------------------------------

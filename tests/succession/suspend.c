@@ -15,13 +15,13 @@
 #include <unistd.h>
 
 int
-clock_gettime (clockid_t clock, struct timespec *time)
+clock_gettime (clockid_t clock_id, struct timespec *tp)
 {
-  const int r = (int)syscall (SYS_clock_gettime, clock, time);
-  const char *const path = clock == CLOCK_BOOTTIME ? getenv ("DMIO_SLEPT") : NULL;
+  const int r = (int)syscall (SYS_clock_gettime, clock_id, tp);
+  const char *const path = clock_id == CLOCK_BOOTTIME ? getenv ("DMIO_SLEPT") : NULL;
   struct stat st;
 
   if (path != NULL && stat (path, &st) == 0)
-    time->tv_sec += st.st_size;
+    tp->tv_sec += st.st_size;
   return r;
 }
