@@ -149,6 +149,7 @@ plugin_tests = \
 	plugin/test-debug.sh \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
+	space/test-checksums.sh \
 	space/test-file-systems.sh \
 	space/test-files.sh \
 	space/test-machines.sh \
@@ -333,6 +334,7 @@ long_tests += \
 	crash/test-crash-log-servers.sh \
 	crash/test-failover.sh \
 	crash/test-life.sh \
+	space/test-checksums.sh \
 	space/test-file-systems.sh \
 	names/test-cluster-many.sh \
 	nbd/test-far-compare.sh \

@@ -172,6 +172,7 @@ struct dm_sum {
   GQueue reservations;
   unsigned int num_unstored;
   uint64_t unstored_from;     /* no block before it has been unstored since all had room */
+  bool lacks_room;            /* one that is needed has found none twice */
   bool has_dropped;           /* some such pages were forgotten */
   uint64_t unstored_retry_at; /* clock_now */
 };

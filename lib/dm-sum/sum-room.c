@@ -210,6 +210,7 @@ sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full)
     page->is_new && full & sum_usable (s) && !(is_needed && are_enough (s, ~full));
 
   set_unstored (s, page, unstored);
+  s->lacks_room = s->lacks_room || (unstored && is_needed);
   FOR_EACH_COPY (i, unstored ? 0 : full & s->written)
     sum_fail_copy (s, i, g_strerror (ENOSPC));
 }
@@ -248,7 +249,7 @@ sum_limit_unstored (struct dm_sum *s)
   if (s->num_unstored == 0) {
     s->filled = MIN (s->filled, s->has_dropped ? s->unstored_from : UINT64_MAX);
     s->unstored_from = UINT64_MAX;
-    s->has_dropped = false;
+    s->has_dropped = s->lacks_room = false;
   }
   for (unsigned int i = 0; s->num_unstored > 0 && i < s->pages->len; i++) {
     struct sum_page *page = s->pages->pdata[i];

@@ -350,7 +350,7 @@ dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
   *status = (struct dm_sum_status){ .on = s->on,
                                     .refusing = s->current != 0 && copies == 0 && s->headless == 0,
                                     .alone = s->alone,
-                                    .lack_room = s->num_unstored > 0,
+                                    .lack_room = s->lacks_room && s->num_unstored > 0,
                                     .copies = copies,
                                     .wanted = MAX (wanted, copies),
                                     .filled = s->filled };

@@ -58,7 +58,8 @@ def fill():
 
 
 def write(mib):
-    assert change(0, mib * MIB, random.randbytes(mib * MIB))
+    for offset in range(0, mib * MIB, MIB):
+        assert change(offset, MIB, random.randbytes(MIB))
 
 
 def zero(mib):

@@ -28,7 +28,9 @@ is_free ()
   [[ $(bounded nbdinfo --no-content "$(stored_uri "$1")") != *"in use"* ]]
 }
 
-for name in clean killed degraded checksums checksums-killed scrub majority-killed; do
+names=(checksums majority-killed)
+[ -n "$DMIO_SHORT" ] || names=(clean killed degraded checksums-killed scrub "${names[@]}")
+for name in "${names[@]}"; do
   enter 15858a9 $name
   line=("$a" "$b")
   brim
