@@ -117,9 +117,18 @@ class Cluster:
     def wait(self) -> None:
         self.dmioctl("wait", "--timeout", str(TIMEOUT))
 
+    def status(self, field: str) -> int:
+        return int(json.loads(self.dmioctl("-m", "vol", "status", "--json"))[field])
+
+    def check_undisturbed(self) -> None:
+        """Or the figures would be those of another fault."""
+        said = (self.root / "var/lib/dmio/vol.messages").read_text(errors="replace")
+        if "does not answer" in said:
+            raise Failure("a leg server has timed out; name a quicker disk by --disk-dir")
+
     def wait_until_reconciled(self) -> None:
         deadline = time.monotonic() + TIMEOUT
-        while json.loads(self.dmioctl("-m", "vol", "status", "--json"))["to_reconcile"]:
+        while self.status("to_reconcile"):
             if time.monotonic() > deadline:
                 raise Failure("the legs that are there do not become equal")
             time.sleep(0.5)
@@ -182,11 +191,12 @@ class Writer:
             elapsed = time.monotonic() - begin
             if self.error or elapsed > TIMEOUT:
                 raise Failure("a write fails: " + os.strerror(self.error or errno.ETIMEDOUT))
-            if count < elapsed * RATE and handle.aio_in_flight() < DEPTH:
-                self.send(handle)
-                count += 1
-            else:
-                handle.poll(1)
+            with held():        # an exit in a callback of libnbd would clean nothing up
+                if count < elapsed * RATE and handle.aio_in_flight() < DEPTH:
+                    self.send(handle)
+                    count += 1
+                else:
+                    handle.poll(1)
         yield handle, total / (time.monotonic() - begin)
 
 
@@ -245,10 +255,12 @@ def lose_server(cluster: Cluster, writer: Writer, name: str, scale: int, table: 
     cost = Cost()
     with writer.writing(cluster.socket, LOAD_SECONDS / scale) as (_, rate):
         cluster.kill_server()
+    cluster.check_undisturbed()
     with cluster.counting(cost):
         cluster.take_over()
         cluster.wait()
     show_cost(table, name, rate, cost, MACHINES, at_most(MOST_READ / scale))
+    show(table, name + ", of that to legs", "peak", {"all": cluster.status("written") / MiB}, None)
     check_legs(cluster, writer)
 
 
@@ -258,15 +270,17 @@ def lose_machine(cluster: Cluster, writer: Writer, name: str, scale: int, integr
     with writer.writing(cluster.socket, LOAD_SECONDS / scale) as (_, rate):
         kill(cluster.machines["north"])
         cluster.kill_server()
+    cluster.check_undisturbed()
     with cluster.counting(cost):
         cluster.take_over()
         cluster.wait_until_reconciled()
     with writer.writing(cluster.socket, AWAY_SECONDS / scale) as (handle, _):
         while handle.aio_in_flight():
-            handle.poll(-1)
+            with held():
+                handle.poll(100)
         handle.flush()
         handle.shutdown()
-    lacks = lacking(cluster, writer)
+    lacks, copied = lacking(cluster, writer), cluster.status("written")
     with cluster.counting(cost):
         cluster.boot("north")
         cluster.wait()
@@ -274,7 +288,9 @@ def lose_machine(cluster: Cluster, writer: Writer, name: str, scale: int, integr
     show_cost(table, name, rate, cost, MACHINES[1:],
               at_most(MOST_READ / scale) if integrity else None)
     show(table, name + ", north", "peak",
-         {"lacks": lacks, "written": cost.written["north"], "read": cost.read["north"]}, None)
+         {"lacks": lacks, "written": cost.written["north"],
+          "of that to its leg": (cluster.status("written") - copied) / MiB,
+          "read": cost.read["north"]}, None)
     show(table, name + ", north", "number", {"written / lacks": cost.written["north"] / lacks},
          at_most(2))
     check_legs(cluster, writer)
