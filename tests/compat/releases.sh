@@ -11,7 +11,7 @@
 # Oldest first.  157d0a5 stands for log version 1; 15858a9 for log version 2, and for the first
 # version of the checksum, scrub and term files; 43df8f5 for log version 4, labels, machines and
 # backups.
-releases=(157d0a5 15858a9)
+releases=(157d0a5 15858a9 43df8f5)
 repository=${DMIO_GIT:-$srcdir/..}
 
 requires git git

@@ -129,6 +129,9 @@ since 15858a9
 8M v/a v/b init=clean log=v/1 log=v/2 log=v/3 log-quorum=majority
 64M v/a,sector=16384 log=v/a,count=16384 v/b,sector=16384 log=v/b,count=16384 init=clean
 1T v/a v/b init=clean
+since 43df8f5
+8M v/a v/b init=clean name=vol spare-after=60 slow=keep reconnect-window=5
+8M v/a v/b,timeout=5 init=clean degraded=auto state=v/state
 EOT
   # 15858a9 refuses this one.
   [ "$release" != 157d0a5 ] || echo "1T v/a v/b init=clean log=v/place"
@@ -239,6 +242,17 @@ since 15858a9
 0 integrity off
 0 metrics
 0 events --since 0 --timeout 0
+since 43df8f5
+0 set timeout=20
+1 set no-such-setting=1
+0 spare add v/e,,f
+0 status --json
+0 spare remove v/e,,f
+0 backup --json v/copy
+0 examine v/copy
+0 status --json
+0 metrics
+0 backup forget v/copy
 EOT
 }
 
@@ -339,6 +353,11 @@ result integrity_off {}
 result metrics {}
 result events {}
 -32602 events {"since": 1}
+since 43df8f5
+result set {"setting": "timeout=20"}
+result spare_add {"spec": "$tmp/v/e,,f"}
+result spare_remove {"spec": "$tmp/v/e,,f"}
+-32000 backup_forget {"target": "$tmp/v/copy"}
 EOT
 }
 
@@ -426,7 +445,7 @@ check_new_log ()
   stop_server > /dev/null
   before=$(cksum v/*)
   use_release "$release"
-  refused_mirror 'format version 4.*newer program' v/a v/b > /dev/null
+  refused_mirror 'format version 5.*newer program' v/a v/b > /dev/null
   [ "$(cksum v/*)" = "$before" ]
   echo "$release: it refuses today's logs"
 }
@@ -438,5 +457,5 @@ for release in "${releases[@]}"; do
   check_dmioctl
   check_rpc
   [ "$release" = 157d0a5 ] || check_leg_servers
-  [ "$release" != 15858a9 ] || check_new_log
+  [ "$release" = 157d0a5 ] || check_new_log
 done

@@ -6,20 +6,22 @@
 # Three machines of 15858a9, each with a leg server for its leg and one for its copy of the log, are upgraded one at a
 # time while a load checks the volume: the host last, and the host first.  Status tells of old leg servers while
 # there are any.  Afterwards a blank disk is noticed.
+#
+# What 43df8f5 has created stays open to it until 'dmioctl upgrade' (U1): see way-back.sh.
+#
+# DMIO_KINDS: "rolling" for the first part, and the kinds of setups.sh for the second.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
-# shellcheck source=lib/mirror.sh
-. "$srcdir/lib/mirror.sh"
-# shellcheck source=lib/leg-servers.sh
-. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=compat/setups.sh
+. "$srcdir/compat/setups.sh"
 # shellcheck source=compat/releases.sh
 . "$srcdir/compat/releases.sh"
-
-old=15858a9
-build_release $old
+# shellcheck source=compat/way-back.sh
+. "$srcdir/compat/way-back.sh"
 set -x
 
+old=15858a9
 machines=(north south west)
 # 15858a9 may misread a term unless it has parsed some number before it connects: so timeout= is first.
 parameters=(timeout=30 log-quorum=majority)
@@ -160,23 +162,39 @@ end_with_blank_disks ()
   done
 }
 
-# The host last.
-begin
-for machine in "${machines[@]}"; do
-  upgrade "$machine"
-done
-take_over
-has_old_servers 0
-end_with_blank_disks
+upgrade_host_last ()
+{
+  local machine
+  begin
+  for machine in "${machines[@]}"; do
+    upgrade "$machine"
+  done
+  take_over
+  has_old_servers 0
+  end_with_blank_disks
+}
 
-# The host first.  It needs no second start.
-begin
-take_over
-left=6
-for machine in "${machines[@]}"; do
-  has_old_servers $left
-  upgrade "$machine"
-  left=$(( left - 2 ))
+# It needs no second start.
+upgrade_host_first ()
+{
+  local machine left=6
+  begin
+  take_over
+  for machine in "${machines[@]}"; do
+    has_old_servers $left
+    upgrade "$machine"
+    left=$(( left - 2 ))
+  done
+  has_old_servers 0
+  end_with_blank_disks
+}
+
+for each in ${DMIO_KINDS:-rolling files machines witness disks}; do
+  if [ "$each" = rolling ]; then
+    build_release $old
+    upgrade_host_last
+    upgrade_host_first
+  else
+    check_way_back "$each"
+  fi
 done
-has_old_servers 0
-end_with_blank_disks
