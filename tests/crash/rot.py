@@ -3,10 +3,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Run histories of rot_history.py until the time is over, or one breaks a rule.
 
-rot.py SEED SECONDS PLUGIN DMIOCTL NBDKIT
+rot.py KIND SEED SECONDS STEPS PLUGIN DMIOCTL NBDKIT
 
-The last two are commands, quoted as for the shell.  The first history has SEED, the next SEED + 1.
-What the last one did, and what its servers said, is in history.log.
+KIND is files, disks or machines.  The first history has SEED, the next SEED + 1, and none has more
+than STEPS.  The last two are commands, quoted as for the shell.  What the last history did, and
+what its servers said, is in history.log.
 """
 
 import faulthandler
@@ -18,29 +19,33 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from rot_history import History
+from rot_disks import Disks
+from rot_files import Files
+from rot_machines import Machines
 from rot_model import Violation
-from rot_server import PATIENCE, Server
+from rot_server import PATIENCE, Programs, adopt_orphans
 
-STEPS = 80
+KINDS = {"files": Files, "disks": Disks, "machines": Machines}
 
 
 def main() -> None:
-    seed, end = int(sys.argv[1]), time.monotonic() + float(sys.argv[2])
+    kind, first, seconds, steps, plugin, dmioctl, nbdkit = sys.argv[1:]
+    seed, end = int(first), time.monotonic() + float(seconds)
     top = Path.cwd()
-    server = Server(shlex.split(sys.argv[5]), sys.argv[3], shlex.split(sys.argv[4]),
-                    top / "history.log")
+    programs = Programs(shlex.split(nbdkit), plugin, shlex.split(dmioctl), top / "history.log")
     counts: Counter[str] = Counter()
+    adopt_orphans()
     while not counts or time.monotonic() < end:
-        faulthandler.dump_traceback_later(3 * PATIENCE, exit=True)  # a request may hang
-        print(f"DMIO_SEED={seed}", flush=True)
-        server.log.write_text("")
+        faulthandler.dump_traceback_later(5 * PATIENCE, exit=True)  # a request may hang
+        name = f"DMIO_KINDS={kind} DMIO_SEED={seed}"
+        print(name, flush=True)
+        programs.log.write_text("")
         os.mkdir("history")
         os.chdir("history")
         try:
-            History(seed, server, counts).run(STEPS)
+            KINDS[kind](seed, programs, counts).run(int(steps))
         except Violation as violation:
-            sys.exit(f"DMIO_SEED={seed}: {violation}")
+            sys.exit(f"{name}: {violation}")
         os.chdir(top)
         shutil.rmtree("history")
         counts["histories"] += 1

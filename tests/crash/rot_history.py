@@ -3,62 +3,68 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """One history of a mirror with checksums: random acts of a client, the user and the disks.
 
-Each leg is a file in a directory of its own, which stands for its disk.  The seed decides the acts,
-but not how far the server's background work has come at each.
+rot_files.py, rot_disks.py and rot_machines.py add what the legs are, and what else can happen to
+them.  The seed decides the acts, but not how far the server's background work has come at each.
 """
 
 import errno
 import os
 import random
-import shutil
 import time
+from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from pathlib import Path
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import nbd
 
 from rot_model import BLOCK, ZEROES, Model, Violation, block_of
-from rot_server import PATIENCE, Refused, Server
+from rot_server import PATIENCE, Programs, Server
 
-BLOCKS = 256
 SECTOR = 512
-MOST_LEGS = 4
-MOST_LOGS = 3
 HOT_BLOCKS = 24  # most acts go to these, so that they meet
 
-
-def name_of(spec: str) -> str:
-    return os.path.relpath(spec)
+Acts = dict[Callable[[], None], int]  # with their weights
 
 
-def legs_in(status: dict[str, Any], *states: str) -> list[str]:
-    return [name_of(leg["spec"]) for leg in status["legs"] if leg["state"] in states]
+class History(ABC):
+    blocks = 256
+    steps = 80
 
-
-def usable_legs(status: dict[str, Any]) -> set[tuple[str, str]]:
-    """With the time at which the state began."""
-    return {(name_of(leg["spec"]), leg["since"]) for leg in status["legs"]
-            if leg["state"] in ("in sync", "recovering")}
-
-
-class History:
-    def __init__(self, seed: int, server: Server, counts: Counter[str]) -> None:
+    def __init__(self, seed: int, programs: Programs, counts: Counter[str]) -> None:
         self.random = random.Random(seed)
-        self.server = server
+        self.programs = programs
+        self.server = Server(programs)
         self.counts = counts
-        self.model = Model(BLOCKS)
-        self.hot = self.random.sample(range(BLOCKS), HOT_BLOCKS)
-        self.places = 0
+        self.cleanup = ExitStack()
+        self.model = Model(self.blocks)
+        self.hot = self.random.sample(range(self.blocks), HOT_BLOCKS)
         self.legs: list[str] = []
-        self.logs: list[str] = []  # none: the copies are beside the legs
+        self.away: set[str] = set()  # members that the server cannot reach
         self.replaced: str | None = None  # a leg that the server is to remove
         self.status: dict[str, Any] = {}
 
+    @abstractmethod
+    def create(self) -> None:
+        """A mirror of zeroes, which is served."""
+
+    @abstractmethod
+    def start(self) -> None: ...
+
+    @abstractmethod
+    def own_acts(self) -> Acts: ...
+
+    @abstractmethod
+    def name_of(self, leg: dict[str, Any]) -> str:
+        """Of a leg in the status, as in self.legs."""
+
+    @abstractmethod
+    def medium_of(self, leg: str) -> tuple[str, int]:
+        """The file that has the leg, and the byte at which it begins there."""
+
     def say(self, text: str) -> None:
-        with self.server.log.open("a") as log:
+        with self.programs.log.open("a") as log:
             print(f"step {self.model.step}: {text}", file=log)
 
     def control(self, *arguments: str, statuses: Sequence[int] = (0,)) -> None:
@@ -68,44 +74,62 @@ class History:
     def choose_block(self) -> int:
         if self.random.random() < 0.8:
             return self.random.choice(self.hot)
-        return self.random.randrange(BLOCKS)
+        return self.random.randrange(self.blocks)
 
     def choose_range(self) -> range:
         first = self.choose_block()
-        return range(first, min(first + self.random.choice((1, 1, 1, 2, 5, 20)), BLOCKS))
+        return range(first, min(first + self.random.choice((1, 1, 1, 2, 5, 20)), self.blocks))
 
-    # Files
+    # Legs
 
-    def new_place(self, name: str) -> str:
-        self.places += 1
-        os.mkdir(f"disk{self.places}")
-        return f"disk{self.places}/{name}"
+    def legs_in(self, *states: str) -> list[str]:
+        return [name for leg in self.status["legs"]
+                if leg["state"] in states and (name := self.name_of(leg)) not in self.away]
 
-    def new_leg(self, empty: bool) -> str:
-        path = self.new_place("leg.img")
-        Path(path).write_bytes(b"" if empty else self.random.randbytes(BLOCKS * BLOCK))
-        os.truncate(path, BLOCKS * BLOCK)
-        if empty:
-            self.model.add_empty_leg()
-        self.legs.append(path)
-        return path
+    def usable_legs(self) -> set[tuple[str, str]]:
+        """With the time at which the state began."""
+        usable = self.legs_in("in sync", "recovering")
+        return {(name, leg["since"]) for leg in self.status["legs"]
+                if (name := self.name_of(leg)) in usable}
+
+    def number_of(self, name: str) -> str:
+        return next(str(leg["number"]) for leg in self.status["legs"] if self.name_of(leg) == name)
+
+    def can_do_without(self, member: str) -> bool:
+        return bool(len(set(self.legs_in("in sync")) - {member}) >= self.status["quorum"])
+
+    def image_of(self, leg: str) -> bytes:
+        path, offset = self.medium_of(leg)
+        with open(path, "rb", buffering=0) as file:
+            return os.pread(file.fileno(), self.blocks * BLOCK, offset)
 
     def images(self) -> dict[str, bytes]:
-        return {leg: Path(leg).read_bytes() for leg in self.legs}
+        return {leg: self.image_of(leg) for leg in self.legs}
+
+    def see_legs(self) -> None:
+        images = self.images()
+        self.hear_reports()
+        self.model.look(images, by_server=True)
+
+    def hear_reports(self) -> None:
+        for offset, end in self.server.new_reports():
+            self.model.report(offset, end)
 
     @contextmanager
     def behind_its_back(self) -> Iterator[None]:
         with self.server.frozen():
-            self.model.look(self.images(), by_server=True)
+            self.see_legs()
             yield
             self.model.look(self.images(), by_server=False)
+            self.apply_exceptions()
 
     def put(self, leg: str, number: int, data: bytes, how: str) -> None:
         """It is the disk that does this, so the file keeps its time."""
-        before = os.stat(leg)
-        with open(leg, "r+b", buffering=0) as file:
-            os.pwrite(file.fileno(), data, number * BLOCK)
-        os.utime(leg, ns=(before.st_atime_ns, before.st_mtime_ns))
+        path, offset = self.medium_of(leg)
+        before = os.stat(path)
+        with open(path, "r+b", buffering=0) as file:
+            os.pwrite(file.fileno(), data, offset + number * BLOCK)
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
         self.say(f"block {number} of {leg}: {how}")
         self.model.spoil(number, f"{leg}: {how}")
 
@@ -116,12 +140,14 @@ class History:
     def look(self) -> None:
         self.status = self.server.status()
         with self.server.frozen():
-            self.model.look(self.images(), by_server=True)
-        if self.replaced and all(name_of(leg["spec"]) != self.replaced
-                                 for leg in self.status["legs"]):
+            self.see_legs()
+        if self.replaced and self.replaced not in map(self.name_of, self.status["legs"]):
             self.forget_leg(self.replaced)
             self.replaced = None
-        self.model.apply_exceptions(legs_in(self.status, "in sync", "recovering"))
+        self.apply_exceptions()
+
+    def apply_exceptions(self) -> None:
+        self.model.apply_exceptions(self.legs_in("in sync", "recovering"), self.legs_in("in sync"))
 
     # The client
 
@@ -135,15 +161,16 @@ class History:
 
     def check_reads(self, numbers: Sequence[int]) -> None:
         self.look()
-        before = usable_legs(self.status)
+        before = self.usable_legs()
         answers = [self.read_block(number) for number in numbers]
-        usable = [leg for leg, _ in before & usable_legs(self.server.status())]
-        self.model.apply_exceptions(usable)
+        self.hear_reports()
+        self.status = self.server.status()
+        usable = [leg for leg, _ in before & self.usable_legs()]
+        self.model.apply_exceptions(usable, self.legs_in("in sync"))
         for number, data in zip(numbers, answers):
-            self.model.check_read(number, data, usable)
-            promised = self.model.blocks[number].is_promised
-            self.counts["blocks read, " + ("exempt" if not promised else
-                                           "lost" if data is None else "right")] += 1
+            self.counts["blocks read: " + self.model.check_read(number, data, usable)] += 1
+        if self.server.reports and not self.server.status()["integrity"]["unverified"]:
+            raise Violation("the status does not count what the server has reported")
 
     def read(self) -> None:
         self.say("reads")
@@ -156,8 +183,8 @@ class History:
         try:
             data = bytes(self.server.client.pread(len(numbers) * BLOCK, numbers[0] * BLOCK))
         except nbd.Error:
-            if all(self.model.blocks[n].is_promised and len(self.model.blocks[n].holders)
-                   == len(self.legs) and not self.model.blocks[n].by_chance for n in numbers):
+            if all(self.model.blocks[n].is_readable and len(self.model.blocks[n].holders)
+                   == len(self.legs) for n in numbers):
                 raise
             return
         self.look()
@@ -217,8 +244,7 @@ class History:
         """The rest of the block must not come from a leg that has it wrong."""
         number = self.choose_block()
         block = self.model.blocks[number]
-        if not block.is_promised or block.by_chance or block.holders.isdisjoint(
-                legs_in(self.status, "in sync")):
+        if not block.is_readable or block.holders.isdisjoint(self.legs_in("in sync")):
             return
         at, data = self.random.randrange(0, BLOCK, SECTOR), self.random.randbytes(SECTOR)
         self.say(f"write of a sector of block {number}")
@@ -253,27 +279,12 @@ class History:
 
     # Starts
 
-    def start(self, *more: str) -> None:
-        arguments = [*self.random.sample(self.legs, len(self.legs)), *more,
-                     *("log=" + log for log in self.logs),
-                     *self.random.choice(([], ["resync-rate=64K"])),
-                     *self.random.choice(([], ["read=first"]))]
-        self.say("start " + " ".join(arguments))
-        self.model.start()
-        try:
-            self.server.start(arguments)
-        except Refused as refusal:
-            # The replace may have ended since the last status.
-            if not self.replaced or f"{self.replaced}' is not a leg" not in str(refusal):
-                raise
-            self.forget_leg(self.replaced)
-            self.replaced = None
-            self.start(*more)
-
     def stop(self) -> None:
         self.say("stop")
         self.server.stop()
         self.mark_flushed(list(self.model.unflushed()))
+        self.see_legs()
+        self.model.stop()
 
     def kill(self) -> None:
         """Half of the time with writes in flight."""
@@ -286,12 +297,14 @@ class History:
         time.sleep(self.random.choice((0, 0.0002, 0.002)))
         self.say("kill -9")
         self.server.kill()
+        self.see_legs()
         self.model.crash()
 
     def restart(self, end: Callable[[], None]) -> None:
         end()
         if self.random.random() < 0.5:
             self.rot()
+        self.model.start()
         self.start()
 
     def stop_and_start(self) -> None:
@@ -301,63 +314,22 @@ class History:
         for _ in range(self.random.choice((1, 1, 2))):
             self.restart(self.kill)
 
-    def lose_disk(self) -> None:
-        """Only if a leg in sync is left, and a whole copy of the log and of the checksums."""
-        in_sync = legs_in(self.status, "in sync")
-        if self.replaced or len(in_sync) < 2 or self.status["integrity"]["copies"] < 2:
-            return
-        self.random.choice((self.kill, self.kill, self.stop))()
-        dead = [self.random.choice(in_sync)]
-        self.forget_leg(dead[0])
-        if self.logs:
-            dead.append(self.logs.pop(self.random.randrange(len(self.logs))))
-        self.say(f"the disks of {dead} die")
-        self.counts["dead disks"] += 1
-        for path in dead:
-            shutil.rmtree(os.path.dirname(path))
-        self.model.start_degraded()
-        self.start("degraded=yes")
-        self.control("remove", next(str(leg["number"]) for leg in self.server.status()["legs"]
-                                    if leg["state"] == "missing"))
-
     # Commands
 
     def fail(self) -> None:
-        in_sync = legs_in(self.status, "in sync")
-        legs = legs_in(self.status, "recovering") + (in_sync if len(in_sync) > 1 else [])
+        legs = [leg for leg in self.legs_in("recovering", "in sync") if self.can_do_without(leg)]
         if legs and not self.replaced:
-            self.control("fail", self.random.choice(legs))
+            self.model.lose_member()
+            self.control("fail", self.number_of(self.random.choice(legs)))
 
     def failed_legs(self) -> list[str]:
-        return [name_of(leg["spec"]) for leg in self.status["legs"] if leg["by_user"]]
+        return [name for leg in self.status["legs"]
+                if leg["by_user"] and (name := self.name_of(leg)) not in self.away]
 
     def add(self) -> None:
         if self.failed_legs():
             self.control("add", *self.random.choice(([], [], ["--full"])),
-                         self.random.choice(self.failed_legs()))
-        elif len(self.legs) < 3:
-            self.control("add", "--overwrite", self.new_leg(self.random.random() < 0.5))
-
-    def replace(self) -> None:
-        if not self.replaced and len(self.legs) < MOST_LEGS:
-            self.replaced = self.random.choice(self.legs)
-            self.control("replace", "--overwrite", self.replaced,
-                         self.new_leg(self.random.random() < 0.5))
-
-    def change_logs(self) -> None:
-        if 0 < len(self.logs) < self.random.choice((2, MOST_LOGS)):
-            self.logs.append(self.new_place("copy.dmlog"))
-            self.control("log", "add", self.logs[-1])
-        elif len(self.logs) > 1:
-            log = self.random.choice(self.logs)
-            try:
-                self.control("log", "remove", log)
-                self.logs.remove(log)
-            except Refused as refusal:
-                # The only whole copy of the checksums may be there.
-                integrity = self.status["integrity"]
-                if integrity["copies"] > 1 or "checksums" not in str(refusal):
-                    raise
+                         self.number_of(self.random.choice(self.failed_legs())))
 
     def set_rate(self) -> None:
         self.control("rate", self.random.choice(("none", "64K", "1M")))
@@ -366,17 +338,15 @@ class History:
         self.control("rate", "none")
         for leg in self.failed_legs():
             if leg != self.replaced:
-                self.control("add", leg)
+                self.control("add", self.number_of(leg))
         self.control("wait", "--timeout", str(PATIENCE))
+        self.look()
+        self.model.mirrored()
 
     def scrub(self) -> None:
         self.wait()
-        self.look()
-        in_sync = legs_in(self.status, "in sync")
         self.control("scrub", "start", *self.random.choice(([], ["--repair"])), "--wait",
                      "--timeout", str(PATIENCE), statuses=(0, 2))
-        self.look()
-        self.model.scrubbed(in_sync)
 
     def idle(self) -> None:
         """Now and then so long that the server finds chunks idle."""
@@ -385,18 +355,16 @@ class History:
     # The whole
 
     def begin(self) -> None:
-        for _ in range(self.random.choice((2, 2, 3))):
-            self.new_leg(empty=True)
-        self.logs = [self.new_place("copy.dmlog") for _ in range(self.random.choice((0, 0, 1, 2)))]
-        self.start("init=clean", "integrity=on", self.random.choice(("chunk=64K", "chunk=256K")))
+        self.create()
         self.control("wait", "--timeout", str(PATIENCE))
-        self.write_blocks(range(BLOCKS))
+        self.look()
+        self.write_blocks(range(self.blocks))
         self.flush()
 
     def end(self) -> None:
         """A scrub leaves each block that some leg has on all of them."""
         self.wait()
-        self.check_reads(range(BLOCKS))
+        self.check_reads(range(self.blocks))
         self.wait()
         self.control("scrub", "start", "--repair", "--wait", "--timeout", str(PATIENCE),
                      statuses=(0, 2))
@@ -404,19 +372,18 @@ class History:
         self.stop()
         for number, block in enumerate(self.model.blocks):
             is_partly_right = 0 < len(block.holders) < len(self.legs)
-            if is_partly_right and block.is_promised and not block.by_chance:
+            if is_partly_right and block.is_readable:
                 raise self.model.violation(number, "is not repaired by a scrub")
 
-    def run(self, steps: int) -> None:
+    def run(self, most_steps: int) -> None:
         acts = {self.write: 20, self.write_part: 4, self.flush: 3, self.read: 12,
                 self.read_range: 3, self.rot: 14, self.lose_write: 6, self.crash: 7,
-                self.stop_and_start: 4, self.lose_disk: 1, self.fail: 5, self.add: 6,
-                self.replace: 1, self.change_logs: 2, self.set_rate: 2, self.wait: 2,
-                self.scrub: 1, self.idle: 3}
+                self.stop_and_start: 4, self.fail: 5, self.add: 6, self.set_rate: 2, self.wait: 2,
+                self.scrub: 1, self.idle: 3} | self.own_acts()
         try:
             self.begin()
-            for self.model.step, act in enumerate(
-                    self.random.choices(list(acts), list(acts.values()), k=steps), 1):
+            for self.model.step, act in enumerate(self.random.choices(
+                    list(acts), list(acts.values()), k=min(self.steps, most_steps)), 1):
                 self.look()
                 self.counts[act.__name__] += 1
                 act()
@@ -426,3 +393,4 @@ class History:
             raise Violation(f"a request fails: {error}") from error
         finally:
             self.server.kill()
+            self.cleanup.close()
