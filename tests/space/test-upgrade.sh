@@ -31,10 +31,10 @@ is_free ()
 names=(checksums majority-killed)
 [ -n "$DMIO_SHORT" ] || names=(clean killed degraded checksums-killed scrub "${names[@]}")
 for name in "${names[@]}"; do
-  enter 15858a9 $name
+  enter 15858a9 "$name"
   line=("$a" "$b")
   brim
-  if [ $name = majority-killed ]; then
+  if [ "$name" = majority-killed ]; then
     start_leg_servers
     line=("${majority[@]}")
   fi
