@@ -508,7 +508,7 @@ extern void dm_log_get_damage (struct dm_log *log, struct damage_summary *damage
  */
 extern int dm_log_set_damage (struct dm_log *log, const struct damage_summary *damage, uint64_t version);
 
-/* A client gets data of these sectors that their stored checksums contradict (E3).  The log knows that until all legs
+/* Clients rely on data of these sectors that their stored checksums may contradict (E3).  The log knows that until all legs
  * are in sync.  Durable when it returns 0; else a negative errno: -ENOSPC if there are too many such ranges.
  */
 extern int dm_log_overrule (struct dm_log *log, sector_t sector, sector_t count);
@@ -543,7 +543,7 @@ extern bool dm_log_place_is_leaving (struct dm_log *log, const char *place);
 extern bool dm_log_has_own_copy (struct dm_log *log, unsigned int leg);
 
 /* Those of LEGS whose own copies have lapsed: they are out of use, and a start that found only these could not tell that the
- * legs were written later.  *UNTIL is the end of the last lease that they may have, in nsec since 1970.  Does not wait.
+ * legs were written later than their checksums.  *UNTIL is the end of the last lease that they may have, in nsec since 1970.  Does not wait.
  */
 extern unsigned long dm_log_lapsed_legs (struct dm_log *log, unsigned long legs, uint64_t *until);
 /* The stamps of LEGS are durably later than that.  So they show the lapse, until the copies have been in use again. */

@@ -32,6 +32,7 @@ log_note_leases (struct dm_log *log, unsigned long copies)
     struct log_copy *copy = &log->copies[__builtin_ctzl (copies)];
 
     copy->lease_end = MAX (copy->lease_end, until);
+    copy->has_sums = copy->has_sums || log->super.sums != 0;
     copy->lapse_recorded = false;
   }
 }
@@ -42,6 +43,7 @@ log_note_found (struct log_copy *copy, const struct log_find *found)
   copy->lease_end = found->what == LOG_FIND_VALID      ? last_lease (&found->super) :
                     found->what == LOG_FIND_UNREADABLE ? clock_date () + DM_LOG_LEASE :
                                                          0;
+  copy->has_sums = found->what == LOG_FIND_VALID && found->super.sums != 0;
 }
 
 /* Locked.  While no copy can be written, no leg is; those that were in use last still know all. */
@@ -91,6 +93,7 @@ dm_log_lapsed_legs (struct dm_log *log, unsigned long legs, uint64_t *until)
     const struct log_copy *copy = &log->copies[i];
 
     if (find_in_use (log) & 1UL << i || copy->lapse_recorded || copy->too_small ||
+        (log->sums == 0 && !copy->has_sums) ||
         !(leg_of (log, copy) & legs & ~find_legs_with_copies (log)))
       continue;
     lapsed |= leg_of (log, copy);

@@ -103,6 +103,7 @@ struct log_copy {
   bool held_open;               /* released, but not closed: see bdev_is_locked_out */
   bool kept;                    /* it could not be taken out of use: warn only once */
   uint64_t lease_end;           /* of the leases that its superblocks may have */
+  bool has_sums;                /* one of them may have a token: see dm_log_sums */
   bool lapse_recorded;          /* see dm_log_note_lapse */
 
   uint64_t doubt_until;         /* clock_now until which old writes may land there (S5) */

@@ -289,16 +289,23 @@ is_disputed (const struct finding *f)
   return f->trust == DM_SUM_WEAK && f->listed == DAMAGE_LOST;
 }
 
+/* Zeroes do not count, as a blank disk has them, too. */
+static bool
+may_show_rot (const struct survey *s, const struct finding *f, uint64_t sum)
+{
+  return f->trust == DM_SUM_WEAK && !f->matches && sum != dm_sum_of (NULL, 0) &&
+         dm_sum_none_was_stale (s->mirror->sums) && !may_have_been_in_flight (s, f);
+}
+
 /* Does it matter if another leg has the checksum, as none of those in sync has? */
 static bool
 is_outranked (const struct survey *s, const struct finding *f)
 {
   if (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED)
     return true;
-  if (f->matches || COUNT (f->right & s->legs) > 1)
-    return false;
-  return f->trust == DM_SUM_EARLIER || (f->trust == DM_SUM_WEAK && f->verdict == VERDICT_AGREED &&
-                                        !may_have_been_in_flight (s, f));
+  if (f->keeps_sum)
+    return f->verdict == VERDICT_AGREED;
+  return f->trust == DM_SUM_EARLIER && !f->matches && COUNT (f->right & s->legs) < 2;
 }
 
 /* No leg in sync that was read has the checksum; or some have, and it is disputed. */
@@ -350,6 +357,7 @@ judge (const struct survey *s, struct finding *f, const struct dm_sum_entry *ent
   f->matches =
     right != 0 || (f->trust == DM_SUM_WEAK && having_sum (s, f, source, entry->sum) != 0);
   f->was_before = !f->matches && having_sum (s, f, source, entry->before) != 0;
+  f->keeps_sum = s->legs != members_all (s->mirror) && may_show_rot (s, f, entry->sum);
   f->by_user = false;
 }
 
@@ -357,7 +365,7 @@ void
 survey_overrule (const struct survey *s, struct finding *f, unsigned int leg)
 {
   conclude_for (s, f, VERDICT_MAJORITY, 1UL << leg);
-  f->matches = false;
+  f->matches = f->keeps_sum = false;
   f->by_user = true;
 }
 
@@ -426,20 +434,6 @@ has_block (const struct survey *s, const struct finding *f, unsigned int leg, un
   return error == 0 && dm_sum_of (data, f->count) == sum;
 }
 
-/* The only leg in sync lacks a weak checksum that these stale legs have (E6).  Once they are in
- * sync, too, the checksum has to show which data clients have had.
- */
-static void
-leave_undecided (const struct survey *s, struct finding *f, unsigned long having)
-{
-  const uint64_t sum = dm_sum_of (f->data, f->count);
-
-  f->verdict = VERDICT_UNDECIDED;
-  if (having & s->targets)
-    dm_sum_learn (s->mirror->sums, s->ticket,
-                  &(struct dm_sum_run){ f->sector / DM_SUM_SECTORS, 1, &sum, DM_SUM_WEAK }, true);
-}
-
 /* One that is behind may have the block, whatever the log says; a leg may return the right data
  * the second time; and legs may have bad sectors at different places of the block.  A checksum that
  * is not weak proves any of that.  A weak one only keeps those legs from being overwritten.
@@ -464,19 +458,23 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
     having |= 1UL << i;
   }
   if (having != 0 && !is_binding (f))
-    leave_undecided (s, f, having);
+    f->verdict = VERDICT_UNDECIDED;
   f->stale &= ~having;
 }
 
 /* After a crash, the copies of the checksums may have lost their last writes.  Two legs that agree
- * against them are then as likely to be right as a stale leg is (E8).
+ * against them are then as likely to be right as a stale leg is (E8).  One of the two may be late.
  */
 static bool
 must_dispute (const struct survey *s, const struct finding *f)
 {
-  return f->trust == DM_SUM_SURE && COUNT (f->right & s->legs) > 1 &&
-         (members_all (s->mirror) & ~s->legs) != 0 &&
-         members_count_equal (s->mirror, f->sector, f->count) < f->count;
+  struct dm_mirror *m = s->mirror;
+
+  if (f->trust != DM_SUM_SURE || COUNT (f->right) < 2 ||
+      (members_all (m) & ~(s->legs | f->right)) == 0)
+    return false;
+  return COUNT (f->right & s->legs) > 1 ? members_count_equal (m, f->sector, f->count) < f->count :
+                                          f->data != NULL && !dm_log_ended_in_order (m->log);
 }
 
 /* A leg in sync whose flush has failed can lose those writes at any time, until they have been
@@ -560,7 +558,8 @@ continues (const struct finding *last, const struct finding *f)
   return f->verdict == last->verdict && f->source == last->source && f->right == last->right &&
          f->wrong == last->wrong && f->stale == last->stale && f->listed == last->listed &&
          f->trust == last->trust && f->matches == last->matches &&
-         f->was_before == last->was_before && f->unverified == last->unverified &&
+         f->was_before == last->was_before && f->keeps_sum == last->keeps_sum &&
+         f->unverified == last->unverified &&
          f->data == (last->data != NULL ? last->data + BYTES (last->count) : NULL);
 }
 

@@ -41,6 +41,7 @@ struct finding {
   enum dm_sum_trust trust;   /* of their checksums; */
   bool matches;              /* and the data has these */
   bool was_before;           /* or those from before a write that was not flushed */
+  bool keeps_sum;            /* or it lacks weak ones that a stale leg may yet show to be right */
   bool unverified;           /* the checksums cannot be read now */
   bool by_user;              /* see survey_overrule */
 };

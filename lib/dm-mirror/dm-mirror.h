@@ -148,6 +148,7 @@ struct dm_mirror_options {
   struct dm_sum *sums;
   bool integrity;
   bool degraded;
+  bool log_is_last;             /* the mirror is known not to have gone on without the copies that are there */
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
   unsigned int quorum;

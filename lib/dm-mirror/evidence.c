@@ -48,11 +48,12 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
       (f->matches && f->trust == DM_SUM_SURE))
     return true;
   /* What a client has got after a crash is the content of the block, whatever other legs have. */
-  const bool sure = is_proved (s, f) || (served && f->trust == DM_SUM_EARLIER);
+  const bool sure = (is_proved (s, f) && !f->keeps_sum) || (served && f->trust == DM_SUM_EARLIER);
   if (!sure && COUNT (s->legs) == 1)
     dm_sum_note_alone (m->sums);
   /* Unless a crash explains the difference, the old checksum may yet show that a leg is right. */
-  if (!sure && (f->matches || (replaces && !(f->trust == DM_SUM_WEAK && survey_may_differ (s, f)))))
+  if (!sure && (f->matches || f->keeps_sum ||
+                (replaces && !(f->trust == DM_SUM_WEAK && survey_may_differ (s, f)))))
     return true;
   if (f->data != NULL)
     verify_sum_blocks (f->data, f->count, sums);
@@ -199,13 +200,16 @@ evidence_list (const struct survey *s, const struct finding *f, bool repaired)
     mirror_damage_remove (s->mirror, all ? DAMAGE_ANY : DAMAGE_FAILS_READS, f->sector, f->count);
 }
 
+/* What a block had before its last write is expected of legs that agree.  One alone may have lost a
+ * write that was flushed just before the crash.
+ */
 void
 evidence_tell_unverified (const struct survey *s, const struct finding *f, bool is_used)
 {
   if (f->unverified && is_used)
     unverified_add (s->mirror, UNVERIFIED_UNREAD, f->right, f->sector, f->count);
   else if (f->trust != DM_SUM_UNKNOWN && f->verdict >= VERDICT_AGREED && !f->matches &&
-           !f->was_before && !f->by_user)
+           !f->by_user && (!f->was_before || COUNT (f->right & s->legs) < 2))
     unverified_add (s->mirror, f->trust == DM_SUM_WEAK ? UNVERIFIED_WEAK : UNVERIFIED_IN_DOUBT,
                     f->right & s->legs, f->sector, f->count);
 }

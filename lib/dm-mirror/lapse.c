@@ -41,6 +41,15 @@ find_files (const struct dm_mirror *m, unsigned long legs)
   return legs;
 }
 
+unsigned long
+lapse_find_disks (const struct dm_mirror *m, unsigned long legs)
+{
+  uint64_t until;
+
+  legs = dm_log_lapsed_legs (m->log, legs, &until);
+  return legs & ~find_files (m, legs);
+}
+
 /* The checkpoint job goes on trying the copies meanwhile. */
 static void
 record_in_files (struct dm_mirror *m, unsigned long legs)
@@ -113,7 +122,7 @@ lapse_allows_recovery (struct dm_mirror *m, unsigned int leg)
 {
   uint64_t until;
 
-  if (!dm_sum_is_on (m->sums) || dm_log_lapsed_legs (m->log, 1UL << leg, &until) == 0)
+  if (dm_log_lapsed_legs (m->log, 1UL << leg, &until) == 0)
     return true;
   dm_log_set_away (m->log, leg, false);
   dm_log_restore (m->log);

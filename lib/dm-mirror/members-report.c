@@ -13,6 +13,7 @@
 #include <stdarg.h>
 
 #include "base/failure-log.h"
+#include "dm-mirror/lapse.h"
 #include "dm-mirror/members-private.h"
 
 /*----------------------------------------------------------------------
@@ -47,6 +48,8 @@ why_refusing (const struct dm_mirror *m)
     return "no region in sync can be reached";
   if (COUNT (legs & ~members_offline (m)) < mirror_quorum (m) || dm_log_is_short (m->log))
     return "fewer regions can be relied on than quorum= wants";
+  if (COUNT (legs & ~members_offline (m) & ~lapse_find_disks (m, legs)) < mirror_quorum (m))
+    return "the label of a disk that is needed cannot be written";
   return NULL;
 }
 

@@ -347,7 +347,7 @@ find_legs (struct write *w)
      */
     const unsigned long legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
 
-    const enum lapse_verdict lapse = w->sums != NULL ? lapse_before_write (m, legs) : LAPSE_NONE;
+    const enum lapse_verdict lapse = m->log != NULL ? lapse_before_write (m, legs) : LAPSE_NONE;
 
     if (m->log == NULL || (lapse == LAPSE_NONE && clock_date () - w->leased_at < LEASED_NSEC))
       return legs;

@@ -92,8 +92,9 @@ extern void dm_sum_free (struct dm_sum *sums);
 
 /* What a start knows of the time before it. */
 struct dm_sum_past {
-  bool lapsed;   /* the legs may have been written without these checksums: all are weak (E6) */
-  bool degraded; /* the start is not refused if no copy is up to date, and one cannot be read */
+  bool lapsed;     /* the legs may have been written without these checksums: all are weak (E6) */
+  bool none_stale; /* all legs were in sync until now */
+  bool degraded;   /* the start is not refused if no copy is up to date, and one cannot be read */
   /* A block-list.h of all that was written since checksums were last made durable (E7); or NULL. */
   const GArray *recent;
 };
@@ -179,6 +180,10 @@ extern bool dm_sum_was_doubted (struct dm_sum *sums, uint64_t block);
 extern bool dm_sum_was_kept (const struct dm_sum *sums);
 /* True if no checksum has had to be doubted since the last server began to write. */
 extern bool dm_sum_is_exact (struct dm_sum *sums);
+/* True if all legs were in sync when the checksums lapsed.  So a leg that has a weak one is not
+ * just as outdated as that is (E6).
+ */
+extern bool dm_sum_none_was_stale (struct dm_sum *sums);
 
 /* A chunk lacks checksums from the moment that one of them may have stopped being sure.
  * dm_sum_next_lacking returns the next such chunk from FIRST on, or DM_SUM_NONE, and sets *SINCE.

@@ -314,6 +314,7 @@ begin_copy (struct dm_sum *s, unsigned int copy)
     return;
   s->id = sum_random ();
   s->filled = s->weak_below = s->earlier_below = 0;
+  s->none_stale = false;
   s->journal.tail = s->journal.head; /* what it has is of other checksums */
   sum_directory_renew (s, true);
 }

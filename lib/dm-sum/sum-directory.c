@@ -132,7 +132,7 @@ sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed)
       return false;
   for (uint64_t page = 0; lapsed && page < sum_pages (blocks); page++)
     if (sum_listed (s, page) > SUM_PAGE_STORED)
-      sum_list (s, page, SUM_PAGE_ZERO_EARLIER);
+      sum_list (s, page, SUM_PAGE_UNKNOWN);
   return true;
 }
 

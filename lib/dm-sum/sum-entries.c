@@ -271,6 +271,15 @@ dm_sum_is_exact (struct dm_sum *s)
   return exact;
 }
 
+bool
+dm_sum_none_was_stale (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool none = s->none_stale;
+  pthread_mutex_unlock (&s->lock);
+  return none;
+}
+
 /* Settle the doubtful chunks from FIRST on that follow each other.  One thread at a time does that:
  * a second could mark checksums that have been set since the first was done.
  */
@@ -393,8 +402,7 @@ get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_ent
   struct dm_sum_entry all = { .unread = listing == SUM_PAGE_STORED };
 
   if (listing > SUM_PAGE_STORED)
-    all = (struct dm_sum_entry){ dm_sum_of (NULL, 0),
-                                 .trust = sum_listed_trust (s, first / SUM_PER_PAGE) };
+    all = (struct dm_sum_entry){ dm_sum_of (NULL, 0), .trust = (int)listing };
   for (size_t at = first % SUM_PER_PAGE; n > 0; n--, at++, first++, entries++) {
     *entries =
       page != NULL ? (struct dm_sum_entry){ page->values[at], .trust = page->trust[at] } : all;
@@ -476,9 +484,7 @@ dm_sum_count_trusted (struct dm_sum *s, uint64_t first, uint64_t n, enum dm_sum_
   const bool sure = least == DM_SUM_SURE;
 
   pthread_mutex_lock (&s->lock);
-  const bool has_weak = sum_has_weak_zeroes (s, (first + n) / SUM_PER_PAGE);
-
-  n = count_blocks (s, first, n, LISTED (ZERO) | (sure || has_weak ? 0 : LISTED (ZERO_EARLIER)),
+  n = count_blocks (s, first, n, LISTED (ZERO) | (sure ? 0 : LISTED (ZERO_EARLIER)),
                     sure ? is_sure : decides);
   for (uint64_t i = first / s->chunk; sure && s->num_doubtful > 0 && i * s->chunk < first + n; i++)
     if (test_bit (s->doubtful, i))

@@ -35,7 +35,7 @@ static const struct {
   FIELD (16, journal_pages), FIELD (17, tail),
   FIELD (18, cache),         FIELD (19, alone),
   FIELD (20, journal_seed),  FIELD (21, head),
-  FIELD (22, lapsed),
+  FIELD (22, lapsed),        FIELD (23, none_stale),
 };
 
 static const char magic[8] = { 'D', 'M', 'I', 'O', ' ', 'S', 'U', 'M' };

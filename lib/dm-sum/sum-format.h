@@ -90,6 +90,7 @@ struct sum_header {
   uint64_t alone;                     /* see dm_sum_note_alone */
   uint64_t head;                      /* the journal is durable at least up to here */
   uint64_t lapsed;                    /* a copy with one of the tokens may lack these tables */
+  uint64_t none_stale;                /* see dm_sum_none_was_stale */
 };
 
 /* PAGE has SUM_PAGE bytes.  UUID is that of the log.  Decoding returns false if it is no header, or

@@ -182,6 +182,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   s->weak_below = header->weak_below;
   s->earlier_below = header->earlier_below;
   s->alone = header->alone != 0;
+  s->none_stale = past->lapsed ? past->none_stale : header->none_stale != 0;
   if (past->lapsed)
     weaken_all (s);
   if (!sum_directory_load (s, header->blocks, past->lapsed))
@@ -192,6 +193,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
     notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
             "the journal of the checksums is damaged in all copies: those of the chunks that were "
             "written last are taken anew from the regions");
+    s->none_stale = false;
     sum_weaken_dirty (s);
   }
   else if (past->lapsed) /* so that a start after another crash knows that, too */

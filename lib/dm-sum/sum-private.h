@@ -118,6 +118,7 @@ struct dm_sum {
   bool crowded;                                        /* atomic: see dm_sum_wants_tending */
   bool alone, exact;                                   /* see dm_sum_note_alone, dm_sum_is_exact */
   bool upgraded, limited; /* by this start: from version 1; to less trust */
+  bool none_stale;        /* see dm_sum_none_was_stale */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
   bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
   bool told_lost;         /* since all were last filled in */
@@ -275,24 +276,6 @@ static inline enum sum_listing
 sum_listed (const struct dm_sum *s, uint64_t page)
 {
   return sum_get_pair (s->directory, page);
-}
-
-/* The trust in the checksums of a page that is not STORED.  The directory has no room for "weak",
- * so one that has lapsed is listed as ZERO_EARLIER until two legs have been compared there.
- */
-static inline bool
-sum_has_weak_zeroes (const struct dm_sum *s, uint64_t page)
-{
-  return s->weak_below != 0 && (s->alone || s->filled < MIN ((page + 1) * SUM_PER_PAGE, s->blocks));
-}
-
-static inline enum dm_sum_trust
-sum_listed_trust (const struct dm_sum *s, uint64_t page)
-{
-  const enum sum_listing listing = sum_listed (s, page);
-
-  return listing == SUM_PAGE_ZERO_EARLIER && sum_has_weak_zeroes (s, page) ? DM_SUM_WEAK :
-                                                                             (int)listing;
 }
 
 extern void sum_list (struct dm_sum *s, uint64_t page, enum sum_listing listing);

@@ -150,7 +150,8 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
                                .journal_seed = j->seed,
                                .tail = choose_tail (s),
                                .head = j->live ? head : 0,
-                               .alone = s->alone };
+                               .alone = s->alone,
+                               .none_stale = s->none_stale };
 
   choose_lead (s);
   write_tables (s);

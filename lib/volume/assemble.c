@@ -362,6 +362,17 @@ precheck (struct volume *v, const struct dm_log_outlook *o, char **error)
           precheck_legs (v->legs, &v->found, o->uuid_string, n, copies, error));
 }
 
+/* The state file was held against the newest copy that was found, which may have gone since. */
+static bool
+lacks_newest_copy (struct volume *v)
+{
+  const struct dm_log_progress now = dm_log_progress (v->log), *last = &v->found.last;
+
+  return now.sequence + 1 < last->sequence ||
+         (last->sequence != 0 && now.epoch != last->epoch && now.epoch != v->found.epoch &&
+          now.generation <= last->generation);
+}
+
 static bool
 open_log (struct volume *v, struct findings *found, char **error)
 {
@@ -396,6 +407,11 @@ open_log (struct volume *v, struct findings *found, char **error)
       "the log has changed while it was read, as if another server had just started; try again");
   if (!found->loaded)
     return *error == NULL && make_log (v, found, error);
+  if (lacks_newest_copy (v))
+    return refuse (error,
+                   "a member has gone during the start, and state=%s shows that the others are "
+                   "outdated; bring it back, and try again",
+                   v->params.state);
   return check_params (v, copies[0].name, dm_log_uuid (v->log), dm_log_chunk (v->log), error) &&
          adopt_log (v, error) && legs_match (v->legs, v->log, error) && add_copies (v, error);
 }
@@ -534,6 +550,7 @@ make_mirror (struct volume *v, char **error)
     .log_of = machine_log_of,
     .log = v->log,
     .degraded = p->degraded,
+    .log_is_last = v->log != NULL && dm_log_progress (v->log).epoch == v->found.last.epoch,
     .larger = p->grow,
     .read_only = p->readonly,
     .quorum = p->quorum,

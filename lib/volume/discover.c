@@ -411,10 +411,12 @@ take_logs (struct params *p, const struct search *s)
 }
 
 static bool
-decide_degraded (struct params *p, const struct search *s, char **error)
+decide_degraded (struct discovery *found, struct params *p, const struct search *s, char **error)
 {
   if (!p->degraded_auto)
     return true;
+  if (s->seeds.state.uuid != NULL)
+    found->last = s->seeds.state.progress;
   p->degraded = state_file_is_reached (&s->seeds.state, s->where.log);
   return p->degraded ||
          refuse (error,
@@ -498,7 +500,7 @@ conclude (struct discovery *found, struct params *p, struct search *s,
   found->has_record = s->where.log->record != NULL;
   found->relocation = s->where.relocation;
   s->where.relocation = (struct relocation){ .from = NULL };
-  return found->is_provisional || decide_degraded (p, s, error);
+  return found->is_provisional || decide_degraded (found, p, s, error);
 }
 
 static unsigned int

@@ -16,12 +16,13 @@
 
 /* All zero at first.  The sets are of indexes into params->regions. */
 struct discovery {
-  bool has_log;          /* one was found, and the rest is valid */
-  bool is_provisional;   /* an NBD server may have a newer one: no leg has been added yet */
-  uint64_t epoch;        /* of that log */
-  bool has_record;       /* that log is not from before options and settings were recorded */
-  unsigned long unnamed; /* regions that were added */
-  unsigned long members; /* regions that have been taken for a leg: */
+  bool has_log;                /* one was found, and the rest is valid */
+  bool is_provisional;         /* an NBD server may have a newer one: no leg has been added yet */
+  uint64_t epoch;              /* of that log */
+  struct dm_log_progress last; /* of the state file, with degraded=auto; else zero */
+  bool has_record;             /* that log is not from before options and settings were recorded */
+  unsigned long unnamed;       /* regions that were added */
+  unsigned long members;       /* regions that have been taken for a leg: */
   int numbers[DM_IO_MAX_REGIONS];
   unsigned long foreign;  /* of these: labelled for another mirror or history, and not opened */
   unsigned long returned; /* at a place that a leg had left */

@@ -206,6 +206,12 @@ make_link (const struct removal *r, const char *path)
   return true;
 }
 
+static bool
+is_label (const struct log_files *f, const struct copy *c)
+{
+  return f->in_sidecars && c->leg != NULL && !c->dev.spec->is_uri && c->dev.spec->has_sector;
+}
+
 /* For dm_log_remove_copy. */
 static bool
 detach (void *arg)
@@ -214,11 +220,8 @@ detach (void *arg)
   g_autofree char *path = spec_canonical_path (r->copy->dev.spec);
   g_autoptr (GPtrArray) regions = legs_specs (r->files->legs);
 
-  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri)
+  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_label (r->files, r->copy))
     return true;
-  if (r->copy->leg != NULL && r->copy->dev.spec->has_sector)
-    return r->leg_goes || spec_refuse (r->error, r->copy->dev.spec,
-                                       "is the label of its leg, and goes only with that");
   for (unsigned int i = 0; i < regions->len; i++) {
     g_autofree char *link = sidecar_log_path (regions->pdata[i]);
     g_autofree char *target = sidecar_read_link (regions->pdata[i]);
@@ -324,6 +327,8 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
 {
   unsigned int all;
 
+  if (is_label (f, c) && !leg_goes)
+    return spec_refuse (error, c->dev.spec, "is the label of its leg, and goes only with that");
   dm_log_copies (f->log, &all);
   if (!dm_sum_hand_over (f->sums, c->place) && all > 1)
     return spec_refuse (error, c->dev.spec,

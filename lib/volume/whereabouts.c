@@ -138,10 +138,13 @@ whereabouts_cloned (const struct whereabouts *w, const struct spec *region)
   const GPtrArray *others =
     !current && identity_is (identity, IDENTITY_LABEL) ? finds_disks (w->finds) : w->named;
 
-  for (unsigned int i = 0; i < others->len; i++)
-    if (is_current (w, label->leg, others->pdata[i]) &&
-        (!current || label_of (w, others->pdata[i])->sequence > label->sequence))
+  for (unsigned int i = 0; i < others->len; i++) {
+    const struct log_description *other = label_of (w, others->pdata[i]);
+
+    if (other != NULL && is_current (w, label->leg, others->pdata[i]) &&
+        (!current || other->sequence > label->sequence))
       return others->pdata[i];
+  }
   return NULL;
 }
 

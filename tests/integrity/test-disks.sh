@@ -37,6 +37,10 @@ use "write 0 8388608 0x11" flush
 dmioctl -m vol wait
 data=$((512 * $(status vol '.legs[0].spec | capture("sector=(?<n>[0-9]+)").n')))
 
+# A refusal changes nothing.
+exits 1 'label of its leg' -m vol log remove 1
+[ "$(status vol .integrity.copies)" -eq 3 ]
+
 # One is missing after a crash, and another has rotted outside the dirty chunks.
 dmioctl stop vol
 dmioctl start vol

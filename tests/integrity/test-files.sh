@@ -14,6 +14,11 @@
 . "$srcdir/integrity/rot.sh"
 set -x
 
+is_in_sync ()
+{
+  [ "$(status vol .in_sync)" -eq "$1" ]
+}
+
 dmioctl create vol --size 8M legs/a legs/b legs/c
 use "write 0 8388608 0x11" flush
 dmioctl -m vol wait
@@ -48,7 +53,7 @@ dmioctl -m vol scrub start --repair-from legs/a --wait
 use "read 65536 4096 0x22"
 block_is legs/b 65536 22
 
-# The checksums of the only leg in sync are outdated.  Its data is served, and the others keep theirs.
+# The checksums of the only leg in sync are as outdated as the others.  Its data is served and copied.
 dmioctl -m vol fail legs/b
 dmioctl -m vol fail legs/c
 cp legs/a.dmsum .
@@ -65,11 +70,53 @@ dmioctl -m vol add legs/b
 dmioctl -m vol add legs/c
 dmioctl -m vol wait
 use "read 2097152 4096 0x33"
-block_is legs/b 2097152 11
-block_is legs/c 2097152 11
-exits 2 'undecided|differ' -m vol status --check
-dmioctl -m vol scrub start --repair-from legs/a --wait
 cmp legs/a legs/b
 cmp legs/a legs/c
-dmioctl -m vol status --check
+dmioctl stop vol
+
+# No leg was stale when the checksums lapsed, and the one that is there has rotted.  A copy of that is
+# no second witness, and the late leg keeps the block.
+dmioctl start vol
+dmioctl -m vol remove legs/c
+cp legs/a.dmsum .
+dmioctl stop vol
+dmioctl start vol
+dmioctl stop vol
+dmioctl start vol
+dmioctl stop vol
+dd if=a.dmsum of=legs/a.dmsum conv=notrunc
+rot legs/a 1048576
+mkdir away
+mv legs/b legs/b.* away
+dmioctl start vol
+truncate -s 8M legs/d
+dmioctl -m vol add legs/d
+wait_for is_in_sync 2
+use "read 1048576 4096 0xee"
+touch away/b # like a disk, it may have been written
+mv away/* legs
+dmioctl -m vol wait
+block_is legs/b 1048576 11
+use "read 1048576 4096 0x11"
+dmioctl -m vol scrub start --repair-from legs/b --wait
+cmp legs/a legs/b
+dmioctl stop vol
+
+# As the second case, but one of the two legs that agree is late.
+dmioctl start vol
+dmioctl -m vol fail legs/b
+use "write 0 4096 0x11" flush
+cp legs/a.dmsum legs/d.dmsum .
+use "write 131072 4096 0x44" flush
+crash_server
+dd if=a.dmsum of=legs/a.dmsum conv=notrunc
+dd if=d.dmsum of=legs/d.dmsum conv=notrunc
+mv legs/d legs/d.* away
+dmioctl start vol
+mv away/* legs
+wait_for is_in_sync 2
+dmioctl -m vol add legs/b
+dmioctl -m vol wait
+block_is legs/a 131072 44
+use "read 131072 4096 0 EIO"
 dmioctl stop vol
