@@ -99,26 +99,47 @@ has_missed_trim (struct dm_mirror *m, unsigned int source, unsigned int leg, sec
           leg_io_count_zero (m, 1UL << source, first, count) == count);
 }
 
-int
-mend_make_hole (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
+/* SOURCE has a hole in these whole blocks. */
+static int
+make_hole (struct dm_mirror *m, unsigned int source, unsigned long targets, sector_t sector,
+           sector_t count)
 {
-  const unsigned int source = survey_choose_source (m, members_in_sync (m));
-
-  FOR_EACH_LEG (i, targets) {
-    struct block_device *bdev = members_bdev (m, i);
-
-    if ((!bdev_shows_changes (bdev) && bdev->leg_server == NULL) || !leg_io_can_punch (m, i))
-      targets &= ~(1UL << i);
-  }
-  if (targets == 0 || bdev_is_thick (members_bdev (m, source)) ||
-      verify_count_zero (m, sector, count) < count ||
-      leg_io_count_zero (m, 1UL << source, sector, count) < count)
+  if (verify_count_zero (m, sector, count) < count)
     return 0;
   FOR_EACH_LEG (i, targets)
     if (leg_io_count_zero (m, 1UL << i, sector, count) == count ||
         !has_missed_trim (m, source, i, sector))
       targets &= ~(1UL << i);
   return leg_io_write_copy (m, targets, 1UL << source, BDEV_SPARSE, NULL, sector, count);
+}
+
+int
+mend_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
+{
+  const unsigned int source = survey_choose_source (m, members_in_sync (m));
+  struct bdev_extent extents[SURVEY_BLOCKS];
+  unsigned long able = 0;
+  int result = 0;
+
+  FOR_EACH_LEG (i, bdev_is_thick (members_bdev (m, source)) ? 0 : targets) {
+    struct block_device *bdev = members_bdev (m, i);
+
+    if ((bdev_shows_changes (bdev) || bdev->leg_server != NULL) && leg_io_can_punch (m, i))
+      able |= 1UL << i;
+  }
+
+  const int n = able != 0 ? leg_io_extents (m, source, sector, count, extents, SURVEY_BLOCKS) : 0;
+  uint64_t at = BYTES (sector);
+
+  for (int i = 0; i < n && result == 0; at += extents[i++].length) {
+    const sector_t first = (at + DM_SUM_BYTES - 1) / DM_SUM_BYTES * DM_SUM_SECTORS;
+    const sector_t end =
+      MIN ((at + extents[i].length) / DM_SUM_BYTES * DM_SUM_SECTORS, sector + count);
+
+    if (extents[i].zero && first < end)
+      result = make_hole (m, source, able & members_written (m), first, end - first);
+  }
+  return result;
 }
 
 /* That lasts until stamps are recorded, or it is long ago.  Like a write, it needs the lease. */

@@ -37,10 +37,10 @@ worse_result (int a, int b)
   return a == 0 || (a == -ENODATA && b != 0) ? b : a;
 }
 
-/* A resync has made these sectors equal on TARGETS.  If they are a hole on its source, let files
+/* A resync has made these sectors equal on TARGETS.  Where its source has holes, let files
  * and leg servers that have zeroes there give that room back (E9).  Returns what mend_write does.
  */
-extern int mend_make_hole (struct dm_mirror *m, unsigned long targets, sector_t sector,
-                           sector_t count);
+extern int mend_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector,
+                            sector_t count);
 
 #endif /* DMIO_MEND_H */

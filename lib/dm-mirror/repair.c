@@ -468,7 +468,7 @@ repair_resync (struct repair *r, sector_t sector, sector_t count)
   r->sources |= is_sieved ? sources : 0;
   result = worse_result (result, leg_io_end_burst (r->mirror, &r->burst));
   return result == 0 ?
-           mend_make_hole (r->mirror, targets & members_written (r->mirror), sector, count) :
+           mend_make_holes (r->mirror, targets & members_written (r->mirror), sector, count) :
            result;
 }
 

@@ -26,7 +26,7 @@ dmioctl -m vol wait
 # All of the leg has room, and a part of what is trimmed is zero on it already.
 use "write 6291456 1048576 0" flush
 dmioctl -m vol fail legs/b
-use "trim 5242880 3145728" flush
+use "trim 5242880 1572864" "trim 7340032 1048576" flush
 dmioctl -m vol add legs/b
 dmioctl -m vol wait
 [ "$(stat -c %b legs/b)" -le $(($(stat -c %b legs/a) + 128)) ]
