@@ -401,7 +401,7 @@ set_short_tsan = $(thread_tests)
 set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sanitized_tests))
 set_long_asan = $(sort $(plugin_tests) $(quicker_plain) $(sim_tests) unit/test-log-power-cuts)
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
-# The simulators use nothing of the machine, so they would only repeat their histories on another release.
+# The simulator uses nothing of the machine, so it would only repeat its histories on another release.
 set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh compat/test-upgrade.sh failover/% sim/%,\
 	$(all_tests)) vm/test-packages.sh
 

@@ -3,7 +3,7 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 
-# The quickstart, a build and all tests but virtual machines and simulators, on another
+# The quickstart, a build and all tests but virtual machines and the simulator, on another
 # release of Debian than the one that is running: 'other-release.sh trixie'.
 #
 # The release is in a directory, which debootstrap makes the first time and

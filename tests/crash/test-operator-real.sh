@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # An operator swaps, copies, restores, touches, blanks, moves and renames legs and sidecars, and
-# starts with any command line that was ever right (L1 to L4, M1 to M4): sim/test-operator, with
+# starts with any command line that was ever right (L1 to L4, M1 to M4): sim/test-histories, with
 # real files and servers.  operator_history.py has the promises.
 #
 # DMIO_ROUNDS: so many histories with files; outside the short run root has a quarter as many with

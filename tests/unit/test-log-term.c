@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Terms, and which copies of a log make a majority (T4).  test-takeover has whole histories. */
+/* Terms, and which copies of a log make a majority (T4).  The simulator has whole histories. */
 
 #include <config.h>
 
