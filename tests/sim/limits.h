@@ -26,7 +26,7 @@
   X (10, TOO_FEW, false, "Requests fail or wait while too few members work")                       \
   X (11, NO_START, false, "A start is refused if nothing shows which legs are right")              \
   X (12, START_ERROR, false, "An error of one member can refuse a start")                          \
-  X (13, REPLUGGED, false, "A disk that is back under its old name waits for you")                 \
+  X (13, REPLUGGED, false, "A disk that comes back may need your help")                            \
   X (14, NAME_REUSED, false, "A disk that gets the name of a failed leg can be written")
 
 enum limit {

@@ -151,6 +151,7 @@ server_update_line (void)
   world.line = g_ptr_array_new ();
   FOR_EACH_MEMBER (m) {
     m->is_on_line = m->belongs;
+    m->is_renamed = false;
     if (m->belongs && m->has_leg)
       say_leg (world.line, m);
     if (m->belongs && m->has_log && (world.setup == SETUP_MACHINES || !world.has_labels))

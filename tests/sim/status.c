@@ -216,7 +216,8 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
     m->copies_since = 0;
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))
     m->copies_since = tick ();
-  if (is_complete && m->belongs && m->has_log && !in_use && !is_troubled (s, m) && world.is_ending)
+  if (is_complete && m->belongs && m->has_log && !in_use && !is_troubled (s, m) &&
+      world.is_ending && !(m->hung_at > s->begun_at && m->drive->alias != NULL))
     sim_fail ("lost copy: the mirror is complete, and does not use the log of member %u",
               (unsigned int)(m - world.members));
 }
@@ -315,7 +316,8 @@ status_find_stray_leg (struct server *s)
 
   dm_mirror_get_status (volume_mirror (s->volume), &status);
   for (unsigned int i = 0; i < status.num_legs; i++) {
-    bool is_stray = status.legs[i].state == DM_MIRROR_FAILED;
+    bool is_stray =
+      status.legs[i].state == DM_MIRROR_FAILED || status.legs[i].state == DM_MIRROR_MISSING;
 
     FOR_EACH_MEMBER (m)
       is_stray &= !m->belongs || m->number != (int)status.legs[i].number;

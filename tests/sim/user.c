@@ -463,12 +463,13 @@ take_legs_back (struct server *s, bool insists)
       add_again (s, m, true, true);
 }
 
-/* Something has happened to a disk under this server, and it is not back. */
+/* Something has happened to a disk under this server, or to its name, and it is not back. */
 static bool
 needs_restart (const struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->kind == MEMBER_DISK && m->troubled_until > s->begun_at &&
+    if (m->belongs && m->kind == MEMBER_DISK &&
+        (m->troubled_until > s->begun_at || m->is_renamed) &&
         (m->leg_since == 0 || m->copies_since == 0))
       return true;
   return false;
@@ -498,6 +499,7 @@ user_mend (struct server *s, void *is_done)
   for (unsigned int round = 0; !user_wait (s, round == 0 ? 0 : PATIENCE / 8); round++) {
     if (round > 3 && needs_restart (s)) {
       limit_use (LIMIT_REPLUGGED);
+      server_update_line ();
       *(bool *)is_done = false;
       return;
     }

@@ -205,8 +205,10 @@ attach (struct member *m)
   if (m->drive->is_present || m->is_pulled || m->machine->is_off)
     return;
   if (m->kind == MEMBER_DISK && (m->drive->path == NULL || (world.has_labels && chance (30)) ||
-                                 !sim_is_device_name_free (m->drive->path)))
+                                 !sim_is_device_name_free (m->drive->path))) {
     drive_plug (m->drive, world_free_device ());
+    m->is_renamed = m->drive->alias == NULL;
+  }
   else
     drive_plug (m->drive, NULL);
   sim_trace ("member %u is there, at %s", (unsigned int)(m - world.members), m->drive->path);

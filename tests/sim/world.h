@@ -66,7 +66,7 @@ struct member {
 
   /* What has been done to it. */
   bool is_pulled;
-  uint64_t pulled_at;
+  uint64_t pulled_at, hung_at;
   bool is_failed_by_user;      /* since the mirror was last whole */
   struct sim_drive *successor; /* NULL, or another disk that has got its name */
   bool is_daemon_ending;
@@ -86,6 +86,7 @@ struct member {
   /* What the status has said of it. */
   bool belongs;          /* to the mirror, perhaps */
   bool is_on_line;       /* the configuration names it */
+  bool is_renamed;       /* a disk, since then */
   bool is_added;         /* by a command */
   bool is_removed;       /* or the user has tried to */
   bool is_spare;         /* it may come to belong without a command */
