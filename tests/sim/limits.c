@@ -225,7 +225,7 @@ limits_note_report (uint32_t b)
   FOR_EACH_MEMBER (m)
     if (limits.may_have_lapsed && m->leg_since == 0 && leg_block (m, b) != NULL) {
       limit_use (LIMIT_SUMS_UNUSABLE);
-      blocks[b].is_undecided = true;
+      limits.has_lies = blocks[b].is_undecided = true;
     }
 }
 

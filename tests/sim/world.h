@@ -273,14 +273,14 @@ extern void server_create (const struct plan *plan);
 extern void client_run (struct server *s, void *unused);
 extern void client_read_all (struct server *s, void *unused);
 
-/* Write whole blocks, or trim them, and perhaps flush. */
+/* Write whole blocks, or trim them, and perhaps flush; or read them.  This is their ARG. */
 struct client_order {
   uint32_t block, count;
   bool trims, flushes;
   bool ok; /* the result */
 };
-extern void client_write (struct server *s, void *order);
-extern void client_read (struct server *s, void *order);
+extern void client_write (struct server *s, void *arg);
+extern void client_read (struct server *s, void *arg);
 
 /* For pause of struct volume_owner. */
 extern bool client_pause (void *server);
@@ -312,8 +312,8 @@ extern void status_doubt (struct member *m, uint64_t until);
 /* All members are known to be in sync and in use. */
 extern bool status_is_whole (void);
 
-/* Is there one besides M, which may be NULL, that has all data, the log and the checksums? */
-extern bool status_has_other (const struct member *m);
+/* Is there one with all data, the log and the checksums?  WITHOUT, unless NULL, does not count. */
+extern bool status_has_other (const struct member *without);
 
 /* Enough members have worked since that tick: a request, or a start, has to succeed. */
 extern bool status_suffices (const struct server *s, uint32_t since);
@@ -382,7 +382,7 @@ struct history_options {
   int scripted;      /* the number of a case, or -1 */
 };
 
-extern void history_run (uint64_t seed, const struct history_options *options);
+extern void history_run (uint64_t number, const struct history_options *how);
 
 /* Make the mirror whole, and see that it is right. */
 extern void history_finish (void);

@@ -272,25 +272,25 @@ udev_enumerate_new (struct udev *udev)
 }
 
 struct udev_enumerate *
-udev_enumerate_unref (struct udev_enumerate *all)
+udev_enumerate_unref (struct udev_enumerate *udev_enumerate)
 {
   return NULL;
 }
 
 int
-udev_enumerate_add_match_subsystem (struct udev_enumerate *all, const char *subsystem)
+udev_enumerate_add_match_subsystem (struct udev_enumerate *udev_enumerate, const char *subsystem)
 {
   return 0;
 }
 
 int
-udev_enumerate_scan_devices (struct udev_enumerate *all)
+udev_enumerate_scan_devices (struct udev_enumerate *udev_enumerate)
 {
   return 0;
 }
 
 struct udev_list_entry *
-udev_enumerate_get_list_entry (struct udev_enumerate *all)
+udev_enumerate_get_list_entry (struct udev_enumerate *udev_enumerate)
 {
   return next_disk (sim_drives);
 }
@@ -316,9 +316,9 @@ udev_device_new_from_syspath (struct udev *udev, const char *path)
 }
 
 struct udev_device *
-udev_device_new_from_devnum (struct udev *udev, char type, dev_t number)
+udev_device_new_from_devnum (struct udev *udev, char type, dev_t devnum)
 {
-  return (struct udev_device *)&sim_drives[(number - 1) % SIM_MAX_DRIVES];
+  return (struct udev_device *)&sim_drives[(devnum - 1) % SIM_MAX_DRIVES];
 }
 
 struct udev_device *
@@ -365,10 +365,10 @@ udev_device_get_property_value (struct udev_device *device, const char *key)
 }
 
 const char *
-udev_device_get_sysattr_value (struct udev_device *device, const char *attribute)
+udev_device_get_sysattr_value (struct udev_device *udev_device, const char *sysattr)
 {
   static char wwid[16];
 
-  g_snprintf (wwid, sizeof wwid, "sim.%u", DRIVE (device)->number);
-  return strcmp (attribute, "wwid") == 0 ? wwid : NULL;
+  g_snprintf (wwid, sizeof wwid, "sim.%u", DRIVE (udev_device)->number);
+  return strcmp (sysattr, "wwid") == 0 ? wwid : NULL;
 }

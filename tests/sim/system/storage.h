@@ -83,8 +83,9 @@ struct sim_medium {
 /* The history is told what the product does to a medium that has a leg.  A write lies within one
  * block, and is lost if false is returned.  DATA of a read may be changed.
  */
-extern bool sim_on_write (struct sim_medium *m, uint64_t offset, uint32_t length, const void *data);
-extern void sim_on_read (struct sim_medium *m, uint64_t offset, uint64_t length, void *data);
+extern bool sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length,
+                          const void *data);
+extern void sim_on_read (struct sim_medium *leg, uint64_t offset, uint64_t length, void *data);
 
 /* It is also told when a file gets a name, and may give it a leg. */
 extern void sim_on_name (struct sim_medium *m);
