@@ -63,6 +63,8 @@ begin_with (struct plan plan)
   plan.blocks = plan.blocks != 0 ? plan.blocks : 32;
   plan.chunk_blocks = plan.chunk_blocks != 0 ? plan.chunk_blocks : 16;
   world_create (&plan);
+  FOR_EACH_MEMBER (m)
+    m->drive->can_punch = true;
   start ();
 }
 
@@ -447,11 +449,11 @@ run_out_of_room (enum setup setup, unsigned int legs)
   MEMBER (0)->drive->free = 3;
   if (order ((struct client_order){ 4, .count = 16 }))
     sim_fail ("a write succeeds without room");
+  if (!status_is_whole ())
+    sim_fail ("lost copy: a full file system has cost a leg (E10)");
   read_all ();
   write_and_flush (OLD);
   sim_sleep (10 * SECOND);
-  if (!status_is_whole ())
-    sim_fail ("lost copy: a full file system has cost a leg (E10)");
   fill_all ();
   server_kill (server);
   start ();

@@ -216,6 +216,7 @@ fail_requests (void)
   sim_trace ("requests of the kinds %u fail until %f", fault->kinds, until / 1e9);
   sim_count ("requests to a member fail");
   m->has_had_errors = m->may_be_rewritten = m->has_lost_cache = true;
+  m->fails_until = MAX (m->fails_until, until);
   status_doubt (m, until);
 }
 

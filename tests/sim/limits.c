@@ -125,9 +125,8 @@ usable_sums (void)
   return set;
 }
 
-/* A leg in sync has kept its cache, and knows what was written. */
-static bool
-has_witness_of_writes (void)
+bool
+limits_has_kept_cache (void)
 {
   FOR_EACH_MEMBER (m)
     if (m->leg_since != 0 && !m->has_lost_cache && m->kind != MEMBER_EXPORT)
@@ -181,7 +180,7 @@ is_doubted_after_crash (uint32_t b)
 
   if (!limits.is_recovering || !block->was_dirty)
     return false;
-  if (!has_witness_of_writes ())
+  if (!limits_has_kept_cache ())
     return true;
   if (world.setup == SETUP_MACHINES)
     return is_recent (block);

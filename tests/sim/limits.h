@@ -94,6 +94,9 @@ extern void limits_note_sums_lost (const char *message);
 /* A crash may have met a write to it, so that its checksum says nothing (E9). */
 extern bool limits_was_under_way (uint32_t block);
 
+/* A leg in sync has kept its cache, and knows what was written.  Not a plain NBD server (Q3). */
+extern bool limits_has_kept_cache (void);
+
 /* The exception for a read that began at this tick. */
 extern enum limit limits_excuse (uint32_t block, uint32_t begun);
 

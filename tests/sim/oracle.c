@@ -642,6 +642,8 @@ oracle_start (struct server *s)
   if (world.setup == SETUP_MACHINES && server_current () == NULL &&
       sim_now > oracle.ended_at + RECONNECT_WINDOW && !status_has_other (NULL))
     lose_unflushed ();
+  if (world.setup != SETUP_MACHINES && !limits_has_kept_cache ())
+    lose_unflushed ();
   limits_start (s);
 }
 
@@ -650,6 +652,15 @@ has_undecided_block (void)
 {
   for (uint32_t b = 0; b < world.blocks; b++)
     if (blocks[b].excuse != LIMIT_NONE || blocks[b].was_lost)
+      return true;
+  return false;
+}
+
+static bool
+has_failed_during (const struct server *s)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->fails_until > s->begun_at)
       return true;
   return false;
 }
@@ -681,8 +692,7 @@ judge_refusal (const struct server *s, const char *error)
     limit_use (LIMIT_TOO_FEW);
   else if (has_undecided_block () && strstr (error, "differ") != NULL)
     limit_use (LIMIT_NO_START);
-  else if (has_errors && (strstr (error, "cannot be flushed") != NULL ||
-                          strstr (error, "cannot be compared") != NULL))
+  else if (has_failed_during (s))
     limit_use (LIMIT_START_ERROR);
   else
     sim_fail ("it does not start: %s", error);

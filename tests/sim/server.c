@@ -137,7 +137,7 @@ say_leg (GPtrArray *line, const struct member *m)
 {
   g_autofree char *spec = member_spec (m, m->kind == MEMBER_MACHINE ? "/v/leg" : "/");
 
-  if (m->kind == MEMBER_DISK && m->has_log && world.blocks < LEAST_DISK_BLOCKS)
+  if (m->kind == MEMBER_DISK && m->has_log && !m->is_added && world.blocks < LEAST_DISK_BLOCKS)
     SAY (line, "region=%s,count=%u", spec, world.blocks * BLOCK_SECTORS);
   else if (world.file_offset != 0)
     SAY (line, "region=%s,sector=%u", spec, world.file_offset / SECTOR);

@@ -31,6 +31,10 @@ status_doubt (struct member *m, uint64_t until)
   doubts++;
   if (status_is_whole ())
     oracle_note_whole ();
+  FOR_EACH_SERVER (s)
+    if (s->process->is_alive && s->serving == 0)
+      m->fails_until = MAX (m->fails_until, MAX (until, sim_now));
+  m->may_be_rewritten |= m->has_lost_cache && server_current () != NULL;
   m->leg_since = m->copies_since = 0;
   m->troubled_until = MAX (m->troubled_until, until + (server_alive () != NULL ? margin : 0));
   oracle_review ();
@@ -217,7 +221,7 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))
     m->copies_since = tick ();
   if (is_complete && m->belongs && m->has_log && !in_use && !is_troubled (s, m) &&
-      world.is_ending && !(m->hung_at > s->begun_at && m->drive->alias != NULL))
+      world.is_ending && !s->has_command && !(m->hung_at > s->begun_at && m->drive->alias != NULL))
     sim_fail ("lost copy: the mirror is complete, and does not use the log of member %u",
               (unsigned int)(m - world.members));
 }

@@ -35,16 +35,16 @@
 #define EXHAUSTIVE 0
 #define CASE_SEEDS 2
 #else
-#define HISTORIES 60000
+#define HISTORIES 30000
 #define EXHAUSTIVE 9
-#define CASE_SEEDS 20
+#define CASE_SEEDS 60
 #endif
 
 /* The short run has this part of them. */
-#define SLICE 20
+#define SLICE 30
 
 /* In so many histories each kind of event happens. */
-#define ENOUGH_FOR_ALL 60000
+#define ENOUGH_FOR_ALL 30000
 
 #if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
 #define BATCH 20
@@ -228,7 +228,7 @@ run_test (void)
   const uint64_t n = HISTORIES / (is_short ? SLICE : 1);
 
   for (options.scripted = 0; scripted_cases[options.scripted].name != NULL; options.scripted++) {
-    run_histories (1, is_short ? 1 : CASE_SEEDS);
+    run_histories (1, is_short ? (CASE_SEEDS + 9) / 10 : CASE_SEEDS);
     tell (scripted_cases[options.scripted].name);
   }
   options.scripted = -1;

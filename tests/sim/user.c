@@ -458,6 +458,9 @@ take_legs_back (struct server *s, bool insists)
     if (insists && m->belongs && m->leg_since == 0 && may_wait_for_user (s, m) && user_fail (s, m))
       limit_use (LIMIT_REPLUGGED);
   FOR_EACH_MEMBER (m)
+    if (insists && m->belongs && m->kind == MEMBER_MACHINE && member_leg (m) == NULL)
+      user_fail (s, m); /* its disk is new */
+  FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_leg && m->leg_since == 0 && !user_add (s, m) && insists &&
         m->may_be_foreign)
       add_again (s, m, true, true);
@@ -471,6 +474,20 @@ needs_restart (const struct server *s)
     if (m->belongs && m->kind == MEMBER_DISK &&
         (m->troubled_until > s->begun_at || m->is_renamed) &&
         (m->leg_since == 0 || m->copies_since == 0))
+      return true;
+  return false;
+}
+
+/* The write that would cure it needs the legs that wait for it. */
+static bool
+is_held_by_bad_sector (void)
+{
+  unsigned int in_sync = 0;
+
+  FOR_EACH_MEMBER (m)
+    in_sync += m->leg_since != 0;
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (in_sync < world.quorum && blocks[b].is_bad && blocks[b].was_lost)
       return true;
   return false;
 }
@@ -501,6 +518,10 @@ user_mend (struct server *s, void *is_done)
       limit_use (LIMIT_REPLUGGED);
       server_update_line ();
       *(bool *)is_done = false;
+      return;
+    }
+    if (round > 3 && is_held_by_bad_sector ()) {
+      limit_use (LIMIT_NO_GOOD_LEG);
       return;
     }
     if (round > 8)

@@ -67,6 +67,7 @@ struct member {
   /* What has been done to it. */
   bool is_pulled;
   uint64_t pulled_at, hung_at;
+  uint64_t fails_until;        /* its requests, or its connections */
   bool is_failed_by_user;      /* since the mirror was last whole */
   struct sim_drive *successor; /* NULL, or another disk that has got its name */
   bool is_daemon_ending;
