@@ -11,7 +11,7 @@ again.  Its page cache outlives it, but the mirror cannot know that.
 
 The kernel counts what each leg server reads and writes, log and checksums included, from the crash
 until 'dmioctl wait' succeeds.  The ten seconds of writes are left out.  After each crash the legs
-must be identical, and have every write that was acknowledged.
+must be identical, and have every write that was acknowledged.  Only timeout= is not the default.
 """
 
 import ctypes
@@ -19,6 +19,7 @@ import errno
 import json
 import os
 import random
+import re
 import select
 import signal
 import struct
@@ -48,6 +49,7 @@ RATE, DEPTH = 2000, 32
 LOAD_SECONDS, AWAY_SECONDS = 60, 10
 MOST_WRITTEN, MOST_READ = 16, 1024  # MiB
 TIMEOUT = 3600
+LEG_TIMEOUT = 120               # the three machines flush to one disk
 
 
 @dataclass
@@ -97,6 +99,10 @@ class Cluster:
         return run.stdout
 
     def start(self, *command: str) -> None:
+        config = self.root / "etc/dmio/vol.conf"
+        if config.exists():
+            config.write_text(re.sub(r"(?m)^timeout=.*", f"timeout={LEG_TIMEOUT}",
+                                     config.read_text()))
         with held():
             self.dmioctl(*command)
             self.server = os.pidfd_open(int((self.root / "run/dmio/vol/pid").read_text()))
