@@ -19,8 +19,11 @@
  *           lost that before
  * -m        when the power went, blocks may have become mixtures of writes that were not flushed
  * -e        requests may fail with EIO; flushes only with -l or -k
+ * -f N      with -l: each connection may be told of N losses.  For each, one flush fails with EIO, and so may
+ *           the changes that are in flight.  No read fails
  * -c, -d    connections, and requests in flight on each
  * -t, -s    seconds, and the seed of the random numbers
+ * -H        leave the second half of the volume alone
  * -r        only read; no block may change
  *
  * `lock` owns the model and the counters.  nbd-load.h tells of the threads.
@@ -46,8 +49,10 @@ struct load load = {
   .program = "crash-load", .block = BLOCK, .most = MAX_BLOCKS,
   .nr_connections = 4, .depth = 16, .seconds = 10,
 };
-static bool may_be_killed, kept, lossy, may_fail, only_read, check;
+static bool may_be_killed, kept, lossy, may_fail, only_read, only_half, check;
 static uint64_t nr_blocks;
+static unsigned int losses;
+static struct told { unsigned int flushes, changes; } *told;    /* what has failed on each connection */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static uint64_t done[NR_KINDS], failed[NR_KINDS], all_done, slowest;
@@ -170,6 +175,17 @@ end (struct request *r, bool success)
   }
 }
 
+/* Called with the lock, for a request that has failed with EIO. */
+static bool
+may_tell_of_loss (const struct request *r)
+{
+  struct told *t = &told[r->connection - connections];
+
+  if (r->kind == FLUSH)
+    return ++t->flushes <= losses;
+  return is_change (r) && ++t->changes <= losses * load.depth;
+}
+
 /* A change that was in flight when the connection broke stays in flight for the model: it may
  * have been done or not.
  */
@@ -186,7 +202,8 @@ completed (void *user_data, int *error)
     r->busy = false;
     unanswered++;
   }
-  else if (may_fail && *error == EIO && (lossy || may_be_killed || r->kind != FLUSH)) {
+  else if (*error == EIO &&
+           (may_fail ? lossy || may_be_killed || r->kind != FLUSH : may_tell_of_loss (r))) {
     refused = true;
     end (r, false);
   }
@@ -214,6 +231,16 @@ submit (struct request *r)
   }
 }
 
+/* Only a loss makes a change fail, and a flush has to tell of that. */
+static void
+check_told (struct connection *c)
+{
+  const struct told *t = &told[c - connections];
+
+  if (!killed && t->changes > 0 && t->flushes == 0 && nbd_flush (c->nbd, 0) == 0)
+    fail ("%u changes have failed, but no flush tells of a loss", t->changes);
+}
+
 /* The thread of one connection. */
 static void *
 work (void *arg)
@@ -239,6 +266,7 @@ work (void *arg)
       break;
     }
   } while (busy > 0);
+  check_told (c);
   return NULL;
 }
 
@@ -291,7 +319,7 @@ check_everything (void)
 static void
 look_at_server (void)
 {
-  int64_t size = nbd_get_size (connections[0].nbd);
+  int64_t size = nbd_get_size (connections[0].nbd) / (only_half ? 2 : 1);
 
   if (size < BLOCK)
     fail ("the volume is too small");
@@ -313,7 +341,7 @@ summary (uint64_t unsure)
 static void __attribute__ ((__noreturn__))
 usage (void)
 {
-  fputs ("crash-load [--check] [-aeklmr] " LOAD_USAGE " STATE URI\n", stderr);
+  fputs ("crash-load [--check] [-aeHklmr] [-f N] " LOAD_USAGE " STATE URI\n", stderr);
   exit (EXIT_FAILURE);
 }
 
@@ -325,12 +353,14 @@ parse_options (int argc, char *argv[])
   };
   int option;
 
-  while ((option = getopt_long (argc, argv, LOAD_OPTIONS "aeklmr",
+  while ((option = getopt_long (argc, argv, LOAD_OPTIONS "aef:Hklmr",
                                 long_options, NULL)) != -1)
     switch (option) {
     case 'C': check = true; break;
     case 'a': kept = true; break;
     case 'e': may_fail = true; break;
+    case 'f': losses = atoi (optarg); break;
+    case 'H': only_half = true; break;
     case 'k': may_be_killed = true; break;
     case 'l': lossy = true; break;
     case 'm': model_allow_mixtures (); break;
@@ -356,6 +386,9 @@ main (int argc, char *argv[])
   loss = lossy && !check ? LOSS_UNFLUSHED : LOSS_NOTHING;
 
   open_connections (argv[optind + 1], NULL);
+  told = calloc (load.nr_connections, sizeof *told);
+  if (told == NULL)
+    fail ("out of memory");
   look_at_server ();
   if (!model_load (state, nr_blocks, loss)) {
     if (check)
@@ -372,5 +405,6 @@ main (int argc, char *argv[])
   if (!check)
     summary (unsure);
   model_free ();
+  free (told);
   exit (EXIT_SUCCESS);
 }

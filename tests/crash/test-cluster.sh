@@ -5,11 +5,13 @@
 #
 # Three to five machines (machines.sh) have two volumes, with checksums.  One of the machines serves
 # "vol" to a client that knows what each block may hold (crash-model.h).  In each round one or two
-# things happen.  The client gets no error and sees no old data; it loses what was not flushed only
-# if as many caches were lost as the quorum, and nothing else.  A healthy majority serves, all comes
-# back into sync without a command, and the volume "other" stays as it is.
+# things happen.  The client sees no old data, and loses nothing, unless as many caches are lost as
+# the quorum: then it loses what was not flushed, and for each of them a flush fails, with the writes
+# in flight (F1).  It gets no other error.  A healthy majority serves, all comes back into sync
+# without a command, and the volume "other" stays as it is.
 #
-# DMIO_ROUNDS: how many.  DMIO_SEED; it also chooses the number of machines.
+# DMIO_ROUNDS: how many.  DMIO_SEED; it also chooses the number of machines.  DMIO_PLANS: rounds that
+# come before those, such as "cut_off 1;power_loss 2,wrong_takeover 3".  Machine 1 serves at first.
 
 # shellcheck source=lib/own-mounts.sh
 . "$(dirname "$0")/../lib/own-mounts.sh"
@@ -26,13 +28,16 @@ if [ -n "$DMIO_SHORT" ]; then
   : "${DMIO_ROUNDS:=3}" "${DMIO_SEED:=3}"
 fi
 : "${DMIO_ROUNDS:=20}" "${DMIO_SEED:=$$}"
+# Only a server that is cut off together with a leg has old data to serve.
+IFS=';' read -r -a plans <<< "${DMIO_PLANS-cut_off 1}"
 RANDOM=$DMIO_SEED
 echo "DMIO_SEED=$DMIO_SEED"
 size=$(( 3 + DMIO_SEED % 3 ))
 most=$(( size / 2 + 1 ))
 mapfile -t members < <(seq $size)
 spare=$(( size + 1 ))
-crash_load=(timeout 300 "${no_aslr[@]}" "$builddir/crash/crash-load")
+# The second half stays clean: a server without its majority could read nothing else.
+crash_load=(timeout 300 "${no_aslr[@]}" "$builddir/crash/crash-load" -H)
 
 #-----------------------------------------------------------------------
 # Servers.  That of "vol" is on machine $here, and that of "other" on the hub.
@@ -64,45 +69,29 @@ take_over ()
   dmioctl start vol --takeover > /dev/null && here=$1
 }
 
-# When the server of machine $here acknowledges a write, that of OLD serves nothing older.
+# The server of machine $here is about to be taken over: see old_reader.py.
+begin_probe ()
+{
+  rm -f connected overwritten asked
+  "$python" -B "$srcdir/crash/old_reader.py" "$(socket_of "$here")" 300 &
+  reader=$!
+  servers+=("$reader")
+  wait_for test -e connected
+}
+
+# probe ROUND: the next server acknowledges a write, and the first flush of a new client (Q3).
 probe ()
 {
-  bounded "$python" - "$(socket_of "$here")" "$(socket_of "$1")" "$is_lossy" << 'END'
-import sys
-import nbd
+  uri="nbd+unix:///?socket=$(socket_of "$here")" client "write $(( 8 << 20 )) 4096 $(( 1 + $1 % 255 ))" flush
+  touch overwritten
+  wait_for test -e asked
+  sleep 0.5 # before it hears of the takeover; later answers count, too
+}
 
-def flush():
-    try:
-        new.flush()
-    except nbd.Error:
-        assert sys.argv[3] == "1"
-        new.flush()
-
-def read_old():
-    old = nbd.NBD()
-    buffer = nbd.Buffer(4096)
-    try:
-        old.aio_connect_unix(sys.argv[2])
-        while old.aio_is_connecting() and old.poll(500):
-            pass
-        cookie = old.aio_pread(buffer, 0)
-        while not old.aio_command_completed(cookie):
-            if not old.poll(500):
-                return None
-    except nbd.Error:
-        assert not old.aio_is_ready(), "an error instead of a wait"
-        return None
-    return buffer.to_bytearray()
-
-new = nbd.NBD()
-new.connect_unix(sys.argv[1])
-before = new.pread(4096, 0)
-new.pwrite(b"p" * 4096, 0)
-assert read_old() in (None, b"p" * 4096), "a stale read"
-new.pwrite(before, 0)
-flush()
-new.shutdown()
-END
+end_probe ()
+{
+  forget_server "$reader"
+  wait "$reader" || die "the old server has not kept silent"
 }
 
 #-----------------------------------------------------------------------
@@ -176,7 +165,7 @@ stopped_leg_server ()
 stopped_server ()
 {
   local pid
-  pid=$(< "$tmp/host$here/run/dmio/vol/pid")
+  pid=$(server_of "$here")
   kill -STOP "$pid" || return 0
   mends+=("kill -CONT $pid || :")
 }
@@ -184,12 +173,11 @@ stopped_server ()
 # It has the address of the other volume among its legs.
 wrong_takeover ()
 {
-  if in_namespace hub timeout 60 "${nbdkit[@]}" -f -U "$tmp/wrong.sock" "$DMIO_PLUGIN" takeover=yes \
-       "config=$tmp/host$1/etc/dmio/vol.conf" "$(at "$1")/other/leg" --run true 2> wrong.log; then
-    die "a wrong takeover has started"
-  fi
-  # After another fault it may be refused for that.
-  [[ $step != "${plan[0]}" ]] || grep -q 'is not a leg of this mirror' wrong.log || die "$(< wrong.log)"
+  local status=0
+  in_namespace hub timeout 60 "${nbdkit[@]}" -f -U "$tmp/wrong.sock" "$DMIO_PLUGIN" takeover=yes \
+    "config=$tmp/host$1/etc/dmio/vol.conf" "$(at "$1")/other/leg" --run true 2> wrong.log || status=$?
+  [ $status -eq 1 ] || die "a wrong takeover ends with status $status"
+  grep -q "$(at "$1")/other/leg.*is not a leg of this mirror" wrong.log || die "$(< wrong.log)"
   rm -f wrong.sock
 }
 
@@ -260,11 +248,11 @@ choose ()
   plan+=("$b ${members[second]}")
 }
 
-# Sets is_lossy; healthy, the machines that are left; and must_move.
+# Sets losses, of caches; is_lossy; healthy, the machines that are left; and must_move.
 judge ()
 {
-  local step m losses=0 ill=''
-  must_move=0
+  local step m ill=''
+  must_move=0 losses=0
   for step in "${plan[@]}"; do
     m=${step#* }
     case $step in
@@ -285,19 +273,21 @@ judge ()
   done
 }
 
-flush_works ()
+server_of ()
 {
-  uri="nbd+unix:///?socket=$(socket_of "$here")" client flush 2> /dev/null
+  cat "$tmp/host$1/run/dmio/vol/pid"
 }
 
+# round NUMBER, of plan.
 round ()
 {
-  local step m old=$here rival=0 lossy=() mends=() replacements=()
-  choose
+  local step m old=$here old_server reader='' rival=0 lossy=() mends=() replacements=()
+  old_server=$(server_of "$here")
   judge
   echo "round $1, served on $here: ${plan[*]}"
-  (( ! is_lossy )) || lossy=(-l -e -m)
+  (( ! is_lossy )) || lossy=(-l -f "$losses" -m)
   [[ ${plan[0]} != rolled_back* ]] || keep_image "${plan[0]#* }"
+  (( ${#healthy[@]} < most || ! must_move )) || begin_probe
 
   start_in_background "${crash_load[@]}" -k -c 2 -d 4 -t 2 -s "$RANDOM" "${lossy[@]:--a}" blocks \
                       "nbd+unix:///?socket=$(socket_of "$here")"
@@ -310,7 +300,7 @@ round ()
       [ "$m" = "$old" ] || take_over "$m" || die "a healthy majority does not serve"
       [ "$here" = "$old" ] || break
     done
-    probe "$old"
+    probe "$1"
   elif [ ${#healthy[@]} -ge $most ]; then
     wait_for has_ended "$load_pid" || die "a healthy majority does not serve"
     is_served || die "the server has ended"
@@ -330,12 +320,11 @@ round ()
   done
   wait_for is_whole || die "the volumes do not heal"
   [ "$old" = "$here" ] || wait_for eval "! here=$old is_served" || die "the old server does not end"
+  [ -z "$reader" ] || end_probe
 
+  # A server tells a new client of its own loss if it has told nobody else, but of no earlier one (Q3).
+  (( ! is_lossy )) || [ "$(server_of "$here")" = "$old_server" ] || lossy=(-m)
   "${crash_load[@]}" --check "${lossy[@]}" -c 2 blocks "nbd+unix:///?socket=$(socket_of "$here")"
-  if (( is_lossy )); then
-    wait_for flush_works
-    sleep 8 # so long the next server would tell of this loss, too: see members-loss.c
-  fi
   wait_for is_whole || die "the volumes do not heal" # a dead connection may have been idle until now
   on hub
   serves other other.data
@@ -353,16 +342,17 @@ done
 random_file other.data 1M
 on hub
 dmioctl create other --from other.data "${addresses[@]}"
-dmioctl create vol --size 8M "${addresses[@]}"
+dmioctl create vol --size 16M "${addresses[@]}"
 dmioctl stop vol
 for m in "${members[@]}" $spare; do
   on "$m"
   dmioctl import "${addresses[0]}" vol
-  sed -i 's/^timeout=.*/timeout=3\nreconnect-window=2/' "$DMIO_ROOT/etc/dmio/vol.conf"
+  sed -i 's/^timeout=.*/timeout=3/' "$DMIO_ROOT/etc/dmio/vol.conf"
 done
 take_over 1
 
-for (( n = 0; n < DMIO_ROUNDS; n++ )); do
+for (( n = 0; n < ${#plans[@]} + DMIO_ROUNDS; n++ )); do
+  if [ $n -lt ${#plans[@]} ]; then IFS=, read -r -a plan <<< "${plans[n]}"; else choose; fi
   round $n
 done
 on "$here"
