@@ -17,10 +17,11 @@ static int
 rewrite (const struct io_region *where)
 {
   const size_t length = where->count * DM_IO_SECTOR_SIZE;
+  void *data = g_malloc (length);
   struct dm_io_result result = { 0 };
   struct dm_io_request request = {
     .op = DM_IO_READ,
-    .mem = { .type = DM_IO_VM, .length = length, .ptr.vm = g_malloc (length) },
+    .mem = { .type = DM_IO_VM, .length = length, .ptr.vm = data },
     .results = &result,
   };
   int error = EIO;
@@ -29,7 +30,7 @@ rewrite (const struct io_region *where)
     request.op = DM_IO_WRITE;
     error = dm_io (&request, 1, where, NULL) == 0 ? 0 : result.error != 0 ? result.error : EIO;
   }
-  g_free (request.mem.ptr.vm);
+  g_free (data);
   return error;
 }
 

@@ -121,7 +121,6 @@ struct dm_sum {
   bool none_stale;        /* see dm_sum_none_was_stale */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
   bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
-  bool told_lost;         /* since all were last filled in */
 
   struct sum_copy copies[SUM_MAX_COPIES];
   unsigned long written;  /* those in current, and at most one that is being filled */
@@ -161,6 +160,7 @@ struct dm_sum {
   unsigned int hand;                  /* where the search for one to replace goes on */
   unsigned int held;                  /* so many, from the first on, are dirty or unsynced */
   unsigned int num_dirty;             /* pages that are dirty */
+  bool told_lost;                     /* since all were last filled in */
   bool repairs;                       /* some are so since a copy is damaged */
   uint64_t unread_since, unread_last; /* clock_now: reads of pages have kept failing */
   GHashTable *table;                  /* pages that are cached, by their index */
