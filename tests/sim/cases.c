@@ -511,6 +511,21 @@ disk_returns_under_a_new_name (void)
   history_finish ();
 }
 
+static void
+degraded_start_leaves_newer_leg_alone (void)
+{
+  begin_with ((struct plan){ SETUP_FILES, .legs = 2, .is_unnamed = true });
+  member_pull (MEMBER (1));
+  write_and_flush (OLD);
+  stop ();
+  member_pull (MEMBER (0));
+  member_plug (MEMBER (1));
+  server = server_start ((struct start){ world.host, .degraded = true });
+  if (server_await_start (server))
+    read_all ();
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * Machines (Q6, Q7)
  */
@@ -580,6 +595,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (machine_returns_after_failed_flush),
   CASE (disk_returns_under_its_link),
   CASE (disk_returns_under_a_new_name),
+  CASE (degraded_start_leaves_newer_leg_alone),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

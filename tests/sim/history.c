@@ -187,12 +187,33 @@ rest (void)
     oracle_rested ();
 }
 
+/* The old server keeps its clients, and perhaps the leg on its own machine. */
+static void
+take_over_behind_a_cut (void)
+{
+  const struct server *old = server_current ();
+
+  if (old == NULL)
+    return;
+  fault_cut_off (old->start.host, sim_now + pick (10, 40) * SECOND);
+
+  const struct server *s = start ();
+
+  if (s == NULL || s->start.host == old->start.host || !server_await_start (s))
+    return;
+  for (unsigned int n = 0; n < 3; n++) {
+    start_clients ();
+    sim_sleep (pick (0, 3000) * MSEC);
+  }
+}
+
 static const struct act basic_acts[] = {
   { kill_server, 0, { 8, 8, 8 } },
   { stop_server, 0, { 6, 6, 4 } },
   { cut_power, 0, { 8, 8, 4 } },
   { cut_all_power, 0, { 1, 1, 2 } },
   { start_rival, FAULTS_NETWORK, { 0, 0, 10 } },
+  { take_over_behind_a_cut, FAULTS_NETWORK, { 0, 0, 4 } },
   { read_all, 0, { 4, 4, 4 } },
   { wait_a_while, 0, { 6, 6, 6 } },
   { rest, 0, { 1, 1, 1 } },

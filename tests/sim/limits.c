@@ -27,6 +27,8 @@ static struct {
   bool has_journal;     /* that lists all writes since the last flush (E4) */
   uint64_t whole_at;    /* when the mirror was last known to be whole */
   uint32_t flushed;     /* tick at which the last good flush began */
+  unsigned int garbled; /* members whose checksums are, anywhere */
+  bool has_fresh_edit;  /* made under the server that runs */
   uint32_t stopped;     /* tick at which a whole mirror was last stopped in order */
   uint32_t sums_since;  /* tick from which writes get checksums, or 0 */
   uint64_t changed_at;  /* when the members last changed */
@@ -231,15 +233,10 @@ limits_note_report (uint32_t b)
 void
 limits_note_sums_lost (const char *message)
 {
-  bool is_garbled = false;
-
-  for (uint32_t b = 0; b < world.most_blocks; b++) {
-    is_garbled |= blocks[b].garbled != 0;
-    blocks[b].is_bare = blocks[b].is_destroyed = true;
-  }
-  if (usable_sums () != 0 && !is_garbled && !is_journal_destroyed () &&
-      limits_rollback () == LIMIT_NONE)
+  if ((usable_sums () & ~limits.garbled) != 0 && limits_rollback () == LIMIT_NONE)
     sim_fail ("lost copy: one of the checksums is in order, and yet %s", message);
+  for (uint32_t b = 0; b < world.most_blocks; b++)
+    blocks[b].is_bare = blocks[b].is_destroyed = true;
   oracle_review ();
 }
 
@@ -277,6 +274,7 @@ void
 oracle_edit (uint32_t b)
 {
   limits.has_lies = blocks[b].is_edited = true;
+  limits.has_fresh_edit |= server_alive () != NULL;
   limits_review_block (b, NULL);
 }
 
@@ -298,6 +296,7 @@ void
 oracle_garble (const struct member *m, uint32_t first, uint32_t end)
 {
   limits.has_lies = true;
+  limits.garbled |= 1U << (m - world.members);
   for (uint32_t b = first; b < MIN (end, world.most_blocks); b++)
     blocks[b].garbled |= 1U << (m - world.members);
   oracle_review ();
@@ -308,6 +307,7 @@ oracle_sums_mended (void)
 {
   for (uint32_t b = 0; b < world.most_blocks; b++)
     blocks[b].garbled = 0;
+  limits.garbled = 0;
   FOR_EACH_MEMBER (m)
     m->has_bad_journal = false;
 }
@@ -534,9 +534,11 @@ limits_end (const struct server *s, bool in_order)
   limits.state_lags = !in_order && (sim_now < limits.changed_at + STATE_LAG ||
                                     limits.newest.generation != limits.generation);
   for (uint32_t b = 0; b < world.blocks; b++) {
-    blocks[b].requests = 0;
+    blocks[b].requests = blocks[b].zeroing = 0;
     blocks[b].rewritten = 0;
+    blocks[b].is_lied |= blocks[b].is_edited && limits.has_fresh_edit && !in_order; /* unnoticed */
   }
+  limits.has_fresh_edit = false;
   note_dirty_chunks ();
   oracle_review ();
 }

@@ -184,8 +184,7 @@ oracle_notice (struct server *s, const struct notice *notice)
     read_places (notice->message);
     break;
   case NOTICE_SUMS_LOST:
-    if (g_str_has_prefix (notice->message, "no copy"))
-      limits_note_sums_lost (notice->message);
+    limits_note_sums_lost (notice->message);
     break;
   default:
     break;
@@ -546,8 +545,10 @@ judge_sector (const struct request *read, uint32_t sector, uint32_t value)
         limits_excuse (b, read->begun) == LIMIT_NONE)
       versions_settle (sector, value, read->begun);
   }
-  else if (versions_may_return (sector, value) && limits_excuse (b, read->begun) != LIMIT_NONE)
+  else if (versions_may_return (sector, value) && limits_excuse (b, read->begun) != LIMIT_NONE) {
     limit_use (LIMIT_UNFLUSHED);
+    versions_lose (b);
+  }
   else if (versions_may_return (sector, value) && !server_is_superseded (read->server) &&
            (!status_has_other (NULL) || (is_suspect (b) && blocks[b].is_doubted)))
     judge_older_data (read, b);
@@ -669,7 +670,7 @@ static void
 judge_refusal (const struct server *s, const char *error)
 {
   bool is_alone = true, is_missing = false, has_errors = false;
-  bool is_misnamed = false; /* a path that has never been a leg, and does not exist (M2) */
+  bool is_misnamed = false; /* a path that has never been a leg, and has none (M2) */
 
   sim_count ("a start is refused");
   FOR_EACH_SERVER (other)
@@ -677,7 +678,7 @@ judge_refusal (const struct server *s, const char *error)
   FOR_EACH_MEMBER (m) {
     is_missing |= m->belongs && (m->troubled_until > s->begun_at || m->is_pulled || m->is_meddled);
     has_errors |= m->belongs && m->troubled_until > s->begun_at;
-    is_misnamed |= m->is_moved && m->is_pulled;
+    is_misnamed |= m->is_moved && (m->is_pulled || m->is_meddled);
   }
   if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
     sim_fail ("a start writes a leg, and is refused: %s", error);

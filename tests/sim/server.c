@@ -329,6 +329,7 @@ new_server (struct start start)
   FOR_EACH_SERVER (other)
     if (other->process->is_alive) {
       other->is_contested = true;
+      s->has_met_command |= other->has_command;
       s->is_contested |= other->serving == 0;
     }
   world.num_servers++;

@@ -204,6 +204,14 @@ has_copy_in_use (const struct server *s, const struct dm_mirror_status *status,
   return in_use;
 }
 
+/* The user restarts then, which counts as LIMIT_REPLUGGED. */
+static bool
+may_lack_its_log (const struct server *s, const struct member *m)
+{
+  return m->kind == MEMBER_DISK &&
+         (m->fails_until > s->begun_at || (m->hung_at > s->begun_at && m->drive->alias != NULL));
+}
+
 static void
 learn_copies (const struct server *s, const struct dm_mirror_status *status, struct member *m,
               bool is_complete)
@@ -221,7 +229,7 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))
     m->copies_since = tick ();
   if (is_complete && m->belongs && m->has_log && !in_use && !is_troubled (s, m) &&
-      world.is_ending && !s->has_command && !(m->hung_at > s->begun_at && m->drive->alias != NULL))
+      world.is_ending && !s->has_command && !may_lack_its_log (s, m))
     sim_fail ("lost copy: the mirror is complete, and does not use the log of member %u",
               (unsigned int)(m - world.members));
 }

@@ -514,8 +514,8 @@ user_mend (struct server *s, void *is_done)
   volume_resync_pause (s->volume, false, &error);
   volume_resync_rate (s->volume, 0, &error);
   for (unsigned int round = 0; !user_wait (s, round == 0 ? 0 : PATIENCE / 8); round++) {
-    if (round > 3 && needs_restart (s)) {
-      limit_use (LIMIT_REPLUGGED);
+    if (round > 3 && (needs_restart (s) || s->has_met_command)) {
+      limit_use (s->has_met_command ? LIMIT_TOO_FEW : LIMIT_REPLUGGED);
       server_update_line ();
       *(bool *)is_done = false;
       return;

@@ -118,6 +118,7 @@ struct server {
   bool is_contested;      /* another may have claimed the volume */
   bool has_written;       /* for a client */
   unsigned int users;     /* fibers of clients and commands */
+  bool has_met_command;   /* of an older server, during its start */
   bool has_command;       /* one of these */
   unsigned int losses;    /* that it has announced */
   unsigned int inherited; /* of these, during its start */
