@@ -28,8 +28,10 @@ static struct {
   uint64_t whole_at;    /* when the mirror was last known to be whole */
   uint32_t flushed;     /* tick at which the last good flush began */
   unsigned int garbled; /* members whose checksums are, anywhere */
+  bool may_be_weak;     /* the checksums, until the mirror is whole */
   bool has_fresh_edit;  /* made under the server that runs */
   uint32_t stopped;     /* tick at which a whole mirror was last stopped in order */
+  unsigned int crashes; /* since then */
   uint32_t sums_since;  /* tick from which writes get checksums, or 0 */
   uint64_t changed_at;  /* when the members last changed */
   uint64_t generation;  /* of the log, then */
@@ -171,7 +173,8 @@ excuse (uint32_t b, enum limit limit)
 bool
 limits_was_under_way (uint32_t b)
 {
-  return blocks[b].is_doubted && blocks[b].asked > limits.stopped;
+  return limits.crashes > 1 ||
+         ((limits.crashes > 0 || blocks[b].is_doubted) && blocks[b].asked > limits.stopped);
 }
 
 /* E7.  The leg that knows the recent set may fail before it has been asked. */
@@ -216,7 +219,7 @@ limits_review_block (uint32_t b, const struct member *misread)
     excuse (b, block->is_destroyed ? LIMIT_SUMS_DESTROYED : LIMIT_NO_CHECKSUM);
   else if (block->is_lied && block->is_doubted && (is_lost || !versions_is_flushed (b)))
     excuse (b, LIMIT_DOUBT);
-  else if (block->is_lied && usable_sums () == 0)
+  else if (block->is_lied && (usable_sums () == 0 || limits.may_be_weak))
     excuse (b, LIMIT_SUMS_UNUSABLE);
 }
 
@@ -233,7 +236,8 @@ limits_note_report (uint32_t b)
 void
 limits_note_sums_lost (const char *message)
 {
-  if ((usable_sums () & ~limits.garbled) != 0 && limits_rollback () == LIMIT_NONE)
+  if (limits.sums_since != 0 && (usable_sums () & ~limits.garbled) != 0 &&
+      limits_rollback () == LIMIT_NONE)
     sim_fail ("lost copy: one of the checksums is in order, and yet %s", message);
   for (uint32_t b = 0; b < world.most_blocks; b++)
     blocks[b].is_bare = blocks[b].is_destroyed = true;
@@ -451,7 +455,7 @@ find_rollback (const struct server *s)
     if (!m->belongs || !member_is_present (m))
       continue;
     if (view.is_valid && !logs_is_newer (&limits.newest, &view) && m->troubled_until <= sim_now &&
-        !m->is_meddled)
+        !m->is_restored)
       return LIMIT_NONE;
     is_restored |= m->is_restored;
     lacks_data |= lacks_flushed_data (m);
@@ -490,11 +494,26 @@ note_dirty_chunks (void)
   }
 }
 
+/* A copy of the log is missing, and a leg has none of its own (E6). */
+static bool
+lacks_log_of_others (void)
+{
+  bool is_missing = false, has_bare_leg = false;
+
+  FOR_EACH_MEMBER (m) {
+    is_missing |= m->belongs && m->has_log && m->copies_since == 0;
+    has_bare_leg |= m->belongs && m->has_leg && !m->has_log;
+  }
+  return is_missing && has_bare_leg && world.setup != SETUP_MACHINES;
+}
+
 void
 limits_start (const struct server *s)
 {
   oracle_note_logs ();
   note_dirty_chunks ();
+  limits.may_be_weak |= lacks_log_of_others ();
+  limits.may_have_lapsed |= limits.may_be_weak;
   limits.may_roll_back = find_rollback (s);
   if (limits.may_roll_back != LIMIT_NONE)
     sim_trace ("oracle: limit %d holds for this start", limits.may_roll_back);
@@ -528,8 +547,11 @@ limits_end (const struct server *s, bool in_order)
     limits.whole_at = sim_now;
   limits.has_journal = world.setup != SETUP_MACHINES && !limits.is_recovering && s->serving != 0;
   if (in_order && s->serving != 0 && status_is_whole () && !limits.is_recovering &&
-      !s->is_contested)
+      !s->is_contested) {
     limits.stopped = tick ();
+    limits.crashes = 0;
+  }
+  limits.crashes += !in_order;
   limits.has_crashed = !in_order;
   limits.state_lags = !in_order && (sim_now < limits.changed_at + STATE_LAG ||
                                     limits.newest.generation != limits.generation);
@@ -568,6 +590,7 @@ limits_status (const struct dm_mirror_status *status, bool is_whole)
     limits.sums_since = tick ();
   oracle_review ();
   limits.is_recovering &= !calm;
+  limits.may_be_weak &= !is_whole;
   if (is_whole)
     limits.whole_at = sim_now;
   for (uint32_t b = 0; calm && b < world.blocks; b++) {

@@ -37,10 +37,11 @@
 static struct {
   bool has_silent_loss; /* older data was read, and no loss has been announced yet */
   uint32_t silent_since;
-  uint64_t ended_at;          /* when the last server did */
-  uint64_t legs_written;      /* tick, before a start */
-  unsigned int names_changed; /* then */
-  unsigned int in_sync;       /* members, when the last server has stopped; or 0 */
+  uint64_t ended_at;                 /* when the last server did */
+  uint64_t legs_written;             /* tick, before a start */
+  struct log_view logs[MAX_MEMBERS]; /* then */
+  unsigned int names_changed;        /* then */
+  unsigned int in_sync;              /* members, when the last server has stopped; or 0 */
 } oracle;
 
 void
@@ -613,7 +614,8 @@ oracle_flush_end (const struct request *flush, struct answer answer, bool is_unt
       const struct sim_medium *leg =
         m->leg_since != 0 && blocks[b].written != 0 ? member_leg (m) : NULL;
 
-      if (leg != NULL && m->leg_since < flush->begun && !may_differ (b, flush->begun) &&
+      if (leg != NULL && m->leg_since < flush->begun && !blocks[b].was_dirty &&
+          !may_differ (b, flush->begun) &&
           !versions_may_match (b, medium_stable_block (leg, leg->leg->offset / BLOCK + b)))
         sim_fail ("wrong data: %s is in sync, and block %u is not durable there after a flush",
                   leg->name, b);
@@ -640,6 +642,8 @@ oracle_start (struct server *s)
   s->begun = tick ();
   oracle.legs_written = count_legs_written ();
   oracle.names_changed = sim_names_changed;
+  FOR_EACH_MEMBER (m)
+    oracle.logs[m - world.members] = logs_read (m, false);
   if (world.setup == SETUP_MACHINES && server_current () == NULL &&
       sim_now > oracle.ended_at + RECONNECT_WINDOW && !status_has_other (NULL))
     lose_unflushed ();
@@ -702,7 +706,14 @@ judge_refusal (const struct server *s, const char *error)
 bool
 oracle_may_stay_refused (const char *error)
 {
-  unsigned int meddled = 0, members = 0;
+  unsigned int meddled = 0, members = 0, degraded = 0;
+
+  FOR_EACH_SERVER (s)
+    degraded += s->start.degraded && s->serving != 0;
+  if (degraded > 1 && strstr (error, "contradict each other") != NULL) {
+    limit_use (LIMIT_DEGRADED);
+    return true;
+  }
 
   FOR_EACH_MEMBER (m) {
     meddled += m->is_meddled;
@@ -720,6 +731,17 @@ oracle_may_stay_refused (const char *error)
   return true;
 }
 
+/* By its log before this start, and by more than a dying server leaves behind (Q7). */
+static bool
+is_ahead (const struct member *m, const struct member *other)
+{
+  const struct log_view *a = &oracle.logs[m - world.members],
+                        *b = &oracle.logs[other - world.members];
+
+  return a->generation > b->generation ||
+         (a->generation == b->generation && a->sequence > b->sequence + 1);
+}
+
 /* The members that were away during a start from an older state have the only newer data. */
 static void
 protect_newest_copies (void)
@@ -729,7 +751,7 @@ protect_newest_copies (void)
       bool is_only = leg_has_right (m, b) && versions_is_flushed (b);
 
       FOR_EACH_MEMBER (other)
-        is_only &= !member_is_present (other) || !leg_has_right (other, b);
+        is_only &= !member_is_present (other) || (!leg_has_right (other, b) && is_ahead (m, other));
       if (is_only) {
         sim_count ("a start goes back, and leaves a newer leg behind");
         member_leg (m)->off_limits = "it alone has the newest data (L3, Q7)";
@@ -827,11 +849,16 @@ oracle_power_cut (const struct sim_machine *machine)
 void
 oracle_status (struct server *s, const struct dm_mirror_status *status, bool is_whole)
 {
+  bool has_errors = false; /* the next flush of a leg may be the first to tell of a loss */
+
+  FOR_EACH_MEMBER (m)
+    has_errors |= m->has_had_errors;
   limits_status (status, is_whole);
   if (!status->reconciling)
     demand_reports (sim_now - REPORT_DELAY);
   for (uint32_t b = 0; is_whole && !s->is_contested && b < world.blocks; b++)
-    if (blocks[b].written > blocks[b].compared && blocks[b].requests == 0) {
+    if (blocks[b].written > blocks[b].compared && blocks[b].requests == 0 &&
+        (!has_errors || versions_is_flushed (b))) {
       blocks[b].compared = tick ();
       check_equal (b, false, "although the mirror is whole");
     }

@@ -154,7 +154,8 @@ server_update_line (void)
     m->is_renamed = false;
     if (m->belongs && m->has_leg)
       say_leg (world.line, m);
-    if (m->belongs && m->has_log && (world.setup == SETUP_MACHINES || !world.has_labels))
+    if ((m->belongs || (m->kind == MEMBER_MACHINE && m->is_removed)) && m->has_log &&
+        (world.setup == SETUP_MACHINES || !world.has_labels))
       SAY (world.line, "log=%s", member_spec (m, "/v/log"));
   }
 }
