@@ -210,12 +210,26 @@ fill_next (struct dm_mirror *m, struct sum_fill *fill)
   return true;
 }
 
+/* Writes to a leg without holes need no room, so their checksums must not either (E10). */
+static bool
+reserve_next (struct dm_mirror *m)
+{
+  bool is_thick = false;
+
+  if (!dm_sum_may_reserve (m->sums))
+    return false;
+  FOR_EACH_LEG (i, members_in_sync (m) & ~members_offline (m))
+    is_thick = is_thick || bdev_is_thick (members_bdev (m, i));
+  dm_sum_reserve_some (m->sums, is_thick);
+  return is_thick;
+}
+
 uint64_t
 audit_fill_job (struct dm_mirror *m)
 {
   if (m->sums == NULL)
     return JOB_NEVER;
-  if (!dm_sum_tend (m->sums) && !fill_next (m, m->sum_fill))
+  if (!dm_sum_tend (m->sums) && !reserve_next (m) && !fill_next (m, m->sum_fill))
     return clock_now () + FILL_NSEC;
   dm_mirror_rouse (m);
   return JOB_NOW;

@@ -252,6 +252,10 @@ extern bool dm_sum_flush_doubts (struct dm_sum *sums);
 extern bool dm_sum_sync (struct dm_sum *sums);
 /* After the last of that: free the room that the journal has reserved, and not used. */
 extern void dm_sum_give_back (struct dm_sum *sums);
+/* While the first is true, the second reserves the next part of the table; or none, unless
+ * IS_WANTED. */
+extern bool dm_sum_may_reserve (struct dm_sum *sums);
+extern void dm_sum_reserve_some (struct dm_sum *sums, bool is_wanted);
 /* In place of dm_log_clean_end, which it calls if that has succeeded (I1). */
 extern void dm_sum_clean_end (struct dm_sum *sums);
 

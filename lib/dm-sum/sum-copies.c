@@ -332,6 +332,7 @@ end_copy (struct dm_sum *s, unsigned int copy)
   }
   s->current |= 1UL << copy;
   s->headless = 1UL << copy;
+  s->reserved = 0;
   sum_directory_renew (s, false);
   sum_sync (s);
 }

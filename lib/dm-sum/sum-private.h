@@ -171,6 +171,7 @@ struct dm_sum {
 
   /* See sum-room.c. */
   GQueue reservations;
+  uint64_t reserved; /* pages that dm_sum_reserve_some has dealt with */
   unsigned int num_unstored;
   uint64_t unstored_from;     /* no block before it has been unstored since all had room */
   bool lacks_room;            /* one that is needed has found none twice */

@@ -7,7 +7,8 @@
  *
  * The journal and the directory get their room when a copy is made, or at a start.  A page of the
  * table gets it just before the first write of data to its blocks: so a thin volume has a thin
- * table, and its data cannot take the room of its checksums.
+ * table, and its data cannot take the room of its checksums.  A volume that has all of its room has
+ * all pages reserved, in the background.
  *
  * A page that finds no room all the same is *unstored*.  It stays in memory, and the directory on
  * the copies claims no more of it than it can without the page.  If the server ends meanwhile, the
@@ -27,6 +28,7 @@
 #define UNSTORED_PART 4
 /* So many pages are reserved by one request. */
 #define BATCH 16
+#define STEP 256 /* in the background */
 /* The journal keeps so many for the next start. */
 #define KEPT_PAGES 4
 
@@ -135,7 +137,8 @@ struct reservation {
   uint64_t first, n;
 };
 
-static void
+/* False if some copy has no room. */
+static bool
 reserve_pages (struct dm_sum *s, unsigned long copies, uint64_t first, uint64_t n)
 {
   struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
@@ -149,6 +152,7 @@ reserve_pages (struct dm_sum *s, unsigned long copies, uint64_t first, uint64_t 
   sum_transfer_run (s, t);
   g_queue_unlink (&s->reservations, &r.link);
   pthread_cond_broadcast (&s->idle);
+  return full == 0;
 }
 
 void
@@ -163,6 +167,54 @@ sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run)
     if (n > 0 && find_sparse (s) != 0)
       reserve_pages (s, find_sparse (s), at, n);
   }
+}
+
+/* The copies that have a hole in these pages. */
+static unsigned long
+find_holes (struct dm_sum *s, uint64_t first, uint64_t n)
+{
+  unsigned long copies = 0;
+
+  FOR_EACH_COPY (i, find_sparse (s)) {
+    struct sum_copy *c = &s->copies[i];
+    const struct io_region where = sum_locate (c, sum_page_at (first), n);
+    struct bdev_extent extent;
+
+    c->users++;
+    pthread_mutex_unlock (&s->lock);
+    if (bdev_extents (where.bdev, where.sector * DM_IO_SECTOR_SIZE, n * SUM_PAGE, &extent, 1) ==
+          1 &&
+        (extent.hole || extent.length < n * SUM_PAGE))
+      copies |= 1UL << i;
+    pthread_mutex_lock (&s->lock);
+    c->users--;
+  }
+  return copies;
+}
+
+bool
+dm_sum_may_reserve (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool may = s->reserved < sum_pages (s->blocks) && find_sparse (s) != 0;
+  pthread_mutex_unlock (&s->lock);
+  return may;
+}
+
+void
+dm_sum_reserve_some (struct dm_sum *s, bool is_wanted)
+{
+  sum_lock_both (s);
+  const uint64_t at = s->reserved, end = sum_pages (s->blocks);
+  const uint64_t most = MIN (MIN (end - at, STEP), SUM_GROUP - at % SUM_GROUP);
+  const unsigned long holes = is_wanted && most > 0 ? find_holes (s, at, most) : 0;
+  const uint64_t n = holes != 0 ? sum_count_listed (s, at, most, ~(1U << SUM_PAGE_STORED)) : most;
+
+  if (!is_wanted || (holes != 0 && n > 0 && !reserve_pages (s, holes & sum_usable (s), at, n)))
+    s->reserved = end;
+  else
+    s->reserved = MIN (at + MAX (n, 1), end);
+  sum_unlock_both (s);
 }
 
 void

@@ -91,3 +91,18 @@ is_whole vol
 dmioctl stop vol
 cmp -n $(( 64 << 20 )) vol.model one/a.img
 cmp -n $(( 64 << 20 )) vol.model two/b.img
+
+# Legs that have all of their room: so have their checksums.
+relieve one two
+rm one/a.* two/b.*
+fallocate -l 16M one/c.img
+fallocate -l 16M two/d.img
+dmioctl create thick one/c.img two/d.img
+dmioctl -m thick wait --timeout 60
+brim one two
+load thick write=16
+restart thick
+is_healthy thick
+printf rot | dd of=one/c.img bs=1M seek=15 conv=notrunc status=none
+load thick check
+dmioctl stop thick
