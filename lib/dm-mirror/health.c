@@ -146,9 +146,13 @@ assess_device (struct health *health, const struct dm_mirror_leg_status *leg, st
 }
 
 static void
-assess_space (struct health *health, const struct dm_mirror_leg_status *leg, struct subject about)
+assess_space (struct health *health, const struct dm_mirror_leg_status *leg, struct subject about,
+              bool is_refusing)
 {
-  if (leg->is_low)
+  if (is_refusing && (leg->is_low || leg->was_full))
+    add (health, HEALTH_SPACE_LOW, about,
+         "is short of space: free some there, as no trim is done now either");
+  else if (leg->is_low)
     add (
       health, HEALTH_SPACE_LOW, about,
       "is on a file system with only %" PRIu64 " MiB free (%" PRIu64
@@ -185,7 +189,7 @@ assess_legs (struct health *health, const struct dm_mirror_status *status)
 
     assess_state (health, leg, about);
     assess_device (health, leg, about, status->timeout);
-    assess_space (health, leg, about);
+    assess_space (health, leg, about, status->refusing != NULL);
     if (leg->replaces >= 0)
       assess_replace (health, status, leg, about);
   }

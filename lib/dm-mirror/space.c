@@ -112,6 +112,18 @@ space_note_full (struct dm_mirror *m, unsigned long legs)
   pthread_mutex_unlock (&m->space->lock);
 }
 
+bool
+space_may_run_out (struct dm_mirror *m, unsigned long legs)
+{
+  bool may = false;
+
+  pthread_mutex_lock (&m->space->lock);
+  FOR_EACH_LEG (i, legs)
+    may = may || m->space->legs[i].known.free < m->space->legs[i].known.wanted;
+  pthread_mutex_unlock (&m->space->lock);
+  return may;
+}
+
 void
 space_note_unfit (struct dm_mirror *m, unsigned long legs)
 {

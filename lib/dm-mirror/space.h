@@ -19,6 +19,8 @@ extern void space_free (struct space *space);
 extern uint64_t space_job (struct dm_mirror *m);
 /* These LEGS have had no room for a write.  That shows a quota, and servers that tell nothing. */
 extern void space_note_full (struct dm_mirror *m, unsigned long legs);
+/* True if one of LEGS is known to have more holes than its file system has room. */
+extern bool space_may_run_out (struct dm_mirror *m, unsigned long legs);
 /* These LEGS have had no room for what was copied to them. */
 extern void space_note_unfit (struct dm_mirror *m, unsigned long legs);
 /* Those of LEGS of which that was said since it was last asked.  One thread at a time is between

@@ -87,7 +87,9 @@ choose (const struct undo *u, sector_t sector, sector_t count)
     most = n > taken ? i : most;
     fewest = MIN (fewest, n);
     taken = MAX (taken, n);
-    if (old.trust != DM_SUM_UNKNOWN && dm_sum_of (read_from (u, i, sector), count) == old.sum)
+    /* One that is not sure may be of an earlier try of this write. */
+    if ((old.trust == DM_SUM_SURE || (old.trust != DM_SUM_UNKNOWN && n < whole)) &&
+        dm_sum_of (read_from (u, i, sector), count) == old.sum)
       right = (int)i;
   }
 
@@ -260,6 +262,33 @@ undo_write (struct dm_mirror *m, const void *data, sector_t sector, sector_t cou
   }
   g_free (u.wanted);
   return ok && (members_in_sync (m) & ~u.legs) == 0;
+}
+
+static bool
+was_zero (struct dm_mirror *m, sector_t sector)
+{
+  struct dm_sum_entry old = { .trust = DM_SUM_UNKNOWN };
+
+  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, 1, &old);
+  return old.trust == DM_SUM_SURE && old.sum == dm_sum_of (NULL, 0);
+}
+
+bool
+undo_first_writes (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  bool any = false;
+
+  verify_whole_blocks (m, &sector, &count);
+  for (sector_t at = sector, end; (legs & members_in_sync (m)) != 0 && at < sector + count;
+       at = end + DM_SUM_SECTORS) {
+    for (end = at; end < sector + count && was_zero (m, end);)
+      end += DM_SUM_SECTORS;
+    if (end > at)
+      leg_io_write_copy (m, legs, legs & members_in_sync (m), 0, NULL, at,
+                         MIN (end, sector + count) - at);
+    any = any || end > at;
+  }
+  return any;
 }
 
 /*----------------------------------------------------------------------

@@ -20,8 +20,15 @@
 extern bool undo_write (struct dm_mirror *m, const void *data, sector_t sector, sector_t count,
                         const struct dm_sum_run *runs);
 
-/* The same after a crash.  If a finding is of a write that may not have ended, and legs that the
- * quorum needs have no room for it, it is undone.  True if so: the survey is to be made again.
+/* Called like that, for a write that LEGS have done.  Its blocks that surely were zero are made
+ * holes again there.  True if there are any.
+ */
+extern bool undo_first_writes (struct dm_mirror *m, unsigned long legs, sector_t sector,
+                               sector_t count);
+
+/* The same as undo_write, after a crash.  If a finding is of a write that may not have ended, and
+ * legs that the quorum needs have no room for it, it is undone.  True if so: the survey is to be
+ * made again.
  */
 extern bool undo_unfinished (const struct survey *s);
 

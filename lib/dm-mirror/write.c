@@ -305,6 +305,23 @@ refuse_write (const struct write *w, unsigned long full, unsigned long failed)
   return true;
 }
 
+/* A leg that the quorum needs has gone away during the write, which will be tried again.  If it
+ * comes back without room for what the others have taken, nothing can be written any more, not even
+ * a trim. So that is withdrawn (E10).  True if so: then this try must not succeed.
+ */
+static bool
+withdraw (const struct write *w, unsigned long legs, unsigned long failed)
+{
+  struct dm_mirror *m = w->mirror;
+  unsigned long away = 0;
+
+  FOR_EACH_LEG (i, m->has_majority && w->sums != NULL && w->request->op == DM_IO_WRITE ? failed : 0)
+    away |= w->results[i].error == ENOTCONN || w->results[i].error == ETIMEDOUT ? 1UL << i : 0;
+  return away != 0 && space_may_run_out (m, away & members_in_sync (m)) &&
+         !members_have_quorum (m, legs & ~failed & ~members_offline (m), w->sector, w->count) &&
+         undo_first_writes (m, legs & ~failed, w->sector, w->count);
+}
+
 /* It was sent to LEGS, and has FAILED on these. */
 static bool
 end_write (const struct write *w, unsigned long legs, unsigned long failed)
@@ -313,7 +330,8 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
   const struct dm_io_request *req = w->request;
   const bool refused = req->flags & BDEV_FAST_ZERO && excuse (&failed, w->results, BDEV_REFUSED);
   const bool slow = req->flags & BDEV_FAST_ZERO && excuse (&failed, w->results, BDEV_DONE_SLOWLY);
-  bool ok = conclude (m, req, w->sector, w->count, legs, failed, w->results);
+  const bool is_withdrawn = failed != 0 && withdraw (w, legs, failed);
+  bool ok = conclude (m, req, w->sector, w->count, legs, failed, w->results) && !is_withdrawn;
 
   if (req->op == DM_IO_WRITE)
     pace_note (m, w->is_lone ? PACE_LONE_WRITE : PACE_WRITE, w->count, legs & ~failed, w->results);
