@@ -61,6 +61,11 @@ struct replica_recent_entry {
 #define REPLICA_DIGESTS "@digests"
 #define REPLICA_DIGEST_UNIT 64 /* blocks */
 
+/* After this, it has instead that of the data with which the block was last written, whatever it
+ * holds now.  Where the server does not remember that, it has 0 or a value that matches nothing.
+ */
+#define REPLICA_WRITTEN "@written"
+
 /* A server with dir= has the exports NAME/leg and NAME/log for each volume.  These ask it
  * something; the answer is the content of the export: REPLICA_ANSWER, and lines that begin with one
  * of the words below.

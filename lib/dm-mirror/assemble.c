@@ -668,7 +668,7 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   const int r = dm_log_start (m->log, ~f->in_sync, f->lost | (f->distrusted & f->there));
   if (r < 0)
     return REFUSE (error, "the log cannot be written: %s", g_strerror (-r));
-  if (f->in_sync != members_all (m))
+  if (m->has_majority && f->in_sync != members_all (m))
     adopt_cached_writes (m);
   if (dm_sum_is_on (m->sums)) {
     dm_sum_confirm (m->sums);

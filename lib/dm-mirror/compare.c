@@ -37,6 +37,7 @@
 #include "dm-mirror/compare.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/sieve.h"
 #include "dm-mirror/verify.h"
 
 unsigned int
@@ -477,6 +478,15 @@ must_dispute (const struct survey *s, const struct finding *f)
                                           f->data != NULL && !dm_log_ended_in_order (m->log);
 }
 
+/* No later write explains why the only leg in sync lacks a checksum from before the crash (E7). */
+static bool
+is_known_damage (const struct survey *s, const struct finding *f, uint64_t sum)
+{
+  return f->trust == DM_SUM_EARLIER && f->verdict == VERDICT_AGREED && s->unflushed == 0 &&
+         s->legs & members_kept_cache (s->mirror) &&
+         sieve_was_written (s->mirror, f->source, f->sector, sum);
+}
+
 /* A leg in sync whose flush has failed can lose those writes at any time, until they have been
  * written again (F1).  Then the checksum is not sure.
  */
@@ -490,6 +500,10 @@ judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entr
       dm_sum_was_doubted (m->sums, block)) {
     f->trust = DM_SUM_EARLIER;
     dm_sum_distrust (m->sums, block, 1, f->trust);
+    judge (s, f, entry);
+  }
+  else if (is_known_damage (s, f, entry->sum)) {
+    f->trust = DM_SUM_SURE;
     judge (s, f, entry);
   }
   if (must_dispute (s, f)) {

@@ -8,7 +8,7 @@
  * NBD cannot tell a client that returns from a new one.  So with a majority the log has the last
  * date at which a client may have been connected that has not heard of a loss, and the next server
  * tells all that connect soon after that.  Only a process that is younger than that server's term
- * is known to be new.
+ * and its last loss is known to be new.
  */
 
 #include <config.h>
@@ -33,6 +33,14 @@ record (struct dm_mirror *m)
     dm_log_set_loss (m->log, now + AHEAD_NSEC);
 }
 
+static bool
+knows_new_clients (const struct dm_mirror *m)
+{
+  return m->has_majority && m->options.new_clients_after != 0 &&
+         dm_log_features (m->log) & DM_LOG_NEW_CLIENTS;
+}
+
+/* One client that has heard of it must not keep it from another that returns. */
 void
 members_announce_loss (struct dm_mirror *m)
 {
@@ -46,6 +54,10 @@ members_announce_loss (struct dm_mirror *m)
     dm_log_set_loss (m->log, clock_date ());
     record (m);
   }
+  if (knows_new_clients (m)) {
+    m->members->lost_at = clock_read (CLOCK_BOOTTIME);
+    m->members->tell_until = clock_now () + m->options.reconnect_window;
+  }
   notice_tell (&m->options.sink, &lost);
 }
 
@@ -56,13 +68,6 @@ members_note_loss (struct dm_mirror *m)
   if (m->sums != NULL)
     dm_sum_doubt (m->sums);
   members_announce_loss (m);
-}
-
-static bool
-knows_new_clients (const struct dm_mirror *m)
-{
-  return m->has_majority && m->options.new_clients_after != 0 &&
-         dm_log_features (m->log) & DM_LOG_NEW_CLIENTS;
 }
 
 void
@@ -117,10 +122,13 @@ dm_mirror_client_init (struct dm_mirror *m, struct dm_mirror_client *client)
 void
 dm_mirror_client_init_born (struct dm_mirror *m, struct dm_mirror_client *client, uint64_t born)
 {
-  const bool is_new = knows_new_clients (m) && born > m->options.new_clients_after;
   struct members *ms = members_lock_now (m);
+  const bool is_new =
+    knows_new_clients (m) && born > MAX (m->options.new_clients_after, ms->lost_at);
 
-  client->told = clock_now () < ms->tell_until && !is_new ? ms->losses - 1 : ms->losses_told;
+  client->told = is_new                        ? ms->losses :
+                 clock_now () < ms->tell_until ? ms->losses - 1 :
+                                                 ms->losses_told;
   ms->clients++;
   ms->untold += m->has_majority && client->told != ms->losses;
   record (m);

@@ -19,7 +19,7 @@
 /* A piece need not begin where a sector of digests does. */
 #define MOST_DIGESTS (SURVEY_BLOCKS + REPLICA_DIGEST_UNIT)
 
-enum scope { ALL_BLOCKS, RECENT_BLOCKS, SCOPES };
+enum scope { ALL_BLOCKS, RECENT_BLOCKS, AS_WRITTEN, SCOPES };
 
 struct sieve {
   pthread_mutex_t lock; /* owns the rest; held while a connection is made */
@@ -101,7 +101,8 @@ sieve_legs (struct dm_mirror *m, unsigned long legs)
 static struct block_device *
 digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
 {
-  const char *suffix = scope == ALL_BLOCKS ? REPLICA_DIGESTS : REPLICA_RECENT REPLICA_DIGESTS;
+  static const char *const suffixes[SCOPES] = { REPLICA_DIGESTS, REPLICA_RECENT REPLICA_DIGESTS,
+                                                REPLICA_WRITTEN REPLICA_DIGESTS };
   const struct member *l = members_leg (m, leg);
   struct sieve *sieve = m->sieve;
 
@@ -109,7 +110,8 @@ digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
     return NULL;
   pthread_mutex_lock (&sieve->lock);
   if (!(sieve->tried[scope] & 1UL << leg))
-    sieve->digests[scope][leg] = m->options.open_export (m->options.context, l->id, suffix);
+    sieve->digests[scope][leg] =
+      m->options.open_export (m->options.context, l->id, suffixes[scope]);
   sieve->tried[scope] |= 1UL << leg;
   struct block_device *bdev = sieve->digests[scope][leg];
   pthread_mutex_unlock (&sieve->lock);
@@ -140,6 +142,16 @@ fetch (struct dm_mirror *m, unsigned int leg, enum scope scope, bool of_medium, 
   if (end > half || dm_io (&request, 1, &where, NULL) != 0)
     return NULL;
   return room + sector % UNIT_SECTORS / DM_SUM_SECTORS;
+}
+
+bool
+sieve_was_written (struct dm_mirror *m, unsigned int leg, sector_t sector, uint64_t sum)
+{
+  USE_CONNECTIONS (m);
+  uint64_t room[MOST_DIGESTS];
+  const uint64_t *digest = fetch (m, leg, AS_WRITTEN, false, sector, DM_SUM_SECTORS, room);
+
+  return digest != NULL && GUINT64_FROM_LE (*digest) == sum;
 }
 
 static bool

@@ -30,6 +30,10 @@ extern bool sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sect
 extern bool sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t sector,
                          sector_t count, uint64_t *digests);
 
+/* True if the leg's server remembers that its last write to this block had the checksum SUM. */
+extern bool sieve_was_written (struct dm_mirror *m, unsigned int leg, sector_t sector,
+                               uint64_t sum);
+
 /* As leg_io_uncache, for a piece on leg servers. */
 extern unsigned long sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                     sector_t count);

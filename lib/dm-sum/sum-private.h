@@ -119,6 +119,7 @@ struct dm_sum {
   bool alone, exact;                                   /* see dm_sum_note_alone, dm_sum_is_exact */
   bool upgraded, limited; /* by this start: from version 1; to less trust */
   bool none_stale;        /* see dm_sum_none_was_stale */
+  bool token_is_stale;    /* one of the lapses was of a copy, not only of the room in the journal */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
   bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
 
@@ -134,8 +135,7 @@ struct dm_sum {
    * sync has made up.  Writes wait while they differ.
    */
   uint64_t lapses, lapses_mended;
-  bool token_is_stale; /* one of them was of a copy, not only of the room in the journal */
-  uint64_t retry_at;   /* clock_now: the next try while all copies are failing */
+  uint64_t retry_at; /* clock_now: the next try while all copies are failing */
   struct sum_transfer *given_up;
   struct sum_journal journal;
 
@@ -171,9 +171,9 @@ struct dm_sum {
 
   /* See sum-room.c. */
   GQueue reservations;
-  uint64_t reserved; /* pages that dm_sum_reserve_some has dealt with */
+  uint64_t reserved;      /* pages that dm_sum_reserve_some has dealt with */
+  uint64_t unstored_from; /* no block before it has been unstored since all had room */
   unsigned int num_unstored;
-  uint64_t unstored_from;     /* no block before it has been unstored since all had room */
   bool lacks_room;            /* one that is needed has found none twice */
   bool has_dropped;           /* some such pages were forgotten */
   uint64_t unstored_retry_at; /* clock_now */

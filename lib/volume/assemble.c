@@ -407,7 +407,7 @@ open_log (struct volume *v, struct findings *found, char **error)
       "the log has changed while it was read, as if another server had just started; try again");
   if (!found->loaded)
     return *error == NULL && make_log (v, found, error);
-  if (lacks_newest_copy (v))
+  if (v->params.degraded_auto && lacks_newest_copy (v))
     return refuse (error,
                    "a member has gone during the start, and state=%s shows that the others are "
                    "outdated; bring it back, and try again",

@@ -413,10 +413,10 @@ take_logs (struct params *p, const struct search *s)
 static bool
 decide_degraded (struct discovery *found, struct params *p, const struct search *s, char **error)
 {
-  if (!p->degraded_auto)
-    return true;
   if (s->seeds.state.uuid != NULL)
     found->last = s->seeds.state.progress;
+  if (!p->degraded_auto)
+    return true;
   p->degraded = state_file_is_reached (&s->seeds.state, s->where.log);
   return p->degraded ||
          refuse (error,

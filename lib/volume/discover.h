@@ -19,7 +19,7 @@ struct discovery {
   bool has_log;                /* one was found, and the rest is valid */
   bool is_provisional;         /* an NBD server may have a newer one: no leg has been added yet */
   uint64_t epoch;              /* of that log */
-  struct dm_log_progress last; /* of the state file, with degraded=auto; else zero */
+  struct dm_log_progress last; /* of the state file; or zero */
   bool has_record;             /* that log is not from before options and settings were recorded */
   unsigned long unnamed;       /* regions that were added */
   unsigned long members;       /* regions that have been taken for a leg: */

@@ -71,6 +71,7 @@ disk_label_read (const char *path, struct disk_label *label)
   const bool is_read = bdev != NULL && transfer (bdev, READ, block, sizeof block);
   struct stored_label stored;
 
+  label->is_unreadable = bdev != NULL && !is_read;
   dm_bdev_close (bdev);
   if (!is_read)
     return false;

@@ -26,6 +26,7 @@
 struct disk_label {
   char id[37];          /* a random UUID */
   sector_t data_sector; /* where the leg begins; the log and the checksums end there */
+  bool is_unreadable;   /* why disk_label_read has failed: the disk may have one */
 };
 
 extern bool disk_is_block_device (const char *path);

@@ -15,7 +15,7 @@
 char *
 identity_of_open (const struct spec *spec, const struct block_device *bdev)
 {
-  struct disk_label label;
+  struct disk_label label = { .is_unreadable = false };
 
   if (spec->is_uri)
     return identity_of_export (spec->absolute, spec->sector,
@@ -23,8 +23,9 @@ identity_of_open (const struct spec *spec, const struct block_device *bdev)
   if (spec->sector != 0 && disk_label_read (spec->absolute, &label) &&
       label.data_sector == spec->sector)
     return g_strconcat (IDENTITY_LABEL, label.id, NULL);
-  return guard_path_hangs (spec->absolute, NULL) ? NULL :
-                                                   identity_of_path (spec->absolute, spec->sector);
+  return label.is_unreadable || guard_path_hangs (spec->absolute, NULL) ?
+           NULL :
+           identity_of_path (spec->absolute, spec->sector);
 }
 
 char *

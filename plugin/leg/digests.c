@@ -109,3 +109,14 @@ digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
   g_free (buffer);
   return 0;
 }
+
+void
+digests_read_written (const struct recent_writes *recent, void *data, uint32_t count,
+                      uint64_t offset)
+{
+  for (uint32_t at = 0; at < count; at += sizeof (uint64_t)) {
+    const uint64_t sum = GUINT64_TO_LE (recent_writes_sum (recent, (offset + at) / sizeof sum));
+
+    memcpy ((unsigned char *)data + at, &sum, sizeof sum);
+  }
+}

@@ -23,4 +23,8 @@ extern uint64_t digests_size (const struct block_device *bdev);
 extern int digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
                          uint32_t count, uint64_t offset);
 
+/* The same for REPLICA_WRITTEN. */
+extern void digests_read_written (const struct recent_writes *recent, void *data, uint32_t count,
+                                  uint64_t offset);
+
 #endif /* DMIO_DIGESTS_H */

@@ -47,7 +47,7 @@ struct client {
   GBytes *answer;
   bool has_term;                /* else it can only read, and needs no pass */
   bool knows_labels;
-  bool is_digests, is_recent, is_mark; /* see replica.h */
+  bool is_digests, is_recent, is_written, is_mark; /* see replica.h */
   fence_pass pass;
 };
 
@@ -205,6 +205,7 @@ connect_client (struct client *client, const char *name, bool readonly)
   client->is_digests = g_str_has_suffix (name, REPLICA_DIGESTS) ||
     g_str_has_suffix (name, REPLICA_DIGESTS REPLICA_QUESTION);
   client->is_recent = strstr (name, REPLICA_RECENT) != NULL;
+  client->is_written = strstr (name, REPLICA_WRITTEN) != NULL;
   if (g_str_has_suffix (name, REPLICA_RECENT) || g_str_has_suffix (name, REPLICA_RECENT REPLICA_QUESTION)) {
     client->answer = export_list_recent (client->export);
     return true;
@@ -418,6 +419,8 @@ run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint3
   if (op != DM_IO_READ && op != DM_IO_FLUSH)
     recent_writes_add (export_recent (client->export), offset, count);
   r = dm_io (&request, 1, &where, NULL);
+  if (r == 0 && op == DM_IO_WRITE)
+    recent_writes_done (export_recent (client->export), data, offset, count);
   if (r < 0 && op == DM_IO_FLUSH) {
     export_note_loss (client->export);
     bdev_flush_again (client->bdev);
@@ -451,6 +454,10 @@ leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t fl
   }
   if (!request_is_aligned ("read", count, offset, DM_IO_SECTOR_SIZE))
     return -1;
+  if (client->is_written) {
+    digests_read_written (export_recent (client->export), buf, count, offset);
+    return 0;
+  }
   err = digests_read (client->bdev, client->is_recent ? export_recent (client->export) : NULL, buf, count, offset);
   if (err != 0)
     nbdkit_set_error (err);

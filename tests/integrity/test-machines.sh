@@ -36,18 +36,19 @@ use "${writes[@]}" flush "write 8192 4096 0x33"
 crash_server
 kill_named n
 rot s/vol/leg.img 4096
+rot s/vol/leg.img 3145728 # flushed, but among the recent writes
 
 on two
 dmioctl import "$(at s)" vol
 dmioctl start vol --takeover
-use "read 4096 4096 0 EIO" "read 0 4096 0x22" "read 8192 4096 0x33"
+use "read 4096 4096 0 EIO" "read 3145728 4096 0 EIO" "read 0 4096 0x22" "read 8192 4096 0x33"
 # The first copy of the checksums, which alone knew the last write, may be on either machine.
 [ "$(status vol .integrity.unverified)" -eq 0 ] || has_event data-unverified ' 4096 bytes at offset 8192 '
 boot n
 dmioctl -m vol wait
-use "read 4096 4096 0x11"
+use "read 4096 4096 0x11" "read 3145728 4096 0x22"
 cmp n/vol/leg.img s/vol/leg.img
-[ "$(status vol .written)" -le 8192 ]
+[ "$(status vol .written)" -le 16384 ]
 
 # A write that has reached one leg only.
 use "${writes[@]}"
