@@ -439,14 +439,14 @@ fill_all (void)
     fault_fill (m, sim_now + 500 * SECOND);
 }
 
-/* The write has room for some of its blocks on one leg, and for none on the others. */
+/* Only one leg has room for the write, and where that would be a quorum, only for a part. */
 static void
 run_out_of_room (enum setup setup, unsigned int legs)
 {
   begin (setup, legs, 0);
   order ((struct client_order){ 8, 16, .trims = true, .flushes = true });
   fill_all ();
-  MEMBER (0)->drive->free = 3;
+  MEMBER (0)->drive->free = setup == SETUP_MACHINES ? 100 : 3;
   if (order ((struct client_order){ 4, .count = 16 }))
     sim_fail ("a write succeeds without room");
   if (!status_is_whole ())

@@ -508,10 +508,14 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
     check_quorum (write);
   if (answer.ok)
     return;
-  if (may_fail_to_merge (write))
+    if (may_fail_to_merge (write))
     limit_use (LIMIT_NO_GOOD_LEG);
-  else if (answer.error == ENOSPC && is_out_of_room (write))
+  else if (answer.error == ENOSPC && is_out_of_room (write)) {
     sim_count ("a write gets ENOSPC");
+    FOR_EACH_BLOCK (b, write)
+      if (status_is_whole () && !blocks[b].was_dirty && blocks[b].requests == 0)
+        check_equal (b, false, "after ENOSPC (E10)");
+  }
   else if (write->losses == write->server->losses)
     judge_failure (write, answer, "write");
 }
