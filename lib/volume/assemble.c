@@ -509,9 +509,17 @@ remove_replaced (void *context, unsigned int slot, char **error)
 {
   struct volume *v = context;
 
-  if (legs_are_changing (v->legs))
+  if (legs_are_changing (v->legs) ||
+      __atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST)) {
     refuse (error, "legs are being changed");
-  return *error == NULL && volume_remove_slot (v, slot, NULL, error) ? 0 : -1;
+    return -1;
+  }
+
+  const bool ok = dm_mirror_find_replacement (v->mirror, slot) < 0 || /* it has been cancelled */
+                  volume_remove_slot (v, slot, NULL, error);
+
+  __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
+  return ok ? 0 : -1;
 }
 
 /* If a link has led the leg to another file, its sidecar follows. */

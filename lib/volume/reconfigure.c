@@ -338,13 +338,31 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
   return end (v, true);
 }
 
-/* If it is cancelled the leg keeps its place, and the region that was to take it is removed. */
+/* The leg keeps its place, and the region that was to take it is removed.  Not while the leg is
+ * being removed, as each would then lose its copy of the log.
+ */
+static bool
+cancel_replace (struct volume *v, unsigned int slot, struct dialogue *dialogue, char **error)
+{
+  const char *id = dm_mirror_leg_id (v->mirror, slot);
+
+  if (__atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST))
+    return refuse (
+      error, "region '%s': a replace is just ending; see 'dmioctl status', and try again", id);
+
+  const int other = dm_mirror_find_replacement (v->mirror, slot);
+  const bool ok = other >= 0 ? volume_remove_slot (v, other, dialogue, error) :
+                               refuse (error, "region '%s' is not being replaced", id);
+
+  __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
+  return ok;
+}
+
 bool
 volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
 {
   g_autofree char *witness = c->to != NULL ? find_witness (v, c->what) : NULL;
   char number[16];
-  int other;
 
   if (witness != NULL)
     return end (v, volume_may_change (v, true, error) &&
@@ -358,10 +376,7 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
   g_autofree char *vote = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
   if (c->to != NULL)
     return end (v, add_member (v, c->to, number, vote, c, error));
-  other = dm_mirror_find_replacement (v->mirror, slot);
-  if (other < 0)
-    return refuse (error, "region '%s' is not being replaced", dm_mirror_leg_id (v->mirror, slot));
-  return end (v, volume_remove_slot (v, other, &c->dialogue, error));
+  return end (v, cancel_replace (v, slot, &c->dialogue, error));
 }
 
 /* For commands that would not take its vote along. */

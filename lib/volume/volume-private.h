@@ -40,6 +40,7 @@ struct volume {
   struct dm_sum *sums;
   struct dm_mirror *mirror;
   bool may_start_later; /* see volume_may_start_later */
+  bool ends_replace;    /* atomic: a thread is completing one, or cancelling it */
   struct scrub *scrub;  /* from volume_start_jobs on, as is the next */
   struct health_events *health;
   struct backups *backups; /* likewise, if there is a log */
