@@ -51,6 +51,21 @@ has_result (const struct hold *h, int error)
   return false;
 }
 
+/* A block that is written in part has to be verified first.  Its checksum may be on a machine that
+ * is away. */
+static bool
+lacks_checksums (const struct hold *h)
+{
+  struct dm_sum *sums = h->mirror->sums;
+  struct dm_sum_entry first, last;
+
+  if (h->count == 0 || !dm_sum_is_on (sums))
+    return false;
+  dm_sum_get (sums, h->sector / DM_SUM_SECTORS, 1, &first);
+  dm_sum_get (sums, (h->sector + h->count - 1) / DM_SUM_SECTORS, 1, &last);
+  return first.unread || last.unread;
+}
+
 /* An error is final if two tries have had it, and nothing has changed during the second. */
 static bool
 has_failed_for_good (struct hold *h)
@@ -61,7 +76,7 @@ has_failed_for_good (struct hold *h)
     return true;
   return h->tries > 1 && hold_is_ready (h) && !h->is_excused && !has_result (h, ENOTCONN) &&
          !has_result (h, ETIMEDOUT) && members_changed_since (m, h->version) == 0 &&
-         dm_log_progress (m->log).generation == h->generation;
+         dm_log_progress (m->log).generation == h->generation && !lacks_checksums (h);
 }
 
 static bool
@@ -102,6 +117,6 @@ hold_next_try (struct hold *h)
     h->version = members_snapshot (m).version;
     h->generation = dm_log_progress (m->log).generation;
   }
-  h->is_excused = false;
+  h->is_excused = h->tries > 1 && lacks_checksums (h);
   return true;
 }
