@@ -526,9 +526,42 @@ degraded_start_leaves_newer_leg_alone (void)
   history_finish ();
 }
 
+static void
+run_replace (struct server *s, void *unused)
+{
+  user_replace (s, MEMBER (0), true);
+}
+
+/* The command may meet the end of the resync. */
+static void
+cancelled_replace_leaves_the_log (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  server_call (server, run_replace, NULL);
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * Machines (Q6, Q7)
  */
+
+/* The rest of the block cannot be verified until a copy of the checksums is in use again. */
+static void
+partial_write_waits_for_checksums (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 2, .witnesses = 1, .blocks = LARGE_BLOCKS });
+  for (uint32_t b = 0; b < LARGE_BLOCKS; b += LARGE_BLOCKS / 4) {
+    order ((struct client_order){ OLD, .count = 1 });
+    FOR_EACH_MEMBER (m)
+      if (chance (70))
+        machine_cut_power (m->machine);
+    sim_sleep (pick (0, 3000) * MSEC);
+    faults_end ();
+    sim_sleep (pick (0, 6000) * MSEC);
+    order ((struct client_order){ b, 1, .is_partial = true });
+  }
+  history_finish ();
+}
 
 static void
 suspended_host_serves_nothing_stale (void)
@@ -596,6 +629,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (disk_returns_under_its_link),
   CASE (disk_returns_under_a_new_name),
   CASE (degraded_start_leaves_newer_leg_alone),
+  CASE (cancelled_replace_leaves_the_log),
+  CASE (partial_write_waits_for_checksums),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

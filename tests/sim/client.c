@@ -272,7 +272,7 @@ client_write (struct server *s, void *arg)
 {
   struct client_order *order = arg;
   const struct request r = { s, order->block * BLOCK_SECTORS,
-                             .count = order->count * BLOCK_SECTORS };
+                             .count = order->count * BLOCK_SECTORS - order->is_partial };
   struct client c;
 
   connect_client (&c, s);

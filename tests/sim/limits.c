@@ -600,7 +600,8 @@ limits_status (const struct dm_mirror_status *status, bool is_whole)
     if (block->requests > 0 || block->excuse != LIMIT_NONE || block->was_lost)
       continue;
     block->is_doubted &= status->to_sum != 0 || !versions_is_flushed (b);
-    if (is_whole && limits.sums_since != 0 && !block->is_bad && block->garbled == 0)
+    if (is_whole && (uint64_t)b * BLOCK < status->size && limits.sums_since != 0 &&
+        !block->is_bad && block->garbled == 0)
       block->is_bare = block->is_destroyed = false;
     if ((block->is_lied || block->is_edited || block->is_bad) && is_right_everywhere (b))
       block->is_lied = block->is_edited = block->is_bad = false;

@@ -508,7 +508,7 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
     check_quorum (write);
   if (answer.ok)
     return;
-    if (may_fail_to_merge (write))
+  if (may_fail_to_merge (write))
     limit_use (LIMIT_NO_GOOD_LEG);
   else if (answer.error == ENOSPC && is_out_of_room (write)) {
     sim_count ("a write gets ENOSPC");

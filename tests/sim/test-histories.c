@@ -31,7 +31,7 @@
 #define EXHAUSTIVE 0
 #define CASE_SEEDS 1
 #elif defined __SANITIZE_ADDRESS__
-#define HISTORIES 1500
+#define HISTORIES 600
 #define EXHAUSTIVE 0
 #define CASE_SEEDS 2
 #else

@@ -213,10 +213,10 @@ remove_leg (struct server *s)
   retire (m);
 }
 
-static void
-replace_leg (struct server *s)
+void
+user_replace (struct server *s, struct member *old, bool cancels)
 {
-  struct member *old = member_pick_leg (), *m = new_leg ();
+  struct member *m = new_leg ();
 
   if (m == NULL)
     return;
@@ -228,12 +228,20 @@ replace_leg (struct server *s)
   if (!end_change (s, m, ok))
     return;
   sim_count ("dmioctl replace");
-  if (chance (80))
+  if (!cancels)
     return;
-  sim_sleep (pick (0, 300) * USEC);
+  sim_sleep (pick (0, 900) * USEC);
   begin_change (m);
   if (end_change (s, m, COMMAND (s, volume_leg_replace, .what = number_of (old))))
     sim_count ("dmioctl replace --cancel");
+}
+
+static void
+replace_leg (struct server *s)
+{
+  struct member *old = member_pick_leg ();
+
+  user_replace (s, old, chance (20));
 }
 
 /* The user fails the leg, and copies it; or takes a blank file for such a copy. */

@@ -279,7 +279,8 @@ extern void client_read_all (struct server *s, void *unused);
 struct client_order {
   uint32_t block, count;
   bool trims, flushes;
-  bool ok; /* the result */
+  bool is_partial; /* without the last sector */
+  bool ok;         /* the result */
 };
 extern void client_write (struct server *s, void *arg);
 extern void client_read (struct server *s, void *arg);
@@ -343,6 +344,7 @@ extern void faults_end (void);
 /* user.c, in a fiber of the server. */
 extern bool user_fail (struct server *s, struct member *m);
 extern bool user_add (struct server *s, struct member *m);
+extern void user_replace (struct server *s, struct member *old, bool cancels);
 
 /* 'dmioctl wait', for at most so many seconds. */
 extern bool user_wait (struct server *s, unsigned int seconds);
