@@ -111,6 +111,8 @@ is_right_everywhere (uint32_t block)
   FOR_EACH_MEMBER (m) {
     const struct sim_medium *leg = m->belongs ? member_leg (m) : NULL;
 
+    if (m->belongs && m->has_leg && leg == NULL)
+      return false;
     if (leg != NULL &&
         (!leg_has_right (m, block) || medium_is_dirty (leg, leg->leg->offset / BLOCK + block)))
       return false;
@@ -188,7 +190,7 @@ is_doubted_after_crash (uint32_t b)
   if (!limits_has_kept_cache ())
     return true;
   if (world.setup == SETUP_MACHINES)
-    return is_recent (block);
+    return is_recent (block) && (!versions_is_flushed (b) || limits.crashes > 1);
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_log && (m->has_bad_journal || m->copies_since == 0))
       return true;

@@ -585,8 +585,10 @@ void
 operator_end (void)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->kind == MEMBER_FILE && m->drive->is_present && member_leg (m) == NULL)
+    if (m->belongs && m->kind == MEMBER_FILE && m->drive->is_present && member_leg (m) == NULL) {
       put_file (m, 0, world_new_leg (m->drive));
+      end_meddling (m, LEG, true);
+    }
 }
 
 const struct act operator_acts[] = {
