@@ -190,7 +190,7 @@ is_doubted_after_crash (uint32_t b)
   if (!limits_has_kept_cache ())
     return true;
   if (world.setup == SETUP_MACHINES)
-    return is_recent (block) && (!versions_is_flushed (b) || limits.crashes > 1);
+    return is_recent (block) && (!versions_is_flushed (b) || block->asked > limits.flushed);
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_log && (m->has_bad_journal || m->copies_since == 0))
       return true;

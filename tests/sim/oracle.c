@@ -449,7 +449,7 @@ check_written (const struct request *write, uint32_t b)
   FOR_EACH_MEMBER (m) {
     const struct sim_medium *leg = m->leg_since != 0 ? member_leg (m) : NULL;
 
-    if (leg == NULL || m->leg_since > write->begun)
+    if (leg == NULL || m->leg_since > write->begun || m->was_full) /* its event may be late */
       continue;
 
     const uint64_t at = leg->leg->offset / BLOCK + b;
@@ -618,7 +618,7 @@ oracle_flush_end (const struct request *flush, struct answer answer, bool is_unt
       const struct sim_medium *leg =
         m->leg_since != 0 && blocks[b].written != 0 ? member_leg (m) : NULL;
 
-      if (leg != NULL && m->leg_since < flush->begun && !blocks[b].was_dirty &&
+      if (leg != NULL && m->leg_since < flush->begun && !m->was_full && !blocks[b].was_dirty &&
           !may_differ (b, flush->begun) &&
           !versions_may_match (b, medium_stable_block (leg, leg->leg->offset / BLOCK + b)))
         sim_fail ("wrong data: %s is in sync, and block %u is not durable there after a flush",
@@ -686,7 +686,8 @@ judge_refusal (const struct server *s, const char *error)
   FOR_EACH_MEMBER (m) {
     is_missing |= m->belongs && (m->troubled_until > s->begun_at || m->is_pulled || m->is_meddled);
     has_errors |= m->belongs && m->troubled_until > s->begun_at;
-    is_misnamed |= m->is_moved && (m->is_pulled || m->is_meddled);
+    is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled)) ||
+                   (m->is_on_line && m->is_added && m->has_leg && m->number < 0);
   }
   if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
     sim_fail ("a start writes a leg, and is refused: %s", error);
@@ -697,7 +698,7 @@ judge_refusal (const struct server *s, const char *error)
   if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
                                       is_missing && !world.is_named && !s->start.degraded)
     return;
-  if (!status_suffices (s, s->begun))
+  if (!status_suffices (s, s->begun) || (!world.is_named && !server_line_has_log ()))
     limit_use (LIMIT_TOO_FEW);
   else if (has_undecided_block () && strstr (error, "differ") != NULL)
     limit_use (LIMIT_NO_START);
@@ -714,6 +715,9 @@ oracle_may_stay_refused (const char *error)
 
   FOR_EACH_SERVER (s)
     degraded += s->start.degraded && s->serving != 0;
+  FOR_EACH_MEMBER (m)
+    if (m->is_moved && m->is_meddled && strstr (error, "are of different mirrors") != NULL)
+      return true; /* the user names a stranger */
   if (degraded > 1 && strstr (error, "contradict each other") != NULL) {
     limit_use (LIMIT_DEGRADED);
     return true;

@@ -164,7 +164,8 @@ bool
 server_line_has_log (void)
 {
   FOR_EACH_MEMBER (m)
-    if (m->is_on_line && m->belongs && m->has_log && (m->has_leg || !world.has_labels))
+    if (m->is_on_line && m->belongs && !m->is_pulled && m->has_log &&
+        (m->has_leg || !world.has_labels))
       return true;
   return false;
 }
