@@ -99,7 +99,7 @@ end_meddling (struct member *m, unsigned int parts, bool shows)
   }
 }
 
-/* An old log still has the legs that were removed since. */
+/* An old log still has the legs that were removed since, and goes with an old clone. */
 static void
 note_restored (struct member *m, bool has_old_log)
 {
@@ -107,6 +107,8 @@ note_restored (struct member *m, bool has_old_log)
   FOR_EACH_MEMBER (other)
     if (has_old_log && !other->belongs)
       forbid (other->drive, NULL);
+    else if (has_old_log && done.clones[other - world.members] != NULL)
+      forbid (done.clones[other - world.members], NULL);
 }
 
 /* Of a file that gets the time of now, or another inode. */
@@ -580,14 +582,21 @@ start_copy (void)
          "it is the original of what is started (M3)");
 }
 
-/* A leg that is gone is made anew, and clones go. */
+/* A leg that is gone is made anew, and one from before the growth is enlarged. */
 void
 operator_end (void)
 {
+  const uint64_t size = world.file_offset + (uint64_t)world.blocks * BLOCK;
+
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->kind == MEMBER_FILE && m->drive->is_present && member_leg (m) == NULL) {
       put_file (m, 0, world_new_leg (m->drive));
       end_meddling (m, LEG, true);
+    }
+    else if (m->belongs && m->kind == MEMBER_FILE && member_leg (m) != NULL &&
+             member_leg (m)->size < size) {
+      member_leg (m)->size = size;
+      medium_touch (member_leg (m));
     }
 }
 

@@ -686,8 +686,7 @@ judge_refusal (const struct server *s, const char *error)
   FOR_EACH_MEMBER (m) {
     is_missing |= m->belongs && (m->troubled_until > s->begun_at || m->is_pulled || m->is_meddled);
     has_errors |= m->belongs && m->troubled_until > s->begun_at;
-    is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled)) ||
-                   (m->is_on_line && m->is_added && m->has_leg && m->number < 0);
+    is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled));
   }
   if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
     sim_fail ("a start writes a leg, and is refused: %s", error);
@@ -754,6 +753,9 @@ is_ahead (const struct member *m, const struct member *other)
 static void
 protect_newest_copies (void)
 {
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->kind == MEMBER_LOG)
+      return; /* that may return alone, and tell which leg is right */
   FOR_EACH_MEMBER (m)
     for (uint32_t b = 0; !member_is_present (m) && m->has_log && b < world.blocks; b++) {
       bool is_only = leg_has_right (m, b) && versions_is_flushed (b);

@@ -150,8 +150,10 @@ server_update_line (void)
 {
   world.line = g_ptr_array_new ();
   FOR_EACH_MEMBER (m) {
-    m->is_on_line = m->belongs;
+    m->is_on_line = m->belongs && (!m->is_added || m->was_in_use);
     m->is_renamed = false;
+    if (m->is_added && !m->was_in_use)
+      continue; /* the log knows if 'add' has got that far */
     if (m->belongs && m->has_leg)
       say_leg (world.line, m);
     if ((m->belongs || (m->kind == MEMBER_MACHINE && m->is_removed)) && m->has_log &&

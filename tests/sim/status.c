@@ -178,6 +178,7 @@ learn_leg (const struct server *s, const struct dm_mirror_status *status, struct
     sim_trace ("member %u has no leg in the mirror any more", (unsigned int)(m - world.members));
   if (!m->belongs && leg != NULL && m->is_spare)
     sim_count ("a spare takes the place of a leg");
+  m->was_in_use |= leg != NULL && leg->state == DM_MIRROR_IN_SYNC;
   m->belongs = leg != NULL;
   m->number = leg != NULL ? (int)leg->number : -1;
   m->is_leaving = false;
@@ -224,6 +225,7 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
   if (m->kind == MEMBER_MACHINE && !m->is_changing &&
       (is_known || (is_complete && (m->is_added || m->is_removed))))
     m->has_log = is_known; /* the command may have been cut short */
+  m->was_in_use |= in_use && !m->has_leg;
   if (!m->belongs || !in_use)
     m->copies_since = 0;
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))

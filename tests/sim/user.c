@@ -528,6 +528,9 @@ user_mend (struct server *s, void *is_done)
       *(bool *)is_done = false;
       return;
     }
+    FOR_EACH_MEMBER (m) /* a plain NBD server cannot replace the last file with a log */
+      if (round == 3 && m->is_leaving && m->has_log && world.setup != SETUP_MACHINES)
+        COMMAND (s, volume_leg_replace, .what = number_of (m));
     if (round > 3 && is_held_by_bad_sector ()) {
       limit_use (LIMIT_NO_GOOD_LEG);
       return;

@@ -88,6 +88,7 @@ struct member {
   bool belongs;          /* to the mirror, perhaps */
   bool is_on_line;       /* the configuration names it */
   bool is_renamed;       /* a disk, since then */
+  bool was_in_use;       /* ever */
   bool is_added;         /* by a command */
   bool is_removed;       /* or the user has tried to */
   bool is_spare;         /* it may come to belong without a command */
