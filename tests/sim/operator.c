@@ -454,7 +454,7 @@ plug_clone (void)
 }
 
 void
-operator_note_pull (struct member *m)
+operator_pull_clone (const struct member *m)
 {
   struct sim_drive *clone = g_steal_pointer (&done.clones[m - world.members]);
 
@@ -462,6 +462,13 @@ operator_note_pull (struct member *m)
     drive_pull (clone);
     clone->is_powered_down = false;
   }
+}
+
+void
+operator_note_pull (struct member *m)
+{
+  operator_pull_clone (m);
+
   if (m->kind == MEMBER_DISK && m->has_log && !world.is_ending && chance (30))
     operator_reuse_name (m);
 }

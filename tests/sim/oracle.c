@@ -239,7 +239,8 @@ check_overwrite (const struct member *m, uint32_t b, const unsigned char *data)
   if (!versions_is_certain (b, tick ()) || !leg_has_right (m, b) || versions_may_match (b, data))
     return;
   FOR_EACH_MEMBER (other)
-    if (m->leg_since == 0 && other != m && leg_has_right (other, b) && !is_suspect (b))
+    if (m->leg_since == 0 && other != m && leg_has_right (other, b) &&
+        (other->leg_since != 0 || !is_suspect (b)))
       return; /* a late write, or one that a newer will follow */
   if (is_kept_by_majority (m, b) || !let_pass (b, tick ()))
     sim_fail ("lost copy: %s has block %u right, and gets %u written there", member_leg (m)->name,

@@ -294,7 +294,7 @@ main (int argc, char **argv)
 {
   gint64 histories = 1, seed = 1, cut = 0;
   gboolean with_counts = FALSE, verbose = FALSE, exhaustive = FALSE;
-  const char *setup = NULL, *faults = NULL, *bans = "", *scripted = NULL;
+  g_autofree char *setup = NULL, *faults = NULL, *bans = NULL, *scripted = NULL;
   const GOptionEntry entries[] = {
     { "seed", 0, 0, G_OPTION_ARG_INT64, &seed, "the first (1)", "N" },
     { "histories", 0, 0, G_OPTION_ARG_INT64, &histories, "how many (1)", "N" },
@@ -328,7 +328,7 @@ main (int argc, char **argv)
   options = (struct history_options){
     .setup = setup != NULL ? find_name (setup, setup_names, SETUPS) : -1,
     .faults = faults != NULL ? parse_faults (faults) : -1,
-    .bans = parse_faults (bans),
+    .bans = bans != NULL ? parse_faults (bans) : 0,
     .cut_at = cut,
     .scripted = scripted != NULL ? parse_case (scripted) : -1,
   };

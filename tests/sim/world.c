@@ -251,6 +251,7 @@ machine_cut_power (struct sim_machine *machine)
   FOR_EACH_MEMBER (m)
     if (m->machine == machine) {
       m->has_lost_cache = true;
+      operator_pull_clone (m);
       if (m->daemon != NULL)
         sim_kill (m->daemon);
     }

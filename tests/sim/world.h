@@ -362,6 +362,9 @@ extern void operator_reset (void);
 extern void operator_back_up (void);
 extern void operator_restore (struct member *m);
 
+/* A clone is never there without its disk, nor at a boot, when it could get its name (limit 15). */
+extern void operator_pull_clone (const struct member *m);
+
 /* A disk has been pulled; another gets its name, if that is free. */
 extern void operator_note_pull (struct member *m);
 extern void operator_reuse_name (struct member *m);
