@@ -224,8 +224,8 @@ load_sums (struct dm_mirror *m, struct findings *f, char **error)
   f->sums_loaded = true;
 
   const struct dm_sum_past past = { .lapsed = f->sums_lapsed,
-                                    .none_stale =
-                                      f->recorded == members_all (m) && f->unproven == 0,
+                                    .none_stale = f->recorded == members_all (m) &&
+                                                  (f->unproven | f->lost) == 0,
                                     .degraded = m->options.degraded,
                                     .recent = recent_blocks (m) };
 
@@ -638,18 +638,6 @@ succeed (struct dm_mirror *m, const struct findings *f)
     dm_log_end_old_lease (m->log);
 }
 
-/* Clients are told of no loss while a leg in sync has kept its cache.  Their next flush then covers
- * writes of the last server that only such legs have, and perhaps no checksum.  No stale leg may
- * undo those, also after another crash (Q3).
- */
-static void
-adopt_cached_writes (struct dm_mirror *m)
-{
-  if (dm_sum_is_on (m->sums) && !dm_sum_was_kept (m->sums) && members_kept_cache (m) != 0 &&
-      dm_log_overrule (m->log, 0, mirror_sectors (m)) < 0)
-    members_inherit_loss (m, true);
-}
-
 /* All checks have passed: the checksums and the log are written for the first time. */
 static bool
 start_log (struct dm_mirror *m, struct findings *f, char **error)
@@ -668,8 +656,8 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   const int r = dm_log_start (m->log, ~f->in_sync, f->lost | (f->distrusted & f->there));
   if (r < 0)
     return REFUSE (error, "the log cannot be written: %s", g_strerror (-r));
-  if (m->has_majority && f->in_sync != members_all (m))
-    adopt_cached_writes (m);
+  if (!members_adopt_cached_writes (m, f->in_sync))
+    members_inherit_loss (m, true);
   if (dm_sum_is_on (m->sums)) {
     dm_sum_confirm (m->sums);
     audit_make_sum_copies (m);

@@ -96,6 +96,19 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
       knows_new_clients (m) ? ", unless it is a program on this host that starts from now on" : "");
 }
 
+/* The log forgets it once all legs are in sync, and so do the members of kept caches. */
+bool
+members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync)
+{
+  if (!m->has_majority || members_kept_cache (m) == 0 || in_sync == members_all (m) ||
+      LOAD (m->members->has_adopted) || !dm_sum_is_on (m->sums) || dm_sum_was_kept (m->sums))
+    return true;
+  if (dm_log_overrule (m->log, 0, mirror_sectors (m)) < 0)
+    return false;
+  STORE (m->members->has_adopted, true);
+  return true;
+}
+
 void
 members_record_loss (struct dm_mirror *m)
 {
@@ -107,7 +120,8 @@ members_record_loss (struct dm_mirror *m)
 bool
 dm_mirror_asks_birth (struct dm_mirror *m)
 {
-  const bool tells = clock_now () < members_lock_now (m)->tell_until;
+  const struct members *ms = members_lock_now (m);
+  const bool tells = clock_now () < ms->tell_until || ms->losses_told != ms->losses;
 
   members_unlock (m);
   return tells && knows_new_clients (m);

@@ -69,6 +69,7 @@ struct members {
   pthread_mutex_t admission, lock;
   pthread_cond_t changed;       /* a state has changed, or a doubt or resuming has ended */
   unsigned int clients, untold; /* all; with a majority, those still to be told of a loss */
+  bool has_adopted;             /* atomic: see members_adopt_cached_writes */
   uint64_t lost_at;             /* CLOCK_BOOTTIME of the last loss of this server */
   uint64_t tell_until;          /* clock_now: who connects earlier is told of an inherited one */
   uint64_t version;             /* counts changes of legs */

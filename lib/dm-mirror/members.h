@@ -143,6 +143,11 @@ extern bool members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *
 /* Q3: tell clients of the last server, who return, of a loss that the log has, or that IS_NEW.  And
  * every second: see to it that the next server would.  Both are for dm_log_commit. */
 extern void members_inherit_loss (struct dm_mirror *m, bool is_new);
+/* Clients are told of no loss while a leg in sync has kept its cache.  Their next flush then covers
+ * writes of the last server that perhaps no checksum has.  If only these legs are IN_SYNC, record
+ * that no other may undo those, also after another crash (Q3).  False if the log cannot.
+ */
+extern bool members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync);
 extern void members_record_loss (struct dm_mirror *m);
 
 /* True if chunks may differ between legs in sync; how many writes all of these have refused. */

@@ -590,8 +590,8 @@ flush_once (struct dm_mirror *m, struct dm_io_result *results)
   if (m->log == NULL)
     return ok;
   /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
-  ok =
-    ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) && losses == members_losses (m);
+  ok = ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) &&
+       members_adopt_cached_writes (m, members_in_sync (m)) && losses == members_losses (m);
   if (with_sums) {
     guard_set_deputy (&deputy);
     ok = dm_sum_end_flush (m->sums, &sums, ok && members_unflushed (m) == 0) == 0 && ok;

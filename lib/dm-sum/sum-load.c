@@ -273,6 +273,7 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
   if (is_outdated && f->valid != 0) {
     copies = 1UL << find_newest (f, f->valid);
     past.lapsed = true;
+    past.none_stale = false;
   }
   const struct sum_header *header = copies != 0 ? &f->headers[find_newest (f, copies)] : NULL;
   const bool is_old = header != NULL && header->version == 1;

@@ -74,36 +74,51 @@ cmp legs/a legs/b
 cmp legs/a legs/c
 dmioctl stop vol
 
-# No leg was stale when the checksums lapsed, and the one that is there has rotted.  A copy of that is
-# no second witness, and the late leg keeps the block.
+# A leg that is added with the outdated data gets the block, too.
 dmioctl start vol
 dmioctl -m vol remove legs/c
 cp legs/a.dmsum .
-dmioctl stop vol
-dmioctl start vol
-dmioctl stop vol
-dmioctl start vol
+use "write 3145728 4096 0x33" flush
 dmioctl stop vol
 dd if=a.dmsum of=legs/a.dmsum conv=notrunc
-rot legs/a 1048576
+rm legs/b.dmsum
+dmioctl start vol
+dmioctl -m vol fail legs/b
+dmioctl -m vol add --overwrite legs/c
+dmioctl -m vol add legs/b
+dmioctl -m vol wait
+use "read 3145728 4096 0x33"
+cmp legs/a legs/c
+dmioctl -m vol remove legs/c
+
+# The checksums only may have lapsed, as the leg that is there lacks its own log; and it has rotted.
+# A copy of that is no second witness, and the late leg keeps the block.
+dmioctl -m vol log add "$PWD/other.log"
+dmioctl -m vol wait
+dmioctl stop vol
+dmioctl start vol
+use "write 0 4096 0x11" flush
+crash_server
+rm legs/a.dmlog
+rot legs/a 4194304
 mkdir away
 mv legs/b legs/b.* away
 dmioctl start vol
 truncate -s 8M legs/d
 dmioctl -m vol add legs/d
 wait_for is_in_sync 2
-use "read 1048576 4096 0xee"
-touch away/b # like a disk, it may have been written
+use "read 4194304 4096 0xee"
 mv away/* legs
 dmioctl -m vol wait
-block_is legs/b 1048576 11
-use "read 1048576 4096 0x11"
+block_is legs/b 4194304 11
+use "read 4194304 4096 0x11"
 dmioctl -m vol scrub start --repair-from legs/b --wait
 cmp legs/a legs/b
 dmioctl stop vol
 
 # As the second case, but one of the two legs that agree is late.
 dmioctl start vol
+dmioctl -m vol log remove "$PWD/other.log"
 dmioctl -m vol fail legs/b
 use "write 0 4096 0x11" flush
 cp legs/a.dmsum legs/d.dmsum .
