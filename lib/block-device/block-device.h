@@ -199,7 +199,8 @@ struct bdev_flush {
   uint64_t forgotten;           /* flushes up to this number count as failed: they had begun when
                                  * bdev_flush_again cleared error */
   int error;                    /* of the first flush that failed since then, negative; or 0 */
-  int untold;                   /* atomic: see bdev_untold_error */
+  unsigned int shared_failures; /* of the open_file, that this device has heard of */
+  int untold;                    /* atomic: see bdev_untold_error */
 };
 
 /* A backend embeds this at the start of its own struct.  The fields are set when the device is

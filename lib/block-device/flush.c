@@ -18,6 +18,7 @@
 
 #include <glib.h>
 
+#include "block-device/file/open-file.h"
 #include "block-device/transfer.h"
 
 /* Flush the device once.  If STAMP is not NULL, taking the stamp is the flush. */
@@ -33,6 +34,26 @@ flush_device (struct block_device *bdev, struct bdev_stamp *stamp)
   return r;
 }
 
+/* A leg and its label use one descriptor and one cache, so what fails for one may have cost the
+ * other its writes (W6).  R is the result of this device's own flush.
+ */
+static int
+share_failure (struct block_device *bdev, int r)
+{
+  struct open_file *file = (struct open_file *) bdev->file;
+  unsigned int n;
+
+  if (file == NULL || !file->in_parts)
+    return r;
+  if (r < 0)
+    __atomic_store_n (&file->flush_error, r, __ATOMIC_SEQ_CST);
+  n = __atomic_add_fetch (&file->failed_flushes, r < 0, __ATOMIC_SEQ_CST);
+  if (r == 0 && n > bdev->flush.shared_failures)
+    r = __atomic_load_n (&file->flush_error, __ATOMIC_SEQ_CST);
+  bdev->flush.shared_failures = n;
+  return r;
+}
+
 /* Run a flush in this thread.  Called with the lock held and no flush under way. */
 static void
 lead_flush (struct block_device *bdev, struct bdev_stamp *stamp)
@@ -43,7 +64,7 @@ lead_flush (struct block_device *bdev, struct bdev_stamp *stamp)
   f->under_way = true;
   f->begun++;
   pthread_mutex_unlock (&f->lock);
-  r = flush_device (bdev, stamp);
+  r = share_failure (bdev, flush_device (bdev, stamp));
   pthread_mutex_lock (&f->lock);
   f->under_way = false;
   f->ended++;

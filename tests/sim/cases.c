@@ -489,6 +489,22 @@ machine_returns_after_failed_flush (void)
   history_finish ();
 }
 
+/* The flush that fails may be one of the checksums, or of the log (W6). */
+static void
+failed_flush_counts_for_all_of_a_disk (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  for (uint32_t b = 0; b < 4; b++) {
+    order ((struct client_order){ b * 4, .count = 4 });
+    fail_requests (MEMBER (0), member_leg (MEMBER (0)), SIM_FLUSHES, 1);
+    member_leg (MEMBER (0))->fault.percent = 50;
+    order ((struct client_order){ .flushes = true });
+    wait_until_whole ();
+    write_and_flush (FAR);
+  }
+  history_finish ();
+}
+
 static void
 disk_returns_under_its_link (void)
 {
@@ -626,6 +642,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (full_files_keep_their_data),
   CASE (full_machines_keep_their_data),
   CASE (machine_returns_after_failed_flush),
+  CASE (failed_flush_counts_for_all_of_a_disk),
   CASE (disk_returns_under_its_link),
   CASE (disk_returns_under_a_new_name),
   CASE (degraded_start_leaves_newer_leg_alone),

@@ -35,7 +35,9 @@ struct open_file {
                                  * open_file_reopen */
   bool busy;                    /* owned by open_files_lock: a thread is opening or closing it */
   void *holder;                 /* atomic: for who opens it in parts, to mark all as theirs; or NULL */
-  struct open_file *next;       /* owned by open_files_lock */
+  int flush_error;              /* atomic, negative: of the last flush that failed on any of its devices */
+  unsigned int failed_flushes;  /* atomic: how many have; see flush.c */
+  struct open_file *next;        /* owned by open_files_lock */
 };
 
 /* Open and lock PATH, a file or block device that ST describes.  FLAGS are those of
