@@ -200,7 +200,6 @@ struct bdev_flush {
                                  * bdev_flush_again cleared error */
   int error;                    /* of the first flush that failed since then, negative; or 0 */
   unsigned int shared_failures; /* of the open_file, that this device has heard of */
-  int untold;                    /* atomic: see bdev_untold_error */
 };
 
 /* A backend embeds this at the start of its own struct.  The fields are set when the device is
@@ -617,18 +616,6 @@ bdev_look (struct block_device *bdev, struct bdev_look *look)
  * have been lost is written again.
  */
 extern void bdev_flush_again (struct block_device *bdev);
-
-/* The same, and bdev_revive, for a log, which may share its device with a leg and does not write that
- * again.  The error that these clear, negative, is bdev_untold_error until one of the plain two is called.
- */
-extern void bdev_flush_again_for_log (struct block_device *bdev);
-extern int bdev_revive_for_log (struct block_device *bdev);
-
-static inline int
-bdev_untold_error (const struct block_device *bdev)
-{
-  return __atomic_load_n (&bdev->flush.untold, __ATOMIC_SEQ_CST);
-}
 
 /* Flush the device and get its stamp, which is durable: a crash does not set size and time
  * back.  Returns 0 or a negative errno.  Devices without stamps are not flushed, and *STAMP is

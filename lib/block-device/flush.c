@@ -137,54 +137,28 @@ bdev_wake_stampers (struct block_device *bdev)
   pthread_mutex_unlock (&bdev->flush.lock);
 }
 
-static void
-flush_again (struct block_device *bdev, bool for_log)
+void
+bdev_flush_again (struct block_device *bdev)
 {
   struct bdev_flush *f = &bdev->flush;
 
   pthread_mutex_lock (&f->lock);
   if (f->error != 0)
     f->forgotten = f->begun;
-  if (!for_log || f->error != 0)
-    __atomic_store_n (&f->untold, for_log ? f->error : 0, __ATOMIC_SEQ_CST);
   f->error = 0;
   pthread_mutex_unlock (&f->lock);
   if (bdev->ops->flush_again != NULL)
     bdev->ops->flush_again (bdev);
 }
 
-void
-bdev_flush_again (struct block_device *bdev)
-{
-  flush_again (bdev, false);
-}
-
-void
-bdev_flush_again_for_log (struct block_device *bdev)
-{
-  flush_again (bdev, true);
-}
-
-static int
-revive (struct block_device *bdev, bool for_log)
+int
+bdev_revive (struct block_device *bdev)
 {
   int r = bdev_is_released (bdev) || bdev_is_given_up (bdev) ? -EAGAIN :
     bdev->ops->revive != NULL ? bdev->ops->revive (bdev) : 0;
 
   if (r < 0)
     return r;
-  flush_again (bdev, for_log);
+  bdev_flush_again (bdev);
   return 0;
-}
-
-int
-bdev_revive (struct block_device *bdev)
-{
-  return revive (bdev, false);
-}
-
-int
-bdev_revive_for_log (struct block_device *bdev)
-{
-  return revive (bdev, true);
 }

@@ -228,7 +228,7 @@ is_as_it_was (struct dm_log *log, struct log_copy *copy, bool *foreign)
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);
   if (same)
-    bdev_revive_for_log (copy->region.bdev);
+    bdev_revive (copy->region.bdev);
   return same;
 }
 
@@ -442,7 +442,7 @@ static int
 revive (const struct log_copy *copy)
 {
   window_tell_loss (copy->region.bdev);
-  return bdev_revive_for_log (copy->region.bdev);
+  return bdev_revive (copy->region.bdev);
 }
 
 /* Returns those of COPIES that are in use now.  The caller has set restoring. */

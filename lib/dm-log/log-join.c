@@ -188,7 +188,7 @@ log_remake (struct dm_log *log, unsigned int copy)
     return false;
   log_wait_to_lead (log);
   pthread_mutex_unlock (&log->lock);
-  revived = bdev_revive_for_log (log->copies[copy].region.bdev) == 0;
+  revived = bdev_revive (log->copies[copy].region.bdev) == 0;
   if (revived)
     written = write_anew (log, copy, blocks);
   pthread_mutex_lock (&log->lock);

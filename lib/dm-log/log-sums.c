@@ -72,7 +72,7 @@ dm_log_mend_copy (struct dm_log *log, struct block_device *bdev)
   }
   else if (in_use && !log->starting) {
     pthread_mutex_unlock (&log->lock);
-    bdev_flush_again_for_log (bdev);
+    bdev_flush_again (bdev);
     pthread_mutex_lock (&log->lock);
   }
   log_end_to_lead (log);

@@ -101,8 +101,6 @@ leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
   FOR_EACH_LEG (i, legs) {
     __atomic_sub_fetch (&m->leg_io->in_flight[i], 1, __ATOMIC_ACQ_REL);
     results[i] = *some++;
-    if (op == DM_IO_FLUSH && results[i].error == 0)
-      results[i].error = -bdev_untold_error (members_bdev (m, i));
     if (results[i].error != 0)
       failed |= 1UL << i;
   }

@@ -180,8 +180,8 @@ extern bool dm_sum_was_doubted (struct dm_sum *sums, uint64_t block);
 extern bool dm_sum_was_kept (const struct dm_sum *sums);
 /* True if no checksum has had to be doubted since the last server began to write. */
 extern bool dm_sum_is_exact (struct dm_sum *sums);
-/* True if all legs were in sync when the checksums lapsed.  So a leg that has a weak one is not
- * just as outdated as that is (E6).
+/* True if the checksums are not known to have lapsed, and all legs were in sync when they became
+ * weak. So a leg that has a weak one is not just as outdated as that is (E6).
  */
 extern bool dm_sum_none_was_stale (struct dm_sum *sums);
 

@@ -83,7 +83,7 @@ restored_damaged ()
 
 files_beside ()
 {
-  ln -s b.dmscrub legs/dangling
+  ln -s x.dmscrub legs/dangling
   for name in b.dmscrub x.dmbackup x.dmnew x.dmlog; do
     refused 'another name' backup --overwrite legs/$name
   done

@@ -21,19 +21,19 @@ from pathlib import Path
 from operator_history import History
 from operator_shelf import Disks, Files
 from rot_model import Violation
-from rot_server import PATIENCE, Server
+from rot_server import PATIENCE, Programs, Server
 
 
 def main() -> None:
     first, rounds, disks = int(sys.argv[1]), int(sys.argv[2]), sys.argv[6:]
     top = Path.cwd()
-    server = Server(shlex.split(sys.argv[5]), sys.argv[3], shlex.split(sys.argv[4]),
-                    top / "history.log")
+    server = Server(Programs(shlex.split(sys.argv[5]), sys.argv[3], shlex.split(sys.argv[4]),
+                             top / "history.log"))
     counts: Counter[str] = Counter()
     for seed in range(first, first + rounds):
         faulthandler.dump_traceback_later(3 * PATIENCE, exit=True)  # a request may hang
         print(f"DMIO_SEED={seed}", flush=True)
-        server.log.write_text("")
+        server.programs.log.write_text("")
         os.mkdir("history")
         os.chdir("history")
         try:

@@ -45,7 +45,7 @@ class History:
 
     def say(self, what: str, *details: object) -> None:
         self.counts[what] += 1
-        with self.server.log.open("a") as log:
+        with self.server.programs.log.open("a") as log:
             print("****", what, *details, file=log)
 
     def chance(self, percent: int) -> bool:

@@ -19,6 +19,31 @@ is_in_sync ()
   [ "$(status vol .in_sync)" -eq "$1" ]
 }
 
+# lose_checksums OFFSET BYTE LEG...: the server dies after a flushed write, which the checksums beside
+# these legs lose.  It takes one program, so that no chunk becomes clean meanwhile.
+lose_checksums ()
+{
+  local pid
+  dmioctl stop vol
+  dmioctl start vol
+  pid=$(< "$DMIO_ROOT/run/dmio/vol/pid")
+  bounded /usr/bin/python3 -c 'import nbd, os, pathlib, sys
+uri, pid, offset, byte, *legs = sys.argv[1:]
+h = nbd.NBD()
+h.connect_uri(uri)
+h.pwrite(b"\x11" * 4096, 0)
+h.flush()
+for leg in legs:
+    pathlib.Path(leg + ".then").write_bytes(pathlib.Path(leg + ".dmsum").read_bytes())
+h.pwrite(bytes([int(byte, 0)]) * 4096, int(offset))
+h.flush()
+os.kill(int(pid), 9)' "$(dmioctl uri vol)" "$pid" "$@"
+  wait_for has_ended "$pid"
+  for leg in "${@:3}"; do
+    dd if="$leg.then" of="$leg.dmsum" bs=1M conv=notrunc
+  done
+}
+
 dmioctl create vol --size 8M legs/a legs/b legs/c
 use "write 0 8388608 0x11" flush
 dmioctl -m vol wait
@@ -33,12 +58,7 @@ dmioctl -m vol wait
 
 # Both copies of the checksums lose a flushed write, which the stale leg has missed.
 dmioctl -m vol fail legs/b
-use "write 0 4096 0x11" flush
-cp legs/a.dmsum legs/c.dmsum .
-use "write 65536 4096 0x22" flush
-crash_server
-dd if=a.dmsum of=legs/a.dmsum conv=notrunc
-dd if=c.dmsum of=legs/c.dmsum conv=notrunc
+lose_checksums 65536 0x22 legs/a legs/c
 dmioctl start vol
 use "read 65536 4096 0 EIO"
 dmioctl -m vol add legs/b
@@ -59,7 +79,7 @@ dmioctl -m vol fail legs/c
 cp legs/a.dmsum .
 use "write 2097152 4096 0x33" flush
 dmioctl stop vol
-dd if=a.dmsum of=legs/a.dmsum conv=notrunc
+dd if=a.dmsum of=legs/a.dmsum bs=1M conv=notrunc
 rm legs/b.dmsum legs/c.dmsum
 dmioctl start vol
 use "read 2097152 4096 0x33" "read 2097152 4096 0x33"
@@ -80,7 +100,7 @@ dmioctl -m vol remove legs/c
 cp legs/a.dmsum .
 use "write 3145728 4096 0x33" flush
 dmioctl stop vol
-dd if=a.dmsum of=legs/a.dmsum conv=notrunc
+dd if=a.dmsum of=legs/a.dmsum bs=1M conv=notrunc
 rm legs/b.dmsum
 dmioctl start vol
 dmioctl -m vol fail legs/b
@@ -89,10 +109,24 @@ dmioctl -m vol add legs/b
 dmioctl -m vol wait
 use "read 3145728 4096 0x33"
 cmp legs/a legs/c
-dmioctl -m vol remove legs/c
+
+# As the second case, but one of the two legs that agree is late.
+dmioctl -m vol fail legs/b
+lose_checksums 131072 0x44 legs/a legs/c
+mkdir away
+mv legs/c legs/c.* away
+dmioctl start vol
+mv away/* legs
+wait_for is_in_sync 2
+dmioctl -m vol add legs/b
+dmioctl -m vol wait
+block_is legs/a 131072 44
+use "read 131072 4096 0 EIO"
+dmioctl -m vol scrub start --repair-from legs/a --wait
 
 # The checksums only may have lapsed, as the leg that is there lacks its own log; and it has rotted.
 # A copy of that is no second witness, and the late leg keeps the block.
+dmioctl -m vol remove legs/c
 dmioctl -m vol log add "$PWD/other.log"
 dmioctl -m vol wait
 dmioctl stop vol
@@ -100,8 +134,8 @@ dmioctl start vol
 use "write 0 4096 0x11" flush
 crash_server
 rm legs/a.dmlog
+ln -s "$PWD/other.log" legs/a.dmlog
 rot legs/a 4194304
-mkdir away
 mv legs/b legs/b.* away
 dmioctl start vol
 truncate -s 8M legs/d
@@ -114,24 +148,4 @@ block_is legs/b 4194304 11
 use "read 4194304 4096 0x11"
 dmioctl -m vol scrub start --repair-from legs/b --wait
 cmp legs/a legs/b
-dmioctl stop vol
-
-# As the second case, but one of the two legs that agree is late.
-dmioctl start vol
-dmioctl -m vol log remove "$PWD/other.log"
-dmioctl -m vol fail legs/b
-use "write 0 4096 0x11" flush
-cp legs/a.dmsum legs/d.dmsum .
-use "write 131072 4096 0x44" flush
-crash_server
-dd if=a.dmsum of=legs/a.dmsum conv=notrunc
-dd if=d.dmsum of=legs/d.dmsum conv=notrunc
-mv legs/d legs/d.* away
-dmioctl start vol
-mv away/* legs
-wait_for is_in_sync 2
-dmioctl -m vol add legs/b
-dmioctl -m vol wait
-block_is legs/a 131072 44
-use "read 131072 4096 0 EIO"
 dmioctl stop vol
