@@ -53,6 +53,7 @@ libdmio_core_la_SOURCES = \
 	block-device/hangs.c \
 	block-device/hangs.h \
 	block-device/request-age.h \
+	block-device/shared-flush.h \
 	block-device/run.c \
 	block-device/sparse-zero.c \
 	block-device/sparse-zero.h \

@@ -24,6 +24,7 @@
 #include "base/memory.h"
 #include "base/mempool.h"
 #include "block-device/request-age.h"
+#include "block-device/shared-flush.h"
 #include "block-device/term.h"
 #include "dm-io.h"
 
@@ -199,7 +200,7 @@ struct bdev_flush {
   uint64_t forgotten;           /* flushes up to this number count as failed: they had begun when
                                  * bdev_flush_again cleared error */
   int error;                    /* of the first flush that failed since then, negative; or 0 */
-  unsigned int shared_failures; /* of the open_file, that this device has heard of */
+  unsigned int shared_failures; /* of shared_flush, that this device has heard of */
 };
 
 /* A backend embeds this at the start of its own struct.  The fields are set when the device is
@@ -209,6 +210,7 @@ struct block_device {
   const struct bdev_ops *ops;
   char *name;
   const struct open_file *file; /* NULL, or shared by the devices that use parts of the same file */
+  struct shared_flush *shared_flush; /* of that, if there may be several; else NULL */
   uint64_t size;                /* atomic: bytes, see bdev_size; a partial last sector is unused */
   uint64_t needed_size;         /* atomic: its user will not believe it after a restart if it has fewer bytes; or 0.
                                  * That makes writes to a file cheaper: see regular-file.c */

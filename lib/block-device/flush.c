@@ -18,7 +18,6 @@
 
 #include <glib.h>
 
-#include "block-device/file/open-file.h"
 #include "block-device/transfer.h"
 
 /* Flush the device once.  If STAMP is not NULL, taking the stamp is the flush. */
@@ -40,16 +39,16 @@ flush_device (struct block_device *bdev, struct bdev_stamp *stamp)
 static int
 share_failure (struct block_device *bdev, int r)
 {
-  struct open_file *file = (struct open_file *) bdev->file;
+  struct shared_flush *shared = bdev->shared_flush;
   unsigned int n;
 
-  if (file == NULL || !file->in_parts)
+  if (shared == NULL)
     return r;
   if (r < 0)
-    __atomic_store_n (&file->flush_error, r, __ATOMIC_SEQ_CST);
-  n = __atomic_add_fetch (&file->failed_flushes, r < 0, __ATOMIC_SEQ_CST);
+    __atomic_store_n (&shared->error, r, __ATOMIC_SEQ_CST);
+  n = __atomic_add_fetch (&shared->failures, r < 0, __ATOMIC_SEQ_CST);
   if (r == 0 && n > bdev->flush.shared_failures)
-    r = __atomic_load_n (&file->flush_error, __ATOMIC_SEQ_CST);
+    r = __atomic_load_n (&shared->error, __ATOMIC_SEQ_CST);
   bdev->flush.shared_failures = n;
   return r;
 }

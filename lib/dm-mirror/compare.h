@@ -12,9 +12,6 @@
 
 #include "dm-mirror/parts.h"
 
-#define SURVEY_SECTORS 2048 /* at most */
-#define SURVEY_BLOCKS (SURVEY_SECTORS / DM_SUM_SECTORS)
-
 enum verdict {
   /* By the checksums: */
   VERDICT_PROVED,   /* the data has them */

@@ -41,15 +41,6 @@ find_files (const struct dm_mirror *m, unsigned long legs)
   return legs;
 }
 
-unsigned long
-lapse_find_disks (const struct dm_mirror *m, unsigned long legs)
-{
-  uint64_t until;
-
-  legs = dm_log_lapsed_legs (m->log, legs, &until);
-  return legs & ~find_files (m, legs);
-}
-
 /* The checkpoint job goes on trying the copies meanwhile. */
 static void
 record_in_files (struct dm_mirror *m, unsigned long legs)

@@ -21,9 +21,6 @@ enum lapse_verdict {
 /* Before a client's write is sent to LEGS.  May wait for I/O, and for a lease. */
 extern enum lapse_verdict lapse_before_write (struct dm_mirror *m, unsigned long legs);
 
-/* Those of LEGS that are disks and must not be written now. */
-extern unsigned long lapse_find_disks (const struct dm_mirror *m, unsigned long legs);
-
 /* False if the recovery of the leg must not begin yet. */
 extern bool lapse_allows_recovery (struct dm_mirror *m, unsigned int leg);
 

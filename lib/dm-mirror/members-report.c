@@ -13,12 +13,24 @@
 #include <stdarg.h>
 
 #include "base/failure-log.h"
-#include "dm-mirror/lapse.h"
 #include "dm-mirror/members-private.h"
 
 /*----------------------------------------------------------------------
  * Whether writes are refused
  */
+
+/* Those of LEGS that are not written, as their labels would not know (E6). */
+static unsigned long
+find_lapsed_disks (const struct dm_mirror *m, unsigned long legs)
+{
+  uint64_t until;
+
+  legs = dm_log_lapsed_legs (m->log, legs, &until);
+  FOR_EACH_LEG (i, legs)
+    if (bdev_shows_changes (members_bdev (m, i)))
+      legs &= ~(1UL << i);
+  return legs;
+}
 
 /* Why a write to any place would fail now, or NULL. */
 static const char *
@@ -48,7 +60,7 @@ why_refusing (const struct dm_mirror *m)
     return "no region in sync can be reached";
   if (COUNT (legs & ~members_offline (m)) < mirror_quorum (m) || dm_log_is_short (m->log))
     return "fewer regions can be relied on than quorum= wants";
-  if (COUNT (legs & ~members_offline (m) & ~lapse_find_disks (m, legs)) < mirror_quorum (m))
+  if (COUNT (legs & ~members_offline (m) & ~find_lapsed_disks (m, legs)) < mirror_quorum (m))
     return "the label of a disk that is needed cannot be written";
   return NULL;
 }

@@ -52,6 +52,10 @@ struct dm_mirror {
   struct checkpoint *checkpoint;
 };
 
+/* The most that is compared at once. */
+#define SURVEY_SECTORS 2048
+#define SURVEY_BLOCKS (SURVEY_SECTORS / DM_SUM_SECTORS)
+
 #define BYTES(sectors) ((uint64_t)(sectors) * DM_IO_SECTOR_SIZE)
 #define LOAD(variable) __atomic_load_n (&(variable), __ATOMIC_ACQUIRE)
 #define STORE(variable, value) __atomic_store_n (&(variable), (value), __ATOMIC_RELEASE)

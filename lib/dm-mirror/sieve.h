@@ -10,7 +10,7 @@
 #ifndef DMIO_SIEVE_H
 #define DMIO_SIEVE_H
 
-#include "dm-mirror/compare.h"
+#include "dm-mirror/parts.h"
 
 extern struct sieve *sieve_new (void);
 extern void sieve_free (struct sieve *sieve);

@@ -152,6 +152,7 @@ set_up (struct file_bdev *f, const char *path, enum kind kind,
     return -1;
   }
   f->common.file = f->file;
+  f->common.shared_flush = f->file != NULL && f->file->in_parts ? &f->file->flushes : NULL;
   f->common.read_only = read_only;
   f->common.endless = kind == MEMORY_DEVICE;
   f->common.in_use = kind != MEMORY_DEVICE && f->file == NULL &&

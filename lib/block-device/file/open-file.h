@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "block-device/file/storage.h"
+#include "block-device/shared-flush.h"
 
 /* Constant, except users, released, busy, holder and next, and what open_file_renew and open_file_reopen
  * replace.
@@ -35,9 +36,8 @@ struct open_file {
                                  * open_file_reopen */
   bool busy;                    /* owned by open_files_lock: a thread is opening or closing it */
   void *holder;                 /* atomic: for who opens it in parts, to mark all as theirs; or NULL */
-  int flush_error;              /* atomic, negative: of the last flush that failed on any of its devices */
-  unsigned int failed_flushes;  /* atomic: how many have; see flush.c */
-  struct open_file *next;        /* owned by open_files_lock */
+  struct shared_flush flushes;
+  struct open_file *next;       /* owned by open_files_lock */
 };
 
 /* Open and lock PATH, a file or block device that ST describes.  FLAGS are those of

@@ -597,6 +597,7 @@ take (struct file *f, struct sim_medium *m)
     f->lock = m->lock;
     f->lock->file.users++;
     f->bdev.file = &f->lock->file;
+    f->bdev.shared_flush = f->lock->file.in_parts ? &f->lock->file.flushes : NULL;
   }
   f->medium = m;
   f->node = m->name;
@@ -735,6 +736,7 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
   f->ops = m->drive->disk != NULL ? disk_ops : file_ops;
   bdev_init (&f->bdev, &f->ops, path, m->size);
   f->bdev.file = f->lock != NULL ? &f->lock->file : NULL;
+  f->bdev.shared_flush = f->lock != NULL && f->lock->file.in_parts ? &f->lock->file.flushes : NULL;
   f->bdev.in_use = f->lock == NULL && is_locked (m) && m->lock->process != f->process;
   f->bdev.read_only = options->flags & DM_BDEV_READ_ONLY;
   f->bdev.fua_by_flush = true;
