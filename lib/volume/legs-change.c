@@ -269,6 +269,7 @@ announce (struct legs *legs, struct leg_row *row, uint64_t replica)
   pthread_mutex_lock (&legs->lock);
   row->announced = true;
   row->judged_replica = replica;
+  g_clear_pointer (&row->stranger, g_free); /* its recovery may need a second try */
   pthread_mutex_unlock (&legs->lock);
 }
 
