@@ -59,7 +59,7 @@ refused ()
   done
 }
 
-check "$srcdir/.." "$builddir/.."
+DMIO_TIMEOUT=600 check "$srcdir/.." "$builddir/.." # it runs nm on each object, beside other tests
 
 variants=(-O0)
 [ -n "$DMIO_SHORT" ] || variants+=('-O2 -g -flto')
