@@ -74,6 +74,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/leg.c \
 	leg/recent-writes.c \
 	leg/recent-writes.h \
+	leg/written-sums.c \
+	leg/written-sums.h \
 	leg/options.c \
 	leg/options.h \
 	$(in_both_plugins)

@@ -46,6 +46,12 @@ replica_describe (const struct replica *replica)
 }
 
 bool
+replica_is_log (const struct replica *replica)
+{
+  return g_str_has_prefix (replica->use, "log=");
+}
+
+bool
 replica_equal (const struct replica *a, const struct replica *b)
 {
   return a->id == b->id && strcmp (a->use, b->use) == 0;

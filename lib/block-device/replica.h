@@ -62,7 +62,8 @@ struct replica_recent_entry {
 #define REPLICA_DIGEST_UNIT 64 /* blocks */
 
 /* After this, it has instead that of the data with which the block was last written, whatever it
- * holds now.  Where the server does not remember that, it has 0 or a value that matches nothing.
+ * holds now.  Where the server does not remember that, it has 0 (or, if it is old, a value
+ * that matches nothing).
  */
 #define REPLICA_WRITTEN "@written"
 
@@ -102,6 +103,7 @@ extern void replica_set_use (char use[REPLICA_USE], bool is_log, const char *uui
 /* "a leg of mirror UUID" or the like, to be freed with g_free. */
 extern char *replica_describe (const struct replica *replica);
 
+extern bool replica_is_log (const struct replica *replica);
 extern bool replica_equal (const struct replica *a, const struct replica *b);
 /* True if it has a label, and that is for something else than USE, which is not empty. */
 extern bool replica_is_foreign (const struct replica *replica, const char *use);

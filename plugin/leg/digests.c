@@ -19,6 +19,9 @@
 /* So many of these are read at once. */
 #define STEP 4
 
+/* The checksums of so many blocks of a write are noted at once. */
+#define NOTED_BLOCKS 256
+
 G_STATIC_ASSERT (REPLICA_DIGEST_UNIT * sizeof (uint64_t) == DM_IO_SECTOR_SIZE);
 
 static uint64_t
@@ -110,13 +113,84 @@ digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
   return 0;
 }
 
-void
-digests_read_written (const struct recent_writes *recent, void *data, uint32_t count,
-                      uint64_t offset)
-{
-  for (uint32_t at = 0; at < count; at += sizeof (uint64_t)) {
-    const uint64_t sum = GUINT64_TO_LE (recent_writes_sum (recent, (offset + at) / sizeof sum));
+/*----------------------------------------------------------------------
+ * What was written
+ */
 
-    memcpy ((unsigned char *)data + at, &sum, sizeof sum);
+int
+digests_read_written (struct written_sums *written, void *data, uint32_t count, uint64_t offset)
+{
+  const uint32_t n = count / sizeof (uint64_t);
+
+  if (count > DIGESTS_MAX_REQUEST)
+    return EINVAL;
+
+  g_autofree uint64_t *sums = g_new (uint64_t, n);
+
+  written_sums_get (written, offset / sizeof *sums, n, sums);
+  for (uint32_t i = 0; i < n; i++)
+    sums[i] = GUINT64_TO_LE (sums[i]);
+  memcpy (data, sums, count);
+  return 0;
+}
+
+/* The bytes from OFFSET to END are a part of one block.  Its rest is read before they are written,
+ * so that a write which the disk loses does not go into the checksum.
+ */
+static void
+note_part (struct block_device *bdev, struct written_sums *written, const unsigned char *data,
+           uint64_t offset, uint64_t end)
+{
+  const uint64_t block = offset / DM_SUM_BYTES;
+  struct io_region where = { bdev, block * DM_SUM_SECTORS, DM_SUM_SECTORS };
+  unsigned char merged[DM_SUM_BYTES];
+  const bool is_read = (block + 1) * DM_SUM_BYTES <= bdev_size (bdev) &&
+                       dm_io_sync_vm (1, &where, READ, merged, NULL) == 0;
+
+  if (data != NULL)
+    memcpy (merged + offset % DM_SUM_BYTES, data, end - offset);
+  else
+    memset (merged + offset % DM_SUM_BYTES, 0, end - offset);
+  written_sums_fill (written, block, 1, is_read ? dm_sum_of (merged, DM_SUM_SECTORS) : 0);
+}
+
+static void
+note_blocks (struct written_sums *written, const unsigned char *data, uint64_t first, uint64_t n)
+{
+  uint64_t sums[NOTED_BLOCKS];
+
+  for (uint64_t done = 0, part; done < n; done += part) {
+    part = MIN (n - done, NOTED_BLOCKS);
+    for (uint64_t i = 0; i < part; i++)
+      sums[i] = dm_sum_of (data + (done + i) * DM_SUM_BYTES, DM_SUM_SECTORS);
+    written_sums_set (written, first + done, part, sums);
   }
+}
+
+void
+digests_note_write (struct block_device *bdev, struct written_sums *written, const void *data,
+                    uint32_t count, uint64_t offset)
+{
+  const unsigned char *const bytes = data;
+  const uint64_t end = offset + count;
+  const uint64_t whole = MIN ((offset + DM_SUM_BYTES - 1) / DM_SUM_BYTES * DM_SUM_BYTES, end);
+  const uint64_t whole_end = MAX (end - end % DM_SUM_BYTES, whole);
+  const uint64_t first = whole / DM_SUM_BYTES, n = (whole_end - whole) / DM_SUM_BYTES;
+
+  if (offset < whole)
+    note_part (bdev, written, bytes, offset, whole);
+  if (data != NULL)
+    note_blocks (written, bytes + (whole - offset), first, n);
+  else if (n > 0)
+    written_sums_fill (written, first, n, dm_sum_of (NULL, 0));
+  if (whole_end < end)
+    note_part (bdev, written, data != NULL ? bytes + (whole_end - offset) : NULL, whole_end, end);
+}
+
+void
+digests_note_unknown (struct written_sums *written, uint32_t count, uint64_t offset)
+{
+  const uint64_t first = offset / DM_SUM_BYTES;
+
+  written_sums_fill (written, first, (offset + count + DM_SUM_BYTES - 1) / DM_SUM_BYTES - first, 0);
 }

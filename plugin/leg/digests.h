@@ -10,6 +10,7 @@
 
 #include "block-device/block-device.h"
 #include "leg/recent-writes.h"
+#include "leg/written-sums.h"
 
 /* The most that one request may ask for, in bytes. */
 #define DIGESTS_MAX_REQUEST 65536
@@ -24,7 +25,15 @@ extern int digests_read (struct block_device *bdev, struct recent_writes *only, 
                          uint32_t count, uint64_t offset);
 
 /* The same for REPLICA_WRITTEN. */
-extern void digests_read_written (const struct recent_writes *recent, void *data, uint32_t count,
-                                  uint64_t offset);
+extern int digests_read_written (struct written_sums *written, void *data, uint32_t count,
+                                 uint64_t offset);
+
+/* These bytes of BDEV are about to be written with DATA, or with zeroes if that is NULL.  A block
+ * that is written in part is read for that.
+ */
+extern void digests_note_write (struct block_device *bdev, struct written_sums *written,
+                                const void *data, uint32_t count, uint64_t offset);
+/* They may hold anything, as after a write that has failed. */
+extern void digests_note_unknown (struct written_sums *written, uint32_t count, uint64_t offset);
 
 #endif /* DMIO_DIGESTS_H */

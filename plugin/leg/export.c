@@ -27,6 +27,7 @@ struct export
   struct block_device *bdev;
   struct fence *fence;
   struct recent_writes *recent;
+  struct written_sums *written;
   uint32_t cache; /* atomic */
   pthread_mutex_t lock;
   struct label_file *file;
@@ -98,6 +99,7 @@ export_open (const char *path, const char *terms, unsigned int direct)
 
   pthread_mutex_init (&e->lock, NULL);
   e->recent = recent_writes_new ();
+  e->written = written_sums_new ();
   export_note_loss (e);
   if (!open_device (e, path, direct) || !is_unused (e, path) || !open_label (e, path, terms))
     g_clear_pointer (&e, export_close);
@@ -119,6 +121,7 @@ export_close (struct export *e)
   g_clear_pointer (&e->file, label_file_free);
   fence_close (e->fence);
   recent_writes_free (e->recent);
+  written_sums_free (e->written);
   pthread_mutex_destroy (&e->lock);
   g_free (e);
 }
@@ -139,6 +142,12 @@ struct recent_writes *
 export_recent (const struct export *e)
 {
   return e->recent;
+}
+
+struct written_sums *
+export_written (const struct export *e)
+{
+  return e->written;
 }
 
 GBytes *
@@ -172,6 +181,7 @@ relabel (struct export *e, const struct replica *label)
                e->bdev->name, what);
   e->label = *label;
   recent_writes_forget (e->recent);
+  written_sums_forget (e->written);
   return true;
 }
 
@@ -210,6 +220,8 @@ export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *m
       label_file_set (e->file, &e->label, mark->number);
     if (counts && mark->checkpoint != 0)
       recent_writes_checkpoint (e->recent, mark->checkpoint, mark->sectors);
+    if (counts && mark->checkpoint != 0 && mark->sectors != 0)
+      written_sums_age (e->written);
     fence_leave (e->fence);
   }
   pthread_mutex_unlock (&e->lock);
@@ -220,6 +232,7 @@ export_note_loss (struct export *e)
 {
   __atomic_store_n (&e->cache, g_random_int () | 1, __ATOMIC_RELAXED);
   recent_writes_forget (e->recent);
+  written_sums_forget (e->written);
 }
 
 void

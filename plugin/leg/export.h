@@ -13,6 +13,7 @@
 #include "block-device/block-device.h"
 #include "leg/fence.h"
 #include "leg/recent-writes.h"
+#include "leg/written-sums.h"
 
 struct export;
 
@@ -29,6 +30,7 @@ extern void export_close (struct export *e);
 extern struct block_device *export_bdev (const struct export *e);
 extern struct fence *export_fence (const struct export *e);
 extern struct recent_writes *export_recent (const struct export *e);
+extern struct written_sums *export_written (const struct export *e);
 
 /* The content of REPLICA_RECENT. */
 extern GBytes *export_list_recent (struct export *e);

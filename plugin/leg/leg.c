@@ -47,6 +47,7 @@ struct client {
   GBytes *answer;
   bool has_term;                /* else it can only read, and needs no pass */
   bool knows_labels;
+  bool is_log;                  /* so nobody will ask what it has written */
   bool is_digests, is_recent, is_written, is_mark; /* see replica.h */
   fence_pass pass;
 };
@@ -212,6 +213,7 @@ connect_client (struct client *client, const char *name, bool readonly)
   }
   client->has_term = parse_export_name (name, &wish, &term) && !readonly;
   client->knows_labels = wish.replica.id != 0 || g_str_has_suffix (name, REPLICA_QUESTION);
+  client->is_log = replica_is_log (&wish.replica);
   client->is_mark = mark != NULL && client->has_term && wish.replica.id != 0;
   if (client->has_term && !export_connect (client->export, &wish, &term, &client->pass)) {
     client->pass = FENCE_NO_PASS;
@@ -412,15 +414,18 @@ run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint3
     .op = op, .flags = flags, .results = &result,
     .mem = { .type = DM_IO_VM, .length = data != NULL ? count : 0, .ptr.vm = (void *) data },
   };
+  const bool is_noted = op != DM_IO_READ && op != DM_IO_FLUSH && !client->is_log;
   int r;
 
   if (!begin (handle, failure_log_op_name (op), count, offset))
     return -1;
-  if (op != DM_IO_READ && op != DM_IO_FLUSH)
+  if (is_noted)
     recent_writes_add (export_recent (client->export), offset, count);
+  if (is_noted && op != DM_IO_DISCARD)
+    digests_note_write (client->bdev, export_written (client->export), data, count, offset);
   r = dm_io (&request, 1, &where, NULL);
-  if (r == 0 && op == DM_IO_WRITE)
-    recent_writes_done (export_recent (client->export), data, offset, count);
+  if (is_noted && (r < 0 || op == DM_IO_DISCARD))
+    digests_note_unknown (export_written (client->export), count, offset);
   if (r < 0 && op == DM_IO_FLUSH) {
     export_note_loss (client->export);
     bdev_flush_again (client->bdev);
@@ -454,11 +459,10 @@ leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t fl
   }
   if (!request_is_aligned ("read", count, offset, DM_IO_SECTOR_SIZE))
     return -1;
-  if (client->is_written) {
-    digests_read_written (export_recent (client->export), buf, count, offset);
-    return 0;
-  }
-  err = digests_read (client->bdev, client->is_recent ? export_recent (client->export) : NULL, buf, count, offset);
+  if (client->is_written)
+    err = digests_read_written (export_written (client->export), buf, count, offset);
+  else
+    err = digests_read (client->bdev, client->is_recent ? export_recent (client->export) : NULL, buf, count, offset);
   if (err != 0)
     nbdkit_set_error (err);
   return err != 0 ? -1 : 0;

@@ -6,9 +6,6 @@
 /* There are two sets: the writes since the last checkpoint began, and those before it, which are
  * forgotten when it ends.  A set is a table from the number of a word to its bits.  One that would
  * become too large is NULL, which stands for all blocks.
- *
- * Blocks share the slots for their checksums, and the last write takes the slot.  A checksum is
- * mixed with the number of its block, so to another block the slot gives one that nothing has.
  */
 
 #include <config.h>
@@ -21,16 +18,10 @@
 
 #define WORD_BLOCKS 64
 #define MOST_WORDS (REPLICA_MOST_RECENT / 2) /* in one set */
-#define SLOTS (UINT64_C (1) << 19)
-#define MIXER                                                                                      \
-  UINT64_C (0x9e3779b97f4a7c15) /* odd, so that different blocks give different products */
 
 G_STATIC_ASSERT (sizeof (void *) == sizeof (uint64_t));
 
 struct recent_writes {
-  uint64_t *slots; /* atomic; the kernel provides the memory only as it is used */
-  uint64_t salt;   /* atomic; changes when they are forgotten */
-
   pthread_mutex_t lock; /* owns the rest; a leaf */
   GHashTable *older, *newer;
   uint64_t checkpoint; /* that has begun, and not ended; or 0 */
@@ -42,7 +33,6 @@ recent_writes_new (void)
 {
   struct recent_writes *r = g_new0 (struct recent_writes, 1);
 
-  r->slots = g_new0 (uint64_t, SLOTS);
   pthread_mutex_init (&r->lock, NULL);
   return r;
 }
@@ -52,7 +42,6 @@ recent_writes_free (struct recent_writes *r)
 {
   recent_writes_forget (r);
   pthread_mutex_destroy (&r->lock);
-  g_free (r->slots);
   g_free (r);
 }
 
@@ -79,41 +68,12 @@ recent_writes_add (struct recent_writes *r, uint64_t offset, uint64_t length)
 {
   const uint64_t end = (offset + length + DM_SUM_BYTES - 1) / DM_SUM_BYTES;
 
-  for (uint64_t at = offset / DM_SUM_BYTES, n = 0; at < end && n < SLOTS; at++, n++)
-    if (__atomic_load_n (&r->slots[at % SLOTS], __ATOMIC_RELAXED) != 0)
-      __atomic_store_n (&r->slots[at % SLOTS], 0, __ATOMIC_RELAXED);
   pthread_mutex_lock (&r->lock);
   for (uint64_t at = offset / DM_SUM_BYTES, n; at < end && r->newer != NULL; at += n) {
     n = MIN (WORD_BLOCKS - at % WORD_BLOCKS, end - at);
     add_bits (&r->newer, at / WORD_BLOCKS, UINT64_MAX >> (WORD_BLOCKS - n) << at % WORD_BLOCKS);
   }
   pthread_mutex_unlock (&r->lock);
-}
-
-static uint64_t
-mix (const struct recent_writes *r, uint64_t block, uint64_t value)
-{
-  return value ^ (block + __atomic_load_n (&r->salt, __ATOMIC_RELAXED)) * MIXER;
-}
-
-void
-recent_writes_done (struct recent_writes *r, const void *data, uint64_t offset, uint64_t length)
-{
-  for (uint64_t at = (offset + DM_SUM_BYTES - 1) / DM_SUM_BYTES;
-       at < (offset + length) / DM_SUM_BYTES; at++) {
-    const uint64_t sum =
-      dm_sum_of ((const char *)data + (at * DM_SUM_BYTES - offset), DM_SUM_SECTORS);
-
-    __atomic_store_n (&r->slots[at % SLOTS], mix (r, at, sum), __ATOMIC_RELAXED);
-  }
-}
-
-uint64_t
-recent_writes_sum (const struct recent_writes *r, uint64_t block)
-{
-  const uint64_t slot = __atomic_load_n (&r->slots[block % SLOTS], __ATOMIC_RELAXED);
-
-  return slot != 0 ? mix (r, block, slot) : 0;
 }
 
 /* Called with the lock. */
@@ -151,7 +111,6 @@ recent_writes_checkpoint (struct recent_writes *r, uint64_t checkpoint, uint64_t
 void
 recent_writes_forget (struct recent_writes *r)
 {
-  __atomic_add_fetch (&r->salt, 1, __ATOMIC_RELAXED);
   pthread_mutex_lock (&r->lock);
   g_clear_pointer (&r->older, g_hash_table_destroy);
   g_clear_pointer (&r->newer, g_hash_table_destroy);

@@ -21,12 +21,6 @@ extern void recent_writes_free (struct recent_writes *r);
 /* These bytes are about to be changed. */
 extern void recent_writes_add (struct recent_writes *r, uint64_t offset, uint64_t length);
 
-/* They have been written with DATA. */
-extern void recent_writes_done (struct recent_writes *r, const void *data, uint64_t offset,
-                                uint64_t length);
-/* See REPLICA_WRITTEN. */
-extern uint64_t recent_writes_sum (const struct recent_writes *r, uint64_t block);
-
 /* See struct replica_mark.  An end counts only for the checkpoint that has begun last. */
 extern void recent_writes_checkpoint (struct recent_writes *r, uint64_t checkpoint,
                                       uint64_t sectors);

@@ -124,34 +124,12 @@ test_mark (void)
     g_assert_false (replica_parse_mark (wrong[i], &mark));
 }
 
-/* Only a whole block that is known to hold its last write has a checksum. */
-static void
-test_sums (void)
-{
-  struct recent_writes *r = recent_writes_new ();
-  static const char data[3 * BLOCK] = { 0 };
-  const uint64_t sum = dm_sum_of (data, DM_SUM_SECTORS);
-
-  recent_writes_done (r, data, 512, 3 * BLOCK);
-  for (uint64_t i = 0; i < 4; i++)
-    g_assert_cmpint (recent_writes_sum (r, i) == sum, ==, i == 1 || i == 2);
-  for (unsigned int shift = 8; shift < 40; shift++)
-    g_assert_cmpuint (recent_writes_sum (r, 1 + (UINT64_C (1) << shift)), !=, sum);
-  recent_writes_add (r, 2 * BLOCK - 512, 512);
-  g_assert_cmpuint (recent_writes_sum (r, 1), !=, sum);
-  g_assert_cmpuint (recent_writes_sum (r, 2), ==, sum);
-  recent_writes_forget (r);
-  g_assert_cmpuint (recent_writes_sum (r, 2), !=, sum);
-  recent_writes_free (r);
-}
-
 int
 main (int argc, char *argv[])
 {
   g_test_init (&argc, &argv, NULL);
   g_test_add_func ("/recent-writes/model", test_model);
   g_test_add_func ("/recent-writes/overflow", test_overflow);
-  g_test_add_func ("/recent-writes/sums", test_sums);
   g_test_add_func ("/recent-writes/mark", test_mark);
   return g_test_run ();
 }
