@@ -200,7 +200,7 @@ struct bdev_flush {
   uint64_t forgotten;           /* flushes up to this number count as failed: they had begun when
                                  * bdev_flush_again cleared error */
   int error;                    /* of the first flush that failed since then, negative; or 0 */
-  unsigned int shared_failures; /* of shared_flush, that this device has heard of */
+  unsigned int shared_failures; /* atomic: of shared_flush, that this device has heard of */
 };
 
 /* A backend embeds this at the start of its own struct.  The fields are set when the device is
@@ -618,6 +618,9 @@ bdev_look (struct block_device *bdev, struct bdev_look *look)
  * have been lost is written again.
  */
 extern void bdev_flush_again (struct block_device *bdev);
+
+/* True if its next flush is going to fail, as that of another part of its file has.  Does not wait. */
+extern bool bdev_shares_failure (const struct block_device *bdev);
 
 /* Flush the device and get its stamp, which is durable: a crash does not set size and time
  * back.  Returns 0 or a negative errno.  Devices without stamps are not flushed, and *STAMP is

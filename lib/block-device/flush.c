@@ -49,8 +49,16 @@ share_failure (struct block_device *bdev, int r)
   n = __atomic_add_fetch (&shared->failures, r < 0, __ATOMIC_SEQ_CST);
   if (r == 0 && n > bdev->flush.shared_failures)
     r = __atomic_load_n (&shared->error, __ATOMIC_SEQ_CST);
-  bdev->flush.shared_failures = n;
+  __atomic_store_n (&bdev->flush.shared_failures, n, __ATOMIC_SEQ_CST);
   return r;
+}
+
+bool
+bdev_shares_failure (const struct block_device *bdev)
+{
+  return bdev->shared_flush != NULL &&
+    __atomic_load_n (&bdev->shared_flush->failures, __ATOMIC_SEQ_CST) >
+    __atomic_load_n (&bdev->flush.shared_failures, __ATOMIC_SEQ_CST);
 }
 
 /* Run a flush in this thread.  Called with the lock held and no flush under way. */

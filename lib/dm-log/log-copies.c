@@ -341,7 +341,8 @@ log_try_copies (struct dm_log *log)
 
 /* Locked, but for the I/O.  A server that went away with unflushed writes of the checksums has
  * failed, though the log may have nothing to write there for long.  It is connected to again only
- * when its copy has gone out of use.  Returns true if there was such a copy.
+ * when its copy has gone out of use.  So has a label whose leg could not be flushed.  Returns true
+ * if there was such a copy.
  */
 static bool
 expel_disconnected (struct dm_log *log)
@@ -349,7 +350,7 @@ expel_disconnected (struct dm_log *log)
   for (unsigned long left = log->current; left != 0; left &= left - 1) {
     const struct block_device *bdev = log->copies[__builtin_ctzl (left)].region.bdev;
 
-    if (bdev_is_on_server (bdev) && __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED)) {
+    if (bdev_is_on_server (bdev) ? __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED) : bdev_shares_failure (bdev)) {
       log_try_copies (log);
       return true;
     }

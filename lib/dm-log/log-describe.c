@@ -105,6 +105,7 @@ describe_super (struct describer *r)
   d->voters = super->voters;
   d->sequence = super->sequence;
   d->epoch = super->epoch;
+  d->has_one_super = r->find.supers[0] != LOG_VALID || r->find.supers[1] != LOG_VALID;
   d->volume = super->volume;
   d->chunk = super->chunk;
   d->chunks = r->g.chunks;

@@ -27,6 +27,7 @@ struct log_description {
   char uuid[37];
   unsigned int version;
   uint64_t generation, sequence, epoch;
+  bool has_one_super;           /* the other is not valid, and may have been the newer */
   struct term term;             /* of the last server; number 0: not known */
   unsigned int voters;          /* see struct dm_log_rules */
   sector_t volume, chunk;

@@ -168,7 +168,8 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
     *status = (struct dm_log_copy_status) {
       .number = copy->number, .place = copy->place,
       .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open, .is_slow = copy->pace.rests,
-      .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced,
+      .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced &&
+        !bdev_shares_failure (copy->region.bdev),
       .on_server = bdev_is_on_server (copy->region.bdev),
       .old_server = bdev_is_on_old_server (copy->region.bdev),
       .cannot_flush = bdev_cannot_flush (copy->region.bdev),

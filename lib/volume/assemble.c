@@ -21,7 +21,6 @@
 
 #include "base/clock.h"
 #include "block-device/file/guard.h"
-#include "block-device/nbd/nbd-uri.h"
 #include "dm-io/samples.h"
 #include "volume/labelling.h"
 #include "volume/log-files.h"
@@ -465,15 +464,13 @@ static struct block_device *
 open_export (void *context, const char *id, const char *suffix)
 {
   const struct volume *v = context;
-  const struct dm_bdev_options options = { DM_BDEV_READ_ONLY, .timeout = v->params.timeout };
   AUTO_SPEC *spec = legs_find_spec (v->legs, id);
-  g_autofree char *uri = spec != NULL ? nbdev_uri_with_suffix (spec->absolute, suffix) : NULL;
-  char *why = NULL;
-  struct block_device *bdev = uri != NULL ? dm_bdev_open (uri, &options, &why) : NULL;
+  g_autofree char *why = NULL;
+  struct block_device *bdev =
+    spec != NULL ? devices_open_export (v->devices, spec, suffix, &why) : NULL;
 
-  if (bdev == NULL && why != NULL)
+  if (why != NULL)
     owner_message (&v->owner, "%s; so this resync compares more, or the data itself", why);
-  free (why);
   return bdev;
 }
 
@@ -542,7 +539,10 @@ open_copies (void *context, const char *id, char **error)
 static unsigned int
 find_copies (void *context)
 {
-  return log_files_unopened (((struct volume *)context)->files, true);
+  const struct volume *v = context;
+
+  log_files_remove_retired (v->files);
+  return log_files_unopened (v->files, true);
 }
 
 static bool

@@ -66,12 +66,13 @@ renew (struct cluster *c, const char *text, const char *role, uint64_t size)
   }
 }
 
+/* An idle mirror has no commit by which a copy that is gone would go out of use. */
 static bool
-is_in_use (const struct dm_mirror_status *status, const char *place)
+is_working (const struct dm_mirror_status *status, const char *place)
 {
   for (unsigned int i = 0; i < status->log_copies_all; i++)
     if (g_strcmp0 (status->copies[i].place, place) == 0)
-      return status->copies[i].in_use;
+      return status->copies[i].in_use && status->copies[i].reachable;
   return false;
 }
 
@@ -98,7 +99,7 @@ renew_job (void *context)
 
   g_auto (GStrv) places = dm_log_voter_places (c->options.log);
   for (char **place = places; *place != NULL; place++)
-    if (!is_in_use (status, *place))
+    if (!is_working (status, *place))
       renew (c, *place, REPLICA_LOG, machine_log_size (size_of_volume (c)));
   dm_mirror_status_clear (status);
   g_free (status);

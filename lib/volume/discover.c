@@ -488,7 +488,10 @@ conclude (struct discovery *found, struct params *p, struct search *s,
                    "original",
                    s->seeds.uuid, s->where.relocation.to != NULL ? s->where.relocation.to : "it");
   relocation_clear (&found->relocation);
+  g_free (found->lone_log);
   *found = (struct discovery){ .epoch = s->where.log->epoch };
+  if (s->where.log->leg < 0)
+    found->lone_log = g_strdup (finds_place (s->seeds.finds, s->where.log));
   if (!s->is_late)
     take_logs (p, s);
   found->is_provisional = !s->is_late && has_remote_log (p);

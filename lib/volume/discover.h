@@ -27,6 +27,7 @@ struct discovery {
   unsigned long foreign;  /* of these: labelled for another mirror or history, and not opened */
   unsigned long returned; /* at a place that a leg had left */
   struct relocation relocation;
+  char *lone_log; /* the place of that log, if it is the label of no leg; or NULL */
 };
 
 /* Changes PARAMS.  If no log was found, or the result is provisional, that is done again with N

@@ -81,6 +81,18 @@ finds_label (struct finds *f, const struct spec *region)
   return (const struct log_description *)find;
 }
 
+const char *
+finds_place (const struct finds *f, const struct log_description *d)
+{
+  GHashTableIter iter;
+  void *place, *found;
+
+  for (g_hash_table_iter_init (&iter, f->places); g_hash_table_iter_next (&iter, &place, &found);)
+    if (found == d)
+      return place;
+  return NULL;
+}
+
 void
 finds_add (struct finds *f, const struct io_region *copy)
 {

@@ -20,6 +20,8 @@ extern void finds_free (struct finds *f);
 /* The copy at LOG, and the label of REGION; NULL if there is no valid one. */
 extern const struct log_description *finds_read (struct finds *f, const struct spec *log);
 extern const struct log_description *finds_label (struct finds *f, const struct spec *region);
+/* Where D was read, as a SPEC that F owns; NULL if it came by finds_add. */
+extern const char *finds_place (const struct finds *f, const struct log_description *d);
 /* Take a copy that is open, such as one on an NBD server. */
 extern void finds_add (struct finds *f, const struct io_region *copy);
 /* The regions on all labelled disks of this machine, whose labels are read. */

@@ -261,6 +261,13 @@ is_set_back (const struct facts *f)
   return mark != 0 ? mark < f->known.label : f->is_labelled && f->label.sequence < f->known.label;
 }
 
+/* A label is erased before it comes into use again, and a crash may leave its older superblock. */
+static bool
+may_be_torn (const struct facts *f)
+{
+  return f->is_labelled && f->label.has_one_super && f->label.sequence + 1 == f->known.label;
+}
+
 /* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
 static bool
 is_other_disk (const struct facts *f)
@@ -332,7 +339,7 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
     .why = why_unverified (f),
     .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_taken_place (f)),
     .is_twin = is_ambiguous (f),
-    .is_no_source = is_set_back (f) || is_other_disk (f) || is_other_leg (f)
+    .is_no_source = (is_set_back (f) && !may_be_torn (f)) || is_other_disk (f) || is_other_leg (f)
   };
   if (j.foreign != NULL)
     j.verdict.kind = DM_MIRROR_FOREIGN;

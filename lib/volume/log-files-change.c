@@ -392,8 +392,40 @@ change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **e
       shortfall (f, "log copy '%s': cannot be written now, and gets its vote when it can", to);
   }
   if (changed && old != NULL && !remove_copy (f, old, NULL, false, &why))
-    shortfall (f, "%s; it has no vote any more, and is forgotten at the next start", why);
+    shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
   return changed;
+}
+
+static bool
+has_vote (const struct log_files *f, const struct copy *c)
+{
+  g_auto (GStrv) places = dm_log_voter_places (f->log);
+
+  return g_strv_contains ((const char *const *)places, c->place);
+}
+
+/* While copies in use have all votes, one that is not in use has none. */
+static bool
+is_retired (const struct log_files *f, const struct copy *c)
+{
+  const unsigned int voters = dm_log_voters (f->log);
+  unsigned int all;
+
+  return voters != 0 && IS_OPEN (c) && !status_of (f, c).in_use && !has_vote (f, c) &&
+         dm_log_copies (f->log, &all) == voters && all > voters;
+}
+
+void
+log_files_remove_retired (struct log_files *f)
+{
+  copies_lock (f, NULL);
+  for (unsigned int i = f->n; i-- > 0;) {
+    g_autofree char *why = NULL;
+
+    if (is_retired (f, &f->list[i]) && !remove_copy (f, &f->list[i], NULL, false, &why))
+      owner_debug (f->owner, "%s", why);
+  }
+  copies_unlock (f);
 }
 
 static bool

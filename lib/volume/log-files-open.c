@@ -399,7 +399,6 @@ make_sidecar (struct log_files *f, struct copy *c)
   g_autofree char *why = NULL, *lost = NULL;
 
   c->mode = is_file ? sidecar_file_mode (leg) : 0;
-  c->awaits_leg = false;
   if (copy_open_or_create (f, c, &why) && overwrite_may_start_copy (&c->dev, &lost, &why)) {
     overwrite_report (f->owner, f->dialogue, c->dev.spec, lost);
     copy_give_to_log (f, c);
@@ -434,7 +433,7 @@ log_files_heal_sidecar (struct log_files *f, const char *id)
 {
   copies_lock (f, NULL);
   FOR_EACH_COPY (c, f)
-    if (c->awaits_leg && g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
+    if (g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
       make_sidecar (f, c);
   copies_unlock (f);
 }

@@ -23,12 +23,11 @@
 
 struct copy {
   struct device dev;
-  char *place;     /* spec_absolute_text */
-  char *leg;       /* id of the leg whose sidecar it is, or NULL */
-  mode_t mode;     /* permissions to create it with; 0: do not */
-  bool created;    /* by the start, or by the change that is under way */
-  bool awaits_leg; /* a sidecar whose leg was missing at the start; it is made when that returns */
-  off_t cut_at;    /* if it was created from remains: their size; else -1 */
+  char *place;  /* spec_absolute_text */
+  char *leg;    /* id of the leg whose sidecar it is, or NULL */
+  mode_t mode;  /* permissions to create it with; 0: do not */
+  bool created; /* by the start, or by the change that is under way */
+  off_t cut_at; /* if it was created from remains: their size; else -1 */
   enum { GAP_NOT_KNOWN, IN_GAP, IN_NO_GAP } gap; /* see is_in_gap */
   char *lost;                                    /* what the start overwrites there, or NULL */
 };

@@ -141,7 +141,6 @@ open_sidecar (struct log_files *f, unsigned int i, char **error)
     return true;
   c = copies_append_sidecar (f, region, legs_get (f->legs, i).id);
   c->mode = mode;
-  c->awaits_leg = missing;
   err = copy_open (f, c, OPEN_AS_GIVEN | (missing ? OPEN_READ_ONLY : 0), &why);
   return err == 0 || err == ENOENT || (missing && device_may_return (&c->dev, err)) ||
          refuse (error, "%s", why);
@@ -228,6 +227,23 @@ find_newer (struct log_files *f, struct log_description *newest)
   return found;
 }
 
+/* The state file, or a sidecar that is no member any more, may have led to a copy to which none of
+ * those that are open does.
+ */
+static void
+open_lone (struct log_files *f)
+{
+  AUTO_SPEC *spec = f->found->lone_log != NULL ? spec_parse_log (f->found->lone_log, NULL) : NULL;
+  struct copy *c =
+    spec != NULL && copies_find (f, spec) == NULL ? copies_append (f, spec, NULL) : NULL;
+  g_autofree char *why = NULL;
+
+  if (c != NULL && copy_open (f, c, OPEN_AS_GIVEN, &why) != 0) {
+    owner_error (f->owner, "%s", why);
+    copies_drop (f, c);
+  }
+}
+
 static bool
 open_unnamed (struct log_files *f, char **error)
 {
@@ -245,7 +261,11 @@ open_unnamed (struct log_files *f, char **error)
     if (!(f->found->foreign & 1UL << i) && !open_linked (f, legs_device (f->legs, i)->spec, error))
       return false;
   /* The newest copy knows best, and may itself be one that an older copy has recorded. */
-  while (find_newer (f, &newest))
+  bool is_newer = find_newer (f, &newest);
+
+  if (!is_newer)
+    open_lone (f);
+  for (; is_newer || find_newer (f, &newest); is_newer = false)
     for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
       if (newest.copies >> i & 1 && newest.places[i] != NULL)
         open_recorded (f, &newest, newest.places[i]);

@@ -95,6 +95,9 @@ extern bool log_files_remove_left (struct log_files *f, const char *id, struct d
 extern bool log_files_change (struct log_files *f, const char *from, const char *to,
                               struct dialogue *dialogue, char **error);
 
+/* Remove the copies that have lost their votes by that, here or under the last server. */
+extern void log_files_remove_retired (struct log_files *f);
+
 /* With a majority: true if the voters allow that now.  FROM and TO are places. */
 extern bool log_files_may_change_voters (struct log_files *f, const char *from, const char *to,
                                          char **error);

@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "block-device/file/open-file.h"
+#include "block-device/nbd/nbd-uri.h"
 #include "dm-io/open-bdev.h"
 #include "dm-io/overlay.h"
 #include "dm-log/log-format.h"
@@ -443,4 +444,19 @@ device_may_return (const struct device *d, int err)
     if (err == passing[i])
       return true;
   return d->spec->is_uri && err != EINVAL && err != EBUSY;
+}
+
+struct block_device *
+devices_open_export (const struct devices *all, const struct spec *spec, const char *suffix,
+                     char **error)
+{
+  const struct dm_bdev_options options = { DM_BDEV_READ_ONLY, .timeout = all->timeout };
+  g_autofree char *uri = nbdev_uri_with_suffix (spec->absolute, suffix);
+  char *why = NULL;
+  struct block_device *bdev = uri != NULL ? dm_bdev_open (uri, &options, &why) : NULL;
+
+  if (bdev == NULL)
+    *error = g_strdup (why);
+  free (why);
+  return bdev;
 }

@@ -92,4 +92,10 @@ extern bool device_is_raw (const struct device *d, char **error);
  */
 extern bool device_may_return (const struct device *d, int err);
 
+/* Open to be read, and to be closed with dm_bdev_close, what a leg server has under the name of the
+ * export SPEC with SUFFIX.  NULL, mostly with a message.
+ */
+extern struct block_device *devices_open_export (const struct devices *all, const struct spec *spec,
+                                                 const char *suffix, char **error);
+
 #endif /* DMIO_VOLUME_OPEN_H */

@@ -123,7 +123,7 @@ free_slots (struct volume *v)
 }
 
 /* A leg has come to SLOT, unless that is -1.  Its sidecar comes into use before one that it had
- * elsewhere goes.
+ * elsewhere goes; or else after that, as both may be the same sectors under different names.
  */
 static bool
 follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
@@ -132,6 +132,7 @@ follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
     return false;
   log_files_add_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot), dialogue);
   log_files_remove_orphans (v->files, dialogue);
+  log_files_heal_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot));
   registry_update (v->registry);
   returns_review (v->returns);
   return true;

@@ -133,6 +133,7 @@ volume_free (struct volume *v)
   events_free (v->events);
   params_source_free (v->source);
   relocation_clear (&v->found.relocation);
+  g_free (v->found.lone_log);
   params_clear (&v->params);
   g_free (v);
 }
