@@ -129,6 +129,8 @@ libdmio_core_la_SOURCES = \
 	dm-io/overlay.h \
 	dm-io/reserve.c \
 	dm-io/reserve.h \
+	dm-io/digests.c \
+	dm-io/digests.h \
 	dm-io/samples.c \
 	dm-io/samples.h \
 	dm-io/window.c \
@@ -195,6 +197,7 @@ libdmio_core_la_SOURCES = \
 	dm-sum/dm-sum.h \
 	dm-sum/sum-cache.c \
 	dm-sum/sum-copies.c \
+	dm-sum/sum-digests.c \
 	dm-sum/sum-directory.c \
 	dm-sum/sum-entries.c \
 	dm-sum/sum-format.c \

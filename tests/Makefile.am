@@ -95,6 +95,7 @@ unit_tests = \
 	unit/test-release \
 	nbd/test-reconnect \
 	unit/test-recent-writes \
+	unit/test-written-sums \
 	unit/test-recognise \
 	unit/test-recovery \
 	unit/test-recovery-return \
@@ -126,6 +127,7 @@ plugin_tests = \
 	integrity/test-disks.sh \
 	integrity/test-files.sh \
 	integrity/test-machines.sh \
+	integrity/test-table-cost.sh \
 	plugin/test-background.sh \
 	plugin/test-bad-input.sh \
 	plugin/test-block-device.sh \
@@ -466,6 +468,7 @@ unit_test_control_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
 unit_test_control_LDADD = ../lib/libdmio-util.la $(GLIB_LIBS) $(JSON_GLIB_LIBS)
 unit_test_escape_LDADD = ../lib/libdmio-util.la $(LDADD)
 unit_test_recent_writes_SOURCES = unit/test-recent-writes.c ../plugin/leg/recent-writes.c
+unit_test_written_sums_SOURCES = unit/test-written-sums.c ../plugin/leg/written-sums.c
 unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 
 unit_test_log_version_1_SOURCES = unit/test-log-version-1.c

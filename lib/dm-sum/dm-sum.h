@@ -74,12 +74,16 @@ extern sector_t dm_sum_sectors (sector_t volume);
  *   with g_free.
  *
  * close: close such a region.  REMOVE: checksums have been turned off, so it is not needed again.
+ *
+ * digest: set DIGESTS to dm_sum_of each block of WHERE, a part of such a region, as its medium has
+ *   it; or to 0.  False if its server does not tell.  May be NULL.
  */
 struct dm_sum_store {
   int (*open) (void *context, const char *place, sector_t sectors, struct io_region *region,
                char **error);
   void (*close) (void *context, struct io_region *region, bool remove);
   void *context;
+  bool (*digest) (void *context, const struct io_region *where, uint64_t *digests);
 };
 
 /* Make the checksums for the mirror with this log, which must live as long as they do.  They are

@@ -32,10 +32,24 @@ find (struct dm_sum *s, uint64_t index)
 }
 
 void
-sum_set_dirty (struct dm_sum *s, struct sum_page *page)
+sum_set_changed (struct dm_sum *s, struct sum_page *page)
 {
   s->num_dirty += !page->dirty;
   page->dirty = true;
+}
+
+void
+sum_set_dirty (struct dm_sum *s, struct sum_page *page)
+{
+  sum_set_changed (s, page);
+  page->stored = 0;
+}
+
+static uint64_t
+hash_page (const struct sum_page *page)
+{
+  return sum_hash (page->values, sizeof page->values,
+                   sum_hash (page->trust, sizeof page->trust, 0));
 }
 
 /* Scattered writes make all pages dirty: then they are not searched again until a sync has ended.
@@ -74,7 +88,7 @@ make_page (struct dm_sum *s, uint64_t index, enum dm_sum_trust trust)
   page->cached = page->used = true;
   page->is_new = false;
   page->index = index;
-  page->sequence = 0;
+  page->sequence = page->stored = 0;
   for (size_t i = 0; i < SUM_PER_PAGE; i++)
     page->values[i] = value;
   memset (page->trust, trust, sizeof page->trust);
@@ -187,6 +201,7 @@ conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
       sum_tell_lost (s, page->index * SUM_PER_PAGE);
   FOR_EACH_COPY (i, (m->damaged | m->unread) & sum_usable (s))
     sum_tell_damage (s, i);
+  page->stored = hash_page (page);
   if (m->differs || (m->damaged | m->unread) != 0)
     sum_set_dirty (s, page);
   apply_pending (s, page);
@@ -375,6 +390,7 @@ begin_writing (struct dm_sum *s, struct sum_page *page)
   s->num_dirty -= page->dirty;
   page->dirty = false;
   page->unsynced = true;
+  page->stored = hash_page (page);
 }
 
 /* Neighbours are written by one request.  Returns the copies that have no room for some. */
@@ -426,6 +442,10 @@ sum_write_dirty (struct dm_sum *s)
   for (unsigned int i = 0; s->num_dirty + s->num_unstored > 0 && i < s->pages->len; i++) {
     struct sum_page *page = s->pages->pdata[i];
 
+    if (page->dirty && !page->unstored && page->stored != 0 && page->stored == hash_page (page)) {
+      page->dirty = false;
+      s->num_dirty--;
+    }
     if (page->dirty || page->unstored)
       g_ptr_array_add (page->unstored ? unstored : dirty, page);
   }

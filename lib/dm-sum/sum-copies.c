@@ -304,8 +304,11 @@ begin_copy (struct dm_sum *s, unsigned int copy)
   if (!prepare (s, copy))
     return;
   s->written |= 1UL << copy;
-  sum_erase_headers (s, 1UL << copy);
-  erase_journal (s, copy);
+  const bool returns = sum_digests_begin (s, copy);
+
+  sum_erase_headers (s, s->written & 1UL << copy);
+  if (!returns)
+    erase_journal (s, copy);
   if (s->written & 1UL << copy && !sum_reserve_least (s, copy))
     sum_fail_copy (s, copy, g_strerror (ENOSPC));
   sum_reserve_journal (s, s->written & 1UL << copy, s->current == 0);
@@ -322,6 +325,7 @@ begin_copy (struct dm_sum *s, unsigned int copy)
 static void
 end_copy (struct dm_sum *s, unsigned int copy)
 {
+  sum_digests_end (s);
   sum_transfer_end (s, sum_start_flush (s, 1UL << copy));
   if (!(s->written & 1UL << copy))
     return;
@@ -337,6 +341,18 @@ end_copy (struct dm_sum *s, unsigned int copy)
   sum_sync (s);
 }
 
+/* As page I of the transfer.  One that has changed is not what the other copies have. */
+static void
+add_page (struct dm_sum *s, struct sum_transfer *t, size_t i, unsigned int copy,
+          struct sum_page *page)
+{
+  if (page->dirty)
+    sum_set_dirty (s, page);
+  sum_encode_page (s, page, sum_transfer_page (t, i));
+  if (!sum_digests_match (s, page->index, sum_transfer_page (t, i)))
+    sum_transfer_add (s, t, s->written & 1UL << copy, sum_page_at (page->index), i, 1);
+}
+
 /* Give the next pages to the copy that is being filled.  False if that has to wait. */
 static bool
 fill_copy (struct dm_sum *s, unsigned int copy)
@@ -349,14 +365,12 @@ fill_copy (struct dm_sum *s, unsigned int copy)
     s->cursor += sum_count_listed (s, s->cursor, end - s->cursor, ~(1U << SUM_PAGE_STORED));
     if (s->cursor == end)
       break;
-    const struct sum_page *page = sum_get_page (s, s->cursor);
+    sum_digests_fetch (s, copy, s->cursor);
+    struct sum_page *page = sum_get_page (s, s->cursor);
     ok = page != NULL || sum_listed (s, s->cursor) != SUM_PAGE_STORED;
-    if (page != NULL && page->unstored) /* it gets that with the others */
-      s->cursor++;
-    else if (page != NULL) {
-      sum_encode_page (s, page, sum_transfer_page (t, i));
-      sum_transfer_add (s, t, s->written & 1UL << copy, sum_page_at (s->cursor++), i, 1);
-    }
+    if (page != NULL && !page->unstored) /* else it gets that with the others */
+      add_page (s, t, i, copy, page);
+    s->cursor += page != NULL;
   }
   sum_transfer_run (s, t);
   if (s->cursor == end && s->written & 1UL << copy)

@@ -8,6 +8,10 @@
  * After a power cut or a loss of writes, checksums of dirty chunks are not sure.  That has to
  * take effect at once, and without I/O: so these chunks are only noted as doubtful.  Whoever sets a
  * checksum of such a chunk first settles it, by marking those checksums in their pages.
+ *
+ * Where leg servers know the recent set, they keep it until all is settled, so a doubt outlives
+ * another crash without any mark.  A chunk is then settled when it is reconciled, which makes most
+ * of its checksums sure again at once: their pages have not changed, and are not written (E9).
  */
 
 #include <config.h>
@@ -118,7 +122,7 @@ change_page (struct dm_sum *s, struct sum_page *page, const struct sum_change *c
 
     value = trust != DM_SUM_UNKNOWN ? value : 0;
     if (page->values[at] != value || page->trust[at] != trust)
-      sum_set_dirty (s, page);
+      sum_set_changed (s, page);
     page->values[at] = value;
     page->trust[at] = trust;
     if (trust == DM_SUM_SURE && g_hash_table_size (s->before) > 0)
@@ -216,14 +220,14 @@ void
 sum_doubt_recent (struct dm_sum *s, const GArray *recent)
 {
   sum_void_tickets (s);
-  sum_suspects_set_recent (s, recent);
+  sum_suspects_add_recent (s, recent);
   for (uint64_t at = 0, n; sum_suspects_next (s, &at, &n, s->blocks);) {
     const uint64_t chunk = at / s->chunk, dirty = dm_log_next_dirty (s->log, chunk);
 
     if (dirty == chunk) {
       s->num_doubtful += put_bit (s->doubtful, chunk, true);
       set_lacking (s, at, 1);
-      s->exact = false;
+      s->exact = s->exact && recent == NULL;
     }
     at = MAX (dirty, chunk + 1) * s->chunk;
   }
@@ -233,6 +237,7 @@ void
 dm_sum_forget_recent (struct dm_sum *s)
 {
   pthread_mutex_lock (&s->lock);
+  s->defers = false;
   if (s->suspects_are_recent)
     sum_doubt_dirty (s, false);
   pthread_mutex_unlock (&s->lock);
@@ -293,7 +298,8 @@ settle (struct dm_sum *s, uint64_t first)
     pthread_cond_wait (&s->idle, &s->lock);
     return;
   }
-  while (end <= last && test_bit (s->doubtful, end) && (end - first) * s->chunk < SETTLED_BLOCKS)
+  while (!s->defers && end <= last && test_bit (s->doubtful, end) &&
+         (end - first) * s->chunk < SETTLED_BLOCKS)
     end++;
   struct sum_change change = { { first * s->chunk, 0, NULL, DM_SUM_EARLIER }, .limit = true };
   struct dm_sum_run *run = &change.run;
@@ -307,6 +313,7 @@ settle (struct dm_sum *s, uint64_t first)
   for (; first < end && ticket == s->ticket; first++) /* else there may be more suspects */
     s->num_doubtful -= put_bit (s->doubtful, first, false);
   s->journal.version += s->num_doubtful == 0;
+  s->defers = s->defers && s->num_doubtful > 0;
   s->settling = false;
   pthread_cond_broadcast (&s->idle);
 }
@@ -314,10 +321,13 @@ settle (struct dm_sum *s, uint64_t first)
 bool
 sum_settle_some (struct dm_sum *s)
 {
-  if (s->num_doubtful == 0)
-    return false;
-  settle (s, next_bit (s, s->doubtful, 0));
-  return true;
+  uint64_t i = s->num_doubtful > 0 ? next_bit (s, s->doubtful, 0) : DM_SUM_NONE;
+
+  while (i != DM_SUM_NONE && s->defers && dm_log_next_unreconciled (s->log, i, i + 1) == i)
+    i = next_bit (s, s->doubtful, i + 1);
+  if (i != DM_SUM_NONE)
+    settle (s, i);
+  return i != DM_SUM_NONE;
 }
 
 static void

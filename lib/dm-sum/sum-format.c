@@ -36,6 +36,7 @@ static const struct {
   FIELD (18, cache),         FIELD (19, alone),
   FIELD (20, journal_seed),  FIELD (21, head),
   FIELD (22, lapsed),        FIELD (23, none_stale),
+  FIELD (24, synced),
 };
 
 static const char magic[8] = { 'D', 'M', 'I', 'O', ' ', 'S', 'U', 'M' };
@@ -63,6 +64,12 @@ dm_sum_of (const void *data, sector_t count)
   return sum != 0 ? sum : 1;
 }
 
+uint64_t
+sum_hash (const void *data, size_t length, uint64_t seed)
+{
+  return XXH3_64bits_withSeed (data, length, seed);
+}
+
 sector_t
 dm_sum_sectors (sector_t volume)
 {
@@ -88,7 +95,7 @@ get (const void *sector, size_t at)
 static uint64_t
 checksum (const void *sector, uint64_t seed)
 {
-  return XXH3_64bits_withSeed (sector, AT_CHECKSUM * sizeof seed, seed);
+  return sum_hash (sector, AT_CHECKSUM * sizeof seed, seed);
 }
 
 void

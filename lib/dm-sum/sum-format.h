@@ -91,6 +91,7 @@ struct sum_header {
   uint64_t head;                      /* the journal is durable at least up to here */
   uint64_t lapsed;                    /* a copy with one of the tokens may lack these tables */
   uint64_t none_stale;                /* see dm_sum_none_was_stale */
+  uint64_t synced;                    /* the tables have all writes that began before here */
 };
 
 /* PAGE has SUM_PAGE bytes.  UUID is that of the log.  Decoding returns false if it is no header, or
@@ -98,6 +99,9 @@ struct sum_header {
  */
 extern void sum_encode_header (void *page, const char *uuid, const struct sum_header *header);
 extern bool sum_decode_header (const void *page, const char *uuid, struct sum_header *header);
+
+/* XXH3 of 64 bits. */
+extern uint64_t sum_hash (const void *data, size_t length, uint64_t seed);
 
 /* True if a sector begins like a header. */
 extern bool sum_has_magic (const void *sector);

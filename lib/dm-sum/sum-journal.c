@@ -46,12 +46,17 @@ sum_journal_used (const struct dm_sum *s, uint64_t tail)
 }
 
 uint64_t
-sum_journal_settled (const struct dm_sum *s)
+sum_journal_ended (const struct dm_sum *s)
 {
   const GList *oldest = s->journal.writes.head;
 
-  return MIN (s->journal.flushed,
-              oldest != NULL ? ((const struct dm_sum_write *)oldest->data)->position : UINT64_MAX);
+  return oldest != NULL ? ((const struct dm_sum_write *)oldest->data)->position : s->journal.head;
+}
+
+uint64_t
+sum_journal_settled (const struct dm_sum *s)
+{
+  return MIN (s->journal.flushed, sum_journal_ended (s));
 }
 
 /*----------------------------------------------------------------------
@@ -263,10 +268,15 @@ find_end (const struct replay *r, const struct record **last)
   return number;
 }
 
+/* Positions: the first to replay; and those before which the legs, and the tables, have all. */
+struct bounds {
+  uint64_t from, flushed, synced;
+};
+
 /* False if the record has something that no server can have written. */
 static bool
-replay_record (struct dm_sum *s, const struct record *record, uint64_t from, uint64_t flushed,
-               bool whole, void (*apply) (struct dm_sum *s, const struct sum_change *change))
+replay_record (struct dm_sum *s, const struct record *record, struct bounds bounds, bool whole,
+               void (*apply) (struct dm_sum *s, const struct sum_change *change))
 {
   const uint64_t base = (record->number - 1) * STRIDE, used = record->words[AT_USED];
 
@@ -280,11 +290,11 @@ replay_record (struct dm_sum *s, const struct record *record, uint64_t from, uin
                                    n > 0 ? words + 1 : NULL, words[0] >> TRUST_SHIFT & 3 },
                                  .limit = words[0] & ENTRY_LIMIT };
 
-    if (base + at < from || change.run.first >= s->blocks)
+    if (base + at < bounds.from || change.run.first >= s->blocks)
       continue;
     change.run.n = MIN (change.run.n, s->blocks - change.run.first);
-    if (base + at >= flushed && !(words[0] & ENTRY_DURABLE))
-      change.run.trust = MIN (change.run.trust, DM_SUM_EARLIER);
+    change.unflushed = base + at >= bounds.flushed && !(words[0] & ENTRY_DURABLE);
+    change.synced = whole && base + at < bounds.synced;
     if (!whole) /* a change that is lost may have replaced it, also in a chunk that is clean */
       change.run.trust = MIN (change.run.trust, DM_SUM_WEAK);
     apply (s, &change);
@@ -309,7 +319,7 @@ sum_journal_unflushed (struct dm_sum *s,
     record.number = i + 1;
     ok = sum_decode_record (j->ring + at * SUM_RECORD, sum_journal_record_seed (at),
                             record.words) == j->seed + record.number &&
-         replay_record (s, &record, from, from, true, apply);
+         replay_record (s, &record, (struct bounds){ from, from, 0 }, true, apply);
   }
   return ok;
 }
@@ -344,8 +354,10 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
           MAX (flushed, header->head) <= (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
                                                          MAX (end * STRIDE, header->tail));
   g_assert (r.size > 0); /* see sum_decode_header */
+  const struct bounds bounds = { header->tail, flushed, header->synced };
+
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
-    whole = replay_record (s, &r.records[i % r.size], header->tail, flushed, whole, apply) && whole;
+    whole = replay_record (s, &r.records[i % r.size], bounds, whole, apply) && whole;
   g_free (r.records);
   s->was_kept = is_kept && whole;
   return !whole ? DM_SUM_WEAK : certain ? DM_SUM_SURE : DM_SUM_EARLIER;

@@ -115,8 +115,14 @@ replay_change (struct dm_sum *s, const struct sum_change *change)
 {
   struct sum_change limited = *change;
 
+  if (change->unflushed && s->defers)
+    sum_suspects_add_change (s, change);
+  else if (change->unflushed)
+    limited.run.trust = MIN (limited.run.trust, DM_SUM_EARLIER);
+  if (change->synced && s->defers)
+    return;
   if (s->weak_below == s->run)
-    limited.run.trust = MIN (change->run.trust, DM_SUM_WEAK);
+    limited.run.trust = MIN (limited.run.trust, DM_SUM_WEAK);
   if (limited.run.trust == DM_SUM_EARLIER && change->run.values != NULL)
     sum_keep_before (s, &change->run);
   sum_apply (s, &limited, s->ticket);
@@ -188,7 +194,11 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   if (!sum_directory_load (s, header->blocks, past->lapsed))
     return false;
   sum_forget_beyond (s, MIN (header->blocks, s->blocks));
+  s->defers = past->recent != NULL && !past->lapsed;
   const enum dm_sum_trust left = sum_journal_replay (s, header, kept, replay_change);
+
+  if (s->defers)
+    sum_doubt_recent (s, left != DM_SUM_SURE ? past->recent : NULL);
   if (left == DM_SUM_WEAK && (dm_log_is_dirty (s->log) || s->num_lacking > 0)) {
     notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
             "the journal of the checksums is damaged in all copies: those of the chunks that were "
@@ -198,10 +208,9 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   }
   else if (past->lapsed) /* so that a start after another crash knows that, too */
     sum_weaken_dirty (s);
-  else if (left != DM_SUM_SURE && past->recent != NULL)
-    sum_doubt_recent (s, past->recent);
-  else if (left != DM_SUM_SURE)
+  else if (left != DM_SUM_SURE && !s->defers)
     sum_doubt_dirty (s, false);
+  s->defers = s->defers && s->num_doubtful > 0;
   return true;
 }
 
@@ -257,6 +266,15 @@ sum_begin_run (struct dm_sum *s)
     s->token = s->token_before = dm_log_sums (s->log);
 }
 
+static void
+tell_none (struct dm_sum *s, const char *what)
+{
+  notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
+          "no copy of the checksums %s: reads are not verified until the checksums have been taken "
+          "anew from the regions",
+          what);
+}
+
 static bool
 load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
 {
@@ -280,15 +298,15 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
 
   copies = header == NULL ? 0 : find_alike (s, f, copies, header);
   if (is_outdated || copies == 0)
-    notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
-            "no copy of the checksums is up to date: reads are not verified until the checksums "
-            "have been taken anew from the regions");
+    tell_none (s, "is up to date");
   if (copies == 0)
     return true;
   if (is_old && !upgrade (s, copies, header, past.lapsed, error))
     return false;
   if (!is_old && !load_tables (s, f, copies, header, &past)) {
     sum_drop_copies (s, s->written);
+    if (past.degraded)
+      tell_none (s, "that is up to date can be read");
     return past.degraded || refuse_unread (s, copies, error);
   }
   s->limited = past.lapsed;

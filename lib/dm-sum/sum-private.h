@@ -13,6 +13,7 @@
  * sum-journal.c    changes that the tables of the copies may not have yet
  * sum-entries.c    gets and sets checksums
  * sum-sync.c       makes the tables durable; headers and tokens
+ * sum-digests.c    which pages a copy that returns has already
  * sum-copies.c     opens copies, and fills new ones
  * sum-write.c      writes and flushes of the volume
  * sum-verify.c     the scrub of the copies
@@ -53,6 +54,7 @@ struct sum_page {
   bool is_new;       /* no sync has stored it yet */
   bool unstored;     /* it is new, and has found no room: so it stays in memory */
   uint64_t sequence; /* the highest of its records on any copy */
+  uint64_t stored;   /* a hash of the rest as all copies have it; 0: some may have another */
   uint64_t values[SUM_PER_PAGE];
   uint8_t trust[SUM_PER_PAGE];
 };
@@ -100,10 +102,11 @@ struct dm_sum {
   uint64_t chunk; /* blocks */
 
   /* One thread at a time opens copies, writes their tables or headers, or turns checksums on or
-   * off.  It owns the next five.
+   * off.  It owns the next six.
    */
   pthread_mutex_t tending;
-  uint64_t cursor; /* the next page for the copy that is being filled */
+  uint64_t cursor;           /* the next page for the copy that is being filled */
+  struct sum_digests *found; /* of pages that it has already; or NULL */
   uint64_t token, token_before;
   uint64_t idle_head;       /* of the journal, at the last sync or sum_tend */
   struct sum_header header; /* of the last sync, but for the tokens */
@@ -135,7 +138,8 @@ struct dm_sum {
    * sync has made up.  Writes wait while they differ.
    */
   uint64_t lapses, lapses_mended;
-  uint64_t retry_at; /* clock_now: the next try while all copies are failing */
+  uint64_t retry_at;  /* clock_now: the next try while all copies are failing */
+  uint64_t synced_at; /* clock_now: when the last sync began */
   struct sum_transfer *given_up;
   struct sum_journal journal;
 
@@ -146,8 +150,9 @@ struct dm_sum {
   uint64_t num_doubtful;
   GArray *suspects;         /* which blocks of them: see sum-suspects.c */
   bool suspects_are_recent; /* they are the recent set of the start */
-  bool settling;            /* a thread is marking some */
-  uint64_t *lacking;        /* a bit for each chunk: see dm_sum_next_lacking */
+  bool defers;       /* chunks that are not reconciled are settled only when they have to be */
+  bool settling;     /* a thread is marking some */
+  uint64_t *lacking; /* a bit for each chunk: see dm_sum_next_lacking */
   uint64_t num_lacking;
   uint64_t lacks;     /* how often one was set */
   GHashTable *before; /* see struct dm_sum_entry; by block */
@@ -335,7 +340,9 @@ extern struct sum_page *sum_get_page (struct dm_sum *s, uint64_t index);
  * a page of pending, else NULL.  So it is if no copy is current.
  */
 extern struct sum_page *sum_store_page (struct dm_sum *s, uint64_t index, bool insist);
+/* It has to be written; with the second, unless it changes back before the next sync. */
 extern void sum_set_dirty (struct dm_sum *s, struct sum_page *page);
+extern void sum_set_changed (struct dm_sum *s, struct sum_page *page);
 /* Encode a page for SUM_PAGE bytes at DATA. */
 extern void sum_encode_page (const struct dm_sum *s, const struct sum_page *page,
                              unsigned char *data);
@@ -355,6 +362,8 @@ struct sum_change {
   struct dm_sum_run run;
   bool limit;
   bool durable; /* the legs have it so */
+  /* Only in a replay: the legs may not have it so; the tables have it already. */
+  bool unflushed, synced;
 };
 
 /* Append a change.  If it does not fit, the first returns false; after the second, writes wait for
@@ -365,7 +374,9 @@ extern void sum_journal_add (struct dm_sum *s, const struct sum_change *change);
 /* How many of its records are in use, and how many there are room for. */
 extern uint64_t sum_journal_used (const struct dm_sum *s, uint64_t tail);
 extern uint64_t sum_journal_size (const struct dm_sum *s);
-/* The position before which the legs have flushed all writes that had begun. */
+/* The position before which all writes that had begun have ended; and the legs have flushed them.
+ */
+extern uint64_t sum_journal_ended (const struct dm_sum *s);
 extern uint64_t sum_journal_settled (const struct dm_sum *s);
 /* Call APPLY for the changes from there on.  False if the journal does not have them all. */
 extern bool sum_journal_unflushed (struct dm_sum *s,
@@ -395,11 +406,13 @@ extern void sum_change (struct dm_sum *s, const struct sum_change *change, uint6
 extern void sum_keep_before (struct dm_sum *s, const struct dm_sum_run *run);
 /* I/O, at a start.  The checksums of dirty chunks may be older than flushed data. */
 extern void sum_weaken_dirty (struct dm_sum *s);
-/* At a start.  Those of the RECENT blocks of dirty chunks are not sure. */
+/* At a start.  Those of the suspects in dirty chunks are not sure, nor those of the RECENT blocks
+ * there, unless that is NULL.
+ */
 extern void sum_doubt_recent (struct dm_sum *s, const GArray *recent);
 /* See dm_sum_doubt and sum_suspects_add. */
 extern void sum_doubt_dirty (struct dm_sum *s, bool unflushed_only);
-/* I/O.  Mark the checksums of some doubtful chunks.  False if there are none. */
+/* I/O.  Mark the checksums of some doubtful chunks.  False if there are none, or all can wait. */
 extern bool sum_settle_some (struct dm_sum *s);
 /* I/O.  The volume had so many blocks, and has s->blocks now. */
 extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
@@ -414,7 +427,9 @@ extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
 extern void sum_suspects_add (struct dm_sum *s, bool unflushed_only);
 /* Set *FIRST and *N to the next of them from *FIRST on and before END.  False if there are none. */
 extern bool sum_suspects_next (const struct dm_sum *s, uint64_t *first, uint64_t *n, uint64_t end);
-extern void sum_suspects_set_recent (struct dm_sum *s, const GArray *recent);
+/* At a start: add the blocks of a change; and at last the RECENT ones, which may be NULL. */
+extern void sum_suspects_add_change (struct dm_sum *s, const struct sum_change *change);
+extern void sum_suspects_add_recent (struct dm_sum *s, const GArray *recent);
 extern void sum_suspects_reset (struct dm_sum *s);
 extern void sum_suspects_free (struct dm_sum *s);
 
@@ -432,6 +447,18 @@ extern bool sum_sync (struct dm_sum *s);
 extern void sum_confirm (struct dm_sum *s);
 /* It is time for a sync.  Needs no tending, and does no I/O. */
 extern bool sum_is_crowded (const struct dm_sum *s);
+
+/*----------------------------------------------------------------------
+ * sum-digests.c.  With tending, for the copy that is being filled.
+ */
+
+/* I/O.  Does it still have the header of these checksums, of whatever age? */
+extern bool sum_digests_begin (struct dm_sum *s, unsigned int copy);
+/* I/O.  Ask it for the digest of this PAGE of the table, unless that is known or cannot be. */
+extern void sum_digests_fetch (struct dm_sum *s, unsigned int copy, uint64_t page);
+/* True if it surely has DATA there. */
+extern bool sum_digests_match (const struct dm_sum *s, uint64_t page, const unsigned char *data);
+extern void sum_digests_end (struct dm_sum *s);
 
 /*----------------------------------------------------------------------
  * sum-copies.c.  I/O; with tending, but for the last two.

@@ -83,6 +83,7 @@ dm_sum_free (struct dm_sum *s)
   g_free (s->group_changed);
   g_free (s->doubtful);
   sum_suspects_free (s);
+  sum_digests_end (s);
   g_free (s->lacking);
   g_free (s);
 }
@@ -344,11 +345,14 @@ dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
   unsigned int copies = 0;
 
   pthread_mutex_lock (&s->lock);
+  const unsigned int wanted = s->on ? count_wanted (s) : 0;
+
+  sum_follow_log (s); /* a copy that is no longer wanted must not make up for one that is missing */
   FOR_EACH_COPY (i, sum_usable (s) & ~s->headless)
     copies += !s->copies[i].told && !window_is_stale (s->copies[i].region.bdev);
-  const unsigned int wanted = s->on ? count_wanted (s) : 0;
   *status = (struct dm_sum_status){ .on = s->on,
-                                    .refusing = s->current != 0 && copies == 0 && s->headless == 0,
+                                    .refusing = s->current != 0 && copies == 0 &&
+                                                (sum_usable (s) & s->headless) == 0,
                                     .alone = s->alone,
                                     .lack_room = s->lacks_room && s->num_unstored > 0,
                                     .copies = copies,

@@ -31,17 +31,18 @@ sum_suspects_reset (struct dm_sum *s)
 }
 
 void
-sum_suspects_set_recent (struct dm_sum *s, const GArray *recent)
-{
-  sum_suspects_reset (s);
-  g_array_append_vals (s->suspects, recent->data, recent->len);
-  s->suspects_are_recent = true;
-}
-
-static void
-add_change (struct dm_sum *s, const struct sum_change *change)
+sum_suspects_add_change (struct dm_sum *s, const struct sum_change *change)
 {
   block_list_add (s->suspects, change->run.first, change->run.first + change->run.n);
+}
+
+void
+sum_suspects_add_recent (struct dm_sum *s, const GArray *recent)
+{
+  if (recent != NULL)
+    g_array_append_vals (s->suspects, recent->data, recent->len);
+  block_list_sort (s->suspects);
+  s->suspects_are_recent = recent != NULL;
 }
 
 /* After a loss, a leg may go on that has had no part in the recent set. */
@@ -49,7 +50,7 @@ void
 sum_suspects_add (struct dm_sum *s, bool unflushed_only)
 {
   if (s->suspects != NULL && !s->suspects_are_recent && unflushed_only &&
-      sum_journal_unflushed (s, add_change))
+      sum_journal_unflushed (s, sum_suspects_add_change))
     block_list_sort (s->suspects);
   else
     sum_suspects_free (s);

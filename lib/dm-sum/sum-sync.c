@@ -18,11 +18,25 @@
 #include "base/notice.h"
 #include "dm-sum/sum-private.h"
 
+/* A takeover writes the pages that are dirty (E9).  So on servers few are left so; but a busy
+ * mirror would write the same ones again and again if it did not wait a while.
+ */
+#define FEW_PAGES 2048
+#define WAIT_NSEC NSEC_PER_SEC
+
+static bool
+is_far_behind (const struct dm_sum *s)
+{
+  return s->num_dirty > FEW_PAGES && s->lead != 0 &&
+         bdev_is_on_server (s->copies[__builtin_ctzl (s->lead)].region.bdev) &&
+         clock_now () >= s->synced_at + WAIT_NSEC;
+}
+
 bool
 sum_is_crowded (const struct dm_sum *s)
 {
   return s->current != 0 && (2 * sum_journal_used (s, s->journal.tail) > sum_journal_size (s) ||
-                             2 * (uint64_t)s->num_dirty > s->max_pages);
+                             2 * (uint64_t)s->num_dirty > s->max_pages || is_far_behind (s));
 }
 
 /* A local one, since writing its page cache costs little, and outlives the process. */
@@ -41,6 +55,7 @@ write_tables (struct dm_sum *s)
 {
   sum_follow_log (s);
   sum_end_pending (s);
+  s->synced_at = clock_now ();
   s->sequence = MAX (s->sequence + 1, s->run << SUM_RUN_SHIFT);
   s->repairs = g_hash_table_size (s->pending) > 0;
   sum_relist_unstored (s, NULL);
@@ -150,6 +165,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
                                .journal_seed = j->seed,
                                .tail = choose_tail (s),
                                .head = j->live ? head : 0,
+                               .synced = j->live ? sum_journal_ended (s) : 0,
                                .alone = s->alone,
                                .none_stale = s->none_stale };
 

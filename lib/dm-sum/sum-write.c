@@ -46,6 +46,19 @@ trust_in_flight (const struct dm_sum_run *run)
   return run->trust == DM_SUM_WEAK ? DM_SUM_UNKNOWN : MIN (run->trust, DM_SUM_EARLIER);
 }
 
+/* Without new checksums, the old ones stay until the write has succeeded, and are not sure (E3). */
+static bool
+has_new_sums (const struct dm_sum_run *run)
+{
+  return run->values != NULL && run->trust != DM_SUM_UNKNOWN;
+}
+
+static struct sum_change
+doubt_of (const struct dm_sum_run *run)
+{
+  return (struct sum_change){ { run->first, run->n, NULL, DM_SUM_EARLIER }, .limit = true };
+}
+
 static void
 announce (struct dm_sum *s, struct dm_sum_write *w)
 {
@@ -55,10 +68,10 @@ announce (struct dm_sum *s, struct dm_sum_write *w)
     struct sum_change change = { .run = *run };
 
     change.run.trust = trust_in_flight (run);
-    if (run->n == 0 || (run->values != NULL && sum_journal_try (s, &change)))
+    if (run->n == 0 || (has_new_sums (run) && sum_journal_try (s, &change)))
       continue;
     w->announced = false;
-    change = (struct sum_change){ { run->first, run->n, NULL, DM_SUM_EARLIER }, .limit = true };
+    change = doubt_of (run);
     sum_journal_add (s, &change);
   }
 }
@@ -120,10 +133,10 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
 
     if (run->n == 0 || s->current == 0)
       continue;
-    if (outcome == DM_SUM_FAILED) {
-      change.limit = run->values == NULL;
-      change.run.trust = change.limit ? DM_SUM_EARLIER : trust_in_flight (run);
-    }
+    if (outcome == DM_SUM_FAILED && has_new_sums (run))
+      change.run.trust = trust_in_flight (run);
+    else if (outcome == DM_SUM_FAILED)
+      change = doubt_of (run);
     if (outcome == DM_SUM_REFUSED)
       take_back (s, run);
     else

@@ -17,6 +17,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "dm-io/digests.h"
 #include "dm-io/window.h"
 #include "dm-sum/sum-format.h"
 #include "volume/sidecar.h"
@@ -248,10 +249,50 @@ close_sums (void *context, struct io_region *region, bool remove)
   put (context, a);
 }
 
+/* NULL unless they are those of the very replica that has the area. */
+static struct block_device *
+open_digests (struct sum_store *s, const struct area *a)
+{
+  pthread_mutex_lock (&s->lock);
+  g_autofree char *place = g_strdup (a->place), *why = NULL;
+  pthread_mutex_unlock (&s->lock);
+
+  AUTO_SPEC *spec = place != NULL ? spec_parse_log (place, NULL) : NULL;
+  struct block_device *log = a->region.bdev;
+  struct block_device *bdev = spec != NULL && bdev_replica (log) != 0 ?
+                                devices_open_export (s->devices, spec, REPLICA_DIGESTS, &why) :
+                                NULL;
+
+  if (bdev != NULL &&
+      (bdev_replica (bdev) != bdev_replica (log) || bdev_cache_id (bdev) != bdev_cache_id (log)))
+    g_clear_pointer (&bdev, dm_bdev_close);
+  return bdev;
+}
+
+static bool
+digest_sums (void *context, const struct io_region *where, uint64_t *digests)
+{
+  struct area now, *a = get (context, NULL, where->bdev, &now);
+
+  if (a == NULL)
+    return false;
+
+  const sector_t sector = now.region.sector + SUM_STORE_OFFSET + where->sector;
+  struct block_device *bdev = sector % DM_SUM_SECTORS == 0 ? open_digests (context, a) : NULL;
+  const bool ok = bdev != NULL && digests_fetch (bdev, true, sector / DM_SUM_SECTORS,
+                                                 where->count / DM_SUM_SECTORS, digests);
+
+  dm_bdev_close (bdev);
+  put (context, a);
+  return ok;
+}
+
 struct dm_sum_store
 sum_store_interface (struct sum_store *s)
 {
-  return (struct dm_sum_store){ .open = open_sums, .close = close_sums, .context = s };
+  return (struct dm_sum_store){
+    .open = open_sums, .close = close_sums, .context = s, .digest = digest_sums
+  };
 }
 
 void

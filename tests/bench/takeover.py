@@ -238,10 +238,15 @@ def check_legs(cluster: Cluster, writer: Writer) -> None:
 
 
 def lacking(cluster: Cluster, writer: Writer) -> float:
-    """MiB in which north differs from south."""
-    with opened(map(cluster.leg, MACHINES[:2])) as (north, south):
-        return sum(os.pread(north, BLOCK, at) != os.pread(south, BLOCK, at)
-                   for at in writer.sent) * BLOCK / MiB
+    """MiB in which north differs from south: in its leg, and in its log and checksums."""
+    legs = [cluster.leg(name) for name in MACHINES[:2]]
+    with opened(legs) as (north, south):
+        blocks = sum(os.pread(north, BLOCK, at) != os.pread(south, BLOCK, at) for at in writer.sent)
+    with opened(str(Path(leg).with_name("log.img")) for leg in legs) as (north, south):
+        blocks += sum(os.pread(north, BLOCK, at) != os.pread(south, BLOCK, at)
+                      for first, length in extents(south)
+                      for at in range(first, first + length, BLOCK))
+    return blocks * BLOCK / MiB
 
 
 def show(table: Table, name: str, unit: str, values: dict[str, float], aim: Aim | None) -> None:
