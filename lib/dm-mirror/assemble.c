@@ -242,12 +242,7 @@ has_sums (const struct dm_mirror *m)
 static bool
 sums_decide (struct dm_mirror *m, struct findings *f, char **error)
 {
-  struct dm_sum_status status;
-
-  if (!has_sums (m) || !load_sums (m, f, error))
-    return false;
-  dm_sum_get_status (m->sums, &status);
-  return status.filled * DM_SUM_SECTORS >= mirror_sectors (m) && !status.alone &&
+  return has_sums (m) && load_sums (m, f, error) && verify_decides_all (m) &&
          dm_sum_is_exact (m->sums);
 }
 
@@ -656,7 +651,7 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   const int r = dm_log_start (m->log, ~f->in_sync, f->lost | (f->distrusted & f->there));
   if (r < 0)
     return REFUSE (error, "the log cannot be written: %s", g_strerror (-r));
-  if (!members_adopt_cached_writes (m, f->in_sync))
+  if (m->has_majority && !members_adopt_cached_writes (m, f->in_sync))
     members_inherit_loss (m, true);
   if (dm_sum_is_on (m->sums)) {
     dm_sum_confirm (m->sums);

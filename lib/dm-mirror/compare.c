@@ -175,16 +175,30 @@ having_sum (const struct survey *s, const struct finding *f, unsigned long legs,
   return 0;
 }
 
+/* Those of LEGS whose block no fewer of them have than any other; *COUNT is how many have each. */
+static unsigned long
+most_alike (const struct survey *s, const struct finding *f, unsigned long legs,
+            unsigned int *count)
+{
+  unsigned long most = 0;
+
+  *count = 0;
+  for (unsigned long left = legs, same; left != 0; left &= ~same) {
+    same = like_first (s, f, left);
+    most = COUNT (same) > *count ? same : COUNT (same) == *count ? most | same : most;
+    *count = MAX (*count, COUNT (same));
+  }
+  return most;
+}
+
 /* More than half of LEGS, which have the same block; or 0. */
 static unsigned long
 majority (const struct survey *s, const struct finding *f, unsigned long legs)
 {
-  for (unsigned long left = legs, same; left != 0; left &= ~same) {
-    same = like_first (s, f, left);
-    if (2 * COUNT (same) > COUNT (legs))
-      return same;
-  }
-  return 0;
+  unsigned int count;
+  const unsigned long most = most_alike (s, f, legs, &count);
+
+  return 2 * count > COUNT (legs) ? most : 0;
 }
 
 static void
@@ -207,8 +221,9 @@ conclude_for (const struct survey *s, struct finding *f, enum verdict verdict, u
   conclude (s, f, verdict, source, data_of (s, source, f->sector));
 }
 
-/* What the block had before is better than something that nobody may have written; and data is
- * better than zeroes, which would take space away from a file that has all of its own.
+/* What the block had before is better than something that nobody may have written, and so is what
+ * more legs have; and data is better than zeroes, which would take space away from a file that has
+ * all of its own.
  */
 static unsigned long
 choose (const struct survey *s, const struct finding *f, unsigned long legs,
@@ -219,8 +234,11 @@ choose (const struct survey *s, const struct finding *f, unsigned long legs,
   legs = kept != 0 ? kept : legs;
   const unsigned long known =
     having_sum (s, f, legs, entry->before != 0 ? entry->before : entry->sum);
+  unsigned int count;
+
   if (known != 0)
     return known;
+  legs = most_alike (s, f, legs, &count);
   FOR_EACH_LEG (i, legs)
     if (memory_is_zero (data_of (s, i, f->sector), BYTES (f->count)))
       legs = preferably_not (legs, 1UL << i);
@@ -478,13 +496,16 @@ must_dispute (const struct survey *s, const struct finding *f)
                                           f->data != NULL && !dm_log_ended_in_order (m->log);
 }
 
-/* No later write explains why the only leg in sync lacks a checksum from before the crash (E7). */
+/* No later write explains why the legs in sync lack a checksum from before the crash (E7). */
 static bool
 is_known_damage (const struct survey *s, const struct finding *f, uint64_t sum)
 {
-  return f->trust == DM_SUM_EARLIER && f->verdict == VERDICT_AGREED && s->unflushed == 0 &&
-         s->legs & members_kept_cache (s->mirror) &&
-         sieve_was_written (s->mirror, f->source, f->sector, sum);
+  uint64_t written;
+
+  return f->trust == DM_SUM_EARLIER && !f->matches && s->unflushed == 0 &&
+         sieve_written (s->mirror, s->read & s->legs & members_kept_cache (s->mirror), f->sector, 1,
+                        &written) &&
+         written == sum;
 }
 
 /* A leg in sync whose flush has failed can lose those writes at any time, until they have been
@@ -500,10 +521,6 @@ judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entr
       dm_sum_was_doubted (m->sums, block)) {
     f->trust = DM_SUM_EARLIER;
     dm_sum_distrust (m->sums, block, 1, f->trust);
-    judge (s, f, entry);
-  }
-  else if (is_known_damage (s, f, entry->sum)) {
-    f->trust = DM_SUM_SURE;
     judge (s, f, entry);
   }
   if (must_dispute (s, f)) {
@@ -648,9 +665,17 @@ survey_run (struct survey *s, sector_t sector, sector_t count)
     leg_io_flush (m, s->legs & members_written (m) & ~s->away & ~members_unflushed (m));
     s->unflushed |= members_snapshot (m).unflushed;
   }
-  for (unsigned int i = 0; i < s->n && is_unchanged (s, losses); i++)
-    if (is_outranked (s, &s->findings[i]))
-      judge_again (s, &s->findings[i], &entries[i]);
+  for (unsigned int i = 0; i < s->n && is_unchanged (s, losses); i++) {
+    struct finding *f = &s->findings[i];
+
+    if (is_known_damage (s, f, entries[i].sum)) {
+      f->trust = DM_SUM_SURE;
+      judge (s, f, &entries[i]);
+      rescue (s, f, entries[i].sum);
+    }
+    else if (is_outranked (s, f))
+      judge_again (s, f, &entries[i]);
+  }
   join_findings (s);
   return is_unchanged (s, losses) ? 0 : -EAGAIN;
 }

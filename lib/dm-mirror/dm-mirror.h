@@ -104,7 +104,7 @@ enum dm_mirror_read {
  *   sync count.  For a write, a recovering leg counts, too, if only chunks in doubt (S5) are out of
  *   sync on it and the write is to none of these.  0 is 1; with a majority log, see dm_log_set_quorum.
  * reconnect_window: in nsec: see struct dm_mirror_client.
- * new_clients_after: see dm_mirror_client_init_born; 0: no client is new.
+ * new_clients_after: see dm_mirror_client_init_born; 0: no client is new, as the user wishes.
  * pause: with a majority log, requests that lack a majority or the quorum wait instead of failing (Q6).
  *   Their threads call this to wait for a moment; if it returns false the request fails.  NULL: none waits.
  * resync_rate: what dm_mirror_set_rate would set.

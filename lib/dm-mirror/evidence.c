@@ -10,6 +10,7 @@
 #include "dm-mirror/evidence.h"
 #include "dm-mirror/members.h"
 #include "dm-mirror/mirror-damage.h"
+#include "dm-mirror/sieve.h"
 #include "dm-mirror/unverified.h"
 #include "dm-mirror/verify.h"
 
@@ -95,14 +96,38 @@ judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long l
            DIGEST_REPLACES;
 }
 
+/* A block that lacks the checksum with which it was last written is damaged, whatever other legs
+ * have (E7).  It loses its digest, and is left to a survey.
+ */
+static void
+open_damaged (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
+              const struct dm_sum_entry *entries, uint64_t *digests, bool *is_open)
+{
+  uint64_t written[SURVEY_BLOCKS];
+  bool is_asked = false;
+
+  for (unsigned int i = 0; i < n; i++) {
+    if (digests[i] == 0 || entries[i].trust != DM_SUM_EARLIER || entries[i].sum == digests[i])
+      continue;
+    if (!is_asked && !sieve_written (m, legs & members_kept_cache (m), sector, n, written))
+      return;
+    is_asked = true;
+    if (written[i] == entries[i].sum) {
+      digests[i] = 0;
+      is_open[i] = true;
+    }
+  }
+}
+
 void
 evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
-                        unsigned int n, const uint64_t *digests, bool *is_open)
+                        unsigned int n, uint64_t *digests, bool *is_open)
 {
   const uint64_t first = sector / DM_SUM_SECTORS;
   struct dm_sum_entry entries[SURVEY_BLOCKS];
 
   dm_sum_get (m->sums, first, n, entries);
+  open_damaged (m, legs, sector, n, entries, digests, is_open);
   for (unsigned int i = 0, end; i < n; i = end) {
     const enum digest_finding found = judge_digest (&entries[i], digests[i], legs);
 

@@ -26,10 +26,10 @@ evidence_is_conclusive (const struct finding *f)
 extern bool evidence_learn (const struct survey *s, const struct finding *f, bool served);
 /* The same for N blocks of a dirty chunk that have had these DIGESTS on LEGS, all that are in sync,
  * since TICKET was taken; 0 stands for one that is left out.  Sets IS_OPEN for those that need a
- * survey.
+ * survey, and may clear their digests.
  */
 extern void evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
-                                    sector_t sector, unsigned int n, const uint64_t *digests,
+                                    sector_t sector, unsigned int n, uint64_t *digests,
                                     bool *is_open);
 
 /* These sectors have been found to be holes on LEGS, all that are in sync, since TICKET was taken,

@@ -54,7 +54,7 @@ members_announce_loss (struct dm_mirror *m)
     dm_log_set_loss (m->log, clock_date ());
     record (m);
   }
-  if (knows_new_clients (m)) {
+  if (knows_new_clients (m) || (m->has_majority && m->options.new_clients_after == 0)) {
     m->members->lost_at = clock_read (CLOCK_BOOTTIME);
     m->members->tell_until = clock_now () + m->options.reconnect_window;
   }
@@ -100,11 +100,12 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
 bool
 members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync)
 {
-  if (!m->has_majority || members_kept_cache (m) == 0 || in_sync == members_all (m) ||
-      LOAD (m->members->has_adopted) || !dm_sum_is_on (m->sums) || dm_sum_was_kept (m->sums))
+  if (members_kept_cache (m) == 0 || in_sync == members_all (m) || LOAD (m->members->has_adopted) ||
+      !dm_sum_is_on (m->sums) || dm_sum_was_kept (m->sums))
     return true;
   if (dm_log_overrule (m->log, 0, mirror_sectors (m)) < 0)
     return false;
+  range_wait (m->ranges, 0, UINT64_MAX); /* a survey under way may yet overrule one, and says so */
   STORE (m->members->has_adopted, true);
   return true;
 }

@@ -145,7 +145,8 @@ extern bool members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *
 extern void members_inherit_loss (struct dm_mirror *m, bool is_new);
 /* Clients are told of no loss while a leg in sync has kept its cache.  Their next flush then covers
  * writes of the last server that perhaps no checksum has.  If only these legs are IN_SYNC, record
- * that no other may undo those, also after another crash (Q3).  False if the log cannot.
+ * that no other may undo those, also after another crash (Q3).  False if the log cannot.  No range
+ * may be locked.
  */
 extern bool members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync);
 extern void members_record_loss (struct dm_mirror *m);

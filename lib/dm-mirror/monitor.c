@@ -18,6 +18,7 @@
 #include "dm-mirror/pace.h"
 #include "dm-mirror/proof.h"
 #include "dm-mirror/unverified.h"
+#include "dm-mirror/verify.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 /* How long a leg that has only lost its connection gets to be the first back after an outage. */
@@ -159,7 +160,8 @@ monitor_watch_job (struct dm_mirror *m)
 
 /* Compare samples of a leg that has no stamps with a leg in sync.  Returns 0 if they are equal; 1
  * if not, or if a block cannot be read: then all of the leg is to be compared; or a negative errno:
- * -ESTALE if nobody knows which of the two is right.  IN_USE: bad sectors are no difference.
+ * -ESTALE if neither checksums nor anybody else can tell which of the two is right.  IN_USE: bad
+ * sectors are no difference.
  */
 static int
 find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
@@ -177,7 +179,7 @@ find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
     return -ENOTCONN;
   if (in_use && (r == -EIO || r == -ENXIO))
     return 0;
-  if (r >= 0 && !members_trust_source (m, source, leg, r == 0)) {
+  if (r >= 0 && !members_trust_source (m, source, leg, r == 0) && !verify_decides_all (m)) {
     members_tell (m, leg, NOTICE_LEG_CHANGED,
                   " differs from region %u in the block at offset %" PRIu64 ", for one, and both "
                   "were away at the same time, so nobody knows which is another disk or an old "

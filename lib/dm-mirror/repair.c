@@ -428,6 +428,14 @@ prepare_survey (struct repair *r, sector_t sector, sector_t count)
   s->targets = (all ? ~0UL : r->kind == REPAIR_RESYNC ? r->targets : 0) & members_recovering (m);
 }
 
+/* A leg server that shows its medium need not be written regardless. */
+static unsigned long
+still_forced (struct dm_mirror *m, unsigned long forced, sector_t sector, sector_t count)
+{
+  return forced &
+         ~sieve_uncache (m, sieve_legs (m, forced & ~members_failed_flush (m)), sector, count);
+}
+
 /* Blocks that are known to differ need not be read from the targets. */
 static int
 repair_sieved (struct repair *r, sector_t sector, sector_t count, const unsigned long *lacking)
@@ -440,11 +448,13 @@ repair_sieved (struct repair *r, sector_t sector, sector_t count, const unsigned
   for (uint64_t i = 0, end = 0; i < n; i = end) {
     while (end < n && lacking[end] == lacking[i])
       end++;
+    const sector_t at = sector + i * DM_SUM_SECTORS, length = (end - i) * DM_SUM_SECTORS;
+
     s->targets = targets & lacking[i];
-    s->forced = lacking[i] == SIEVE_UNKNOWN ? forced : s->targets;
+    s->forced =
+      lacking[i] == SIEVE_UNKNOWN ? still_forced (r->mirror, forced, at, length) : s->targets;
     if (lacking[i] != 0)
-      result = worse_result (
-        result, repair_part (r, sector + i * DM_SUM_SECTORS, (end - i) * DM_SUM_SECTORS));
+      result = worse_result (result, repair_part (r, at, length));
   }
   return result;
 }
@@ -458,9 +468,7 @@ repair_resync (struct repair *r, sector_t sector, sector_t count)
   const bool is_sieved = sieve_run (r->mirror, r->survey.targets, sector, count, lacking);
 
   if (!is_sieved)
-    r->survey.forced &= ~sieve_uncache (
-      r->mirror, sieve_legs (r->mirror, r->survey.forced & ~members_failed_flush (r->mirror)),
-      sector, count);
+    r->survey.forced = still_forced (r->mirror, r->survey.forced, sector, count);
 
   int result =
     is_sieved ? repair_sieved (r, sector, count, lacking) : repair_part (r, sector, count);

@@ -8,16 +8,12 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "dm-io/digests.h"
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/members.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/sieve.h"
 #include "dm-mirror/verify.h"
-
-#define UNIT_SECTORS ((sector_t)REPLICA_DIGEST_UNIT * DM_SUM_SECTORS)
-
-/* A piece need not begin where a sector of digests does. */
-#define MOST_DIGESTS (SURVEY_BLOCKS + REPLICA_DIGEST_UNIT)
 
 enum scope { ALL_BLOCKS, RECENT_BLOCKS, AS_WRITTEN, SCOPES };
 
@@ -121,37 +117,43 @@ digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
   return is_same ? bdev : NULL;
 }
 
-/* Returns the first in ROOM, or NULL. */
+/* Returns ROOM, or NULL. */
 static const uint64_t *
 fetch (struct dm_mirror *m, unsigned int leg, enum scope scope, bool of_medium, sector_t sector,
-       sector_t count, uint64_t room[MOST_DIGESTS])
+       sector_t count, uint64_t room[SURVEY_BLOCKS])
 {
   struct block_device *bdev = digests_of (m, leg, scope);
+  const uint64_t first = (members_leg (m, leg)->region.sector + sector) / DM_SUM_SECTORS;
 
-  if (bdev == NULL)
-    return NULL;
-  sector += members_leg (m, leg)->region.sector;
+  return bdev != NULL && digests_fetch (bdev, of_medium, first, dm_sum_blocks (count), room) ?
+           room :
+           NULL;
+}
 
-  const sector_t first = sector / UNIT_SECTORS, half = bdev_size (bdev) / DM_IO_SECTOR_SIZE / 2;
-  const sector_t end = (sector + count + UNIT_SECTORS - 1) / UNIT_SECTORS;
-  const struct io_region where = { bdev, (of_medium ? half : 0) + first, end - first };
-  const struct dm_io_request request = {
-    .op = DM_IO_READ,
-    .mem = { .type = DM_IO_VM, .length = BYTES (where.count), .ptr.vm = room },
-  };
-  if (end > half || dm_io (&request, 1, &where, NULL) != 0)
-    return NULL;
-  return room + sector % UNIT_SECTORS / DM_SUM_SECTORS;
+/* Leave in DIGESTS those that a leg has among its OWN, too; all of these if it IS_FIRST. */
+static void
+keep_common (uint64_t *digests, const uint64_t *own, uint64_t n, bool is_first)
+{
+  for (uint64_t k = 0; k < n; k++)
+    digests[k] = is_first || digests[k] == own[k] ? own[k] : 0;
 }
 
 bool
-sieve_was_written (struct dm_mirror *m, unsigned int leg, sector_t sector, uint64_t sum)
+sieve_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
+               uint64_t *sums)
 {
   USE_CONNECTIONS (m);
-  uint64_t room[MOST_DIGESTS];
-  const uint64_t *digest = fetch (m, leg, AS_WRITTEN, false, sector, DM_SUM_SECTORS, room);
+  uint64_t room[SURVEY_BLOCKS];
 
-  return digest != NULL && GUINT64_FROM_LE (*digest) == sum;
+  FOR_EACH_LEG (i, legs) {
+    const uint64_t *own =
+      fetch (m, i, AS_WRITTEN, false, sector, (sector_t)n * DM_SUM_SECTORS, room);
+
+    if (own == NULL)
+      return false;
+    keep_common (sums, own, n, i == FIRST (legs));
+  }
+  return legs != 0;
 }
 
 static bool
@@ -166,7 +168,7 @@ are_all_known (const uint64_t *digests, sector_t count)
 /* What is not yet written keeps a server from reading its medium, so then the leg is flushed. */
 static const uint64_t *
 fetch_of_medium (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
-                 uint64_t room[MOST_DIGESTS])
+                 uint64_t room[SURVEY_BLOCKS])
 {
   const uint64_t *digests = fetch (m, leg, ALL_BLOCKS, true, sector, count, room);
 
@@ -180,7 +182,7 @@ unsigned long
 sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
   USE_CONNECTIONS (m);
-  uint64_t room[MOST_DIGESTS];
+  uint64_t room[SURVEY_BLOCKS];
 
   FOR_EACH_LEG (i, legs)
     if (count % DM_SUM_SECTORS != 0 ||
@@ -221,7 +223,7 @@ sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t
 {
   USE_CONNECTIONS (m);
   const enum scope scope = only_recent ? RECENT_BLOCKS : ALL_BLOCKS;
-  uint64_t room[MOST_DIGESTS];
+  uint64_t room[SURVEY_BLOCKS];
 
   if (!can_sieve (m, legs, scope, count))
     return false;
@@ -232,9 +234,7 @@ sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t
 
     if (own == NULL)
       return false;
-    for (uint64_t k = 0; k < count / DM_SUM_SECTORS; k++)
-      digests[k] =
-        i == FIRST (legs) || digests[k] == GUINT64_FROM_LE (own[k]) ? GUINT64_FROM_LE (own[k]) : 0;
+    keep_common (digests, own, count / DM_SUM_SECTORS, i == FIRST (legs));
   }
   leave_out_damage (m, sector, count, digests);
   return true;
@@ -254,7 +254,7 @@ get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *s
   for (unsigned int k = 0; k < n; k++) {
     if (entries[k].trust != DM_SUM_SURE)
       return false;
-    sums[k] = GUINT64_TO_LE (entries[k].sum);
+    sums[k] = entries[k].sum;
   }
   return true;
 }
@@ -266,7 +266,7 @@ sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t
   USE_CONNECTIONS (m);
   const unsigned long in_sync = members_in_sync (m) & ~members_offline (m);
   const uint64_t n = count / DM_SUM_SECTORS;
-  uint64_t source[SURVEY_BLOCKS], room[MOST_DIGESTS];
+  uint64_t source[SURVEY_BLOCKS], room[SURVEY_BLOCKS];
 
   if (in_sync == 0 || !can_sieve (m, targets, ALL_BLOCKS, count))
     return false;

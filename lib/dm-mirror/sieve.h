@@ -30,9 +30,11 @@ extern bool sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sect
 extern bool sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t sector,
                          sector_t count, uint64_t *digests);
 
-/* True if the leg's server remembers that its last write to this block had the checksum SUM. */
-extern bool sieve_was_written (struct dm_mirror *m, unsigned int leg, sector_t sector,
-                               uint64_t sum);
+/* Set SUMS for N blocks to the checksum with which the servers of all LEGS remember having written
+ * each last, or to 0.  False if one of them does not tell.
+ */
+extern bool sieve_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
+                           uint64_t *sums);
 
 /* As leg_io_uncache, for a piece on leg servers. */
 extern unsigned long sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,

@@ -163,14 +163,18 @@ correct_leg (const struct undo *u, unsigned int leg)
   return error;
 }
 
-/* A recovering leg that cannot follow is dropped.  False if it is in sync, or that fails. */
+/* A leg that cannot follow is dropped.  False if the quorum needs it, or that fails. */
 static bool
-do_without (const struct undo *u, unsigned int leg, int error)
+do_without (struct undo *u, unsigned int leg, int error)
 {
   struct leg_failure failure = { DM_IO_WRITE, u->first, .count = u->end - u->first };
+  const unsigned long others = u->in_sync & ~(1UL << leg);
 
+  if (others != u->in_sync && !members_have_quorum (u->mirror, others, u->sector, u->count))
+    return false;
+  u->in_sync = others;
   leg_failure_add (&failure, leg, error);
-  return !(u->in_sync & 1UL << leg) && members_drop (u->mirror, &failure) == 0;
+  return members_drop (u->mirror, &failure) == 0;
 }
 
 /* These blocks are what the client wanted. */

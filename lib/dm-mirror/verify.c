@@ -103,3 +103,13 @@ verify_sum_blocks (const void *data, sector_t count, uint64_t *sums)
   for (sector_t done = 0; done < count; done += DM_SUM_SECTORS)
     *sums++ = dm_sum_of ((const unsigned char *)data + BYTES (done), count - done);
 }
+
+bool
+verify_decides_all (const struct dm_mirror *m)
+{
+  struct dm_sum_status status = { .on = false };
+
+  if (dm_sum_is_on (m->sums))
+    dm_sum_get_status (m->sums, &status);
+  return status.on && status.filled * DM_SUM_SECTORS >= mirror_sectors (m) && !status.alone;
+}

@@ -42,4 +42,7 @@ extern uint64_t verify_ticket (struct dm_mirror *m, sector_t sector, sector_t co
 /* Set SUMS to the checksums of the blocks of DATA. */
 extern void verify_sum_blocks (const void *data, sector_t count, uint64_t *sums);
 
+/* True if all checksums have been taken, and not from one leg alone.  Does not wait. */
+extern bool verify_decides_all (const struct dm_mirror *m);
+
 #endif /* DMIO_VERIFY_H */
