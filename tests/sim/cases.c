@@ -120,6 +120,16 @@ fail_leg (struct member *m)
 }
 
 static void
+run_pause_and_add (struct server *s, void *member)
+{
+  g_autofree char *error = NULL;
+
+  client_write (s, &(struct client_order){ FAR, 1, .flushes = true });
+  if (!volume_resync_pause (s->volume, true, &error) || !user_add (s, member))
+    sim_fail ("a leg cannot be added");
+}
+
+static void
 fail_requests (struct member *m, struct sim_medium *part, unsigned int kinds, unsigned int seconds)
 {
   part->fault = (struct sim_fault){ kinds, 100, EIO, .until = sim_now + seconds * SECOND };
@@ -293,6 +303,67 @@ flush_after_takeover_covers_old_writes (void)
   order ((struct client_order){ .flushes = true });
   if (chance (50))
     server_kill (server);
+  history_finish ();
+}
+
+/* The same on disks, of which the one with the journal is away for a while. */
+static void
+flush_after_restart_covers_old_writes (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  order ((struct client_order){ OLD, .count = 1 });
+  server_kill (server);
+  member_pull (MEMBER (0));
+  start ();
+  order ((struct client_order){ .flushes = true });
+  history_finish ();
+}
+
+/* The leg servers that have stayed up know that no later write explains the difference. */
+static void
+rot_after (struct client_order last, unsigned int legs)
+{
+  begin (SETUP_MACHINES, legs, 3 - legs);
+  order (last);
+  write_and_flush (FAR);
+  server_kill (server);
+  machine_cut_power (MEMBER (0)->machine);
+  for (unsigned int i = 1; i < legs; i++)
+    rot (MEMBER (i), OLD);
+  machine_boot (MEMBER (0)->machine);
+  start_on (MEMBER (1)->machine);
+  read_all ();
+  history_finish ();
+}
+
+static void
+rot_after_partial_write_is_known (void)
+{
+  rot_after ((struct client_order){ OLD, 1, .is_partial = true }, 2);
+}
+
+static void
+rot_after_trim_is_known (void)
+{
+  rot_after ((struct client_order){ OLD, 1, .trims = true }, 2);
+}
+
+static void
+rot_on_two_machines_is_known (void)
+{
+  rot_after ((struct client_order){ OLD, .count = 1 }, 3);
+}
+
+/* The rest of the block cannot be read, and the write fails, too. */
+static void
+failed_partial_write_keeps_the_checksum (void)
+{
+  begin (SETUP_FILES, 1, 0);
+  rot (MEMBER (0), OLD);
+  member_leg (MEMBER (0))->fault =
+    (struct sim_fault){ SIM_READS | SIM_WRITES, 100, EIO, .until = sim_now + SECOND };
+  status_doubt (MEMBER (0), sim_now + SECOND);
+  order ((struct client_order){ OLD, 1, .is_partial = true });
   history_finish ();
 }
 
@@ -542,6 +613,103 @@ degraded_start_leaves_newer_leg_alone (void)
   history_finish ();
 }
 
+/* The only block outside the dirty chunk that has data. */
+static void
+bad_sample_refuses_no_start (void)
+{
+  begin (SETUP_FILES, 2, 0);
+  order ((struct client_order){ 0, FAR, .trims = true });
+  order ((struct client_order){ FAR + 1, world.blocks - FAR - 1, .trims = true });
+  stop ();
+  start ();
+  write_and_flush (OLD);
+  server_kill (server);
+  medium_set_bad (member_leg (MEMBER (0)),
+                  member_leg (MEMBER (0))->leg->offset / SECTOR + FAR * BLOCK_SECTORS);
+  oracle_bad_block (FAR);
+  start ();
+  history_finish ();
+}
+
+/* All machines are away at once, and a sample differs when they are back. */
+static void
+checksums_decide_after_an_outage (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  rot (MEMBER (0), FAR);
+  order ((struct client_order){ OLD, .count = 1 });
+  FOR_EACH_MEMBER (m)
+    machine_cut_power (m->machine);
+  server_spawn (server, client_run, NULL, "client");
+  sim_sleep (8 * SECOND);
+  history_finish ();
+}
+
+static void
+blank_witness_of_idle_mirror_is_renewed (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  sim_sleep (20 * SECOND);
+  operator_blank (MEMBER (2));
+  wait_until_whole ();
+  history_finish ();
+}
+
+/* A label is erased before it comes into use again, and that has got as far as one superblock. */
+static void
+torn_label_refuses_no_start (void)
+{
+  uint64_t offset;
+
+  begin (SETUP_DISKS, 2, 0);
+  fail_leg (MEMBER (1));
+  server_call (server, run_pause_and_add, MEMBER (1));
+  sim_sleep (20 * SECOND);
+  fail_requests (MEMBER (0), member_log (MEMBER (0), &offset), SIM_FLUSHES, 30);
+  order ((struct client_order){ OLD, .count = 1 });
+  sim_sleep (pick (1, 20) * SECOND);
+  machine_cut_power (world.host);
+  history_finish ();
+}
+
+/* It is found under the kernel's name while the request that hangs keeps its link in use. */
+static void
+hung_disk_gets_its_log (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .faults = FAULTS_HANGS, .legs = 2, .has_aliases = true });
+  write_and_flush (OLD);
+  sim_sleep (pick (0, 3000) * MSEC);
+  MEMBER (0)->drive->fault.hangs_once = true;
+  MEMBER (0)->drive->fault.hangs_until = sim_now + 8 * SECOND;
+  MEMBER (0)->may_be_rewritten = true;
+  status_doubt (MEMBER (0), sim_now + 9 * SECOND);
+  write_and_flush (FAR);
+  wait_until_whole ();
+  history_finish ();
+}
+
+static void
+run_add_copy (struct server *s, void *unused)
+{
+  user_add_copy (s);
+}
+
+/* Only the state file leads to the copy that is left. */
+static void
+log_without_a_leg_is_found (void)
+{
+  begin (SETUP_FILES, 2, 0);
+  server_call (server, run_add_copy, NULL);
+  wait_until_whole ();
+  stop ();
+  names_put ("/sim/0/v.img.dmlog", NULL);
+  names_put ("/sim/1/v.img.dmlog", NULL);
+  status_doubt (MEMBER (0), sim_now);
+  status_doubt (MEMBER (1), sim_now);
+  start ();
+  history_finish ();
+}
+
 static void
 run_replace (struct server *s, void *unused)
 {
@@ -632,6 +800,11 @@ const struct scripted_case scripted_cases[] = {
   CASE (power_cut_blesses_no_rot),
   CASE (takeover_keeps_checksums),
   CASE (flush_after_takeover_covers_old_writes),
+  CASE (flush_after_restart_covers_old_writes),
+  CASE (rot_after_partial_write_is_known),
+  CASE (rot_after_trim_is_known),
+  CASE (rot_on_two_machines_is_known),
+  CASE (failed_partial_write_keeps_the_checksum),
   CASE (stale_leg_overrules_none),
   CASE (takeover_costs_little),
   CASE (takeover_without_checksums_costs_little),
@@ -646,6 +819,12 @@ const struct scripted_case scripted_cases[] = {
   CASE (disk_returns_under_its_link),
   CASE (disk_returns_under_a_new_name),
   CASE (degraded_start_leaves_newer_leg_alone),
+  CASE (bad_sample_refuses_no_start),
+  CASE (checksums_decide_after_an_outage),
+  CASE (blank_witness_of_idle_mirror_is_renewed),
+  CASE (torn_label_refuses_no_start),
+  CASE (hung_disk_gets_its_log),
+  CASE (log_without_a_leg_is_found),
   CASE (cancelled_replace_leaves_the_log),
   CASE (partial_write_waits_for_checksums),
   CASE (suspended_host_serves_nothing_stale),

@@ -255,7 +255,6 @@ hang (void)
   }
   sim_trace ("it hangs or is slow until %f", until / 1e9);
   sim_count ("a disk hangs, or is slow");
-  m->hung_at = sim_now;
   m->may_be_rewritten = true;
   status_doubt (m, until + SECOND);
 }

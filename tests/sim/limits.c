@@ -35,7 +35,7 @@ static struct {
   uint32_t sums_since;  /* tick from which writes get checksums, or 0 */
   uint64_t changed_at;  /* when the members last changed */
   uint64_t generation;  /* of the log, then */
-  bool state_lags, has_crashed;
+  bool state_lags, has_crashed, has_forked;
   struct log_view newest;             /* that any copy has had */
   enum limit rollback, may_roll_back; /* the second during a start */
 } limits;
@@ -190,7 +190,8 @@ is_doubted_after_crash (uint32_t b)
   if (!limits_has_kept_cache ())
     return true;
   if (world.setup == SETUP_MACHINES)
-    return is_recent (block) && (!versions_is_flushed (b) || block->asked > limits.flushed);
+    return is_recent (block) &&
+           (!versions_is_flushed (b) || block->asked > limits.flushed || block->has_wrong_rest);
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_log && (m->has_bad_journal || m->copies_since == 0))
       return true;
@@ -238,8 +239,11 @@ limits_note_report (uint32_t b)
 void
 limits_note_sums_lost (const char *message)
 {
-  if (limits.sums_since != 0 && (usable_sums () & ~limits.garbled) != 0 &&
-      limits_rollback () == LIMIT_NONE)
+  unsigned int sound = usable_sums () & ~limits.garbled;
+
+  FOR_EACH_MEMBER (m)
+    sound &= ~((unsigned int)m->has_lapsed << (m - world.members));
+  if (limits.sums_since != 0 && sound != 0 && limits_rollback () == LIMIT_NONE)
     sim_fail ("lost copy: one of the checksums is in order, and yet %s", message);
   for (uint32_t b = 0; b < world.most_blocks; b++)
     blocks[b].is_bare = blocks[b].is_destroyed = true;
@@ -309,6 +313,35 @@ oracle_garble (const struct member *m, uint32_t first, uint32_t end)
 }
 
 void
+oracle_set_back (const struct member *m, uint32_t since)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    blocks[b].set_back |= (blocks[b].written > since) << (m - world.members);
+}
+
+/* The cache may drop what the flush has failed to write. */
+void
+sim_on_failed_flush (const struct sim_medium *medium)
+{
+  uint64_t offset;
+
+  FOR_EACH_MEMBER (m)
+    if (member_sums (m, &offset) == medium)
+      oracle_set_back (m, limits.flushed);
+}
+
+/* A start that finds only older checksums takes the data for damaged. */
+static void
+note_older_sums (void)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].set_back != 0 && (usable_sums () & ~blocks[b].set_back) == 0) {
+      limit_use (LIMIT_SUMS_DESTROYED);
+      limits.has_lies = blocks[b].was_lost = blocks[b].has_old_sum = true;
+    }
+}
+
+void
 oracle_sums_mended (void)
 {
   for (uint32_t b = 0; b < world.most_blocks; b++)
@@ -361,13 +394,24 @@ renew (uint32_t b)
   block->excuse = LIMIT_NONE;
   block->last_lost = block->was_lost ? tick () : block->last_lost;
   block->is_reported = block->was_lost = block->was_misread = block->was_outvoted = false;
-  block->is_undecided = false;
-  block->rewritten = 0;
+  block->is_undecided = block->has_old_sum = block->has_wrong_rest = false;
+  block->rewritten = block->set_back = 0;
   block->is_bare &= limits.sums_since == 0 || block->garbled != 0;
   block->is_destroyed &= block->is_bare;
   if (is_right_everywhere (b))
     block->is_lied = block->is_bad = block->is_edited = false;
   limits_review_block (b, NULL);
+}
+
+/* A write to a part of it then leaves it without a checksum (I5). */
+static bool
+may_be_unreadable_everywhere (uint32_t b)
+{
+  bool has_errors = blocks[b].is_bad;
+
+  FOR_EACH_MEMBER (m)
+    has_errors |= m->has_had_errors && m->leg_since == 0;
+  return has_errors && count_right (b, NULL) == 0;
 }
 
 void
@@ -379,6 +423,8 @@ limits_write_end (const struct request *write, bool ok)
     block->written = tick ();
     block->written_at = sim_now;
     block->is_doubted |= !ok;
+    block->has_wrong_rest |= !covers (write, b) && (block->is_lied || block->is_bad);
+    block->is_bare |= !covers (write, b) && may_be_unreadable_everywhere (b);
     if (ok && covers (write, b) && block->leg_changed < write->begun &&
         (limits.sums_since < write->begun || !block->is_bare))
       block->rewritten = block->written;
@@ -447,17 +493,19 @@ find_rollback_of_machines (void)
 static enum limit
 find_rollback (const struct server *s)
 {
-  bool is_restored = false, lacks_data = false;
+  bool is_restored = false, lacks_data = false, is_deleted = false;
 
   if (world.setup == SETUP_MACHINES)
     return find_rollback_of_machines ();
+  FOR_EACH_MEMBER (m) /* nobody has seen how new that was */
+    is_deleted |= m->belongs && m->has_log && m->is_meddled && !logs_read (m, false).is_valid;
   FOR_EACH_MEMBER (m) {
     const struct log_view view = logs_read (m, false);
 
     if (!m->belongs || !member_is_present (m))
       continue;
     if (view.is_valid && !logs_is_newer (&limits.newest, &view) && m->troubled_until <= sim_now &&
-        !m->is_restored)
+        !m->is_restored && !(is_deleted && s->start.degraded))
       return LIMIT_NONE;
     is_restored |= m->is_restored;
     lacks_data |= lacks_flushed_data (m);
@@ -469,6 +517,34 @@ find_rollback (const struct server *s)
   if (is_restored && (!world.is_named || limits.has_crashed))
     return LIMIT_RESTORED;
   return world.is_named && limits.state_lags ? LIMIT_STATE_LAGS : LIMIT_NONE;
+}
+
+static bool
+lacks_newest_log (void)
+{
+  FOR_EACH_MEMBER (m) {
+    const struct log_view view = logs_read (m, false);
+
+    if (m->belongs && member_is_present (m) && m->troubled_until <= sim_now && view.is_valid &&
+        !logs_is_newer (&limits.newest, &view))
+      return false;
+  }
+  return true;
+}
+
+bool
+limits_lack_sums (void)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].is_bare)
+      return true;
+  return false;
+}
+
+bool
+limits_has_forked (void)
+{
+  return limits.has_forked;
 }
 
 enum limit
@@ -514,6 +590,8 @@ limits_start (const struct server *s)
 {
   oracle_note_logs ();
   note_dirty_chunks ();
+  note_older_sums ();
+  limits.has_forked |= s->start.degraded && lacks_newest_log ();
   limits.may_be_weak |= lacks_log_of_others ();
   limits.may_have_lapsed |= limits.may_be_weak;
   limits.may_roll_back = find_rollback (s);
@@ -599,6 +677,7 @@ limits_status (const struct dm_mirror_status *status, bool is_whole)
     struct block *block = &blocks[b];
 
     block->was_dirty = false;
+    block->set_back = is_whole ? 0 : block->set_back;
     if (block->requests > 0 || block->excuse != LIMIT_NONE || block->was_lost)
       continue;
     block->is_doubted &= status->to_sum != 0 || !versions_is_flushed (b);

@@ -52,10 +52,13 @@ struct block {
   bool was_lost;         /* no leg in sync had it, at some time since it was written */
   bool was_misread;      /* or a write to it was lost, since then */
   bool is_undecided;     /* a stale leg may keep its version, which has an outdated checksum */
+  bool has_old_sum;      /* a start may have found only an older checksum of it, since then */
+  bool has_wrong_rest;   /* a write to a part of it has met damage, since then */
   bool was_outvoted;     /* on a leg that had it right, since then */
   uint32_t last_lost;    /* tick at which was_lost has ended */
   uint32_t compared;     /* tick at which the legs were last found equal */
   uint16_t garbled;      /* members whose checksum of it is damaged */
+  uint16_t set_back;     /* and those that may have an older one */
   enum limit excuse;     /* by which it may hold anything, until it is written */
   enum limit last;       /* the one that has ended last, */
   uint32_t last_ended;   /* at this tick */
@@ -102,6 +105,12 @@ extern enum limit limits_excuse (uint32_t block, uint32_t begun);
 
 /* The one by which the mirror may have gone back to an older state as a whole. */
 extern enum limit limits_rollback (void);
+
+/* Some blocks need not have checksums. */
+extern bool limits_lack_sums (void);
+
+/* A start with degraded=yes has lacked the newest copy of the log. */
+extern bool limits_has_forked (void);
 
 extern void limits_write_begin (const struct request *write);
 extern void limits_write_end (const struct request *write, bool ok);

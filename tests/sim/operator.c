@@ -189,6 +189,8 @@ copy_files (struct member *m, const struct sim_drive *from, unsigned int parts)
     medium_set_mtime (file, keeps_time ? source->mtime : sim_date ());
   }
   note_restored (m, parts & LOG);
+  if (parts & SUMS && from == done.images[m - world.members])
+    oracle_set_back (m, done.imaged);
   end_meddling (m, parts, done.has_ended_whole || (!keeps_time && does_new_time_show (m)));
 }
 
@@ -396,6 +398,8 @@ replace_drive (struct member *m, const struct sim_drive *image)
   begin_meddling (m);
   drive_copy (m->drive, image != NULL ? image : drive_new_file_system (m->machine, "/sim/blank"));
   note_restored (m, image != NULL);
+  if (image != NULL && m->has_log)
+    oracle_set_back (m, done.imaged);
   end_meddling (m, ALL, shows || image == NULL);
   if (!was_pulled)
     member_plug (m);
@@ -405,6 +409,12 @@ void
 operator_restore (struct member *m)
 {
   replace_drive (m, done.images[m - world.members]);
+}
+
+void
+operator_blank (struct member *m)
+{
+  replace_drive (m, NULL);
 }
 
 static void
@@ -428,7 +438,7 @@ blank_machine (void)
   if (!status_is_whole () || !can_have_drives (1))
     return;
   sim_count ("a machine is back with a blank disk");
-  replace_drive (m, NULL);
+  operator_blank (m);
 }
 
 /*----------------------------------------------------------------------

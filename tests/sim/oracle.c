@@ -184,6 +184,10 @@ oracle_notice (struct server *s, const struct notice *notice)
   case NOTICE_DATA_CHOSEN:
     read_places (notice->message);
     break;
+  case NOTICE_SUMS_COPY_FAILED:
+    FOR_EACH_MEMBER (m)
+      m->has_lapsed |= s->is_contested && strstr (notice->name, m->machine->name) != NULL;
+    break;
   case NOTICE_SUMS_LOST:
     limits_note_sums_lost (notice->message);
     break;
@@ -334,7 +338,9 @@ check_equal (uint32_t b, bool stable, const char *when)
       (stable ? medium_stable_block : medium_block) (leg, leg->leg->offset / BLOCK + b);
 
     if (first != NULL && first != data && memcmp (first, data, BLOCK) != 0)
-      sim_fail ("wrong data: legs in sync differ in block %u, %s", b, when);
+      sim_fail ("wrong data: legs in sync differ in block %u, %s: it begins with %u and with %u", b,
+                when, versions_decode (first, b * BLOCK_SECTORS),
+                versions_decode (data, b * BLOCK_SECTORS));
     if (!versions_may_match (b, data))
       sim_fail ("wrong data: %s is in sync and lacks block %u, %s", leg->name, b, when);
     first = data;
@@ -392,6 +398,8 @@ judge_failure (const struct request *r, struct answer answer, const char *what)
   if (limits_rollback () != LIMIT_NONE)
     return;
   if (status_suffices (r->server, r->begun))
+    status_look (r->server); /* the event of a leg that is just failing comes after a commit */
+  if (status_suffices (r->server, r->begun))
     sim_fail ("a %s of %u+%u %s, although enough members work", what, r->sector, r->count,
               answer.is_given_up ? "waits for ever" : "fails");
   FOR_EACH_MEMBER (m)
@@ -442,13 +450,23 @@ check_quorum (const struct request *write)
               legs);
 }
 
+/* A leg leaves by itself when its successor is in sync, and the event comes after that. */
+static bool
+may_have_left (const struct member *m)
+{
+  FOR_EACH_MEMBER (other)
+    if (m->is_leaving && other->is_added && other->leg_since != 0)
+      return true;
+  return false;
+}
+
 static void
 check_written (const struct request *write, uint32_t b)
 {
   if (may_differ (b, write->begun))
     return;
   FOR_EACH_MEMBER (m) {
-    const struct sim_medium *leg = m->leg_since != 0 ? member_leg (m) : NULL;
+    const struct sim_medium *leg = m->leg_since != 0 && !may_have_left (m) ? member_leg (m) : NULL;
 
     if (leg == NULL || m->leg_since > write->begun || m->was_full) /* its event may be late */
       continue;
@@ -514,7 +532,8 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
   else if (answer.error == ENOSPC && is_out_of_room (write)) {
     sim_count ("a write gets ENOSPC");
     FOR_EACH_BLOCK (b, write)
-      if (status_is_whole () && !blocks[b].was_dirty && blocks[b].requests == 0)
+      if (status_look (write->server) && status_is_whole () && !blocks[b].was_dirty &&
+          blocks[b].requests == 0)
         check_equal (b, false, "after ENOSPC (E10)");
   }
   else if (write->losses == write->server->losses)
@@ -661,7 +680,8 @@ static bool
 has_undecided_block (void)
 {
   for (uint32_t b = 0; b < world.blocks; b++)
-    if (blocks[b].excuse != LIMIT_NONE || blocks[b].was_lost)
+    if (blocks[b].excuse != LIMIT_NONE || blocks[b].was_lost ||
+        (blocks[b].is_edited && blocks[b].is_bare))
       return true;
   return false;
 }
@@ -685,7 +705,8 @@ judge_refusal (const struct server *s, const char *error)
   FOR_EACH_SERVER (other)
     is_alone &= other == s || other->ended < s->begun;
   FOR_EACH_MEMBER (m) {
-    is_missing |= m->belongs && (m->troubled_until > s->begun_at || m->is_pulled || m->is_meddled);
+    is_missing |=
+      m->belongs && (m->troubled_until > s->begun_at || !member_is_present (m) || m->is_meddled);
     has_errors |= m->belongs && m->troubled_until > s->begun_at;
     is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled));
   }
@@ -711,14 +732,14 @@ judge_refusal (const struct server *s, const char *error)
 bool
 oracle_may_stay_refused (const char *error)
 {
-  unsigned int meddled = 0, members = 0, degraded = 0;
+  unsigned int meddled = 0, members = 0;
 
-  FOR_EACH_SERVER (s)
-    degraded += s->start.degraded && s->serving != 0;
   FOR_EACH_MEMBER (m)
-    if (m->is_moved && m->is_meddled && strstr (error, "are of different mirrors") != NULL)
+    if (m->is_moved && m->is_meddled &&
+        (strstr (error, "are of different mirrors") != NULL ||
+         strstr (error, "is not a leg of this mirror") != NULL))
       return true; /* the user names a stranger */
-  if (degraded > 1 && strstr (error, "contradict each other") != NULL) {
+  if (limits_has_forked () && strstr (error, "contradict each other") != NULL) {
     limit_use (LIMIT_DEGRADED);
     return true;
   }
@@ -727,7 +748,8 @@ oracle_may_stay_refused (const char *error)
     meddled += m->is_meddled;
     members += m->belongs && m->has_log;
   }
-  if (world.setup == SETUP_MACHINES && 2 * meddled >= members) {
+  if (world.setup == SETUP_MACHINES ? 2 * meddled >= members :
+                                      !world.is_named && !server_line_has_log ()) {
     limit_use (LIMIT_TOO_FEW);
     return true;
   }
@@ -912,7 +934,8 @@ oracle_scrubbed (const struct damage_list *damage)
     const unsigned int right = count_right (b, NULL);
 
     if (limits_excuse (b, tick ()) != LIMIT_NONE || !versions_is_certain (b, tick ()) ||
-        (is_listed && (blocks[b].is_undecided || (blocks[b].is_bad && blocks[b].was_lost))))
+        (is_listed && (blocks[b].is_undecided || blocks[b].has_old_sum ||
+                       (blocks[b].is_bad && blocks[b].was_lost))))
       continue;
     if (right < legs && (right > 0 || !is_listed))
       sim_fail ("wrong data: after a scrub %u of %u legs have block %u right", right, legs, b);

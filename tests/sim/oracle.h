@@ -81,6 +81,9 @@ extern void oracle_bad_block (uint32_t block);
 extern void oracle_garble (const struct member *m, uint32_t first, uint32_t end);
 extern void oracle_sums_mended (void);
 
+/* They may lack what was written after this tick. */
+extern void oracle_set_back (const struct member *m, uint32_t since);
+
 /* The user turns checksums off, or on. */
 extern void oracle_drop_sums (void);
 

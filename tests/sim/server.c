@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "inside.h"
+#include "logs.h"
 #include "oracle.h"
 #include "volume/machine.h"
 
@@ -167,7 +168,7 @@ server_line_has_log (void)
 {
   FOR_EACH_MEMBER (m)
     if (m->is_on_line && m->belongs && !m->is_pulled && m->has_log &&
-        (m->has_leg || !world.has_labels))
+        (m->has_leg || !world.has_labels) && logs_read (m, false).is_valid)
       return true;
   return false;
 }

@@ -13,6 +13,7 @@
 
 #include "dm-mirror/health.h"
 #include "oracle.h"
+#include "volume/whereabouts.h"
 
 static unsigned int doubts, voters;
 
@@ -130,6 +131,8 @@ find_member (const struct server *s, const char *name)
   g_autofree char *path = g_strndup (name, strcspn (name, ","));
   const struct sim_medium *open = sim_opened_as (s->process, path);
 
+  if (g_str_has_suffix (name, WHEREABOUTS_NOWHERE))
+    return NULL;
   FOR_EACH_MEMBER (m) {
     if (open != NULL && open->drive == m->drive)
       return m;
@@ -209,8 +212,7 @@ has_copy_in_use (const struct server *s, const struct dm_mirror_status *status,
 static bool
 may_lack_its_log (const struct server *s, const struct member *m)
 {
-  return m->kind == MEMBER_DISK &&
-         (m->fails_until > s->begun_at || (m->hung_at > s->begun_at && m->drive->alias != NULL));
+  return m->kind == MEMBER_DISK && m->fails_until > s->begun_at;
 }
 
 static void
@@ -234,6 +236,15 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
       world.is_ending && !s->has_command && !may_lack_its_log (s, m))
     sim_fail ("lost copy: the mirror is complete, and does not use the log of member %u",
               (unsigned int)(m - world.members));
+}
+
+static bool
+has_requests (void)
+{
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (blocks[b].requests > 0)
+      return true;
+  return false;
 }
 
 static void
@@ -265,8 +276,8 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
   FOR_EACH_MEMBER (m) {
     if (is_whole)
       m->has_lost_cache = m->may_be_rewritten = m->is_meddled = m->is_restored = m->is_moved =
-        m->is_failed_by_user = false;
-    if (is_whole && member_leg (m) != NULL)
+        m->is_failed_by_user = m->has_lapsed = false;
+    if (is_whole && member_leg (m) != NULL && !has_requests ())
       member_leg (m)->was_opaque = false;
     m->was_full &= !is_whole || m->full_until + 10 * SECOND > sim_now;
   }

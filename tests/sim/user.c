@@ -97,6 +97,7 @@ bool
 user_fail (struct server *s, struct member *m)
 {
   m->is_failed_by_user = true;
+  m->may_be_rewritten |= m->troubled_until > sim_now; /* no event tells if its flush fails, too */
   begin_change (m);
   return end_change (s, m, COMMAND (s, volume_leg_fail, .what = number_of (m)));
 }
@@ -323,8 +324,8 @@ new_copy (void)
   return m;
 }
 
-static void
-add_copy (struct server *s)
+void
+user_add_copy (struct server *s)
 {
   struct member *m = new_copy ();
 
@@ -410,10 +411,10 @@ static void
 give_command (struct server *s, void *unused)
 {
   static void (*const commands[]) (struct server *s) = {
-    fail_leg,       fail_leg,   fail_leg,    fail_leg,    add_failed_legs, add_failed_legs,
-    add_leg,        remove_leg, replace_leg, move_leg,    rename_leg,      grow,
-    change_pace,    add_copy,   remove_copy, remove_copy, scrub_some_time, scrub_some_time,
-    turn_checksums, add_spare,  grow,
+    fail_leg,       fail_leg,      fail_leg,    fail_leg,    add_failed_legs, add_failed_legs,
+    add_leg,        remove_leg,    replace_leg, move_leg,    rename_leg,      grow,
+    change_pace,    user_add_copy, remove_copy, remove_copy, scrub_some_time, scrub_some_time,
+    turn_checksums, add_spare,     grow,
   };
 
   PICK_FROM (commands) (s);
@@ -474,6 +475,20 @@ take_legs_back (struct server *s, bool insists)
       add_again (s, m, true, true);
 }
 
+/* Without checksums nothing shows which of two legs is right that were away at the same time. */
+static void
+choose_among_peers (struct server *s)
+{
+  g_autofree char *health = status_describe (s);
+
+  if (!limits_lack_sums ())
+    return;
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->leg_since == 0 &&
+        strstr (health, "away at the same time") != NULL && add_again (s, m, true, false))
+      limit_use (LIMIT_NO_START);
+}
+
 /* Something has happened to a disk under this server, or to its name, and it is not back. */
 static bool
 needs_restart (const struct server *s)
@@ -509,7 +524,7 @@ write_unreadable_blocks (struct server *s, struct damage_list *damage)
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
   for (uint32_t b = 0; b < world.blocks; b++)
     if (blocks[b].is_bad && blocks[b].was_lost &&
-        damage_find (damage, b * BLOCK_SECTORS, BLOCK_SECTORS, 1U << DAMAGE_UNREADABLE, &range))
+        damage_find (damage, b * BLOCK_SECTORS, BLOCK_SECTORS, DAMAGE_FAILS_READS, &range))
       client_write (s, &(struct client_order){ b, 1, .flushes = true });
 }
 
@@ -539,6 +554,8 @@ user_mend (struct server *s, void *is_done)
       sim_fail ("hang: the mirror does not become whole: %s", status_describe (s));
     if (round > 0 || status_has_leg_to_add (s))
       take_legs_back (s, round > 0);
+    if (round > 1)
+      choose_among_peers (s);
     if (round > 0)
       write_unreadable_blocks (s, damage);
   }

@@ -66,7 +66,7 @@ struct member {
 
   /* What has been done to it. */
   bool is_pulled;
-  uint64_t pulled_at, hung_at;
+  uint64_t pulled_at;
   uint64_t fails_until;        /* its requests, or its connections */
   bool is_failed_by_user;      /* since the mirror was last whole */
   struct sim_drive *successor; /* NULL, or another disk that has got its name */
@@ -77,6 +77,7 @@ struct member {
   bool is_meddled;         /* the operator has changed its files */
   bool is_restored;        /* and put back an older log */
   bool has_bad_journal;    /* of the checksums */
+  bool has_lapsed;         /* these have, under a server that was being taken over */
   bool has_had_errors;     /* ever */
   bool may_be_foreign;     /* ever: the mirror may want the user's word for it (L3) */
   uint64_t full_until;
@@ -345,6 +346,7 @@ extern void faults_end (void);
 /* user.c, in a fiber of the server. */
 extern bool user_fail (struct server *s, struct member *m);
 extern bool user_add (struct server *s, struct member *m);
+extern void user_add_copy (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
 
 /* 'dmioctl wait', for at most so many seconds. */
@@ -361,6 +363,7 @@ extern void user_mend (struct server *s, void *is_done);
 extern void operator_reset (void);
 extern void operator_back_up (void);
 extern void operator_restore (struct member *m);
+extern void operator_blank (struct member *m);
 
 /* A clone is never there without its disk, nor at a boot, when it could get its name (limit 15). */
 extern void operator_pull_clone (const struct member *m);

@@ -353,6 +353,7 @@ medium_fail_flush (struct sim_medium *m)
 {
   const bool evicts = chance (30);
 
+  sim_on_failed_flush (m);
   for (struct cached_page **link = &m->dirty; *link != NULL;) {
     (*link)->is_forgotten |= (*link)->is_allocated && chance (50);
     if ((*link)->is_forgotten && evicts)

@@ -87,8 +87,9 @@ extern bool sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t leng
                           const void *data);
 extern void sim_on_read (struct sim_medium *leg, uint64_t offset, uint64_t length, void *data);
 
-/* It is also told when a file gets a name, and may give it a leg. */
+/* It is also told when a file gets a name, and may give it a leg; and of each flush that fails. */
 extern void sim_on_name (struct sim_medium *m);
+extern void sim_on_failed_flush (const struct sim_medium *medium);
 
 extern struct sim_medium *medium_new (struct sim_drive *drive, uint64_t size);
 
