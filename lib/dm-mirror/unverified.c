@@ -109,6 +109,18 @@ unverified_add (struct dm_mirror *m, enum unverified_cause cause, unsigned long 
 }
 
 void
+unverified_forget (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct unverified *u = m->unverified;
+
+  if (LOAD (u->bytes) == 0)
+    return;
+  pthread_mutex_lock (&u->lock);
+  damage_remove (u->seen, sector, count, DAMAGE_ANY);
+  pthread_mutex_unlock (&u->lock);
+}
+
+void
 unverified_tell (struct dm_mirror *m)
 {
   struct unverified *u = m->unverified;

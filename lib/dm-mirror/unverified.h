@@ -25,6 +25,9 @@ enum unverified_cause {
 extern void unverified_add (struct dm_mirror *m, enum unverified_cause cause, unsigned long legs,
                             sector_t sector, sector_t count);
 
+/* They have been written: if they lack their checksums again, that is news. */
+extern void unverified_forget (struct dm_mirror *m, sector_t sector, sector_t count);
+
 /* Every second: tell of the places that were too many for an event each. */
 extern void unverified_tell (struct dm_mirror *m);
 

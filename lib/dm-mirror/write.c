@@ -28,6 +28,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/lapse.h"
 #include "dm-mirror/leg-io.h"
+#include "dm-mirror/unverified.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/pace.h"
 #include "dm-mirror/reconcile.h"
@@ -341,8 +342,10 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
          ok;
   if (w->sums != NULL && w->losses != members_losses (m)) /* it may be in the journal since */
     dm_sum_doubt (m->sums);
-  if (ok && !refused)
+  if (ok && !refused) {
     mirror_damage_remove (m, DAMAGE_ANY, w->sector, w->count);
+    unverified_forget (m, w->sector, w->count);
+  }
   if (m->log != NULL)
     dm_log_end (m->log, w->sector, w->count);
   if (ok && req->op == DM_IO_WRITE_ZEROES && (refused || slow)) {

@@ -367,6 +367,22 @@ failed_partial_write_keeps_the_checksum (void)
   history_finish ();
 }
 
+/* A write that fails puts the block in doubt. */
+static void
+second_damage_is_reported_too (void)
+{
+  begin (SETUP_FILES, 1, 0);
+  for (unsigned int i = 0; i < 2; i++) {
+    write_and_flush (OLD);
+    fail_requests (MEMBER (0), member_leg (MEMBER (0)), SIM_WRITES, 1);
+    order ((struct client_order){ OLD, .count = 1 });
+    rot (MEMBER (0), OLD);
+    sim_sleep (5 * SECOND);
+    read_all ();
+  }
+  history_finish ();
+}
+
 /* The checksums lose their last writes in all copies that are in use. */
 static void
 stale_leg_overrules_none (void)
@@ -805,6 +821,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (rot_after_trim_is_known),
   CASE (rot_on_two_machines_is_known),
   CASE (failed_partial_write_keeps_the_checksum),
+  CASE (second_damage_is_reported_too),
   CASE (stale_leg_overrules_none),
   CASE (takeover_costs_little),
   CASE (takeover_without_checksums_costs_little),

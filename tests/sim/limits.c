@@ -393,7 +393,8 @@ renew (uint32_t b)
   }
   block->excuse = LIMIT_NONE;
   block->last_lost = block->was_lost ? tick () : block->last_lost;
-  block->is_reported = block->was_lost = block->was_misread = block->was_outvoted = false;
+  block->reported = block->reported > block->rewritten ? block->reported : 0;
+  block->was_lost = block->was_misread = block->was_outvoted = false;
   block->is_undecided = block->has_old_sum = block->has_wrong_rest = false;
   block->rewritten = block->set_back = 0;
   block->is_bare &= limits.sums_since == 0 || block->garbled != 0;

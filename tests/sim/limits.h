@@ -62,7 +62,7 @@ struct block {
   enum limit excuse;     /* by which it may hold anything, until it is written */
   enum limit last;       /* the one that has ended last, */
   uint32_t last_ended;   /* at this tick */
-  bool is_reported;      /* since it was written */
+  uint32_t reported;     /* tick of the last report since it was written, or 0 */
   uint64_t owed_since;   /* sim_now when it was served or copied wrong without that; or 0 */
   uint64_t written_at;   /* sim_now: by a client, or to a leg */
   uint32_t written;      /* tick of the same */

@@ -70,7 +70,8 @@ is_suspect (uint32_t b)
 static bool
 may_differ (uint32_t b, uint32_t begun)
 {
-  return is_suspect (b) || blocks[b].is_undecided || limits_excuse (b, begun) != LIMIT_NONE;
+  return is_suspect (b) || blocks[b].is_undecided || blocks[b].has_old_sum ||
+         limits_excuse (b, begun) != LIMIT_NONE;
 }
 
 /*----------------------------------------------------------------------
@@ -86,7 +87,7 @@ let_pass (uint32_t b, uint32_t begun)
   if (limit == LIMIT_NONE)
     return false;
   limit_use (limit);
-  if (limit_is_reported (limit) && limit == blocks[b].excuse && !blocks[b].is_reported &&
+  if (limit_is_reported (limit) && limit == blocks[b].excuse && blocks[b].reported == 0 &&
       blocks[b].owed_since == 0)
     blocks[b].owed_since = sim_now;
   return true;
@@ -96,7 +97,7 @@ static void
 note_report (uint64_t offset, uint64_t end)
 {
   for (uint64_t b = offset / BLOCK; b * BLOCK < end && b < world.blocks; b++) {
-    blocks[b].is_reported = true;
+    blocks[b].reported = tick ();
     blocks[b].owed_since = 0;
     limits_note_report (b);
   }
@@ -846,11 +847,14 @@ oracle_end (const struct server *s, bool in_order)
   }
   if (in_order)
     demand_reports (sim_now);
-  for (uint32_t b = 0; b < world.blocks; b++)
+  for (uint32_t b = 0; b < world.blocks; b++) {
     if (blocks[b].owed_since != 0) {
       blocks[b].owed_since = 0;
-      blocks[b].is_reported = true;
+      blocks[b].reported = tick ();
     }
+    if (!in_order && blocks[b].was_misread && count_right (b, NULL) == 0)
+      versions_lose (b); /* all legs have lost the write, as if with their caches */
+  }
   if (in_order && s->serving != 0 && !s->is_contested && status_suffices (s, s->stopped) &&
       (s->losses == 0 || s->has_told)) {
     versions_flushed (s->stopped);
