@@ -32,7 +32,7 @@
 /* The journal keeps so many for the next start. */
 #define KEPT_PAGES 4
 
-/* As for the data: the full copies fail only if enough others have room. */
+/* As for the data: the full copies do not count if enough others have room. */
 static bool
 are_enough (struct dm_sum *s, unsigned long copies)
 {
@@ -253,13 +253,15 @@ set_unstored (struct dm_sum *s, struct sum_page *page, bool unstored)
   page->unstored = unstored;
 }
 
-/* The page may be of a write that is refused, and then is not needed.  So it is tried twice. */
+/* The page may be of a write that is refused, and then is not needed.  So it is tried twice.  Then
+ * one copy with room is better than none, and the full ones fail.
+ */
 void
 sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full)
 {
   const bool is_needed = page->unstored && listing_without (page) == SUM_PAGE_UNKNOWN;
   const bool unstored =
-    page->is_new && full & sum_usable (s) && !(is_needed && are_enough (s, ~full));
+    page->is_new && full & sum_usable (s) && !(is_needed && sum_usable (s) & ~full);
 
   set_unstored (s, page, unstored);
   s->lacks_room = s->lacks_room || (unstored && is_needed);

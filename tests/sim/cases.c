@@ -561,6 +561,24 @@ full_machines_keep_their_data (void)
   run_out_of_room (SETUP_MACHINES, 3);
 }
 
+/* The first write needs a page of the table.  One machine is full, and another's copy fails. */
+static void
+one_copy_with_room_keeps_checksums (void)
+{
+  world_create (&(struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 32, .chunk_blocks = 16 });
+  start ();
+  fault_fill (MEMBER (2), sim_now + 5 * SECOND);
+  MEMBER (2)->drive->free = 0;
+  fail_requests (MEMBER (0), member_log (MEMBER (0), &(uint64_t){ 0 }), SIM_WRITES, 5);
+  write_and_flush (OLD);
+  stop ();
+  sim_sleep (10 * SECOND);
+  FOR_EACH_MEMBER (m)
+    rot (m, OLD);
+  start ();
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * Members that return
  */
@@ -831,6 +849,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (kill_costs_no_marks),
   CASE (full_files_keep_their_data),
   CASE (full_machines_keep_their_data),
+  CASE (one_copy_with_room_keeps_checksums),
   CASE (machine_returns_after_failed_flush),
   CASE (failed_flush_counts_for_all_of_a_disk),
   CASE (disk_returns_under_its_link),
