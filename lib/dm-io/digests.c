@@ -18,11 +18,12 @@ digests_fetch (struct block_device *bdev, bool of_medium, uint64_t first, uint64
   const sector_t from = first / REPLICA_DIGEST_UNIT;
   const sector_t end = (first + n + REPLICA_DIGEST_UNIT - 1) / REPLICA_DIGEST_UNIT;
   struct io_region where = { bdev, (of_medium ? half : 0) + from, end - from };
-  g_autofree uint64_t *read = g_new (uint64_t, where.count *REPLICA_DIGEST_UNIT);
+  const size_t count = where.count * REPLICA_DIGEST_UNIT;
+  uint64_t *read = g_new (uint64_t, count);
+  const bool ok = end <= half && dm_io_sync_vm (1, &where, READ, read, NULL) == 0;
 
-  if (end > half || dm_io_sync_vm (1, &where, READ, read, NULL) != 0)
-    return false;
-  for (uint64_t i = 0; i < n; i++)
+  for (uint64_t i = 0; ok && i < n; i++)
     digests[i] = GUINT64_FROM_LE (read[first % REPLICA_DIGEST_UNIT + i]);
-  return true;
+  g_free (read);
+  return ok;
 }

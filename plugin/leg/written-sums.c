@@ -111,7 +111,7 @@ search (const GArray *list, uint64_t first, uint64_t n, uint64_t *sums, bool *is
 void
 written_sums_get (struct written_sums *w, uint64_t first, uint64_t n, uint64_t *sums)
 {
-  g_autofree bool *is_found = g_new0 (bool, n);
+  bool *is_found = g_new0 (bool, n);
 
   for (uint64_t i = 0; i < n; i++)
     sums[i] = 0;
@@ -119,6 +119,7 @@ written_sums_get (struct written_sums *w, uint64_t first, uint64_t n, uint64_t *
   search (w->newer, first, n, sums, is_found);
   search (w->older, first, n, sums, is_found);
   pthread_mutex_unlock (&w->lock);
+  g_free (is_found);
 }
 
 void

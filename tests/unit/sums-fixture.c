@@ -148,7 +148,7 @@ sums_erase (struct sums *f, unsigned int copy, uint64_t offset, size_t length)
 bool
 sums_try_start (struct sums *f, enum dm_sum_trust limit)
 {
-  const struct dm_sum_store store = { open_copy, close_copy, f };
+  const struct dm_sum_store store = { open_copy, close_copy, .context = f };
   g_autofree char *error = NULL;
 
   if (f->log == NULL)
