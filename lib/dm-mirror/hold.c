@@ -76,7 +76,8 @@ has_failed_for_good (struct hold *h)
     return true;
   return h->tries > 1 && hold_is_ready (h) && !h->is_excused && !has_result (h, ENOTCONN) &&
          !has_result (h, ETIMEDOUT) && members_changed_since (m, h->version) == 0 &&
-         dm_log_progress (m->log).generation == h->generation && !lacks_checksums (h);
+         dm_log_progress (m->log).generation == h->generation &&
+         dm_sum_version (m->sums) == h->sums_version && !lacks_checksums (h);
 }
 
 static bool
@@ -116,6 +117,7 @@ hold_next_try (struct hold *h)
   if (h->tries++ > 0) {
     h->version = members_snapshot (m).version;
     h->generation = dm_log_progress (m->log).generation;
+    h->sums_version = dm_sum_version (m->sums);
   }
   h->is_excused = h->tries > 1 && lacks_checksums (h);
   return true;

@@ -25,6 +25,7 @@ struct hold {
   unsigned int tries;
   bool is_excused;              /* the last try has failed for a reason that passes */
   uint64_t version, generation; /* of the legs and the log before it */
+  uint64_t sums_version;
 };
 
 /* Call this before the first try, and after each that has failed.  False: the request has failed.

@@ -180,6 +180,8 @@ extern void dm_sum_distrust (struct dm_sum *sums, uint64_t first, uint64_t n,
 extern void dm_sum_doubt (struct dm_sum *sums);
 /* True if that has concerned this block, which is in a dirty chunk.  Does not wait. */
 extern bool dm_sum_was_doubted (struct dm_sum *sums, uint64_t block);
+/* Grows whenever a copy fails, or the others have got over that.  SUMS may be NULL. */
+extern uint64_t dm_sum_version (struct dm_sum *sums);
 /* True if the start has found a journal with every write of the last server.  SUMS may be NULL. */
 extern bool dm_sum_was_kept (const struct dm_sum *sums);
 /* True if no checksum has had to be doubted since the last server began to write. */

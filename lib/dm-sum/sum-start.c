@@ -119,6 +119,17 @@ dm_sum_is_on (const struct dm_sum *s)
   return s != NULL && __atomic_load_n (&s->on, __ATOMIC_ACQUIRE);
 }
 
+uint64_t
+dm_sum_version (struct dm_sum *s)
+{
+  if (s == NULL)
+    return 0;
+  pthread_mutex_lock (&s->lock);
+  const uint64_t version = s->lapses + s->lapses_mended;
+  pthread_mutex_unlock (&s->lock);
+  return version;
+}
+
 bool
 dm_sum_was_kept (const struct dm_sum *s)
 {

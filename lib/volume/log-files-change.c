@@ -232,6 +232,27 @@ detach (void *arg)
   return r->copy->leg == NULL || r->leg_goes || make_link (r, path);
 }
 
+/* Is what is at its place now a copy of another log, or another copy of this one?  The latter is so
+ * when a disk is added under a second name.  A sidecar that is a link only leads to another.
+ */
+static bool
+is_of_another (const struct log_files *f, const struct copy *c)
+{
+  struct log_description d;
+
+  if (!label_read (c->dev.spec, &d))
+    return false;
+  const bool is_link =
+    is_whole_file (c->dev.spec) && g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
+  bool is_other = strcmp (d.uuid, dm_log_uuid (f->log)) != 0;
+  struct dm_log_copy_status other;
+
+  for (unsigned int i = 0; !is_link && dm_log_get_copy (f->log, i, &other); i++)
+    is_other |= (int)other.number == d.copy && g_strcmp0 (other.place, c->place) != 0;
+  log_description_clear (&d);
+  return is_other;
+}
+
 /* The sidecar of a leg that has failed is closed: it is opened, if it is there, to be erased. */
 static bool
 remove_from_log (struct removal *r)
@@ -242,7 +263,8 @@ remove_from_log (struct removal *r)
   int err;
 
   if (bdev_is_released (bdev) &&
-      (spec->is_uri || sidecar_hangs (r->copy->place) || access (spec->absolute, F_OK) == 0) &&
+      (spec->is_uri || sidecar_hangs (r->copy->place) ||
+       (access (spec->absolute, F_OK) == 0 && !is_of_another (r->files, r->copy))) &&
       bdev_reopen (bdev, &why) < 0)
     shortfall (r->files,
                "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "
@@ -270,24 +292,6 @@ remove_path (struct log_files *f, const char *path)
   else if (err != 0 && err != ENOENT)
     shortfall (f, "%s is not used any more, but the server cannot remove it: %s", path,
                g_strerror (err));
-}
-
-/* Is what is at its place now a copy of another log, or another copy of this one? */
-static bool
-is_of_another (const struct log_files *f, const struct copy *c)
-{
-  struct log_description d;
-
-  if (!label_read (c->dev.spec, &d))
-    return false;
-  bool is_other = strcmp (d.uuid, dm_log_uuid (f->log)) != 0;
-  struct dm_log_copy_status other;
-
-  for (unsigned int i = 0; dm_log_get_copy (f->log, i, &other); i++)
-    is_other |=
-      (int)other.number == d.copy && !g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
-  log_description_clear (&d);
-  return is_other;
 }
 
 /* The checksums can be removed only when the requests to them have ended; a file that hangs is

@@ -621,6 +621,19 @@ disk_returns_under_its_link (void)
   history_finish ();
 }
 
+/* The link that it was known by still leads to it. */
+static void
+disk_is_added_under_a_second_name (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_aliases = true, .is_unnamed = true });
+  fail_leg (MEMBER (1));
+  server_call (server, user_add_by_path, MEMBER (1));
+  wait_until_whole ();
+  stop ();
+  start ();
+  history_finish ();
+}
+
 static void
 disk_returns_under_a_new_name (void)
 {
@@ -707,6 +720,24 @@ torn_label_refuses_no_start (void)
 }
 
 /* It is found under the kernel's name while the request that hangs keeps its link in use. */
+/* The mirror may find it under its other name, while the link still leads to it. */
+static void
+hung_disk_keeps_its_log (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .faults = FAULTS_HANGS, .legs = 2, .has_aliases = true,
+                             .is_unnamed = true });
+  sim_sleep (pick (0, 3000) * MSEC);
+  MEMBER (1)->drive->fault.hangs_once = true;
+  MEMBER (1)->drive->fault.hangs_until = sim_now + pick (2000, 6000) * MSEC;
+  MEMBER (1)->may_be_rewritten = true;
+  status_doubt (MEMBER (1), sim_now + 9 * SECOND);
+  write_and_flush (FAR);
+  wait_until_whole ();
+  stop ();
+  start ();
+  history_finish ();
+}
+
 static void
 hung_disk_gets_its_log (void)
 {
@@ -853,12 +884,14 @@ const struct scripted_case scripted_cases[] = {
   CASE (machine_returns_after_failed_flush),
   CASE (failed_flush_counts_for_all_of_a_disk),
   CASE (disk_returns_under_its_link),
+  CASE (disk_is_added_under_a_second_name),
   CASE (disk_returns_under_a_new_name),
   CASE (degraded_start_leaves_newer_leg_alone),
   CASE (bad_sample_refuses_no_start),
   CASE (checksums_decide_after_an_outage),
   CASE (blank_witness_of_idle_mirror_is_renewed),
   CASE (torn_label_refuses_no_start),
+  CASE (hung_disk_keeps_its_log),
   CASE (hung_disk_gets_its_log),
   CASE (log_without_a_leg_is_found),
   CASE (cancelled_replace_leaves_the_log),

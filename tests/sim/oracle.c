@@ -700,7 +700,7 @@ static void
 judge_refusal (const struct server *s, const char *error)
 {
   bool is_alone = true, is_missing = false, has_errors = false;
-  bool is_misnamed = false; /* a path that has never been a leg, and has none (M2) */
+  bool is_misnamed = false; /* a path that is not of the mirror, and has nothing (M2) */
 
   sim_count ("a start is refused");
   FOR_EACH_SERVER (other)
@@ -709,7 +709,8 @@ judge_refusal (const struct server *s, const char *error)
     is_missing |=
       m->belongs && (m->troubled_until > s->begun_at || !member_is_present (m) || m->is_meddled);
     has_errors |= m->belongs && m->troubled_until > s->begun_at;
-    is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled));
+    is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled)) ||
+                   (m->kind == MEMBER_LOG && m->is_on_line && !m->belongs && m->is_pulled);
   }
   if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
     sim_fail ("a start writes a leg, and is refused: %s", error);
@@ -916,10 +917,10 @@ oracle_rested (void)
 }
 
 void
-oracle_scrubbed (const struct damage_list *damage)
+oracle_scrubbed (const struct damage_list *damage, uint32_t size)
 {
   demand_reports (sim_now - REPORT_DELAY);
-  for (uint32_t b = 0; b < world.blocks; b++) {
+  for (uint32_t b = 0; b < size; b++) {
     struct damage_range range;
     const bool is_listed =
       damage_find (damage, b * BLOCK_SECTORS, BLOCK_SECTORS, DAMAGE_ANY, &range);

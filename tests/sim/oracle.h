@@ -60,7 +60,7 @@ extern void oracle_status (struct server *s, const struct dm_mirror_status *stat
 extern void oracle_rested (void);
 
 /* It is whole, and a scrub has repaired what it can and listed the rest. */
-extern void oracle_scrubbed (const struct damage_list *damage);
+extern void oracle_scrubbed (const struct damage_list *damage, uint32_t size); /* blocks */
 
 /*----------------------------------------------------------------------
  * Faults: limits.c

@@ -123,6 +123,16 @@ user_add (struct server *s, struct member *m)
   return add_again (s, m, false, false);
 }
 
+void
+user_add_by_path (struct server *s, void *member)
+{
+  struct member *m = member;
+
+  begin_change (m);
+  if (!end_change (s, m, COMMAND (s, volume_leg_add, .what = g_strdup (m->drive->path))))
+    sim_fail ("a disk cannot be added as %s", m->drive->path);
+}
+
 static void
 fail_leg (struct server *s)
 {
@@ -197,6 +207,8 @@ retire (struct member *m)
   if (!m->belongs && !member_is_remote (m) && member_leg (m) != NULL &&
       m->troubled_until < sim_now && m->kind != MEMBER_DISK)
     member_leg (m)->off_limits = "it is no leg any more (M2)";
+  if (!m->belongs && world.has_twins)
+    server_update_line (); /* limit 15 */
 }
 
 static void
@@ -565,7 +577,7 @@ user_mend (struct server *s, void *is_done)
   if (!user_wait (s, PATIENCE))
     sim_fail ("hang: the mirror is not whole after a scrub: %s", status_describe (s));
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
-  oracle_scrubbed (damage);
+  oracle_scrubbed (damage, dm_log_volume (volume_log (s->volume)) / BLOCK_SECTORS);
   oracle_sums_mended ();
   status_look (s);
 }

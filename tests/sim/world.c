@@ -395,6 +395,7 @@ static void
 make_twins (void)
 {
   sim_count ("legs are twins");
+  world.has_twins = true;
   FOR_EACH_MEMBER (m)
     if (m->kind == MEMBER_FILE) {
       m->drive->uuid = world.members->drive->uuid;

@@ -137,6 +137,7 @@ struct world {
   unsigned int timeout; /* seconds */
   bool is_named;        /* as by 'dmioctl create': with state= and degraded=auto */
   bool has_labels;      /* no log= */
+  bool has_twins;       /* the file systems of the first legs are clones */
   bool has_aliases;     /* disks are named by links; else their names change */
   bool is_wide;         /* a few commits are enough for wide marks */
   uint32_t file_offset; /* bytes in a file before its leg */
@@ -346,6 +347,7 @@ extern void faults_end (void);
 /* user.c, in a fiber of the server. */
 extern bool user_fail (struct server *s, struct member *m);
 extern bool user_add (struct server *s, struct member *m);
+extern void user_add_by_path (struct server *s, void *member); /* a disk, and not by its link */
 extern void user_add_copy (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
 
