@@ -390,11 +390,21 @@ is_out_of_room (const struct request *write)
          (write->meets_hole || needs_room (write));
 }
 
+static bool
+has_any_had_errors (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->has_had_errors)
+      return true;
+  return false;
+}
+
 /* On machines, only errors of disks can end a request that does not succeed. */
 static void
 judge_failure (const struct request *r, struct answer answer, const char *what)
 {
-  bool has_errors = world.setup != SETUP_MACHINES || r->server->is_stopping || oracle_has_lies ();
+  const bool may_fail =
+    world.setup != SETUP_MACHINES || r->server->is_stopping || oracle_has_lies ();
 
   if (limits_rollback () != LIMIT_NONE)
     return;
@@ -403,9 +413,7 @@ judge_failure (const struct request *r, struct answer answer, const char *what)
   if (status_suffices (r->server, r->begun))
     sim_fail ("a %s of %u+%u %s, although enough members work", what, r->sector, r->count,
               answer.is_given_up ? "waits for ever" : "fails");
-  FOR_EACH_MEMBER (m)
-    has_errors |= m->has_had_errors;
-  if (!has_errors && !answer.is_given_up && !r->server->is_contested)
+  if (!may_fail && !has_any_had_errors () && !answer.is_given_up && !r->server->is_contested)
     sim_fail ("Q2: a %s of %u+%u fails instead of waiting", what, r->sector, r->count);
   limit_use (LIMIT_TOO_FEW);
 }
@@ -537,6 +545,8 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
           blocks[b].requests == 0)
         check_equal (b, false, "after ENOSPC (E10)");
   }
+  else if (is_out_of_room (write) && has_any_had_errors ()) /* then either is the answer (W4) */
+    limit_use (LIMIT_TOO_FEW);
   else if (write->losses == write->server->losses)
     judge_failure (write, answer, "write");
 }
@@ -637,7 +647,7 @@ oracle_flush_end (const struct request *flush, struct answer answer, bool is_unt
   for (uint32_t b = 0; b < world.blocks; b++)
     FOR_EACH_MEMBER (m) {
       const struct sim_medium *leg =
-        m->leg_since != 0 && blocks[b].written != 0 ? member_leg (m) : NULL;
+        m->leg_since != 0 && !may_have_left (m) && blocks[b].written != 0 ? member_leg (m) : NULL;
 
       if (leg != NULL && m->leg_since < flush->begun && !m->was_full && !blocks[b].was_dirty &&
           !may_differ (b, flush->begun) &&
@@ -887,10 +897,9 @@ oracle_power_cut (const struct sim_machine *machine)
 void
 oracle_status (struct server *s, const struct dm_mirror_status *status, bool is_whole)
 {
-  bool has_errors = false; /* the next flush of a leg may be the first to tell of a loss */
+  /* The next flush of a leg may be the first to tell of a loss. */
+  const bool has_errors = has_any_had_errors ();
 
-  FOR_EACH_MEMBER (m)
-    has_errors |= m->has_had_errors;
   limits_status (status, is_whole);
   if (!status->reconciling)
     demand_reports (sim_now - REPORT_DELAY);
