@@ -312,7 +312,7 @@ run_start (void *server)
   if (!volume_start_jobs (volume, &error))
     sim_fail ("its jobs do not start: %s", error);
   s->volume = volume;
-  s->inherited = s->losses;
+  s->inherited = world.setup == SETUP_MACHINES ? s->losses : 0;
   inside_tune (volume, world.is_wide);
   inside_watch (volume);
   s->users++;
