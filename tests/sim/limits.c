@@ -395,7 +395,8 @@ renew (uint32_t b)
   block->last_lost = block->was_lost ? tick () : block->last_lost;
   block->reported = block->reported > block->rewritten ? block->reported : 0;
   block->was_lost = block->was_misread = block->was_outvoted = false;
-  block->is_undecided = block->has_old_sum = block->has_wrong_rest = false;
+  block->is_undecided = block->has_old_sum = block->has_wrong_rest = block->was_lost_at_crash =
+    false;
   block->rewritten = block->set_back = 0;
   block->is_bare &= limits.sums_since == 0 || block->garbled != 0;
   block->is_destroyed &= block->is_bare;
@@ -639,6 +640,7 @@ limits_end (const struct server *s, bool in_order)
   for (uint32_t b = 0; b < world.blocks; b++) {
     blocks[b].requests = blocks[b].zeroing = 0;
     blocks[b].rewritten = 0;
+    blocks[b].was_lost_at_crash |= blocks[b].was_lost && !in_order && is_recent (&blocks[b]);
     blocks[b].is_lied |= blocks[b].is_edited && limits.has_fresh_edit && !in_order; /* unnoticed */
   }
   limits.has_fresh_edit = false;

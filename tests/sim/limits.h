@@ -42,36 +42,37 @@ extern void limit_use (enum limit limit);
 extern bool limit_is_reported (enum limit limit);
 
 struct block {
-  bool is_lied;          /* a leg has changed it silently, or lost a write to it */
-  bool is_edited;        /* the operator has changed it on a leg, in a way that shows */
-  bool is_bad;           /* a leg cannot read it */
-  bool is_bare;          /* it need not have a checksum */
-  bool is_destroyed;     /* as that was destroyed */
-  bool is_doubted;       /* a crash or loss may have left its checksum behind (E7) */
-  bool was_dirty;        /* its chunk, at a crash that is not dealt with yet */
-  bool was_lost;         /* no leg in sync had it, at some time since it was written */
-  bool was_misread;      /* or a write to it was lost, since then */
-  bool is_undecided;     /* a stale leg may keep its version, which has an outdated checksum */
-  bool has_old_sum;      /* a start may have found only an older checksum of it, since then */
-  bool has_wrong_rest;   /* a write to a part of it has met damage, since then */
-  bool was_outvoted;     /* on a leg that had it right, since then */
-  uint32_t last_lost;    /* tick at which was_lost has ended */
-  uint32_t compared;     /* tick at which the legs were last found equal */
-  uint16_t garbled;      /* members whose checksum of it is damaged */
-  uint16_t set_back;     /* and those that may have an older one */
-  enum limit excuse;     /* by which it may hold anything, until it is written */
-  enum limit last;       /* the one that has ended last, */
-  uint32_t last_ended;   /* at this tick */
-  uint32_t reported;     /* tick of the last report since it was written, or 0 */
-  uint64_t owed_since;   /* sim_now when it was served or copied wrong without that; or 0 */
-  uint64_t written_at;   /* sim_now: by a client, or to a leg */
-  uint32_t written;      /* tick of the same */
-  uint32_t asked;        /* tick at which a client last began to write it */
-  uint32_t leg_changed;  /* tick at which a leg last lied about it */
-  uint32_t rewritten;    /* tick of a write of all of it, which a flush has yet to follow */
-  unsigned int requests; /* under way */
-  unsigned int zeroing;  /* those of them that may make a hole */
-  uint32_t zeroed;       /* tick at which the last of these has ended */
+  bool is_lied;           /* a leg has changed it silently, or lost a write to it */
+  bool is_edited;         /* the operator has changed it on a leg, in a way that shows */
+  bool is_bad;            /* a leg cannot read it */
+  bool is_bare;           /* it need not have a checksum */
+  bool is_destroyed;      /* as that was destroyed */
+  bool is_doubted;        /* a crash or loss may have left its checksum behind (E7) */
+  bool was_dirty;         /* its chunk, at a crash that is not dealt with yet */
+  bool was_lost;          /* no leg in sync had it, at some time since it was written */
+  bool was_misread;       /* or a write to it was lost, since then */
+  bool is_undecided;      /* a stale leg may keep its version, which has an outdated checksum */
+  bool has_old_sum;       /* a start may have found only an older checksum of it, since then */
+  bool has_wrong_rest;    /* a write to a part of it has met damage, since then */
+  bool was_outvoted;      /* on a leg that had it right, since then */
+  uint32_t last_lost;     /* tick at which was_lost has ended */
+  uint32_t compared;      /* tick at which the legs were last found equal */
+  uint16_t garbled;       /* members whose checksum of it is damaged */
+  uint16_t set_back;      /* and those that may have an older one */
+  enum limit excuse;      /* by which it may hold anything, until it is written */
+  enum limit last;        /* the one that has ended last, */
+  uint32_t last_ended;    /* at this tick */
+  bool was_lost_at_crash; /* and lately written: no leg is then proved right (limit 9) */
+  uint32_t reported;      /* tick of the last report since it was written, or 0 */
+  uint64_t owed_since;    /* sim_now when it was served or copied wrong without that; or 0 */
+  uint64_t written_at;    /* sim_now: by a client, or to a leg */
+  uint32_t written;       /* tick of the same */
+  uint32_t asked;         /* tick at which a client last began to write it */
+  uint32_t leg_changed;   /* tick at which a leg last lied about it */
+  uint32_t rewritten;     /* tick of a write of all of it, which a flush has yet to follow */
+  unsigned int requests;  /* under way */
+  unsigned int zeroing;   /* those of them that may make a hole */
+  uint32_t zeroed;        /* tick at which the last of these has ended */
 };
 
 extern struct block blocks[MAX_BLOCKS];

@@ -490,6 +490,10 @@ operator_reuse_name (struct member *m)
 
   if (!can_have_drives (1) || m->machine->is_off || !sim_is_device_name_free (m->drive->path))
     return;
+  if (m->is_changing && m->is_failed_by_user) { /* it would be taken for the leg from then on */
+    limit_use (LIMIT_NAME_REUSED);
+    return;
+  }
 
   struct sim_drive *other = drive_new_disk (m->machine, m->drive->disk->size);
 

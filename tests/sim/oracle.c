@@ -949,7 +949,7 @@ oracle_scrubbed (const struct damage_list *damage, uint32_t size)
 
     if (limits_excuse (b, tick ()) != LIMIT_NONE || !versions_is_certain (b, tick ()) ||
         (is_listed && (blocks[b].is_undecided || blocks[b].has_old_sum ||
-                       (blocks[b].is_bad && blocks[b].was_lost))))
+                       blocks[b].was_lost_at_crash || (blocks[b].is_bad && blocks[b].was_lost))))
       continue;
     if (right < legs && (right > 0 || !is_listed))
       sim_fail ("wrong data: after a scrub %u of %u legs have block %u right", right, legs, b);
