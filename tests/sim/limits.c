@@ -602,9 +602,24 @@ limits_start (const struct server *s)
   oracle_review ();
 }
 
+/* Outdated checksums say nothing of a page of the table that has never been stored. */
+static void
+note_unwritten_blocks (void)
+{
+  static const unsigned char zeroes[BLOCK];
+
+  for (uint32_t b = 0; b < world.blocks; b++)
+    if (versions_is_flushed (b) && !versions_match (b, zeroes))
+      return;
+  for (uint32_t b = 0; b < world.blocks; b++)
+    blocks[b].is_bare |= blocks[b].asked == 0;
+}
+
 void
 limits_started (const struct server *s, bool ok)
 {
+  if (ok && (usable_sums () == 0 || limits.may_be_weak))
+    note_unwritten_blocks ();
   if (ok && limits.rollback == LIMIT_NONE && !s->start.readonly)
     limits.rollback = limits.may_roll_back;
   if (!ok || !s->start.readonly)
