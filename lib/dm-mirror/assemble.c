@@ -198,7 +198,7 @@ has_own_sums (struct dm_mirror *m, const struct findings *f, unsigned int leg)
 
 /* The user has agreed to a start without some copy of the log, which may have recorded later
  * writes. That only chooses the source.  All other legs are distrusted, since they may have been
- * written without the source, unless their stamps show that nobody has written them.
+ * written without the source, unless their own copies or their stamps show that they were not.
  */
 static void
 trust_one (struct dm_mirror *m, struct findings *f)
@@ -206,6 +206,9 @@ trust_one (struct dm_mirror *m, struct findings *f)
   const unsigned long source = 1UL << members_given_first (m, f->in_sync);
 
   f->distrusted = members_all (m) & ~source;
+  FOR_EACH_LEG (i, has_own_sums (m, f, FIRST (source)) ? f->in_sync : 0)
+    if (has_own_sums (m, f, i))
+      f->distrusted &= ~(1UL << i);
   f->sums_lapsed = !(f->unchanged & source) && !has_own_sums (m, f, FIRST (source));
   if (f->stamped & source)
     f->distrusted &= ~f->unchanged;

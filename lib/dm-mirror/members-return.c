@@ -225,7 +225,8 @@ members_end_reconcile (struct dm_mirror *m)
   if (dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) == mirror_chunks (m)) {
     STORE (ms->may_differ, false);
     FOR_EACH_LEG (i, lost)
-      dm_log_set_cache (m->log, i, caches[i]);
+      if (!bdev_is_away (members_bdev (m, i))) /* it may have lost that one, too */
+        dm_log_set_cache (m->log, i, caches[i]);
     STORE (ms->lost_cache, 0);
     STORE (ms->kept_cache, ms->in_sync == ms->all ? 0 : ms->kept_cache);
   }

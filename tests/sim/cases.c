@@ -611,6 +611,19 @@ failed_flush_counts_for_all_of_a_disk (void)
 }
 
 static void
+two_of_three_disks_stay_in_sync (void)
+{
+  begin (SETUP_DISKS, 3, 0);
+  write_and_flush (OLD);
+  stop ();
+  member_pull (MEMBER (2));
+  start ();
+  if (MEMBER (0)->leg_since == 0 || MEMBER (1)->leg_since == 0)
+    sim_fail ("lost copy: a disk is out of sync because another is missing");
+  history_finish ();
+}
+
+static void
 disk_returns_under_its_link (void)
 {
   begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_aliases = true });
@@ -883,6 +896,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (one_copy_with_room_keeps_checksums),
   CASE (machine_returns_after_failed_flush),
   CASE (failed_flush_counts_for_all_of_a_disk),
+  CASE (two_of_three_disks_stay_in_sync),
   CASE (disk_returns_under_its_link),
   CASE (disk_is_added_under_a_second_name),
   CASE (disk_returns_under_a_new_name),

@@ -195,7 +195,7 @@ is_doubted_after_crash (uint32_t b)
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_log && (m->has_bad_journal || m->copies_since == 0))
       return true;
-  return !limits.has_journal || !versions_is_flushed (b);
+  return !limits.has_journal || !versions_is_flushed (b) || block->asked > limits.flushed;
 }
 
 void

@@ -408,6 +408,8 @@ replace_drive (struct member *m, const struct sim_drive *image)
 void
 operator_restore (struct member *m)
 {
+  FOR_EACH_MEMBER (other)
+    operator_pull_clone (other); /* limit 15 */
   replace_drive (m, done.images[m - world.members]);
 }
 
