@@ -372,12 +372,24 @@ covers (const struct request *r, uint32_t b)
   return r->sector <= b * BLOCK_SECTORS && (b + 1) * BLOCK_SECTORS <= r->sector + r->count;
 }
 
+/* A write to a part of it then leaves it without a checksum (I5). */
+static bool
+may_be_unreadable_everywhere (uint32_t b)
+{
+  bool has_errors = blocks[b].is_bad;
+
+  FOR_EACH_MEMBER (m)
+    has_errors |= m->has_had_errors && m->leg_since == 0;
+  return has_errors && count_right (b, NULL) == 0;
+}
+
 void
 limits_write_begin (const struct request *write)
 {
   FOR_EACH_BLOCK (b, write) {
     blocks[b].written = blocks[b].asked = write->begun;
     blocks[b].written_at = sim_now;
+    blocks[b].is_bare |= !covers (write, b) && may_be_unreadable_everywhere (b);
   }
 }
 
@@ -403,17 +415,6 @@ renew (uint32_t b)
   if (is_right_everywhere (b))
     block->is_lied = block->is_bad = block->is_edited = false;
   limits_review_block (b, NULL);
-}
-
-/* A write to a part of it then leaves it without a checksum (I5). */
-static bool
-may_be_unreadable_everywhere (uint32_t b)
-{
-  bool has_errors = blocks[b].is_bad;
-
-  FOR_EACH_MEMBER (m)
-    has_errors |= m->has_had_errors && m->leg_since == 0;
-  return has_errors && count_right (b, NULL) == 0;
 }
 
 void

@@ -233,6 +233,8 @@ do_two_agree_wrongly (uint32_t b)
 static bool
 is_kept_by_majority (const struct member *m, uint32_t b)
 {
+  if (world.grown_from != 0 && b >= world.grown_from && blocks[b].asked == 0)
+    return false; /* growth copies the new part from one leg */
   return m->leg_since != 0 && count_right (b, NULL) >= 2 && !blocks[b].was_misread &&
          !blocks[b].was_lost && !blocks[b].was_outvoted && !blocks[b].is_destroyed &&
          !do_two_agree_wrongly (b) && versions_is_flushed (b) && limits_rollback () == LIMIT_NONE;

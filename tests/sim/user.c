@@ -313,7 +313,8 @@ change_pace (struct server *s)
   g_autofree char *error = NULL;
 
   sim_trace ("$ pause or resume, and rate");
-  if (!volume_resync_pause (s->volume, chance (50), &error) ||
+  world.is_paused = chance (50);
+  if (!volume_resync_pause (s->volume, world.is_paused, &error) ||
       !volume_resync_rate (s->volume, chance (50) ? 0 : world.blocks * BLOCK / pick (1, 20),
                            &error))
     sim_fail ("the pace of the resync cannot be changed: %s", error);

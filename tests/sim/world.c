@@ -68,6 +68,8 @@ world_enlarge_legs (void)
       member_leg (m)->size += (uint64_t)more * BLOCK;
       medium_touch (member_leg (m));
     }
+  if (more > 0)
+    world.grown_from = world.blocks;
   world.blocks = world.most_blocks;
   return true;
 }

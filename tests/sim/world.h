@@ -137,6 +137,8 @@ struct world {
   unsigned int timeout; /* seconds */
   bool is_named;        /* as by 'dmioctl create': with state= and degraded=auto */
   bool has_labels;      /* no log= */
+  bool is_paused;       /* the user has last asked for that */
+  uint32_t grown_from;  /* blocks before the legs were enlarged, or 0 */
   bool has_twins;       /* the file systems of the first legs are clones */
   bool has_aliases;     /* disks are named by links; else their names change */
   bool is_wide;         /* a few commits are enough for wide marks */
