@@ -497,6 +497,16 @@ check_written (const struct request *write, uint32_t b)
   }
 }
 
+/* It is garbled in all copies but those that are in trouble. */
+static bool
+is_sum_out_of_reach (uint32_t b)
+{
+  FOR_EACH_MEMBER (m)
+    if (blocks[b].garbled != 0 && blocks[b].is_destroyed && m->belongs && m->copies_since == 0)
+      return true;
+  return false;
+}
+
 /* One to a part of a block has to read the rest (I5). */
 static bool
 may_fail_to_merge (const struct request *write)
@@ -505,7 +515,7 @@ may_fail_to_merge (const struct request *write)
     if ((b * BLOCK_SECTORS < write->sector ||
          (b + 1) * BLOCK_SECTORS > write->sector + write->count) &&
         (blocks[b].was_lost || limits_excuse (b, write->begun) != LIMIT_NONE ||
-         blocks[b].last_lost > write->begun))
+         blocks[b].last_lost > write->begun || is_sum_out_of_reach (b)))
       return true;
   return false;
 }
