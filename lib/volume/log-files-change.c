@@ -253,7 +253,32 @@ is_of_another (const struct log_files *f, const struct copy *c)
   return is_other;
 }
 
-/* The sidecar of a leg that has failed is closed: it is opened, if it is there, to be erased. */
+/* The sidecar of a leg that has failed is closed: it is opened, if it is there, to be erased. False
+ * if it may be there and cannot be.
+ */
+static bool
+reopen_to_erase (const struct removal *r, char **why)
+{
+  const struct copy *c = r->copy;
+  const struct spec *spec = c->dev.spec;
+  struct log_description d;
+
+  if (!spec->is_uri && !sidecar_hangs (c->place)) {
+    if (access (spec->absolute, F_OK) != 0)
+      return true;
+    if (label_read (spec, &d))
+      log_description_clear (&d);
+    else if (is_label (r->files, c)) { /* another disk may have got its name */
+      g_warning ("log copy %s: it is removed, but not erased, as no log can be read there",
+                 spec->text);
+      return true;
+    }
+    if (is_of_another (r->files, c))
+      return true;
+  }
+  return bdev_reopen (c->dev.region.bdev, why) >= 0;
+}
+
 static bool
 remove_from_log (struct removal *r)
 {
@@ -262,10 +287,7 @@ remove_from_log (struct removal *r)
   char *why = NULL;
   int err;
 
-  if (bdev_is_released (bdev) &&
-      (spec->is_uri || sidecar_hangs (r->copy->place) ||
-       (access (spec->absolute, F_OK) == 0 && !is_of_another (r->files, r->copy))) &&
-      bdev_reopen (bdev, &why) < 0)
+  if (bdev_is_released (bdev) && !reopen_to_erase (r, &why))
     shortfall (r->files,
                "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "
                "it alone, since what it knows is old",
@@ -314,7 +336,9 @@ remove_files (struct log_files *f, const struct copy *c)
   }
   while (!dm_sum_close_unused (f->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
-  if (is_of_another (f, c)) /* somebody has put that in its place */
+  /* Somebody may have put something else in its place. */
+  if (is_of_another (f, c) ||
+      (is_label (f, c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
     return;
   sum_store_remove (f->store, c->place);
   if (sums != NULL && access (sums, F_OK) == 0)

@@ -648,6 +648,18 @@ disk_is_added_under_a_second_name (void)
 }
 
 static void
+remove_leaves_a_stranger_alone (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 3, .has_no_aliases = true });
+  fail_leg (MEMBER (1));
+  sim_sleep (5 * SECOND);
+  member_pull (MEMBER (1));
+  operator_reuse_name (MEMBER (1));
+  server_call (server, user_remove, MEMBER (1));
+  history_finish ();
+}
+
+static void
 disk_returns_under_a_new_name (void)
 {
   begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_no_aliases = true });
@@ -899,6 +911,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (two_of_three_disks_stay_in_sync),
   CASE (disk_returns_under_its_link),
   CASE (disk_is_added_under_a_second_name),
+  CASE (remove_leaves_a_stranger_alone),
   CASE (disk_returns_under_a_new_name),
   CASE (degraded_start_leaves_newer_leg_alone),
   CASE (bad_sample_refuses_no_start),

@@ -545,6 +545,12 @@ limits_lack_sums (void)
 }
 
 bool
+limits_are_sums_out_of_reach (void)
+{
+  return limits.garbled != 0 && (usable_sums () & ~limits.garbled) == 0 && !status_is_whole ();
+}
+
+bool
 limits_has_forked (void)
 {
   return limits.has_forked;

@@ -113,6 +113,9 @@ extern bool limits_lack_sums (void);
 /* A start with degraded=yes has lacked the newest copy of the log. */
 extern bool limits_has_forked (void);
 
+/* True if each copy of the checksums is garbled or in trouble, and some member is in trouble. */
+extern bool limits_are_sums_out_of_reach (void);
+
 extern void limits_write_begin (const struct request *write);
 extern void limits_write_end (const struct request *write, bool ok);
 extern void limits_flushed (uint32_t begun);

@@ -181,6 +181,10 @@ oracle_notice (struct server *s, const struct notice *notice)
     if (!has_trouble && !may_fail_for_room (notice->leg))
       sim_fail ("false alarm: %s", notice->message);
     break;
+  case NOTICE_LEG_IN_SYNC:
+    FOR_EACH_MEMBER (m)
+      m->has_seen_leg_join = m->is_leaving;
+    break;
   case NOTICE_DATA_UNVERIFIED:
   case NOTICE_DATA_CHOSEN:
     read_places (notice->message);
@@ -466,7 +470,7 @@ static bool
 may_have_left (const struct member *m)
 {
   FOR_EACH_MEMBER (other)
-    if (m->is_leaving && other->is_added && other->leg_since != 0)
+    if (m->is_leaving && other->is_added && (other->leg_since != 0 || m->has_seen_leg_join))
       return true;
   return false;
 }
@@ -497,16 +501,6 @@ check_written (const struct request *write, uint32_t b)
   }
 }
 
-/* It is garbled in all copies but those that are in trouble. */
-static bool
-is_sum_out_of_reach (uint32_t b)
-{
-  FOR_EACH_MEMBER (m)
-    if (blocks[b].garbled != 0 && blocks[b].is_destroyed && m->belongs && m->copies_since == 0)
-      return true;
-  return false;
-}
-
 /* One to a part of a block has to read the rest (I5). */
 static bool
 may_fail_to_merge (const struct request *write)
@@ -515,7 +509,7 @@ may_fail_to_merge (const struct request *write)
     if ((b * BLOCK_SECTORS < write->sector ||
          (b + 1) * BLOCK_SECTORS > write->sector + write->count) &&
         (blocks[b].was_lost || limits_excuse (b, write->begun) != LIMIT_NONE ||
-         blocks[b].last_lost > write->begun || is_sum_out_of_reach (b)))
+         blocks[b].last_lost > write->begun || limits_are_sums_out_of_reach ()))
       return true;
   return false;
 }

@@ -211,19 +211,26 @@ retire (struct member *m)
     server_update_line (); /* limit 15 */
 }
 
-static void
-remove_leg (struct server *s)
+void
+user_remove (struct server *s, void *member)
 {
-  struct member *m = member_pick_leg ();
+  struct member *m = member;
 
-  if (!status_has_other (m) && chance (80))
-    return;
   begin_change (m);
   m->is_removed = true;
   if (!end_change (s, m, COMMAND (s, volume_leg_remove, .what = number_of (m))))
     return;
   sim_count ("dmioctl remove");
   retire (m);
+}
+
+static void
+remove_leg (struct server *s)
+{
+  struct member *m = member_pick_leg ();
+
+  if (status_has_other (m) || !chance (80))
+    user_remove (s, m);
 }
 
 void
@@ -484,7 +491,7 @@ take_legs_back (struct server *s, bool insists)
       user_fail (s, m); /* its disk is new */
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_leg && m->leg_since == 0 && !user_add (s, m) && insists &&
-        m->may_be_foreign)
+        (m->may_be_foreign || world.has_wrong_clock))
       add_again (s, m, true, true);
 }
 

@@ -86,17 +86,18 @@ struct member {
   bool is_changing; /* a command is under way for it */
 
   /* What the status has said of it. */
-  bool belongs;          /* to the mirror, perhaps */
-  bool is_on_line;       /* the configuration names it */
-  bool is_renamed;       /* a disk, since then */
-  bool was_in_use;       /* ever */
-  bool is_added;         /* by a command */
-  bool is_removed;       /* or the user has tried to */
-  bool is_spare;         /* it may come to belong without a command */
-  bool is_leaving;       /* another is to replace it */
-  int number;            /* of its leg, or -1 */
-  uint32_t leg_since;    /* tick from which its leg is in sync, and nothing is wrong with it */
-  uint32_t copies_since; /* the same of its log and checksums */
+  bool belongs;           /* to the mirror, perhaps */
+  bool is_on_line;        /* the configuration names it */
+  bool is_renamed;        /* a disk, since then */
+  bool was_in_use;        /* ever */
+  bool is_added;          /* by a command */
+  bool is_removed;        /* or the user has tried to */
+  bool is_spare;          /* it may come to belong without a command */
+  bool is_leaving;        /* another is to replace it */
+  bool has_seen_leg_join; /* while it was leaving */
+  int number;             /* of its leg, or -1 */
+  uint32_t leg_since;     /* tick from which its leg is in sync, and nothing is wrong with it */
+  uint32_t copies_since;  /* the same of its log and checksums */
 };
 
 /* A command line.  Without these it is the configuration that 'dmioctl create' writes. */
@@ -349,6 +350,7 @@ extern void faults_end (void);
 /* user.c, in a fiber of the server. */
 extern bool user_fail (struct server *s, struct member *m);
 extern bool user_add (struct server *s, struct member *m);
+extern void user_remove (struct server *s, void *member);
 extern void user_add_by_path (struct server *s, void *member); /* a disk, and not by its link */
 extern void user_add_copy (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
