@@ -26,6 +26,15 @@
 static unsigned char zeroes[65536]
   __attribute__ ((__aligned__ (DM_IO_PAGE_SIZE)));
 
+/* Other writes may be lost, too.  The caller of a write with FUA knows that by EIO (F1). */
+static int
+flush_for_fua (struct block_device *bdev)
+{
+  const int r = bdev_flush (bdev);
+
+  return r == 0 || r == -EAGAIN || bdev_lacks_room (-r) ? r : -EIO;
+}
+
 /* Write, with FUA by the device itself or by a flush afterwards. */
 static int
 write_data (struct bdev_io *io)
@@ -36,7 +45,7 @@ write_data (struct bdev_io *io)
   if (then_flush)
     io->flags &= ~DM_IO_FUA;
   r = transfer_all (io);
-  return r == 0 && then_flush ? bdev_flush (io->bdev) : r;
+  return r == 0 && then_flush ? flush_for_fua (io->bdev) : r;
 }
 
 static int
@@ -106,7 +115,7 @@ zero (const struct bdev_io *io)
   if (slow)
     r = write_zeroes_by_hand (io);
   if (r == 0 && io->flags & DM_IO_FUA)
-    r = bdev_flush (bdev);
+    r = flush_for_fua (bdev);
   if (r == 0 && slow && io->op == DM_IO_WRITE_ZEROES && io->flags & BDEV_FAST_ZERO)
     return -BDEV_DONE_SLOWLY;
   return r;

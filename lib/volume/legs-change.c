@@ -472,6 +472,27 @@ is_new_replica (struct legs *legs, const struct leg_row *row, const char *replac
   return true;
 }
 
+/* A disk that was pulled stays in sync if it was the last.  As a new leg it would be overwritten.
+ */
+static bool
+is_new_disk (struct legs *legs, const struct leg_row *row, char **error)
+{
+  g_autofree char *identity = identity_of_open (row->dev.spec, row->dev.region.bdev);
+  const unsigned long in_sync = get_slots (legs).in_sync;
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_next_leg (legs->log, &i, &leg); i++)
+    if (in_sync & 1UL << i && identity_is (identity, IDENTITY_LABEL) &&
+        same_identity (leg.identity, identity) && row_of (legs, i) != NULL &&
+        !spec_exists (row_of (legs, i)->dev.spec))
+      return spec_refuse (
+        error, row->dev.spec,
+        "is region '%s' under a new name, and that is in sync; use 'dmioctl fail' "
+        "first, or if it is the last one, restart the server",
+        leg.id);
+  return true;
+}
+
 /* The mirror examines a leg as soon as it has it, and may begin to recover it.  It must not find a
  * sidecar that the user gives up: that would be a split brain.  That of a KNOWN leg it overwrites
  * itself, unless it is the log of another mirror.
@@ -486,7 +507,8 @@ add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_
   int slot;
 
   if (!legs_open_row (legs, row, NULL, error) ||
-      (!known && !is_new_replica (legs, row, a->replaces, error)))
+      (!known &&
+       !(is_new_replica (legs, row, a->replaces, error) && is_new_disk (legs, row, error))))
     return -1;
   if (was_open && known && !is_used (legs, row))
     bdev_welcome (row->dev.region.bdev, forced);

@@ -227,6 +227,16 @@ find_newer (struct log_files *f, struct log_description *newest)
   return found;
 }
 
+/* The newest copy knows best, and may itself be one that an older copy has recorded. */
+static void
+open_newer (struct log_files *f, struct log_description *newest)
+{
+  while (find_newer (f, newest))
+    for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+      if (newest->copies >> i & 1 && newest->places[i] != NULL)
+        open_recorded (f, newest, newest->places[i]);
+}
+
 /* The state file, or a sidecar that is no member any more, may have led to a copy to which none of
  * those that are open does.
  */
@@ -260,15 +270,9 @@ open_unnamed (struct log_files *f, char **error)
   for (unsigned int i = 0; i < legs_count (f->legs); i++)
     if (!(f->found->foreign & 1UL << i) && !open_linked (f, legs_device (f->legs, i)->spec, error))
       return false;
-  /* The newest copy knows best, and may itself be one that an older copy has recorded. */
-  bool is_newer = find_newer (f, &newest);
-
-  if (!is_newer)
-    open_lone (f);
-  for (; is_newer || find_newer (f, &newest); is_newer = false)
-    for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
-      if (newest.copies >> i & 1 && newest.places[i] != NULL)
-        open_recorded (f, &newest, newest.places[i]);
+  open_newer (f, &newest);
+  open_lone (f);
+  open_newer (f, &newest);
   log_description_clear (&newest);
   if (f->n == 0 && linked)
     return refuse (error, UNREACHABLE);

@@ -561,6 +561,28 @@ full_machines_keep_their_data (void)
   run_out_of_room (SETUP_MACHINES, 3);
 }
 
+/* After the power cut, the holes look like a write that has reached only one leg. */
+static void
+undone_block_is_reported (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  write_and_flush (NEIGHBOUR);
+  server_kill (server);
+  FOR_EACH_MEMBER (m) {
+    machine_cut_power (m->machine);
+    machine_boot (m->machine);
+  }
+  sim_sleep (SECOND);
+  fault_rot (MEMBER (1), OLD, 0);
+  fault_rot (MEMBER (2), OLD, 0);
+  fill_all ();
+  FOR_EACH_MEMBER (m)
+    m->drive->free = 0;
+  start ();
+  read_all ();
+  history_finish ();
+}
+
 /* The first write needs a page of the table.  One machine is full, and another's copy fails. */
 static void
 one_copy_with_room_keeps_checksums (void)
@@ -591,6 +613,19 @@ machine_returns_after_failed_flush (void)
   write_and_flush (OLD);
   sim_sleep (2 * SECOND);
   wait_until_whole ();
+  history_finish ();
+}
+
+static void
+failed_fua_stops_no_later_write (void)
+{
+  begin (SETUP_FILES, 1, 0);
+  fail_requests (MEMBER (0), member_leg (MEMBER (0)), SIM_FLUSHES, 1);
+  member_leg (MEMBER (0))->fault.error = ETIMEDOUT;
+  order ((struct client_order){ OLD, 1, .is_fua = true });
+  sim_sleep (3 * SECOND);
+  if (!order ((struct client_order){ OLD, 1, .is_fua = true }))
+    sim_fail ("a write with FUA fails, although the leg works again");
   history_finish ();
 }
 
@@ -906,6 +941,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (full_files_keep_their_data),
   CASE (full_machines_keep_their_data),
   CASE (one_copy_with_room_keeps_checksums),
+  CASE (undone_block_is_reported),
+  CASE (failed_fua_stops_no_later_write),
   CASE (machine_returns_after_failed_flush),
   CASE (failed_flush_counts_for_all_of_a_disk),
   CASE (two_of_three_disks_stay_in_sync),

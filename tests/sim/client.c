@@ -278,7 +278,8 @@ client_write (struct server *s, void *arg)
   connect_client (&c, s);
   if (s->losses > 0)
     flush (&c);
-  order->ok = (r.count == 0 || write_range (r, order->trims ? DM_IO_DISCARD : DM_IO_WRITE, 0)) &&
+  order->ok = (r.count == 0 || write_range (r, order->trims ? DM_IO_DISCARD : DM_IO_WRITE,
+                                            order->is_fua ? DM_IO_FUA : 0)) &&
               (!order->flushes || flush (&c));
   disconnect_client (&c);
 }

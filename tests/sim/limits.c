@@ -198,6 +198,17 @@ is_doubted_after_crash (uint32_t b)
   return !limits.has_journal || !versions_is_flushed (b) || block->asked > limits.flushed;
 }
 
+/* A full leg has a hole there, and the others are no quorum (E10). */
+static bool
+is_needed_hole (uint32_t b)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->was_full && leg_block (m, b) != NULL && count_right (b, m) < world.quorum &&
+        !medium_is_allocated (member_leg (m), member_leg (m)->leg->offset / BLOCK + b))
+      return true;
+  return false;
+}
+
 void
 limits_review_block (uint32_t b, const struct member *misread)
 {
@@ -220,7 +231,8 @@ limits_review_block (uint32_t b, const struct member *misread)
   block->was_lost |= is_lost;
   if (block->is_lied && block->is_bare)
     excuse (b, block->is_destroyed ? LIMIT_SUMS_DESTROYED : LIMIT_NO_CHECKSUM);
-  else if (block->is_lied && block->is_doubted && (is_lost || !versions_is_flushed (b)))
+  else if (block->is_lied && block->is_doubted &&
+           (is_lost || !versions_is_flushed (b) || is_needed_hole (b)))
     excuse (b, LIMIT_DOUBT);
   else if (block->is_lied && (usable_sums () == 0 || limits.may_be_weak))
     excuse (b, LIMIT_SUMS_UNUSABLE);
@@ -548,6 +560,12 @@ bool
 limits_are_sums_out_of_reach (void)
 {
   return limits.garbled != 0 && (usable_sums () & ~limits.garbled) == 0 && !status_is_whole ();
+}
+
+bool
+limits_has_crashed (void)
+{
+  return limits.crashes > 0;
 }
 
 bool

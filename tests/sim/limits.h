@@ -110,6 +110,9 @@ extern enum limit limits_rollback (void);
 /* Some blocks need not have checksums. */
 extern bool limits_lack_sums (void);
 
+/* Since a whole mirror was last stopped in order. */
+extern bool limits_has_crashed (void);
+
 /* A start with degraded=yes has lacked the newest copy of the log. */
 extern bool limits_has_forked (void);
 

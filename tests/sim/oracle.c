@@ -263,7 +263,8 @@ static void
 check_need (const struct member *m, const struct sim_medium *leg, uint32_t b)
 {
   if (m->kind == MEMBER_EXPORT || m->may_be_rewritten || leg->was_opaque || is_suspect (b) ||
-      blocks[b].was_misread || limits_was_under_way (b) || versions_is_being_written (b) ||
+      (blocks[b].leg_changed != 0 && m->leg_since == 0) || blocks[b].was_misread ||
+      limits_was_under_way (b) || versions_is_being_written (b) ||
       !versions_is_certain (b, tick ()) || medium_is_dirty (leg, leg->leg->offset / BLOCK + b) ||
       !versions_is_flushed (b) || limits_rollback () != LIMIT_NONE)
     return;
@@ -338,7 +339,9 @@ check_equal (uint32_t b, bool stable, const char *when)
   FOR_EACH_MEMBER (m) {
     const struct sim_medium *leg = m->leg_since != 0 ? member_leg (m) : NULL;
 
-    if (leg == NULL)
+    /* A plain server tells of a failed flush once, perhaps to a host that is dying (limit 1). */
+    if (leg == NULL ||
+        (stable && m->kind == MEMBER_EXPORT && m->has_had_errors && limits_has_crashed ()))
       continue;
 
     const unsigned char *data =

@@ -284,7 +284,7 @@ extern void client_read_all (struct server *s, void *unused);
 /* Write whole blocks, or trim them, and perhaps flush; or read them.  This is their ARG. */
 struct client_order {
   uint32_t block, count;
-  bool trims, flushes;
+  bool trims, flushes, is_fua;
   bool is_partial; /* without the last sector */
   bool ok;         /* the result */
 };
