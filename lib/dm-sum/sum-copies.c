@@ -462,7 +462,7 @@ sum_make_ready (struct dm_sum *s)
   for (bool more = true; more && s->current != 0 && (!sum_is_ready (s) || sum_is_crowded (s));) {
     const uint64_t lapses = s->lapses;
 
-    if (sync_if_needed (s) && sum_is_ready (s)) /* a copy may have lapsed meanwhile */
+    if (sync_if_needed (s))
       break;
     more = sum_usable (s) != 0 ? s->lapses != lapses : sum_tend (s) || await_closing (s);
   }

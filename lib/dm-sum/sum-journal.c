@@ -356,7 +356,6 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   g_assert (r.size > 0); /* see sum_decode_header */
   const struct bounds bounds = { header->tail, flushed, header->synced };
 
-  s->was_kept = is_kept && whole;
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
     whole = replay_record (s, &r.records[i % r.size], bounds, whole, apply) && whole;
   g_free (r.records);

@@ -123,13 +123,8 @@ replay_change (struct dm_sum *s, const struct sum_change *change)
     return;
   if (s->weak_below == s->run)
     limited.run.trust = MIN (limited.run.trust, DM_SUM_WEAK);
-  if (limited.run.trust == DM_SUM_EARLIER && change->run.values != NULL) {
-    /* With the caches kept, what a block had before a write that has ended is no longer expected.
-     */
-    if (s->was_kept && change->run.trust == DM_SUM_SURE)
-      sum_apply (s, change, s->ticket);
+  if (limited.run.trust == DM_SUM_EARLIER && change->run.values != NULL)
     sum_keep_before (s, &change->run);
-  }
   sum_apply (s, &limited, s->ticket);
   if (s->num_dirty > MAX (s->max_pages, 256) && sum_usable (s) != 0)
     sum_sync_tables (s);
