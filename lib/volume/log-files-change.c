@@ -269,8 +269,9 @@ reopen_to_erase (const struct removal *r, char **why)
     if (label_read (spec, &d))
       log_description_clear (&d);
     else if (is_label (r->files, c)) { /* another disk may have got its name */
-      g_warning ("log copy %s: it is removed, but not erased, as no log can be read there",
-                 spec->text);
+      owner_error (r->files->owner,
+                   "log copy %s: it is removed, but not erased, as no log can be read there",
+                   spec->text);
       return true;
     }
     if (is_of_another (r->files, c))
