@@ -393,6 +393,14 @@ find (struct log_files *f, const char *text)
   return spec != NULL ? copies_find (f, spec) : NULL;
 }
 
+static bool
+has_vote (const struct log_files *f, const struct copy *c)
+{
+  g_auto (GStrv) places = dm_log_voter_places (f->log);
+
+  return g_strv_contains ((const char *const *)places, c->place);
+}
+
 /* The seat comes first, and the copy that takes it after that; OLD or SPEC may be NULL.  Once the
  * voters have changed, what is left to do does not take that back. */
 static bool
@@ -411,9 +419,12 @@ change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **e
   const bool changed = copies_change_voters (f, from, to, true, error) &&
                        (c == NULL || prepare (f, c, error)) &&
                        copies_change_voters (f, from, to, false, error);
+  /* A change that could not be committed takes effect when the log is back. */
+  const bool is_kept = changed || (c != NULL && IS_OPEN (c) && has_vote (f, c));
+
   if (c != NULL)
-    copy_settle (c, changed);
-  if (c != NULL && !changed)
+    copy_settle (c, is_kept);
+  if (c != NULL && !is_kept)
     copies_drop (f, c);
   else if (c != NULL) {
     copy_give_to_log (f, c);
@@ -423,14 +434,6 @@ change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **e
   if (changed && old != NULL && !remove_copy (f, old, NULL, false, &why))
     shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
   return changed;
-}
-
-static bool
-has_vote (const struct log_files *f, const struct copy *c)
-{
-  g_auto (GStrv) places = dm_log_voter_places (f->log);
-
-  return g_strv_contains ((const char *const *)places, c->place);
 }
 
 /* While copies in use have all votes, one that is not in use has none. */
