@@ -203,16 +203,6 @@ compare_part (struct look *look, sector_t from, sector_t end,
   return r;
 }
 
-/* Has it only some bad sectors?  One block of each PART is tried. */
-static bool
-can_be_read (const struct look *look, const struct io_region *region, sector_t part)
-{
-  for (sector_t at = 0; at < look->count; at += part)
-    if (read_block (region, at, MIN (look->block, look->count - at), look->buffer) == 0)
-      return true;
-  return false;
-}
-
 static int
 compare (const struct io_region *a, const struct io_region *b, sector_t count,
          const struct samples_filter *filter, struct samples_tally *tally, sector_t *at)
@@ -233,12 +223,14 @@ compare (const struct io_region *a, const struct io_region *b, sector_t count,
     return -ENOMEM;
   for (from = 0; r == 0 && from < count; from += part)
     r = compare_part (&look, from, MIN (from + part, count), at);
-  if (r == 0 && !look.any &&
-      ((look.bad_a && !can_be_read (&look, a, part)) || (look.bad_b && !can_be_read (&look, b, part))))
-    r = -ENXIO;
+  /* The only blocks with data may have bad sectors: then any others have to do. */
+  for (from = 0; r == 0 && !look.any && (look.bad_a || look.bad_b) && from < count; from += part)
+    r = compare_block (&look, from, at);
   g_free (look.buffer);
   if (r != 0)
     return r;
+  if (!look.any && (look.bad_a || look.bad_b))
+    return -ENXIO;
   return look.bad_b ? -EIO : 0;
 }
 

@@ -26,8 +26,8 @@ struct samples_filter {
  * Returns 0 if the samples are equal; 1 if not, with the first sector of the first block that
  * differs in *AT; or a negative errno.  With a FILTER, blocks that cannot be read (EIO) are
  * skipped.  If the others are equal, the result is -EIO if a block of B was skipped, and 0 if
- * only blocks of A were; but -ENXIO if a region cannot be read at all.  FILTER may be NULL if
- * nobody is writing; then the first error ends the comparison.
+ * only blocks of A were; but -ENXIO if there were no others.  FILTER may be NULL if nobody is
+ * writing; then the first error ends the comparison.
  */
 extern int samples_compare (const struct io_region *a,
                             const struct io_region *b, sector_t count,

@@ -335,7 +335,7 @@ test_r12_torn_leg (struct volume *v, unsigned int copies)
   assert_dropped (v, 1);
 }
 
-/* Both superblocks of one copy are torn. */
+/* Both superblocks of one copy are torn.  Leg 2 stays in sync if it and leg 0 have their own (E6). */
 static void
 test_r12_torn_super (struct volume *v, unsigned int copy)
 {
@@ -345,7 +345,10 @@ test_r12_torn_super (struct volume *v, unsigned int copy)
   volume_refused (v, "a copy of the log that was in use is missing or not");
   v->options.degraded = true;
   volume_start_quiet (v);
-  assert_only_first (v);
+  if (copy == 1)
+    assert_dropped (v, 1);
+  else
+    assert_only_first (v);
   g_assert_true (volume_write (v, 3, 0, 1));
   volume_stop (v);
 
