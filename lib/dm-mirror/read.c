@@ -52,7 +52,8 @@ choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t c
 }
 
 /* Read from one readable leg after another, until one succeeds.  Adds those that fail to *FAILED.
- * A leg that is no longer readable when it has answered may have shown wrong data.
+ * A leg that is no longer readable when it has answered may have shown wrong data; so may one whose
+ * label could not be flushed, and which is about to fail.
  */
 static bool
 read_once (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
@@ -64,9 +65,10 @@ read_once (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
     const unsigned int leg = choose_leg (m, r.legs & ~tried, sector, count);
     const int error = leg_io_read (m, leg, data, sector, count, &results[leg]);
 
-    if (error == 0 && members_end_read (m, &r, leg))
-      return true;
     tried |= 1UL << leg;
+    if (error == 0 && members_end_read (m, &r, leg) &&
+        ((r.legs & ~tried) == 0 || !bdev_shares_failure (members_bdev (m, leg))))
+      return true;
     r = members_begin_read (m, sector, count);
     if (error == 0)
       continue;

@@ -395,6 +395,19 @@ may_be_unreadable_everywhere (uint32_t b)
   return has_errors && count_right (b, NULL) == 0;
 }
 
+/* On machines, a write that all legs refuse is tried again, and so has failed before it ends. */
+static bool
+is_retried (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->fails_until <= sim_now && m->leg_since != 0)
+      return false;
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->fails_until > sim_now)
+      return world.setup == SETUP_MACHINES;
+  return false;
+}
+
 void
 limits_write_begin (const struct request *write)
 {
@@ -402,6 +415,10 @@ limits_write_begin (const struct request *write)
     blocks[b].written = blocks[b].asked = write->begun;
     blocks[b].written_at = sim_now;
     blocks[b].is_bare |= !covers (write, b) && may_be_unreadable_everywhere (b);
+    if (is_retried ()) {
+      blocks[b].is_doubted = true;
+      limits_review_block (b, NULL);
+    }
   }
 }
 

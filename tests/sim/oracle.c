@@ -37,7 +37,9 @@
 static struct {
   bool has_silent_loss; /* older data was read, and no loss has been announced yet */
   uint32_t silent_since;
-  uint64_t ended_at;                 /* when the last server did */
+  bool
+    has_void_write;  /* one of a server that was taken over has failed, perhaps on some legs only */
+  uint64_t ended_at; /* when the last server did */
   uint64_t legs_written;             /* tick, before a start */
   struct log_view logs[MAX_MEMBERS]; /* then */
   unsigned int names_changed;        /* then */
@@ -94,17 +96,18 @@ let_pass (uint32_t b, uint32_t begun)
 }
 
 static void
-note_report (uint64_t offset, uint64_t end)
+note_report (uint64_t offset, uint64_t end, bool is_used)
 {
   for (uint64_t b = offset / BLOCK; b * BLOCK < end && b < world.blocks; b++) {
     blocks[b].reported = tick ();
     blocks[b].owed_since = 0;
-    limits_note_report (b);
+    if (is_used)
+      limits_note_report (b);
   }
 }
 
 static void
-read_places (const char *text)
+read_places (const char *text, bool is_used)
 {
   const char *at = strstr (text, " bytes at offset "),
              *between = strstr (text, " between offsets ");
@@ -113,14 +116,14 @@ read_places (const char *text)
   if (between != NULL) {
     const uint64_t first = g_ascii_strtoull (between + strlen (" between offsets "), &end, 10);
 
-    note_report (first, g_ascii_strtoull (end + strlen (" and "), NULL, 10));
+    note_report (first, g_ascii_strtoull (end + strlen (" and "), NULL, 10), is_used);
   }
   else if (at != NULL) {
     const uint64_t offset = g_ascii_strtoull (at + strlen (" bytes at offset "), NULL, 10);
 
     while (at > text && g_ascii_isdigit (at[-1]))
       at--;
-    note_report (offset, offset + g_ascii_strtoull (at, NULL, 10));
+    note_report (offset, offset + g_ascii_strtoull (at, NULL, 10), is_used);
   }
 }
 
@@ -174,8 +177,11 @@ oracle_notice (struct server *s, const struct notice *notice)
   case NOTICE_LEG_WRONG:
   case NOTICE_DATA_LOST:
   case NOTICE_SCRUB_DIFFERENCE:
-    if (!oracle_has_lies () && limits_rollback () == LIMIT_NONE)
+    if (!oracle_has_lies () && limits_rollback () == LIMIT_NONE &&
+        !(notice->kind == NOTICE_LEG_WRONG && oracle.has_void_write))
       sim_fail ("false alarm: %s", notice->message);
+    if (notice->kind == NOTICE_DATA_LOST)
+      read_places (notice->message, false);
     break;
   case NOTICE_LEG_FAILED:
     if (!has_trouble && !may_fail_for_room (notice->leg))
@@ -187,7 +193,7 @@ oracle_notice (struct server *s, const struct notice *notice)
     break;
   case NOTICE_DATA_UNVERIFIED:
   case NOTICE_DATA_CHOSEN:
-    read_places (notice->message);
+    read_places (notice->message, true);
     break;
   case NOTICE_SUMS_COPY_FAILED:
     FOR_EACH_MEMBER (m)
@@ -520,6 +526,7 @@ may_fail_to_merge (const struct request *write)
 void
 oracle_write_end (const struct request *write, struct answer answer, bool is_sure)
 {
+  oracle.has_void_write |= !answer.ok && server_is_superseded (write->server);
   FOR_EACH_SERVER (s)
     if (answer.ok && s->serving > write->server->serving && s->serving < write->begun &&
         !s->start.readonly && limits_rollback () == LIMIT_NONE)

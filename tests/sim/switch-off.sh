@@ -15,7 +15,8 @@ set -e -u -o pipefail
 # RULE FILE FUNCTION CASE, and what that function does instead.
 switches='
 E6 dm-mirror/assemble.c has_own_sums late_disk_serves_no_rot return false;
-E7 dm-mirror/recent.c recent_blocks takeover_keeps_checksums return NULL;
+E7 dm-mirror/recent.c recent_blocks dead_machine_costs_little return NULL;
+E7 dm-mirror/sieve.c sieve_written rot_after_trim_is_known return false;
 E8 dm-mirror/unverified.c unverified_add power_cut_blesses_no_rot return;
 E8 dm-mirror/compare.c must_dispute stale_leg_overrules_none return false;
 E9 dm-mirror/recent.c recent_skip takeover_costs_little return 0;
