@@ -207,6 +207,9 @@ undo_piece (struct undo *u)
   const uint64_t blocks = dm_sum_blocks (u->count);
   unsigned long legs = u->legs & members_written (u->mirror);
 
+  u->in_sync &= legs; /* another request may have dropped one */
+  if (u->in_sync == 0)
+    return false;
   FOR_EACH_LEG (i, legs) {
     const int error =
       leg_io_read (u->mirror, i, (void *)read_from (u, i, u->sector), u->sector, u->count, NULL);
