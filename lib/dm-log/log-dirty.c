@@ -292,6 +292,17 @@ mislabelled (const struct dm_log *log)
   return found;
 }
 
+/* Locked.  A mark whose flush has failed under the last server is read from the cache, and no flush
+ * makes it durable any more.
+ */
+static void
+write_marks_again (struct dm_log *log)
+{
+  for (uint64_t i = 0; i < log->g.chunks; i += 64)
+    if (log->dirty.wanted[i / 64] != 0)
+      log_flag_block (log->sets, log_block_of (log, &log->dirty, i));
+}
+
 int
 dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
 {
@@ -308,6 +319,7 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   log_defer_descriptions (log);
   log_reserve (log, log->current);
   set_absent (log, absent, lost);
+  write_marks_again (log);
   /* What could not be read may have a vote, which overwriting would take: dm_log_restore reads first. */
   copies = log_unused_copies (log) & ~(log->seats != 0 ? log->unread : 0) & ~log_forked (log);
   log->unlabelled |= version != 0 ? mislabelled (log) : 0;

@@ -492,7 +492,9 @@ operator_reuse_name (struct member *m)
 
   if (!can_have_drives (1) || m->machine->is_off || !sim_is_device_name_free (m->drive->path))
     return;
-  if (m->is_changing && m->is_failed_by_user) { /* it would be taken for the leg from then on */
+  if ((m->is_changing && m->is_failed_by_user) ||
+      (m->is_renamed && m->leg_since == 0 &&
+       server_alive () != NULL)) { /* it would be taken for the leg from then on */
     limit_use (LIMIT_NAME_REUSED);
     return;
   }

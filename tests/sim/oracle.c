@@ -698,7 +698,11 @@ oracle_start (struct server *s)
   if (world.setup == SETUP_MACHINES && server_current () == NULL &&
       sim_now > oracle.ended_at + RECONNECT_WINDOW && !status_has_other (NULL))
     lose_unflushed ();
-  if (world.setup != SETUP_MACHINES && !limits_has_kept_cache ())
+  bool has_lost = !limits_has_kept_cache ();
+
+  FOR_EACH_MEMBER (m)
+    has_lost |= m->belongs && m->has_leg && m->has_lost_cache && limits_has_crashed ();
+  if (world.setup != SETUP_MACHINES && has_lost)
     lose_unflushed ();
   limits_start (s);
 }
@@ -782,6 +786,7 @@ oracle_may_stay_refused (const char *error)
     return true;
   }
   if (!(has_undecided_block () && strstr (error, "differ") != NULL) &&
+      !(world.has_twins && strstr (error, "may have been swapped") != NULL) &&
       !((meddled > 0 || world.has_wrong_clock) && !status_has_other (NULL)) &&
       limits_rollback () == LIMIT_NONE)
     return false;
