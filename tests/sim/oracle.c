@@ -765,6 +765,7 @@ bool
 oracle_may_stay_refused (const char *error)
 {
   unsigned int meddled = 0, members = 0;
+  bool is_left_out = false; /* of the command line, and the others may not know of it */
 
   FOR_EACH_MEMBER (m)
     if (m->is_moved && m->is_meddled &&
@@ -779,6 +780,11 @@ oracle_may_stay_refused (const char *error)
   FOR_EACH_MEMBER (m) {
     meddled += m->is_meddled;
     members += m->belongs && m->has_log;
+    is_left_out |= m->belongs && m->has_log && !m->is_on_line;
+  }
+  if (is_left_out && !world.is_named && strstr (error, "was in use is missing") != NULL) {
+    limit_use (LIMIT_TOO_FEW);
+    return true;
   }
   if (world.setup == SETUP_MACHINES ? 2 * meddled >= members :
                                       !world.is_named && !server_line_has_log ()) {
