@@ -56,7 +56,9 @@ leave_group (void *unused)
   setsid ();
 }
 
-/* In the process of the freeze, so that the guard knows of it whenever dmioctl ends. */
+/* In the process of the freeze, so that the guard knows of it whenever dmioctl ends.  Its output
+ * goes to stderr: GLib would close that if it were asked for this.
+ */
 static void
 announce_group (void *hook)
 {
@@ -66,7 +68,8 @@ announce_group (void *hook)
   *first = '\n';
   for (pid_t rest = setsid (); rest > 0; rest /= 10)
     *--first = (char)('0' + rest % 10);
-  if (send (h->fd, first, (size_t)(line + sizeof line - first), MSG_NOSIGNAL) == -1)
+  if (dup2 (STDERR_FILENO, STDOUT_FILENO) == -1 ||
+      send (h->fd, first, (size_t)(line + sizeof line - first), MSG_NOSIGNAL) == -1)
     _exit (EXIT_FAILURE);
 }
 
@@ -110,7 +113,7 @@ run_freeze (struct hook *h, const char *script)
   GPid pid;
 
   if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, announce_group,
-                               h, &pid, -1, STDERR_FILENO, -1, &error))
+                               h, &pid, -1, -1, -1, &error))
     die ("--exec: %s", error->message);
   while (waitpid (pid, &status, 0) == -1 && errno == EINTR)
     continue;

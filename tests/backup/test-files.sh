@@ -144,6 +144,7 @@ change 'read -P 4 0 4k'
 exits 1 'failed to freeze' backup --exec 'echo $1 >> calls; [ $1 = thaw ]' image
 [ "$(xargs < calls)" = 'freeze thaw' ]
 holds image 0 4096 6
+exits 1 'freeze says so' backup --exec 'echo $1 says so >&2; [ $1 = thaw ]' image
 exits 1 'whole, but.*failed to thaw' backup --exec '[ $1 = freeze ]' image
 cmp image legs/a
 
