@@ -161,6 +161,8 @@ class Model:
 
     def crash(self) -> None:
         self.has_crashed = True
+        if any(block.weak for block in self.blocks):  # the checksums are not in order (limit 2)
+            self.doubt_dirty_chunks()
         for number in self.unflushed():
             self.blocks[number].crashed = True
             self.note(number, "unflushed at a crash")
