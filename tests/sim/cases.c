@@ -683,6 +683,31 @@ disk_is_added_under_a_second_name (void)
 }
 
 static void
+run_add (struct server *s, void *member)
+{
+  user_add (s, member);
+}
+
+static void
+run_add_copy (struct server *s, void *unused)
+{
+  user_add_copy (s);
+}
+
+/* A copy of the log elsewhere keeps the server able to add a leg. */
+static void
+last_disk_is_no_new_leg (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 1, .has_no_aliases = true });
+  server_call (server, run_add_copy, NULL);
+  member_pull (MEMBER (0));
+  order ((struct client_order){ OLD, 1, .flushes = true });
+  member_plug (MEMBER (0));
+  server_call (server, run_add, MEMBER (0));
+  history_finish ();
+}
+
+static void
 remove_leaves_a_stranger_alone (void)
 {
   begin_with ((struct plan){ SETUP_DISKS, .legs = 3, .has_no_aliases = true });
@@ -811,12 +836,6 @@ hung_disk_gets_its_log (void)
   write_and_flush (FAR);
   wait_until_whole ();
   history_finish ();
-}
-
-static void
-run_add_copy (struct server *s, void *unused)
-{
-  user_add_copy (s);
 }
 
 /* Only the state file leads to the copy that is left. */
@@ -948,6 +967,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (two_of_three_disks_stay_in_sync),
   CASE (disk_returns_under_its_link),
   CASE (disk_is_added_under_a_second_name),
+  CASE (last_disk_is_no_new_leg),
   CASE (remove_leaves_a_stranger_alone),
   CASE (disk_returns_under_a_new_name),
   CASE (degraded_start_leaves_newer_leg_alone),
