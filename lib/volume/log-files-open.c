@@ -402,9 +402,12 @@ make_sidecar (struct log_files *f, struct copy *c)
   if (copy_open_or_create (f, c, &why) && overwrite_may_start_copy (&c->dev, &lost, &why)) {
     overwrite_report (f->owner, f->dialogue, c->dev.spec, lost);
     copy_give_to_log (f, c);
+    c->told = 0;
   }
   else {
-    shortfall (f, "%s", why);
+    if (f->dialogue != NULL || g_str_hash (why) != c->told)
+      shortfall (f, "%s", why);
+    c->told = g_str_hash (why);
     device_close (f->devices, &c->dev);
   }
   copy_settle (c, IS_OPEN (c));

@@ -23,11 +23,12 @@
 
 struct copy {
   struct device dev;
-  char *place;  /* spec_absolute_text */
-  char *leg;    /* id of the leg whose sidecar it is, or NULL */
-  mode_t mode;  /* permissions to create it with; 0: do not */
-  bool created; /* by the start, or by the change that is under way */
-  off_t cut_at; /* if it was created from remains: their size; else -1 */
+  char *place;       /* spec_absolute_text */
+  char *leg;         /* id of the leg whose sidecar it is, or NULL */
+  mode_t mode;       /* permissions to create it with; 0: do not */
+  bool created;      /* by the start, or by the change that is under way */
+  unsigned int told; /* a hash of the last reason that was told why it cannot be made; or 0 */
+  off_t cut_at;      /* if it was created from remains: their size; else -1 */
   enum { GAP_NOT_KNOWN, IN_GAP, IN_NO_GAP } gap; /* see is_in_gap */
   char *lost;                                    /* what the start overwrites there, or NULL */
 };
