@@ -268,6 +268,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/proof.c \
 	dm-mirror/proof.h \
 	dm-mirror/parts.h \
+	dm-mirror/pieces.c \
+	dm-mirror/pieces.h \
 	dm-mirror/range-lock.c \
 	dm-mirror/range-lock.h \
 	dm-mirror/read-balance.c \
@@ -307,54 +309,77 @@ libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHAS
 
 # What the leg server needs, too.  It can do without libblkid.
 libdmio_util_la_SOURCES = \
-	base/escape.c \
-	base/escape.h \
-	base/value.c \
-	base/value.h \
-	volume/identity.c \
-	volume/identity.h \
-	volume/mounted.c \
-	volume/mounted.h
+	inspect/identity.c \
+	inspect/identity.h \
+	inspect/mounted.c \
+	inspect/mounted.h
 libdmio_util_la_LIBADD = $(LIBUDEV_LIBS)
 
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
+	config/config-file.c \
+	config/config-file.h \
+	config/disk-list.c \
+	config/disk-list.h \
+	config/owner.c \
+	config/owner.h \
+	config/params-source.c \
+	config/params-source.h \
+	config/params.c \
+	config/params.h \
+	config/record.c \
+	config/record.h \
+	config/spec.c \
+	config/spec.h \
+	config/tag.c \
+	config/tag.h \
+	inspect/backup-header.c \
+	inspect/backup-header.h \
+	inspect/contents.c \
+	inspect/contents.h \
+	inspect/disk-label.c \
+	inspect/disk-label.h \
+	inspect/foreign.c \
+	inspect/foreign.h \
+	inspect/sidecar.c \
+	inspect/sidecar.h \
+	inspect/state-file.c \
+	inspect/state-file.h \
+	cluster/claim.c \
+	cluster/claim.h \
+	cluster/machine.c \
+	cluster/machine.h \
+	devices/devices.c \
+	devices/devices.h \
+	devices/labelling.c \
+	devices/labelling.h \
+	devices/overwrite.c \
+	devices/overwrite.h \
+	devices/sum-files.c \
+	devices/sum-store.c \
+	devices/sum-store.h \
+	assemble/judge.c \
+	assemble/judge.h \
+	assemble/recognise.c \
+	assemble/recognise.h \
 	volume/assemble.c \
-	volume/backup-header.c \
-	volume/backup-header.h \
 	volume/backups.c \
 	volume/backups.h \
-	volume/claim.c \
-	volume/claim.h \
 	volume/cluster.c \
 	volume/cluster.h \
-	volume/config-file.c \
-	volume/config-file.h \
-	volume/contents.c \
-	volume/contents.h \
 	volume/delta.c \
 	volume/delta.h \
 	volume/discover.c \
 	volume/discover.h \
-	volume/disk-label.c \
-	volume/disk-label.h \
-	volume/disk-list.c \
-	volume/disk-list.h \
 	volume/events.c \
 	volume/events.h \
 	volume/finds.c \
 	volume/finds.h \
-	volume/foreign.c \
-	volume/foreign.h \
 	volume/health-events.c \
 	volume/health-events.h \
 	volume/identity-spec.c \
-	volume/judge.c \
-	volume/judge.h \
 	volume/label.c \
 	volume/label.h \
-	volume/labelling.c \
-	volume/labelling.h \
 	volume/legs-change.c \
 	volume/legs-match.c \
 	volume/legs-open.c \
@@ -367,29 +392,11 @@ libdmio_volume_la_SOURCES = \
 	volume/log-files-start.c \
 	volume/log-files-voters.c \
 	volume/log-files.h \
-	volume/machine.c \
-	volume/machine.h \
-	volume/open.c \
-	volume/open.h \
-	volume/overwrite.c \
-	volume/overwrite.h \
-	volume/owner.c \
-	volume/owner.h \
-	volume/params-source.c \
-	volume/params-source.h \
-	volume/params.c \
-	volume/params.h \
-	volume/pieces.c \
-	volume/pieces.h \
 	volume/precheck.c \
 	volume/precheck.h \
 	volume/reader.c \
 	volume/reader.h \
-	volume/recognise.c \
-	volume/recognise.h \
 	volume/reconfigure.c \
-	volume/record.c \
-	volume/record.h \
 	volume/registry.c \
 	volume/registry.h \
 	volume/returns.c \
@@ -403,23 +410,12 @@ libdmio_volume_la_SOURCES = \
 	volume/seeds.c \
 	volume/seeds.h \
 	volume/sidecar-log.c \
-	volume/sidecar-sums.c \
-	volume/sidecar.c \
-	volume/sidecar.h \
 	volume/snapshot.c \
 	volume/snapshot.h \
 	volume/spares.c \
 	volume/spares.h \
-	volume/spec.c \
-	volume/spec.h \
-	volume/state-file.c \
-	volume/state-file.h \
 	volume/stats.c \
 	volume/stats.h \
-	volume/sum-store.c \
-	volume/sum-store.h \
-	volume/tag.c \
-	volume/tag.h \
 	volume/tracker.c \
 	volume/tracker.h \
 	volume/volume-private.h \

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Compares what volume/identity.h finds and the log records. */
+/* Compares what inspect/identity.h finds and the log records. */
 
 #ifndef DMIO_SAME_IDENTITY_H
 #define DMIO_SAME_IDENTITY_H

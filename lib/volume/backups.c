@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "volume/backups.h"
-#include "volume/record.h"
+#include "config/record.h"
 
 /* A backup whose dmioctl has just been killed may not have noticed that yet. */
 #define ENDING_NSEC (2 * NSEC_PER_SEC)

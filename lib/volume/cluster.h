@@ -11,7 +11,7 @@
 #define DMIO_VOLUME_CLUSTER_H
 
 #include "volume/log-files.h"
-#include "volume/machine.h"
+#include "cluster/machine.h"
 
 struct cluster;
 

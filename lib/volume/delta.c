@@ -10,7 +10,7 @@
 #include <xxhash.h>
 
 #include "volume/delta.h"
-#include "volume/owner.h"
+#include "config/owner.h"
 
 struct delta {
   struct dm_mirror *mirror;

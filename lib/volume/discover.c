@@ -11,11 +11,11 @@
 #include "base/clock.h"
 #include "block-device/file/probe.h"
 #include "volume/discover.h"
-#include "volume/identity.h"
-#include "volume/recognise.h"
-#include "volume/record.h"
+#include "inspect/identity.h"
+#include "assemble/recognise.h"
+#include "config/record.h"
 #include "volume/seeds.h"
-#include "volume/sidecar.h"
+#include "inspect/sidecar.h"
 
 /* degraded=auto waits so long for disks that are still appearing, as at boot. */
 #define WAIT_NSEC (10 * NSEC_PER_SEC)

@@ -11,7 +11,7 @@
 #ifndef DMIO_VOLUME_DISCOVER_H
 #define DMIO_VOLUME_DISCOVER_H
 
-#include "volume/params.h"
+#include "config/params.h"
 #include "volume/whereabouts.h"
 
 /* All zero at first.  The sets are of indexes into params->regions. */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/same-identity.h"
-#include "volume/disk-label.h"
+#include "inspect/disk-label.h"
 #include "volume/finds.h"
 
 struct find {

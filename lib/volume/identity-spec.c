@@ -9,8 +9,8 @@
 
 #include "block-device/file/guard.h"
 #include "block-device/block-device.h"
-#include "volume/disk-label.h"
-#include "volume/identity.h"
+#include "inspect/disk-label.h"
+#include "inspect/identity.h"
 
 char *
 identity_of_open (const struct spec *spec, const struct block_device *bdev)

@@ -10,9 +10,9 @@
 
 #include "base/clock.h"
 #include "base/same-identity.h"
-#include "volume/disk-label.h"
+#include "inspect/disk-label.h"
 #include "volume/label.h"
-#include "volume/sidecar.h"
+#include "inspect/sidecar.h"
 
 /* So many superblocks can be written before the next one records that a label has them. */
 #define MOST_AHEAD 3

@@ -13,7 +13,7 @@
 #define DMIO_VOLUME_LABEL_H
 
 #include "dm-log/log-describe.h"
-#include "volume/spec.h"
+#include "config/spec.h"
 
 /* If SPEC is all of a disk that has a label: the region of the leg on it.  Else NULL. */
 extern struct spec *label_expand (const struct spec *spec);

@@ -15,11 +15,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "volume/backup-header.h"
-#include "volume/identity.h"
+#include "inspect/backup-header.h"
+#include "inspect/identity.h"
 #include "volume/legs-private.h"
-#include "volume/overwrite.h"
-#include "volume/sidecar.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
 
 /* Free the rows of removed legs that are closed now. */
 static void

@@ -11,8 +11,8 @@
 
 #include "base/same-identity.h"
 #include "volume/legs-private.h"
-#include "volume/recognise.h"
-#include "volume/sidecar.h"
+#include "assemble/recognise.h"
+#include "inspect/sidecar.h"
 
 /* Legs of the log; legs[i] is in slots[i]. */
 struct known_legs {

@@ -10,11 +10,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "volume/disk-label.h"
-#include "volume/identity.h"
+#include "inspect/disk-label.h"
+#include "inspect/identity.h"
 #include "volume/legs-private.h"
-#include "volume/overwrite.h"
-#include "volume/sidecar.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
 
 struct leg_row *
 legs_find_id (struct legs *legs, const char *id)

@@ -17,7 +17,7 @@
 
 #include <pthread.h>
 
-#include "volume/judge.h"
+#include "assemble/judge.h"
 #include "volume/legs.h"
 
 struct leg_row {

@@ -11,10 +11,10 @@
 #define DMIO_VOLUME_LEGS_H
 
 #include "dm-mirror/dm-mirror.h"
-#include "volume/claim.h"
+#include "cluster/claim.h"
 #include "volume/discover.h"
-#include "volume/open.h"
-#include "volume/params.h"
+#include "devices/devices.h"
+#include "config/params.h"
 
 struct legs;
 

@@ -24,8 +24,8 @@
 #include "block-device/file/open-file.h"
 #include "volume/label.h"
 #include "volume/log-files-private.h"
-#include "volume/overwrite.h"
-#include "volume/sidecar.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
 
 /* How long the removal of a copy waits for requests to its checksums. */
 #define CLOSE_NSEC (10 * NSEC_PER_SEC)

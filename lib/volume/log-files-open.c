@@ -15,9 +15,9 @@
 #include "block-device/file/open-file.h"
 #include "volume/label.h"
 #include "volume/log-files-private.h"
-#include "volume/machine.h"
-#include "volume/overwrite.h"
-#include "volume/sidecar.h"
+#include "cluster/machine.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
 
 /* Between two attempts to open copies that log= names. */
 #define RETRY_NSEC (5 * NSEC_PER_SEC)

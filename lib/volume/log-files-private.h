@@ -19,7 +19,7 @@
 #include <sys/types.h>
 
 #include "volume/log-files.h"
-#include "volume/sum-store.h"
+#include "devices/sum-store.h"
 
 struct copy {
   struct device dev;

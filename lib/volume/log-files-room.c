@@ -17,7 +17,7 @@
 #include "block-device/file/guard.h"
 #include "block-device/file/open-file.h"
 #include "dm-log/log-describe.h"
-#include "volume/contents.h"
+#include "inspect/contents.h"
 #include "volume/log-files-private.h"
 
 /* Of an open copy. */

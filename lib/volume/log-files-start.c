@@ -20,11 +20,11 @@
 
 #include "base/same-identity.h"
 #include "dm-log/log-describe.h"
-#include "volume/contents.h"
+#include "inspect/contents.h"
 #include "volume/label.h"
 #include "volume/log-files-private.h"
-#include "volume/overwrite.h"
-#include "volume/sidecar.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
 
 #define UNREACHABLE                                                                                \
   "no copy of the log can be reached, so nothing is known of the regions; make one reachable"

@@ -12,7 +12,7 @@
 #ifndef DMIO_VOLUME_READER_H
 #define DMIO_VOLUME_READER_H
 
-#include "volume/claim.h"
+#include "cluster/claim.h"
 
 struct reader;
 

@@ -10,10 +10,10 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "volume/identity.h"
-#include "volume/record.h"
+#include "inspect/identity.h"
+#include "config/record.h"
 #include "volume/registry.h"
-#include "volume/state-file.h"
+#include "inspect/state-file.h"
 
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
 /* The file is not written more often only because the log has a new sequence number. */

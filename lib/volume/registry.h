@@ -12,7 +12,7 @@
 #define DMIO_VOLUME_REGISTRY_H
 
 #include "base/scheduler.h"
-#include "volume/params.h"
+#include "config/params.h"
 
 struct registry;
 

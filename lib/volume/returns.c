@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "volume/finds.h"
-#include "volume/identity.h"
+#include "inspect/identity.h"
 #include "volume/returns.h"
 
 #define ROUND_NSEC (2 * NSEC_PER_SEC)

@@ -12,7 +12,7 @@
 
 #include "base/scheduler.h"
 #include "dm-mirror/dm-mirror.h"
-#include "volume/owner.h"
+#include "config/owner.h"
 
 struct returns;
 

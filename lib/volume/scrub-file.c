@@ -13,7 +13,7 @@
 #include "base/small-file.h"
 #include "block-device/file/guard.h"
 #include "volume/scrub-file.h"
-#include "volume/sidecar.h"
+#include "inspect/sidecar.h"
 
 struct scrub_files {
   struct dm_log *log;

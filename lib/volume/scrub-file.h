@@ -12,7 +12,7 @@
 #define DMIO_VOLUME_SCRUB_FILE_H
 
 #include "dm-log/dm-log.h"
-#include "volume/owner.h"
+#include "config/owner.h"
 #include "volume/scrub-record.h"
 
 struct scrub_files;

@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "volume/disk-label.h"
-#include "volume/identity.h"
-#include "volume/record.h"
+#include "inspect/disk-label.h"
+#include "inspect/identity.h"
+#include "config/record.h"
 #include "volume/seeds.h"
 
 static bool

@@ -11,8 +11,8 @@
 #define DMIO_VOLUME_SEEDS_H
 
 #include "volume/finds.h"
-#include "volume/params.h"
-#include "volume/state-file.h"
+#include "config/params.h"
+#include "inspect/state-file.h"
 
 struct seeds {
   struct finds *finds;

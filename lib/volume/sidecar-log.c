@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "volume/identity.h"
-#include "volume/sidecar.h"
+#include "inspect/identity.h"
+#include "inspect/sidecar.h"
 
 /* The path of the sidecar, if it and REGION are files; else NULL. */
 static char *

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "volume/owner.h"
+#include "config/owner.h"
 #include "volume/snapshot.h"
 
 #define MAX_SAVED_BYTES ((size_t)64 << 20)

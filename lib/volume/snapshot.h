@@ -11,7 +11,7 @@
 #ifndef DMIO_SNAPSHOT_H
 #define DMIO_SNAPSHOT_H
 
-#include "volume/pieces.h"
+#include "dm-mirror/pieces.h"
 
 struct snapshot;
 

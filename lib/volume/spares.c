@@ -11,9 +11,9 @@
 #include "base/clock.h"
 #include "block-device/file/guard.h"
 #include "volume/finds.h"
-#include "volume/identity.h"
-#include "volume/overwrite.h"
-#include "volume/record.h"
+#include "inspect/identity.h"
+#include "devices/overwrite.h"
+#include "config/record.h"
 #include "volume/spares.h"
 
 #define ROUND_NSEC NSEC_PER_SEC

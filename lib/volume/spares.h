@@ -12,7 +12,7 @@
 #define DMIO_VOLUME_SPARES_H
 
 #include "dm-mirror/dm-mirror.h"
-#include "volume/open.h"
+#include "devices/devices.h"
 #include "volume/registry.h"
 
 struct spares;

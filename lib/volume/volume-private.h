@@ -14,8 +14,8 @@
 #include "dm-mirror/dm-mirror.h"
 #include "volume/cluster.h"
 #include "volume/discover.h"
-#include "volume/owner.h"
-#include "volume/params-source.h"
+#include "config/owner.h"
+#include "config/params-source.h"
 
 struct volume {
   struct volume_owner owner;

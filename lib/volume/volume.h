@@ -15,7 +15,7 @@
 #define DMIO_VOLUME_VOLUME_H
 
 #include "dm-mirror/dm-mirror.h"
-#include "volume/owner.h"
+#include "config/owner.h"
 
 struct volume;
 

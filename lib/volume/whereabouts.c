@@ -8,8 +8,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "volume/identity.h"
-#include "volume/sidecar.h"
+#include "inspect/identity.h"
+#include "inspect/sidecar.h"
 #include "volume/whereabouts.h"
 
 #define FOR_EACH_SLOT(i, d)                                                                        \

@@ -16,8 +16,8 @@
 #include "control/status.h"
 #include "dm-mirror/health.h"
 #include "volume/backups.h"
-#include "volume/params.h"
-#include "volume/record.h"
+#include "config/params.h"
+#include "config/record.h"
 #include "volume/scrub.h"
 #include "volume/stats.h"
 

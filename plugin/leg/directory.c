@@ -22,7 +22,7 @@
 #include "leg/directory.h"
 #include "leg/label-file.h"
 #include "text/log.h"
-#include "volume/machine.h"
+#include "cluster/machine.h"
 
 #define IMAGE ".img"
 

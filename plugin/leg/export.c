@@ -20,7 +20,7 @@
 #include "leg/export.h"
 #include "leg/label-file.h"
 #include "text/log.h"
-#include "volume/mounted.h"
+#include "inspect/mounted.h"
 
 struct export
 {

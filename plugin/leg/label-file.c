@@ -15,7 +15,7 @@
 #include "leg/fence.h"
 #include "leg/label-file.h"
 #include "text/log.h"
-#include "volume/identity.h"
+#include "inspect/identity.h"
 
 #define GROUP "dmio-leg"
 

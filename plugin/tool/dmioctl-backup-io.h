@@ -8,7 +8,7 @@
 #ifndef DMIOCTL_BACKUP_IO_H
 #define DMIOCTL_BACKUP_IO_H
 
-#include "volume/pieces.h"
+#include "dm-mirror/pieces.h"
 
 /* AT counts from the start of REGION. */
 extern void backup_io (const struct io_region *region, enum dm_io_op op, sector_t at,

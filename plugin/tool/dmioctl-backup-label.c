@@ -16,9 +16,9 @@
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-label.h"
 #include "tool/dmioctl-die.h"
-#include "volume/contents.h"
+#include "inspect/contents.h"
 #include "volume/label.h"
-#include "volume/sidecar.h"
+#include "inspect/sidecar.h"
 
 #define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
 

@@ -11,7 +11,7 @@
 #ifndef DMIOCTL_BACKUP_LABEL_H
 #define DMIOCTL_BACKUP_LABEL_H
 
-#include "volume/backup-header.h"
+#include "inspect/backup-header.h"
 
 struct backup_label {
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */

@@ -10,7 +10,7 @@
 #ifndef DMIOCTL_BACKUP_SPOOL_H
 #define DMIOCTL_BACKUP_SPOOL_H
 
-#include "volume/pieces.h"
+#include "dm-mirror/pieces.h"
 
 struct spool;
 

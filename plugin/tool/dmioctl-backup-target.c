@@ -17,9 +17,9 @@
 #include "tool/dmioctl-backup-watch.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
-#include "volume/contents.h"
-#include "volume/machine.h"
-#include "volume/sidecar.h"
+#include "inspect/contents.h"
+#include "cluster/machine.h"
+#include "inspect/sidecar.h"
 
 /* Up to two batches are sent again after an interruption. */
 #define BATCH_BYTES ((size_t)32 << 20)

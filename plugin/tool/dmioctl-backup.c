@@ -25,8 +25,8 @@
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
-#include "volume/identity.h"
-#include "volume/machine.h"
+#include "inspect/identity.h"
+#include "cluster/machine.h"
 
 /* More than this is copied ahead of the instant, as long as that gains on the clients. */
 #define SPOOL_BYTES (UINT64_C (1) << 30)

@@ -28,7 +28,7 @@
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "volume/machine.h"
+#include "cluster/machine.h"
 
 /* Of scrub start --wait: the list of damage is not empty. */
 #define EXIT_DAMAGE 2

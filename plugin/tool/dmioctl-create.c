@@ -24,9 +24,9 @@
 #include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
-#include "volume/disk-label.h"
-#include "volume/params.h"
-#include "volume/sidecar.h"
+#include "inspect/disk-label.h"
+#include "config/params.h"
+#include "inspect/sidecar.h"
 
 /* Bytes at both ends of a volume in which an old file system would be recognised. */
 #define SIGNATURES ((uint64_t)2 << 20)

@@ -25,9 +25,9 @@
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "volume/identity.h"
+#include "inspect/identity.h"
 #include "volume/label.h"
-#include "volume/record.h"
+#include "config/record.h"
 
 struct examination {
   struct member member;

@@ -22,10 +22,10 @@
 #include "tool/dmioctl-backup-verify.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
-#include "volume/contents.h"
+#include "inspect/contents.h"
 #include "volume/label.h"
-#include "volume/machine.h"
-#include "volume/mounted.h"
+#include "cluster/machine.h"
+#include "inspect/mounted.h"
 
 /* In bytes: the smallest hole, what is read at a time, and the most zeroes of one request. */
 #define BLOCK ((uint64_t)4096)

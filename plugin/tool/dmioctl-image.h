@@ -8,7 +8,7 @@
 #ifndef DMIOCTL_IMAGE_H
 #define DMIOCTL_IMAGE_H
 
-#include "volume/spec.h"
+#include "config/spec.h"
 #include "volume/volume.h"
 
 struct image {

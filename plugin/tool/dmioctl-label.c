@@ -17,10 +17,10 @@
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-probe.h"
-#include "volume/contents.h"
-#include "volume/foreign.h"
+#include "inspect/contents.h"
+#include "inspect/foreign.h"
 #include "volume/label.h"
-#include "volume/machine.h"
+#include "cluster/machine.h"
 
 static struct spec *
 region_of (struct spec *given)

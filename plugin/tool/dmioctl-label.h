@@ -9,7 +9,7 @@
 #define DMIOCTL_LABEL_H
 
 #include "dm-log/log-describe.h"
-#include "volume/spec.h"
+#include "config/spec.h"
 
 struct member {
   struct spec *given;

@@ -22,7 +22,7 @@
 #include "dm-log/log-describe.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-text.h"
-#include "volume/record.h"
+#include "config/record.h"
 
 /* How often, and how many microseconds apart, a copy that a server has open is read until it is
  * valid.

@@ -24,7 +24,7 @@
 #include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "volume/machine.h"
+#include "cluster/machine.h"
 
 #define KEY_BYTES 32
 

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What dmioctl does with machines (volume/machine.h), and with their key.  These functions exit
+/* What dmioctl does with machines (cluster/machine.h), and with their key.  These functions exit
  * with a message if they fail. */
 
 #ifndef DMIOCTL_MACHINES_H

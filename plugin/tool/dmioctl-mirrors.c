@@ -24,8 +24,8 @@
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "volume/record.h"
-#include "volume/sidecar.h"
+#include "config/record.h"
+#include "inspect/sidecar.h"
 
 /* Another dmioctl may have destroyed it while this one waited. */
 static struct mirror *

@@ -20,12 +20,12 @@
 #include "block-device/file/open-file.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
-#include "volume/backup-header.h"
-#include "volume/contents.h"
-#include "volume/disk-label.h"
-#include "volume/foreign.h"
-#include "volume/overwrite.h"
-#include "volume/sidecar.h"
+#include "inspect/backup-header.h"
+#include "inspect/contents.h"
+#include "inspect/disk-label.h"
+#include "inspect/foreign.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
 
 #define MIB ((sector_t)2048)
 

@@ -12,7 +12,7 @@
 #define DMIOCTL_PLACE_H
 
 #include "block-device/term.h"
-#include "volume/open.h"
+#include "devices/devices.h"
 
 enum place_kind {
   PLACE_FILE,   /* a whole regular file, or one that is to be made: its size can be chosen */

@@ -11,7 +11,7 @@
 #ifndef DMIOCTL_PROBE_H
 #define DMIOCTL_PROBE_H
 
-#include "volume/spec.h"
+#include "config/spec.h"
 
 /* For places that the user has not named.  TEXTS are N SPECs or NULLs; those that do not answer
  * within two seconds become NULL. */

@@ -21,7 +21,7 @@
 #include "tool/dmioctl-service.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-value.h"
-#include "volume/config-file.h"
+#include "config/config-file.h"
 
 static void
 check_writable (const char *path)

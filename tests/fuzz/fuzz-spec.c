@@ -22,7 +22,7 @@
 #include "fuzz.h"
 #include "base/path.h"
 #include "base/value.h"
-#include "volume/spec.h"
+#include "config/spec.h"
 
 /* Takes the place of libudev's, and leaves the list empty. */
 struct udev_list_entry *

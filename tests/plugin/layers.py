@@ -27,7 +27,8 @@ from pathlib import Path
 # From the bottom up, as in HACKING.md.
 LAYERS = [
     "lib", "lib/base", "lib/block-device", "lib/block-device/file", "lib/block-device/nbd",
-    "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror", "lib/volume",
+    "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror", "lib/config", "lib/inspect",
+    "lib/cluster", "lib/devices", "lib/assemble", "lib/volume",
     "plugin/text", "plugin/control", "plugin/tool", "plugin/request",
     "plugin/leg", "plugin",
 ]
@@ -40,7 +41,8 @@ PRINTS = (r"(__)?(v?[fd]?printf|v?syslog)(_chk)?|f?puts|putchar|perror|v?warnx?|
 # The layers without global state, and what they must not use.  A volume logs through its owner.
 FORBIDDEN = {
     "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}"),
-    "lib/volume": re.compile(f"{EXITS}|{PRINTS}|g_logv?|g_log_structured.*"),
+    **{f"lib/{layer}": re.compile(f"{EXITS}|{PRINTS}|g_logv?|g_log_structured.*")
+       for layer in ["config", "inspect", "cluster", "devices", "assemble", "volume"]},
 }
 WRITABLE = re.compile(r"\.t?bss|\.t?data(?!\.rel\.ro)|\*COM\*")
 OF_COMPILER = re.compile(r"__|\.L|anon\.")  # such as the data of sanitizers and coverage

@@ -12,7 +12,7 @@
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
-#include "volume/machine.h"
+#include "cluster/machine.h"
 
 struct user {
   struct server *server;

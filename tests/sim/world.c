@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "oracle.h"
-#include "volume/disk-label.h"
-#include "volume/sum-store.h"
+#include "inspect/disk-label.h"
+#include "devices/sum-store.h"
 
 struct world world;
 

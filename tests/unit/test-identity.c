@@ -20,7 +20,7 @@
 
 #include "loop-device.h"
 #include "test-files.h"
-#include "volume/identity.h"
+#include "inspect/identity.h"
 
 /* The birth of a file is known to one tick of the clock, 10 milliseconds at most. */
 #define TICK_US 20000

@@ -15,7 +15,7 @@
 #include <glib.h>
 
 #include "base/path.h"
-#include "volume/spec.h"
+#include "config/spec.h"
 
 /* Has disk/vms, disk/a, and home with the links vms, to disk/vms, and same, to home/dir. */
 static char *top;

@@ -13,7 +13,7 @@
 
 #include <glib.h>
 
-#include "volume/recognise.h"
+#include "assemble/recognise.h"
 
 #define MOST 4                  /* legs or regions in an example */
 

@@ -11,7 +11,7 @@
 
 #include <glib.h>
 
-#include "volume/spec.h"
+#include "config/spec.h"
 
 #define TEN "0123456789"
 #define FIFTY TEN TEN TEN TEN TEN

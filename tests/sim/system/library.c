@@ -25,7 +25,7 @@
 #include "block-device/file/ring.h"
 #include "block-device/file/storage.h"
 #include "storage.h"
-#include "volume/mounted.h"
+#include "inspect/mounted.h"
 
 /*----------------------------------------------------------------------
  * Each piece of work gets a thread, and memory never runs out

@@ -1,0 +1,285 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* An owner may end the process when it hears of a takeover, so that clients lose their connections
+ * and send their requests to the new server.  No client must get an error before that: so whoever
+ * learns of the takeover waits for the lock, which is held while the owner is told, and only then.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <pthread.h>
+
+#include "base/clock.h"
+#include "dm-log/log-rivals.h"
+#include "cluster/claim.h"
+
+#define ROUND_NSEC (NSEC_PER_SEC / 4)
+
+struct claim {
+  struct dm_log_outlook outlook;
+  struct term_claim of_copies, of_legs;
+  bool has_majority;
+  const struct volume_owner *owner;
+  pthread_mutex_t lock;
+  bool lost;         /* atomic; set under the lock */
+  struct term rival; /* under the lock: who has last claimed a voter, */
+  char *voter;       /* and which */
+  bool is_undecided; /* atomic: see claim_is_undecided */
+
+  /* From claim_defend on, with a majority. */
+  struct dm_log *log; /* atomic */
+  struct job *job;
+  uint64_t patience; /* nsec */
+  struct log_rivals rivals;
+  bool is_draw; /* the job's */
+};
+
+void
+claim_lose (struct claim *c, const char *text)
+{
+  pthread_mutex_lock (&c->lock);
+  if (!__atomic_exchange_n (&c->lost, true, __ATOMIC_SEQ_CST))
+    c->owner->taken_over (c->owner->context, text);
+  pthread_mutex_unlock (&c->lock);
+}
+
+static void
+lose_to (struct claim *c, const char *name, const struct term *term)
+{
+  g_autofree char *text = g_strdup_printf (
+    "host %s %s taken over the volume, with term %" PRIu64 ", says %s%s: this server ends",
+    term_host (term), claim_is_undecided (c) ? "may have" : "has", term->number, name,
+    claim_is_undecided (c) ? ", and no majority is left without that" : "");
+
+  claim_lose (c, text);
+}
+
+/* A server that is still starting gives way to whoever has a voter, as both may be starting. */
+static void
+meet_rival (struct claim *c, const char *name, const struct term *term, bool is_voter)
+{
+  const bool is_defended = __atomic_load_n (&c->log, __ATOMIC_ACQUIRE) != NULL;
+
+  if (!c->has_majority || (is_voter && !is_defended))
+    lose_to (c, name, term);
+  if (is_voter) {
+    pthread_mutex_lock (&c->lock);
+    g_free (c->voter);
+    c->voter = g_strdup (name);
+    c->rival = *term;
+    pthread_mutex_unlock (&c->lock);
+  }
+  log_rivals_note (&c->rivals, term->number, is_voter);
+  if (is_defended)
+    job_schedule (c->job, JOB_NOW);
+}
+
+static void
+copy_superseded (void *context, const char *name, const struct term_report *other)
+{
+  meet_rival (context, name, &other->term, true);
+}
+
+static void
+leg_superseded (void *context, const char *name, const struct term_report *other)
+{
+  meet_rival (context, name, &other->term, false);
+}
+
+static void
+give_way (struct claim *c)
+{
+  pthread_mutex_lock (&c->lock);
+  g_autofree char *voter = g_strdup (c->voter);
+  const struct term rival = c->rival;
+  pthread_mutex_unlock (&c->lock);
+  __atomic_store_n (&c->is_undecided, !log_rivals_have_won (&c->rivals, c->log), __ATOMIC_RELAXED);
+  lose_to (c, voter, &rival);
+}
+
+static uint64_t
+defend_job (void *context)
+{
+  struct claim *c = context;
+
+  if (claim_is_lost (c))
+    return JOB_NEVER;
+  switch (log_rivals_settle (&c->rivals, c->log, c->patience)) {
+  case LOG_CONTEST_NONE:
+    return JOB_NEVER;
+  case LOG_CONTEST_OPEN:
+    break;
+  case LOG_CONTEST_WON:
+    __atomic_store_n (&c->of_copies.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
+    __atomic_store_n (&c->of_legs.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
+    owner_message (c->owner, "nobody has taken over: this server goes on with term %" PRIu64,
+                   claim_number (c));
+    break;
+  case LOG_CONTEST_LOST:
+    give_way (c);
+    break;
+  case LOG_CONTEST_DRAW:
+    if (!c->is_draw)
+      owner_error (c->owner, "a leg server obeys a term that is far above this server's; start the "
+                             "volume again to have it back");
+    c->is_draw = true;
+  }
+  return clock_now () + ROUND_NSEC;
+}
+
+void
+claim_defend (struct claim *c, struct dm_log *log, unsigned int timeout,
+              struct scheduler *scheduler)
+{
+  if (!c->has_majority)
+    return;
+  c->patience = timeout * NSEC_PER_SEC;
+  c->job = job_new (scheduler, defend_job, c);
+  __atomic_store_n (&c->log, log, __ATOMIC_RELEASE);
+  job_schedule (c->job, JOB_NOW);
+}
+
+void
+claim_review (struct claim *c)
+{
+  if (c->log != NULL && log_rivals_have_won (&c->rivals, c->log))
+    give_way (c);
+}
+
+void
+claim_stop (struct claim *c)
+{
+  job_stop (c->job);
+}
+
+bool
+claim_is_undecided (const struct claim *c)
+{
+  return __atomic_load_n (&c->is_undecided, __ATOMIC_RELAXED);
+}
+
+uint64_t
+claim_number (const struct claim *c)
+{
+  return term_of_claim (&c->of_legs).number;
+}
+
+bool
+claim_is_lost (struct claim *c)
+{
+  if (!__atomic_load_n (&c->lost, __ATOMIC_ACQUIRE))
+    return false;
+  pthread_mutex_lock (&c->lock);
+  pthread_mutex_unlock (&c->lock);
+  return true;
+}
+
+struct claim *
+claim_new (const struct volume_owner *owner)
+{
+  struct claim *c = g_new (struct claim, 1);
+
+  *c = (struct claim){ .of_copies = { .superseded = copy_superseded, .context = c },
+                       .of_legs = { .superseded = leg_superseded, .context = c },
+                       .owner = owner };
+  pthread_mutex_init (&c->lock, NULL);
+  return c;
+}
+
+void
+claim_free (struct claim *c)
+{
+  job_free (c->job);
+  g_free (c->voter);
+  pthread_mutex_destroy (&c->lock);
+  g_free (c);
+}
+
+const struct dm_log_outlook *
+claim_look (struct claim *c, const struct dm_log_rules *rules, const struct claim_devices *d,
+            char **error)
+{
+  if (!dm_log_look_ahead (&c->outlook, g_get_host_name (), rules, d->num_copies, d->copies,
+                          d->num_legs, d->legs, error))
+    return NULL;
+  c->has_majority = rules->voters != 0;
+  c->of_copies.term = c->of_legs.term = c->outlook.term;
+  claim_set_mirror (c, c->outlook.uuid_string);
+  return &c->outlook;
+}
+
+void
+claim_set_mirror (struct claim *c, const char *uuid)
+{
+  if (*uuid == '\0')
+    return;
+  replica_set_use (c->of_copies.use, true, uuid);
+  replica_set_use (c->of_legs.use, false, uuid);
+}
+
+static bool
+take (struct claim *c, const struct term_claim *claim, struct block_device *bdev, char **error)
+{
+  if (bdev->leg_server != NULL)
+    bdev_welcome (bdev, c->outlook.copy == NULL);
+  return dm_log_claim (&c->outlook, claim, bdev, error);
+}
+
+bool
+claim_take (struct claim *c, const struct claim_devices *d, char **error)
+{
+  unsigned int unfenced = 0;
+
+  for (unsigned int i = 0; i < d->num_copies; i++)
+    if (!take (c, &c->of_copies, d->copies[i].region.bdev, error))
+      return false;
+  for (unsigned int i = 0; i < d->num_legs; i++) {
+    if (!take (c, &c->of_legs, d->legs[i], error))
+      return false;
+    unfenced += d->legs[i]->late > 0;
+  }
+  if (unfenced > 0)
+    owner_message (c->owner,
+                   "nothing keeps a second server away from %u of the regions, whose NBD servers "
+                   "do not know terms; 'nbdkit dmio-leg' does",
+                   unfenced);
+  return true;
+}
+
+const struct term *
+claim_term (const struct claim *c)
+{
+  return &c->outlook.term;
+}
+
+bool
+claim_device (struct claim *c, const struct spec *spec, struct block_device *bdev, bool is_ours,
+              bool overwrite, char **error)
+{
+  const struct term_claim *claim = spec->is_log ? &c->of_copies : &c->of_legs;
+  const struct term_report *server = bdev->leg_server;
+
+  if (server == NULL)
+    return true;
+  const bool is_foreign = replica_is_foreign (&server->replica, claim->use);
+  bdev_welcome (bdev, overwrite);
+  if (!is_ours && server->in_use)
+    refuse (error, "a server on host %s is using it; stop that, or name another",
+            term_host (&server->term));
+  else if (!is_ours && !is_foreign && term_outbids (&server->term, claim))
+    refuse (error,
+            "it was last used on host %s, with term %" PRIu64 ", and this server has only term "
+            "%" PRIu64 "; if what it holds may be lost, start its server again without its file of "
+            "terms",
+            term_host (&server->term), server->term.number, claim_number (c));
+  else if (bdev_claim (bdev, claim, error) == 0)
+    return true;
+  if (!is_ours || is_foreign || !term_outbids (&server->term, claim))
+    return spec_refuse (error, spec, "%s", *error);
+  claim->superseded (c, bdev->name, server);
+  return spec_refuse (error, spec, "%s; " TERM_TRY_AGAIN, *error);
+}

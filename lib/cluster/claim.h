@@ -1,0 +1,68 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The term that a volume claims on leg servers, and its loss to another server (T3). */
+
+#ifndef DMIO_VOLUME_CLAIM_H
+#define DMIO_VOLUME_CLAIM_H
+
+#include "base/scheduler.h"
+#include "dm-log/dm-log.h"
+#include "config/owner.h"
+#include "config/spec.h"
+
+struct claim;
+
+/* To be freed after all devices that it has claimed are closed, and before the scheduler. */
+extern struct claim *claim_new (const struct volume_owner *owner);
+extern void claim_free (struct claim *claim);
+
+/* At the start: what it has open. */
+struct claim_devices {
+  unsigned int num_copies, num_legs;
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  struct block_device *legs[DM_IO_MAX_REGIONS];
+};
+
+/* Choose the term, and change nothing: see dm_log_look_ahead.  NULL if the start is refused. */
+extern const struct dm_log_outlook *claim_look (struct claim *claim,
+                                                const struct dm_log_rules *rules,
+                                                const struct claim_devices *devices, char **error);
+/* Before anything is written: see dm_log_claim.  A new mirror takes what others have had. */
+extern bool claim_take (struct claim *claim, const struct claim_devices *devices, char **error);
+
+/* A new mirror without leg servers gets its UUID later, and may get such a leg later, too. */
+extern void claim_set_mirror (struct claim *claim, const char *uuid);
+
+/* With a majority, a higher term no longer ends the server by itself: see log-rivals.h.  TIMEOUT is
+ * in seconds.  claim_stop has to come before the mirror ends.
+ */
+extern void claim_defend (struct claim *claim, struct dm_log *log, unsigned int timeout,
+                          struct scheduler *scheduler);
+extern void claim_stop (struct claim *claim);
+
+/* Any thread can call the rest.  The term of the start, and the number that it has now. */
+extern const struct term *claim_term (const struct claim *claim);
+extern uint64_t claim_number (const struct claim *claim);
+
+/* Claim a device that was opened later.  IS_OURS: it was named at the start, so a higher term there
+ * is a rival's; else the user is adding it, and it is refused if it is another's.  OVERWRITE:
+ * not if that other is idle, and the user gives it up.
+ */
+extern bool claim_device (struct claim *claim, const struct spec *spec, struct block_device *bdev,
+                          bool is_ours, bool overwrite, char **error);
+
+/* Another server has taken over: tell the owner TEXT, unless it has been told. */
+extern void claim_lose (struct claim *claim, const char *text);
+
+/* A request has failed: if that was for a takeover, the owner hears of it first.  With no lock. */
+extern void claim_review (struct claim *claim);
+
+/* True if another server has taken over.  Then it waits until the owner has been told. */
+extern bool claim_is_lost (struct claim *claim);
+/* True if it is lost to one who may have no majority either.  A new start finds out.  No lock. */
+extern bool claim_is_undecided (const struct claim *claim);
+
+#endif /* DMIO_VOLUME_CLAIM_H */

@@ -1,0 +1,240 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/value.h"
+#include "block-device/nbd/nbd-uri.h"
+#include "cluster/machine.h"
+#include "config/owner.h"
+#include "devices/sum-store.h"
+
+/* The log has room for the checksums of a volume that is so many times as large, or has that size.
+ */
+#define GROWTH 16
+#define LEAST_ROOM (UINT64_C (64) << 30)
+
+#define MAX_ANSWER (UINT64_C (256) << 20)
+
+#define NO_MACHINE "it is no leg server with dir=; start 'nbdkit dmio-leg dir=DIRECTORY' there"
+
+/* The export name in URI, which is *LENGTH bytes long. */
+static const char *
+find_export (const char *uri, size_t *length)
+{
+  const char *scheme_end = strstr (uri, "://"),
+             *authority = scheme_end != NULL ? scheme_end + 3 : "";
+  const char *path = authority + strcspn (authority, "/?");
+
+  path += *path == '/';
+  *length = strcspn (path, "?");
+  return path;
+}
+
+bool
+machine_parse (struct machine *m, const char *text)
+{
+  const size_t n = strlen (text), tail = strlen (MACHINE_WITNESS);
+  const bool is_witness = n > tail && value_is (text + n - tail, MACHINE_WITNESS);
+  g_autofree char *rest = g_strndup (text, is_witness ? n - tail : n);
+  AUTO_SPEC *spec = nbdev_is_uri (text) ? spec_parse_region (rest, NULL) : NULL;
+  size_t length = 1;
+
+  *m = (struct machine){ .is_witness = is_witness };
+  if (spec != NULL && strstr (spec->absolute, "://") != NULL)
+    find_export (spec->absolute, &length);
+  if (length > 0 || spec->has_sector || spec->has_count)
+    return false;
+
+  g_autoptr (GRegex) port = g_regex_new ("^(nbds?://[^/?]*):10809(?=[/?]|$)", G_REGEX_RAW, 0, NULL);
+  m->address =
+    g_regex_replace (port, spec->absolute, -1, 0, "\\1", 0, NULL); /* it is the default */
+  m->options = g_strdup (spec->options);
+  return true;
+}
+
+void
+machine_clear (struct machine *m)
+{
+  g_clear_pointer (&m->address, g_free);
+  g_clear_pointer (&m->options, g_free);
+}
+
+char *
+machine_spec (const struct machine *m, const char *name, const char *role)
+{
+  g_autofree char *export = g_strconcat (name, role, NULL);
+  g_autofree char *uri = nbdev_uri_with_suffix (m->address, export);
+
+  return spec_quote (uri, strcmp (role, REPLICA_LEG) == 0 ? m->options : "");
+}
+
+char *
+machine_volume_of (const char *text, const char *role)
+{
+  AUTO_SPEC *spec = nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
+  size_t length = 0;
+  const char *export = spec != NULL ? find_export (spec->absolute, &length) : "";
+  const size_t n = replica_name_length (export);
+
+  return n > 0 && n + strlen (role) == length && g_str_has_prefix (export + n, role) ?
+           g_strndup (export, n) :
+           NULL;
+}
+
+char *
+machine_log_of (const char *text)
+{
+  g_autofree char *name = machine_volume_of (text, REPLICA_LEG);
+  AUTO_SPEC *spec = name != NULL ? spec_parse_region (text, NULL) : NULL;
+  size_t length;
+
+  if (spec == NULL)
+    return NULL;
+
+  const char *export = find_export (spec->absolute, &length);
+  g_autofree char *uri = g_strdup_printf ("%.*s%s" REPLICA_LOG "%s", (int)(export - spec->absolute),
+                                          spec->absolute, name, export + length);
+  return spec_quote (uri, "");
+}
+
+uint64_t
+machine_log_size (uint64_t size)
+{
+  const sector_t sectors =
+    sum_store_sectors (MAX (size / DM_IO_SECTOR_SIZE * GROWTH, LEAST_ROOM / DM_IO_SECTOR_SIZE));
+
+  return (sectors + DM_SUM_SECTORS - 1) / DM_SUM_SECTORS * DM_SUM_BYTES;
+}
+
+/*----------------------------------------------------------------------
+ * Questions
+ */
+
+/* NULL if the export is no answer. */
+static char *
+read_answer (struct block_device *bdev)
+{
+  const uint64_t size = bdev_size (bdev);
+  struct io_region first = { bdev, 0, 1 }, all = { bdev, 0, size / DM_IO_SECTOR_SIZE };
+  char head[DM_IO_SECTOR_SIZE];
+
+  if (bdev->leg_server != NULL || !bdev->read_only || size > MAX_ANSWER ||
+      dm_io_sync_vm (1, &first, READ, head, NULL) != 0 ||
+      strncmp (head, REPLICA_ANSWER, strlen (REPLICA_ANSWER)) != 0)
+    return NULL;
+
+  g_autofree char *text = g_try_malloc0 (size + 1);
+  if (text == NULL || dm_io_sync_vm (1, &all, READ, text, NULL) != 0)
+    return NULL;
+  return g_strdup (text + strlen (REPLICA_ANSWER));
+}
+
+/* Returns the lines of the answer, unless it is a refusal. */
+static char *
+ask (const char *uri, const char *question, unsigned int timeout, char **error)
+{
+  g_autofree char *export = nbdev_uri_with_suffix (uri, question);
+  char *why = NULL;
+  struct block_device *bdev =
+    dm_bdev_open (export, &(struct dm_bdev_options){ .timeout = timeout }, &why);
+  g_autofree char *answer = bdev != NULL ? read_answer (bdev) : NULL;
+
+  if (bdev == NULL && why != NULL && g_str_has_prefix (why, export))
+    refuse (error, "%s%s", uri, why + strlen (export));
+  else if (bdev == NULL)
+    refuse (error, "%s: %s", uri, why != NULL ? why : g_strerror (errno));
+  else if (answer == NULL)
+    refuse (error, "%s: " NO_MACHINE, uri);
+  else if (g_str_has_prefix (answer, REPLICA_REFUSED)) {
+    refuse (error, "%s: %s", uri, g_strchomp (answer + strlen (REPLICA_REFUSED)));
+    g_clear_pointer (&answer, g_free);
+  }
+  free (why);
+  dm_bdev_close (bdev);
+  return g_steal_pointer (&answer);
+}
+
+char **
+machine_list (const struct machine *m, unsigned int timeout, char **error)
+{
+  g_autofree char *answer = ask (m->address, REPLICA_LIST, timeout, error);
+
+  if (answer == NULL)
+    return NULL;
+
+  g_auto (GStrv) lines = g_strsplit (answer, "\n", -1);
+  GPtrArray *exports = g_ptr_array_new ();
+  for (char **line = lines; *line != NULL; line++)
+    if (g_str_has_prefix (*line, REPLICA_DONE))
+      g_ptr_array_add (exports, g_strdup (*line + strlen (REPLICA_DONE)));
+  g_ptr_array_add (exports, NULL);
+  return (char **)g_ptr_array_free (exports, FALSE);
+}
+
+static char *
+ask_about (const char *text, const char *question, unsigned int timeout, char **error)
+{
+  AUTO_SPEC *spec = spec_parse_region (text, error);
+
+  return spec != NULL ? ask (spec->absolute, question, timeout, error) : NULL;
+}
+
+bool
+machine_create (const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
+                char **error)
+{
+  g_autofree char *question = g_strdup_printf (REPLICA_CREATE "%" PRIu64, *size);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
+  char *rest;
+
+  *token = 0;
+  if (answer == NULL)
+    return false;
+  *size = g_ascii_strtoull (answer + strcspn (answer, " "), &rest, 10);
+  *token = (uint32_t)g_ascii_strtoull (rest, NULL, 10);
+  return true;
+}
+
+bool
+machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error)
+{
+  g_autofree char *question = g_strdup_printf (REPLICA_DISCARD "%" PRIu32, token);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
+
+  return answer != NULL;
+}
+
+bool
+machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout, char **error)
+{
+  g_autofree char *question = g_strdup_printf (REPLICA_GROW "%" PRIu64 ".%" PRIu64, size, tail);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
+
+  return answer != NULL;
+}
+
+char *
+machine_advise (const char *text, const char *why)
+{
+  AUTO_MACHINE m;
+  g_autofree char *error = NULL;
+  const bool may_be = machine_parse (&m, text) && why != NULL && strstr (why, "no export") != NULL;
+  g_auto (GStrv) exports = may_be ? machine_list (&m, 0, &error) : NULL;
+
+  if (exports == NULL)
+    return NULL;
+
+  const char *example = g_strv_length (exports) == 1 ? exports[0] : "NAME";
+  g_autofree char *name = g_strndup (example, replica_name_length (example));
+  g_autofree char *spec = machine_spec (&m, name, REPLICA_LEG);
+  return g_strdup_printf (
+    "is a machine; name a leg or backup that 'dmioctl list ADDRESS' shows, as in %s", spec);
+}

@@ -1,0 +1,68 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A machine is a leg server with dir=, and its address is its URI without an export name.  It has
+ * the leg and the copy of the log of a volume as two exports (replica.h).  Any thread can call
+ * these functions; strings that they return are to be freed with g_free. */
+
+#ifndef DMIO_VOLUME_MACHINE_H
+#define DMIO_VOLUME_MACHINE_H
+
+#include "config/spec.h"
+
+#define MACHINE_WITNESS ",witness"
+/* After the name of a volume, in the export that holds its backup. */
+#define MACHINE_BACKUP ".dmbackup"
+
+/* A machine as the user names it: ADDRESS, then ",witness" or the options of a region. */
+struct machine {
+  char *address;
+  char *options;   /* of its leg, from the first comma on */
+  bool is_witness; /* it has a vote, and no leg */
+};
+
+/* False if TEXT is something else.  Asks nobody.  *M is to be cleared in any case. */
+extern bool machine_parse (struct machine *m, const char *text);
+extern void machine_clear (struct machine *m);
+
+#define AUTO_MACHINE __attribute__ ((cleanup (machine_clear))) struct machine
+
+/* The SPEC of its leg (REPLICA_LEG) or its copy of the log (REPLICA_LOG) for the volume NAME. */
+extern char *machine_spec (const struct machine *m, const char *name, const char *role);
+
+/* The name of the volume, if the SPEC TEXT is such an export with that ROLE; else NULL. */
+extern char *machine_volume_of (const char *text, const char *role);
+
+/* The SPEC of the copy of the log that is beside the leg TEXT, if that is on a machine; or NULL. */
+extern char *machine_log_of (const char *text);
+
+/* The size in bytes of a copy of the log for a volume of SIZE: with checksums, and room to grow. */
+extern uint64_t machine_log_size (uint64_t size);
+
+/* The rest waits for the server, for up to TIMEOUT seconds at each step; 0: the default. */
+
+/* Its exports: lines of the name, the size and, if a server is using it, the host of that, with
+ * blanks between them; to be freed with g_strfreev.  NULL if it is no machine or cannot be
+ * reached. */
+extern char **machine_list (const struct machine *m, unsigned int timeout, char **error);
+
+/* See to it that there is the export that the SPEC TEXT means.  A new one gets *SIZE bytes, and
+ * a *TOKEN that is not 0; else *SIZE is set. */
+extern bool machine_create (const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
+                            char **error);
+
+/* Take that back. */
+extern bool machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error);
+
+/* Give the export of a backup SIZE bytes, which is at least TAIL more than it has.  Its last TAIL
+ * bytes are copied to the new end. */
+extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
+                          char **error);
+
+/* The SPEC TEXT could not be opened, for the reason WHY.  If that is since it names a machine, what
+ * to name instead; else NULL. */
+extern char *machine_advise (const char *text, const char *why);
+
+#endif /* DMIO_VOLUME_MACHINE_H */

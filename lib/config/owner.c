@@ -1,0 +1,39 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include "config/owner.h"
+
+void
+remark (const struct volume_owner *owner, struct dialogue *dialogue, GLogLevelFlags level,
+        const char *fmt, ...)
+{
+  g_autofree char *text = NULL;
+  va_list args;
+
+  va_start (args, fmt);
+  text = g_strdup_vprintf (fmt, args);
+  va_end (args);
+  owner->message (owner->context, level, text);
+  if (dialogue != NULL && dialogue->remarks != NULL)
+    g_ptr_array_add (dialogue->remarks, g_steal_pointer (&text));
+}
+
+bool
+refuse (char **error, const char *fmt, ...)
+{
+  va_list args;
+  char *old;
+
+  if (error == NULL)
+    return false;
+  old = *error;
+  va_start (args, fmt);
+  *error = g_strdup_vprintf (fmt, args);
+  va_end (args);
+  g_free (old);
+  return false;
+}

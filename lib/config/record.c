@@ -1,0 +1,145 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include <glib.h>
+#include <xxhash.h>
+
+#include "config/record.h"
+
+#define PLACE "at"
+/* So many places are remembered.  The first ones stay for good, as old command lines name them. */
+#define MAX_PLACES 128
+#define FIRST_PLACES 64
+
+static char *
+line_of (const char *key, const char *value)
+{
+  g_autofree char *escaped = g_strescape (value, NULL);
+
+  return g_strconcat (key, "=", escaped, NULL);
+}
+
+static char **
+lines_of (const char *record)
+{
+  return g_strsplit (record != NULL ? record : "", "\n", -1);
+}
+
+static bool
+has_key (const char *line, const char *key)
+{
+  return g_str_has_prefix (line, key) && line[strlen (key)] == '=';
+}
+
+static char **
+values_of (const char *record, const char *key)
+{
+  g_auto (GStrv) lines = lines_of (record);
+  GPtrArray *values = g_ptr_array_new ();
+
+  for (char **line = lines; *line != NULL; line++)
+    if (has_key (*line, key))
+      g_ptr_array_add (values, g_strcompress (*line + strlen (key) + 1));
+  g_ptr_array_add (values, NULL);
+  return (char **)g_ptr_array_free (values, FALSE);
+}
+
+char *
+record_get (const char *record, const char *key)
+{
+  g_auto (GStrv) values = values_of (record, key);
+
+  return g_strdup (values[0]);
+}
+
+char **
+record_spares (const char *record)
+{
+  return values_of (record, RECORD_SPARE);
+}
+
+char **
+record_backups (const char *record)
+{
+  return values_of (record, RECORD_BACKUP);
+}
+
+void
+record_add (char **record, const char *key, const char *value)
+{
+  g_autofree char *old = *record, *line = line_of (key, value);
+
+  *record = g_strconcat (old != NULL ? old : "", line, "\n", NULL);
+}
+
+void
+record_remove (char **record, const char *key, const char *value)
+{
+  g_auto (GStrv) lines = lines_of (*record);
+  g_autofree char *unwanted = value != NULL ? line_of (key, value) : NULL;
+  GString *rest = g_string_new (NULL);
+
+  for (char **line = lines; *line != NULL; line++)
+    if (**line != '\0' && !(value != NULL ? strcmp (*line, unwanted) == 0 : has_key (*line, key)))
+      g_string_append_printf (rest, "%s\n", *line);
+  g_free (*record);
+  *record = g_string_free (rest, FALSE);
+}
+
+/* Paths may be long, and there may be many. */
+static char *
+digest_of (const char *id)
+{
+  return g_strdup_printf ("%012" PRIx64, (uint64_t)XXH3_64bits (id, strlen (id)) >> 16);
+}
+
+bool
+record_has_place (const char *record, const char *id)
+{
+  g_auto (GStrv) places = values_of (record, PLACE);
+  g_autofree char *digest = digest_of (id);
+
+  return g_strv_contains ((const char *const *)places, digest);
+}
+
+void
+record_add_place (char **record, const char *id)
+{
+  g_auto (GStrv) places = values_of (*record, PLACE);
+  g_autofree char *digest = digest_of (id);
+
+  if (g_strv_contains ((const char *const *)places, digest))
+    return;
+  if (g_strv_length (places) >= MAX_PLACES)
+    record_remove (record, PLACE, places[FIRST_PLACES]);
+  record_add (record, PLACE, digest);
+}
+
+void
+record_remove_place (char **record, const char *id)
+{
+  g_autofree char *digest = digest_of (id);
+
+  record_remove (record, PLACE, digest);
+}
+
+void
+record_disinherit (char **record)
+{
+  record_remove (record, PLACE, NULL);
+  record_remove (record, RECORD_SPARE, NULL);
+  record_remove (record, RECORD_BACKUP, NULL);
+}
+
+char *
+record_place_with (const char *id, const char *identity)
+{
+  return g_strconcat (id, "\n", identity, NULL);
+}

@@ -1,0 +1,248 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The files of the checksums.  Writes may wait for this, so it can be left behind (P2). */
+
+#include <config.h>
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "block-device/file/guard.h"
+#include "block-device/file/open-file.h"
+#include "dm-io/overlay.h"
+#include "dm-sum/sum-format.h"
+#include "inspect/sidecar.h"
+
+/* Why the regular file FD must not be overwritten by a copy of so many SECTORS, or NULL.  With only
+ * the sectors of a header the size of the volume is not known yet, and nothing is overwritten.
+ */
+static const char *
+why_not_sums (int fd, sector_t sectors)
+{
+  unsigned char header[SUM_RECORD] = { 0 };
+  struct stat st;
+
+  if (fstat (fd, &st) == -1 || pread (fd, header, sizeof header, 0) == -1)
+    return g_strerror (errno);
+  if (!sum_has_magic (header) && sectors > SUM_PAGE_SECTORS &&
+      (uint64_t)st.st_size > sectors * DM_IO_SECTOR_SIZE)
+    return "it has no header of checksums, and is larger than those of this volume";
+  return NULL;
+}
+
+static bool
+leave_alone (const char *path, const char *why, char **error)
+{
+  return refuse (error, "%s: %s, so it is left alone; move it away", path, why);
+}
+
+static bool
+check_sized (const char *path, int r, char **error)
+{
+  return r == 0 ||
+         refuse (error, "%s cannot be made a file of their size: %s", path, g_strerror (-r));
+}
+
+/* Create the file, with the owner and permissions of the copy of the log, unless it is there.  A
+ * link may lead to anything, and a file without a whole sector could not be opened as a device.
+ */
+static bool
+create_sums (const char *path, const char *place, uint64_t size, char **error)
+{
+  AUTO_SPEC *copy = spec_parse_log (place, NULL);
+  struct stat st;
+  int r;
+
+  if (lstat (path, &st) == -1)
+    r = stat (copy->device, &st) == 0 ? open_file_create (path, size, &st) : -errno;
+  else if (S_ISREG (st.st_mode))
+    r = st.st_size >= DM_IO_SECTOR_SIZE || truncate (path, size) == 0 ? 0 : -errno;
+  else
+    return leave_alone (path, "it is no regular file", error);
+  return check_sized (path, r, error);
+}
+
+static bool
+open_locked (const char *path, unsigned int flags, struct io_region *region, char **error)
+{
+  const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED | flags };
+  char *why = NULL;
+
+  region->bdev = dm_bdev_open (path, &options, &why);
+  if (region->bdev == NULL)
+    refuse (error, "%s", why != NULL ? why : g_strerror (errno));
+  free (why);
+  return region->bdev != NULL;
+}
+
+static bool
+is_absent (const char *path)
+{
+  struct stat st;
+
+  return lstat (path, &st) == -1 ? errno == ENOENT :
+                                   S_ISREG (st.st_mode) && st.st_size < DM_IO_SECTOR_SIZE;
+}
+
+/* A copy of the log whose file system is away for now is still to have checksums beside it. */
+static int
+why_no_path (const char *place, char **error)
+{
+  AUTO_SPEC *copy = spec_parse_log (place, NULL);
+  struct stat st;
+
+  if (stat (copy->absolute, &st) == 0 && !S_ISREG (st.st_mode))
+    return -ENOTSUP;
+  refuse (error, "that copy is not in its place");
+  return -EIO;
+}
+
+/* The file is changed only when it is open, and so locked: it may be something else that somebody
+ * uses.  One that is open may be in a directory that this process cannot search any more.
+ */
+static int
+open_now (const char *place, sector_t sectors, struct io_region *region, char **error)
+{
+  const bool was_open = region->bdev != NULL;
+  const uint64_t size = sectors * DM_IO_SECTOR_SIZE;
+  g_autofree char *path =
+    was_open ? g_strdup (dm_bdev_name (region->bdev)) : sidecar_path (place, SIDECAR_SUMS);
+  const char *why;
+
+  if (path == NULL)
+    return why_no_path (place, error);
+  if (!was_open && sectors == 0 && is_absent (path))
+    return -ENOENT;
+  if ((!was_open && !(create_sums (path, place, size, error) &&
+                      open_locked (path, BDEV_GUARDED, region, error))) ||
+      !check_sized (path, bdev_place (region->bdev) == BDEV_IN_PLACE ? 0 : -EEXIST, error))
+    return -EIO;
+  why = why_not_sums (region->bdev->file->fd, sectors);
+  if (why != NULL) {
+    leave_alone (path, why, error);
+    return -EEXIST;
+  }
+  if (dm_bdev_sectors (region->bdev) < sectors &&
+      !check_sized (path, ftruncate (region->bdev->file->fd, size) == 0 ? 0 : -errno, error))
+    return -EIO;
+  bdev_grown (region->bdev);
+  region->count = dm_bdev_sectors (region->bdev);
+  return 0;
+}
+
+struct opening {
+  sector_t sectors;
+  struct io_region region;
+  bool was_open;
+  int result;
+  char *error;
+  char place[];
+};
+
+static void
+run_opening (void *opening)
+{
+  struct opening *o = opening;
+
+  o->result = open_now (o->place, o->sectors, &o->region, &o->error);
+}
+
+static void
+undo_opening (void *opening)
+{
+  struct opening *o = opening;
+
+  if (!o->was_open)
+    g_clear_pointer (&o->region.bdev, dm_bdev_close);
+  g_clear_pointer (&o->error, g_free);
+}
+
+static int
+open_sums (void *context, const char *place, sector_t sectors, struct io_region *region,
+           char **error)
+{
+  AUTO_SPEC *copy = spec_parse_log (place, NULL);
+
+  if (copy == NULL || copy->is_uri)
+    return -ENOTSUP;
+  const size_t size = sizeof (struct opening) + strlen (place) + 1;
+  struct opening *o = g_malloc (size);
+  const struct guard_task task = { run_opening, o, size, undo_opening };
+
+  *o = (struct opening){ sectors, *region, region->bdev != NULL, .result = -EIO };
+  g_stpcpy (o->place, place);
+  if (!(o->was_open ? guard_use_device (region->bdev, &task) :
+                      guard_use_path (copy->absolute, &task)) ||
+      (o->result == -ENOTSUP && sidecar_hangs (place))) {
+    o->result = -EIO;
+    refuse (error, "their place does not answer");
+  }
+  if (o->error != NULL)
+    refuse (error, "%s", o->error);
+  if (o->result == -EEXIST) /* the file holds something else */
+    undo_opening (o);
+  *region = o->region;
+  const int r = o->result == -EEXIST ? -EIO : o->result;
+  g_free (o->error);
+  g_free (o);
+  return r;
+}
+
+static void
+close_sums (void *context, struct io_region *region, bool remove)
+{
+  if (remove && !guard_path_hangs (dm_bdev_name (region->bdev), NULL) &&
+      bdev_place (region->bdev) == BDEV_IN_PLACE)
+    sidecar_unlink (dm_bdev_name (region->bdev));
+  dm_bdev_close (region->bdev);
+}
+
+const struct dm_sum_store sidecar_sums = { .open = open_sums, .close = close_sums };
+
+static int
+open_sums_to_read (void *context, const char *place, sector_t sectors, struct io_region *region,
+                   char **error)
+{
+  g_autofree char *path = sidecar_path (place, SIDECAR_SUMS);
+
+  if (region->bdev == NULL) {
+    if (path == NULL || is_absent (path))
+      return -ENOTSUP;
+    if (!open_locked (path, DM_BDEV_READ_ONLY | BDEV_GUARDED, region, error))
+      return -EIO;
+    region->bdev = overlay_open (region->bdev, UINT64_MAX);
+  }
+  if (region->bdev == NULL)
+    return -ENOMEM;
+  overlay_enlarge (region->bdev, sectors);
+  region->count = dm_bdev_sectors (region->bdev);
+  return 0;
+}
+
+static void
+close_sums_to_read (void *context, struct io_region *region, bool remove)
+{
+  dm_bdev_close (region->bdev);
+}
+
+const struct dm_sum_store sidecar_sums_to_read = { .open = open_sums_to_read,
+                                                   .close = close_sums_to_read };
+
+/* Only a file that has checksums, and that nobody uses. */
+void
+sidecar_remove_sums (const char *place)
+{
+  g_autofree char *path = sidecar_path (place, SIDECAR_SUMS);
+  struct io_region region = { .count = 1 };
+  unsigned char header[DM_IO_SECTOR_SIZE];
+
+  if (path != NULL && g_file_test (path, G_FILE_TEST_IS_REGULAR) &&
+      open_locked (path, 0, &region, NULL))
+    close_sums (NULL, &region,
+                dm_io_sync_vm (1, &region, READ, header, NULL) == 0 && sum_has_magic (header));
+}

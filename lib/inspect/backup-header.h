@@ -1,0 +1,58 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The header of the label of a backup (dmio-backup(5)), by which a server knows one, too.  It is
+ * the first block of a sidecar, or the last of any other region.  Any thread can call these
+ * functions.
+ */
+
+#ifndef DMIO_BACKUP_HEADER_H
+#define DMIO_BACKUP_HEADER_H
+
+#include "dm-mirror/pieces.h"
+#include "config/spec.h"
+
+#define BACKUP_SIDECAR ".dmbackup"
+#define BACKUP_CLONE ".dmnew"
+#define BACKUP_BLOCK 4096
+#define BACKUP_SECTORS ((sector_t)BACKUP_BLOCK / DM_IO_SECTOR_SIZE)
+
+/* The format stores these numbers. */
+enum backup_state {
+  BACKUP_NEW = 1, /* the table means nothing */
+  BACKUP_WRITING, /* each digest is true, or DIGEST_UNKNOWN */
+  BACKUP_WHOLE,
+  BACKUP_CHANGED, /* somebody else has written to the image */
+};
+
+struct backup_header {
+  enum backup_state state;
+  struct pieces pieces;
+  uint64_t instant; /* of the last whole image, in nsec since 1970; or 0 */
+  uint64_t mtime;   /* of a whole image with a sidecar */
+  uint64_t writer;  /* random, for each backup */
+  uint64_t table_hash;
+  char uuid[40], name[184]; /* of the volume */
+};
+
+enum backup_found { BACKUP_NOT_FOUND, BACKUP_FOUND, BACKUP_OF_LATER_RELEASE };
+
+extern sector_t backup_header_at (const struct io_region *region, bool is_sidecar);
+extern enum backup_found backup_header_read (const struct io_region *region, bool is_sidecar,
+                                             struct backup_header *h);
+extern void backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK]);
+
+/* True if the file at the canonical PATH has the sidecar of a backup, and none of a leg. */
+extern bool backup_header_beside (const char *path, struct backup_header *h);
+/* True if REGION is a backup with the label at its end, or has data of one on its device. */
+extern bool backup_header_behind (const struct io_region *region, struct backup_header *h);
+
+/* The user gives up REGION, which is SPEC, and its first USED sectors will be overwritten: remove a
+ * label that would outlast that.  Returns NULL, or a message to be freed if that fails; the digests
+ * then still show the change (B5). */
+extern char *backup_header_discard (const struct spec *spec, const struct io_region *region,
+                                    sector_t used);
+
+#endif /* DMIO_BACKUP_HEADER_H */

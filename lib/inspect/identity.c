@@ -1,0 +1,259 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Finds out what a region is.
+ *
+ * A file is its inode and its time of birth: so a new file that got the inode of a deleted one is
+ * not taken for it.  Files that one command makes on two new file systems have these in common,
+ * so the UUID of the file system follows, where it can be had.
+ *
+ * A block device is what the kernel says in sysfs, and only if that is nothing, what udev has
+ * recorded.  So it is the same in a container or rescue system without udev, and for every user.
+ */
+
+#include <config.h>
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <glib.h>
+#include <libudev.h>
+
+#include "block-device/nbd/nbd-uri.h"
+#include "inspect/identity.h"
+
+/* A longer value is replaced by its checksum. */
+#define MAX_VALUE 128
+
+#define ZFS_SUPER_MAGIC 0x2fc12fc1
+
+/* XFS_IOC_FSGEOMETRY_V4, which any user may ask; its header is in a package of its own. */
+struct xfs_geometry {
+  uint64_t before[8];
+  uint8_t uuid[16];
+  uint64_t after[4];
+};
+#define XFS_GET_GEOMETRY _IOR ('X', 124, struct xfs_geometry)
+
+/* The attributes in sysfs that tell disks apart, from the best on. */
+static const struct {
+  const char *kind, *attribute;
+} attributes[] = {
+  { "loop:", "loop/backing_file" }, { "dm:", "dm/uuid" }, { "wwid:", "wwid" }, /* NVMe */
+  { "wwid:", "device/wwid" },                                                  /* SCSI and SATA */
+  { "serial:", "serial" },                                                     /* virtio */
+  { "serial:", "device/serial" },                                              /* MMC */
+};
+
+/* A comma begins what follows the value, so one in it is doubled. */
+static char *
+make (const char *kind, const char *value)
+{
+  g_autofree char *escaped = g_strescape (value, NULL);
+  GString *identity = g_string_new (escaped);
+
+  g_string_replace (identity, ",", ",,", 0);
+  if (identity->len > MAX_VALUE) {
+    g_autofree char *sum = g_compute_checksum_for_string (G_CHECKSUM_SHA256, value, -1);
+
+    g_string_assign (identity, sum);
+  }
+  g_string_prepend (identity, kind);
+  return g_string_free (identity, FALSE);
+}
+
+/* Append ",OPTION=N" to the identity, unless N is 0. */
+static char *
+with_option (char *identity, const char *option, uint64_t n)
+{
+  char *longer;
+
+  if (identity == NULL || n == 0)
+    return identity;
+  longer = g_strdup_printf ("%s,%s=%" PRIu64, identity, option, n);
+  g_free (identity);
+  return longer;
+}
+
+/*----------------------------------------------------------------------
+ * Block devices
+ */
+
+static uint64_t
+number (struct udev_device *device, const char *attribute)
+{
+  const char *value = udev_device_get_sysattr_value (device, attribute);
+
+  return value != NULL ? g_ascii_strtoull (value, NULL, 10) : 0;
+}
+
+/* ID_SERIAL is only the model if the disk has no serial number; then ID_SERIAL_SHORT is missing.
+ * ID_WWN is not used, as all disks of some arrays have the same.
+ */
+static const char *
+recorded_serial (struct udev_device *disk)
+{
+  return udev_device_get_property_value (disk, "ID_SERIAL_SHORT") != NULL ?
+           udev_device_get_property_value (disk, "ID_SERIAL") :
+           NULL;
+}
+
+static char *
+disk_identity (struct udev_device *disk)
+{
+  const char *value;
+  size_t i;
+
+  for (i = 0; i < G_N_ELEMENTS (attributes); i++) {
+    value = udev_device_get_sysattr_value (disk, attributes[i].attribute);
+    if (value != NULL && value[strspn (value, " ")] != '\0')
+      return with_option (make (attributes[i].kind, value), "offset", number (disk, "loop/offset"));
+  }
+  value = recorded_serial (disk);
+  return value != NULL ? make ("udev:", value) : NULL;
+}
+
+/* The place on its disk, or its UUID if nothing is known of the disk.  A disk that was copied to
+ * another has the same UUIDs.
+ */
+static char *
+partition_identity (struct udev_device *partition)
+{
+  struct udev_device *disk =
+    udev_device_get_parent_with_subsystem_devtype (partition, "block", "disk");
+  char *identity = disk != NULL ? disk_identity (disk) : NULL;
+  const char *uuid;
+
+  if (identity != NULL)
+    return with_option (identity, "start", number (partition, "start"));
+  uuid = udev_device_get_property_value (partition, "ID_PART_ENTRY_UUID");
+  return uuid != NULL ? make ("partition:", uuid) : NULL;
+}
+
+static char *
+device_identity (struct udev_device *device)
+{
+  return g_strcmp0 (udev_device_get_devtype (device), "partition") == 0 ?
+           partition_identity (device) :
+           disk_identity (device);
+}
+
+static char *
+recorded_file_system (struct udev_device *device)
+{
+  const char *uuid = udev_device_get_property_value (device, "ID_FS_UUID");
+
+  return uuid != NULL ? make (IDENTITY_FILE_SYSTEM, uuid) : NULL;
+}
+
+static char *
+ask_udev (dev_t number_of_device, char *(*question) (struct udev_device *device))
+{
+  struct udev *udev = udev_new ();
+  struct udev_device *device = udev_device_new_from_devnum (udev, 'b', number_of_device);
+  char *answer = device != NULL ? question (device) : NULL;
+
+  udev_device_unref (device);
+  udev_unref (udev);
+  return answer;
+}
+
+/*----------------------------------------------------------------------*/
+
+static char *
+file_identity (int fd)
+{
+  struct statx st;
+
+  if (statx (fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &st) == -1 ||
+      !(st.stx_mask & STATX_BTIME))
+    return NULL;
+  return g_strdup_printf (IDENTITY_FILE "%" PRIu64 ",born=%" PRId64 ".%09" PRIu32,
+                          (uint64_t)st.stx_ino, (int64_t)st.stx_btime.tv_sec,
+                          (uint32_t)st.stx_btime.tv_nsec);
+}
+
+/* The file is opened for this alone, and not if another program has a lease on it. */
+static char *
+ask_xfs (const char *path)
+{
+  const int fd = open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  struct xfs_geometry geometry;
+  GString *uuid = NULL;
+
+  if (fd != -1 && ioctl (fd, XFS_GET_GEOMETRY, &geometry) == 0)
+    uuid = g_string_new (IDENTITY_FILE_SYSTEM);
+  for (size_t i = 0; uuid != NULL && i < sizeof geometry.uuid; i++)
+    g_string_append_printf (uuid, "%02x", geometry.uuid[i]);
+  if (fd != -1)
+    close (fd);
+  return uuid != NULL ? g_string_free (uuid, FALSE) : NULL;
+}
+
+/* The end of an identity, or NULL.  Other types than these make f_fsid of the number of their
+ * device, which a reboot can change.
+ */
+static char *
+file_system_of (const char *path, int fd, dev_t number_of_device)
+{
+  struct statfs fs;
+  uint64_t id;
+
+  if (fstatfs (fd, &fs) == -1)
+    return NULL;
+  memcpy (&id, &fs.f_fsid, sizeof id);
+  if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == (__typeof__ (fs.f_type))BTRFS_SUPER_MAGIC ||
+      fs.f_type == ZFS_SUPER_MAGIC)
+    return g_strdup_printf (IDENTITY_FILE_SYSTEM "%016" PRIx64, id);
+  return fs.f_type == XFS_SUPER_MAGIC ? ask_xfs (path) :
+                                        ask_udev (number_of_device, recorded_file_system);
+}
+
+static char *
+with_file_system (char *identity, const char *path, int fd, dev_t number_of_device)
+{
+  g_autofree char *shorter = identity;
+  g_autofree char *uuid = identity != NULL ? file_system_of (path, fd, number_of_device) : NULL;
+
+  return uuid != NULL ? g_strconcat (shorter, uuid, NULL) : g_steal_pointer (&shorter);
+}
+
+/* Of a URI that GLib does not understand, it is not known what in it is secret. */
+char *
+identity_of_export (const char *uri, sector_t sector, uint64_t replica)
+{
+  g_autofree char *export = nbdev_export_of_uri (uri);
+
+  if (!g_uri_is_valid (uri, G_URI_FLAGS_NON_DNS, NULL))
+    return NULL;
+  g_autofree char *place = with_option (make (IDENTITY_EXPORT, export), "sector", sector);
+  return replica == 0 ? g_steal_pointer (&place) :
+                        g_strdup_printf ("%s" IDENTITY_REPLICA "%016" PRIx64 "+%" PRIu64, place,
+                                         replica, sector);
+}
+
+char *
+identity_of_path (const char *path, sector_t sector)
+{
+  const int fd = open (path, O_PATH | O_CLOEXEC);
+  char *identity = NULL;
+  struct stat st;
+
+  if (fd == -1)
+    return NULL;
+  if (fstat (fd, &st) == 0 && S_ISREG (st.st_mode))
+    identity =
+      with_file_system (with_option (file_identity (fd), "sector", sector), path, fd, st.st_dev);
+  else if (fstat (fd, &st) == 0 && S_ISBLK (st.st_mode))
+    identity = with_option (ask_udev (st.st_rdev, device_identity), "sector", sector);
+  close (fd);
+  return identity;
+}

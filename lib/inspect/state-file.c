@@ -1,0 +1,135 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/small-file.h"
+#include "inspect/state-file.h"
+
+#define VOLUME "volume "
+#define GENERATION "generation "
+#define EPOCH "epoch "
+#define SEQUENCE "sequence "
+#define OWNER "owner "
+#define LOG "log "
+
+static void
+add_spec (GPtrArray *specs, struct spec *spec)
+{
+  if (spec != NULL)
+    g_ptr_array_add (specs, spec);
+}
+
+static void
+take_line (struct state_file *state, const char *line)
+{
+  g_autofree char *text = g_strcompress (line);
+
+  if (g_str_has_prefix (text, GENERATION))
+    state->progress.generation = g_ascii_strtoull (text + strlen (GENERATION), NULL, 10);
+  else if (g_str_has_prefix (text, EPOCH))
+    state->progress.epoch = g_ascii_strtoull (text + strlen (EPOCH), NULL, 10);
+  else if (g_str_has_prefix (text, SEQUENCE))
+    state->progress.sequence = g_ascii_strtoull (text + strlen (SEQUENCE), NULL, 10);
+  else if (g_str_has_prefix (text, OWNER))
+    g_strlcpy (state->progress.owner, text + strlen (OWNER), sizeof state->progress.owner);
+  else if (g_str_has_prefix (text, LOG))
+    add_spec (state->logs, spec_parse_log (text + strlen (LOG), NULL));
+  else
+    add_spec (state->regions, spec_parse_region (text, NULL));
+}
+
+/* What is no state file must not be overwritten. */
+bool
+state_file_read (const char *path, struct state_file *state, char **error)
+{
+  g_autoptr (GError) why = NULL;
+  g_autofree char *text = NULL;
+  g_auto (GStrv) lines = NULL;
+  size_t length;
+
+  *state = (struct state_file){
+    .regions = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref),
+    .logs = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref),
+  };
+  if (path == NULL || !g_file_test (path, G_FILE_TEST_EXISTS))
+    return true;
+  if (!g_file_test (path, G_FILE_TEST_IS_REGULAR))
+    return refuse (error, "state=%s: is no regular file; name another", path);
+  if (!g_file_get_contents (path, &text, &length, &why))
+    return refuse (error, "state=%s: %s", path, why->message);
+  if (length == 0)
+    return true;
+  if (!g_str_has_prefix (text, VOLUME))
+    return refuse (error, "state=%s: holds something else; move it away, or name another", path);
+  lines = g_strsplit (text, "\n", -1);
+  state->uuid = g_strdup (lines[0] + strlen (VOLUME));
+  for (char **line = lines + 1; *line != NULL; line++)
+    take_line (state, *line);
+  return true;
+}
+
+void
+state_file_clear (struct state_file *state)
+{
+  g_free (state->uuid);
+  g_ptr_array_unref (state->regions);
+  g_ptr_array_unref (state->logs);
+}
+
+static void
+append_place (GString *text, const char *prefix, const char *place)
+{
+  g_string_append (text, prefix);
+  for (const char *p = place; *p != '\0'; p++)
+    if (*p == '\\' || *p == '\n')
+      g_string_append (text, *p == '\n' ? "\\n" : "\\\\");
+    else
+      g_string_append_c (text, *p);
+  g_string_append_c (text, '\n');
+}
+
+/* Whenever the mirror goes on without a copy of the log, the others begin an epoch; and an old
+ * image has a lower sequence number.  The newest superblock alone may be damaged.
+ */
+bool
+state_file_is_reached (const struct state_file *state, const struct log_description *log)
+{
+  const struct dm_log_progress *last = &state->progress;
+
+  return state->uuid == NULL || (log->sequence + 1 >= last->sequence &&
+                                 log_description_follows (log, last->generation, last->epoch));
+}
+
+char *
+state_file_compose (struct dm_log *log, struct dm_log_progress progress)
+{
+  GString *text = g_string_new (NULL);
+  struct dm_log_copy_status copy;
+  struct dm_log_leg leg;
+
+  g_string_printf (
+    text, VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64 "\n" SEQUENCE "%" PRIu64 "\n",
+    dm_log_uuid (log), progress.generation, progress.epoch, progress.sequence);
+  append_place (text, OWNER, progress.owner);
+  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
+    append_place (text, "", leg.id);
+  for (unsigned int i = 0; dm_log_get_copy (log, i, &copy); i++)
+    if (copy.leg == NULL && copy.place != NULL)
+      append_place (text, LOG, copy.place);
+  return g_string_free (text, FALSE);
+}
+
+bool
+state_file_write (const char *path, const char *text, char **error)
+{
+  g_autoptr (GError) why = NULL;
+
+  return small_file_write (path, text, 0600, &why) ||
+         refuse (error, "state=%s: cannot be written: %s", path, why->message);
+}
