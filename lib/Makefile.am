@@ -37,7 +37,6 @@ libdmio_core_la_SOURCES = \
 	base/ratelimit.h \
 	base/runner.c \
 	base/runner.h \
-	base/same-identity.h \
 	base/scheduler.c \
 	base/scheduler.h \
 	base/small-file.c \
@@ -214,7 +213,6 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-verify.c \
 	dm-sum/sum-write.c \
 	dm-mirror/admin.c \
-	dm-mirror/admin.h \
 	dm-mirror/assemble.c \
 	dm-mirror/assemble.h \
 	dm-mirror/audit.c \
@@ -309,6 +307,10 @@ libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHAS
 
 # What the leg server needs, too.  It can do without libblkid.
 libdmio_util_la_SOURCES = \
+	base/escape.c \
+	base/escape.h \
+	base/value.c \
+	base/value.h \
 	inspect/identity.c \
 	inspect/identity.h \
 	inspect/mounted.c \
@@ -339,8 +341,16 @@ libdmio_volume_la_SOURCES = \
 	inspect/contents.h \
 	inspect/disk-label.c \
 	inspect/disk-label.h \
+	inspect/disks.c \
+	inspect/disks.h \
 	inspect/foreign.c \
 	inspect/foreign.h \
+	inspect/inspect.c \
+	inspect/inspect.h \
+	inspect/partition-table.c \
+	inspect/partition-table.h \
+	inspect/roster.c \
+	inspect/roster.h \
 	inspect/sidecar.c \
 	inspect/sidecar.h \
 	inspect/state-file.c \
@@ -356,12 +366,26 @@ libdmio_volume_la_SOURCES = \
 	devices/overwrite.c \
 	devices/overwrite.h \
 	devices/sum-files.c \
+	devices/sum-files.h \
 	devices/sum-store.c \
 	devices/sum-store.h \
+	devices/write-gate.c \
+	devices/write-gate.h \
 	assemble/judge.c \
 	assemble/judge.h \
+	assemble/plan-copies.c \
+	assemble/plan-history.c \
+	assemble/plan-locate.c \
+	assemble/plan-match.c \
+	assemble/plan-private.h \
+	assemble/plan.c \
+	assemble/plan.h \
 	assemble/recognise.c \
 	assemble/recognise.h \
+	assemble/scan.c \
+	assemble/scan.h \
+	volume/apply.c \
+	volume/apply.h \
 	volume/assemble.c \
 	volume/backups.c \
 	volume/backups.h \
@@ -369,31 +393,26 @@ libdmio_volume_la_SOURCES = \
 	volume/cluster.h \
 	volume/delta.c \
 	volume/delta.h \
-	volume/discover.c \
-	volume/discover.h \
 	volume/events.c \
 	volume/events.h \
-	volume/finds.c \
-	volume/finds.h \
 	volume/health-events.c \
 	volume/health-events.h \
-	volume/identity-spec.c \
-	volume/label.c \
-	volume/label.h \
+	volume/labels.c \
+	volume/labels.h \
 	volume/legs-change.c \
-	volume/legs-match.c \
 	volume/legs-open.c \
 	volume/legs-private.h \
+	volume/legs-return.c \
+	volume/legs-start.c \
 	volume/legs.h \
 	volume/log-files-change.c \
 	volume/log-files-open.c \
 	volume/log-files-private.h \
 	volume/log-files-room.c \
 	volume/log-files-start.c \
-	volume/log-files-voters.c \
 	volume/log-files.h \
-	volume/precheck.c \
-	volume/precheck.h \
+	volume/no-log.c \
+	volume/no-log.h \
 	volume/reader.c \
 	volume/reader.h \
 	volume/reconfigure.c \
@@ -407,9 +426,6 @@ libdmio_volume_la_SOURCES = \
 	volume/scrub-record.h \
 	volume/scrub.c \
 	volume/scrub.h \
-	volume/seeds.c \
-	volume/seeds.h \
-	volume/sidecar-log.c \
 	volume/snapshot.c \
 	volume/snapshot.h \
 	volume/spares.c \
@@ -420,9 +436,7 @@ libdmio_volume_la_SOURCES = \
 	volume/tracker.h \
 	volume/volume-private.h \
 	volume/volume.c \
-	volume/volume.h \
-	volume/whereabouts.c \
-	volume/whereabouts.h
+	volume/volume.h
 libdmio_volume_la_LIBADD = libdmio-util.la $(LIBBLKID_LIBS) $(LIBUDEV_LIBS)
 
 # What of libdmio-core.la other programs can use.

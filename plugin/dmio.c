@@ -74,6 +74,7 @@
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \
+  "size=SIZE      The size of a new volume (default: what fits).\n"    \
   "degraded=yes   Start although a region in sync is missing.\n"        \
   "readonly=yes   Write nothing: no region, no log, no checksums.\n"   \
   "degraded=auto  The same after a wait, unless state= objects.\n"      \

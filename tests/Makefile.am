@@ -639,7 +639,7 @@ unit_test_identity_SOURCES = \
 	unit/loop-device.h \
 	lib/test-files.h
 unit_test_identity_LDADD = $(spec_libs)
-unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) fstat fstatfs statx)
+unit_test_identity_LDFLAGS = $(AM_LDFLAGS) $(call wrap,$(udev_calls) stat statfs statx)
 unit_test_volumes_SOURCES = unit/test-volumes.c $(nbdkit_server)
 unit_test_volumes_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DLEG_PLUGIN='"$(abs_top_builddir)/plugin/.libs/nbdkit-dmio-leg-plugin.so"'

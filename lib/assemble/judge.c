@@ -5,60 +5,60 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <string.h>
-#include <sys/stat.h>
 
-#include "base/clock.h"
-#include "dm-io/samples.h"
-#include "inspect/disk-label.h"
-#include "inspect/identity.h"
 #include "assemble/judge.h"
-#include "volume/label.h"
+#include "base/clock.h"
 #include "config/record.h"
-#include "inspect/sidecar.h"
+#include "dm-io/samples.h"
 
 struct facts {
-  struct dm_log *log;
+  const struct roster *log;
+  struct inspections *all;
   const struct candidate *c;
-  struct dm_log_leg known; /* all zero for a new leg */
-  char *identity;
-  struct spec *place; /* of its label, or NULL */
-  bool is_labelled;   /* that is valid: */
-  struct log_description label;
+  const struct inspection *seen, *place; /* the region; its own copy of the log, if that exists */
+  const struct roster *own;              /* what is there, if it is valid */
+  bool has_labels;                       /* it is meant to have one */
+
+  /* Of the leg; all zero for a new one. */
+  struct log_leg_description known;
+  struct roster_leg leg;
 };
 
-/* The slots of the legs that have this identity, and those of them that are not in sync. */
-static unsigned long
-legs_with (struct dm_log *log, const char *identity, unsigned long *stale)
+static bool
+is_file (const struct facts *f)
 {
-  unsigned long legs = 0;
-  struct dm_log_leg leg;
+  return inspection_is (f->seen, LOCATION_FILE);
+}
 
-  *stale = 0;
-  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
-    if (same_identity (leg.identity, identity)) {
-      legs |= 1UL << i;
-      *stale |= leg.state != DM_LOG_IN_SYNC ? 1UL << i : 0;
-    }
-  return legs;
+static bool
+is_ours (const struct roster *log, const struct roster *own)
+{
+  return own != NULL && strcmp (own->log.uuid, log->log.uuid) == 0;
+}
+
+static unsigned long
+legs_with_identity (const struct facts *f)
+{
+  return roster_slots_of (f->log, &f->seen->identity);
 }
 
 /* A server that has no label for it is not the one that had. */
 static bool
 is_other_thing (const struct facts *f)
 {
-  return other_identity (f->known.identity, f->identity) ||
-         (f->c->bdev != NULL && identity_replica (f->known.identity) != NULL &&
-          identity_replica (f->identity) == NULL);
+  return identity_differs (&f->leg.identity, &f->seen->identity) ||
+         (f->seen->export.is_connected && identity_is_replica (&f->leg.identity) &&
+          !identity_is_replica (&f->seen->identity));
 }
 
 /* Is it a leg of the log that its label is a copy of, and none of ours? */
 static bool
 is_known_only_there (const struct facts *f)
 {
-  unsigned long stale;
-
-  return label_knows (&f->label, f->identity) && legs_with (f->log, f->identity, &stale) == 0;
+  return f->own != NULL && roster_slots_of (f->own, &f->seen->identity) != 0 &&
+         legs_with_identity (f) == 0;
 }
 
 /* A file that was renamed may have left its sidecar behind.  One with a link in place of a sidecar
@@ -67,14 +67,124 @@ is_known_only_there (const struct facts *f)
 static bool
 lacks_label (const struct facts *f)
 {
-  g_autofree char *link = sidecar_read_link (f->c->spec);
-  AUTO_SPEC *before = spec_parse_region (f->known.id, NULL);
-  AUTO_SPEC *left = before != NULL ? label_find_log (before) : NULL;
+  const char *uuid = f->log->log.uuid;
 
-  if (!f->c->has_labels || link != NULL || f->is_labelled ||
-      (f->place == NULL && sidecar_file_mode (f->c->spec->absolute) == 0))
+  if (!f->has_labels || f->seen->link != NULL || f->own != NULL ||
+      (f->place == NULL && !is_file (f)))
     return false;
-  return !label_is_of (f->place, dm_log_uuid (f->log)) && !label_is_of (left, dm_log_uuid (f->log));
+  return (f->place == NULL || strcmp (f->place->uuid, uuid) != 0) &&
+         strcmp (inspect (f->all, inspect (f->all, f->leg.place)->own_log)->uuid, uuid) != 0;
+}
+
+/*----------------------------------------------------------------------
+ * Labelled disks, and copies of the log
+ */
+
+/* A label is erased before it comes into use again, and a crash may leave its older superblock. */
+static bool
+may_be_torn (const struct roster *own, uint64_t recorded)
+{
+  return own != NULL && own->log.has_one_super && own->log.sequence + 1 == recorded;
+}
+
+enum disk_verdict
+judge_disk (const struct roster *log, const struct inspection *seen, const struct roster *own)
+{
+  const int slot = g_bit_nth_lsf (roster_slots_of (log, &seen->identity), -1);
+
+  if (seen->identity.kind != IDENTITY_LABEL || slot < 0)
+    return DISK_IS_LEG;
+  if (seen->medium->overlay != NULL)
+    return DISK_IS_OVERLAID;
+  if (!is_ours (log, own))
+    return DISK_IS_LEG;
+
+  const uint64_t recorded =
+    log->log
+      .legs[own->log.leg >= 0 &&
+                identity_is_same (&log->legs[own->log.leg].identity, &seen->identity) ?
+              own->log.leg :
+              slot]
+      .label;
+
+  return own->log.sequence < recorded && !may_be_torn (own, recorded) ? DISK_IS_OLD_IMAGE :
+                                                                        DISK_IS_LEG;
+}
+
+char *
+judge_why_left (const struct roster *log, int slot, const struct inspection *seen,
+                const struct roster *own, bool is_clone)
+{
+  const enum disk_verdict verdict = judge_disk (log, seen, own);
+  const unsigned int number = log->log.legs[slot].number;
+  const char *path = seen->medium->path;
+
+  if (verdict == DISK_IS_OVERLAID)
+    return g_strdup_printf (
+      "%s was leg %u, but has got %s since, and is left as it is; if that was a "
+      "mistake, use 'dmioctl label repair %s'",
+      path, number, seen->medium->overlay, path);
+  return g_strdup_printf (
+    "%s %s leg %u, and is left as it is; if what it holds may be lost, 'dmioctl add %s%s' makes it "
+    "that leg",
+    path,
+    verdict == DISK_IS_OLD_IMAGE ? "is an older image of" :
+    is_clone                     ? "is on other hardware, so it may be a clone of" :
+               "is one of several disks, or of another history, with the label of",
+    number,
+    own != NULL && !log_description_knows_no_more (&own->log, &log->log) ? "--overwrite " : "",
+    path);
+}
+
+struct identity
+judge_recorded_copy (const struct roster *log, const struct spec *place)
+{
+  g_autofree char *id = spec_id (place), *text = record_identity (log->log.record, RECORD_COPY, id);
+
+  return identity_parse (text);
+}
+
+struct spec *
+judge_find_copy (inspector *look, struct inspections *all, const GPtrArray *disks,
+                 const struct spec *place, const struct identity *known)
+{
+  AUTO_SPEC *found = NULL;
+
+  for (guint i = 0; i < disks->len; i++) {
+    const struct spec *disk = disks->pdata[i];
+    const struct inspection *seen = look (all, disk);
+    AUTO_SPEC *whole = spec_of_path (disk->absolute, true);
+    AUTO_SPEC *there = known->kind == IDENTITY_LABEL ? inspection_expand (seen, whole) :
+                                                       spec_moved_to (place, disk->absolute);
+
+    if (there != NULL &&
+        (known->kind == IDENTITY_LABEL ||
+         g_str_has_prefix (known->text, seen->medium->hardware.text)) &&
+        identity_is_same (known, &look (all, there)->identity)) {
+      if (found != NULL)
+        return NULL;
+      found = g_steal_pointer (&there);
+    }
+  }
+  return g_steal_pointer (&found);
+}
+
+/* A file that has taken the place of one is checked for its contents when it is open. */
+char *
+judge_copy (const struct roster *log, const struct spec *place, const struct inspection *seen)
+{
+  const struct identity known = judge_recorded_copy (log, place);
+  char *why = NULL;
+
+  if (inspection_is (seen, LOCATION_DISK) && known.kind != IDENTITY_NONE &&
+      (known.kind == IDENTITY_LABEL ? !identity_is_same (&known, &seen->identity) :
+                                      identity_differs (&known, &seen->identity)) &&
+      !(is_ours (log, seen->log) && seen->log->log.sequence + 1 >= log->log.sequence))
+    spec_refuse (
+      &why, place,
+      "is another disk than it was, and is left as it is; if what that holds may be lost, "
+      "use 'dmioctl log remove' and 'dmioctl log add'");
+  return why;
 }
 
 /*----------------------------------------------------------------------
@@ -87,22 +197,26 @@ lacks_label (const struct facts *f)
 static char *
 claim_of_label (const struct facts *f)
 {
-  const struct io_region log = sidecar_open_to_read (f->place->absolute, NULL);
-  const struct io_region copy = { log.bdev, f->place->sector, log.count - f->place->sector };
-  g_autofree char *whose = NULL, *record = dm_log_record (f->log), *id = spec_id (f->c->spec);
-  const enum dm_log_content content =
-    log.bdev != NULL ? dm_log_look_at (f->log, &copy, &whose) : DM_LOG_NO_LOG;
   const bool is_new = f->c->slot < 0 || f->c->is_moving;
+  const char *text = f->seen->own_log->text, *record = f->log->log.record;
+  g_autofree char *id = spec_id (f->c->spec);
 
-  dm_bdev_close (log.bdev);
-  if (content == DM_LOG_OF_OTHER && (is_new || f->c->has_labels || is_known_only_there (f)))
-    return g_strdup_printf ("%s is the log of %s, so this may be a leg of that", f->place->text,
-                            whose);
-  if (content == DM_LOG_SPLIT && is_new)
-    return g_strdup_printf ("%s has seen changes that this mirror has not (split brain)",
-                            f->place->text);
-  if (content == DM_LOG_OLDER && is_new && is_known_only_there (f) && record != NULL &&
-      !record_has_place (record, id) && label_is_at_home (&f->label, f->place))
+  if (f->place->later_version != 0 && (is_new || f->has_labels))
+    return g_strdup_printf (
+      "%s is the log of a mirror of a newer program, with format version %" PRIu32
+      ", so this may be a leg of that",
+      text, f->place->later_version);
+  if (f->own != NULL && !is_ours (f->log, f->own) &&
+      (is_new || f->has_labels || is_known_only_there (f)))
+    return g_strdup_printf ("%s is the log of mirror %s, so this may be a leg of that", text,
+                            f->own->log.uuid);
+  if (!is_ours (f->log, f->own) || !is_new)
+    return NULL;
+  if (!log_description_knows_no_more (&f->own->log, &f->log->log))
+    return g_strdup_printf ("%s has seen changes that this mirror has not (split brain)", text);
+  if (is_known_only_there (f) && record != NULL && !record_has_place (record, id) &&
+      f->own->log.copy >= 0 &&
+      inspections_meet (inspect (f->all, f->own->copies[f->own->log.copy]), f->place))
     return g_strdup ("is a leg of a copy of this mirror, or of the one that this is a copy of");
   return NULL;
 }
@@ -110,13 +224,15 @@ claim_of_label (const struct facts *f)
 static char *
 claim_of_replica (const struct facts *f)
 {
-  const struct term_report *server = f->c->bdev != NULL ? f->c->bdev->leg_server : NULL;
+  const struct export_report *export = &f->seen->export;
   char use[REPLICA_USE];
 
-  replica_set_use (use, false, dm_log_uuid (f->log));
-  if (server == NULL || !replica_is_foreign (&server->replica, use))
+  replica_set_use (use, false, f->log->log.uuid);
+  if (!export->is_leg_server || !replica_is_foreign (&export->replica, use))
     return NULL;
-  g_autofree char *what = replica_describe (&server->replica);
+
+  g_autofree char *what = replica_describe (&export->replica);
+
   return g_strconcat ("is ", what, NULL);
 }
 
@@ -124,48 +240,28 @@ claim_of_replica (const struct facts *f)
 static bool
 was_written_unlabelled (const struct facts *f)
 {
-  struct stat st;
-
   return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC && !is_other_thing (f) &&
-         f->place == NULL && lacks_label (f) && spec_stat (f->c->spec, &st) && st.st_blocks > 0 &&
-         clock_nsec (st.st_mtim) > MAX (f->known.stamp.mtime, f->known.until);
+         f->place == NULL && lacks_label (f) && f->seen->medium->st.st_blocks > 0 &&
+         inspection_mtime (f->seen) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
 static bool
 is_ahead (const struct facts *f)
 {
-  const struct log_leg_description known = { .names.identity = f->known.identity,
-                                             .stamp = f->known.stamp,
-                                             .until = f->known.until,
-                                             .label = f->known.label };
-
-  return f->c->slot >= 0 && f->is_labelled && f->label.leg == f->c->slot &&
-         strcmp (f->label.uuid, dm_log_uuid (f->log)) == 0 &&
-         label_is_ahead (&f->label, label_mtime (f->c->spec), dm_log_progress (f->log).generation,
-                         &known);
+  return f->c->slot >= 0 && is_ours (f->log, f->own) && f->own->log.leg == f->c->slot &&
+         roster_is_ahead (f->own, inspection_mtime (f->seen), f->log);
 }
 
 /* A copy that has kept its times has the stamp that its label records. */
 static bool
 is_copied_with_label (const struct facts *f)
 {
-  const struct bdev_stamp *stamp = f->c->slot >= 0 ? &f->label.legs[f->c->slot].stamp : NULL;
-  struct stat st;
+  const struct bdev_stamp *stamp =
+    f->c->slot >= 0 && f->own != NULL ? &f->own->log.legs[f->c->slot].stamp : NULL;
 
-  return is_other_thing (f) && f->is_labelled && stamp != NULL && stamp->valid &&
-         spec_stat (f->c->spec, &st) && (uint64_t)st.st_size == stamp->size &&
-         clock_nsec (st.st_mtim) == stamp->mtime;
-}
-
-/* The label on a leg server shows that only the mirror has written there (Q1).  So a leg at the
- * address of another has nothing to lose, however much it has missed.
- */
-static bool
-is_misplaced_replica (const struct facts *f)
-{
-  unsigned long stale;
-
-  return identity_replica (f->identity) != NULL && legs_with (f->log, f->identity, &stale) != 0;
+  return is_other_thing (f) && stamp != NULL && stamp->valid &&
+         (uint64_t)f->seen->medium->st.st_size == stamp->size &&
+         inspection_mtime (f->seen) == stamp->mtime;
 }
 
 static bool
@@ -174,49 +270,69 @@ is_always (void *context, sector_t sector, sector_t count)
   return true;
 }
 
-/* A blank region has nothing to lose.  But on a disk without a label, a leg that had one would lie
- * in the midst of whatever else is there.
+/* A blank file has nothing to lose; nor has a leg on a leg server at the address of another, whose
+ * label shows that only the mirror has written there (Q1).  But the name of a disk says nothing.
  */
 static bool
 is_stranger (const struct facts *f, bool *needs_samples)
 {
   const struct samples_filter all = { is_always, NULL };
+  const bool is_disk = inspection_is (f->seen, LOCATION_DISK);
   struct samples_tally n;
 
-  if (identity_is (f->known.identity, IDENTITY_LABEL) &&
-      !same_identity (f->known.identity, f->identity))
-    return !f->c->is_moving && disk_is_block_device (f->c->spec->absolute);
+  if (f->leg.identity.kind == IDENTITY_LABEL &&
+      !identity_is_same (&f->leg.identity, &f->seen->identity))
+    return !f->c->is_moving && is_disk && !f->seen->medium->is_unreadable;
   if (!is_other_thing (f) || is_copied_with_label (f))
     return false;
+  if (is_disk && !f->c->is_accepted)
+    return true;
   *needs_samples = f->c->region == NULL || f->c->source == NULL ||
-                   samples_count (f->c->source, f->c->region, dm_log_volume (f->log), &all, &n) < 0;
-  return !*needs_samples && n.different > n.equal && n.with_data > 0 && !is_misplaced_replica (f);
+                   samples_count (f->c->source, f->c->region, f->log->log.volume, &all, &n) < 0;
+  return !*needs_samples && n.different > n.equal && n.with_data > 0 &&
+         !(identity_is_replica (&f->seen->identity) && legs_with_identity (f) != 0);
+}
+
+static char *
+why_left (const struct facts *f)
+{
+  const bool is_clone =
+    !f->c->is_accepted &&
+    record_hardware (f->log->log.record, f->seen->identity.text,
+                     identity_text (&f->seen->medium->hardware)) == HARDWARE_OTHER;
+
+  if (f->c->slot < 0 || f->c->is_open || f->seen->identity.kind != IDENTITY_LABEL ||
+      (!is_clone && judge_disk (f->log, f->seen, f->own) == DISK_IS_LEG))
+    return NULL;
+  return judge_why_left (f->log, f->c->slot, f->seen, f->own, is_clone);
 }
 
 static void
 find_foreign (const struct facts *f, const char *command, struct judgement *j)
 {
   g_autofree char *claim = f->place != NULL ? claim_of_label (f) : claim_of_replica (f);
-  const bool is_file = sidecar_file_mode (f->c->spec->absolute) != 0;
-  const char *kind = is_file ? "file" : f->c->spec->is_uri ? "export" : "disk";
+  const char *kind = is_file (f) ? "file" : f->c->spec->is_uri ? "export" : "disk";
 
   j->is_ahead = claim == NULL && (is_ahead (f) || was_written_unlabelled (f));
-  if (j->is_ahead || (claim == NULL && f->known.foreign))
-    claim = g_strdup ("was written while a copy of the log was missing, so it may have writes "
-                      "that this mirror has not");
+  if (j->is_ahead ||
+      (claim == NULL && f->c->slot >= 0 && f->log->log.super.legs[f->c->slot].foreign))
+    claim = g_strdup ("was written while a copy of the log was missing, so it may have writes that "
+                      "this mirror has not");
   j->is_claimed = claim != NULL;
-  if (claim != NULL)
+  if (claim != NULL) {
     spec_refuse (&j->foreign, f->c->spec,
                  "%s; use 'dmioctl %s --overwrite' if what it holds may be lost", claim, command);
-  else if (is_stranger (f, &j->needs_samples))
+    j->consent = DM_MIRROR_ADD_OVERWRITE;
+  }
+  else if (is_stranger (f, &j->needs_samples)) {
     spec_refuse (&j->foreign, f->c->spec,
                  "is not leg %u of the mirror but another %s, and is not used (a start without the "
                  "leg may need degraded=yes); if what it holds may be lost, use 'dmioctl add%s'",
-                 f->known.number, kind, is_file ? "" : " --full");
-  if (claim != NULL)
+                 f->known.number, kind, is_file (f) ? "" : " --full");
+    j->consent = is_file (f) ? DM_MIRROR_ADD : DM_MIRROR_ADD_FULL;
+  }
+  else if ((j->foreign = why_left (f)) != NULL && f->seen->medium->overlay != NULL)
     j->consent = DM_MIRROR_ADD_OVERWRITE;
-  else if (j->foreign != NULL && !is_file)
-    j->consent = DM_MIRROR_ADD_FULL;
 }
 
 /*----------------------------------------------------------------------
@@ -227,12 +343,12 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
 static bool
 may_have_left (const struct facts *f)
 {
-  g_autofree char *record = dm_log_record (f->log), *id = spec_id (f->c->spec);
-  g_autofree char *place = record_place_with (id, f->identity);
+  g_autofree char *id = spec_id (f->c->spec);
+  g_autofree char *place = record_place_with (id, identity_text (&f->seen->identity));
 
-  return f->c->is_at_old_place && !f->is_labelled &&
-         sidecar_file_mode (f->c->spec->absolute) != 0 &&
-         (f->c->has_labels || f->identity == NULL || record_has_place (record, place));
+  return f->c->is_at_old_place && f->own == NULL && is_file (f) &&
+         (f->has_labels || f->seen->identity.kind == IDENTITY_NONE ||
+          record_has_place (f->log->log.record, place));
 }
 
 /* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is
@@ -241,47 +357,35 @@ may_have_left (const struct facts *f)
 static bool
 is_ambiguous (const struct facts *f)
 {
-  unsigned long stale;
-  const unsigned long twins = legs_with (f->log, f->identity, &stale);
+  const unsigned long twins = legs_with_identity (f);
+  bool any_stale = false;
 
+  FOR_EACH_SLOT (i, f->log)
+    any_stale |= twins & 1UL << i && f->log->log.legs[i].state != DM_LOG_IN_SYNC;
   if (may_have_left (f))
     return true;
-  if ((twins & (twins - 1)) == 0 || stale == 0)
+  if ((twins & (twins - 1)) == 0 || !any_stale)
     return false;
-  if (f->c->has_labels && f->is_labelled && f->label.leg >= 0)
-    return f->label.leg != f->c->slot;
-  return g_strcmp0 (f->c->spec->name, f->known.name != NULL ? f->known.name : f->known.id) != 0;
+  if (f->has_labels && f->own != NULL && f->own->log.leg >= 0)
+    return f->own->log.leg != f->c->slot;
+  return g_strcmp0 (f->c->spec->name,
+                    f->known.names.name != NULL ? f->known.names.name : f->known.names.id) != 0;
 }
 
 static bool
 is_set_back (const struct facts *f)
 {
-  const uint64_t mark = f->c->bdev != NULL && !is_other_thing (f) ? bdev_mark (f->c->bdev) : 0;
+  const uint64_t mark = is_other_thing (f) ? 0 : f->seen->export.mark;
 
-  return mark != 0 ? mark < f->known.label : f->is_labelled && f->label.sequence < f->known.label;
-}
-
-/* A label is erased before it comes into use again, and a crash may leave its older superblock. */
-static bool
-may_be_torn (const struct facts *f)
-{
-  return f->is_labelled && f->label.has_one_super && f->label.sequence + 1 == f->known.label;
-}
-
-/* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
-static bool
-is_other_disk (const struct facts *f)
-{
-  return is_other_thing (f) && !f->c->spec->is_uri && sidecar_file_mode (f->c->spec->absolute) == 0;
+  return mark != 0 ? mark < f->known.label :
+                     f->own != NULL && f->own->log.sequence < f->known.label;
 }
 
 /* Another file where the leg was may be anything, whatever the lease says of its time. */
 static bool
 has_taken_place (const struct facts *f)
 {
-  g_autofree char *id = spec_id (f->c->spec);
-
-  return is_other_thing (f) && spec_ids_meet (id, f->known.id);
+  return is_other_thing (f) && inspections_meet (inspect (f->all, f->leg.place), f->seen);
 }
 
 /* Is it, or a copy of it, another leg, or one that has left?  Their times may be alike by chance.
@@ -289,16 +393,15 @@ has_taken_place (const struct facts *f)
 static bool
 is_other_leg (const struct facts *f)
 {
-  const bool is_ours =
-    f->c->has_labels && f->is_labelled && strcmp (f->label.uuid, dm_log_uuid (f->log)) == 0;
-  const int owner = is_ours && f->label.leg != f->c->slot ? f->label.leg : -1;
-  unsigned long stale;
+  const int owner = f->has_labels && is_ours (f->log, f->own) && f->own->log.leg != f->c->slot ?
+                      f->own->log.leg :
+                      -1;
 
   if (is_other_thing (f))
-    return owner >= 0 || legs_with (f->log, f->identity, &stale) != 0;
+    return owner >= 0 || legs_with_identity (f) != 0;
   if (owner >= 0)
-    return same_identity (f->label.legs[owner].names.identity, f->identity);
-  return may_have_left (f) && label_mtime (f->c->spec) != f->known.stamp.mtime;
+    return identity_is_same (&f->own->legs[owner].identity, &f->seen->identity);
+  return may_have_left (f) && inspection_mtime (f->seen) != f->known.stamp.mtime;
 }
 
 static const char *
@@ -312,26 +415,40 @@ why_unverified (const struct facts *f)
     return "it is a copy of the leg, or something else in its place";
   if (is_ambiguous (f) || is_other_leg (f))
     return "another leg has the same serial number or inode, or may have had";
+  if (f->seen->medium->overlay != NULL)
+    return "something else was put over its label";
   return lacks_label (f) ? "its label is missing" : NULL;
 }
 
-struct judgement
-judge_region (struct dm_log *log, const struct candidate *c, const char *command)
+static struct facts
+gather (const struct roster *log, struct inspections *all, const struct candidate *c)
 {
-  struct facts *f = g_new0 (struct facts, 1);
-  struct judgement j = { .foreign = NULL };
+  struct facts f = { log, all, c, .seen = inspect (all, c->spec) };
+  const struct inspection *place = inspect (all, f.seen->own_log);
 
-  f->log = log;
-  f->c = c;
-  f->identity = identity_of_open (c->spec, c->bdev);
-  f->place = label_find_log (c->spec);
-  f->is_labelled = label_read (f->place, &f->label);
-  if (c->slot >= 0)
-    dm_log_get_leg (log, c->slot, &f->known);
-  j.is_copy = is_copied_with_label (f);
-  if (c->is_upgrade && has_taken_place (f) && g_str_has_prefix (f->known.identity, IDENTITY_FILE) &&
-      g_str_has_prefix (f->identity, IDENTITY_FILE)) {
-    f->known.identity = f->identity;
+  f.place =
+    inspection_is (place, LOCATION_FILE) || inspection_is (place, LOCATION_DISK) ? place : NULL;
+  f.own = place->log;
+  f.has_labels =
+    c->in_sidecars || (f.seen->identity.kind == IDENTITY_LABEL && is_ours (log, f.own));
+  if (c->slot >= 0) {
+    f.known = log->log.legs[c->slot];
+    f.leg = log->legs[c->slot];
+  }
+  return f;
+}
+
+/* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
+struct judgement
+judge_region (const struct roster *log, struct inspections *all, const struct candidate *c,
+              const char *command)
+{
+  struct facts facts = gather (log, all, c), *f = &facts;
+  struct judgement j = { .is_copy = is_copied_with_label (f) };
+
+  if (c->is_upgrade && has_taken_place (f) && f->leg.identity.kind == IDENTITY_FILE &&
+      f->seen->identity.kind == IDENTITY_FILE) {
+    f->leg.identity = f->seen->identity;
     j.is_copy = true;
   }
   find_foreign (f, command, &j);
@@ -339,15 +456,13 @@ judge_region (struct dm_log *log, const struct candidate *c, const char *command
     .why = why_unverified (f),
     .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_taken_place (f)),
     .is_twin = is_ambiguous (f),
-    .is_no_source = (is_set_back (f) && !may_be_torn (f)) || is_other_disk (f) || is_other_leg (f)
+    .is_same = identity_is_same (&f->leg.identity, &f->seen->identity),
+    .is_no_source = (is_set_back (f) && !may_be_torn (f->own, f->known.label)) ||
+                    (is_other_thing (f) && !c->spec->is_uri && !is_file (f)) || is_other_leg (f),
   };
   if (j.foreign != NULL)
     j.verdict.kind = DM_MIRROR_FOREIGN;
   else if (j.verdict.why != NULL)
     j.verdict.kind = DM_MIRROR_UNVERIFIED;
-  log_description_clear (&f->label);
-  spec_unref (f->place);
-  g_free (f->identity);
-  g_free (f);
   return j;
 }

@@ -8,20 +8,22 @@
  * after this (examine.h).  Only reads, and any thread can call it.
  */
 
-#ifndef DMIO_VOLUME_JUDGE_H
-#define DMIO_VOLUME_JUDGE_H
+#ifndef DMIO_ASSEMBLE_JUDGE_H
+#define DMIO_ASSEMBLE_JUDGE_H
 
 #include "dm-mirror/dm-mirror.h"
-#include "config/spec.h"
+#include "inspect/inspect.h"
 
 struct candidate {
   const struct spec *spec;
-  const struct block_device *bdev; /* NULL, or what has it open, or had until it failed */
-  int slot;                        /* of the leg that it is meant to be; -1: a new one */
-  bool is_moving;                  /* the user says that the leg is there now */
-  bool has_labels;                 /* the log is beside the legs, not where log= says */
+  int slot;             /* of the leg that it is meant to be; -1: a new one */
+  bool is_open;         /* the mirror has had it open since it was last judged */
+  bool is_accepted;     /* the user or the plan has taken it, on whatever hardware it is */
+  bool is_moving;       /* the user says that the leg is there now */
+  bool in_sidecars;     /* files have their own copies of the log */
   bool is_upgrade;      /* the log is of a release to which a file at its place was the leg */
   bool is_at_old_place; /* which a leg has left: that may have had the same identity */
+
   /* If both are given, samples are compared: the region, open; and a leg in sync. */
   const struct io_region *region, *source;
 };
@@ -37,8 +39,8 @@ struct judgement {
 };
 
 /* COMMAND is that of dmioctl which the message advises.  The result is to be cleared. */
-extern struct judgement judge_region (struct dm_log *log, const struct candidate *c,
-                                      const char *command);
+extern struct judgement judge_region (const struct roster *log, struct inspections *all,
+                                      const struct candidate *c, const char *command);
 
 static inline void
 judgement_clear (struct judgement *j)
@@ -48,4 +50,36 @@ judgement_clear (struct judgement *j)
 
 #define AUTO_JUDGEMENT __attribute__ ((cleanup (judgement_clear))) struct judgement
 
-#endif /* DMIO_VOLUME_JUDGE_H */
+/*----------------------------------------------------------------------
+ * These do no I/O.  OWN is the copy of the log on the disk that is SEEN, or NULL.
+ */
+
+/* Whether a disk that has the label of a leg may be written unasked (L8); anything else IS_LEG. */
+enum disk_verdict {
+  DISK_IS_LEG,
+  DISK_IS_OLD_IMAGE, /* older than the leg was when it left */
+  DISK_IS_OVERLAID,  /* see struct medium */
+};
+
+extern enum disk_verdict judge_disk (const struct roster *log, const struct inspection *seen,
+                                     const struct roster *own);
+
+/* Why such a disk, of the leg in SLOT, is left as it is, and which command takes it.  To be freed
+ * with g_free.  IS_CLONE: it is not on the recorded hardware.
+ */
+extern char *judge_why_left (const struct roster *log, int slot, const struct inspection *seen,
+                             const struct roster *own, bool is_clone);
+
+/* The identity that LOG records for a copy at PLACE that is no leg's own. */
+extern struct identity judge_recorded_copy (const struct roster *log, const struct spec *place);
+
+/* The copy that was at PLACE, on the only one of DISKS that is KNOWN; to be released, or NULL. */
+extern struct spec *judge_find_copy (inspector *look, struct inspections *all,
+                                     const GPtrArray *disks, const struct spec *place,
+                                     const struct identity *known);
+
+/* NULL if what is SEEN may be written as that copy (L7); else why not, to be freed with g_free. */
+extern char *judge_copy (const struct roster *log, const struct spec *place,
+                         const struct inspection *seen);
+
+#endif /* DMIO_ASSEMBLE_JUDGE_H */

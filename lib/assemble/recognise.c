@@ -40,7 +40,7 @@ same_as_told (const struct known_leg *leg, const struct given_region *region)
 static bool
 same_thing (const struct known_leg *leg, const struct given_region *region)
 {
-  return same_identity (leg->identity, region->identity);
+  return identity_is_same (leg->identity, region->identity);
 }
 
 static bool
@@ -113,10 +113,10 @@ regions_for (const struct search *s, rule *fits, unsigned int leg)
 
 /* Though their URIs may be written in two ways. */
 static bool
-is_same_export (const char *a, const char *b)
+is_same_export (const struct identity *a, const struct identity *b)
 {
-  return identity_is (a, IDENTITY_EXPORT) && b != NULL &&
-         (strcmp (a, b) == 0 || identity_completes (a, b) || identity_completes (b, a));
+  return a->kind == IDENTITY_EXPORT &&
+         (strcmp (a->text, b->text) == 0 || identity_completes (a, b) || identity_completes (b, a));
 }
 
 /* Of a missing region it is not known whether the leg is there. */

@@ -10,14 +10,14 @@
 #ifndef DMIO_RECOGNISE_H
 #define DMIO_RECOGNISE_H
 
-#include <stdbool.h>
+#include "inspect/identity.h"
 
 /* A leg that the log knows. */
 struct known_leg {
   unsigned int number;
   const char *name;     /* for messages, and to be compared with those that are given */
   const char *place;    /* spec_id */
-  const char *identity; /* identity_of; NULL: not known */
+  const struct identity *identity;
 };
 
 /* A region that the user names. */
@@ -25,7 +25,7 @@ struct given_region {
   const char *text;     /* as given, for messages */
   const char *name;     /* of name=; NULL: none was given */
   const char *place;    /* spec_id */
-  const char *identity; /* identity_of; NULL: not known, or the region is missing */
+  const struct identity *identity;
   bool missing;         /* it is not open */
   bool is_told;         /* its label or its directory says that it is the leg with this number: */
   unsigned int told;

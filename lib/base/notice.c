@@ -114,6 +114,14 @@ static const struct {
     "e66cb1be830e4388a012cfe7c02ff847" },
   [NOTICE_SPACE_ENOUGH] = { "space-enough", G_LOG_LEVEL_MESSAGE,
     "33977fc7372a48cda51004d02ad776d2" },
+  [NOTICE_LABEL_DAMAGED] = { "label-damaged", G_LOG_LEVEL_WARNING,
+    "f5fd835e976444f087edd272de30a7a4" },
+  [NOTICE_LABEL_REPAIRED] = { "label-repaired", G_LOG_LEVEL_WARNING,
+    "b590db5932774165bd945104d98be5a7" },
+  [NOTICE_SPARE_UNUSABLE] = { "spare-unusable", G_LOG_LEVEL_WARNING,
+    "1b0a7d1c632648d0bbf9f288972eb342" },
+  [NOTICE_SPARE_USABLE] = { "spare-usable", G_LOG_LEVEL_MESSAGE,
+    "b3212b69e48341fc9e4821b9fd328fde" },
 };
 
 const char *

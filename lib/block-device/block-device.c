@@ -53,6 +53,8 @@ bdev_fini (struct block_device *bdev)
   mempool_shrink (&bdev_bounce_pages, 1);
   pthread_cond_destroy (&bdev->flush.ended_one);
   pthread_mutex_destroy (&bdev->flush.lock);
+  if (bdev->gate != NULL)
+    bdev->gate->free (bdev->gate);
   g_free (bdev->name);
 }
 

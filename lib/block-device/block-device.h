@@ -58,6 +58,17 @@ enum bdev_place {
   BDEV_DELETED,                 /* it has no name any more, and nothing is at the path */
   BDEV_MOVED,                   /* it has another name, and nothing is at the path */
   BDEV_REPLACED,                /* another file is at the path */
+  BDEV_PULLED,                  /* it is a disk that has been taken out */
+};
+
+/* A disk that is closed for a while may get another name, and another disk its name.  So its gate
+ * says where it is opened again, and whether that is the right disk (L7).
+ */
+struct bdev_gate {
+  char *(*locate) (struct bdev_gate *gate); /* the path, to be freed with g_free */
+  /* The disk at PATH is open, and nothing has been written.  *ERROR is set as by bdev_open_failed. */
+  bool (*admits) (struct bdev_gate *gate, const char *path, char **error);
+  void (*free) (struct bdev_gate *gate);
 };
 
 /* A range of a device, with flags that hold for all of it. */
@@ -146,6 +157,9 @@ struct bdev_ops {
   /* Optional.  See bdev_welcome. */
   void (*welcome) (struct block_device *bdev, bool overwrite);
 
+  /* Optional.  See bdev_open_beside. */
+  struct block_device *(*open_beside) (struct block_device *bdev, const char *suffix);
+
   /* Optional.  See bdev_grown. */
   void (*grown) (struct block_device *bdev);
 
@@ -211,6 +225,7 @@ struct block_device {
   char *name;
   const struct open_file *file; /* NULL, or shared by the devices that use parts of the same file */
   struct shared_flush *shared_flush; /* of that, if there may be several; else NULL */
+  struct bdev_gate *gate;       /* NULL, or set before its first use; freed with the device */
   uint64_t size;                /* atomic: bytes, see bdev_size; a partial last sector is unused */
   uint64_t needed_size;         /* atomic: its user will not believe it after a restart if it has fewer bytes; or 0.
                                  * That makes writes to a file cheaper: see regular-file.c */
@@ -258,6 +273,7 @@ struct block_device {
    */
   bool failed;
   bool released;                /* atomic: see bdev_release */
+  bool pulled;                  /* atomic: see bdev_is_pulled */
   bool given_up;                /* atomic: see bdev_is_given_up */
   bool shrunk;                  /* atomic: see bdev_is_truncated */
   unsigned int losses;          /* atomic: see window_tell_loss */
@@ -579,6 +595,23 @@ static inline bool
 bdev_is_released (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev->released, __ATOMIC_ACQUIRE);
+}
+
+/* True if bdev_place has found that its disk was taken out.  It has failed then, until bdev_reopen. */
+static inline bool
+bdev_is_pulled (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev_whole (bdev)->pulled, __ATOMIC_ACQUIRE);
+}
+
+/* Connect, for reading, to what the leg server of BDEV has under the name of its export with SUFFIX (replica.h).
+ * NULL if that fails, which is logged.  To be closed with dm_bdev_close.
+ */
+static inline struct block_device *
+bdev_open_beside (struct block_device *bdev, const char *suffix)
+{
+  bdev = bdev_whole (bdev);
+  return bdev->ops != NULL && bdev->ops->open_beside != NULL ? bdev->ops->open_beside (bdev, suffix) : NULL;
 }
 
 /* True if its file was found truncated while it was open.  It has failed then, and what it held

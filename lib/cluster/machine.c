@@ -14,7 +14,8 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "config/owner.h"
-#include "devices/sum-store.h"
+#include "inspect/inspect.h"
+#include "inspect/sidecar.h"
 
 /* The log has room for the checksums of a volume that is so many times as large, or has that size.
  */
@@ -109,7 +110,7 @@ uint64_t
 machine_log_size (uint64_t size)
 {
   const sector_t sectors =
-    sum_store_sectors (MAX (size / DM_IO_SECTOR_SIZE * GROWTH, LEAST_ROOM / DM_IO_SECTOR_SIZE));
+    sidecar_area_sectors (MAX (size / DM_IO_SECTOR_SIZE * GROWTH, LEAST_ROOM / DM_IO_SECTOR_SIZE));
 
   return (sectors + DM_SUM_SECTORS - 1) / DM_SUM_SECTORS * DM_SUM_BYTES;
 }
@@ -139,31 +140,34 @@ read_answer (struct block_device *bdev)
 
 /* Returns the lines of the answer, unless it is a refusal. */
 static char *
-ask (const char *uri, const char *question, unsigned int timeout, char **error)
+ask (const char *uri, const char *question, unsigned int timeout, struct machine_error *error)
 {
   g_autofree char *export = nbdev_uri_with_suffix (uri, question);
   char *why = NULL;
   struct block_device *bdev =
     dm_bdev_open (export, &(struct dm_bdev_options){ .timeout = timeout }, &why);
+  const int err = errno;
   g_autofree char *answer = bdev != NULL ? read_answer (bdev) : NULL;
 
   if (bdev == NULL && why != NULL && g_str_has_prefix (why, export))
-    refuse (error, "%s%s", uri, why + strlen (export));
+    refuse (&error->text, "%s%s", uri, why + strlen (export));
   else if (bdev == NULL)
-    refuse (error, "%s: %s", uri, why != NULL ? why : g_strerror (errno));
+    refuse (&error->text, "%s: %s", uri, why != NULL ? why : g_strerror (err));
   else if (answer == NULL)
-    refuse (error, "%s: " NO_MACHINE, uri);
+    refuse (&error->text, "%s: " NO_MACHINE, uri);
   else if (g_str_has_prefix (answer, REPLICA_REFUSED)) {
-    refuse (error, "%s: %s", uri, g_strchomp (answer + strlen (REPLICA_REFUSED)));
+    refuse (&error->text, "%s: %s", uri, g_strchomp (answer + strlen (REPLICA_REFUSED)));
     g_clear_pointer (&answer, g_free);
   }
+  if (answer == NULL)
+    error->code = bdev != NULL ? MACHINE_REFUSES : err == ETIMEDOUT ? MACHINE_SILENT : MACHINE_UNREACHABLE;
   free (why);
   dm_bdev_close (bdev);
   return g_steal_pointer (&answer);
 }
 
 char **
-machine_list (const struct machine *m, unsigned int timeout, char **error)
+machine_list (const struct machine *m, unsigned int timeout, struct machine_error *error)
 {
   g_autofree char *answer = ask (m->address, REPLICA_LIST, timeout, error);
 
@@ -180,16 +184,26 @@ machine_list (const struct machine *m, unsigned int timeout, char **error)
 }
 
 static char *
-ask_about (const char *text, const char *question, unsigned int timeout, char **error)
+ask_about (const char *text, const char *question, unsigned int timeout, struct machine_error *error)
 {
-  AUTO_SPEC *spec = spec_parse_region (text, error);
+  AUTO_SPEC *spec = spec_parse_region (text, &error->text);
 
+  error->code = spec != NULL ? MACHINE_OK : MACHINE_REFUSES;
   return spec != NULL ? ask (spec->absolute, question, timeout, error) : NULL;
+}
+
+static bool
+order (const char *text, const char *question, unsigned int timeout, char **error)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_autofree char *answer = ask_about (text, question, timeout, &why);
+
+  return answer != NULL || refuse (error, "%s", why.text);
 }
 
 bool
 machine_create (const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
-                char **error)
+                struct machine_error *error)
 {
   g_autofree char *question = g_strdup_printf (REPLICA_CREATE "%" PRIu64, *size);
   g_autofree char *answer = ask_about (text, question, timeout, error);
@@ -207,26 +221,24 @@ bool
 machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error)
 {
   g_autofree char *question = g_strdup_printf (REPLICA_DISCARD "%" PRIu32, token);
-  g_autofree char *answer = ask_about (text, question, timeout, error);
 
-  return answer != NULL;
+  return order (text, question, timeout, error);
 }
 
 bool
 machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout, char **error)
 {
   g_autofree char *question = g_strdup_printf (REPLICA_GROW "%" PRIu64 ".%" PRIu64, size, tail);
-  g_autofree char *answer = ask_about (text, question, timeout, error);
 
-  return answer != NULL;
+  return order (text, question, timeout, error);
 }
 
 char *
-machine_advise (const char *text, const char *why)
+machine_advise (const char *text, int err)
 {
   AUTO_MACHINE m;
-  g_autofree char *error = NULL;
-  const bool may_be = machine_parse (&m, text) && why != NULL && strstr (why, "no export") != NULL;
+  AUTO_MACHINE_ERROR error = { MACHINE_OK };
+  const bool may_be = machine_parse (&m, text) && err == ENOENT;
   g_auto (GStrv) exports = may_be ? machine_list (&m, 0, &error) : NULL;
 
   if (exports == NULL)

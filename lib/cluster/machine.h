@@ -43,15 +43,34 @@ extern uint64_t machine_log_size (uint64_t size);
 
 /* The rest waits for the server, for up to TIMEOUT seconds at each step; 0: the default. */
 
+/* Why a question has got no answer.  The text is to be freed with machine_error_clear. */
+struct machine_error {
+  enum {
+    MACHINE_OK,
+    MACHINE_SILENT,      /* it does not answer in time */
+    MACHINE_UNREACHABLE, /* the connection has failed otherwise */
+    MACHINE_REFUSES,     /* or it is no machine */
+  } code;
+  char *text;
+};
+
+static inline void
+machine_error_clear (struct machine_error *e)
+{
+  g_clear_pointer (&e->text, g_free);
+}
+
+#define AUTO_MACHINE_ERROR __attribute__ ((cleanup (machine_error_clear))) struct machine_error
+
 /* Its exports: lines of the name, the size and, if a server is using it, the host of that, with
  * blanks between them; to be freed with g_strfreev.  NULL if it is no machine or cannot be
  * reached. */
-extern char **machine_list (const struct machine *m, unsigned int timeout, char **error);
+extern char **machine_list (const struct machine *m, unsigned int timeout, struct machine_error *error);
 
 /* See to it that there is the export that the SPEC TEXT means.  A new one gets *SIZE bytes, and
  * a *TOKEN that is not 0; else *SIZE is set. */
 extern bool machine_create (const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
-                            char **error);
+                            struct machine_error *error);
 
 /* Take that back. */
 extern bool machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error);
@@ -61,8 +80,8 @@ extern bool machine_discard (const char *text, uint32_t token, unsigned int time
 extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
                           char **error);
 
-/* The SPEC TEXT could not be opened, for the reason WHY.  If that is since it names a machine, what
+/* The SPEC TEXT could not be opened, with the errno ERR.  If that is since it names a machine, what
  * to name instead; else NULL. */
-extern char *machine_advise (const char *text, const char *why);
+extern char *machine_advise (const char *text, int err);
 
 #endif /* DMIO_VOLUME_MACHINE_H */

@@ -248,6 +248,16 @@ set_state (struct params *p, const char *value, char **error)
 }
 
 static bool
+set_size (struct params *p, const char *value, char **error)
+{
+  const char *why = value_parse_size (value, &p->size);
+
+  if (why == NULL && (p->size == 0 || p->size % DM_IO_SECTOR_SIZE != 0))
+    why = "it is no whole number of sectors";
+  return why == NULL || refuse (error, "%s; give a size such as 10G", why);
+}
+
+static bool
 set_label_disks (struct params *p, const char *value, char **error)
 {
   return parse_bool (value, &p->label_disks, error);
@@ -316,6 +326,7 @@ static const struct {
   { "spare-after", set_spare_after, .of_log = true, .is_setting = true },
   { "reconnect-window", set_reconnect_window, .of_log = true, .is_setting = true },
   { "readonly", set_readonly, .of_log = false },
+  { "size", set_size, .of_log = true },
 };
 
 bool
@@ -361,16 +372,16 @@ are_present (struct spec *const *specs, unsigned int n, char **error)
 }
 
 bool
-params_check_members (const struct params *p, char **error)
+params_check_members (const struct params *p, unsigned int regions, char **error)
 {
   g_autofree char *quorum = record_get (p->settings, "quorum");
 
-  if (p->num_regions == 0)
+  if (regions == 0)
     return refuse (error, "no region was given; name at least one file, block device or NBD "
                           "server, for example: nbdkit dmio a.img b.img init=sync");
-  return quorum == NULL || p->quorum <= p->num_regions ||
+  return quorum == NULL || p->quorum <= regions ||
          refuse (error, "quorum=%u: there are only %u regions, so no write could succeed",
-                 p->quorum, p->num_regions);
+                 p->quorum, regions);
 }
 
 bool
@@ -379,7 +390,7 @@ params_check (const struct params *p, char **error)
   const bool has_seed =
     p->num_regions > 0 || p->num_logs > 0 || p->volume != NULL || p->state != NULL;
 
-  if ((!has_seed || p->log_none || p->init != INIT_NOT_SAID) && !params_check_members (p, error))
+  if ((!has_seed || p->log_none || p->init != INIT_NOT_SAID) && !params_check_members (p, p->num_regions, error))
     return false;
   if (p->degraded_auto && p->state == NULL)
     return refuse (error, "degraded=auto: needs state=FILE, which shows if the members that are "
@@ -387,9 +398,8 @@ params_check (const struct params *p, char **error)
   if (p->volume != NULL && p->init != INIT_NOT_SAID)
     return refuse (error,
                    "volume=: a new mirror gets a UUID of its own; leave out init= or volume=");
-  if (p->label_disks && p->num_logs > 0)
-    return refuse (error, "label-disks=yes: puts the log on the disks; leave out log=, and use "
-                          "'dmioctl log add' for further copies");
+  if (p->size != 0 && p->init == INIT_NOT_SAID)
+    return refuse (error, "size=: is that of a new mirror; say init=, too, or leave it out");
   if (p->readonly && (p->init != INIT_NOT_SAID || p->takeover))
     return refuse (error, "%s= has to write, and readonly=yes forbids that; leave out one of them",
                    p->takeover ? "takeover" : "init");
@@ -440,7 +450,7 @@ params_inherit (struct params *p, const char *record, const struct volume_owner 
 
     if (value != NULL && known[i].set (&trial, value, &why))
       known[i].set (p, value, &why);
-    if (why != NULL)
+    if (why != NULL && owner != NULL)
       owner_error (owner, "the log has the setting %s=%s, which is ignored: %s", known[i].key,
                    value, why);
     params_clear (&trial);

@@ -29,6 +29,7 @@ struct params {
   unsigned int num_logs; /* 0: the copies are sidecars of the regions */
   struct spec *logs[DM_IO_MAX_REGIONS];
   enum params_init init;
+  uint64_t size;       /* of a new volume, in bytes; 0: as its regions allow */
   uint64_t chunk;      /* bytes; 0: not said */
   unsigned int quorum; /* 0: not said */
   enum dm_mirror_read read;
@@ -53,10 +54,11 @@ struct params {
 extern bool params_set (struct params *params, const char *key, const char *value, char **error);
 extern bool params_check (const struct params *params, char **error);
 /* The same for what depends on the number of regions, when all members have been looked for. */
-extern bool params_check_members (const struct params *params, char **error);
+extern bool params_check_members (const struct params *params, unsigned int regions, char **error);
 
 /* Settings are the parameters that the log records (M1).  params_record adds those that were given
- * to *RECORD; params_inherit takes the others from it.  params_change_record checks the SETTING,
+ * to *RECORD; params_inherit takes the others from it, and tells OWNER, unless that is NULL, of
+ * those that are wrong.  params_change_record checks the SETTING,
  * which is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
  */
 extern void params_record (const struct params *params, char **record);

@@ -136,10 +136,84 @@ record_disinherit (char **record)
   record_remove (record, PLACE, NULL);
   record_remove (record, RECORD_SPARE, NULL);
   record_remove (record, RECORD_BACKUP, NULL);
+  record_forget_identities (record, RECORD_COPY);
+  record_forget_identities (record, RECORD_DISK);
 }
 
 char *
 record_place_with (const char *id, const char *identity)
 {
   return g_strconcat (id, "\n", identity, NULL);
+}
+
+static char *
+key_for (const char *kind, const char *what)
+{
+  g_autofree char *digest = g_compute_checksum_for_string (G_CHECKSUM_MD5, what, -1);
+
+  return g_strdup_printf ("%s-%.12s", kind, digest);
+}
+
+char *
+record_identity (const char *record, const char *kind, const char *place)
+{
+  g_autofree char *key = key_for (kind, place);
+
+  return record_get (record, key);
+}
+
+void
+record_set_identity (char **record, const char *kind, const char *place, const char *identity)
+{
+  g_autofree char *key = key_for (kind, place), *old = record_get (*record, key);
+
+  if (g_strcmp0 (old, identity) == 0)
+    return;
+  record_remove (record, key, NULL);
+  if (identity != NULL)
+    record_add (record, key, identity);
+}
+
+void
+record_forget_identities (char **record, const char *kind)
+{
+  g_auto (GStrv) lines = lines_of (*record);
+  g_autofree char *prefix = g_strconcat (kind, "-", NULL);
+
+  for (char **line = lines; *line != NULL; line++)
+    if (g_str_has_prefix (*line, prefix)) {
+      (*line)[strcspn (*line, "=")] = '\0';
+      record_remove (record, *line, NULL);
+    }
+}
+
+enum record_hardware
+record_hardware (const char *record, const char *label, const char *hardware)
+{
+  g_autofree char *known = label != NULL ? record_identity (record, RECORD_DISK, label) : NULL;
+  g_autofree char *digest = hardware != NULL ? digest_of (hardware) : NULL;
+
+  if (known == NULL || digest == NULL)
+    return HARDWARE_NOT_KNOWN;
+  return strcmp (known, digest) == 0 ? HARDWARE_SAME : HARDWARE_OTHER;
+}
+
+void
+record_set_hardware (char **record, const char *label, const char *hardware)
+{
+  g_autofree char *digest = hardware != NULL ? digest_of (hardware) : NULL;
+
+  record_set_identity (record, RECORD_DISK, label, digest);
+}
+
+char *
+record_all_hardware (const char *record)
+{
+  g_auto (GStrv) lines = lines_of (record);
+  GString *text = g_string_new (NULL);
+
+  for (char **line = lines; *line != NULL; line++)
+    if (g_str_has_prefix (*line, RECORD_DISK "-"))
+      g_string_append_printf (text, "%s\n", *line);
+  return g_string_free (text, FALSE);
 }

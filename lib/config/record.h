@@ -15,6 +15,10 @@
 
 #define RECORD_SPARE "spare"
 #define RECORD_BACKUP "backup"
+#define RECORD_COPY "copy"
+#define RECORD_DISK "disk"
+/* In bytes: the largest that any labelled disk of the volume has had (L10). */
+#define RECORD_SECTOR_SIZE "sector-size"
 
 /* The value of KEY, or NULL. */
 extern char *record_get (const char *record, const char *key);
@@ -34,6 +38,28 @@ extern void record_add (char **record, const char *key, const char *value);
 extern void record_remove (char **record, const char *key, const char *value);
 extern void record_add_place (char **record, const char *id);
 extern void record_remove_place (char **record, const char *id);
+/* The identity that is recorded for the copy of the log or the spare at PLACE, or NULL; and set it, or
+ * with NULL forget it.  KIND is RECORD_COPY or RECORD_SPARE.
+ */
+extern char *record_identity (const char *record, const char *kind, const char *place);
+extern void record_set_identity (char **record, const char *kind, const char *place,
+                                 const char *identity);
+
+/* Forget all of that KIND, which can also be RECORD_DISK. */
+extern void record_forget_identities (char **record, const char *kind);
+
+/* Is the disk with this LABEL on the HARDWARE that it was last used on?  Both are identities, and
+ * may be NULL.  A clone has the label of its disk, but other hardware.
+ */
+enum record_hardware { HARDWARE_NOT_KNOWN, HARDWARE_SAME, HARDWARE_OTHER };
+
+extern enum record_hardware record_hardware (const char *record, const char *label,
+                                             const char *hardware);
+extern void record_set_hardware (char **record, const char *label, const char *hardware);
+
+/* Only the lines about hardware, which begin with RECORD_DISK. */
+extern char *record_all_hardware (const char *record);
+
 /* Forget all places, spares and backups: they are those of a mirror of which this one is a copy. */
 extern void record_disinherit (char **record);
 

@@ -315,6 +315,48 @@ spec_quote (const char *path, const char *options)
   return g_string_free (g_string_append (text, options), FALSE);
 }
 
+static struct spec *
+compose (const char *path, const char *options, bool is_log)
+{
+  g_autofree char *text = spec_quote (path, options);
+
+  return parse (is_log, false, text, NULL);
+}
+
+struct spec *
+spec_of_path (const char *path, bool is_log)
+{
+  return compose (path, "", is_log);
+}
+
+struct spec *
+spec_moved_to (const struct spec *spec, const char *path)
+{
+  return compose (path, spec->options, spec->is_log);
+}
+
+struct spec *
+spec_region_from (const struct spec *spec, sector_t sector)
+{
+  g_autofree char *options = g_strdup_printf (",sector=%" PRIu64 "%s", sector, spec->options);
+
+  return compose (spec->absolute, options, false);
+}
+
+struct spec *
+spec_log_on (const struct spec *spec, sector_t sector, sector_t count)
+{
+  g_autofree char *options = g_strdup_printf (",sector=%" PRIu64 ",count=%" PRIu64, sector, count);
+
+  return compose (spec->absolute, options, true);
+}
+
+GPtrArray *
+spec_array_new (void)
+{
+  return g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref);
+}
+
 char *
 spec_absolute_text (const struct spec *spec)
 {

@@ -77,6 +77,17 @@ extern char *spec_canonical_path (const struct spec *spec);
 /* True if both are paths, and the same when symbolic links are resolved. */
 extern bool spec_is_same_path (const struct spec *a, const struct spec *b);
 
+/* New specs, or NULL: all of the file or disk at PATH; SPEC with its options at another PATH; the
+ * region SPEC, which has no sector=, from SECTOR on; and a copy of the log on the device of SPEC.
+ */
+extern struct spec *spec_of_path (const char *path, bool is_log);
+extern struct spec *spec_moved_to (const struct spec *spec, const char *path);
+extern struct spec *spec_region_from (const struct spec *spec, sector_t sector);
+extern struct spec *spec_log_on (const struct spec *spec, sector_t sector, sector_t count);
+
+/* An array that releases its specs. */
+extern GPtrArray *spec_array_new (void);
+
 /* The SPEC of a path or URI, followed by OPTIONS; to be freed with g_free. */
 extern char *spec_quote (const char *path, const char *options);
 /* A SPEC that means the same in every directory, to be freed with g_free. */

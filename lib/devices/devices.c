@@ -14,12 +14,10 @@
 
 #include "base/memory.h"
 #include "block-device/file/open-file.h"
-#include "block-device/nbd/nbd-uri.h"
-#include "dm-io/open-bdev.h"
+#include "devices/devices.h"
 #include "dm-io/overlay.h"
 #include "dm-log/log-format.h"
 #include "inspect/contents.h"
-#include "devices/devices.h"
 
 /* A larger sidecar is something else: no log needs more than 70 MB. */
 #define MAX_SIDECAR_BYTES (UINT64_C (1) << 30)
@@ -30,12 +28,27 @@
 struct devices {
   unsigned int timeout;
   bool read_only, are_guarded;
-  pthread_mutex_t lock; /* owns the rest; a leaf, never held over I/O */
-  GArray *open;         /* a copy of each struct device that is open */
-  GSList *retired;      /* devices of removed legs: the mirror may still refer to them */
+  pthread_mutex_t lock; /* owns the list, and what its devices have of sectors; a leaf */
+  GPtrArray *list;
 };
 
-#define OPEN(all, i) (&g_array_index ((all)->open, struct device, (i)))
+#define EACH(d, all)                                                                               \
+  for (struct device **at = (struct device **)(all)->list->pdata, *(d);                           \
+       at < (struct device **)(all)->list->pdata + (all)->list->len && ((d) = *at) != NULL; at++)
+
+static void
+unref (void *device)
+{
+  struct device *d = device;
+
+  if (!g_atomic_int_dec_and_test (&d->refs))
+    return;
+  if (d->clear != NULL)
+    d->clear (d);
+  g_ptr_array_unref (d->old_specs);
+  g_ptr_array_unref (d->old_ids);
+  g_free (d);
+}
 
 struct devices *
 devices_new (unsigned int timeout, bool read_only)
@@ -44,7 +57,7 @@ devices_new (unsigned int timeout, bool read_only)
 
   all->timeout = timeout;
   all->read_only = read_only;
-  all->open = g_array_new (FALSE, FALSE, sizeof (struct device));
+  all->list = g_ptr_array_sized_new (DM_IO_MAX_REGIONS);
   pthread_mutex_init (&all->lock, NULL);
   return all;
 }
@@ -52,8 +65,13 @@ devices_new (unsigned int timeout, bool read_only)
 void
 devices_free (struct devices *all)
 {
-  g_slist_free_full (all->retired, (GDestroyNotify)dm_bdev_close);
-  g_array_unref (all->open);
+  while (all->list->len > 0) {
+    struct device *d = all->list->pdata[all->list->len - 1];
+
+    d->holds = 0;
+    devices_drop (all, d);
+  }
+  g_ptr_array_unref (all->list);
   pthread_mutex_destroy (&all->lock);
   g_free (all);
 }
@@ -73,8 +91,220 @@ devices_are_read_only (const struct devices *all)
 void
 devices_quiesce (struct devices *all)
 {
-  for (unsigned int i = 0; i < all->open->len; i++)
-    bdev_quiesce (OPEN (all, i)->region.bdev);
+  EACH (d, all)
+    if (d->region.bdev != NULL)
+      bdev_quiesce (d->region.bdev);
+}
+
+/*----------------------------------------------------------------------
+ * The table
+ */
+
+/* With the lock. */
+static unsigned int
+count (const struct devices *all, enum device_role role)
+{
+  unsigned int n = 0;
+
+  EACH (d, all)
+    n += d->role == role && !d->is_dropped;
+  return n;
+}
+
+unsigned int
+devices_count (struct devices *all, enum device_role role)
+{
+  pthread_mutex_lock (&all->lock);
+  const unsigned int n = count (all, role);
+  pthread_mutex_unlock (&all->lock);
+  return n;
+}
+
+void
+device_relocate (struct devices *all, struct device *d, struct spec *spec, const char *id)
+{
+  pthread_mutex_lock (&all->lock);
+  if (spec != NULL) {
+    g_ptr_array_add (d->old_specs, spec_ref (spec));
+    __atomic_store_n (&d->spec, spec, __ATOMIC_RELEASE);
+  }
+  if (id != NULL) {
+    g_ptr_array_add (d->old_ids, g_strdup (id));
+    __atomic_store_n (&d->id, d->old_ids->pdata[d->old_ids->len - 1], __ATOMIC_RELEASE);
+  }
+  pthread_mutex_unlock (&all->lock);
+}
+
+void *
+devices_add (struct devices *all, enum device_role role, struct spec *spec, size_t size,
+             void (*clear) (struct device *d))
+{
+  if (devices_count (all, role) >= DM_IO_MAX_REGIONS)
+    return NULL;
+
+  g_autofree char *id = spec->is_log ? spec_absolute_text (spec) : spec_id (spec);
+  struct device *d = g_malloc0 (size);
+
+  *d = (struct device){ .direct = spec->direct,
+                        .role = role,
+                        .refs = 1,
+                        .old_specs = spec_array_new (),
+                        .old_ids = g_ptr_array_new_with_free_func (g_free),
+                        .clear = clear };
+  device_relocate (all, d, spec, id);
+  pthread_mutex_lock (&all->lock);
+  g_ptr_array_add (all->list, d);
+  pthread_mutex_unlock (&all->lock);
+  return d;
+}
+
+/* With the lock, which it releases. */
+static void
+close_if_unused (struct devices *all, struct device *d)
+{
+  const bool is_unused = d->is_dropped && d->holds == 0 && g_ptr_array_remove (all->list, d);
+
+  pthread_mutex_unlock (&all->lock);
+  if (is_unused) {
+    device_close (all, d);
+    unref (d);
+  }
+}
+
+void
+devices_drop (struct devices *all, struct device *d)
+{
+  pthread_mutex_lock (&all->lock);
+  __atomic_store_n (&d->is_dropped, true, __ATOMIC_RELAXED);
+  d->is_taken = false;
+  close_if_unused (all, d);
+}
+
+void
+devices_put_last (struct devices *all, struct device *d)
+{
+  pthread_mutex_lock (&all->lock);
+  g_ptr_array_remove (all->list, d);
+  g_ptr_array_add (all->list, d);
+  pthread_mutex_unlock (&all->lock);
+}
+
+GPtrArray *
+devices_list (struct devices *all, enum device_role role)
+{
+  GPtrArray *list = g_ptr_array_new_with_free_func (unref);
+
+  pthread_mutex_lock (&all->lock);
+  EACH (d, all)
+    if (d->role == role && !d->is_dropped) {
+      g_atomic_int_inc (&d->refs);
+      g_ptr_array_add (list, d);
+    }
+  pthread_mutex_unlock (&all->lock);
+  return list;
+}
+
+void *
+device_walk_next (struct device_walk *walk)
+{
+  while (walk->next < walk->list->len) {
+    struct device *d = walk->list->pdata[walk->next++];
+
+    if (!__atomic_load_n (&d->is_dropped, __ATOMIC_RELAXED))
+      return d;
+  }
+  return NULL;
+}
+
+void
+device_walk_end (struct device_walk *walk)
+{
+  g_ptr_array_unref (walk->list);
+}
+
+static struct device *
+hold (struct devices *all, const struct block_device *bdev, enum device_role role, const char *id)
+{
+  struct device *found = NULL;
+
+  pthread_mutex_lock (&all->lock);
+  EACH (d, all)
+    if (bdev != NULL ? (d->is_taken || d->holds > 0) && d->region.bdev == bdev :
+                       d->is_taken && d->role == role && g_strcmp0 (d->id, id) == 0)
+      found = d;
+  if (found != NULL)
+    found->holds++;
+  pthread_mutex_unlock (&all->lock);
+  return found;
+}
+
+struct device *
+devices_hold (struct devices *all, const struct block_device *bdev)
+{
+  return bdev != NULL ? hold (all, bdev, DEVICE_LEG, NULL) : NULL;
+}
+
+struct device *
+devices_hold_id (struct devices *all, enum device_role role, const char *id)
+{
+  return hold (all, NULL, role, id);
+}
+
+GPtrArray *
+devices_hold_disks (struct devices *all)
+{
+  GPtrArray *disks = g_ptr_array_new ();
+
+  pthread_mutex_lock (&all->lock);
+  EACH (d, all)
+    if (d->is_taken && d->is_in_use && bdev_whole (d->region.bdev)->gate != NULL) {
+      d->holds++;
+      g_ptr_array_add (disks, d);
+    }
+  pthread_mutex_unlock (&all->lock);
+  return disks;
+}
+
+void
+devices_let_go_all (struct devices *all, GPtrArray *held)
+{
+  for (guint i = 0; i < held->len; i++)
+    devices_let_go (all, held->pdata[i]);
+  g_ptr_array_unref (held);
+}
+
+void
+device_set_in_use (struct devices *all, struct device *d)
+{
+  pthread_mutex_lock (&all->lock);
+  d->is_in_use = true;
+  pthread_mutex_unlock (&all->lock);
+}
+
+bool
+devices_release_pulled (struct devices *all)
+{
+  GPtrArray *disks = devices_hold_disks (all);
+  bool any = false;
+
+  for (guint i = 0; i < disks->len; i++) {
+    struct block_device *bdev = ((struct device *)disks->pdata[i])->region.bdev;
+
+    if (bdev_place (bdev) == BDEV_PULLED) {
+      bdev_release (bdev);
+      any = true;
+    }
+  }
+  devices_let_go_all (all, disks);
+  return any;
+}
+
+void
+devices_let_go (struct devices *all, struct device *d)
+{
+  pthread_mutex_lock (&all->lock);
+  d->holds--;
+  close_if_unused (all, d);
 }
 
 /*----------------------------------------------------------------------
@@ -207,24 +437,24 @@ is_same_file (const struct device *a, const struct device *b)
 }
 
 /* A leg server gives each export that it opens a random id.  As two members it would count twice,
- * and each would shut out the other (T2). */
-static bool
-is_only_way (struct devices *all, const struct device *d, const struct block_device *instead,
-             char **error)
+ * and each would shut out the other (T2).  Returns the other, or NULL. */
+static struct block_device *
+find_alias (struct devices *all, const struct device *d, const struct block_device *instead,
+            char **error)
 {
   const uint64_t id = d->region.bdev->leg_server != NULL ? bdev_cache_id (d->region.bdev) : 0;
-  bool ok = true;
+  struct block_device *alias = NULL;
 
   pthread_mutex_lock (&all->lock);
-  for (unsigned int i = 0; id != 0 && ok && i < all->open->len; i++) {
-    struct block_device *other = OPEN (all, i)->region.bdev;
-
-    ok = other == instead || other->leg_server == NULL || bdev_cache_id (other) != id ||
-         spec_refuse (error, d->spec, "is %s '%s' under another address; name each machine once",
-                      OPEN (all, i)->spec->what, OPEN (all, i)->spec->text);
-  }
+  EACH (other, all)
+    if (id != 0 && alias == NULL && other->is_taken && other->region.bdev != instead &&
+        other->region.bdev->leg_server != NULL && bdev_cache_id (other->region.bdev) == id) {
+      alias = other->region.bdev;
+      spec_refuse (error, d->spec, "is %s '%s' under another address; name each machine once",
+                   other->spec->what, other->spec->text);
+    }
   pthread_mutex_unlock (&all->lock);
-  return ok;
+  return alias;
 }
 
 /* An export can have several URIs, and can be a disk of this machine.  So unless count= says where
@@ -246,19 +476,22 @@ device_room_before (const struct device *d, const struct spec *other, sector_t c
   return other->sector - d->region.sector;
 }
 
-bool
-device_reserve (struct devices *all, const struct block_device *bdev, sector_t sectors)
+void
+device_offer (struct devices *all, struct device *d, sector_t sectors)
 {
-  struct device *d = NULL;
-  bool ok;
-
   pthread_mutex_lock (&all->lock);
-  for (unsigned int i = 0; i < all->open->len; i++)
-    if (OPEN (all, i)->region.bdev == bdev)
-      d = OPEN (all, i);
-  ok = d != NULL;
-  for (unsigned int i = 0; ok && i < all->open->len; i++)
-    ok = device_room_before (d, OPEN (all, i)->spec, OPEN (all, i)->region.count) >= sectors;
+  d->for_sums = sectors;
+  pthread_mutex_unlock (&all->lock);
+}
+
+bool
+device_reserve (struct devices *all, struct device *d, sector_t sectors)
+{
+  pthread_mutex_lock (&all->lock);
+  bool ok = d->is_taken && sectors <= d->for_sums;
+
+  EACH (other, all)
+    ok = ok && (!other->is_taken || device_room_before (d, other->spec, other->region.count) >= sectors);
   if (ok)
     d->reserved = MAX (d->reserved, sectors);
   pthread_mutex_unlock (&all->lock);
@@ -299,34 +532,32 @@ is_behind (const struct device *d, const struct device *leg)
                             is_same_file (d, leg));
 }
 
-/* Called with the lock. */
-static void
-give_back (struct devices *all, const struct block_device *bdev)
-{
-  for (unsigned int i = 0; i < all->open->len; i++)
-    if (OPEN (all, i)->region.bdev == bdev)
-      g_array_remove_index (all->open, i);
-}
-
-/* Take the sectors that the spec of D means, instead of any that it has. */
+/* NEW is D with its device open.  Take the sectors that its spec means, instead of any that D has. */
 static bool
-take (struct devices *all, struct device *d, const struct block_device *instead, char **error)
+take (struct devices *all, struct device *d, struct device *new, const struct block_device *instead,
+      char **error)
 {
-  bool ok = spec_resolve (d->spec, d->region.bdev, &d->region, error);
+  const struct admitted disk = write_gate_admitted (new->region.bdev);
+  bool ok = spec_resolve (new->spec, new->region.bdev, &new->region, error);
 
+  if (ok && !new->spec->has_count)
+    new->region.count -= MIN (new->region.count, disk_label_tail (&disk.label));
   pthread_mutex_lock (&all->lock);
-  for (unsigned int i = all->open->len; ok && i-- > 0;) {
-    const struct device *other = OPEN (all, i);
+  for (unsigned int i = all->list->len; ok && i-- > 0;) {
+    const struct device *other = all->list->pdata[i];
 
-    ok = other->region.bdev == instead || can_share (d, other, error);
-    d->behind_leg |= is_behind (d, other);
-    if (other->region.bdev == d->region.bdev)
-      d->reserved = other->reserved;
+    if (other->is_taken) {
+      ok = other == d || other->region.bdev == instead || can_share (new, other, error);
+      new->behind_leg |= is_behind (new, other);
+    }
   }
-  if (ok) {
-    give_back (all, d->region.bdev);
-    g_array_append_vals (all->open, d, 1);
+  if (ok && !d->is_taken) {
+    d->region = new->region;
+    d->behind_leg = new->behind_leg;
+    d->is_taken = true;
   }
+  if (ok)
+    d->region.count = new->region.count;
   pthread_mutex_unlock (&all->lock);
   return ok;
 }
@@ -334,13 +565,8 @@ take (struct devices *all, struct device *d, const struct block_device *instead,
 bool
 device_resize (struct devices *all, struct device *d, char **error)
 {
-  struct device new = *d;
-
   bdev_grown (d->region.bdev);
-  if (!take (all, &new, d->region.bdev, error))
-    return false;
-  d->region.count = new.region.count;
-  return true;
+  return take (all, d, &(struct device){ .spec = d->spec, .region = d->region }, NULL, error);
 }
 
 /*----------------------------------------------------------------------
@@ -358,7 +584,7 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
   };
 
   d->opening =
-    bdev_open_begin (flags & OPEN_AS_GIVEN ? d->spec->device : d->spec->absolute, &options);
+    write_gate_begin (flags & OPEN_AS_GIVEN ? d->spec->device : d->spec->absolute, &options);
 }
 
 int
@@ -366,29 +592,27 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
             const struct block_device *instead, char **error)
 {
   struct device new = { .spec = d->spec, .is_sidecar = d->is_sidecar };
-  char *why = NULL;
-  struct block_device *bdev = bdev_open_end (g_steal_pointer (&d->opening), &why);
+  g_autofree char *why = NULL;
+  struct block_device *bdev = write_gate_end (g_steal_pointer (&d->opening), d->spec, &d->warrant, &why);
   int err = bdev == NULL ? errno : ENOMEM;
 
   d->remains = REMAINS_NONE;
+  d->alias = NULL;
   if (bdev != NULL && all->read_only)
     bdev = overlay_open (bdev, d->spec->is_log ? UINT64_MAX : MAX_CORRECTED_BYTES);
   if (bdev == NULL) {
     spec_refuse (error, d->spec, "%s", why != NULL ? why : strerror (err));
-    free (why);
     return err;
   }
+
   new.region = (struct io_region){ .bdev = bdev, .count = dm_bdev_sectors (bdev) };
   err = hold_file (all, &new, error) ? check (&new, flags, error) : EBUSY;
   d->remains = new.remains;
-  d->is_alias = err == 0 && !is_only_way (all, &new, instead, error);
-  if (d->is_alias)
+  if (err == 0 && (d->alias = find_alias (all, &new, instead, error)) != NULL)
     err = EADDRINUSE;
-  if (err == 0 && take (all, &new, instead, error)) {
-    d->region = new.region;
-    d->behind_leg = new.behind_leg;
+  if (err == 0 && take (all, d, &new, instead, error))
     return 0;
-  }
+
   /* The size of a disk image is often no multiple of a sector, and truncate(1) is no remedy. */
   if (err == 0 && !d->spec->is_log && !d->spec->has_count &&
       bdev_size (bdev) % DM_IO_SECTOR_SIZE != 0)
@@ -397,48 +621,42 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   return err != 0 ? err : EINVAL;
 }
 
-/* Returns the device that D had open, or NULL. */
-static struct block_device *
-detach (struct devices *all, struct device *d, bool retire)
-{
-  struct block_device *bdev = d->region.bdev;
-
-  pthread_mutex_lock (&all->lock);
-  give_back (all, bdev);
-  if (retire)
-    all->retired = g_slist_prepend (all->retired, bdev);
-  pthread_mutex_unlock (&all->lock);
-  d->region = (struct io_region){ .bdev = NULL };
-  return bdev;
-}
-
 void
 device_close (struct devices *all, struct device *d)
 {
+  struct block_device *bdev = d->region.bdev;
+
   g_clear_pointer (&d->opening, bdev_open_cancel);
-  dm_bdev_close (detach (all, d, false));
-}
-
-void
-device_retire (struct devices *all, struct device *d)
-{
-  detach (all, d, true);
-}
-
-void
-device_close_retired (struct devices *all, struct block_device *bdev)
-{
   pthread_mutex_lock (&all->lock);
-  all->retired = g_slist_remove (all->retired, bdev);
+  d->is_taken = d->is_in_use = false;
+  d->reserved = d->for_sums = 0;
+  d->region = (struct io_region){ .bdev = NULL };
   pthread_mutex_unlock (&all->lock);
   dm_bdev_close (bdev);
+}
+
+struct device *
+devices_try (struct devices *all, struct spec *spec, struct warrant warrant, char **error)
+{
+  struct device *d = devices_add (all, DEVICE_TRIAL, spec, sizeof *d, NULL);
+
+  if (d == NULL) {
+    spec_refuse (error, spec, "too many places are being tried; try again");
+    return NULL;
+  }
+  d->warrant = warrant;
+  device_begin (all, d, 0);
+  if (device_end (all, d, 0, NULL, error) == 0)
+    return d;
+  devices_drop (all, d);
+  return NULL;
 }
 
 bool
 device_may_return (const struct device *d, int err)
 {
   static const int passing[] = { ENOENT,   ENOTDIR,   ENXIO,     ENODEV, EIO,    ESTALE,
-                                 ENOTCONN, ETIMEDOUT, EHOSTDOWN, EROFS,  EACCES, EPERM };
+                                 ENOTCONN, ETIMEDOUT, EHOSTDOWN, EROFS,  EACCES, EPERM, EXDEV };
 
   for (size_t i = 0; i < G_N_ELEMENTS (passing); i++)
     if (err == passing[i])
@@ -446,17 +664,3 @@ device_may_return (const struct device *d, int err)
   return d->spec->is_uri && err != EINVAL && err != EBUSY;
 }
 
-struct block_device *
-devices_open_export (const struct devices *all, const struct spec *spec, const char *suffix,
-                     char **error)
-{
-  const struct dm_bdev_options options = { DM_BDEV_READ_ONLY, .timeout = all->timeout };
-  g_autofree char *uri = nbdev_uri_with_suffix (spec->absolute, suffix);
-  char *why = NULL;
-  struct block_device *bdev = uri != NULL ? dm_bdev_open (uri, &options, &why) : NULL;
-
-  if (bdev == NULL)
-    *error = g_strdup (why);
-  free (why);
-  return bdev;
-}

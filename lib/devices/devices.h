@@ -3,53 +3,134 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The one way to open a leg or a copy of the log, at the start and later.  It keeps track of which
- * sectors a volume uses: one part of a device can be a leg, and others can hold copies of the log.
- * Any thread can call these functions, one at a time for each struct device.
+/* The table of the members of a volume: its legs, and the copies of its log with their checksums.
+ * It opens them through the gate, and knows which sectors each has: one part of a device can be a
+ * leg, and others can hold copies of the log.  Any thread can call these functions, one at a time
+ * for each struct device.
  */
 
-#ifndef DMIO_VOLUME_OPEN_H
-#define DMIO_VOLUME_OPEN_H
+#ifndef DMIO_DEVICES_DEVICES_H
+#define DMIO_DEVICES_DEVICES_H
 
-#include "config/spec.h"
+#include "devices/write-gate.h"
 
-/* All open devices of a volume. */
 struct devices;
+
+enum device_role {
+  DEVICE_LEG,
+  DEVICE_COPY,
+  DEVICE_TRIAL, /* it is only open to be tried or labelled */
+};
 
 /* What is in a file of its own that is too short for a log.  Anything else may be the user's. */
 enum device_remains { REMAINS_NONE, REMAINS_BLANK, REMAINS_OF_LOG };
 
-/* A leg or a copy of the log.  Its user sets the fields up to the empty line. */
+/* The module that adds it can keep more behind it, and sets the fields up to the empty line. */
 struct device {
-  struct spec *spec;
+  struct warrant warrant;
   unsigned int direct; /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
   bool is_sidecar;     /* a copy of the log that nobody has named */
 
-  struct bdev_opening *opening; /* from device_begin to device_end */
-  struct io_region region;      /* bdev NULL: it is not open */
-  bool behind_leg;              /* a leg has the first sector of the same device */
-  enum device_remains remains;  /* device_end has found these, and has returned ENOENT */
-  bool is_alias;     /* it could not be opened, since that export is open under another address */
-  sector_t reserved; /* for open.c: see device_reserve */
-};
+  enum device_role role;
+  struct spec *spec; /* atomic, as is the next: see device_relocate */
+  char *id;          /* as the log records it: spec_id of a leg, spec_absolute_text of a copy */
+  struct io_region region;     /* bdev NULL: it is not open */
+  bool behind_leg;             /* a leg has the first sector of the same device */
+  enum device_remains remains; /* device_end has found these, and has returned ENOENT */
+  struct block_device *alias;  /* it could not be opened, since that is the same export; or NULL */
 
-/* FLAGS below. */
-enum {
-  OPEN_AS_GIVEN = 1 << 0,  /* by the path as it was given: the process is still in that directory */
-  OPEN_READ_ONLY = 1 << 1, /* it need not be writable */
-  OPEN_AT_START = 1 << 2,  /* the user can still change the parameters */
+  unsigned int windows; /* atomic, for sum-store.c: its checksums are open */
+
+  /* For devices.c. */
+  struct bdev_opening *opening;
+  sector_t reserved, for_sums;
+  unsigned int holds;
+  int refs;
+  bool is_taken, is_in_use; /* it has its sectors; see device_set_in_use */
+  bool is_dropped;          /* it is only still held */
+  GPtrArray *old_specs, *old_ids;
+  void (*clear) (struct device *d);
 };
 
 /* TIMEOUT: of NBD servers, in seconds.  READ_ONLY: each device is opened so, and its user gets an
- * overlay on it (M4).  devices_free closes those that were retired.
+ * overlay on it (M4).  devices_free closes all.
  */
 extern struct devices *devices_new (unsigned int timeout, bool read_only);
 /* Before any is opened: requests to files and disks can be left behind (P2). */
 extern void devices_guard (struct devices *all);
 extern bool devices_are_read_only (const struct devices *all);
 extern void devices_free (struct devices *all);
+
 /* End the threads of all devices, so that the process can fork. */
 extern void devices_quiesce (struct devices *all);
+
+/*----------------------------------------------------------------------
+ * The table
+ */
+
+/* Append a device that begins a struct of SIZE bytes, which is zero otherwise.  CLEAR, which may be
+ * NULL, frees what that has.  NULL if there are DM_IO_MAX_REGIONS with that role.
+ */
+extern void *devices_add (struct devices *all, enum device_role role, struct spec *spec,
+                          size_t size, void (*clear) (struct device *d));
+
+/* Take D out and close it; if it is held, then when that ends. */
+extern void devices_drop (struct devices *all, struct device *d);
+
+/* Put D behind all others. */
+extern void devices_put_last (struct devices *all, struct device *d);
+
+/* Those with ROLE, in order.  Their memory stays until the array is released. */
+extern GPtrArray *devices_list (struct devices *all, enum device_role role);
+extern unsigned int devices_count (struct devices *all, enum device_role role);
+
+/* D, a pointer to TYPE, is each of them that has not been dropped meanwhile. */
+#define FOR_EACH_DEVICE(type, d, all, role)                                                        \
+  for (struct device_walk walk_##d                                                                 \
+       __attribute__ ((cleanup (device_walk_end))) = { devices_list (all, role), 0, false };       \
+       !walk_##d.has_ended; walk_##d.has_ended = true)                                             \
+    for (__typeof__ (type) *(d); ((d) = device_walk_next (&walk_##d)) != NULL;)
+
+struct device_walk {
+  GPtrArray *list;
+  unsigned int next;
+  bool has_ended;
+};
+
+extern void *device_walk_next (struct device_walk *walk);
+extern void device_walk_end (struct device_walk *walk);
+
+/* Keep a device open, also after devices_drop: that with this BDEV, which may be NULL; or that with
+ * this ROLE and ID.  NULL if none such is open.
+ */
+extern struct device *devices_hold (struct devices *all, const struct block_device *bdev);
+extern struct device *devices_hold_id (struct devices *all, enum device_role role, const char *id);
+extern void devices_let_go (struct devices *all, struct device *d);
+
+/* The mirror or the log has D now, so that only devices_drop closes it.  The next holds all such
+ * that are on disks.
+ */
+extern void device_set_in_use (struct devices *all, struct device *d);
+extern GPtrArray *devices_hold_disks (struct devices *all);
+extern void devices_let_go_all (struct devices *all, GPtrArray *held);
+
+/* D gets this SPEC and this ID, unless they are NULL.  The old ones stay valid as long as D. */
+extern void device_relocate (struct devices *all, struct device *d, struct spec *spec,
+                             const char *id);
+
+/* Close the disks that have been taken out, so that they can return (bdev_release).  True if any
+ * is. */
+extern bool devices_release_pulled (struct devices *all);
+
+/*----------------------------------------------------------------------
+ * Opening and closing
+ */
+
+enum {
+  OPEN_AS_GIVEN = 1 << 0,  /* by the path as it was given: the process is still in that directory */
+  OPEN_READ_ONLY = 1 << 1, /* it need not be writable */
+  OPEN_AT_START = 1 << 2,  /* the user can still change the parameters */
+};
 
 /* Open D in two steps, so that NBD servers can be connected to at the same time.  device_end checks
  * that D is fit for its purpose, and takes its sectors, also if INSTEAD, which may be NULL, has
@@ -59,14 +140,27 @@ extern void device_begin (struct devices *all, struct device *d, unsigned int fl
 extern int device_end (struct devices *all, struct device *d, unsigned int flags,
                        const struct block_device *instead, char **error);
 
+/* Close D if it is open, and give back its sectors.  Nobody may hold it. */
+extern void device_close (struct devices *all, struct device *d);
+
+/* A device with the role DEVICE_TRIAL that is open, or NULL; to be ended with devices_drop. */
+extern struct device *devices_try (struct devices *all, struct spec *spec, struct warrant warrant,
+                                   char **error);
+
+/* True if ERR, of device_end, says that the device may be there later; false if it is there but
+ * cannot be used, or somebody else has it open.
+ */
+extern bool device_may_return (const struct device *d, int err);
+
 /* Of an open copy of the log. */
 extern enum device_remains device_remains (const struct device *d);
 
-/* Give back the sectors of D, if it is open.  device_retire leaves it open until devices_free. */
-extern void device_close (struct devices *all, struct device *d);
-extern void device_retire (struct devices *all, struct device *d);
-/* Close BDEV, which may be NULL, earlier than that. */
-extern void device_close_retired (struct devices *all, struct block_device *bdev);
+/* False if a disk image that is not raw begins where D does. */
+extern bool device_is_raw (const struct device *d, char **error);
+
+/*----------------------------------------------------------------------
+ * Room
+ */
 
 /* Take all sectors that the spec of D means now, as its device may have grown. */
 extern bool device_resize (struct devices *all, struct device *d, char **error);
@@ -77,25 +171,18 @@ extern bool device_resize (struct devices *all, struct device *d, char **error);
  */
 extern sector_t device_room_before (const struct device *d, const struct spec *other,
                                     sector_t count);
-/* The copy of the log on BDEV is to write so many SECTORS of its region.  False if another region
- * may begin there; else none can from now on.
- */
-extern bool device_reserve (struct devices *all, const struct block_device *bdev, sector_t sectors);
 
 /* False if D, a copy of the log, is open and has fewer SECTORS. */
 extern bool device_has_room (const struct device *d, sector_t sectors, char **error);
-/* False if a disk image that is not raw begins where D does. */
-extern bool device_is_raw (const struct device *d, char **error);
 
-/* True if ERR, of device_end, says that the device may be there later; false if it is there but
- * cannot be used, or somebody else has it open.
+/* The copy D is no regular file, and so many SECTORS of it may be written, for the log and the
+ * checksums.
  */
-extern bool device_may_return (const struct device *d, int err);
+extern void device_offer (struct devices *all, struct device *d, sector_t sectors);
 
-/* Open to be read, and to be closed with dm_bdev_close, what a leg server has under the name of the
- * export SPEC with SUFFIX.  NULL, mostly with a message.
+/* It is to write so many.  False if they were not offered, or another region may begin there; else
+ * none can from now on.
  */
-extern struct block_device *devices_open_export (const struct devices *all, const struct spec *spec,
-                                                 const char *suffix, char **error);
+extern bool device_reserve (struct devices *all, struct device *d, sector_t sectors);
 
-#endif /* DMIO_VOLUME_OPEN_H */
+#endif /* DMIO_DEVICES_DEVICES_H */

@@ -6,146 +6,310 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <string.h>
 
-#include "inspect/contents.h"
-#include "inspect/disk-label.h"
-#include "inspect/identity.h"
-#include "volume/label.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
+#include "inspect/contents.h"
+#include "inspect/sidecar.h"
+
+#define MIB ((sector_t)2048)
+/* So much of a disk is overwritten at its start when it gets a label. */
+#define HEAD_SECTORS (4 * MIB)
+
+/* What a disk had at its ends. */
+struct undo {
+  struct spec *disk;
+  struct disk_label label;
+  char *ends[2];
+};
 
 bool
-labelling_is_whole_disk (const struct spec *spec)
+labelling_is_whole_disk (const struct inspection *seen, const struct spec *spec)
 {
-  return !spec->is_uri && !spec->has_sector && disk_is_block_device (spec->absolute);
+  return !spec->has_sector && !(spec->is_log && spec->has_count) &&
+         inspection_is (seen, LOCATION_DISK);
+}
+
+/*----------------------------------------------------------------------
+ * Writing
+ */
+
+/* The head for 0, the tail for 1. */
+static struct io_region
+end_of (struct block_device *bdev, unsigned int which)
+{
+  const sector_t size = contents_whole (bdev).count;
+  const sector_t count = MIN (size, which == 0 ? HEAD_SECTORS : CONTENTS_END_SECTORS);
+
+  return (struct io_region){ bdev, which == 0 ? 0 : size - count, count };
 }
 
 static bool
-open_disk (struct devices *devices, struct device *d, char **error)
+transfer (struct io_region where, int rw, void *data)
 {
-  device_begin (devices, d, 0);
-  return device_end (devices, d, 0, NULL, error) == 0;
+  return dm_io_sync_vm (1, &where, rw, data, NULL) == 0;
+}
+
+static bool
+flush (struct block_device *bdev)
+{
+  const struct io_region all = contents_whole (bdev);
+
+  return dm_io (&(struct dm_io_request){ .op = DM_IO_FLUSH }, 1, &all, NULL) == 0;
+}
+
+bool
+labelling_clear (struct block_device *bdev)
+{
+  char *zeroes = g_malloc0 (HEAD_SECTORS * DM_IO_SECTOR_SIZE);
+  const bool ok =
+    transfer (end_of (bdev, 1), WRITE, zeroes) && transfer (end_of (bdev, 0), WRITE, zeroes);
+
+  g_free (zeroes);
+  return ok && flush (bdev);
+}
+
+/* The first copy comes last: with it, the disk is labelled. */
+bool
+labelling_repair (struct block_device *bdev, const struct disk_label *label, bool is_complete,
+                  const char **wrong)
+{
+  struct disk_label_part *parts =
+    disk_label_encode (label, is_complete, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
+  char *found = g_malloc (DISK_LABEL_PART_BYTES);
+  bool ok = true;
+
+  *wrong = NULL;
+  for (unsigned int i = DISK_LABEL_PARTS; i-- > 0;) {
+    const struct io_region where = { bdev, parts[i].sector, parts[i].count };
+
+    if (where.count == 0 || (transfer (where, READ, found) &&
+                             memcmp (found, parts[i].data, where.count * DM_IO_SECTOR_SIZE) == 0))
+      continue;
+    *wrong = parts[i].name;
+    ok = transfer (where, WRITE, parts[i].data) && flush (bdev) && ok;
+  }
+  g_free (found);
+  g_free (parts);
+  return ok;
+}
+
+static void
+free_undo (void *data)
+{
+  struct undo *u = data;
+
+  spec_unref (u->disk);
+  g_free (u->ends[0]);
+  g_free (u->ends[1]);
+  g_free (u);
 }
 
 static struct spec *
-write_label (struct labelling *l, const struct spec *spec, char **error)
+part_of (const struct spec *disk, const struct disk_label *label)
 {
-  GBytes *old = NULL;
-  const bool ok = disk_label_write (spec->absolute, &old, error);
-  struct spec *leg = ok ? label_expand (spec) : NULL;
-
-  if (old != NULL) {
-    l->paths[l->n] = g_strdup (spec->absolute);
-    l->heads[l->n++] = old;
-  }
-  if (leg == NULL)
-    spec_refuse (error, spec, "%s",
-                 ok ? "its label cannot be read back; name another disk" : *error);
-  return leg;
+  return inspection_expand (&(struct inspection){ .medium = &(struct medium){ .label = *label } },
+                            disk);
 }
+
+static bool
+fits (const struct device *d, const struct disk_label *label, sector_t volume, char **error)
+{
+  const sector_t size = dm_bdev_sectors (d->region.bdev);
+  const sector_t leg = disk_label_leg_sectors (label, size);
+
+  if (d->spec->is_log)
+    return label->data_sector >= 2 * HEAD_SECTORS ||
+           spec_refuse (error, d->spec, "is too small for a label; name a larger disk, or a file");
+  if (volume != 0)
+    return leg >= volume ||
+           spec_refuse (error, d->spec,
+                        "has %" PRIu64 " bytes, and needs %" PRIu64 " for the volume with label, "
+                        "log and checksums; name a larger disk",
+                        size * DM_IO_SECTOR_SIZE,
+                        (label->data_sector + volume) * DM_IO_SECTOR_SIZE);
+  return disk_label_volume_sectors (leg) > 0 ||
+         spec_refuse (error, d->spec,
+                      "%s is too small: label, log and checksums take its first %" PRIu64
+                      " MiB; name "
+                      "a larger disk, or a file",
+                      d->spec->absolute, label->data_sector / MIB);
+}
+
+static struct disk_label
+choose_label (const struct device *d, sector_t volume, bool is_complete)
+{
+  return disk_label_new (dm_bdev_sectors (d->region.bdev), d->spec->is_log ? 0 : volume,
+                         (is_complete ? DISK_LABEL_GPT : 0) |
+                           (d->spec->is_log ? DISK_LABEL_NO_LEG : 0));
+}
+
+/* D is the whole disk.  Returns the part of it that is meant. */
+static struct spec *
+write_label (struct labelling *l, const struct device *d, const struct disk_label *label,
+             bool is_complete, char **error)
+{
+  struct block_device *bdev = d->region.bdev;
+  struct undo *u = g_new (struct undo, 1);
+  const char *wrong;
+
+  *u = (struct undo){ spec_of_path (d->spec->absolute, false), .label = *label };
+  for (unsigned int i = 0; i < 2; i++) {
+    u->ends[i] = g_malloc (end_of (bdev, i).count * DM_IO_SECTOR_SIZE);
+    if (!transfer (end_of (bdev, i), READ, u->ends[i])) {
+      free_undo (u);
+      spec_refuse (error, d->spec, "%s cannot be read; name another disk", d->spec->absolute);
+      return NULL;
+    }
+  }
+  if (l->undo == NULL)
+    l->undo = g_ptr_array_new_with_free_func (free_undo);
+  g_ptr_array_add (l->undo, u);
+  if (labelling_clear (bdev) && labelling_repair (bdev, label, is_complete, &wrong))
+    return part_of (d->spec, label);
+  spec_refuse (error, d->spec, "%s cannot be written; name another disk", d->spec->absolute);
+  return NULL;
+}
+
+/* Only a disk that has the new label gets its ends back. */
+static bool
+undo (const struct undo *u, char **error)
+{
+  const struct identity identity = identity_of_label (u->label.id);
+  const struct warrant warrant = warrant_of_log (&identity, NULL);
+  AUTO_SPEC *part = spec_log_on (u->disk, DISK_LABEL_LOG_SECTOR, MIB);
+  struct block_device *bdev =
+    write_gate_open (part, &warrant, &(struct dm_bdev_options){ 0 }, error);
+  const bool ok =
+    bdev != NULL && ((transfer (end_of (bdev, 1), WRITE, u->ends[1]) &&
+                      transfer (end_of (bdev, 0), WRITE, u->ends[0]) && flush (bdev)) ||
+                     refuse (error, "it cannot be written"));
+
+  dm_bdev_close (bdev);
+  return ok;
+}
+
+void
+labelling_end (struct labelling *l, bool kept, const struct volume_owner *owner)
+{
+  for (unsigned int i = 0; !kept && l->undo != NULL && i < l->undo->len; i++) {
+    const struct undo *u = l->undo->pdata[i];
+    g_autofree char *why = NULL;
+
+    if (!undo (u, &why))
+      owner_error (owner, "%s keeps the label that it has just got: %s", u->disk->absolute, why);
+  }
+  g_clear_pointer (&l->undo, g_ptr_array_unref);
+  g_clear_pointer (&l->lost, g_free);
+}
+
+/*----------------------------------------------------------------------
+ * New members
+ */
 
 /* The leg will begin behind the label, so what the disk holds now cannot become the volume. */
 static bool
-is_empty (struct devices *devices, struct spec *spec, char **error)
+is_empty (const struct device *d, char **error)
 {
-  struct device d = { .spec = spec };
-  g_autofree char *holds = NULL;
+  const struct io_region head = end_of (d->region.bdev, 0);
+  g_autofree char *holds = contents_describe (&d->region);
 
-  if (open_disk (devices, &d, error) && overwrite_is_unused (&d, error)) {
-    const struct io_region head = {
-      d.region.bdev, 0, MIN (d.region.count, DISK_LABEL_HEAD_BYTES / DM_IO_SECTOR_SIZE)
-    };
+  return overwrite_is_unused (d, error) &&
+         ((holds == NULL && contents_are_blank (&head)) ||
+          spec_refuse (error, d->spec,
+                       "holds %s, which a label would overwrite; if that may be lost, use 'dmioctl "
+                       "create --overwrite'",
+                       holds != NULL ? holds : "data"));
+}
 
-    if (!contents_are_blank (&head))
-      spec_refuse (error, spec,
-                   "holds %s, which a label would overwrite; if that may be lost, use 'dmioctl "
-                   "create --overwrite'",
-                   (holds = contents_describe (&d.region)) != NULL ? holds : "data");
+/* All are checked, and stay locked, before the first is written. */
+bool
+labelling_first (struct labelling *l, struct devices *devices, struct spec **specs, unsigned int n,
+                 char **error)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  struct device *disks[DM_IO_MAX_REGIONS] = { NULL };
+  struct disk_label labels[DM_IO_MAX_REGIONS];
+
+  for (unsigned int i = 0; i < n && *error == NULL; i++) {
+    const struct inspection *seen = inspect (all, specs[i]);
+
+    if (labelling_is_whole_disk (seen, specs[i]) && seen->medium->label.id[0] == '\0' &&
+        (disks[i] = devices_try (devices, specs[i], warrant_of_user (seen), error)) != NULL) {
+      labels[i] = choose_label (disks[i], 0, true);
+      if (is_empty (disks[i], error))
+        fits (disks[i], &labels[i], 0, error);
+    }
   }
-  device_close (devices, &d);
+  for (unsigned int i = 0; i < n; i++) {
+    struct spec *part = disks[i] != NULL && *error == NULL ?
+                          write_label (l, disks[i], &labels[i], true, error) :
+                          NULL;
+
+    if (disks[i] != NULL)
+      devices_drop (devices, disks[i]);
+    if (part != NULL) {
+      spec_unref (specs[i]);
+      specs[i] = part;
+    }
+  }
   return *error == NULL;
 }
 
-bool
-labelling_first (struct labelling *l, struct devices *devices, struct params *p, char **error)
-{
-  for (unsigned int i = 0; i < p->num_regions; i++)
-    if (labelling_is_whole_disk (p->regions[i]) && !is_empty (devices, p->regions[i], error))
-      return false;
-  for (unsigned int i = 0; i < p->num_regions; i++)
-    if (labelling_is_whole_disk (p->regions[i])) {
-      struct spec *leg = label_expand (p->regions[i]); /* it may be named twice */
-
-      if (leg == NULL && (leg = write_label (l, p->regions[i], error)) == NULL)
-        return false;
-      spec_unref (p->regions[i]);
-      p->regions[i] = leg;
-    }
-  return true;
-}
-
-/* True if LEG, on a labelled disk, is one of LOG, or has no log that could belong to another. */
+/* True if PART, on a labelled disk, is a leg of LOG; or is large enough, and has no log that could
+ * belong to another.
+ */
 static bool
-keeps_label (struct dm_log *log, const struct spec *leg)
+keeps_label (struct inspections *all, struct dm_log *log, const struct spec *part)
 {
-  g_autofree char *identity = identity_of (leg);
-  struct log_description d;
-  AUTO_SPEC *copy = label_on_disk (leg);
-  struct dm_log_leg known;
+  const struct inspection *seen = inspect (all, part);
+  const struct roster *own = (part->is_log ? seen : inspect (all, seen->own_log))->log;
+  g_autoptr (Roster) roster = roster_of_log (log);
 
-  for (unsigned int i = 0; dm_log_next_leg (log, &i, &known); i++)
-    if (same_identity (known.identity, identity))
-      return true;
-  if (!label_read (copy, &d))
-    return true;
-  log_description_clear (&d);
-  return false;
-}
+  if (part->is_log)
+    return seen->medium->label.flags & DISK_LABEL_NO_LEG || own != NULL;
+  FOR_EACH_SLOT (i, roster) {
+    if (!identity_is_same (&roster->legs[i].identity, &seen->identity))
+      continue;
 
-static bool
-may_label (const struct device *d, struct dm_log *log, struct dialogue *dialogue, char **lost,
-           char **error)
-{
-  const sector_t size = dm_bdev_sectors (d->region.bdev);
-  const sector_t needed = disk_label_data_sector (size) + dm_log_volume (log);
+    const struct inspection *leg = inspect (all, roster->legs[i].place);
 
-  if (size < needed)
-    return spec_refuse (error, d->spec,
-                        "has %" PRIu64 " bytes, and needs %" PRIu64 " for the volume with label, "
-                        "log and checksums; name a larger disk",
-                        size * DM_IO_SECTOR_SIZE, needed * DM_IO_SECTOR_SIZE);
-  return overwrite_may_add_leg (d, NULL, log, dialogue, lost, error);
+    /* Else it is a clone of a leg that is there. */
+    return roster->log.legs[i].state != DM_LOG_IN_SYNC || inspections_share_medium (leg, seen) ||
+           !identity_is_same (&leg->identity, &seen->identity);
+  }
+  return (own == NULL && seen->medium->overlay == NULL &&
+          seen->medium->label.data_sector >=
+            DISK_LABEL_LOG_SECTOR + sidecar_area_sectors (roster->log.volume));
 }
 
 struct spec *
 labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log, struct spec *spec,
                struct dialogue *dialogue, char **error)
 {
-  AUTO_SPEC *leg = label_expand (spec);
-  struct device d = { .spec = spec };
+  const bool is_complete = dm_log_features (log) & DM_LOG_DISK_LABELS;
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, spec);
+  AUTO_SPEC *part = inspection_expand (seen, spec);
   g_autofree char *lost = NULL;
-  bool ok;
 
-  if (leg != NULL && keeps_label (log, leg))
-    return g_steal_pointer (&leg);
-  ok = open_disk (devices, &d, error) && may_label (&d, log, dialogue, &lost, error);
-  device_close (devices, &d);
-  if (ok && lost != NULL)
+  if (part != NULL && keeps_label (all, log, part))
+    return g_steal_pointer (&part);
+
+  struct device *d = devices_try (devices, spec, warrant_of_user (seen), error);
+
+  if (d == NULL)
+    return NULL;
+
+  const struct disk_label label = choose_label (d, dm_log_volume (log), is_complete);
+  const bool ok = fits (d, &label, dm_log_volume (log), error) &&
+                  (spec->is_log ? overwrite_may_add_copy (d, log, dialogue, &lost, error) :
+                                  overwrite_may_add_leg (d, NULL, log, dialogue, &lost, error));
+  struct spec *made = ok ? write_label (l, d, &label, is_complete, error) : NULL;
+
+  devices_drop (devices, d);
+  if (ok)
     l->lost = g_steal_pointer (&lost);
-  return ok ? write_label (l, spec, error) : NULL;
-}
-
-void
-labelling_end (struct labelling *l, bool kept, const struct volume_owner *owner)
-{
-  for (unsigned int i = 0; i < l->n; i++) {
-    g_autofree char *why = NULL;
-
-    if (!kept && !disk_label_undo (l->paths[i], l->heads[i], &why))
-      owner_error (owner, "%s keeps the label that it has just got: %s", l->paths[i], why);
-    g_free (l->paths[i]);
-    g_bytes_unref (l->heads[i]);
-  }
-  g_free (l->lost);
-  *l = (struct labelling){ .n = 0 };
+  return made;
 }

@@ -3,40 +3,47 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Gives whole disks their labels when they become legs (label-disks=yes), and takes that back if
- * they do not after all.  For the thread of the start, or of a command.
+/* Gives whole disks their labels (label-disks=yes), takes that back if they do not become members
+ * after all, and keeps labels whole (L10).  Any thread can call these functions.
  */
 
-#ifndef DMIO_VOLUME_LABELLING_H
-#define DMIO_VOLUME_LABELLING_H
+#ifndef DMIO_DEVICES_LABELLING_H
+#define DMIO_DEVICES_LABELLING_H
 
 #include "devices/devices.h"
-#include "config/params.h"
 
 /* What was overwritten; all zero at first. */
 struct labelling {
-  unsigned int n;
-  char *paths[DM_IO_MAX_REGIONS];
-  GBytes *heads[DM_IO_MAX_REGIONS];
+  GPtrArray *undo;
   char *lost; /* what labelling_add has recognised there, or NULL */
 };
 
-/* At a first start: label the whole disks among the regions, and put the legs on them in their
- * places.
- */
-extern bool labelling_first (struct labelling *l, struct devices *devices, struct params *params,
-                             char **error);
+/* True if SPEC, which is SEEN, is all of a block device. */
+extern bool labelling_is_whole_disk (const struct inspection *seen, const struct spec *spec);
 
-/* The leg on the whole disk SPEC, which is labelled for the mirror of LOG unless it is already; to
- * be released.  NULL with a message.
+/* At a first start: label the whole disks among the N SPECS, regions or copies of the log, which
+ * have to be empty or labelled.  Each is replaced by the part of it that is meant.
+ */
+extern bool labelling_first (struct labelling *l, struct devices *devices, struct spec **specs,
+                             unsigned int n, char **error);
+
+/* The leg, or the copy of the log, on the whole disk SPEC.  That is labelled for the mirror of LOG,
+ * unless it is already.  To be released; NULL with a message.
  */
 extern struct spec *labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
                                    struct spec *spec, struct dialogue *dialogue, char **error);
 
-/* True if SPEC is a block device, without sector=. */
-extern bool labelling_is_whole_disk (const struct spec *spec);
-
 /* Unless they are KEPT, the disks, which must be closed, get back what they had. */
 extern void labelling_end (struct labelling *l, bool kept, const struct volume_owner *owner);
 
-#endif /* DMIO_VOLUME_LABELLING_H */
+/* Read LABEL back from the disk BDEV, and write again what is wrong; see disk_label_encode for
+ * IS_COMPLETE.  *WRONG is set to the name of the first such part, or NULL.  False if one cannot be
+ * written.
+ */
+extern bool labelling_repair (struct block_device *bdev, const struct disk_label *label,
+                              bool is_complete, const char **wrong);
+
+/* Zero both ends of the disk BDEV, durably.  Then it has no label, log or signature. */
+extern bool labelling_clear (struct block_device *bdev);
+
+#endif /* DMIO_DEVICES_LABELLING_H */

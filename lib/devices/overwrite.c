@@ -11,7 +11,9 @@
 
 #include "block-device/file/open-file.h"
 #include "dm-log/log-format.h"
+#include "inspect/backup-header.h"
 #include "inspect/contents.h"
+#include "inspect/sidecar.h"
 #include "inspect/foreign.h"
 #include "inspect/mounted.h"
 #include "devices/overwrite.h"
@@ -22,6 +24,7 @@
 /* What was found of a target that is not in use. */
 typedef struct {
   char *holds; /* NULL: nothing known */
+  bool is_log; /* that is a log, or a label */
   struct foreign foreign;
 } findings;
 
@@ -45,8 +48,8 @@ look_around (const struct device *t, findings *f)
 
   if (f->holds != NULL || t->region.sector == 0 || (t->spec->is_log && t->behind_leg))
     return;
-  around = contents_describe (&device);
-  if (around == NULL || strcmp (around, CONTENTS_LOG) == 0)
+  around = contents_are_of_mirror (&device) ? NULL : contents_describe (&device);
+  if (around == NULL)
     return;
   if (!contents_are_blank (&t->region))
     f->holds = g_strdup_printf ("data of a device with %s", around);
@@ -80,6 +83,7 @@ look (const struct device *t, const char *own, findings *f, char **error)
     return false;
   f->foreign = foreign_find (t->spec, &t->region, own);
   f->holds = contents_describe (&t->region);
+  f->is_log = f->holds != NULL && contents_are_of_mirror (&t->region);
   if (f->holds == NULL && idle != NULL && !contents_are_blank (&t->region))
     f->holds = g_strdup_printf ("the data of the loop device %s", idle);
   return true;
@@ -99,7 +103,7 @@ loss_of (const findings *f)
   if (f->foreign.uuid == NULL)
     return g_strdup (f->holds);
   return g_strdup_printf (
-    "%s of mirror %s", f->holds == NULL || strcmp (f->holds, CONTENTS_LOG) == 0 ? "data" : f->holds,
+    "%s of mirror %s", f->holds == NULL || f->is_log ? "data" : f->holds,
     f->foreign.uuid);
 }
 
@@ -259,7 +263,7 @@ is_whole_file (const struct device *t)
  * file that ends within a sector.
  */
 bool
-overwrite_may_start_copy (const struct device *t, char **lost, char **error)
+overwrite_may_start_copy (const struct device *t, bool is_other, char **lost, char **error)
 {
   const enum log_start start = read_start (&t->region);
   g_auto (findings) f = { 0 };
@@ -271,7 +275,7 @@ overwrite_may_start_copy (const struct device *t, char **lost, char **error)
   if (is_foreign_at_start (t, &f))
     return spec_refuse (error, t->spec, "%s; name another place with log=", f.foreign.evidence);
   if (start == START_OF_OTHER &&
-      (f.holds != NULL ||
+      (f.holds != NULL || is_other ||
        (is_whole_file (t) && bdev_size (t->region.bdev) % DM_IO_SECTOR_SIZE != 0)))
     return spec_refuse (error, t->spec, "holds %s, not a log; name another place with log=",
                         f.holds != NULL ? f.holds : "something else");
@@ -303,4 +307,45 @@ overwrite_report_resync (const struct volume_owner *owner, const struct spec *sp
 
   if (g_strcmp0 (holds, own) != 0)
     overwrite_report (owner, NULL, spec, holds);
+}
+
+static bool
+zero (const struct io_region *region, sector_t at, sector_t count)
+{
+  const struct io_region where = { region->bdev, region->sector + at, count };
+
+  return dm_io (&(struct dm_io_request){ .op = DM_IO_WRITE_ZEROES }, 1, &where, NULL) == 0;
+}
+
+static bool
+remove_backup_label (const struct spec *spec, char **error)
+{
+  g_autofree char *path = spec->is_uri ? NULL : sidecar_name (spec, BACKUP_SIDECAR);
+  struct backup_header h;
+  struct stat st;
+
+  if (path == NULL || !backup_header_in_file (path, &h) || lstat (path, &st) == -1)
+    return true;
+
+  const int err = write_gate_remove (path, &st);
+
+  return err == 0 || refuse (error, "%s: is not needed any more, but cannot be removed: %s", path,
+                             g_strerror (err));
+}
+
+bool
+overwrite_discard_rest (const struct spec *spec, const struct io_region *region, sector_t used,
+                        bool holds_something, char **error)
+{
+  const sector_t end = MIN (region->count - MIN (used, region->count), CONTENTS_END_SECTORS);
+  const sector_t at = backup_header_at (region, false);
+  struct backup_header h;
+  bool ok = at < used || backup_header_read (region, false, &h) != BACKUP_FOUND ||
+            zero (region, at, BACKUP_SECTORS);
+
+  if (holds_something && end > 0 && !region->bdev->endless)
+    ok = zero (region, region->count - end, end) && ok;
+  return remove_backup_label (spec, error) &&
+         (ok || refuse (error, "%s: the label or signature at its end cannot be erased; check the device",
+                        spec->text));
 }

@@ -43,8 +43,17 @@ extern bool overwrite_may_add_leg (const struct device *target, const struct dev
 extern bool overwrite_may_add_copy (const struct device *target, struct dm_log *log,
                                     struct dialogue *dialogue, char **lost, char **error);
 
-/* At a start: may a log be written to TARGET?  If one is there, the log itself judges that. */
-extern bool overwrite_may_start_copy (const struct device *target, char **lost, char **error);
+/* At a start: may a log be written to TARGET?  If one is there, the log itself judges that.
+ * IS_OTHER: it is not the file that has had this copy.
+ */
+extern bool overwrite_may_start_copy (const struct device *target, bool is_other, char **lost, char **error);
+
+/* The only one that writes.  The user gives up REGION, which is SPEC, and its first USED sectors will
+ * be overwritten: remove what would outlast that.  That is the label of a backup and, if it
+ * HOLDS_SOMETHING, any signature at its end.
+ */
+extern bool overwrite_discard_rest (const struct spec *spec, const struct io_region *region,
+                                    sector_t used, bool holds_something, char **error);
 
 /* Tell the user that LOST, unless it is NULL, is overwritten now. */
 extern void overwrite_report (const struct volume_owner *owner, struct dialogue *dialogue,

@@ -14,6 +14,8 @@
 
 #include "block-device/file/guard.h"
 #include "block-device/file/open-file.h"
+#include "devices/sum-files.h"
+#include "devices/write-gate.h"
 #include "dm-io/overlay.h"
 #include "dm-sum/sum-format.h"
 #include "inspect/sidecar.h"
@@ -59,24 +61,25 @@ create_sums (const char *path, const char *place, uint64_t size, char **error)
   int r;
 
   if (lstat (path, &st) == -1)
-    r = stat (copy->device, &st) == 0 ? open_file_create (path, size, &st) : -errno;
+    r = stat (copy->device, &st) == 0 ? -write_gate_create (path, size, &st) : -errno;
   else if (S_ISREG (st.st_mode))
-    r = st.st_size >= DM_IO_SECTOR_SIZE || truncate (path, size) == 0 ? 0 : -errno;
+    r = st.st_size >= DM_IO_SECTOR_SIZE ? 0 : -write_gate_resize (path, &st, size);
   else
     return leave_alone (path, "it is no regular file", error);
   return check_sized (path, r, error);
 }
 
+/* They belong to a copy of the log that has passed the gate.  Their header is checked when they are
+ * open. */
 static bool
 open_locked (const char *path, unsigned int flags, struct io_region *region, char **error)
 {
   const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED | flags };
-  char *why = NULL;
+  const struct identity a_file = { .kind = IDENTITY_FILE };
+  const struct warrant warrant = warrant_of_log (&a_file, NULL);
+  AUTO_SPEC *spec = spec_of_path (path, true);
 
-  region->bdev = dm_bdev_open (path, &options, &why);
-  if (region->bdev == NULL)
-    refuse (error, "%s", why != NULL ? why : g_strerror (errno));
-  free (why);
+  region->bdev = write_gate_open (spec, &warrant, &options, error);
   return region->bdev != NULL;
 }
 
@@ -178,7 +181,7 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
   g_stpcpy (o->place, place);
   if (!(o->was_open ? guard_use_device (region->bdev, &task) :
                       guard_use_path (copy->absolute, &task)) ||
-      (o->result == -ENOTSUP && sidecar_hangs (place))) {
+      (o->result == -ENOTSUP && guard_path_hangs (copy->absolute, NULL))) {
     o->result = -EIO;
     refuse (error, "their place does not answer");
   }
@@ -198,11 +201,11 @@ close_sums (void *context, struct io_region *region, bool remove)
 {
   if (remove && !guard_path_hangs (dm_bdev_name (region->bdev), NULL) &&
       bdev_place (region->bdev) == BDEV_IN_PLACE)
-    sidecar_unlink (dm_bdev_name (region->bdev));
+    write_gate_remove (dm_bdev_name (region->bdev), &region->bdev->file->st);
   dm_bdev_close (region->bdev);
 }
 
-const struct dm_sum_store sidecar_sums = { .open = open_sums, .close = close_sums };
+const struct dm_sum_store sum_files = { .open = open_sums, .close = close_sums };
 
 static int
 open_sums_to_read (void *context, const char *place, sector_t sectors, struct io_region *region,
@@ -230,12 +233,12 @@ close_sums_to_read (void *context, struct io_region *region, bool remove)
   dm_bdev_close (region->bdev);
 }
 
-const struct dm_sum_store sidecar_sums_to_read = { .open = open_sums_to_read,
+const struct dm_sum_store sum_files_to_read = { .open = open_sums_to_read,
                                                    .close = close_sums_to_read };
 
 /* Only a file that has checksums, and that nobody uses. */
 void
-sidecar_remove_sums (const char *place)
+sum_files_remove (const char *place)
 {
   g_autofree char *path = sidecar_path (place, SIDECAR_SUMS);
   struct io_region region = { .count = 1 };

@@ -281,8 +281,9 @@ extern bool dm_log_get_copy (struct dm_log *log, unsigned int i,
 enum dm_log_feature {
   DM_LOG_OWN_CHECKSUMS = 1,     /* no server writes a leg behind the back of its own copy (E6) */
   DM_LOG_NEW_CLIENTS = 2,       /* a client that is younger than the term has lost nothing (Q3) */
+  DM_LOG_DISK_LABELS = 4,       /* disks have their label twice, and a partition table (L10) */
 };
-#define DM_LOG_FEATURES UINT32_C (3)
+#define DM_LOG_FEATURES UINT32_C (7)
 
 /* The set of those that the log has.  Does not wait. */
 extern uint32_t dm_log_features (struct dm_log *log);
@@ -828,6 +829,16 @@ extern enum dm_log_content dm_log_look_at (struct dm_log *log,
  * the end when it was coming into use.  Needs no log.
  */
 extern bool dm_log_is_copy (const struct io_region *region, const char *uuid);
+
+/* Set UUID, of 37 bytes, to that of such a copy, or make it empty.  Returns the version of a log that this release
+ * does not know, or 0.
+ */
+extern uint32_t dm_log_identify (const struct io_region *region, char *uuid);
+
+/* The disk of the copy on the device of COPY has got another name: take the strings of COPY.  False if it is in use, or
+ * has to be before any other can.
+ */
+extern bool dm_log_move_copy (struct dm_log *log, const struct dm_log_copy *copy);
 
 /* Bring copies that are not in use up to date and into use, if they can be written (again).
  * Returns true if one came into use.

@@ -261,6 +261,8 @@ find_displaced (struct dm_log *log, unsigned long *replaced, unsigned long *spoi
     i = __builtin_ctzl (copies);
     place = bdev_place (log->copies[i].region.bdev);
     foreign = false;
+    if (place == BDEV_PULLED)   /* its next write fails */
+      continue;
     if (place != BDEV_IN_PLACE ||
         (bdev_has_returned (log->copies[i].region.bdev) && !is_as_it_was (log, &log->copies[i], &foreign)))
       displaced |= 1UL << i;

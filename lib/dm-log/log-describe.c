@@ -287,6 +287,12 @@ log_description_rules (const struct log_description *a, const struct log_descrip
 }
 
 bool
+log_description_knows_no_more (const struct log_description *a, const struct log_description *b)
+{
+  return log_knows_no_more (&a->super, &b->super);
+}
+
+bool
 log_descriptions_conflict (const struct log_description *a, const struct log_description *b)
 {
   return !log_knows_no_more (&a->super, &b->super) && !log_knows_no_more (&b->super, &a->super);

@@ -58,8 +58,14 @@ extern bool log_describe (const struct io_region *region,
  */
 extern bool log_describe_members (const struct io_region *region,
                                   struct log_description *d, char **error);
+/* The same of a log in memory, which is no copy and no leg's.  Waits for a commit that is under way. */
+extern void log_describe_loaded (struct dm_log *log, struct log_description *d);
+
 /* True if a start believes A rather than B, which is of the same mirror (S2). */
 extern bool log_description_rules (const struct log_description *a, const struct log_description *b);
+/* True if A has recorded no change that B has not. */
+extern bool log_description_knows_no_more (const struct log_description *a, const struct log_description *b);
+
 /* True if each has recorded changes that the other has not (split brain). */
 extern bool log_descriptions_conflict (const struct log_description *a, const struct log_description *b);
 /* True if D is in this EPOCH, whose generation that is, or has been, or may have forgotten it. */

@@ -17,6 +17,9 @@ static const struct {
   { "new-clients",
     "after a power cut of all machines, a program that starts later gets no error at its first "
     "flush; if clients reach the socket through a proxy that forks, first set reconnect-window=" },
+  { "disk-labels",
+    "labelled disks get a second copy of their label, and a partition table that shows other "
+    "programs that they are in use" },
 };
 
 G_STATIC_ASSERT (DM_LOG_FEATURES == (1U << G_N_ELEMENTS (features)) - 1);

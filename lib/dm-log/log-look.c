@@ -14,6 +14,7 @@
 
 #include <glib.h>
 
+#include "dm-log/log-describe.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -47,18 +48,72 @@ find_copy (const struct io_region *region, struct log_find *find)
   log_writer_fini (&writer);
 }
 
+uint32_t
+dm_log_identify (const struct io_region *region, char *uuid)
+{
+  struct log_find find;
+
+  *uuid = '\0';
+  find_copy (region, &find);
+  if (find.what == LOG_FIND_VALID)
+    log_uuid_string (find.super.uuid, uuid);
+  else if (find.what != LOG_FIND_UNKNOWN && find.labelled)
+    log_uuid_string (find.label_uuid, uuid);
+  return find.what == LOG_FIND_UNKNOWN ? find.version : 0;
+}
+
 bool
 dm_log_is_copy (const struct io_region *region, const char *uuid)
 {
-  char found[LOG_UUID_STRING] = "";
-  struct log_find find;
+  char found[LOG_UUID_STRING];
 
-  find_copy (region, &find);
-  if (find.what == LOG_FIND_VALID)
-    log_uuid_string (find.super.uuid, found);
-  else if (find.what != LOG_FIND_UNKNOWN && find.labelled)
-    log_uuid_string (find.label_uuid, found);
+  dm_log_identify (region, found);
   return strcmp (found, uuid) == 0;
+}
+
+static void
+describe_leg (struct dm_log *log, unsigned int slot, struct log_description *d)
+{
+  struct dm_log_leg leg;
+
+  dm_log_get_leg (log, slot, &leg);
+  d->super.legs[slot].foreign = leg.foreign;
+  if (leg.state != DM_LOG_VACANT)
+    d->legs[slot] = (struct log_leg_description) {
+      .names = { .id = g_strdup (leg.id), .name = g_strdup (leg.name),
+                 .identity = g_strdup (leg.identity), .options = g_strdup (leg.options) },
+      .number = leg.number, .state = leg.state, .sectors = leg.sectors, .stamp = leg.stamp,
+      .until = leg.until, .label = leg.label,
+    };
+}
+
+void
+log_describe_loaded (struct dm_log *log, struct log_description *d)
+{
+  memset (d, 0, sizeof *d);
+  pthread_mutex_lock (&log->lock);
+  log_wait_to_lead (log);
+  d->super = log->super;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    d->places[i] = g_strdup (log->places[i]);
+  log_end_to_lead (log);
+  pthread_mutex_unlock (&log->lock);
+
+  g_strlcpy (d->uuid, dm_log_uuid (log), sizeof d->uuid);
+  d->version = d->super.version;
+  d->generation = d->super.generation;
+  d->sequence = d->super.sequence;
+  d->epoch = d->super.epoch;
+  d->term = d->super.term;
+  d->voters = d->super.voters;
+  d->copies = d->super.copies;
+  d->volume = dm_log_volume (log);
+  d->chunk = dm_log_chunk (log);
+  d->copy = d->leg = -1;
+  d->record = dm_log_record (log);
+  d->num_legs = dm_log_num_legs (log);
+  for (unsigned int i = 0; i < d->num_legs; i++)
+    describe_leg (log, i, d);
 }
 
 enum dm_log_content

@@ -144,3 +144,32 @@ dm_log_remove_copy (struct dm_log *log, const struct block_device *bdev,
     dm_log_restore_copy (log, bdev);
   return r;
 }
+
+static void
+replace_string (struct dm_log *log, char **string, const char *new)
+{
+  log->old_strings = g_slist_prepend (log->old_strings, *string);
+  *string = g_strdup (new);
+}
+
+bool
+dm_log_move_copy (struct dm_log *log, const struct dm_log_copy *given)
+{
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  log_wait_to_lead (log);
+
+  const unsigned long unused = copy_on (log, given->region.bdev) & ~(log->dead ? log->last : log->current);
+
+  if (unused != 0) {
+    struct log_copy *copy = &log->copies[__builtin_ctzl (unused)];
+
+    replace_string (log, &copy->name, given->name);
+    replace_string (log, &copy->place, given->place);
+    replace_string (log, &copy->leg, given->leg);
+  }
+  log_end_to_lead (log);
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
+  return unused != 0;
+}

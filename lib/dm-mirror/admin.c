@@ -8,8 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "base/same-identity.h"
-#include "dm-mirror/admin.h"
+#include "dm-mirror/members.h"
 #include "dm-mirror/audit.h"
 #include "dm-mirror/edits.h"
 #include "dm-mirror/examine.h"
@@ -24,7 +23,6 @@ static int
 fail (struct dm_mirror *m, unsigned int leg, bool lasting)
 {
   edits_glance (m);
-  members_pair_votes (m);
   const int r = members_fail (m, leg, lasting);
 
   if (r == 0)
@@ -100,9 +98,13 @@ check_region (struct dm_mirror *m, unsigned int leg, struct readmission *how, ch
 }
 
 bool
-admin_readmit (struct dm_mirror *m, unsigned int leg, struct readmission *how, char **error)
+dm_mirror_attach (struct dm_mirror *m, unsigned int leg, const struct io_region *region,
+                  char **error)
 {
-  return check_region (m, leg, how, error) && members_readmit (m, leg, how, error);
+  struct readmission how = { *region, .only_missing = true };
+
+  JOBS_VISIT (m);
+  return check_region (m, leg, &how, error) && members_readmit (m, leg, &how, error);
 }
 
 /* If a copy of the log cannot be read now there is no message: the retry of the leg waits for it.
@@ -121,7 +123,8 @@ add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *gi
     how.add = MAX (how.add, DM_MIRROR_ADD_FULL);
   const struct block_device *bdev =
     members_get (m, leg).is_open ? members_bdev (m, leg) : given->region.bdev;
-  examine_log_copies (m, leg, how.add != DM_MIRROR_ADD_OVERWRITE ? bdev : NULL, error);
+  if (bdev != NULL && how.add != DM_MIRROR_ADD_OVERWRITE)
+    examine_log_copies (m, leg, bdev, error);
   pace_forget (m, leg);
   return *error == NULL && members_readmit (m, leg, &how, error);
 }
@@ -173,16 +176,6 @@ dm_mirror_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **erro
  * Moving
  */
 
-/* True if the log knows what the leg is, an inode, a disk or an export, and TO is just that. */
-static bool
-is_same_thing (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to)
-{
-  struct dm_log_leg known;
-
-  dm_log_get_leg (m->log, leg, &known);
-  return same_identity (known.identity, to->identity);
-}
-
 /* Samples only keep somebody's data from being overwritten.  They never spare a comparison. */
 static bool
 may_be_leg (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
@@ -194,7 +187,7 @@ may_be_leg (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
   if (r < 0)
     return REFUSE (error, "region '%s' cannot be compared with the others: %s", to->name,
                    g_strerror (-r));
-  if (r == REGION_UNTOLD && !is_same_thing (m, leg, to))
+  if (r == REGION_UNTOLD && !to->verdict.is_same)
     return REFUSE (error,
                    "nothing that region %u (%s) had is known to be good and is found at '%s', so "
                    "nothing shows that it is there now; 'dmioctl replace' copies all to that",
@@ -219,7 +212,7 @@ can_be_spared (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg
                    "region '%s' must be recovered when it has moved, and recovery is paused; use "
                    "'dmioctl resume' first",
                    name);
-  return !(usable & bit) || COUNT (usable) != mirror_quorum (m) || is_same_thing (m, leg, to) ||
+  return !(usable & bit) || COUNT (usable) != mirror_quorum (m) || to->verdict.is_same ||
          REFUSE (error,
                  "region '%s' is needed for quorum=, so writes would fail until all of '%s' has "
                  "been compared; use 'dmioctl replace', which keeps it in use, or 'dmioctl fail' "
@@ -253,7 +246,7 @@ is_vouched (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
   enum leg_change change;
   struct bdev_stamp now;
 
-  return to->verdict.kind == DM_MIRROR_VOUCHED && is_same_thing (m, leg, to) &&
+  return to->verdict.kind == DM_MIRROR_VOUCHED && to->verdict.is_same &&
          examine_leg (m, leg, to->name, &to->region, false, &change, &now, &why) &&
          change != LEG_CHANGED && !(members_questioned (m) & 1UL << leg);
 }

@@ -672,7 +672,6 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
   for (unsigned int i = 0; i < num_legs; i++)
     if (!take_given (m, &legs[i], f, error))
       return false;
-  members_pair_votes (m);
   if (!check_legs (m, f, error))
     return false;
   find_recent (m, f);

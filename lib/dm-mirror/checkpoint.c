@@ -135,7 +135,7 @@ check_files (struct dm_mirror *m)
   FOR_EACH_LEG (i, members_written (m)) {
     const enum bdev_place place = bdev_place (members_bdev (m, i));
 
-    if (place == BDEV_IN_PLACE || members_displace (m, i, place))
+    if (place == BDEV_IN_PLACE || members_displace (m, i, place) || place == BDEV_PULLED)
       continue;
     m->checkpoint->displaced |= 1UL << i;
     if (!(warned & 1UL << i))
@@ -176,8 +176,7 @@ is_quiet (struct dm_mirror *m)
     if (!is_settled (m, i))
       return false;
   return (members_unflushed (m) | members_in_doubt (m)) == 0 && !members_may_differ (m) &&
-         edits_to_compare (m) == 0 && monitor_unopened_copies (m) == 0 &&
-         !dm_log_is_dirty (m->log) && dm_log_voters (m->log) == 0 &&
+         edits_to_compare (m) == 0 && !dm_log_is_dirty (m->log) && dm_log_voters (m->log) == 0 &&
          dm_log_copies (m->log, &all) == all && audit_sectors_to_fill (m) == 0;
 }
 

@@ -63,10 +63,20 @@ struct dm_mirror_verdict {
   const char *why;              /* it is UNVERIFIED; a constant */
   bool is_ambiguous;            /* it may just as well be another leg */
   bool is_twin;                 /* ... which has the same identity */
+  bool is_same;                 /* it has the identity that the log has recorded */
   bool is_no_source;            /* not even if no leg is vouched: it is old, or another disk */
 };
 
-/* A region that is to be a leg, and its name in messages and for reopen.  The mirror copies the
+/* What the owner of a mirror says of a leg that is about to return.  The mirror frees the strings. */
+struct dm_mirror_admission {
+  char *in_use;                 /* how somebody else uses it, such as "is mounted on /mnt"; then the rest does not count */
+  int copies;                   /* 0: the copies of the log that may have been used with it are open; -EAGAIN: not yet; */
+  char *no_copy;                /* or another negative errno, and why the one beside it cannot be */
+  struct dm_mirror_verdict verdict;
+  char *foreign;                /* NULL, or what the user has to hear of a FOREIGN one */
+};
+
+/* A region that is to be a leg, and its name in messages.  The mirror copies the
  * strings.
  */
 struct dm_mirror_leg {
@@ -108,32 +118,13 @@ enum dm_mirror_read {
  * pause: with a majority log, requests that lack a majority or the quorum wait instead of failing (Q6).
  *   Their threads call this to wait for a moment; if it returns false the request fails.  NULL: none waits.
  * resync_rate: what dm_mirror_set_rate would set.
- * reopen: called regularly, by a job of the mirror, for each leg that is missing, with the name
- *   it was given.  Opens the leg and sets *REGION, or returns false.  May be NULL.
- * unopen: closes a region that reopen has opened, if it cannot be used.
- * open_copies: called with the id of a leg that was not used, before it is used again; by a job
- *   of the mirror or a thread that calls dm_mirror_add.  Opens those copies of the log that may have
- *   been used with the leg and are not open, and gives them to dm_log_add_copy.  Returns 0;
- *   -EAGAIN if some cannot be opened now; or another negative errno, and a message in *ERROR, to
- *   be freed with g_free, if the copy beside the leg cannot be opened.  May be NULL.
- * unopened_copies: how many copies of the log the user has named that are not open.
- * find_copies: called regularly by a job of the mirror, while there are such or if a majority of the
- *   copies is needed.  Does the same for all copies that are not open, and returns how many are left.  May be NULL.
- * remove: called by a job of the mirror, perhaps again and again, when another leg has taken the
- *   place of LEG.  Has to return what dm_mirror_remove does for it.  NULL: just that is called.
- * how_used: called by a job of the mirror before each recovery, with the id and the region of the leg.
- *   Returns NULL; or how somebody else uses it, such as "is mounted on /mnt", to be freed with g_free: then
- *   the leg is FAILED, and is tried again later.  May be NULL.
- * judge: called by a job of the mirror before a leg that returns is used, with its id and region, and that of a leg in
- *   sync.  Reports a FOREIGN one itself.  NULL: all are VOUCHED.
+ * admit: called by a job of the mirror before a leg that returns is used, with its id and region, and that of a leg in
+ *   sync or NULL.  Fills in the ADMISSION, which is all zero.  May be NULL.
  * before_recovery: called by that job just before a recovery begins.  If all of the leg is to be
  *   overwritten, SOURCE is the region of a leg in sync, and both can be read; else it is NULL.  May be NULL.
- * open_export: called by the start or a job of the mirror with the id of a leg on a leg server.  Opens the export that has
- *   this SUFFIX after the leg's (replica.h), for close_export; or returns NULL.  Both may be NULL.
- * before_write, after_write: called once for each dm_mirror_write, with no lock held.  If its thread is caught (P2),
- *   another calls after_write.  May be NULL.
- * log_of: the place of the copy of the log on the machine of the leg with this id, to be freed with g_free; or
- *   NULL.  May be NULL.
+ * track_write: called when a dm_mirror_write BEGINS and when it ends, with no lock held.  If its thread is caught (P2),
+ *   another makes the second call.  May be NULL.
+ * keeps_replaced: the owner removes the legs that dm_mirror_replaced returns.  Else a job of the mirror does.
  * slow: how many legs have to be left if a slow one is taken out (P3): two, one, or it never is.
  * is_superseded: true once another server has taken over (T3).  From then on no job runs, and dm_mirror_free
  *   writes nothing.  Called by any thread, with locks held.  May be NULL.
@@ -151,25 +142,16 @@ struct dm_mirror_options {
   bool log_is_last;             /* the mirror is known not to have gone on without the copies that are there */
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
+  bool keeps_replaced;
+  unsigned int block_size;      /* at least, in bytes, whichever legs are there (L10) */
   unsigned int quorum;
   uint64_t resync_rate, reconnect_window, new_clients_after;
   bool (*pause) (void *context);
-  bool (*reopen) (void *context, const char *name, struct io_region *region);
-  void (*unopen) (void *context, struct io_region *region);
-  int (*open_copies) (void *context, const char *id, char **error);
-  unsigned int unopened_copies;
-  unsigned int (*find_copies) (void *context);
-  int (*remove) (void *context, unsigned int leg, char **error);
-  char *(*how_used) (void *context, const char *id, const struct io_region *region);
-  struct dm_mirror_verdict (*judge) (void *context, const char *id, const struct io_region *region,
-                                     const struct io_region *source);
+  void (*admit) (void *context, const char *id, const struct io_region *region, const struct io_region *source,
+                 struct dm_mirror_admission *admission);
   void (*before_recovery) (void *context, const char *id, const struct io_region *region,
                            const struct io_region *source);
-  struct block_device *(*open_export) (void *context, const char *id, const char *suffix);
-  void (*close_export) (struct block_device *bdev);
-  void (*before_write) (void *context, sector_t sector, sector_t count);
-  void (*after_write) (void *context, sector_t sector, sector_t count);
-  char *(*log_of) (const char *id);
+  void (*track_write) (void *context, sector_t sector, sector_t count, bool begins);
   bool (*is_superseded) (void *context);
   void *context;
   struct scheduler *scheduler;
@@ -335,6 +317,9 @@ struct dm_mirror_leg_status {
   char *reason;                 /* NULL, or why it is not in sync or not used */
 };
 
+/* What the owner of a mirror has found wrong with a part that the mirror does not know (H4). */
+enum dm_mirror_concern { DM_MIRROR_LABEL_DAMAGED, DM_MIRROR_SPARE_UNUSABLE, DM_MIRROR_CONCERNS };
+
 struct dm_mirror_status {
   unsigned int num_legs, in_sync, quorum;
   uint64_t size, chunk;         /* bytes */
@@ -362,6 +347,7 @@ struct dm_mirror_status {
   uint64_t damage_version;      /* grows when that list changes */
   uint64_t timeout;             /* of the watcher */
   const char *refusing;         /* why writes fail now, or NULL */
+  const char *concerns[DM_MIRROR_CONCERNS]; /* see dm_mirror_set_concern; the mirror's own */
   struct dm_mirror_leg_status legs[DM_IO_MAX_REGIONS];
 };
 
@@ -369,6 +355,20 @@ struct dm_mirror_status {
 extern void dm_mirror_get_status (struct dm_mirror *mirror,
                                   struct dm_mirror_status *status);
 extern void dm_mirror_status_clear (struct dm_mirror_status *status);
+
+/* For the status: TEXT, which is copied, or NULL; and how many copies of the log the user has named that are not open. */
+extern void dm_mirror_set_concern (struct dm_mirror *mirror, enum dm_mirror_concern concern, const char *text);
+extern void dm_mirror_set_unopened_copies (struct dm_mirror *mirror, unsigned int copies);
+
+/* Sets of slots.  Never waits. */
+struct dm_mirror_slots {
+  unsigned long in_sync;
+  unsigned long used;           /* in sync, or recovering */
+  unsigned long missing;
+  unsigned long by_user;        /* see struct dm_mirror_leg_status */
+};
+
+extern struct dm_mirror_slots dm_mirror_get_slots (struct dm_mirror *mirror);
 
 /* True if all legs are in sync and can be reached, none has lost writes that are still to be
  * written to it again (F1), and nothing is left to be reconciled.
@@ -412,6 +412,18 @@ extern bool dm_mirror_write_off (struct dm_mirror *mirror, unsigned int leg, con
  */
 extern int dm_mirror_add (struct dm_mirror *mirror,
                           const struct dm_mirror_leg *leg, char **error);
+
+/* The REGION of a leg that is MISSING has been opened, and is not foreign: the mirror examines and recovers it.  False if
+ * it does not take it, with a message unless the leg has changed its state meanwhile.  Waits for I/O.
+ */
+extern bool dm_mirror_attach (struct dm_mirror *mirror, unsigned int leg, const struct io_region *region, char **error);
+
+/* The disk of a leg has got another name.  Its ID, unless that is NULL, has to be recorded in the log first. */
+extern void dm_mirror_set_place (struct dm_mirror *mirror, unsigned int leg, const char *name, const char *id);
+
+/* The legs whose successors are in sync, and which are to be removed; and WHY one cannot be, or NULL. */
+extern unsigned long dm_mirror_replaced (struct dm_mirror *mirror);
+extern void dm_mirror_note_not_replaced (struct dm_mirror *mirror, unsigned int leg, const char *why);
 
 /* True if dm_mirror_add would try it now, for a leg that is new.  Changes nothing. */
 extern bool dm_mirror_may_add (struct dm_mirror *mirror, const struct dm_mirror_leg *leg, char **error);

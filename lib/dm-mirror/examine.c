@@ -170,16 +170,10 @@ examine_log_copies (struct dm_mirror *m, unsigned int leg, const struct block_de
                     char **error)
 {
   const struct member *l = members_leg (m, leg);
-  const int opened =
-    m->options.open_copies != NULL ? m->options.open_copies (m->options.context, l->id, error) : 0;
   g_autofree char *copy = NULL;
-
-  if (bdev == NULL || (opened < 0 && opened != -EAGAIN))
-    return RETURN_LATER;
-  members_pair_votes (m);
   const int r = dm_log_split_brain (m->log, leg, bdev, false, &copy);
   if (copy == NULL)
-    return r == 0 && opened == 0 ? RETURN_NOW : RETURN_LATER;
+    return r == 0 ? RETURN_NOW : RETURN_LATER;
   /* So it is not kept as in sync (Q2), and is compared in full even if that copy is removed. */
   if (m->has_majority)
     members_write_off (m, leg);

@@ -49,10 +49,9 @@ extern int examine_likeness (struct dm_mirror *m, unsigned int leg, const struct
 /* Those of LEGS whose block at SECTOR has its checksum; 0 if that does not decide (E3). */
 extern unsigned long examine_by_checksum (struct dm_mirror *m, unsigned long legs, sector_t sector);
 
-/* May a leg that is not written return?  The copies of the log that belong to it decide, which are
- * opened for that.  SPLIT_BRAIN: one has seen changes that this mirror has not, so the user has to
- * decide.  LATER: one cannot be read now; then *ERROR stays NULL if that may pass soon, as with a
- * server that cannot be reached.  With BDEV NULL they are only opened.
+/* May a leg that is not written return?  The copies of the log that belong to it decide.
+ * SPLIT_BRAIN: one has seen changes that this mirror has not, so the user has to decide; *ERROR
+ * says so.  LATER: one cannot be read now.
  */
 enum leg_return { RETURN_NOW, RETURN_LATER, RETURN_SPLIT_BRAIN };
 extern enum leg_return examine_log_copies (struct dm_mirror *m, unsigned int leg,

@@ -39,6 +39,8 @@ static const struct {
   [HEALTH_DAMAGE_UNDECIDED] = { "damage-undecided", HEALTH_CRITICAL, false },
   [HEALTH_DAMAGE_UNREADABLE] = { "damage-unreadable", HEALTH_CRITICAL, false },
   [HEALTH_DAMAGE_LOST] = { "damage-lost", HEALTH_CRITICAL, false },
+  [HEALTH_LABEL_DAMAGED] = { "label-damaged", HEALTH_WARNING, false },
+  [HEALTH_SPARE_UNUSABLE] = { "spare-unusable", HEALTH_WARNING, false },
 };
 
 const char *
@@ -311,6 +313,11 @@ health_assess (const struct dm_mirror_status *status, struct health *health)
   if (status->integrity)
     assess_checksums (health, status);
   assess_damage (health, status);
+  if (status->concerns[DM_MIRROR_LABEL_DAMAGED] != NULL)
+    add (health, HEALTH_LABEL_DAMAGED, the_volume, "%s", status->concerns[DM_MIRROR_LABEL_DAMAGED]);
+  if (status->concerns[DM_MIRROR_SPARE_UNUSABLE] != NULL)
+    add (health, HEALTH_SPARE_UNUSABLE, the_volume, "%s",
+         status->concerns[DM_MIRROR_SPARE_UNUSABLE]);
 }
 
 void

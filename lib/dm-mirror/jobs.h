@@ -19,7 +19,7 @@
 enum job_kind {
   JOB_WATCH = 1 << 0,
   JOB_RETRY = 1 << 1,
-  JOB_REOPEN = 1 << 2,
+  JOB_SPACE = 1 << 2,
   JOB_CHECKPOINT = 1 << 3,
   JOB_LEASE = 1 << 4,
   JOB_FILL_SUMS = 1 << 5,
@@ -29,7 +29,6 @@ enum job_kind {
   JOB_WATCHDOG = 1 << 9, /* goes on after jobs_stop, since the last steps may hang, too */
   JOB_COMMIT = 1 << 10,
   JOB_PROOF = 1 << 11,
-  JOB_SPACE = 1 << 12,
 };
 
 struct mirror_job {

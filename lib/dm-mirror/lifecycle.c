@@ -35,7 +35,6 @@ static const struct mirror_job jobs[] = {
   { JOB_WATCHDOG, watchdog_job, 0 },
   { JOB_COMMIT, watchdog_commit_job, JOB_NEVER },
   { JOB_PROOF, proof_job, JOB_NEVER },
-  { JOB_REOPEN, monitor_reopen_job, 0 },
   { JOB_RELEASE, release_job, 0 },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
@@ -53,7 +52,7 @@ set_geometry (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror
 {
   sector_t smallest = legs[0].region.count;
 
-  m->block_size = DM_IO_SECTOR_SIZE;
+  m->block_size = MAX (m->options.block_size, DM_IO_SECTOR_SIZE);
   for (unsigned int i = 0; i < num_legs; i++) {
     if (legs[i].region.bdev != NULL)
       m->block_size = MAX (m->block_size, dm_bdev_block_size (legs[i].region.bdev));
@@ -130,7 +129,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->release = release_new ();
   m->proofs = proofs_new ();
   m->watchdog = watchdog_new ();
-  m->monitor = monitor_new (options->unopened_copies);
+  m->monitor = monitor_new ();
   m->space = space_new ();
   m->checkpoint = checkpoint_new ();
   if (m->log != NULL && !assemble_mirror (m, num_legs, legs, error)) {

@@ -295,21 +295,27 @@ members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
 bool
 members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
 {
-  const bool moved = place == BDEV_MOVED;
+  const bool moved = place == BDEV_MOVED, pulled = place == BDEV_PULLED;
 
   members_lock (m);
   const bool is_last = members_is_last (m, leg);
   const bool leaves = !is_last && members_written (m) & 1UL << leg;
   if (leaves) {
     members_set_failed (m, 1UL << leg,
-                        moved ? "its file was moved" : "its file was deleted or replaced");
-    if (!moved)
+                        pulled ? MEMBERS_PULLED :
+                        moved  ? "its file was moved" :
+                                 "its file was deleted or replaced");
+    if (!moved && !pulled)
       dm_log_set_all_out_of_sync (m->log, leg);
   }
   members_unlock (m);
   if (leaves) {
     dm_log_set_away (m->log, leg, true);
     dm_log_commit (m->log);
+  }
+  if (leaves && pulled)
+    members_report (m, leg, NOTICE_LEG_FAILED, "has failed, as " MEMBERS_PULLED);
+  else if (leaves) {
     members_report (m, leg, NOTICE_LEG_FAILED,
                     "has failed, as its file was %s while it was in use%s",
                     moved ? "moved" : "deleted or replaced",

@@ -83,13 +83,3 @@ members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others
                     "has failed, as %s (it comes back by itself when that has passed)", reason);
   return can;
 }
-
-void
-members_pair_votes (struct dm_mirror *m)
-{
-  FOR_EACH_LEG (i, m->has_majority && m->options.log_of != NULL ? members_all (m) : 0) {
-    g_autofree char *place = m->options.log_of (members_leg (m, i)->id);
-
-    dm_log_pair (m->log, i, place);
-  }
-}

@@ -74,7 +74,9 @@ struct members {
   uint64_t tell_until;          /* clock_now: who connects earlier is told of an inherited one */
   uint64_t version;             /* counts changes of legs */
   uint64_t join_barrier;        /* a leg that was stamped before this version must not join */
-  bool resuming;                /* see members_resume_alone */
+  const char *concerns[DM_MIRROR_CONCERNS]; /* see dm_mirror_set_concern; among the strings */
+  unsigned int unopened_copies;
+  bool resuming; /* see members_resume_alone */
   /* The leg that went on after an outage, which may be another disk, and those copied from it; and
    * its peers that were in sync, too, and still away.  A peer that differs is not overwritten
    * without the user's word.

@@ -278,7 +278,8 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     .stuck = l->stuck || (l->state == DM_MIRROR_MISSING && !l->given),
     .out_of_sync = m->log != NULL ? mirror_chunk_bytes (m, dm_log_out_of_sync (m->log, leg)) : 0,
   };
-  s->reason = g_strdup (reason_of (ms, s));
+  s->reason = g_strdup (bdev != NULL && bdev_is_pulled (bdev) && !l->by_user ? MEMBERS_PULLED :
+                                                                               reason_of (ms, s));
   if (next >= 0 && ms->legs[next].state == DM_MIRROR_IN_SYNC)
     s->why_not_replaced = g_strdup (l->why_not_replaced);
   if (l->state == DM_MIRROR_RECOVERING)
@@ -293,5 +294,50 @@ members_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
     get_leg_status (m, i, &status->legs[status->num_legs++]);
     status->in_sync += m->members->legs[i].state == DM_MIRROR_IN_SYNC;
   }
+  for (unsigned int i = 0; i < DM_MIRROR_CONCERNS; i++)
+    status->concerns[i] = m->members->concerns[i];
   members_unlock (m);
+}
+
+void
+dm_mirror_set_concern (struct dm_mirror *m, enum dm_mirror_concern concern, const char *text)
+{
+  struct members *ms = members_lock_now (m);
+  const bool is_news = g_strcmp0 (ms->concerns[concern], text) != 0;
+
+  ms->concerns[concern] = text != NULL ? g_string_chunk_insert_const (ms->strings, text) : NULL;
+  members_unlock (m);
+  if (is_news)
+    dm_mirror_rouse (m);
+}
+
+void
+dm_mirror_set_unopened_copies (struct dm_mirror *m, unsigned int copies)
+{
+  if (__atomic_exchange_n (&m->members->unopened_copies, copies, __ATOMIC_SEQ_CST) != copies)
+    dm_mirror_rouse (m);
+}
+
+unsigned int
+members_unopened_copies (const struct dm_mirror *m)
+{
+  return LOAD (m->members->unopened_copies);
+}
+
+struct dm_mirror_slots
+dm_mirror_get_slots (struct dm_mirror *m)
+{
+  const struct members *ms = members_lock_now (m);
+  struct dm_mirror_slots s = { 0 };
+
+  FOR_EACH_LEG (i, ms->all) {
+    const enum dm_mirror_state state = ms->legs[i].state;
+
+    s.in_sync |= state == DM_MIRROR_IN_SYNC ? 1UL << i : 0;
+    s.used |= state == DM_MIRROR_IN_SYNC || state == DM_MIRROR_RECOVERING ? 1UL << i : 0;
+    s.missing |= state == DM_MIRROR_MISSING ? 1UL << i : 0;
+    s.by_user |= ms->legs[i].by_user ? 1UL << i : 0;
+  }
+  members_unlock (m);
+  return s;
 }

@@ -18,12 +18,10 @@
  */
 
 bool
-members_begin_retry (struct dm_mirror *m, unsigned int leg, bool missing)
+members_begin_retry (struct dm_mirror *m, unsigned int leg)
 {
   struct leg *l = &members_lock (m)->legs[leg];
-  const bool is_due =
-    clock_now () >= l->retry_at &&
-    (missing ? l->state == DM_MIRROR_MISSING && l->given && !l->by_user : members_may_return (l));
+  const bool is_due = clock_now () >= l->retry_at && members_may_return (l);
 
   if (is_due)
     l->retry_at = JOB_NEVER;

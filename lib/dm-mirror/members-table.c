@@ -563,7 +563,7 @@ members_replaced (struct dm_mirror *m)
 }
 
 void
-members_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *why)
+dm_mirror_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *why)
 {
   struct leg *l = &members_lock (m)->legs[leg];
 
@@ -710,4 +710,16 @@ members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
             "the volume has grown from %" PRIu64 " to %" PRIu64 " bytes", BYTES (before),
             BYTES (volume));
   return r;
+}
+
+void
+dm_mirror_set_place (struct dm_mirror *m, unsigned int leg, const char *name, const char *id)
+{
+  struct members *ms = members_lock_now (m);
+  struct member *member = &ms->legs[leg].member;
+
+  STORE (member->name, keep (ms, name));
+  if (id != NULL)
+    STORE (member->id, keep (ms, id));
+  members_unlock (m);
 }

@@ -19,6 +19,8 @@
 #define RETRY_FIRST_DELAY NSEC_PER_SEC
 #define RETRY_LAST_DELAY (60 * NSEC_PER_SEC)
 
+#define MEMBERS_PULLED "its disk has been removed; it is taken back when it returns, under any name"
+
 /* What does not change of a leg, once it is open.  It stays valid after the leg was removed; its
  * strings for ever. */
 struct member {
@@ -49,6 +51,8 @@ extern unsigned long members_recovering (const struct dm_mirror *m);
  * went on alone after an outage.  No chunk becomes clean until they have been rewritten (F1).
  */
 extern unsigned long members_unflushed (const struct dm_mirror *m);
+/* See dm_mirror_set_unopened_copies. */
+extern unsigned int members_unopened_copies (const struct dm_mirror *m);
 /* Legs with chunks in doubt (S5). */
 extern unsigned long members_in_doubt (const struct dm_mirror *m);
 /* Written legs whose device cannot be reached or has failed.  An outage: all in sync are (W4). */
@@ -252,9 +256,6 @@ extern bool members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned l
 extern bool members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others,
                                  const char *reason);
 
-/* Tell the log which of its votes are on the machines of legs. */
-extern void members_pair_votes (struct dm_mirror *m);
-
 /* members-wrong.c.  Fail the legs of which members_tell_corrected has told too often, as far as the
  * others can stand in for them (I4).  They wait for the user.
  */
@@ -264,12 +265,12 @@ extern void members_fail_wrong (struct dm_mirror *m);
  * Legs that return: members-return.c
  */
 
-/* True if it is time to try a leg that is FAILED or OUT_OF_SYNC; or, with MISSING, one that is
- * missing.  The try lasts until members_retry_later (JOB_NEVER: it is stuck), or until the leg's
- * state changes.  If the user adds the leg meanwhile it is due at once, and the next two functions
- * do nothing.  members_hold makes the leg FAILED; true if it had another reason before.
+/* True if it is time to try a leg that is FAILED or OUT_OF_SYNC.  The try lasts until
+ * members_retry_later (JOB_NEVER: it is stuck), or until the leg's state changes.  If the user adds
+ * the leg meanwhile it is due at once, and the next two functions do nothing.  members_hold makes
+ * the leg FAILED; true if it had another reason before.
  */
-extern bool members_begin_retry (struct dm_mirror *m, unsigned int leg, bool missing);
+extern bool members_begin_retry (struct dm_mirror *m, unsigned int leg);
 extern bool members_hold (struct dm_mirror *m, unsigned int leg, const char *reason);
 extern void members_retry_later (struct dm_mirror *m, unsigned int leg, uint64_t delay);
 
@@ -352,9 +353,8 @@ extern bool members_remove (struct dm_mirror *m, unsigned int leg, char **error)
 /* The slots of removed legs on which no doubt is left; and let a new leg have one of them. */
 extern unsigned long members_removed (struct dm_mirror *m);
 extern void members_free_slot (struct dm_mirror *m, unsigned int slot);
-/* The legs whose successor is in sync; and why one of these stays, which is copied, or NULL. */
+/* The legs whose successor is in sync. */
 extern unsigned long members_replaced (struct dm_mirror *m);
-extern void members_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *why);
 
 /* BUSY: a request is under way on the leg.  It may be in use for members_may_move, but not for
  * members_move, which returns the new slot or -1.

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 
 #include "dm-mirror/edits.h"
-#include "dm-mirror/admin.h"
 #include "dm-mirror/examine.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/lapse.h"
@@ -33,16 +32,13 @@ struct monitor {
   /* The retry job's: legs that somebody else used; since when each waits for a copy of the log. */
   unsigned long in_use_elsewhere;
   uint64_t waiting_since[DM_IO_MAX_REGIONS];
-  unsigned int unopened_copies; /* atomic */
+  unsigned int told[DM_IO_MAX_REGIONS]; /* a hash of why it does not return; or 0 */
 };
 
 struct monitor *
-monitor_new (unsigned int unopened_copies)
+monitor_new (void)
 {
-  struct monitor *monitor = g_new0 (struct monitor, 1);
-
-  monitor->unopened_copies = unopened_copies;
-  return monitor;
+  return g_new0 (struct monitor, 1);
 }
 
 void
@@ -93,6 +89,8 @@ watch_legs (struct dm_mirror *m)
   FOR_EACH_LEG (i, members_written (m))
     if (!(members_written (m) & 1UL << i) || !members_device_has_failed (m, i))
       continue;
+    else if (bdev_is_pulled (members_bdev (m, i)) && !members_is_outage (m))
+      members_displace (m, i, BDEV_PULLED);
     else if (members_recovering (m) & 1UL << i || !members_is_outage (m))
       members_drop_unflushed (m, i, ENOTCONN);
     else if (may_resume (m))
@@ -124,7 +122,6 @@ watch_quality (struct dm_mirror *m)
 
   if (may_drop)
     members_fail_wrong (m);
-  members_pair_votes (m);
   pace_review (m, may_drop);
   if (m->has_majority && m->options.slow != DM_MIRROR_SLOW_KEEP)
     dm_log_rest_slow (m->log);
@@ -154,6 +151,16 @@ monitor_watch_job (struct dm_mirror *m)
 /*----------------------------------------------------------------------
  * Is a leg that returns what it was?
  */
+
+/* H4: a leg is tried again and again, but why it stays out is told once. */
+static bool
+is_news (struct dm_mirror *m, unsigned int leg, const char *why)
+{
+  const unsigned int before = m->monitor->told[leg];
+
+  m->monitor->told[leg] = g_str_hash (why);
+  return m->monitor->told[leg] != before;
+}
 
 #define DIFFERS_FROM_PEER                                                                          \
   "it differs from a leg that was away at the same time: see the log of the server"
@@ -246,11 +253,11 @@ check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
     return false;
   if (r == -ESTALE)
     members_reject (m, leg, REJECT_UNTIL_ADDED, DIFFERS_FROM_PEER);
-  else if (r < 0 &&
-           members_reject (m, leg, REJECT_FOR_NOW, "it cannot be compared with what it was"))
+  else if (r < 0 && members_reject (m, leg, REJECT_FOR_NOW, "it cannot be read") &&
+           is_news (m, leg, "unreadable"))
     members_report (m, leg, NOTICE_LEG_STUCK,
-                    "cannot be compared with what it was (%s), so it is not used until it can, or "
-                    "until 'dmioctl add --full' resyncs all of it",
+                    "cannot be read (%s), so it is not used until it can; look at its disk, or use "
+                    "'dmioctl replace'",
                     g_strerror (-r));
   if (r > 0)
     dm_log_set_all_out_of_sync (m->log, leg);
@@ -261,25 +268,17 @@ check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
  * Legs that are not used
  */
 
-static struct dm_mirror_verdict
-judge (struct dm_mirror *m, unsigned int leg, const struct io_region *region)
-{
-  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
-
-  if (m->options.judge == NULL)
-    return (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
-  return m->options.judge (m->options.context, members_leg (m, leg)->id, region,
-                           sources != 0 ? &members_leg (m, FIRST (sources))->region : NULL);
-}
-
 /* Returns 0 if the leg may be written, and lacks what its bitmap says now; else the delay. */
 static uint64_t
-ask_judge (struct dm_mirror *m, unsigned int leg)
+follow_verdict (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_admission *a)
 {
-  const struct dm_mirror_verdict verdict = judge (m, leg, &members_leg (m, leg)->region);
+  const struct dm_mirror_verdict verdict = a->verdict;
 
   if (verdict.kind == DM_MIRROR_FOREIGN) {
     members_hold (m, leg, "something else is in its place: see the log of the server");
+    if (a->foreign != NULL && is_news (m, leg, a->foreign))
+      notice (&m->options.sink, NOTICE_LEG_STUCK, dm_mirror_leg_number (m, leg),
+              members_leg (m, leg)->name, "%s", a->foreign);
     return IN_USE_NSEC;
   }
   if (verdict.kind == DM_MIRROR_VOUCHED)
@@ -307,7 +306,8 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
   if (!check_returning (m, leg, version) || proof_begin (m, leg, version))
     return false;
   if (bdev_stamp (l->region.bdev, &stamp) < 0) {
-    if (members_reject (m, leg, REJECT_FOR_NOW, "it cannot be flushed"))
+    if (members_reject (m, leg, REJECT_FOR_NOW, "it cannot be flushed") &&
+        is_news (m, leg, "unflushed"))
       members_report (m, leg, NOTICE_LEG_FAILED, "cannot be flushed, so it is not used");
     return false;
   }
@@ -325,13 +325,9 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
 
 /* Then the leg is FAILED until a later try.  That is told once. */
 static bool
-is_used_elsewhere (struct dm_mirror *m, unsigned int leg)
+is_used_elsewhere (struct dm_mirror *m, unsigned int leg, const char *how)
 {
-  const struct member *l = members_leg (m, leg);
   unsigned long *in_use = &m->monitor->in_use_elsewhere;
-  g_autofree char *how = m->options.how_used != NULL ?
-                           m->options.how_used (m->options.context, l->id, &l->region) :
-                           NULL;
 
   if (how == NULL) {
     if (*in_use & 1UL << leg)
@@ -351,11 +347,16 @@ is_used_elsewhere (struct dm_mirror *m, unsigned int leg)
 
 /* Returns 0 if the copies of the log that belong to the leg let it return; else the delay. */
 static uint64_t
-ask_log_copies (struct dm_mirror *m, unsigned int leg)
+ask_log_copies (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_admission *a)
 {
   uint64_t *since = &m->monitor->waiting_since[leg];
-  g_autofree char *error = NULL;
-  const enum leg_return verdict = examine_log_copies (m, leg, members_bdev (m, leg), &error);
+  g_autofree char *error = g_strdup (a->no_copy);
+  enum leg_return verdict =
+    error == NULL ? examine_log_copies (m, leg, members_bdev (m, leg), &error) : RETURN_LATER;
+
+  if (verdict == RETURN_NOW && a->copies != 0)
+    verdict = RETURN_LATER;
+
   const bool is_split = verdict == RETURN_SPLIT_BRAIN;
 
   if (verdict == RETURN_LATER && error == NULL) {
@@ -368,8 +369,9 @@ ask_log_copies (struct dm_mirror *m, unsigned int leg)
   if (error == NULL)
     return 0;
   members_hold (m, leg, is_split ? "split brain" : "its copy of the log cannot be looked at");
-  notice (&m->options.sink, is_split ? NOTICE_SPLIT_BRAIN : NOTICE_LEG_STUCK,
-          dm_mirror_leg_number (m, leg), members_leg (m, leg)->name, "%s", error);
+  if (is_split || is_news (m, leg, error))
+    notice (&m->options.sink, is_split ? NOTICE_SPLIT_BRAIN : NOTICE_LEG_STUCK,
+            dm_mirror_leg_number (m, leg), members_leg (m, leg)->name, "%s", error);
   return is_split ? JOB_NEVER : RETRY_LAST_DELAY;
 }
 
@@ -391,16 +393,33 @@ revive (struct dm_mirror *m, unsigned int leg)
   return -EAGAIN;
 }
 
+/* Returns 0 if the owner and the copies of the log let the leg return; else the delay. */
+static uint64_t
+admit (struct dm_mirror *m, unsigned int leg)
+{
+  const struct member *l = members_leg (m, leg);
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  struct dm_mirror_admission a = { .in_use = NULL };
+
+  if (m->options.admit != NULL)
+    m->options.admit (m->options.context, l->id, &l->region,
+                      sources != 0 ? &members_leg (m, FIRST (sources))->region : NULL, &a);
+
+  uint64_t delay = is_used_elsewhere (m, leg, a.in_use) ? IN_USE_NSEC : ask_log_copies (m, leg, &a);
+
+  if (delay == 0)
+    delay = follow_verdict (m, leg, &a);
+  g_free (a.in_use);
+  g_free (a.no_copy);
+  g_free (a.foreign);
+  return delay;
+}
+
 static void
 retry (struct dm_mirror *m, unsigned int leg)
 {
   const int r = revive (m, leg);
-  uint64_t delay = r == -EAGAIN ? ROUND_NSEC : JOB_NEVER;
-
-  if (r == 0)
-    delay = is_used_elsewhere (m, leg) ? IN_USE_NSEC : ask_log_copies (m, leg);
-  if (delay == 0)
-    delay = ask_judge (m, leg);
+  const uint64_t delay = r == 0 ? admit (m, leg) : r == -EAGAIN ? ROUND_NSEC : JOB_NEVER;
   const uint64_t version = members_snapshot (m).version;
   members_retry_later (m, leg, delay);
   if (r < 0 && r != -EAGAIN)
@@ -414,6 +433,20 @@ retry (struct dm_mirror *m, unsigned int leg)
     dm_log_restore (m->log); /* the copy beside the leg may have been away with it */
 }
 
+/* No leg gives way to one whose file has just been deleted. */
+unsigned long
+dm_mirror_replaced (struct dm_mirror *m)
+{
+  JOBS_VISIT (m);
+  FOR_EACH_LEG (i, members_replaced (m) == 0 ? 0 : members_in_sync (m)) {
+    const enum bdev_place place = bdev_place (members_bdev (m, i));
+
+    if (place != BDEV_IN_PLACE && !(members_replaced (m) & 1UL << i))
+      members_displace (m, i, place);
+  }
+  return members_replaced (m);
+}
+
 uint64_t
 monitor_retry_job (struct dm_mirror *m)
 {
@@ -422,68 +455,19 @@ monitor_retry_job (struct dm_mirror *m)
       m->monitor->in_use_elsewhere &= ~(1UL << i);
       m->monitor->waiting_since[i] = 0;
     }
+    if ((members_in_sync (m) | ~members_all (m)) & 1UL << i)
+      m->monitor->told[i] = 0;
     edits_stamp_left (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);
-    else if (!m->options.read_only && !proof_is_awaited (m, i) && members_begin_retry (m, i, false))
+    else if (!m->options.read_only && !proof_is_awaited (m, i) && members_begin_retry (m, i))
       retry (m, i);
   }
-  /* No leg gives way to one whose file has just been deleted. */
-  FOR_EACH_LEG (i, m->options.read_only || members_replaced (m) == 0 ? 0 : members_in_sync (m)) {
-    const enum bdev_place place = bdev_place (members_bdev (m, i));
-
-    if (place != BDEV_IN_PLACE && !(members_replaced (m) & 1UL << i))
-      members_displace (m, i, place);
-  }
-  FOR_EACH_LEG (i, m->options.read_only ? 0 : members_replaced (m)) {
+  FOR_EACH_LEG (i, m->options.read_only || m->options.keeps_replaced ? 0 : dm_mirror_replaced (m)) {
     g_autofree char *error = NULL;
-    const int r = m->options.remove != NULL ? m->options.remove (m->options.context, i, &error) :
-                                              dm_mirror_remove (m, i, &error);
 
-    members_note_not_replaced (m, i, r < 0 ? error : NULL);
+    dm_mirror_remove (m, i, &error);
+    dm_mirror_note_not_replaced (m, i, error);
   }
   return clock_now () + ROUND_NSEC;
-}
-
-/*----------------------------------------------------------------------
- * What is missing
- */
-
-static void
-reopen (struct dm_mirror *m, unsigned int leg)
-{
-  const char *name = members_leg (m, leg)->name;
-  struct readmission how = { .only_missing = true };
-  g_autofree char *error = NULL;
-
-  if (m->options.reopen == NULL || !m->options.reopen (m->options.context, name, &how.region))
-    members_retry_later (m, leg, RETRY_FIRST_DELAY);
-  else if (judge (m, leg, &how.region).kind == DM_MIRROR_FOREIGN) {
-    m->options.unopen (m->options.context, &how.region);
-    members_retry_later (m, leg, RETRY_FIRST_DELAY);
-  }
-  else if (!admin_readmit (m, leg, &how, &error)) {
-    if (error != NULL)
-      notice (&m->options.sink, NOTICE_LEG_STUCK, dm_mirror_leg_number (m, leg), name, "%s", error);
-    m->options.unopen (m->options.context, &how.region);
-    members_retry_later (m, leg, RETRY_LAST_DELAY);
-  }
-}
-
-uint64_t
-monitor_reopen_job (struct dm_mirror *m)
-{
-  FOR_EACH_LEG (i, members_all (m) & ~members_written (m))
-    if (!jobs_are_stopping (m) && members_begin_retry (m, i, true))
-      reopen (m, i);
-  if (m->options.find_copies != NULL && !jobs_are_stopping (m) &&
-      (dm_log_voters (m->log) != 0 || monitor_unopened_copies (m) != 0))
-    STORE (m->monitor->unopened_copies, m->options.find_copies (m->options.context));
-  return clock_now () + ROUND_NSEC;
-}
-
-unsigned int
-monitor_unopened_copies (const struct dm_mirror *m)
-{
-  return LOAD (m->monitor->unopened_copies);
 }

@@ -12,7 +12,7 @@
 
 #include "dm-mirror/parts.h"
 
-extern struct monitor *monitor_new (unsigned int unopened_copies);
+extern struct monitor *monitor_new (void);
 extern void monitor_free (struct monitor *monitor);
 
 /* Drops legs whose device has failed, ends outages (W4) and doubts (S5), and reports the health. */
@@ -21,12 +21,8 @@ extern uint64_t monitor_watch_job (struct dm_mirror *m);
  * and removes those that were replaced.
  */
 extern uint64_t monitor_retry_job (struct dm_mirror *m);
-/* Opens legs, and copies of the log, that are missing. */
-extern uint64_t monitor_reopen_job (struct dm_mirror *m);
 
 /* Tell if writes are refused from now on, or no longer, and let the watcher look. */
 extern void monitor_report_health (struct dm_mirror *m);
-/* See struct dm_mirror_options. */
-extern unsigned int monitor_unopened_copies (const struct dm_mirror *m);
 
 #endif /* DMIO_MONITOR_H */

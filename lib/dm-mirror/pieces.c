@@ -8,7 +8,6 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "config/owner.h"
 #include "dm-mirror/pieces.h"
 
 /* Each backup reads the digests from its target: so many have 2 MiB. */
@@ -54,7 +53,7 @@ piece_read (struct dm_mirror *m, struct pieces p, uint64_t index, char **error)
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 
   if (!dm_mirror_read (m, piece->data, sector, count, results)) {
-    refuse (error,
+    *error = g_strdup_printf (
             "the volume cannot be read in the %zu bytes from offset %" PRIu64
             "; 'dmioctl status' shows why",
             piece->bytes, sector * DM_IO_SECTOR_SIZE);

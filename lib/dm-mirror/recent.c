@@ -58,8 +58,7 @@ static void *
 read_list (struct dm_mirror *m, unsigned int leg, uint64_t *size)
 {
   const uint64_t most = REPLICA_MOST_RECENT * sizeof (struct replica_recent_entry) + DM_SUM_BYTES;
-  struct block_device *bdev =
-    m->options.open_export (m->options.context, members_leg (m, leg)->id, REPLICA_RECENT);
+  struct block_device *bdev = bdev_open_beside (members_bdev (m, leg), REPLICA_RECENT);
 
   if (bdev == NULL)
     return NULL;
@@ -71,7 +70,7 @@ read_list (struct dm_mirror *m, unsigned int leg, uint64_t *size)
 
   if (list != NULL && dm_io_sync_vm (1, &all, READ, list, NULL) != 0)
     g_clear_pointer (&list, g_free);
-  m->options.close_export (bdev);
+  dm_bdev_close (bdev);
   return list;
 }
 

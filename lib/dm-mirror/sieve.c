@@ -62,7 +62,7 @@ leave (struct dm_mirror *const *mirror)
   for (enum scope scope = 0; closes && scope < SCOPES; scope++) {
     FOR_EACH_LEG (i, sieve->tried[scope])
       if (sieve->digests[scope][i] != NULL)
-        m->options.close_export (g_steal_pointer (&sieve->digests[scope][i]));
+        dm_bdev_close (g_steal_pointer (&sieve->digests[scope][i]));
     sieve->tried[scope] = 0;
   }
   sieve->is_resting = sieve->is_resting && !closes;
@@ -87,7 +87,7 @@ unsigned long
 sieve_legs (struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs)
-    if (m->options.open_export == NULL || bdev_mark (members_bdev (m, i)) == 0 ||
+    if (bdev_mark (members_bdev (m, i)) == 0 ||
         members_leg (m, i)->region.sector % DM_SUM_SECTORS != 0)
       legs &= ~(1UL << i);
   return legs;
@@ -106,8 +106,7 @@ digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
     return NULL;
   pthread_mutex_lock (&sieve->lock);
   if (!(sieve->tried[scope] & 1UL << leg))
-    sieve->digests[scope][leg] =
-      m->options.open_export (m->options.context, l->id, suffixes[scope]);
+    sieve->digests[scope][leg] = bdev_open_beside (l->region.bdev, suffixes[scope]);
   sieve->tried[scope] |= 1UL << leg;
   struct block_device *bdev = sieve->digests[scope][leg];
   pthread_mutex_unlock (&sieve->lock);

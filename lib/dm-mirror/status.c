@@ -31,7 +31,7 @@ get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)
   uint64_t differing = 0;
   unsigned int n = 0;
 
-  s->log_copies_unopened = monitor_unopened_copies (m); /* before the open ones */
+  s->log_copies_unopened = members_unopened_copies (m); /* before the open ones */
   for (uint64_t i = 0; i < end && (i = dm_log_next_unreconciled (m->log, i, end)) < end; i++)
     differing++;
   s->to_reconcile = MAX (mirror_chunk_bytes (m, differing), BYTES (edits_check_left (m)));

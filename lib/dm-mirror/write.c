@@ -417,8 +417,8 @@ go_on (struct write *w)
 static void
 tell_of_end (const struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  if (m->options.after_write != NULL)
-    m->options.after_write (m->options.context, sector, count);
+  if (m->options.track_write != NULL)
+    m->options.track_write (m->options.context, sector, count, false);
 }
 
 static void
@@ -548,8 +548,8 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
   struct range_lock turn;
   bool ok = false, is_told = false, is_refused = false;
 
-  if (m->options.before_write != NULL)
-    m->options.before_write (m->options.context, sector, count);
+  if (m->options.track_write != NULL)
+    m->options.track_write (m->options.context, sector, count, true);
   if (!m->has_majority)
     ok = write_once (m, op, flags, data, sector, count, results, &is_told, &is_refused);
   else {

@@ -212,6 +212,8 @@ why_displaced (struct io_region region, bool is_spare)
     bdev_release (bdev);
     return "their file was overwritten while it was in use";
   }
+  if (place == BDEV_PULLED)
+    return "their disk has been removed";
   return place != BDEV_IN_PLACE ? "their file was deleted or replaced while it was in use" : NULL;
 }
 

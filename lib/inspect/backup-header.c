@@ -12,6 +12,7 @@
 
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
+#include "inspect/inspect.h"
 #include "inspect/sidecar.h"
 
 #define MAGIC "DMIO BAK"
@@ -89,13 +90,13 @@ backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK])
   memcpy (block, &s, sizeof s);
 }
 
-static bool
-read_sidecar (const char *sidecar, struct backup_header *h)
+bool
+backup_header_in_file (const char *sidecar, struct backup_header *h)
 {
   if (sidecar_file_mode (sidecar) == 0)
     return false;
 
-  const struct io_region region = sidecar_open_to_read (sidecar, NULL);
+  const struct io_region region = inspect_open (sidecar, NULL);
   const bool found = region.bdev != NULL && backup_header_read (&region, true, h) == BACKUP_FOUND;
   dm_bdev_close (region.bdev);
   return found;
@@ -107,7 +108,7 @@ backup_header_beside (const char *path, struct backup_header *h)
   g_autofree char *sidecar = g_strconcat (path, BACKUP_SIDECAR, NULL);
   g_autofree char *log = g_strconcat (path, SIDECAR_LOG, NULL);
 
-  return sidecar_file_mode (log) == 0 && read_sidecar (sidecar, h);
+  return sidecar_file_mode (log) == 0 && backup_header_in_file (sidecar, h);
 }
 
 bool
@@ -118,23 +119,4 @@ backup_header_behind (const struct io_region *region, struct backup_header *h)
   return backup_header_read (region, false, h) == BACKUP_FOUND ||
          (region->count < device.count && backup_header_read (&device, false, h) == BACKUP_FOUND &&
           region->sector < h->pieces.volume && !contents_are_blank (region));
-}
-
-char *
-backup_header_discard (const struct spec *spec, const struct io_region *region, sector_t used)
-{
-  g_autofree char *path = spec->is_uri ? NULL : spec_canonical_path (spec);
-  g_autofree char *sidecar = path != NULL ? g_strconcat (path, BACKUP_SIDECAR, NULL) : NULL;
-  const sector_t at = backup_header_at (region, false);
-  struct io_region block = { region->bdev, region->sector + at, BACKUP_SECTORS };
-  struct backup_header h;
-
-  const bool stays = at >= used && backup_header_read (region, false, &h) == BACKUP_FOUND &&
-                     dm_io_sync_vm (1, &block, WRITE, (char[BACKUP_BLOCK]){ 0 }, NULL) != 0;
-  if (sidecar != NULL && read_sidecar (sidecar, &h) && unlink (sidecar) == -1)
-    return g_strdup_printf ("%s: is not needed any more, but cannot be removed: %m", sidecar);
-  if (stays)
-    return g_strdup_printf (
-      "%s: the label of the backup at its end cannot be erased; check the device", spec->text);
-  return NULL;
 }

@@ -49,10 +49,7 @@ extern bool backup_header_beside (const char *path, struct backup_header *h);
 /* True if REGION is a backup with the label at its end, or has data of one on its device. */
 extern bool backup_header_behind (const struct io_region *region, struct backup_header *h);
 
-/* The user gives up REGION, which is SPEC, and its first USED sectors will be overwritten: remove a
- * label that would outlast that.  Returns NULL, or a message to be freed if that fails; the digests
- * then still show the change (B5). */
-extern char *backup_header_discard (const struct spec *spec, const struct io_region *region,
-                                    sector_t used);
+/* True if the file SIDECAR is such a label. */
+extern bool backup_header_in_file (const char *sidecar, struct backup_header *h);
 
 #endif /* DMIO_BACKUP_HEADER_H */

@@ -25,13 +25,12 @@
 
 #define MIB ((sector_t)2048)
 
-/* Signatures are this near to the start or the end. */
-#define END_SECTORS (2 * MIB)
 
 /* contents_are_blank reads this much without a gap, and so many samples of the rest. */
 #define BLANK_SECTORS (64 * MIB)
 #define BLANK_SAMPLES 256
 
+#define OF_MIRROR "a log of a mirror"
 #define VHD_COOKIE "conectix"
 
 /* What libblkid does not know; and NTFS, of which it wants more than the ends. */
@@ -40,19 +39,21 @@ static const struct magic {
   const char *bytes;
   const char *format; /* of a disk image, */
   const char *other;  /* or else a description */
+  bool is_of_mirror;
 } magics[] = {
-  { 0, "QFI\xfb", "qcow2", NULL },
-  { 0, "QED", "qed", NULL },
-  { 0, "KDMV", "vmdk", NULL },
-  { 0, "COWD", "vmdk", NULL },
-  { 0, "# Disk DescriptorFile", "vmdk", NULL },
-  { 0, "vhdxfile", "vhdx", NULL },
-  { 0, VHD_COOKIE, "vpc", NULL },
-  { 64, "\x7f\x10\xda\xbe", "vdi", NULL },
-  { 0, "DMIO LOG", NULL, CONTENTS_LOG },
-  { 0, DISK_LABEL_MAGIC, NULL, CONTENTS_LOG },
-  { 0, "DMIO SUM", NULL, "the checksums of a mirror" },
-  { 3, "NTFS    ", NULL, "a file system (ntfs)" },
+  { 0, "QFI\xfb", "qcow2", NULL, false },
+  { 0, "QED", "qed", NULL, false },
+  { 0, "KDMV", "vmdk", NULL, false },
+  { 0, "COWD", "vmdk", NULL, false },
+  { 0, "# Disk DescriptorFile", "vmdk", NULL, false },
+  { 0, "vhdxfile", "vhdx", NULL, false },
+  { 0, VHD_COOKIE, "vpc", NULL, false },
+  { 64, "\x7f\x10\xda\xbe", "vdi", NULL, false },
+  { 0, "DMIO LOG", NULL, OF_MIRROR, true },
+  { 0, DISK_LABEL_MAGIC, NULL, OF_MIRROR, true },
+  { 0, DISK_LABEL_SECOND_MAGIC, NULL, OF_MIRROR, true },
+  { 0, "DMIO SUM", NULL, "the checksums of a mirror", false },
+  { 3, "NTFS    ", NULL, "a file system (ntfs)", false },
 };
 
 struct io_region
@@ -158,11 +159,11 @@ size_of_copy (const struct io_region *region)
   return MIN (region->count, limit.rlim_cur / DM_IO_SECTOR_SIZE);
 }
 
-/* Copy up to END_SECTORS from AT on to the file, which has SIZE sectors.  True if there is data. */
+/* Copy up to CONTENTS_END_SECTORS from AT on to the file, which has SIZE sectors.  True if there is data. */
 static bool
 copy_end (const struct io_region *region, sector_t at, int fd, sector_t size)
 {
-  const sector_t count = MIN (END_SECTORS, region->count - at);
+  const sector_t count = MIN (CONTENTS_END_SECTORS, region->count - at);
   g_autofree void *buffer = g_malloc (count * DM_IO_SECTOR_SIZE);
 
   return at < size && contents_read (region, at, count, buffer) == CONTENTS_DATA &&
@@ -184,8 +185,8 @@ copy_ends (const struct io_region *region)
     return -1;
   if (ftruncate (fd, size * DM_IO_SECTOR_SIZE) == 0) {
     any = copy_end (region, 0, fd, size);
-    if (region->count > END_SECTORS)
-      any |= copy_end (region, region->count - END_SECTORS, fd, size);
+    if (region->count > CONTENTS_END_SECTORS)
+      any |= copy_end (region, region->count - CONTENTS_END_SECTORS, fd, size);
   }
   if (any)
     return fd;
@@ -212,7 +213,7 @@ kind_of (const char *usage)
 }
 
 static char *
-describe_found (blkid_probe probe)
+describe_found (blkid_probe probe, const char *own_id)
 {
   const char *type = value_of (probe, "TYPE"), *label = value_of (probe, "LABEL");
   const char *uuid = value_of (probe, type != NULL ? "UUID" : "PTUUID");
@@ -221,7 +222,8 @@ describe_found (blkid_probe probe)
 
   if (type == NULL)
     type = value_of (probe, "PTTYPE");
-  if (type == NULL)
+  /* A table of DOS has only the beginning of the id; one that lacks its GPT has none. */
+  if (type == NULL || (own_id != NULL && (uuid != NULL ? g_str_has_prefix (own_id, uuid) : strcmp (type, "PMBR") == 0)))
     return NULL;
   text = g_string_new (kind);
   g_string_append_printf (text, " (%s", type);
@@ -244,8 +246,8 @@ has_vhd_footer (int fd, sector_t sectors)
 }
 
 /* The first signature counts: a region that has several holds something all the more. */
-static char *
-describe_ends (const struct io_region *region)
+char *
+contents_besides_label (const struct io_region *region, const char *id)
 {
   const int fd = copy_ends (region);
   blkid_probe probe = fd != -1 ? blkid_new_probe () : NULL;
@@ -256,7 +258,7 @@ describe_ends (const struct io_region *region)
                                                 BLKID_SUBLKS_LABEL | BLKID_SUBLKS_UUID);
     blkid_probe_enable_partitions (probe, 1);
     if (blkid_do_probe (probe) == 0)
-      text = describe_found (probe);
+      text = describe_found (probe, id);
   }
   blkid_free_probe (probe);
   if (text == NULL && fd != -1 && has_vhd_footer (fd, region->count))
@@ -277,6 +279,14 @@ contents_describe (const struct io_region *region)
   magic = find_magic (region->bdev, region->sector);
   if (magic != NULL && magic->format != NULL)
     return g_strdup_printf ("a disk image (%s)", magic->format);
-  text = describe_ends (region);
+  text = magic == NULL || !magic->is_of_mirror ? contents_besides_label (region, NULL) : NULL;
   return text == NULL && magic != NULL ? g_strdup (magic->other) : text;
+}
+
+bool
+contents_are_of_mirror (const struct io_region *region)
+{
+  const struct magic *magic = region->bdev->endless ? NULL : find_magic (region->bdev, region->sector);
+
+  return magic != NULL && magic->is_of_mirror;
 }

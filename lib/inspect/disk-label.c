@@ -5,241 +5,159 @@
 
 #include <config.h>
 
-#include <errno.h>
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-
-#include <libudev.h>
 #include <xxhash.h>
 
-#include "block-device/file/guard.h"
-#include "block-device/block-device.h"
-#include "dm-log/dm-log.h"
-#include "dm-sum/dm-sum.h"
 #include "inspect/disk-label.h"
-#include "config/disk-list.h"
-#include "config/owner.h"
+#include "inspect/partition-table.h"
+#include "inspect/sidecar.h"
 
-#define LABEL_BYTES 4096
-#define LABEL_VERSION 1
-#define MIB_SECTORS 2048
+#define VERSION_WITH_LEG 1
+#define VERSION_WITHOUT_LEG 2
+#define MIB ((sector_t)2048)
+
 /* The checksums have room for a disk that becomes so many times as large. */
-#define GROWTH 2
-/* Devices are stacked no deeper. */
-#define MAX_DEPTH 8
+#define GROWTH 12
+/* The slack is this part of a leg, and at least so many sectors. */
+#define SLACK_PART 200
+#define LEAST_SLACK (2 * MIB)
 
-/* As it is stored; numbers are little endian. */
+/* As it is stored; numbers are little endian.  Release 0.3.0 has left the last two fields zero. */
 struct stored_label {
   char magic[8];
   uint64_t version;
   uint64_t data_sector;
   char id[40];
   uint64_t checksum;
+  uint64_t flags;
+  uint64_t checksum_with_flags;
 };
 
 static uint64_t
-checksum_of (const struct stored_label *stored)
+checksum_of (const struct stored_label *stored, size_t bytes)
 {
-  return GUINT64_TO_LE (XXH3_64bits (stored, offsetof (struct stored_label, checksum)));
+  return GUINT64_TO_LE (XXH3_64bits (stored, bytes));
 }
 
-bool
-disk_is_block_device (const char *path)
+static sector_t
+data_sector_for (sector_t volume)
 {
-  struct stat st;
-
-  return !guard_path_hangs (path, NULL) && stat (path, &st) == 0 && S_ISBLK (st.st_mode);
-}
-
-static bool
-transfer (struct block_device *bdev, int rw, void *data, size_t bytes)
-{
-  struct io_region head = { bdev, 0, bytes / DM_IO_SECTOR_SIZE };
-
-  return dm_io_sync_vm (1, &head, rw, data, NULL) == 0;
-}
-
-bool
-disk_label_read (const char *path, struct disk_label *label)
-{
-  const struct dm_bdev_options options = { .flags = DM_BDEV_READ_ONLY | BDEV_NO_LOCK };
-  struct block_device *bdev =
-    disk_is_block_device (path) ? dm_bdev_open (path, &options, NULL) : NULL;
-  unsigned char block[LABEL_BYTES];
-  const bool is_read = bdev != NULL && transfer (bdev, READ, block, sizeof block);
-  struct stored_label stored;
-
-  label->is_unreadable = bdev != NULL && !is_read;
-  dm_bdev_close (bdev);
-  if (!is_read)
-    return false;
-  memcpy (&stored, block, sizeof stored);
-  label->data_sector = GUINT64_FROM_LE (stored.data_sector);
-  memcpy (label->id, stored.id, sizeof label->id - 1);
-  label->id[sizeof label->id - 1] = '\0';
-  return memcmp (stored.magic, DISK_LABEL_MAGIC, sizeof stored.magic) == 0 &&
-         stored.checksum == checksum_of (&stored) &&
-         GUINT64_FROM_LE (stored.version) == LABEL_VERSION &&
-         label->data_sector > DISK_LABEL_LOG_SECTOR && g_uuid_string_is_valid (label->id);
+  return (DISK_LABEL_LOG_SECTOR + sidecar_area_sectors (volume) + MIB - 1) / MIB * MIB;
 }
 
 sector_t
-disk_label_data_sector (sector_t sectors)
+disk_label_tail (const struct disk_label *label)
 {
-  const sector_t end =
-    DISK_LABEL_LOG_SECTOR + DM_LOG_MAX_SECTORS + dm_sum_sectors (GROWTH * sectors);
-
-  return (end + MIB_SECTORS - 1) / MIB_SECTORS * MIB_SECTORS;
+  return label->flags & DISK_LABEL_GPT ? MIB : 0;
 }
 
-/*----------------------------------------------------------------------
- * Writing
- */
-
-static struct block_device *
-open_locked (const char *path, char **error)
+sector_t
+disk_label_leg_sectors (const struct disk_label *label, sector_t sectors)
 {
-  char *why = NULL;
-  struct block_device *bdev = dm_bdev_open (path, &(struct dm_bdev_options){ .flags = 0 }, &why);
-
-  if (bdev == NULL)
-    refuse (error, "%s", why != NULL ? why : g_strerror (errno));
-  free (why);
-  return bdev;
+  return sectors - MIN (sectors, label->data_sector + disk_label_tail (label));
 }
 
-/* Closes BDEV. */
-static bool
-write_head (struct block_device *bdev, const void *head, char **error)
+sector_t
+disk_label_volume_sectors (sector_t leg)
 {
-  const struct io_region all = { bdev, 0, dm_bdev_sectors (bdev) };
-  const size_t bytes = MIN (DISK_LABEL_HEAD_BYTES, all.count * DM_IO_SECTOR_SIZE);
-  const bool ok = transfer (bdev, WRITE, (void *)head, bytes) &&
-                  dm_io (&(struct dm_io_request){ .op = DM_IO_FLUSH }, 1, &all, NULL) == 0;
+  const sector_t slack = MAX (leg / SLACK_PART, LEAST_SLACK);
 
-  if (!ok)
-    refuse (error, "%s cannot be written; name another disk", dm_bdev_name (bdev));
-  dm_bdev_close (bdev);
-  return ok;
+  return (leg > 2 * slack ? leg - slack : leg) / MIB * MIB;
+}
+
+struct disk_label
+disk_label_new (sector_t sectors, sector_t volume, unsigned int flags)
+{
+  g_autofree char *id = g_uuid_string_random ();
+  const sector_t least = data_sector_for (volume);
+  struct disk_label label = { .flags = flags };
+
+  g_strlcpy (label.id, id, sizeof label.id);
+  if (volume != 0 && least + volume + disk_label_tail (&label) > sectors)
+    label.flags &= ~DISK_LABEL_GPT;
+
+  const sector_t most = (sectors - MIN (sectors, volume + disk_label_tail (&label))) / MIB * MIB;
+
+  if (flags & DISK_LABEL_NO_LEG)
+    label.data_sector = most;
+  else if (volume != 0)
+    label.data_sector = MAX (least, MIN (most, data_sector_for (GROWTH * sectors)));
+  else
+    label.data_sector = data_sector_for (GROWTH * sectors);
+  return label;
+}
+
+bool
+disk_label_decode (const void *block, bool is_second, struct disk_label *label)
+{
+  const char *magic = is_second ? DISK_LABEL_SECOND_MAGIC : DISK_LABEL_MAGIC;
+  struct stored_label stored;
+
+  memcpy (&stored, block, sizeof stored);
+
+  struct disk_label found = { .data_sector = GUINT64_FROM_LE (stored.data_sector),
+                              .flags = (unsigned int)GUINT64_FROM_LE (stored.flags) };
+  const uint64_t version = found.flags & DISK_LABEL_NO_LEG ? VERSION_WITHOUT_LEG : VERSION_WITH_LEG;
+  const uint64_t with_flags =
+    stored.flags == 0 ? 0 :
+                        checksum_of (&stored, offsetof (struct stored_label, checksum_with_flags));
+
+  memcpy (found.id, stored.id, sizeof found.id - 1);
+  if (memcmp (stored.magic, magic, sizeof stored.magic) != 0 ||
+      stored.checksum != checksum_of (&stored, offsetof (struct stored_label, checksum)) ||
+      stored.checksum_with_flags != with_flags || GUINT64_FROM_LE (stored.version) != version ||
+      found.data_sector <= DISK_LABEL_LOG_SECTOR || !g_uuid_string_is_valid (found.id))
+    return false;
+  *label = found;
+  return true;
 }
 
 static void
-encode (void *block, sector_t data_sector)
+encode (const struct disk_label *label, const char *magic, void *block)
 {
-  g_autofree char *id = g_uuid_string_random ();
-  struct stored_label stored = { .version = GUINT64_TO_LE (LABEL_VERSION),
-                                 .data_sector = GUINT64_TO_LE (data_sector) };
+  const uint64_t version =
+    label->flags & DISK_LABEL_NO_LEG ? VERSION_WITHOUT_LEG : VERSION_WITH_LEG;
+  struct stored_label stored = { .version = GUINT64_TO_LE (version),
+                                 .data_sector = GUINT64_TO_LE (label->data_sector),
+                                 .flags = GUINT64_TO_LE (label->flags) };
 
-  memcpy (stored.magic, DISK_LABEL_MAGIC, sizeof stored.magic);
-  g_strlcpy (stored.id, id, sizeof stored.id);
-  stored.checksum = checksum_of (&stored);
+  memcpy (stored.magic, magic, sizeof stored.magic);
+  g_strlcpy (stored.id, label->id, sizeof stored.id);
+  stored.checksum = checksum_of (&stored, offsetof (struct stored_label, checksum));
+  if (label->flags != 0)
+    stored.checksum_with_flags =
+      checksum_of (&stored, offsetof (struct stored_label, checksum_with_flags));
   memcpy (block, &stored, sizeof stored);
 }
 
-bool
-disk_label_write (const char *path, GBytes **old, char **error)
+/* The first copy lies where a partition table leaves room for boot code. */
+struct disk_label_part *
+disk_label_encode (const struct disk_label *label, bool is_complete, sector_t sectors,
+                   unsigned int block_size)
 {
-  struct block_device *bdev = open_locked (path, error);
-  const sector_t data = bdev != NULL ? disk_label_data_sector (dm_bdev_sectors (bdev)) : 0;
-  g_autoptr (GBytes) buffer =
-    g_bytes_new_take (g_malloc (DISK_LABEL_HEAD_BYTES), DISK_LABEL_HEAD_BYTES);
-  char *head = (char *)g_bytes_get_data (buffer, NULL);
+  const sector_t one = DISK_LABEL_BYTES / DM_IO_SECTOR_SIZE;
+  const sector_t most = DISK_LABEL_PART_BYTES / DM_IO_SECTOR_SIZE;
+  const struct partition_table table = { label->id, sectors * DM_IO_SECTOR_SIZE / block_size,
+                                         DISK_LABEL_SECOND_SECTOR * DM_IO_SECTOR_SIZE / block_size,
+                                         block_size };
+  struct disk_label_part *parts = g_new0 (struct disk_label_part, DISK_LABEL_PARTS);
 
-  if (bdev == NULL)
-    return false;
-  if (dm_bdev_sectors (bdev) < data + MIB_SECTORS)
-    refuse (error,
-            "%s is too small: label, log and checksums take its first %" PRIu64 " MiB; name a "
-            "larger disk, or a file",
-            path, data / MIB_SECTORS);
-  else if (!transfer (bdev, READ, head, DISK_LABEL_HEAD_BYTES))
-    refuse (error, "%s cannot be read; name another disk", path);
-  else {
-    *old = g_bytes_new (head, DISK_LABEL_HEAD_BYTES);
-    memset (head, 0, DISK_LABEL_HEAD_BYTES);
-    encode (head, data);
-    return write_head (bdev, head, error);
+  parts[0].name = "its first copy, or the partition table";
+  parts[1].name = "its second copy";
+  parts[2].name = "the partition table at its end";
+  parts[0].count = one;
+  encode (label, DISK_LABEL_MAGIC, parts[0].data);
+  if (!is_complete)
+    return parts;
+  parts[1].sector = DISK_LABEL_SECOND_SECTOR;
+  parts[1].count = one;
+  encode (label, DISK_LABEL_SECOND_MAGIC, parts[1].data);
+  if (label->flags & DISK_LABEL_GPT) {
+    parts[0].count = parts[2].count = most;
+    parts[2].sector = table.blocks * block_size / DM_IO_SECTOR_SIZE - most;
+    partition_table_gpt (&table, parts[0].data, parts[2].data + DISK_LABEL_PART_BYTES);
   }
-  dm_bdev_close (bdev);
-  return false;
-}
-
-bool
-disk_label_undo (const char *path, GBytes *old, char **error)
-{
-  struct block_device *bdev = open_locked (path, error);
-
-  return bdev != NULL && write_head (bdev, g_bytes_get_data (old, NULL), error);
-}
-
-bool
-disk_label_wipe (const char *path, char **error)
-{
-  g_autoptr (GBytes) zeroes =
-    g_bytes_new_take (g_malloc0 (DISK_LABEL_HEAD_BYTES), DISK_LABEL_HEAD_BYTES);
-
-  return disk_label_undo (path, zeroes, error);
-}
-
-/*----------------------------------------------------------------------
- * All disks
- */
-
-static bool
-has_value (struct udev_device *device, const char *attribute, const char *pattern)
-{
-  const char *value = udev_device_get_sysattr_value (device, attribute);
-
-  return value != NULL && g_pattern_match_simple (pattern, value);
-}
-
-static bool may_wait_for_us (struct udev_device *device, unsigned int depth);
-
-static bool
-has_waiting_slave (struct udev_device *device, unsigned int depth) /* NOLINT(misc-no-recursion) */
-{
-  g_autofree char *path = g_build_filename (udev_device_get_syspath (device), "slaves", NULL);
-  g_autoptr (GDir) slaves = g_dir_open (path, 0, NULL);
-  const char *name;
-  bool has = false;
-
-  while (!has && slaves != NULL && (name = g_dir_read_name (slaves)) != NULL) {
-    struct udev_device *slave =
-      udev_device_new_from_subsystem_sysname (udev_device_get_udev (device), "block", name);
-
-    has = slave != NULL && may_wait_for_us (slave, depth + 1);
-    udev_device_unref (slave);
-  }
-  return has;
-}
-
-/* What 'dmioctl attach' has made, and what lies on that, waits for a server that may be this one.
- * So may a device that is suspended.
- */
-static bool
-may_wait_for_us (struct udev_device *device, unsigned int depth) /* NOLINT(misc-no-recursion) */
-{
-  struct udev_device *disk =
-    udev_device_get_parent_with_subsystem_devtype (device, "block", "disk");
-
-  disk = disk != NULL ? disk : device;
-  return depth > MAX_DEPTH || g_str_has_prefix (udev_device_get_sysname (disk), "nbd") ||
-         has_value (disk, "loop/backing_file", "*.dmio-device*") ||
-         has_value (disk, "dm/suspended", "1") || has_waiting_slave (disk, depth);
-}
-
-static bool
-is_labelled (struct udev_device *device, const void *unused)
-{
-  struct disk_label label;
-
-  return !may_wait_for_us (device, 0) && disk_label_read (udev_device_get_devnode (device), &label);
-}
-
-char **
-disk_label_scan (void)
-{
-  return disk_list (is_labelled, NULL);
+  else
+    partition_table_dos (&table, parts[0].data);
+  return parts;
 }

@@ -3,48 +3,71 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The first sectors of a disk that holds a leg with its own copy of the log and of the checksums:
- * see dmio-log(5).  They never change, and tell this disk from all others under any device name.
- * Any thread can call these functions.  PATH is that of a block device; no file has such a label.
+/* The label of a disk, as it is stored: see dmio-log(5).  It tells the disk from all others under
+ * any name, and says where the copy of the log and the leg are.  A disk has it twice, with a
+ * partition table (L10); one of a volume without the feature disk-labels has only the first copy.
+ * These functions do no I/O.
  */
 
-#ifndef DMIO_VOLUME_DISK_LABEL_H
-#define DMIO_VOLUME_DISK_LABEL_H
+#ifndef DMIO_INSPECT_DISK_LABEL_H
+#define DMIO_INSPECT_DISK_LABEL_H
 
 #include <stdbool.h>
-
-#include <glib.h>
 
 #include "dm-io.h"
 
 #define DISK_LABEL_MAGIC "DMIO LEG"
-/* Where the copy of the log begins.  Nobody would choose this for a log= of their own. */
-#define DISK_LABEL_LOG_SECTOR 2056
-/* So much of a disk is overwritten when it gets a label. */
-#define DISK_LABEL_HEAD_BYTES ((size_t)4 << 20)
+/* The partition begins with the second copy, which must not pass for a disk of its own. */
+#define DISK_LABEL_SECOND_MAGIC "DMIO LG2"
+#define DISK_LABEL_BYTES 4096
 
-struct disk_label {
-  char id[37];          /* a random UUID */
-  sector_t data_sector; /* where the leg begins; the log and the checksums end there */
-  bool is_unreadable;   /* why disk_label_read has failed: the disk may have one */
+/* Sectors.  Nobody would choose that of the log for a log= of their own. */
+#define DISK_LABEL_SCRUB_SECTOR 1024
+#define DISK_LABEL_SECOND_SECTOR 2048
+#define DISK_LABEL_LOG_SECTOR 2056
+
+enum disk_label_flags {
+  DISK_LABEL_GPT = 1,    /* the end of the disk is kept free for a GPT; else the table is of DOS */
+  DISK_LABEL_NO_LEG = 2, /* the disk has only a copy of the log */
 };
 
-extern bool disk_is_block_device (const char *path);
+struct disk_label {
+  char id[37];          /* a random UUID; empty: there is no label */
+  sector_t data_sector; /* where the leg begins; the log and the checksums end there */
+  unsigned int flags;
+};
 
-/* False if PATH is no block device, cannot be read, or has no valid label.  Takes no lock. */
-extern bool disk_label_read (const char *path, struct disk_label *label);
-
-/* Where the leg would begin on a disk of so many SECTORS. */
-extern sector_t disk_label_data_sector (sector_t sectors);
-
-/* Give the disk a new label, and a blank place for the log; or only zero its head.  Durable if they
- * return true.  disk_label_write sets *OLD to what was there, which disk_label_undo writes back.
+/* A new label for a disk of so many SECTORS.  Its leg has room for a VOLUME of that size if that is
+ * possible; then the checksums have less room to grow.
  */
-extern bool disk_label_write (const char *path, GBytes **old, char **error);
-extern bool disk_label_wipe (const char *path, char **error);
-extern bool disk_label_undo (const char *path, GBytes *old, char **error);
+extern struct disk_label disk_label_new (sector_t sectors, sector_t volume, unsigned int flags);
 
-/* The paths of all block devices of this machine that have a label, to be freed with g_strfreev. */
-extern char **disk_label_scan (void);
+/* How many sectors at the end of the disk are no part of its leg. */
+extern sector_t disk_label_tail (const struct disk_label *label);
 
-#endif /* DMIO_VOLUME_DISK_LABEL_H */
+/* The size of the leg on a disk of so many SECTORS, or 0; and that of a volume on such a LEG, which
+ * leaves slack for a slightly smaller replacement.
+ */
+extern sector_t disk_label_leg_sectors (const struct disk_label *label, sector_t sectors);
+extern sector_t disk_label_volume_sectors (sector_t leg);
+
+/* False if BLOCK is not that copy of a label. */
+extern bool disk_label_decode (const void *block, bool is_second, struct disk_label *label);
+
+/* What a disk has to hold, in whole blocks. */
+#define DISK_LABEL_PARTS 3
+#define DISK_LABEL_PART_BYTES (6 * 4096)
+
+struct disk_label_part {
+  const char *name;
+  sector_t sector, count; /* count 0: this disk has no such part */
+  unsigned char data[DISK_LABEL_PART_BYTES];
+};
+
+/* Returns DISK_LABEL_PARTS parts, to be freed with g_free.  Unless IS_COMPLETE, it is only the
+ * first copy.  BLOCK_SIZE is that of the disk, in bytes.
+ */
+extern struct disk_label_part *disk_label_encode (const struct disk_label *label, bool is_complete,
+                                                  sector_t sectors, unsigned int block_size);
+
+#endif /* DMIO_INSPECT_DISK_LABEL_H */

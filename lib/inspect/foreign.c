@@ -17,8 +17,7 @@
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
 #include "inspect/foreign.h"
-#include "inspect/identity.h"
-#include "volume/label.h"
+#include "inspect/inspect.h"
 #include "inspect/mounted.h"
 #include "inspect/sidecar.h"
 
@@ -178,37 +177,26 @@ search_device (struct search *s)
  * In sidecars
  */
 
-static bool
-knows (const struct log_description *d, const struct spec *spec)
-{
-  g_autofree char *identity = identity_of (spec);
-
-  return label_knows (d, identity);
-}
-
 static void
 try_sidecar (struct search *s, const char *file)
 {
   g_autofree char *path = g_strconcat (file, SIDECAR_LOG, NULL);
-  struct log_description d;
+  AUTO_SPEC *sidecar = spec_of_path (path, true);
+  g_autoptr (Inspections) all = inspections_new ();
   struct backup_header backup;
-  struct io_region where;
 
   if (s->found.uuid == NULL && s->region->count > 0 && backup_header_beside (file, &backup))
     found_backup (s, &backup);
-  if (s->found.uuid != NULL || sidecar_file_mode (path) == 0)
-    return;
-  where = sidecar_open_to_read (path, NULL);
-  if (where.bdev != NULL && read_log (s, &where, &d)) {
+
+  const struct roster *log = s->found.uuid == NULL ? inspect (all, sidecar)->log : NULL;
+
+  if (log != NULL && g_strcmp0 (log->log.uuid, s->own) != 0)
     s->found = (struct foreign){
-      .uuid = g_strdup (d.uuid),
-      .evidence =
-        g_strdup_printf ("%s is the log of mirror %s, so this may be a leg of that", path, d.uuid),
-      .is_sure = knows (&d, s->spec),
+      .uuid = g_strdup (log->log.uuid),
+      .evidence = g_strdup_printf ("%s is the log of mirror %s, so this may be a leg of that", path,
+                                   log->log.uuid),
+      .is_sure = roster_slots_of (log, &inspect (all, s->spec)->identity) != 0,
     };
-    log_description_clear (&d);
-  }
-  dm_bdev_close (where.bdev);
 }
 
 /* Hard links can be found only in the same directory. */

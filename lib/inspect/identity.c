@@ -30,6 +30,14 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "inspect/identity.h"
 
+/* With these begins the text of an identity; all others are of block devices. */
+#define FILE_PREFIX "file:"
+#define EXPORT_PREFIX "nbd:"
+#define LABEL_PREFIX "label:"
+/* And with these its tail. */
+#define FILE_SYSTEM ",fs="
+#define REPLICA ",replica="
+
 /* A longer value is replaced by its checksum. */
 #define MAX_VALUE 128
 
@@ -151,7 +159,7 @@ recorded_file_system (struct udev_device *device)
 {
   const char *uuid = udev_device_get_property_value (device, "ID_FS_UUID");
 
-  return uuid != NULL ? make (IDENTITY_FILE_SYSTEM, uuid) : NULL;
+  return uuid != NULL ? make (FILE_SYSTEM, uuid) : NULL;
 }
 
 static char *
@@ -169,14 +177,14 @@ ask_udev (dev_t number_of_device, char *(*question) (struct udev_device *device)
 /*----------------------------------------------------------------------*/
 
 static char *
-file_identity (int fd)
+file_identity (const char *path)
 {
   struct statx st;
 
-  if (statx (fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &st) == -1 ||
+  if (statx (AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) == -1 ||
       !(st.stx_mask & STATX_BTIME))
     return NULL;
-  return g_strdup_printf (IDENTITY_FILE "%" PRIu64 ",born=%" PRId64 ".%09" PRIu32,
+  return g_strdup_printf (FILE_PREFIX "%" PRIu64 ",born=%" PRId64 ".%09" PRIu32,
                           (uint64_t)st.stx_ino, (int64_t)st.stx_btime.tv_sec,
                           (uint32_t)st.stx_btime.tv_nsec);
 }
@@ -190,7 +198,7 @@ ask_xfs (const char *path)
   GString *uuid = NULL;
 
   if (fd != -1 && ioctl (fd, XFS_GET_GEOMETRY, &geometry) == 0)
-    uuid = g_string_new (IDENTITY_FILE_SYSTEM);
+    uuid = g_string_new (FILE_SYSTEM);
   for (size_t i = 0; uuid != NULL && i < sizeof geometry.uuid; i++)
     g_string_append_printf (uuid, "%02x", geometry.uuid[i]);
   if (fd != -1)
@@ -202,58 +210,119 @@ ask_xfs (const char *path)
  * device, which a reboot can change.
  */
 static char *
-file_system_of (const char *path, int fd, dev_t number_of_device)
+file_system_of (const char *path, dev_t number_of_device)
 {
   struct statfs fs;
   uint64_t id;
 
-  if (fstatfs (fd, &fs) == -1)
+  if (statfs (path, &fs) == -1)
     return NULL;
   memcpy (&id, &fs.f_fsid, sizeof id);
   if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == (__typeof__ (fs.f_type))BTRFS_SUPER_MAGIC ||
       fs.f_type == ZFS_SUPER_MAGIC)
-    return g_strdup_printf (IDENTITY_FILE_SYSTEM "%016" PRIx64, id);
+    return g_strdup_printf (FILE_SYSTEM "%016" PRIx64, id);
   return fs.f_type == XFS_SUPER_MAGIC ? ask_xfs (path) :
                                         ask_udev (number_of_device, recorded_file_system);
 }
 
-static char *
-with_file_system (char *identity, const char *path, int fd, dev_t number_of_device)
+/* Frees TEXT. */
+static struct identity
+take (char *text)
 {
-  g_autofree char *shorter = identity;
-  g_autofree char *uuid = identity != NULL ? file_system_of (path, fd, number_of_device) : NULL;
+  const struct identity identity = identity_parse (text);
 
-  return uuid != NULL ? g_strconcat (shorter, uuid, NULL) : g_steal_pointer (&shorter);
+  g_free (text);
+  return identity;
+}
+
+struct identity
+identity_of_path (const char *path, const struct stat *st, sector_t sector)
+{
+  if (S_ISBLK (st->st_mode))
+    return take (with_option (ask_udev (st->st_rdev, device_identity), "sector", sector));
+
+  g_autofree char *file =
+    S_ISREG (st->st_mode) ? with_option (file_identity (path), "sector", sector) : NULL;
+  g_autofree char *uuid = file != NULL ? file_system_of (path, st->st_dev) : NULL;
+
+  return take (file != NULL ? g_strconcat (file, uuid, NULL) : NULL);
 }
 
 /* Of a URI that GLib does not understand, it is not known what in it is secret. */
-char *
+struct identity
 identity_of_export (const char *uri, sector_t sector, uint64_t replica)
 {
   g_autofree char *export = nbdev_export_of_uri (uri);
 
   if (!g_uri_is_valid (uri, G_URI_FLAGS_NON_DNS, NULL))
-    return NULL;
-  g_autofree char *place = with_option (make (IDENTITY_EXPORT, export), "sector", sector);
-  return replica == 0 ? g_steal_pointer (&place) :
-                        g_strdup_printf ("%s" IDENTITY_REPLICA "%016" PRIx64 "+%" PRIu64, place,
-                                         replica, sector);
+    return identity_parse (NULL);
+
+  g_autofree char *place = with_option (make (EXPORT_PREFIX, export), "sector", sector);
+
+  if (replica == 0)
+    return identity_parse (place);
+  return take (g_strdup_printf ("%s" REPLICA "%016" PRIx64 "+%" PRIu64, place, replica, sector));
 }
 
-char *
-identity_of_path (const char *path, sector_t sector)
+struct identity
+identity_of_label (const char *id)
 {
-  const int fd = open (path, O_PATH | O_CLOEXEC);
-  char *identity = NULL;
-  struct stat st;
+  return take (g_strconcat (LABEL_PREFIX, id, NULL));
+}
 
-  if (fd == -1)
-    return NULL;
-  if (fstat (fd, &st) == 0 && S_ISREG (st.st_mode))
-    identity =
-      with_file_system (with_option (file_identity (fd), "sector", sector), path, fd, st.st_dev);
-  else if (fstat (fd, &st) == 0 && S_ISBLK (st.st_mode))
-    identity = with_option (ask_udev (st.st_rdev, device_identity), "sector", sector);
-  close (fd);
+const char *
+identity_label (const struct identity *identity)
+{
+  return identity->kind == IDENTITY_LABEL ? identity->text + strlen (LABEL_PREFIX) : NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Text, and comparisons
+ */
+
+struct identity
+identity_parse (const char *text)
+{
+  struct identity identity = { .kind = IDENTITY_NONE };
+  const char *tail = NULL;
+
+  if (text == NULL || *text == '\0')
+    return identity;
+  g_strlcpy (identity.text, text, sizeof identity.text);
+  identity.kind = g_str_has_prefix (text, FILE_PREFIX)   ? IDENTITY_FILE :
+                  g_str_has_prefix (text, EXPORT_PREFIX) ? IDENTITY_EXPORT :
+                  g_str_has_prefix (text, LABEL_PREFIX)  ? IDENTITY_LABEL :
+                                                           IDENTITY_DEVICE;
+  if (identity.kind == IDENTITY_FILE || identity.kind == IDENTITY_EXPORT)
+    tail = strstr (identity.text, identity.kind == IDENTITY_FILE ? FILE_SYSTEM : REPLICA);
+  identity.tail = tail != NULL ? (size_t)(tail - identity.text) : 0;
   return identity;
+}
+
+const char *
+identity_text (const struct identity *identity)
+{
+  return identity->kind != IDENTITY_NONE ? identity->text : NULL;
+}
+
+bool
+identity_completes (const struct identity *longer, const struct identity *shorter)
+{
+  return longer->tail != 0 && longer->tail == strlen (shorter->text) &&
+         memcmp (longer->text, shorter->text, longer->tail) == 0;
+}
+
+bool
+identity_is_same (const struct identity *a, const struct identity *b)
+{
+  if (identity_is_replica (a) && identity_is_replica (b))
+    return strcmp (a->text + a->tail, b->text + b->tail) == 0;
+  return a->kind != IDENTITY_NONE &&
+         (strcmp (a->text, b->text) == 0 || identity_completes (a, b) || identity_completes (b, a));
+}
+
+bool
+identity_differs (const struct identity *a, const struct identity *b)
+{
+  return a->kind != IDENTITY_NONE && b->kind != IDENTITY_NONE && !identity_is_same (a, b);
 }

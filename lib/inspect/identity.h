@@ -3,29 +3,64 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a region is, wherever it is now: the kernel gives a disk another name after a reboot, and
- * a file can be moved.
+/* What a region is, wherever it is now: the kernel gives a disk another name after a reboot, and a
+ * file can be moved.  Two regions can have the same identity, such as disks without a serial number
+ * of their own, or files on cloned file systems.  Any thread can call these functions.
  */
 
-#ifndef DMIO_IDENTITY_H
-#define DMIO_IDENTITY_H
+#ifndef DMIO_INSPECT_IDENTITY_H
+#define DMIO_INSPECT_IDENTITY_H
 
-#include "base/same-identity.h"
-#include "config/spec.h"
+#include <stdbool.h>
+#include <sys/stat.h>
+
+#include "dm-io.h"
 
 /* No identity is longer, in bytes. */
 #define IDENTITY_MAX 250
 
-/* The identity of the region that SPEC names: printable ASCII, to be freed with g_free.  NULL: none
- * can be had.  Two regions can have the same identity, such as disks without a serial number of
- * their own, or files on cloned file systems.  Any thread can call it.  It asks no NBD server.
+enum identity_kind {
+  IDENTITY_NONE, /* not known: neither the same as any, nor another */
+  IDENTITY_FILE,
+  IDENTITY_EXPORT,
+  IDENTITY_LABEL,  /* a part of a labelled disk */
+  IDENTITY_DEVICE, /* a block device, as the kernel or udev knows it */
+};
+
+struct identity {
+  enum identity_kind kind;
+  /* Where the part of TEXT begins that cannot always be had: the file system of a file, or the
+   * replica of an export.  0: it has none.
+   */
+  size_t tail;
+  char text[IDENTITY_MAX + 1]; /* as it is stored: printable ASCII */
+};
+
+/* TEXT may be NULL or empty; identity_text returns NULL for that. */
+extern struct identity identity_parse (const char *text);
+extern const char *identity_text (const struct identity *identity);
+
+/* A replica is the same at any address. */
+extern bool identity_is_same (const struct identity *a, const struct identity *b);
+extern bool identity_differs (const struct identity *a, const struct identity *b);
+
+/* Is LONGER the same as SHORTER, and names the file system or the replica as well? */
+extern bool identity_completes (const struct identity *longer, const struct identity *shorter);
+
+static inline bool
+identity_is_replica (const struct identity *identity)
+{
+  return identity->kind == IDENTITY_EXPORT && identity->tail != 0;
+}
+
+/* Of the region from SECTOR on of the file or block device at PATH, which ST describes; whatever
+ * label it has.
  */
-extern char *identity_of (const struct spec *spec);
-/* The same with the label of its leg server, which BDEV knows unless it is NULL. */
-extern char *identity_of_open (const struct spec *spec, const struct block_device *bdev);
+extern struct identity identity_of_path (const char *path, const struct stat *st, sector_t sector);
+/* REPLICA is the id in the label of its leg server, or 0. */
+extern struct identity identity_of_export (const char *uri, sector_t sector, uint64_t replica);
+extern struct identity identity_of_label (const char *id);
+/* The id of that label, or NULL. */
+extern const char *identity_label (const struct identity *identity);
 
-/* What those are made of.  The first does not look for the label of a disk. */
-extern char *identity_of_path (const char *path, sector_t sector);
-extern char *identity_of_export (const char *uri, sector_t sector, uint64_t replica);
-
-#endif /* DMIO_IDENTITY_H */
+#endif /* DMIO_INSPECT_IDENTITY_H */

@@ -8,10 +8,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/small-file.h"
+#include "config/record.h"
 #include "inspect/state-file.h"
 
-#define VOLUME "volume "
 #define GENERATION "generation "
 #define EPOCH "epoch "
 #define SEQUENCE "sequence "
@@ -38,6 +37,8 @@ take_line (struct state_file *state, const char *line)
     state->progress.sequence = g_ascii_strtoull (text + strlen (SEQUENCE), NULL, 10);
   else if (g_str_has_prefix (text, OWNER))
     g_strlcpy (state->progress.owner, text + strlen (OWNER), sizeof state->progress.owner);
+  else if (g_str_has_prefix (text, RECORD_DISK "-"))
+    g_string_append_printf (state->hardware, "%s\n", line);
   else if (g_str_has_prefix (text, LOG))
     add_spec (state->logs, spec_parse_log (text + strlen (LOG), NULL));
   else
@@ -54,8 +55,9 @@ state_file_read (const char *path, struct state_file *state, char **error)
   size_t length;
 
   *state = (struct state_file){
-    .regions = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref),
-    .logs = g_ptr_array_new_with_free_func ((GDestroyNotify)spec_unref),
+    .regions = spec_array_new (),
+    .logs = spec_array_new (),
+    .hardware = g_string_new (NULL),
   };
   if (path == NULL || !g_file_test (path, G_FILE_TEST_EXISTS))
     return true;
@@ -65,10 +67,10 @@ state_file_read (const char *path, struct state_file *state, char **error)
     return refuse (error, "state=%s: %s", path, why->message);
   if (length == 0)
     return true;
-  if (!g_str_has_prefix (text, VOLUME))
+  if (!g_str_has_prefix (text, STATE_FILE_VOLUME))
     return refuse (error, "state=%s: holds something else; move it away, or name another", path);
   lines = g_strsplit (text, "\n", -1);
-  state->uuid = g_strdup (lines[0] + strlen (VOLUME));
+  state->uuid = g_strdup (lines[0] + strlen (STATE_FILE_VOLUME));
   for (char **line = lines + 1; *line != NULL; line++)
     take_line (state, *line);
   return true;
@@ -80,6 +82,7 @@ state_file_clear (struct state_file *state)
   g_free (state->uuid);
   g_ptr_array_unref (state->regions);
   g_ptr_array_unref (state->logs);
+  g_string_free (state->hardware, TRUE);
 }
 
 static void
@@ -109,12 +112,13 @@ state_file_is_reached (const struct state_file *state, const struct log_descript
 char *
 state_file_compose (struct dm_log *log, struct dm_log_progress progress)
 {
+  g_autofree char *record = dm_log_record (log), *hardware = record_all_hardware (record);
   GString *text = g_string_new (NULL);
   struct dm_log_copy_status copy;
   struct dm_log_leg leg;
 
   g_string_printf (
-    text, VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64 "\n" SEQUENCE "%" PRIu64 "\n",
+    text, STATE_FILE_VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64 "\n" SEQUENCE "%" PRIu64 "\n",
     dm_log_uuid (log), progress.generation, progress.epoch, progress.sequence);
   append_place (text, OWNER, progress.owner);
   for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
@@ -122,14 +126,5 @@ state_file_compose (struct dm_log *log, struct dm_log_progress progress)
   for (unsigned int i = 0; dm_log_get_copy (log, i, &copy); i++)
     if (copy.leg == NULL && copy.place != NULL)
       append_place (text, LOG, copy.place);
-  return g_string_free (text, FALSE);
-}
-
-bool
-state_file_write (const char *path, const char *text, char **error)
-{
-  g_autoptr (GError) why = NULL;
-
-  return small_file_write (path, text, 0600, &why) ||
-         refuse (error, "state=%s: cannot be written: %s", path, why->message);
+  return g_string_free (g_string_append (text, hardware), FALSE);
 }

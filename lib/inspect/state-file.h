@@ -18,6 +18,7 @@ struct state_file {
   char *uuid; /* NULL: there is no such file */
   struct dm_log_progress progress;
   GPtrArray *regions, *logs; /* struct spec */
+  GString *hardware;         /* of its disks, as in a record (record.h) */
 };
 
 /* A file that does not exist is no error.  *STATE is to be cleared in any case. */
@@ -27,9 +28,10 @@ extern void state_file_clear (struct state_file *state);
 extern bool state_file_is_reached (const struct state_file *state,
                                    const struct log_description *log);
 
-/* The text for the members that LOG has now, to be freed with g_free; and replace the file by it,
- * durably. */
+/* The text for the members that LOG has now, to be freed with g_free. */
 extern char *state_file_compose (struct dm_log *log, struct dm_log_progress progress);
-extern bool state_file_write (const char *path, const char *text, char **error);
+
+/* With this begins the file, followed by the UUID. */
+#define STATE_FILE_VOLUME "volume "
 
 #endif /* DMIO_VOLUME_STATE_FILE_H */

@@ -9,8 +9,7 @@
  * the log is loaded, as an old server could change it until then: but after all checks that can do
  * with a glance at it (Q5).
  *
- * All NBD servers are connected to at the same time, and are then waited for in the order of the
- * command line.  The start has one thread; jobs of the mirror call its callbacks later.
+ * The start has one thread; jobs of the mirror call its callbacks later.
  */
 
 #include <config.h>
@@ -20,16 +19,15 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "block-device/file/guard.h"
-#include "dm-io/samples.h"
-#include "devices/labelling.h"
-#include "volume/log-files.h"
-#include "inspect/mounted.h"
 #include "devices/overwrite.h"
-#include "volume/precheck.h"
+#include "dm-io/samples.h"
+#include "inspect/mounted.h"
+#include "volume/apply.h"
+#include "volume/events.h"
+#include "volume/labels.h"
+#include "volume/no-log.h"
 #include "volume/reader.h"
 #include "volume/registry.h"
-#include "inspect/sidecar.h"
 #include "volume/returns.h"
 #include "volume/spares.h"
 #include "volume/tracker.h"
@@ -41,6 +39,7 @@
 
 /* What the start has seen; that is reported only if it succeeds. */
 struct findings {
+  struct application members;
   const struct dm_log_outlook *outlook;
   bool loaded;                   /* the log was there before */
   char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
@@ -52,7 +51,7 @@ rules_of (const struct params *p)
   return (struct dm_log_rules){
     .voters = p->log_quorum == LOG_QUORUM_MAJORITY ? p->num_logs : 0,
     .may_change = p->log_quorum != LOG_QUORUM_NOT_SAID,
-    .degraded = p->degraded,
+    .degraded = p->degraded || p->degraded_auto,
     .takeover = p->takeover,
     .is_new = p->init != INIT_NOT_SAID,
   };
@@ -80,7 +79,7 @@ choose_term (struct volume *v, struct findings *found, char **error)
 }
 
 static bool
-take_term (struct volume *v, char **error)
+take_term (struct volume *v, const struct findings *found, char **error)
 {
   struct claim_devices devices;
 
@@ -88,23 +87,21 @@ take_term (struct volume *v, char **error)
   if (!claim_take (v->claim, &devices, error))
     return false;
   v->claimed_at = clock_read (CLOCK_BOOTTIME);
-  legs_close_unclaimed (v->legs);
-  if (v->files != NULL)
-    log_files_close_unclaimed (v->files);
+  apply_close_unclaimed (&found->members, v);
   return true;
 }
 
 /* The log has just been loaded or made. */
 static bool
-adopt_log (struct volume *v, char **error)
+adopt_log (struct volume *v, const struct findings *found, char **error)
 {
   const struct dm_log_rules rules = rules_of (&v->params);
 
   dm_log_set_sink (v->log, v->owner.notices);
   if (!dm_log_set_term (v->log, claim_term (v->claim), &rules, error))
     return false;
-  v->registry =
-    registry_new (v->log, &v->params, v->found.relocation.is_copy, v->scheduler, &v->owner);
+  v->registry = registry_new (v->log, &found->members.seeds, found->members.plan,
+                              found->members.seen, v->devices, v->scheduler, &v->owner);
   return true;
 }
 
@@ -166,18 +163,27 @@ check_contents (const struct volume *v, struct findings *found, char **error)
 }
 
 /* The size of the volume: all legs have that many whole blocks. */
-static sector_t
-smallest_leg (const struct legs *legs)
+static bool
+choose_size (const struct volume *v, sector_t *sectors, char **error)
 {
+  const sector_t wanted = v->params.size / DM_IO_SECTOR_SIZE;
   sector_t smallest = UINT64_MAX, unit = 1;
 
-  for (unsigned int i = 0; i < legs_count (legs); i++) {
-    const struct io_region *region = &legs_device (legs, i)->region;
+  for (unsigned int i = 0; i < legs_count (v->legs); i++) {
+    const struct device *leg = legs_device (v->legs, i);
 
-    smallest = MIN (smallest, region->count);
-    unit = MAX (unit, dm_bdev_block_size (region->bdev) / DM_IO_SECTOR_SIZE);
+    if (leg->region.count < wanted)
+      return spec_refuse (error, leg->spec,
+                          "has only %" PRIu64 " bytes; say a smaller size=, or name another",
+                          leg->region.count * DM_IO_SECTOR_SIZE);
+    smallest = MIN (smallest, wanted != 0 ? wanted : legs_usable_sectors (leg));
+    unit = MAX (unit, dm_bdev_block_size (leg->region.bdev) / DM_IO_SECTOR_SIZE);
   }
-  return smallest - smallest % unit;
+  *sectors = smallest - smallest % unit;
+  return *sectors > 0 ||
+         refuse (
+           error,
+           "the volume would be smaller than one block; name larger regions, or a larger size=");
 }
 
 /* init=clean says that the regions are alike.  Compare some of their blocks all the same, since a
@@ -261,17 +267,17 @@ make_log (struct volume *v, struct findings *found, char **error)
 {
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   struct dm_log_leg legs[DM_IO_MAX_REGIONS];
-  sector_t sectors, chunk;
+  sector_t sectors = 0, chunk;
   unsigned int n;
 
   if (v->params.readonly)
     return refuse (error, "readonly=yes: no copy of a log was found; name one with log=, or say "
                           "log=none to read regions that are known to be alike");
-  if (!check_first_start (v, error) || !check_contents (v, found, error))
+  if (!check_first_start (v, error) || !check_contents (v, found, error) ||
+      !choose_size (v, &sectors, error))
     return false;
-  sectors = smallest_leg (v->legs);
   if ((v->params.init == INIT_CLEAN && !check_alike (v, sectors, error)) ||
-      !choose_chunk (v, sectors, &chunk, error) || !take_term (v, error) ||
+      !choose_chunk (v, sectors, &chunk, error) || !take_term (v, found, error) ||
       !describe_legs (v, legs, error) ||
       !log_files_create (v->files, dm_log_least_sectors (sectors, chunk),
                          dm_log_new_copy_sectors (sectors, chunk), error))
@@ -284,7 +290,7 @@ make_log (struct volume *v, struct findings *found, char **error)
     return false;
   if (!found->outlook->has_leg_servers)
     claim_set_mirror (v->claim, dm_log_uuid (v->log));
-  return adopt_log (v, error);
+  return adopt_log (v, found, error);
 }
 
 /*----------------------------------------------------------------------
@@ -332,43 +338,24 @@ add_copies (struct volume *v, char **error)
   return true;
 }
 
-/* Copies of the log on NBD servers could not be read before they were open. */
 static bool
-discover_late (struct volume *v, char **error)
+precheck (struct volume *v, const struct findings *found, char **error)
 {
-  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
-  const unsigned int n = log_files_get (v->files, false, copies);
-  bool any = false;
+  const struct dm_log_outlook *o = found->outlook;
 
-  for (unsigned int i = 0; i < n; i++)
-    any |= bdev_is_on_server (copies[i].region.bdev);
-  if ((!v->found.is_provisional && (v->found.has_log || !any)) || v->params.init != INIT_NOT_SAID)
-    return true;
-  if (!discover (&v->found, &v->params, copies, n, &v->owner, error))
-    return false;
-  legs_follow_params (v->legs);
-  return legs_open (v->legs, error);
-}
-
-static bool
-precheck (struct volume *v, const struct dm_log_outlook *o, char **error)
-{
-  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
-  const unsigned int n = log_files_get (v->files, false, copies);
-
-  return !o->has_leg_servers ||
-         (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
-          precheck_legs (v->legs, &v->found, o->uuid_string, n, copies, error));
+  return !o->has_leg_servers || (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
+                                 apply_precheck (&found->members, v, error));
 }
 
 /* The state file was held against the newest copy that was found, which may have gone since. */
 static bool
-lacks_newest_copy (struct volume *v)
+lacks_newest_copy (struct volume *v, const struct application *a)
 {
-  const struct dm_log_progress now = dm_log_progress (v->log), *last = &v->found.last;
+  const struct dm_log_progress now = dm_log_progress (v->log), *last = &a->seeds.state.progress;
 
   return now.sequence + 1 < last->sequence ||
-         (last->sequence != 0 && now.epoch != last->epoch && now.epoch != v->found.epoch &&
+         (last->sequence != 0 && now.epoch != last->epoch &&
+          (a->plan->log == NULL || now.epoch != a->plan->log->log.epoch) &&
           now.generation <= last->generation);
 }
 
@@ -378,9 +365,6 @@ open_log (struct volume *v, struct findings *found, char **error)
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   unsigned int n;
 
-  if (!log_files_open (v->files, error) || !discover_late (v, error) ||
-      !params_check_members (&v->params, error))
-    return false;
   /* A mirror that has checksums already is started also if their files are missing. */
   if (v->params.integrity == INTEGRITY_ON && !v->params.readonly &&
       !log_files_check_sums (v->files, error))
@@ -388,7 +372,7 @@ open_log (struct volume *v, struct findings *found, char **error)
   if (!choose_term (v, found, error))
     return false;
   const bool has_log = found->outlook->copy != NULL;
-  if (has_log && (!precheck (v, found->outlook, error) || !take_term (v, error)))
+  if (has_log && (!precheck (v, found, error) || !take_term (v, found, error)))
     return false;
   if (!log_files_check (
         v->files,
@@ -406,72 +390,32 @@ open_log (struct volume *v, struct findings *found, char **error)
       "the log has changed while it was read, as if another server had just started; try again");
   if (!found->loaded)
     return *error == NULL && make_log (v, found, error);
-  if (v->params.degraded_auto && lacks_newest_copy (v))
+  if (v->params.degraded_auto && lacks_newest_copy (v, &found->members))
     return refuse (error,
                    "a member has gone during the start, and state=%s shows that the others are "
                    "outdated; bring it back, and try again",
                    v->params.state);
   return check_params (v, copies[0].name, dm_log_uuid (v->log), dm_log_chunk (v->log), error) &&
-         adopt_log (v, error) && legs_match (v->legs, v->log, error) && add_copies (v, error);
+         adopt_log (v, found, error) &&
+         legs_adopt (v->legs, found->members.plan, found->members.seen, v->log, error) &&
+         add_copies (v, error);
 }
 
 /*----------------------------------------------------------------------
  * The mirror, and its callbacks: see struct dm_mirror_options
  */
 
-static bool
-reopen (void *context, const char *name, struct io_region *region)
-{
-  struct volume *v = context;
-
-  return !claim_is_lost (v->claim) && legs_reopen (v->legs, name, region);
-}
-
 static void
-unopen (void *context, struct io_region *region)
+track_write (void *context, sector_t sector, sector_t count, bool begins)
 {
-  legs_unopen (((struct volume *)context)->legs, region);
-}
-
-static char *
-how_used (void *context, const char *id, const struct io_region *region)
-{
-  AUTO_SPEC *spec = legs_find_spec (((struct volume *)context)->legs, id);
-  g_autofree char *idle = NULL;
-
-  return spec != NULL ? mounted_how (spec, region->count, &idle) : NULL;
-}
-
-static void
-before_write (void *context, sector_t sector, sector_t count)
-{
-  trackers_begin_write (((struct volume *)context)->trackers, sector, count);
-}
-
-static void
-after_write (void *context, sector_t sector, sector_t count)
-{
-  trackers_end_write (((struct volume *)context)->trackers, sector, count);
+  (begins ? trackers_begin_write : trackers_end_write) (((struct volume *)context)->trackers,
+                                                        sector, count);
 }
 
 static bool
 is_superseded (void *context)
 {
   return claim_is_lost (((struct volume *)context)->claim);
-}
-
-static struct block_device *
-open_export (void *context, const char *id, const char *suffix)
-{
-  const struct volume *v = context;
-  AUTO_SPEC *spec = legs_find_spec (v->legs, id);
-  g_autofree char *why = NULL;
-  struct block_device *bdev =
-    spec != NULL ? devices_open_export (v->devices, spec, suffix, &why) : NULL;
-
-  if (why != NULL)
-    owner_message (&v->owner, "%s; so this resync compares more, or the data itself", why);
-  return bdev;
 }
 
 static bool
@@ -482,11 +426,20 @@ pause_request (void *context)
   return owner->pause (owner->context);
 }
 
-static struct dm_mirror_verdict
-judge (void *context, const char *id, const struct io_region *region,
-       const struct io_region *source)
+static void
+admit (void *context, const char *id, const struct io_region *region,
+       const struct io_region *source, struct dm_mirror_admission *admission)
 {
-  return legs_judge (((struct volume *)context)->legs, id, region, source);
+  struct volume *v = context;
+  AUTO_SPEC *spec = legs_find_spec (v->legs, id);
+  g_autofree char *idle = NULL;
+
+  admission->in_use = spec != NULL ? mounted_how (spec, region->count, &idle) : NULL;
+  if (admission->in_use != NULL)
+    return;
+  admission->copies = volume_open_copies (v, id, &admission->no_copy);
+  if (admission->no_copy == NULL)
+    legs_admit (v->legs, id, region, source, admission);
 }
 
 /* The leg has passed its checks, so a sidecar that is missing or cut short can be made. */
@@ -498,67 +451,22 @@ before_recovery (void *context, const char *id, const struct io_region *region,
 
   legs_before_recovery (v->legs, id, region, source);
   log_files_heal_sidecar (v->files, id);
-}
-
-/* Legs that the user is just changing may take long; then the mirror tries again. */
-static int
-remove_replaced (void *context, unsigned int slot, char **error)
-{
-  struct volume *v = context;
-
-  if (legs_are_changing (v->legs) ||
-      __atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST)) {
-    refuse (error, "legs are being changed");
-    return -1;
-  }
-
-  const bool ok = dm_mirror_find_replacement (v->mirror, slot) < 0 || /* it has been cancelled */
-                  volume_remove_slot (v, slot, NULL, error);
-
-  __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
-  return ok ? 0 : -1;
-}
-
-/* If a link has led the leg to another file, its sidecar follows. */
-static int
-open_copies (void *context, const char *id, char **error)
-{
-  struct volume *v = context;
-  bool left;
-  int r;
-
-  if (legs_is_discarding (v->legs, id))
-    return -EAGAIN;
-  left = log_files_remove_left (v->files, id, NULL);
-  r = log_files_open_for_leg (v->files, id, error);
-  if (r == 0 && left)
-    log_files_add_sidecar (v->files, id, NULL);
-  return r;
-}
-
-static unsigned int
-find_copies (void *context)
-{
-  const struct volume *v = context;
-
-  log_files_remove_retired (v->files);
-  return log_files_unopened (v->files, true);
+  registry_update (v->registry);
 }
 
 static bool
-make_mirror (struct volume *v, char **error)
+make_mirror (struct volume *v, const struct findings *found, char **error)
 {
   const struct params *p = &v->params;
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
   struct dm_mirror_options options = {
     .policy = p->read,
     .slow = p->slow,
-    .before_write = before_write,
-    .after_write = after_write,
-    .log_of = machine_log_of,
+    .track_write = track_write,
     .log = v->log,
-    .degraded = p->degraded,
-    .log_is_last = v->log != NULL && dm_log_progress (v->log).epoch == v->found.last.epoch,
+    .degraded = p->degraded || p->degraded_auto,
+    .log_is_last =
+      v->log != NULL && dm_log_progress (v->log).epoch == found->members.seeds.state.progress.epoch,
     .larger = p->grow,
     .read_only = p->readonly,
     .quorum = p->quorum,
@@ -566,16 +474,9 @@ make_mirror (struct volume *v, char **error)
     .reconnect_window = p->has_reconnect_window ? p->reconnect_window : RECONNECT_WINDOW_NSEC,
     .new_clients_after = p->has_reconnect_window ? 0 : v->claimed_at,
     .pause = v->owner.pause != NULL && !p->readonly ? pause_request : NULL,
-    .reopen = reopen,
-    .unopen = unopen,
-    .open_copies = open_copies,
-    .find_copies = find_copies,
-    .remove = remove_replaced,
-    .how_used = how_used,
-    .judge = judge,
+    .admit = admit,
     .before_recovery = before_recovery,
-    .open_export = open_export,
-    .close_export = dm_bdev_close,
+    .keeps_replaced = true,
     .is_superseded = is_superseded,
     .context = v,
     .sink = v->reader != NULL ? reader_sink (v->reader) : v->owner.notices,
@@ -585,7 +486,7 @@ make_mirror (struct volume *v, char **error)
   if (v->log != NULL) {
     v->sums = options.sums = log_files_attach (
       v->files, v->log, p->integrity_cache ? p->integrity_cache : dm_sum_default_cache ());
-    options.unopened_copies = log_files_unopened (v->files, false);
+    options.block_size = registry_note_members (v->registry);
     options.integrity = (p->integrity == INTEGRITY_ON && !p->readonly) ||
                         (p->integrity != INTEGRITY_OFF && dm_log_sums (v->log) != 0);
   }
@@ -611,7 +512,8 @@ report_region (const struct volume *v, unsigned int i)
   const unsigned int number =
     v->log == NULL ? i : dm_mirror_leg_number (v->mirror, dm_mirror_find_leg (v->mirror, leg.id));
 
-  if (leg.region.count > size && !leg.region.bdev->endless)
+  if (leg.region.count > size && !leg.region.bdev->endless &&
+      legs_usable_sectors (legs_device (v->legs, i)) == leg.region.count)
     owner_error (&v->owner,
                  "region %u (%s) is larger than the volume, which has %" PRIu64 " bytes in whole "
                  "blocks of %u; the rest of the region is not used",
@@ -655,25 +557,41 @@ log_has_changed (void *context)
 static void
 follow_log (struct volume *v)
 {
-  const struct spares_options options = {
-    .mirror = v->mirror,
-    .log = v->log,
-    .registry = v->registry,
-    .devices = v->devices,
-    .owner = &v->owner,
-    .delay = v->params.spare_after != 0 ? v->params.spare_after : SPARE_AFTER_NSEC,
-    .replace = volume_use_spare,
-    .context = v,
-  };
+  const uint64_t delay = v->params.spare_after != 0 ? v->params.spare_after : SPARE_AFTER_NSEC;
 
-  v->spares = spares_new (&options, v->scheduler);
-  v->returns = returns_new (
-    &(struct returns_options){ v->mirror, v->log, &v->owner, volume_take_back, v }, v->scheduler);
+  v->spares =
+    spares_new (&(struct spares_options){ v->mirror, v->log, v->registry, v->devices, v->legs,
+                                          &v->owner, delay, volume_use_spare, v },
+                v->scheduler);
+  v->returns = returns_new (&(struct returns_options){ v->mirror, v->log, v->devices, v->legs,
+                                                       v->files, v->labels, v->registry, &v->owner,
+                                                       volume_remove_replaced, v },
+                            v->scheduler);
   v->cluster = cluster_new (
     &(struct cluster_options){ v->mirror, v->log, v->files, &v->owner, v->params.timeout },
     v->scheduler);
   dm_log_listen (v->log, log_has_changed, v);
   registry_update (v->registry);
+}
+
+/* Then its partition table is outdated. */
+static bool
+has_larger_disk (const struct volume *v, const struct findings *found)
+{
+  const struct plan *plan = found->members.plan;
+
+  for (guint i = 0; i < plan->legs->len && plan->log != NULL; i++) {
+    const struct planned_leg *leg = PLANNED_LEG (plan, i);
+    g_autofree char *id = spec_id (leg->spec);
+    struct device *d = leg->slot >= 0 ? devices_hold_id (v->devices, DEVICE_LEG, id) : NULL;
+    const bool is_larger = d != NULL && d->region.count > plan->log->log.legs[leg->slot].sectors;
+
+    if (d != NULL)
+      devices_let_go (v->devices, d);
+    if (is_larger)
+      return true;
+  }
+  return false;
 }
 
 /* If the volume cannot grow it is served as it is. */
@@ -693,11 +611,17 @@ change_files (struct volume *v, const struct findings *found)
   if (v->params.grow && found->loaded &&
       !legs_grow (v->legs, log_files_make_room, v->files, NULL, &why))
     owner_error (&v->owner, "grow=yes: %s", why);
+  if (has_larger_disk (v, found))
+    labels_verify (v->labels, true);
 }
 
 static void
 finish (struct volume *v, const struct findings *found)
 {
+  if (v->log != NULL) {
+    v->labels = labels_new (v->mirror, v->log, v->devices, &v->owner);
+    dm_mirror_set_unopened_copies (v->mirror, log_files_unopened (v->files, false));
+  }
   if (!v->params.readonly)
     change_files (v, found);
   else if (v->log != NULL)
@@ -716,32 +640,17 @@ finish (struct volume *v, const struct findings *found)
     owner_message (&v->owner, VOLUME_QUORUM_OF_ONE);
 }
 
-/* A start that is refused leaves no new file, and no new label. */
-static void
-undo (struct volume *v, struct labelling *labels)
-{
-  if (v->files != NULL)
-    log_files_remove_created (v->files);
-  if (labels->n > 0) {
-    g_clear_pointer (&v->sums, dm_sum_free);
-    g_clear_pointer (&v->log, dm_log_free);
-    g_clear_pointer (&v->files, log_files_free);
-    g_clear_pointer (&v->legs, legs_free);
-  }
-}
-
 static bool
 open_members (struct volume *v, struct findings *found, char **error)
 {
   const struct params *p = &v->params;
 
-  v->legs = legs_new (p, &v->found, &v->owner, v->devices, v->claim);
-  if (p->log_none)
-    return legs_open (v->legs, error) &&
-           sidecar_allows_no_log (p->regions, p->num_regions, &v->owner, error) &&
-           choose_term (v, found, error) && take_term (v, error);
-  v->files = log_files_new (p, &v->found, &v->owner, v->devices, v->claim, v->legs);
-  return legs_open (v->legs, error) && open_log (v, found, error);
+  if (!apply_open (&found->members, v, error))
+    return false;
+  if (!p->log_none)
+    return open_log (v, found, error);
+  return no_log_is_allowed (found->members.seen, p->regions, p->num_regions, &v->owner, error) &&
+         choose_term (v, found, error) && take_term (v, found, error);
 }
 
 /* The connections of this host's last server seem open for a while after a power cut. */
@@ -770,29 +679,14 @@ may_start_later (struct volume *v)
 bool
 volume_assemble (struct volume *v, char **error)
 {
-  struct params *p = &v->params;
   struct findings found = { .loaded = false };
-  struct labelling labels = { .n = 0 };
-  bool ok = p->log_none || discover (&v->found, p, NULL, 0, &v->owner, error);
-  struct patrol *patrol = guard_patrol_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
+  const bool ok = open_members (v, &found, error) && make_mirror (v, &found, error);
 
-  v->devices = devices_new (p->timeout, p->readonly);
-  if (!p->log_none)
-    devices_guard (v->devices);
-  if (ok && p->num_regions == 0 && p->num_logs == 0)
-    ok = params_check_members (p, error);
-  if (ok && p->label_disks && p->init != INIT_NOT_SAID)
-    ok = labelling_first (&labels, v->devices, p, error);
-  ok = ok && open_members (v, &found, error);
-  ok = ok && make_mirror (v, error);
   if (ok)
     finish (v, &found);
-  else {
+  else
     v->may_start_later = may_start_later (v);
-    undo (v, &labels);
-  }
-  labelling_end (&labels, ok, &v->owner);
-  guard_patrol_end (patrol);
+  apply_end (&found.members, v, ok);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     g_free (found.lost[i]);
   return ok || params_source_locate (v->source, error);

@@ -35,7 +35,7 @@ size_of_volume (const struct cluster *c)
 /* A question is an export, which the job and a command cannot have open at the same time. */
 static bool
 create (struct cluster *c, const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
-        char **error)
+        struct machine_error *error)
 {
   pthread_mutex_lock (&c->asking);
   const bool ok = machine_create (text, timeout, size, token, error);
@@ -52,17 +52,18 @@ create (struct cluster *c, const char *text, unsigned int timeout, uint64_t *siz
 static void
 renew (struct cluster *c, const char *text, const char *role, uint64_t size)
 {
-  g_autofree char *name = machine_volume_of (text, role), *why = NULL;
+  g_autofree char *name = machine_volume_of (text, role);
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
   uint32_t token;
 
   if (name == NULL || __atomic_load_n (&c->stopping, __ATOMIC_RELAXED))
     return;
   if (create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0)
     owner_message (c->options.owner, "%s: did not exist any more, and is made anew", text);
-  if (why != NULL && strstr (why, "cannot connect") == NULL && g_strcmp0 (why, c->said) != 0) {
-    owner_error (c->options.owner, "%s", why);
+  if (why.code == MACHINE_REFUSES && g_strcmp0 (why.text, c->said) != 0) {
+    owner_error (c->options.owner, "%s", why.text);
     g_free (c->said);
-    c->said = g_steal_pointer (&why);
+    c->said = g_steal_pointer (&why.text);
   }
 }
 
@@ -190,15 +191,16 @@ cluster_prepare (struct cluster *c, struct cluster_member *member, const char *i
 {
   const unsigned int timeout = c->options.timeout;
   uint64_t size = size_of_volume (c), log_size = machine_log_size (size);
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
   if (!cluster_has_vote (c, member->log) &&
       !log_files_may_change_voters (c->options.files, instead, member->log, error))
     return false;
-  if ((member->leg == NULL || create (c, member->leg, timeout, &size, &member->made_leg, error)) &&
-      create (c, member->log, timeout, &log_size, &member->made_log, error))
+  if ((member->leg == NULL || create (c, member->leg, timeout, &size, &member->made_leg, &why)) &&
+      create (c, member->log, timeout, &log_size, &member->made_log, &why))
     return true;
   cluster_abandon (c, member);
-  return false;
+  return refuse (error, "%s", why.text);
 }
 
 void

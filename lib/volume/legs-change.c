@@ -15,11 +15,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "inspect/backup-header.h"
-#include "inspect/identity.h"
-#include "volume/legs-private.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
+#include "volume/legs-private.h"
 
 /* Free the rows of removed legs that are closed now. */
 static void
@@ -28,8 +26,7 @@ free_closed (struct legs *legs)
   FOR_EACH (row, legs)
     if (row->removed && dm_mirror_is_closed (legs->mirror, row->slot) &&
         !legs_set (legs, &row->held, true)) {
-      legs->retired[row->slot] = row->dev.region.bdev;
-      device_retire (legs->devices, &row->dev);
+      legs->retired[row->slot] = devices_hold (legs->devices, row->dev.region.bdev);
       legs_forget (legs, row);
     }
 }
@@ -57,8 +54,8 @@ legs_free_slot (struct legs *legs)
   FOR_EACH (row, legs)
     kept |= row->removed ? 1UL << row->slot : 0;
   const int slot = dm_mirror_free_slot (legs->mirror, kept);
-  if (slot >= 0)
-    device_close_retired (legs->devices, g_steal_pointer (&legs->retired[slot]));
+  if (slot >= 0 && legs->retired[slot] != NULL)
+    devices_let_go (legs->devices, g_steal_pointer (&legs->retired[slot]));
   end_change (legs);
   return slot;
 }
@@ -97,7 +94,7 @@ is_on_labelled (struct legs *legs, unsigned int slot, const struct spec *disk)
 
   if (legs->log != NULL)
     dm_log_get_leg (legs->log, slot, &known);
-  if (disk->has_sector || !identity_is (known.identity, IDENTITY_LABEL))
+  if (disk->has_sector || identity_parse (known.identity).kind != IDENTITY_LABEL)
     return false;
   AUTO_SPEC *leg = spec_parse_region (known.id, NULL);
   return leg != NULL && spec_is_same_path (leg, disk);
@@ -120,35 +117,6 @@ legs_find_slot (struct legs *legs, const char *text)
       slot = dm_mirror_find_leg (legs->mirror, other); /* not one that was removed */
   }
   return slot;
-}
-
-/* The legs of the mirror, as sets of slots. */
-struct slots {
-  unsigned long in_sync;
-  unsigned long used; /* in sync, or recovering */
-  unsigned long missing;
-  unsigned long closed; /* missing, or failed by the user */
-};
-
-static struct slots
-get_slots (struct legs *legs)
-{
-  struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
-  struct slots s = { 0 };
-
-  dm_mirror_get_status (legs->mirror, status);
-  for (unsigned int i = 0; i < status->num_legs; i++) {
-    const struct dm_mirror_leg_status *leg = &status->legs[i];
-    const unsigned long bit = 1UL << leg->slot;
-
-    s.in_sync |= leg->state == DM_MIRROR_IN_SYNC ? bit : 0;
-    s.used |= leg->state == DM_MIRROR_IN_SYNC || leg->state == DM_MIRROR_RECOVERING ? bit : 0;
-    s.missing |= leg->state == DM_MIRROR_MISSING ? bit : 0;
-    s.closed |= leg->state == DM_MIRROR_MISSING || leg->by_user ? bit : 0;
-  }
-  dm_mirror_status_clear (status);
-  g_free (status);
-  return s;
 }
 
 /* R is what dm_mirror_fail or dm_mirror_set_aside has returned. */
@@ -209,7 +177,7 @@ find_place (struct legs *legs, const struct spec *spec)
   struct leg_row *found = legs_find_id (legs, id);
 
   FOR_EACH (row, legs)
-    if (found == NULL && spec_ids_meet (row->id, id) &&
+    if (found == NULL && spec_ids_meet (row->dev.id, id) &&
         (sidecar_file_mode (path) != 0 || strcmp (row->first_path, path) == 0))
       found = row;
   return found;
@@ -229,7 +197,7 @@ find_or_append (struct legs *legs, const char *text, bool *is_new, char **error)
   if (slot < 0 && g_path_is_absolute (text) && (slot = legs_find_slot (legs, text)) >= 0 &&
       row_of (legs, slot) != NULL)
     slot = -1;
-  if (slot >= 0 && g_str_has_suffix (dm_mirror_leg_id (legs->mirror, slot), WHEREABOUTS_NOWHERE)) {
+  if (slot >= 0 && g_str_has_suffix (dm_mirror_leg_id (legs->mirror, slot), ROSTER_NOWHERE)) {
     refuse (error, "leg '%s' has no place; name the file or disk that is to be that leg", text);
     return NULL;
   }
@@ -254,9 +222,8 @@ release (struct legs *legs, struct leg_row *row, int slot, bool was_open, bool i
     legs_forget (legs, row);
     return;
   }
-  if (slot >= 0) {
-    legs_set (legs, &row->added, true);
-  }
+  if (slot >= 0)
+    device_set_in_use (legs->devices, &row->dev);
   else if (!was_open)
     device_close (legs->devices, &row->dev);
   legs_set (legs, &row->held, false);
@@ -269,7 +236,7 @@ announce (struct legs *legs, struct leg_row *row, uint64_t replica)
   pthread_mutex_lock (&legs->lock);
   row->announced = true;
   row->judged_replica = replica;
-  g_clear_pointer (&row->stranger, g_free); /* its recovery may need a second try */
+  row->stranger = identity_parse (NULL); /* its recovery may need a second try */
   pthread_mutex_unlock (&legs->lock);
 }
 
@@ -293,24 +260,25 @@ is_other_way (struct legs *legs, const struct block_device *old, const struct bl
  * OLD or NULL.  Neither the leg nor the region is changed.
  */
 static bool
-may_move (struct legs *legs, struct leg_row *row, unsigned int slot, const struct block_device *old,
-          char **error)
+may_move (struct legs *legs, struct inspections *all, struct leg_row *row, unsigned int slot,
+          const struct block_device *old, char **error)
 {
   struct dm_mirror_leg leg;
 
+  row->dev.warrant = warrant_of_user (inspect (all, row->dev.spec));
   device_begin (legs->devices, &row->dev, 0);
   const int err = device_end (legs->devices, &row->dev, 0, old, error);
   if (err == EBUSY && old != NULL && !bdev_is_released (old))
     return refuse (error, "%s (if it is the leg itself, use 'dmioctl fail' first)", *error);
   if (err != 0 || !overwrite_is_unused (&row->dev, error))
     return false;
-  struct candidate c = legs_candidate (legs, row->dev.spec, row->dev.region.bdev, (int)slot);
-  c.is_moving = true;
-  AUTO_JUDGEMENT j = judge_region (legs->log, &c, "add");
-  if (j.is_claimed)
+  const struct candidate c = { row->dev.spec, (int)slot, .is_accepted = true, .is_moving = true };
+  AUTO_JUDGEMENT j = legs_judge (legs, all, c, row->dev.region.bdev, "add");
+
+  if (j.consent == DM_MIRROR_ADD_OVERWRITE)
     return refuse (error, "%s", j.foreign);
   row->verdict = j.verdict;
-  legs_identify (row);
+  legs_identify (legs, row, all);
   leg = legs_describe (row);
   return dm_mirror_may_move (legs->mirror, slot, &leg, error);
 }
@@ -320,10 +288,11 @@ may_move (struct legs *legs, struct leg_row *row, unsigned int slot, const struc
  * free.  Returns the new slot, or -1.
  */
 static int
-move_to (struct legs *legs, struct leg_row *row, unsigned int slot, char **error)
+move_to (struct legs *legs, struct inspections *all, struct leg_row *row, unsigned int slot,
+         char **error)
 {
-  const struct slots s = get_slots (legs);
-  const bool was_closed = s.closed & 1UL << slot;
+  const struct dm_mirror_slots s = dm_mirror_get_slots (legs->mirror);
+  const bool was_closed = (s.missing | s.by_user) & 1UL << slot;
   struct leg_row *old = row_of (legs, slot);
   const struct block_device *bdev =
     old != NULL && !(s.missing & 1UL << slot) ? old->dev.region.bdev : NULL;
@@ -331,7 +300,7 @@ move_to (struct legs *legs, struct leg_row *row, unsigned int slot, char **error
   struct dm_mirror_leg leg;
   int new = -1;
 
-  if (!may_move (legs, row, slot, bdev, error))
+  if (!may_move (legs, all, row, slot, bdev, error))
     return -1;
   const bool reopens = is_other_way (legs, bdev, row->dev.region.bdev);
   if (reopens)
@@ -342,7 +311,7 @@ move_to (struct legs *legs, struct leg_row *row, unsigned int slot, char **error
     return -1;
   if (!reopens ||
       (legs_open_row (legs, row, bdev, error) && legs_claim_row (legs, row, false, error))) {
-    legs_identify (row);
+    legs_identify (legs, row, all);
     leg = legs_describe (row);
     announce (legs, row, bdev_replica (row->dev.region.bdev));
     new = dm_mirror_move (legs->mirror, slot, &leg, error);
@@ -370,7 +339,9 @@ legs_move (struct legs *legs, unsigned int slot, const char *text, char **error)
   if (row != NULL && !is_new)
     refuse (error, "region '%s' is a leg already", row->dev.spec->text);
   else if (row != NULL && !legs_set (legs, &row->held, true)) {
-    new = move_to (legs, row, slot, error);
+    g_autoptr (Inspections) all = inspections_new ();
+
+    new = move_to (legs, all, row, slot, error);
     release (legs, row, new, false, true);
   }
   end_change (legs);
@@ -381,188 +352,235 @@ legs_move (struct legs *legs, unsigned int slot, const char *text, char **error)
  * Adding
  */
 
-/* A leg in sync that can be read now, or NULL. */
-static const struct device *
-find_source (struct legs *legs, unsigned long in_sync)
-{
-  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
-    const struct leg_row *row = in_sync & 1UL << i ? row_of (legs, i) : NULL;
+/* One attempt to add the region of a row. */
+struct adding {
+  struct legs *legs;
+  const struct legs_addition *a;
+  struct leg_row *row;
+  struct inspections *all;
+  int slot;              /* of the leg that it is already, or -1 */
+  bool was_open;         /* by the mirror, which may have closed it, or cannot use it */
+  struct device *source; /* a leg in sync, held; or NULL */
+  struct device target;  /* the row's, to be read; bdev NULL: it is a server that the mirror has */
+};
 
-    if (row != NULL && row->dev.region.bdev != NULL && !bdev_is_away (row->dev.region.bdev))
-      return &row->dev;
-  }
-  return NULL;
+static bool
+is_used (const struct adding *s)
+{
+  return s->slot >= 0 && dm_mirror_get_slots (s->legs->mirror).used & 1UL << s->slot;
 }
 
 /* The region is open and locked, so no other mirror can begin to use it now.  Nobody is asked about
- * one that the mirror will refuse.  If the mirror has had it open, it has closed it or cannot use
- * it: then a file or disk is opened once more to be read, and an NBD server is not asked.
+ * one that the mirror will refuse.
  */
 static bool
-may_overwrite (struct legs *legs, const struct leg_row *row, bool was_open,
-               const struct legs_addition *a, char **lost, char **error)
+may_overwrite (const struct adding *s, char **lost, char **error)
 {
-  const int slot = dm_mirror_find_leg (legs->mirror, row->id);
-  const struct slots s = get_slots (legs);
-  const struct device *source = find_source (legs, s.in_sync);
-  struct block_device *again = NULL;
-  struct device target = row->dev;
-  bool may;
+  const struct device *t = &s->target;
 
-  if (target.region.count < dm_mirror_sectors (legs->mirror) || (slot >= 0 && s.used & 1UL << slot))
+  if (t->region.count < dm_mirror_sectors (s->legs->mirror) || is_used (s))
     return true;
-  if (slot < 0)
-    return overwrite_may_add_leg (&target, NULL, legs->log, a->dialogue, lost, error);
-  if (was_open && !target.spec->is_uri)
-    target.region.bdev = again = sidecar_open_to_read (target.spec->absolute, NULL).bdev;
-  if (source == NULL || (was_open && again == NULL))
-    may = overwrite_is_unused (&target, error);
-  else
-    may = overwrite_may_add_leg (&target, source, legs->log, a->dialogue, lost, error);
-  dm_bdev_close (again);
-  return may;
-}
-
-/* A device that the mirror has had open may be closed: then it is opened once more to be sampled.
- */
-static struct judgement
-judge_row (struct legs *legs, const struct leg_row *row, bool was_open,
-           const struct legs_addition *a)
-{
-  const struct device *source = find_source (legs, get_slots (legs).in_sync);
-  struct candidate c = legs_candidate (legs, row->dev.spec, row->dev.region.bdev,
-                                       dm_mirror_find_leg (legs->mirror, row->id));
-  struct io_region region = row->dev.region;
-  struct judgement j;
-
-  if (was_open)
-    region.bdev =
-      row->dev.spec->is_uri ? NULL : sidecar_open_to_read (row->dev.spec->absolute, NULL).bdev;
-  c.region = region.bdev != NULL ? &region : NULL;
-  c.source = source != NULL ? &source->region : NULL;
-  j = judge_region (legs->log, &c, a->replaces != NULL ? "replace" : "add");
-  if (was_open)
-    dm_bdev_close (region.bdev);
-  return j;
+  if (s->slot >= 0 && (s->source == NULL || t->region.bdev == NULL))
+    return overwrite_is_unused (t, error);
+  return overwrite_may_add_leg (t, s->slot >= 0 ? s->source : NULL, s->legs->log, s->a->dialogue,
+                                lost, error);
 }
 
 static bool
-is_used (struct legs *legs, const struct leg_row *row)
+may_be_leg (const struct adding *s, struct judgement *j, char **error)
 {
-  const int slot = dm_mirror_find_leg (legs->mirror, row->id);
+  const struct candidate c = { s->row->dev.spec, s->slot, .is_accepted = true,
+                               .region = s->target.region.bdev != NULL ? &s->target.region : NULL,
+                               .source = s->source != NULL ? &s->source->region : NULL };
 
-  return slot >= 0 && get_slots (legs).used & 1UL << slot;
+  *j = legs_judge (s->legs, s->all, c, s->row->dev.region.bdev,
+                   s->a->replaces != NULL ? "replace" : "add");
+  return s->a->add >= j->consent || refuse (error, "%s", j->foreign);
 }
 
-/* A replica that a leg has which is not open.  It may only replace that very leg. */
-static bool
-is_new_replica (struct legs *legs, const struct leg_row *row, const char *replaces, char **error)
-{
-  g_autofree char *identity = identity_of_open (row->dev.spec, row->dev.region.bdev);
-  const int replaced = replaces != NULL ? dm_mirror_find_leg (legs->mirror, replaces) : -1;
-  struct dm_log_leg leg;
-
-  for (unsigned int i = 0;
-       identity_replica (identity) != NULL && dm_log_next_leg (legs->log, &i, &leg); i++)
-    if ((int)i != replaced && same_identity (leg.identity, identity))
-      return spec_refuse (error, row->dev.spec,
-                          "is region '%s' under another address, or a clone of its disk; if that "
-                          "has moved, use 'dmioctl replace'; of a clone, delete the label first",
-                          leg.id);
-  return true;
-}
-
-/* A disk that was pulled stays in sync if it was the last.  As a new leg it would be overwritten.
+/* A replica that a leg has which is not open may only replace that very leg.  And a disk that was
+ * pulled stays in sync if it was the last: as a new leg it would be overwritten.
  */
 static bool
-is_new_disk (struct legs *legs, const struct leg_row *row, char **error)
+is_new (const struct adding *s, char **error)
 {
-  g_autofree char *identity = identity_of_open (row->dev.spec, row->dev.region.bdev);
-  const unsigned long in_sync = get_slots (legs).in_sync;
-  struct dm_log_leg leg;
+  const struct spec *spec = s->row->dev.spec;
+  const struct identity *identity = &legs_inspect (s->all, spec, s->row->dev.region.bdev)->identity;
+  const int replaced =
+    s->a->replaces != NULL ? dm_mirror_find_leg (s->legs->mirror, s->a->replaces) : -1;
+  g_autoptr (Roster) log = roster_of_log (s->legs->log);
 
-  for (unsigned int i = 0; dm_log_next_leg (legs->log, &i, &leg); i++)
-    if (in_sync & 1UL << i && identity_is (identity, IDENTITY_LABEL) &&
-        same_identity (leg.identity, identity) && row_of (legs, i) != NULL &&
-        !spec_exists (row_of (legs, i)->dev.spec))
+  FOR_EACH_SLOT (i, log) {
+    const struct log_leg_description *leg = &log->log.legs[i];
+
+    if (!identity_is_same (&log->legs[i].identity, identity))
+      continue;
+    if (identity_is_replica (identity) && (int)i != replaced)
       return spec_refuse (
-        error, row->dev.spec,
-        "is region '%s' under a new name, and that is in sync; use 'dmioctl fail' "
-        "first, or if it is the last one, restart the server",
-        leg.id);
+        error, spec,
+        "is region '%s' under another address, or a clone of its disk; if that has "
+        "moved, use 'dmioctl replace'; of a clone, delete the label first",
+        leg->names.id);
+    if (identity->kind == IDENTITY_LABEL)
+      return spec_refuse (
+        error, spec,
+        "has the label of region '%s'; the mirror takes that disk back by itself, or "
+        "with 'dmioctl add' if it has failed; of a clone, use 'dmioctl label clear' first",
+        leg->names.id);
+  }
   return true;
+}
+
+/* REGION has become a leg, though it was foreign: remove its sidecar, if that is still a log that
+ * knows what ours does not, and nobody has it open.
+ */
+static void
+discard_sidecar (const struct legs *legs, const struct spec *region)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, region), *sidecar = inspect (all, seen->own_log);
+  const struct warrant warrant = warrant_of_user (sidecar);
+  const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED };
+  g_autofree char *whose = NULL;
+  struct stat st;
+
+  if (!inspection_is (seen, LOCATION_FILE) || !inspection_is (sidecar, LOCATION_FILE))
+    return;
+
+  struct block_device *bdev = write_gate_open (seen->own_log, &warrant, &options, NULL);
+  const char *path = seen->own_log->absolute;
+  const enum dm_log_content content =
+    bdev != NULL ?
+      dm_log_look_at (legs->log, &(struct io_region){ bdev, 0, dm_bdev_sectors (bdev) }, &whose) :
+      DM_LOG_NO_LOG;
+
+  if ((content == DM_LOG_OF_OTHER || content == DM_LOG_SPLIT) && lstat (path, &st) == 0 &&
+      write_gate_remove (path, S_ISLNK (st.st_mode) ? &st : &sidecar->medium->st) == 0)
+    owner_message (legs->owner, "region '%s': %s, the log of %s, is removed, as the user wishes",
+                   region->text, path, whose != NULL ? whose : "this mirror without it");
+  dm_bdev_close (bdev);
 }
 
 /* The mirror examines a leg as soon as it has it, and may begin to recover it.  It must not find a
- * sidecar that the user gives up: that would be a split brain.  That of a KNOWN leg it overwrites
- * itself, unless it is the log of another mirror.
+ * sidecar that the user gives up: that would be a split brain.  That of a leg that it knows it
+ * overwrites itself, unless it is the log of another mirror.
  */
 static int
-add_here (struct legs *legs, struct leg_row *row, bool known, const struct legs_addition *a,
-          char **error)
+give_to_mirror (const struct adding *s, const struct dm_mirror_leg *leg, bool is_claimed,
+                uint64_t replica, char **error)
 {
-  const bool was_open = row->dev.region.bdev != NULL, forced = a->add == DM_MIRROR_ADD_OVERWRITE;
-  g_autofree char *lost = NULL;
-  struct dm_mirror_leg leg;
-  int slot;
+  struct legs *legs = s->legs;
+  struct leg_row *row = s->row;
+  const bool forced = leg->add == DM_MIRROR_ADD_OVERWRITE;
+  int slot = -1;
 
-  if (!legs_open_row (legs, row, NULL, error) ||
-      (!known &&
-       !(is_new_replica (legs, row, a->replaces, error) && is_new_disk (legs, row, error))))
-    return -1;
-  if (was_open && known && !is_used (legs, row))
-    bdev_welcome (row->dev.region.bdev, forced);
-  uint64_t replica = bdev_replica (row->dev.region.bdev);
-  AUTO_JUDGEMENT j = judge_row (legs, row, was_open, a);
-  if (a->add < j.consent)
-    refuse (error, "%s", j.foreign);
-  if (*error != NULL || !may_overwrite (legs, row, was_open, a, &lost, error))
-    return -1;
-  legs_identify (row);
-  leg = legs_describe (row);
-  leg.add = a->add;
-  if (a->add == DM_MIRROR_ADD && j.verdict.kind != DM_MIRROR_VOUCHED)
-    leg.add = DM_MIRROR_ADD_FULL;
-  leg.replaces = a->replaces;
-  if ((!known && !dm_mirror_may_add (legs->mirror, &leg, error)) ||
-      (!was_open && !legs_claim_row (legs, row, forced, error)))
-    return -1;
-  if (!was_open)
-    replica = bdev_replica (row->dev.region.bdev);
-  if (forced && !was_open) {
-    g_autofree char *why =
-      backup_header_discard (row->dev.spec, &row->dev.region, dm_mirror_sectors (legs->mirror));
-
-    if (why != NULL)
-      remark (legs->owner, a->dialogue, G_LOG_LEVEL_MESSAGE, "%s", why);
-  }
-  legs_set (legs, &row->discarding, forced && (!known || j.is_claimed));
+  if (s->was_open && bdev_is_released (row->dev.region.bdev))
+    write_gate_redirect (row->dev.region.bdev, row->dev.spec, inspect (s->all, row->dev.spec));
+  legs_set (legs, &row->discarding, forced && (s->slot < 0 || is_claimed));
   announce (legs, row, replica);
-  slot = dm_mirror_add (legs->mirror, &leg, error);
-  if (slot >= 0) {
-    overwrite_report (legs->owner, a->dialogue, row->dev.spec, lost);
-    if (bdev_replica (row->dev.region.bdev) == replica)
-      legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, slot);
-    if (forced)
-      sidecar_discard (row->dev.spec, legs->log, legs->owner);
-  }
-  else
+  if (s->slot < 0 || s->a->prepare (s->a->context, row->dev.id, error))
+    slot = dm_mirror_add (legs->mirror, leg, error);
+  if (slot < 0)
     legs_set (legs, &row->announced, false);
+  else if (bdev_replica (row->dev.region.bdev) == replica)
+    legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, &row->identity, slot);
+  if (slot >= 0 && forced)
+    discard_sidecar (legs, row->dev.spec);
   legs_set (legs, &row->discarding, false);
   return slot;
 }
 
 static int
+add_here (const struct adding *s, char **error)
+{
+  struct legs *legs = s->legs;
+  struct leg_row *row = s->row;
+  const bool forced = s->a->add == DM_MIRROR_ADD_OVERWRITE;
+  AUTO_JUDGEMENT j = { .foreign = NULL };
+  g_autofree char *lost = NULL, *why = NULL;
+
+  if (s->was_open && s->slot >= 0 && !is_used (s))
+    bdev_welcome (row->dev.region.bdev, forced);
+
+  const uint64_t replica = bdev_replica (row->dev.region.bdev);
+
+  if ((s->slot < 0 && !is_new (s, error)) || !may_be_leg (s, &j, error) ||
+      !may_overwrite (s, &lost, error))
+    return -1;
+  legs_identify (legs, row, s->all);
+
+  struct dm_mirror_leg leg = legs_describe (row);
+
+  leg.add = s->a->add == DM_MIRROR_ADD && j.verdict.kind != DM_MIRROR_VOUCHED ? DM_MIRROR_ADD_FULL :
+                                                                                s->a->add;
+  leg.replaces = s->a->replaces;
+  if ((s->slot < 0 && !dm_mirror_may_add (legs->mirror, &leg, error)) ||
+      (!s->was_open && !legs_claim_row (legs, row, forced, error)))
+    return -1;
+  if (!s->was_open)
+    legs_identify (legs, row, s->all);
+  leg.identity = identity_text (&row->identity);
+  if (!s->was_open && (forced || lost != NULL) &&
+      !overwrite_discard_rest (row->dev.spec, &row->dev.region, dm_mirror_sectors (legs->mirror),
+                               lost != NULL, &why))
+    remark (legs->owner, s->a->dialogue, G_LOG_LEVEL_MESSAGE, "%s", why);
+
+  const int slot = give_to_mirror (
+    s, &leg, j.is_claimed, s->was_open ? replica : bdev_replica (row->dev.region.bdev), error);
+
+  if (slot >= 0)
+    overwrite_report (legs->owner, s->a->dialogue, row->dev.spec, lost);
+  return slot;
+}
+
+/* The slot of the leg that is not used and has moved to the row, or -1. */
+static int
+find_moved (const struct adding *s)
+{
+  if (s->slot >= 0 || s->a->replaces != NULL || s->a->add != DM_MIRROR_ADD)
+    return -1;
+
+  g_autoptr (Roster) log = roster_of_log (s->legs->log);
+
+  return plan_recognise (s->all, log, ~dm_mirror_get_slots (s->legs->mirror).used,
+                         s->row->dev.spec);
+}
+
+static int
 add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition *a, char **error)
 {
-  const bool known = dm_mirror_find_leg (legs->mirror, row->id) >= 0;
-  int moved = -1;
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct spec *spec = row->dev.spec;
+  const struct inspection *seen = inspect (all, spec);
+  struct adding s = { legs,
+                      a,
+                      row,
+                      all,
+                      dm_mirror_find_leg (legs->mirror, row->dev.id),
+                      .was_open = row->dev.region.bdev != NULL };
+  const int moved = find_moved (&s);
 
-  if (!known && a->add == DM_MIRROR_ADD && a->replaces == NULL) {
-    legs_identify (row);
-    moved = legs_match_moved (legs, row, ~get_slots (legs).used);
-  }
-  return moved >= 0 ? move_to (legs, row, moved, error) : add_here (legs, row, known, a, error);
+  if (moved >= 0)
+    return move_to (legs, all, row, moved, error);
+  if (!s.was_open)
+    row->dev.warrant =
+      a->recorded != NULL ? warrant_of_log (a->recorded, seen) : warrant_of_user (seen);
+  if (a->recorded != NULL && identity_differs (a->recorded, &seen->identity))
+    spec_refuse (error, spec, "something else is in its place");
+  if (*error != NULL || !legs_open_row (legs, row, NULL, error))
+    return -1;
+  s.target = (struct device){ .spec = row->dev.spec, .region = row->dev.region };
+  if (s.was_open)
+    s.target.region.bdev = spec->is_uri ? NULL : inspect_open (spec->absolute, NULL).bdev;
+  s.source = legs_hold_source (legs);
+
+  const int slot = add_here (&s, error);
+
+  if (s.was_open)
+    dm_bdev_close (s.target.region.bdev);
+  if (s.source != NULL)
+    devices_let_go (legs->devices, s.source);
+  return slot;
 }
 
 int
@@ -590,11 +608,20 @@ legs_add (struct legs *legs, const struct legs_addition *a, char **error)
  * A larger volume
  */
 
+sector_t
+legs_usable_sectors (const struct device *leg)
+{
+  return write_gate_admitted (leg->region.bdev).identity.kind == IDENTITY_LABEL &&
+             !leg->spec->has_count ?
+           disk_label_volume_sectors (leg->region.count) :
+           leg->region.count;
+}
+
 /* Set SECTORS to the size that the region in each slot has now.  Returns the smallest, or NULL. */
 static const struct device *
 find_sizes (struct legs *legs, sector_t *sectors, char **error)
 {
-  const unsigned long missing = get_slots (legs).missing;
+  const unsigned long missing = dm_mirror_get_slots (legs->mirror).missing;
   const struct device *smallest = NULL;
   struct dm_log_leg leg;
 
@@ -611,7 +638,7 @@ find_sizes (struct legs *legs, sector_t *sectors, char **error)
     if (!device_resize (legs->devices, &row->dev, error))
       return NULL;
     sectors[i] = row->dev.region.count;
-    if (smallest == NULL || sectors[i] < smallest->region.count)
+    if (smallest == NULL || legs_usable_sectors (&row->dev) < legs_usable_sectors (smallest))
       smallest = &row->dev;
   }
   return smallest;
@@ -633,7 +660,7 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
 
   if (smallest == NULL)
     return false;
-  volume = MAX (smallest->region.count / unit * unit, before);
+  volume = MAX (legs_usable_sectors (smallest) / unit * unit, before);
   if (volume > before)
     volume = make_room (context, volume, dialogue, &limit);
   r = dm_mirror_grow (legs->mirror, volume, sectors);
@@ -661,7 +688,8 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
                  smallest->spec->is_uri ?
                    ", and then restart their servers one by one, or start this one again with "
                    "grow=yes, as an NBD server tells its new size only to new connections" :
-                   "");
+                 smallest->spec->has_count ? ", and start the server with a larger count= for it" :
+                                             "");
 }
 
 bool

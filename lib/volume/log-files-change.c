@@ -22,10 +22,9 @@
 #include "base/clock.h"
 #include "block-device/file/guard.h"
 #include "block-device/file/open-file.h"
-#include "volume/label.h"
-#include "volume/log-files-private.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
+#include "volume/log-files-private.h"
 
 /* How long the removal of a copy waits for requests to its checksums. */
 #define CLOSE_NSEC (10 * NSEC_PER_SEC)
@@ -59,7 +58,7 @@ leg_of_sidecar (const struct log_files *f, const char *path)
   g_autoptr (GPtrArray) regions = legs_specs (f->legs);
 
   for (unsigned int i = 0; i < regions->len && f->in_sidecars; i++) {
-    g_autofree char *sidecar = sidecar_log_path (regions->pdata[i]);
+    g_autofree char *sidecar = sidecar_name (regions->pdata[i], SIDECAR_LOG);
 
     if (g_strcmp0 (sidecar, path) == 0)
       return spec_id (regions->pdata[i]);
@@ -76,7 +75,7 @@ may_add (struct log_files *f, const struct spec *spec, char **error)
     return false;
   if (same != NULL)
     return spec_refuse (error, spec, "is a copy of the log already, as '%s'", same->dev.spec->text);
-  if (f->n == DM_IO_MAX_REGIONS)
+  if (devices_count (f->devices, DEVICE_COPY) == DM_IO_MAX_REGIONS)
     return spec_refuse (error, spec, "there can be at most %zu copies of the log",
                         DM_IO_MAX_REGIONS);
   return copies_check_name (f, spec, error);
@@ -102,6 +101,7 @@ prepare (struct log_files *f, struct copy *c, char **error)
   const struct spec *spec = c->dev.spec;
   g_autofree char *lost = NULL;
 
+  c->dev.warrant = warrant_of_user (NULL);
   if (!copy_open_or_create (f, c, error) ||
       !overwrite_may_add_copy (&c->dev, f->log, f->dialogue, &lost, error) ||
       !claim_device (f->claim, spec, c->dev.region.bdev, false,
@@ -168,12 +168,57 @@ struct removal {
   const struct copy *heir; /* to which links are to lead; NULL: any */
   bool leg_goes;           /* it is the sidecar of a leg that is removed, too */
   char **error;
+  bool may_erase; /* what is at its place */
 };
 
 static bool
 can_be_linked (const struct removal *r, const struct copy *c)
 {
   return c != NULL && c != r->copy && is_whole_file (c->dev.spec) && status_of (r->files, c).in_use;
+}
+
+/* What is at the place of the copy C now.  It may have been closed, and anything put there. */
+enum occupant {
+  OCCUPANT_NONE,
+  OCCUPANT_COPY,    /* this copy, or what is left of it */
+  OCCUPANT_HISTORY, /* it has changes that this mirror has not */
+  OCCUPANT_OTHER,
+};
+
+/* Another copy of this log is there when a disk has got a second name.  A link only leads to one.
+ */
+static enum occupant
+find_occupant (const struct log_files *f, const struct copy *c)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, c->dev.spec);
+  const struct admitted disk = write_gate_admitted (c->dev.region.bdev);
+  const bool is_link =
+    is_whole_file (c->dev.spec) && g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
+  struct dm_log_copy_status other;
+
+  if (!inspection_exists (seen))
+    return inspection_is (seen, LOCATION_ABSENT) ? OCCUPANT_NONE : OCCUPANT_COPY;
+  if (disk.identity.kind != IDENTITY_NONE &&
+      (!identity_is_same (&disk.identity, &seen->identity) ||
+       identity_differs (&disk.hardware, &seen->medium->hardware)))
+    return OCCUPANT_OTHER;
+  if (seen->log == NULL)
+    return !IS_OPEN (c) || c->dev.region.bdev->file->st.st_ino == seen->medium->st.st_ino ||
+               strcmp (seen->uuid, dm_log_uuid (f->log)) == 0 ?
+             OCCUPANT_COPY :
+             OCCUPANT_OTHER;
+  if (strcmp (seen->uuid, dm_log_uuid (f->log)) != 0)
+    return OCCUPANT_OTHER;
+  for (unsigned int i = 0; !is_link && dm_log_get_copy (f->log, i, &other); i++)
+    if ((int)other.number == seen->log->log.copy && other.bdev != c->dev.region.bdev)
+      return OCCUPANT_OTHER;
+
+  g_autoptr (Roster) log = status_of (f, c).in_use ? NULL : roster_of_log (f->log);
+
+  return log != NULL && !log_description_knows_no_more (&seen->log->log, &log->log) ?
+           OCCUPANT_HISTORY :
+           OCCUPANT_COPY;
 }
 
 /* Put a link to another copy at PATH.  Once it is there the removal goes on: the copy must not come
@@ -195,7 +240,14 @@ make_link (const struct removal *r, const char *path)
                         "link beside the region can lead; add one on a file with 'dmioctl log "
                         "add', or start the server with log=");
   target = spec_canonical_path (heir->dev.spec);
-  err = sidecar_make_link (path, target);
+
+  struct stat st = { 0 };
+
+  /* A file gives way only if it is the copy. */
+  if (guard_path_hangs (path, NULL) || lstat (path, &st) == -1 ||
+      (!S_ISLNK (st.st_mode) && !r->may_erase))
+    st = (struct stat){ 0 };
+  err = write_gate_link (path, &st, target);
   if (err != 0)
     return spec_refuse (r->error, r->copy->dev.spec, "%s cannot be made a link to another copy: %s",
                         path, g_strerror (err));
@@ -207,9 +259,9 @@ make_link (const struct removal *r, const char *path)
 }
 
 static bool
-is_label (const struct log_files *f, const struct copy *c)
+is_label (const struct copy *c)
 {
-  return f->in_sidecars && c->leg != NULL && !c->dev.spec->is_uri && c->dev.spec->has_sector;
+  return c->leg != NULL && !c->dev.spec->is_uri && c->dev.spec->has_sector;
 }
 
 /* For dm_log_remove_copy. */
@@ -219,67 +271,21 @@ detach (void *arg)
   const struct removal *r = arg;
   g_autofree char *path = spec_canonical_path (r->copy->dev.spec);
   g_autoptr (GPtrArray) regions = legs_specs (r->files->legs);
+  g_autoptr (Inspections) all = inspections_new ();
 
-  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_label (r->files, r->copy))
+  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_label (r->copy))
     return true;
   for (unsigned int i = 0; i < regions->len; i++) {
-    g_autofree char *link = sidecar_log_path (regions->pdata[i]);
-    g_autofree char *target = sidecar_read_link (regions->pdata[i]);
+    const struct inspection *seen = inspect (all, regions->pdata[i]);
 
-    if (g_strcmp0 (target, path) == 0 && !make_link (r, link))
+    if (seen->link != NULL && strcmp (seen->link->absolute, path) == 0 &&
+        !make_link (r, seen->own_log->absolute))
       return false;
   }
   return r->copy->leg == NULL || r->leg_goes || make_link (r, path);
 }
 
-/* Is what is at its place now a copy of another log, or another copy of this one?  The latter is so
- * when a disk is added under a second name.  A sidecar that is a link only leads to another.
- */
-static bool
-is_of_another (const struct log_files *f, const struct copy *c)
-{
-  struct log_description d;
-
-  if (!label_read (c->dev.spec, &d))
-    return false;
-  const bool is_link =
-    is_whole_file (c->dev.spec) && g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
-  bool is_other = strcmp (d.uuid, dm_log_uuid (f->log)) != 0;
-  struct dm_log_copy_status other;
-
-  for (unsigned int i = 0; !is_link && dm_log_get_copy (f->log, i, &other); i++)
-    is_other |= (int)other.number == d.copy && g_strcmp0 (other.place, c->place) != 0;
-  log_description_clear (&d);
-  return is_other;
-}
-
-/* The sidecar of a leg that has failed is closed: it is opened, if it is there, to be erased. False
- * if it may be there and cannot be.
- */
-static bool
-reopen_to_erase (const struct removal *r, char **why)
-{
-  const struct copy *c = r->copy;
-  const struct spec *spec = c->dev.spec;
-  struct log_description d;
-
-  if (!spec->is_uri && !sidecar_hangs (c->place)) {
-    if (access (spec->absolute, F_OK) != 0)
-      return true;
-    if (label_read (spec, &d))
-      log_description_clear (&d);
-    else if (is_label (r->files, c)) { /* another disk may have got its name */
-      owner_error (r->files->owner,
-                   "log copy %s: it is removed, but not erased, as no log can be read there",
-                   spec->text);
-      return true;
-    }
-    if (is_of_another (r->files, c))
-      return true;
-  }
-  return bdev_reopen (c->dev.region.bdev, why) >= 0;
-}
-
+/* A copy that is closed is opened again to be erased; one that must not be erased is closed. */
 static bool
 remove_from_log (struct removal *r)
 {
@@ -288,12 +294,15 @@ remove_from_log (struct removal *r)
   char *why = NULL;
   int err;
 
-  if (bdev_is_released (bdev) && !reopen_to_erase (r, &why))
+  if (!r->may_erase && !status_of (r->files, r->copy).in_use)
+    bdev_release (bdev);
+  else if (r->may_erase && bdev_is_released (bdev) && bdev_reopen (bdev, &why) < 0)
     shortfall (r->files,
                "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "
                "it alone, since what it knows is old",
                spec->text, why != NULL ? why : "it cannot be opened");
   free (why);
+
   err = -dm_log_remove_copy (r->files->log, bdev, detach, r);
   if (err == EBUSY)
     spec_refuse (r->error, spec,
@@ -306,9 +315,9 @@ remove_from_log (struct removal *r)
 }
 
 static void
-remove_path (struct log_files *f, const char *path)
+remove_path (struct log_files *f, const char *path, const struct stat *seen)
 {
-  const int err = sidecar_unlink (path);
+  const int err = write_gate_remove (path, seen);
 
   if (err == ETIMEDOUT)
     shortfall (f, "%s is not used any more, but does not answer: remove it when it does", path);
@@ -321,14 +330,14 @@ remove_path (struct log_files *f, const char *path)
  * left. So is that of the copy if it may hold something else, or is a link now.
  */
 static void
-remove_files (struct log_files *f, const struct copy *c)
+remove_files (struct log_files *f, struct copy *c, bool may_erase)
 {
   const uint64_t until = clock_now () + CLOSE_NSEC;
-  g_autofree char *sums = sidecar_path (c->place, SIDECAR_SUMS);
+  g_autofree char *sums = sidecar_path (c->dev.id, SIDECAR_SUMS);
   const char *path = c->dev.spec->absolute;
   struct stat st;
 
-  if (sidecar_hangs (c->place)) {
+  if (guard_path_hangs (path, NULL)) {
     shortfall (f,
                "log copy '%s': is removed, but does not answer, so it is not erased: do not start "
                "a server with it alone, since what it knows is old",
@@ -337,16 +346,14 @@ remove_files (struct log_files *f, const struct copy *c)
   }
   while (!dm_sum_close_unused (f->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
-  /* Somebody may have put something else in its place. */
-  if (is_of_another (f, c) ||
-      (is_label (f, c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
+  if (!may_erase || (is_label (c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
     return;
-  sum_store_remove (f->store, c->place);
+  sum_store_remove (&c->dev);
   if (sums != NULL && access (sums, F_OK) == 0)
     shortfall (f, "%s is not used any more, but the server has not removed it", sums);
   if (IS_OPEN (c) && is_whole_file (c->dev.spec) &&
       (lstat (path, &st) == 0 ? S_ISREG (st.st_mode) : errno == EACCES))
-    remove_path (f, path);
+    remove_path (f, path, &c->dev.region.bdev->file->st);
 }
 
 /* HEIR, LEG_GOES: see struct removal.  The last copy of the log is refused for its own sake. */
@@ -356,18 +363,28 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
 {
   unsigned int all;
 
-  if (is_label (f, c) && !leg_goes)
+  if (is_label (c) && !leg_goes)
     return spec_refuse (error, c->dev.spec, "is the label of its leg, and goes only with that");
   dm_log_copies (f->log, &all);
-  if (!dm_sum_hand_over (f->sums, c->place) && all > 1)
+  if (!dm_sum_hand_over (f->sums, c->dev.id) && all > 1)
     return spec_refuse (error, c->dev.spec,
                         "has the only checksums that are up to date beside it; make another copy "
                         "with 'dmioctl log add' first, in a file or a place of %" PRIu64
                         " sectors, or say 'dmioctl integrity off'",
-                        sum_store_sectors (dm_log_volume (f->log)));
-  if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error }))
+                        sidecar_area_sectors (dm_log_volume (f->log)));
+
+  /* Only the user gives up what another history has written (L8). */
+  const enum occupant occupant = find_occupant (f, c);
+  const bool may_erase =
+    occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->dialogue != NULL);
+
+  if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error, may_erase }))
     return false;
-  remove_files (f, c);
+  if (occupant == OCCUPANT_HISTORY && !may_erase)
+    owner_message (f->owner,
+                   "log copy '%s': has changes that this mirror has not, and is left as it is",
+                   c->dev.spec->text);
+  remove_files (f, c, may_erase || occupant == OCCUPANT_NONE);
   copies_drop (f, c);
   return true;
 }
@@ -390,7 +407,48 @@ find (struct log_files *f, const char *text)
     return NULL;
   }
   spec = spec_parse_log (text, NULL);
+  FOR_EACH_COPY (c, f) /* a labelled disk by its plain name */
+    if (spec != NULL && !spec->has_sector && c->dev.spec->sector == DISK_LABEL_LOG_SECTOR &&
+        spec_is_same_path (c->dev.spec, spec))
+      return c;
   return spec != NULL ? copies_find (f, spec) : NULL;
+}
+
+static bool
+copies_change_voters (struct log_files *f, const char *from, const char *to, bool only_check,
+                      char **error)
+{
+  const int r = dm_log_change_voters (f->log, from, to, only_check);
+
+  switch (-r) {
+  case 0:
+    return true;
+  case ENODEV:
+    return refuse (error, "log copy '%s': has no vote; 'dmioctl log list' shows the copies", from);
+  case EBUSY:
+    return refuse (error, "too few voters are in use for a majority after that change; bring back "
+                          "one that is away, or replace it");
+  case EDOM:
+    return refuse (
+      error, "of fewer than %d voters none could fail; replace this one, or add another first",
+      DM_LOG_LEAST_VOTERS);
+  case ENOSPC:
+    return refuse (error, "there are as many voters as there can be; remove one first");
+  case EFBIG:
+    return refuse (error, "a copy of the log has no room to record where the voters are; give each "
+                          "68 MiB, or start the mirror with other log=, the same on all hosts");
+  case EIO:
+    return refuse (error, "no majority of the copies of the log can be written; see 'dmioctl log "
+                          "list' when it can, since the change may have been made");
+  default:
+    return refuse (error, "the voters cannot be changed: %s", g_strerror (-r));
+  }
+}
+
+bool
+log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
+{
+  return copies_change_voters (f, from, to, true, error);
 }
 
 static bool
@@ -398,7 +456,7 @@ has_vote (const struct log_files *f, const struct copy *c)
 {
   g_auto (GStrv) places = dm_log_voter_places (f->log);
 
-  return g_strv_contains ((const char *const *)places, c->place);
+  return g_strv_contains ((const char *const *)places, c->dev.id);
 }
 
 /* The seat comes first, and the copy that takes it after that; OLD or SPEC may be NULL.  Once the
@@ -406,9 +464,9 @@ has_vote (const struct log_files *f, const struct copy *c)
 static bool
 change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
 {
-  const char *from = old != NULL ? old->place : NULL;
+  const char *from = old != NULL ? old->dev.id : NULL;
   struct copy *c = spec != NULL && may_add (f, spec, error) ? copies_append (f, spec, NULL) : NULL;
-  const char *to = c != NULL ? c->place : NULL;
+  const char *to = c != NULL ? c->dev.id : NULL;
   g_autofree char *why = NULL;
 
   if (spec != NULL && c == NULL)
@@ -451,10 +509,10 @@ void
 log_files_remove_retired (struct log_files *f)
 {
   copies_lock (f, NULL);
-  for (unsigned int i = f->n; i-- > 0;) {
+  FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
-    if (is_retired (f, &f->list[i]) && !remove_copy (f, &f->list[i], NULL, false, &why))
+    if (is_retired (f, c) && !remove_copy (f, c, NULL, false, &why))
       owner_debug (f->owner, "%s", why);
   }
   copies_unlock (f);
@@ -517,15 +575,17 @@ log_files_change (struct log_files *f, const char *from, const char *to, struct 
 static bool
 remove_sidecar (struct log_files *f, const char *id, char **error)
 {
-  AUTO_SPEC *region = f->in_sidecars ? spec_parse_region (id, NULL) : NULL;
-  g_autofree char *link = region != NULL ? sidecar_log_path (region) : NULL, *target = NULL;
-
-  for (unsigned int i = f->n; i-- > 0;)
-    if (g_strcmp0 (f->list[i].leg, id) == 0 && !remove_copy (f, &f->list[i], NULL, true, error))
+  FOR_EACH_COPY (c, f)
+    if (g_strcmp0 (c->leg, id) == 0 && !remove_copy (f, c, NULL, true, error))
       return false;
-  target = link != NULL ? sidecar_read_link (region) : NULL;
-  if (target != NULL)
-    remove_path (f, link);
+  if (!f->in_sidecars)
+    return true;
+
+  AUTO_OWN_PLACE o = own_place_of (f, id);
+  struct stat st;
+
+  if (o.seen->link != NULL && lstat (o.seen->own_log->absolute, &st) == 0 && S_ISLNK (st.st_mode))
+    remove_path (f, o.seen->own_log->absolute, &st);
   return true;
 }
 
@@ -556,8 +616,8 @@ void
 log_files_remove_orphans (struct log_files *f, struct dialogue *dialogue)
 {
   copies_lock (f, dialogue);
-  for (unsigned int i = f->n; i > 0; i = MIN (i - 1, f->n)) {
-    g_autofree char *id = g_strdup (f->list[i - 1].leg), *why = NULL;
+  FOR_EACH_COPY (c, f) {
+    g_autofree char *id = g_strdup (c->leg), *why = NULL;
 
     if (id != NULL && !is_leg (f->log, id) && !remove_sidecar (f, id, &why))
       owner_error (f->owner, "%s", why);
@@ -571,8 +631,7 @@ log_files_remove_left (struct log_files *f, const char *id, struct dialogue *dia
   bool found = false;
 
   copies_lock (f, dialogue);
-  for (unsigned int i = f->n; i-- > 0;) {
-    struct copy *c = &f->list[i];
+  FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
     if (g_strcmp0 (c->leg, id) != 0 || !copy_is_left_behind (f, c))

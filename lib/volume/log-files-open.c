@@ -8,45 +8,46 @@
 #include <config.h>
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "assemble/judge.h"
 #include "base/clock.h"
-#include "block-device/file/open-file.h"
-#include "volume/label.h"
-#include "volume/log-files-private.h"
+#include "block-device/file/guard.h"
 #include "cluster/machine.h"
+#include "config/record.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
+#include "volume/log-files-private.h"
 
 /* Between two attempts to open copies that log= names. */
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
 
+static void
+clear_copy (struct device *d)
+{
+  g_free (((struct copy *)d)->leg);
+  g_free (((struct copy *)d)->lost);
+}
+
 struct copy *
 copies_append (struct log_files *f, struct spec *spec, const char *leg)
 {
-  if (f->n == DM_IO_MAX_REGIONS)
-    return NULL;
-  f->list[f->n] = (struct copy){
-    .dev = { .spec = spec_ref (spec), .is_sidecar = leg != NULL && !spec->has_sector },
-    .place = spec_absolute_text (spec),
-    .leg = g_strdup (leg),
-  };
-  return &f->list[f->n++];
+  struct copy *c = devices_add (f->devices, DEVICE_COPY, spec, sizeof *c, clear_copy);
+
+  if (c != NULL) {
+    c->dev.is_sidecar = leg != NULL && !spec->has_sector;
+    c->leg = g_strdup (leg);
+    c->kind = leg != NULL ? COPY_OWN : f->in_sidecars ? COPY_RECORDED : COPY_NAMED;
+  }
+  return c;
 }
 
 void
 copies_drop (struct log_files *f, struct copy *c)
 {
-  if (f->store != NULL && !sum_store_withdraw (f->store, c->place))
-    device_retire (f->devices, &c->dev);
-  device_close (f->devices, &c->dev);
-  spec_unref (c->dev.spec);
-  g_free (c->place);
-  g_free (c->leg);
-  g_free (c->lost);
-  for (f->n--; c < f->list + f->n; c++)
-    c[0] = c[1];
+  devices_drop (f->devices, &c->dev);
 }
 
 struct copy *
@@ -60,33 +61,22 @@ copies_find (struct log_files *f, const struct spec *spec)
   return NULL;
 }
 
-/* The copy that is all of the file at PATH, which is absolute. */
-static struct spec *
-spec_of_file (const char *path)
+struct own_place
+own_place_of (struct log_files *f, const char *id)
 {
-  g_autofree char *text = spec_quote (path, "");
+  struct own_place o = { inspections_new (), .region = legs_find_spec (f->legs, id) };
 
-  return spec_parse_log (text, NULL);
+  if (o.region == NULL)
+    o.region = spec_parse_region (id, NULL);
+  o.seen = inspect (o.all, o.region);
+  return o;
 }
 
-struct copy *
-copies_append_sidecar (struct log_files *f, const struct spec *region, const char *id)
+void
+own_place_clear (struct own_place *o)
 {
-  g_autofree char *path = sidecar_log_path (region);
-  AUTO_SPEC *on_disk = label_on_disk (region);
-  AUTO_SPEC *spec = spec_of_file (path);
-
-  return copies_append (f, on_disk != NULL ? on_disk : spec, id);
-}
-
-struct copy *
-copies_follow_link (struct log_files *f, const struct spec *region)
-{
-  g_autofree char *path = sidecar_read_link (region);
-  AUTO_SPEC *spec = path != NULL ? spec_of_file (path) : NULL;
-  struct copy *c = spec != NULL ? copies_find (f, spec) : NULL;
-
-  return c == NULL && spec != NULL ? copies_append (f, spec, NULL) : c;
+  spec_unref (o->region);
+  inspections_free (o->all);
 }
 
 static bool
@@ -145,11 +135,13 @@ static int
 extend_remains (struct copy *c, uint64_t size)
 {
   struct stat st;
+  const int err = stat (c->dev.spec->absolute, &st) == -1 ?
+                    errno :
+                    write_gate_resize (c->dev.spec->absolute, &st, size);
 
-  if (stat (c->dev.spec->absolute, &st) == -1 || truncate (c->dev.spec->absolute, size) == -1)
-    return -errno;
-  c->cut_at = st.st_size;
-  return 0;
+  if (err == 0)
+    c->cut_at = st.st_size;
+  return err;
 }
 
 bool
@@ -161,19 +153,21 @@ copy_create (struct copy *c, sector_t sectors, char **error)
 
   c->cut_at = -1;
   const int r = c->dev.remains != REMAINS_NONE ? extend_remains (c, size) :
-                                                 open_file_create (spec->absolute, size, &like);
-  c->created = r == 0;
+                                                 write_gate_create (spec->absolute, size, &like);
+  c->created = r == 0 && stat (spec->absolute, &c->made) == 0;
+  c->dev.warrant.kind = LOCATION_ABSENT;
   return r == 0 || spec_refuse (error, spec,
                                 "%s: cannot be created: %s; make that possible, or name another "
                                 "place",
-                                spec->device, strerror (-r));
+                                spec->device, strerror (r));
 }
 
 void
 copy_settle (struct copy *c, bool kept)
 {
-  if (c->created && !kept && (c->cut_at == -1 || truncate (c->dev.spec->device, c->cut_at) == -1))
-    unlink (c->dev.spec->device);
+  if (c->created && !kept &&
+      (c->cut_at == -1 || write_gate_resize (c->dev.spec->absolute, &c->made, c->cut_at) != 0))
+    write_gate_remove (c->dev.spec->absolute, &c->made);
   c->created = false;
 }
 
@@ -196,7 +190,7 @@ copy_open_or_create (struct log_files *f, struct copy *c, char **error)
 struct dm_log_copy
 copy_describe (const struct copy *c)
 {
-  return (struct dm_log_copy){ c->dev.region, c->dev.spec->text, c->place, c->leg };
+  return (struct dm_log_copy){ c->dev.region, c->dev.spec->text, c->dev.id, c->leg };
 }
 
 void
@@ -204,28 +198,64 @@ copy_give_to_log (struct log_files *f, struct copy *c)
 {
   const struct dm_log_copy copy = copy_describe (c);
 
+  device_set_in_use (f->devices, &c->dev);
   copy_offer_to_sums (f, c);
   dm_log_add_copy (f->log, &copy);
+  log_files_pair (f->log);
+}
+
+void
+log_files_pair (struct dm_log *log)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_voters (log) != 0 && dm_log_next_leg (log, &i, &leg); i++) {
+    g_autofree char *place = machine_log_of (leg.id);
+
+    dm_log_pair (log, i, place);
+  }
 }
 
 bool
 copy_is_left_behind (struct log_files *f, const struct copy *c)
 {
-  AUTO_SPEC *region = legs_find_spec (f->legs, c->leg);
+  AUTO_SPEC *region = c->leg != NULL ? legs_find_spec (f->legs, c->leg) : NULL;
+  g_autofree char *sidecar = region != NULL ? sidecar_name (region, SIDECAR_LOG) : NULL;
 
-  return region != NULL && sidecar_file_mode (region->absolute) != 0 &&
-         !sidecar_is_log_of (c->place, c->leg);
+  return sidecar != NULL && sidecar_file_mode (region->absolute) != 0 &&
+         strcmp (sidecar, c->dev.spec->absolute) != 0;
 }
 
 /*----------------------------------------------------------------------
  * Copies that were not open when the mirror started
  */
 
+/* The copy of a leg has to be on the disk that is open as that leg; any other on the recorded one.
+ */
+static bool
+find_warrant (struct log_files *f, struct copy *c, char **error)
+{
+  const struct identity leg =
+    c->leg != NULL ? legs_identity (f->legs, c->leg) : identity_parse (NULL);
+
+  c->dev.warrant = warrant_of_log (&leg, NULL);
+  if (c->leg != NULL || c->dev.spec->is_uri)
+    return true;
+
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, c->dev.spec);
+  g_autoptr (Roster) log = roster_of_log (f->log);
+
+  c->dev.warrant = warrant_of_log (&seen->identity, seen);
+  *error = judge_copy (log, c->dev.spec, seen);
+  return *error == NULL;
+}
+
 /* Open a copy and give it to the log.  Returns 0, or a positive errno and a message. */
 static int
 open_late (struct log_files *f, struct copy *c, char **error)
 {
-  int err = copy_open (f, c, 0, error);
+  int err = find_warrant (f, c, error) ? copy_open (f, c, 0, error) : EXDEV;
 
   if (err == 0 && !claim_device (f->claim, c->dev.spec, c->dev.region.bdev, true, false, error)) {
     device_close (f->devices, &c->dev);
@@ -246,7 +276,7 @@ retry_named (struct log_files *f, struct copy *c)
   sector_t least, whole;
 
   dm_log_copy_sizes (f->log, &least, &whole);
-  if (c->mode != 0 && !sidecar_hangs (c->place) &&
+  if (c->mode != 0 && !guard_path_hangs (c->dev.spec->absolute, NULL) &&
       (c->dev.remains != REMAINS_NONE || access (c->dev.spec->absolute, F_OK) == -1) &&
       copy_create (c, whole, &why))
     owner_message (
@@ -265,9 +295,9 @@ count_unopened (struct log_files *f, bool retry)
 
   retry = retry && clock_now () >= f->not_before;
   FOR_EACH_COPY (c, f) {
-    if (retry && !IS_OPEN (c))
+    if (retry && !IS_OPEN (c) && c->leg == NULL)
       retry_named (f, c);
-    n += !IS_OPEN (c);
+    n += !IS_OPEN (c) && c->leg == NULL;
   }
   if (retry && n > 0)
     f->not_before = clock_now () + RETRY_NSEC;
@@ -287,51 +317,43 @@ log_files_unopened (struct log_files *f, bool retry)
   return n;
 }
 
-/* While its leg was missing, nothing showed that this is a labelled disk, and has no sidecar. */
+/* Is a leg that is SEEN meant to have a copy of its own? */
 static bool
-was_mistaken (const struct copy *c, const struct spec *region)
+has_own_copy (const struct log_files *f, const struct inspection *seen)
 {
-  AUTO_SPEC *on_disk =
-    region != NULL && c->dev.is_sidecar && !IS_OPEN (c) ? label_on_disk (region) : NULL;
-
-  return on_disk != NULL;
+  if (inspection_is (seen, LOCATION_FILE))
+    return f->in_sidecars;
+  return seen->identity.kind == IDENTITY_LABEL && (f->in_sidecars || f->params->label_disks);
 }
 
-/* The sidecar of the leg with this id, which is REGION, or the copy to which a link there leads;
- * NULL if there cannot be one.  If the leg was added after the start, it is put into the list here.
+/* The own copy of the leg with this id, or the copy to which a link there leads; NULL if there
+ * cannot be one.  If the leg was added or found after the start, it is put into the table here.
  */
 static struct copy *
-find_sidecar (struct log_files *f, const struct spec *region, const char *id)
+find_sidecar (struct log_files *f, const char *id)
 {
-  struct copy *linked;
-
   FOR_EACH_COPY (c, f)
-    if (g_strcmp0 (c->leg, id) == 0 && !copy_is_left_behind (f, c)) {
-      if (!was_mistaken (c, region))
-        return c;
-      copies_drop (f, c);
-      return find_sidecar (f, region, id);
-    }
-  if (region == NULL || region->is_uri)
-    return NULL;
-  linked = copies_follow_link (f, region);
-  AUTO_SPEC *on_disk = label_on_disk (region);
-  if (linked != NULL || (on_disk == NULL && sidecar_file_mode (region->absolute) == 0))
-    return linked;
-  /* The start may have found it by its recorded place, while a link did not lead there. */
-  FOR_EACH_COPY (c, f)
-    if (c->leg == NULL && sidecar_is_log_of (c->place, id))
+    if (g_strcmp0 (c->leg, id) == 0 && !copy_is_left_behind (f, c))
       return c;
-  return copies_append_sidecar (f, region, id);
+
+  AUTO_OWN_PLACE o = own_place_of (f, id);
+  struct spec *link = f->in_sidecars ? o.seen->link : NULL;
+  struct spec *place = link != NULL ? link : has_own_copy (f, o.seen) ? o.seen->own_log : NULL;
+  struct copy *c = place != NULL ? copies_find (f, place) : NULL;
+
+  /* The start may have found it by its recorded place, while a link did not lead there. */
+  if (place == NULL || (c != NULL && (link != NULL || c->leg == NULL)))
+    return c;
+  return copies_append (f, place, link != NULL ? NULL : id);
 }
 
 /* A link may lead the leg to one of another mirror now, which must not be overwritten.  Its sidecar
  * may have seen more than the log, unless nothing is there, a directory, or something too small.
  */
 static int
-open_sidecar (struct log_files *f, const struct spec *region, const char *id, char **error)
+open_sidecar (struct log_files *f, const char *id, char **error)
 {
-  struct copy *c = find_sidecar (f, region, id);
+  struct copy *c = find_sidecar (f, id);
   int err;
 
   if (c == NULL || IS_OPEN (c))
@@ -362,7 +384,7 @@ open_votes (struct log_files *f, const char *id)
   int r = 0;
 
   FOR_EACH_COPY (c, f)
-    if (!IS_OPEN (c) && (place == NULL || g_strcmp0 (c->place, place) == 0)) {
+    if (!IS_OPEN (c) && c->leg == NULL && (place == NULL || g_strcmp0 (c->dev.id, place) == 0)) {
       retry_named (f, c);
       r = place != NULL && !IS_OPEN (c) ? -EAGAIN : r;
     }
@@ -373,18 +395,14 @@ open_votes (struct log_files *f, const char *id)
 int
 log_files_open_for_leg (struct log_files *f, const char *id, char **error)
 {
-  AUTO_SPEC *region = legs_find_spec (f->legs, id);
-  int r;
-
   copies_lock (f, NULL);
-  if (f->in_sidecars)
-    r = open_sidecar (f, region, id, error);
-  else if (!legs_is_unclaimed (f->legs, id, error))
+
+  int r = open_sidecar (f, id, error);
+
+  if (r == 0 && !f->in_sidecars && !legs_is_unclaimed (f->legs, id, error))
     r = -EEXIST;
-  else if (may_have_seen_more (f))
-    r = count_unopened (f, true) > 0 ? -EAGAIN : 0;
-  else
-    r = open_votes (f, id);
+  else if (r == 0 && !f->in_sidecars)
+    r = !may_have_seen_more (f) ? open_votes (f, id) : count_unopened (f, true) > 0 ? -EAGAIN : 0;
   copies_unlock (f);
   return r;
 }
@@ -399,7 +417,8 @@ make_sidecar (struct log_files *f, struct copy *c)
   g_autofree char *why = NULL, *lost = NULL;
 
   c->mode = is_file ? sidecar_file_mode (leg) : 0;
-  if (copy_open_or_create (f, c, &why) && overwrite_may_start_copy (&c->dev, &lost, &why)) {
+  if (find_warrant (f, c, &why) && copy_open_or_create (f, c, &why) &&
+      overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
     overwrite_report (f->owner, f->dialogue, c->dev.spec, lost);
     copy_give_to_log (f, c);
     c->told = 0;
@@ -421,7 +440,7 @@ log_files_add_sidecar (struct log_files *f, const char *id, struct dialogue *dia
   struct copy *c;
 
   copies_lock (f, dialogue);
-  c = f->in_sidecars ? find_sidecar (f, region, id) : NULL;
+  c = region != NULL ? find_sidecar (f, id) : NULL;
   if (c != NULL && !IS_OPEN (c) && c->leg != NULL)
     make_sidecar (f, c);
   else if (c != NULL && !IS_OPEN (c) && open_late (f, c, &why) != 0)
@@ -439,4 +458,116 @@ log_files_heal_sidecar (struct log_files *f, const char *id)
     if (g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
       make_sidecar (f, c);
   copies_unlock (f);
+}
+
+/*----------------------------------------------------------------------
+ * Copies on disks that have been away
+ */
+
+/* C is closed, or was never open.  Its disk is that of SEEN now, and its leg has this ID, or none.
+ */
+static void
+relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *place, const char *id)
+{
+  const struct dm_log_copy copy = { c->dev.region, spec->text, place, id };
+  const bool is_recorded = !IS_OPEN (c) || dm_log_move_copy (f->log, &copy);
+
+  device_relocate (f->devices, &c->dev, spec, is_recorded ? place : NULL);
+  g_free (c->leg);
+  c->leg = g_strdup (id);
+}
+
+static void
+reopen (struct log_files *f, struct copy *c, const struct inspection *seen)
+{
+  char *why = NULL;
+
+  write_gate_redirect (c->dev.region.bdev, c->dev.spec, seen);
+  if (bdev_is_pulled (c->dev.region.bdev) || c->is_closed_here)
+    c->is_closed_here = bdev_reopen (c->dev.region.bdev, &why) < 0;
+  if (why != NULL)
+    owner_debug (f->owner, "log copy '%s': %s", c->dev.spec->text, why);
+  free (why);
+}
+
+void
+log_files_follow_leg (void *context, const char *old_id, const char *id,
+                      const struct inspection *seen)
+{
+  struct log_files *f = context;
+
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f) {
+    if (g_strcmp0 (c->leg, old_id) != 0)
+      continue;
+    if (IS_OPEN (c) && !bdev_is_released (c->dev.region.bdev))
+      c->is_closed_here = bdev_release (c->dev.region.bdev) >= 0;
+
+    g_autofree char *place = seen != NULL ? spec_absolute_text (seen->own_log) :
+                                            g_strconcat (c->dev.id, ROSTER_NOWHERE, NULL);
+
+    relocate (f, c, seen != NULL ? seen->own_log : c->dev.spec,
+              strcmp (old_id, id) != 0 ? place : c->dev.id, id);
+  }
+  copies_unlock (f);
+}
+
+void
+log_files_reopen_own (struct log_files *f, const char *id)
+{
+  const struct identity leg = legs_identity (f->legs, id);
+
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f)
+    if (g_strcmp0 (c->leg, id) == 0 && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)) {
+      g_autoptr (Inspections) all = inspections_new ();
+      const struct inspection *seen = inspect (all, c->dev.spec);
+
+      if (identity_is_same (&leg, &seen->identity))
+        reopen (f, c, seen);
+    }
+  copies_unlock (f);
+}
+
+/* Returns true if it is still away. */
+static bool
+follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
+{
+  if (c->leg != NULL || c->dev.spec->is_uri ||
+      (IS_OPEN (c) && !bdev_is_pulled (c->dev.region.bdev)))
+    return false;
+
+  g_autofree char *record = dm_log_record (f->log), *id = spec_id (c->dev.spec);
+  g_autofree char *text = record_identity (record, RECORD_COPY, id);
+  const struct identity known =
+    IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : identity_parse (text);
+
+  if (known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
+    return false;
+
+  AUTO_SPEC *spec =
+    all != NULL ? judge_find_copy (inspect, all, inspect_disks (all), c->dev.spec, &known) : NULL;
+  g_autofree char *place = spec != NULL ? spec_absolute_text (spec) : NULL, *why = NULL;
+
+  if (spec == NULL)
+    return true;
+  relocate (f, c, spec, place, NULL);
+  if (IS_OPEN (c))
+    reopen (f, c, inspect (all, spec));
+  else if (open_late (f, c, &why) != 0)
+    owner_debug (f->owner, "%s", why);
+  dm_log_restore (f->log);
+  return !IS_OPEN (c) || bdev_is_pulled (c->dev.region.bdev);
+}
+
+bool
+log_files_follow_disks (struct log_files *f, struct inspections *all)
+{
+  bool any = false;
+
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f)
+    any |= follow_disk (f, c, all);
+  copies_unlock (f);
+  return any;
 }

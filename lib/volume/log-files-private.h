@@ -3,9 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The list of copies, for log-files-open.c; for log-files-start.c and log-files-change.c, which
- * call that; and for log-files-room.c and
- * log-files-voters.c.
+/* The copies in the table of devices, for log-files-open.c, and for the other log-files-*.c, which
+ * call that.
  *
  * After the start the lock owns the list.  It is held while a copy is opened or changed, so that
  * none is opened twice.  Only commands that change something and the return of a leg take it: never
@@ -18,41 +17,43 @@
 #include <pthread.h>
 #include <sys/types.h>
 
-#include "volume/log-files.h"
 #include "devices/sum-store.h"
+#include "volume/log-files.h"
 
 struct copy {
-  struct device dev;
-  char *place;       /* spec_absolute_text */
-  char *leg;         /* id of the leg whose sidecar it is, or NULL */
-  mode_t mode;       /* permissions to create it with; 0: do not */
-  bool created;      /* by the start, or by the change that is under way */
-  unsigned int told; /* a hash of the last reason that was told why it cannot be made; or 0 */
-  off_t cut_at;      /* if it was created from remains: their size; else -1 */
+  struct device dev; /* first; its id is its place */
+  enum planned_copy_kind kind;
+  bool is_tried;       /* by log_files_open */
+  bool is_closed_here; /* by log_files_follow_leg, and not by the log */
+  bool is_other;       /* it is not the file that the log has recorded there */
+  char *leg;           /* id of the leg whose sidecar it is, or NULL */
+  mode_t mode;         /* permissions to create it with; 0: do not */
+  bool created;        /* by the start, or by the change that is under way */
+  unsigned int told;   /* a hash of the last reason that was told why it cannot be made; or 0 */
+  struct stat made;    /* that file */
+  off_t cut_at;        /* if it was created from remains: their size; else -1 */
   enum { GAP_NOT_KNOWN, IN_GAP, IN_NO_GAP } gap; /* see is_in_gap */
   char *lost;                                    /* what the start overwrites there, or NULL */
 };
 
 struct log_files {
   const struct params *params;
-  const struct discovery *found;
   const struct volume_owner *owner;
   struct devices *devices;
   struct claim *claim;
   struct legs *legs;
   struct dm_log *log;
   struct dm_sum *sums;
-  struct sum_store *store;
+  struct sum_store store;
   bool in_sidecars; /* there was no log= */
+  bool degraded;    /* see struct plan */
 
   pthread_mutex_t lock;
   struct dialogue *dialogue; /* of who has the lock, or NULL */
   uint64_t not_before;       /* clock_now: no copy that log= names is tried earlier */
-  unsigned int n;
-  struct copy list[DM_IO_MAX_REGIONS];
 };
 
-#define FOR_EACH_COPY(c, f) for (struct copy * (c) = (f)->list; (c) < (f)->list + (f)->n; (c)++)
+#define FOR_EACH_COPY(c, f) FOR_EACH_DEVICE (struct copy, c, (f)->devices, DEVICE_COPY)
 #define IS_OPEN(c) ((c)->dev.region.bdev != NULL)
 
 /* Tell the user of something that was not done as asked. */
@@ -77,11 +78,18 @@ extern struct copy *copies_append (struct log_files *f, struct spec *spec, const
 extern void copies_drop (struct log_files *f, struct copy *c);
 /* The copy at the path or URI, and sector, of SPEC; or NULL. */
 extern struct copy *copies_find (struct log_files *f, const struct spec *spec);
-/* A new copy for the sidecar of REGION, or the one before it on a labelled disk; and the copy, new
- * or not, to which a link there leads. */
-extern struct copy *copies_append_sidecar (struct log_files *f, const struct spec *region,
-                                           const char *id);
-extern struct copy *copies_follow_link (struct log_files *f, const struct spec *region);
+/* What is at the leg with this ID now, which need not be a leg any more. */
+struct own_place {
+  struct inspections *all;
+  struct spec *region;
+  const struct inspection *seen;
+};
+
+extern struct own_place own_place_of (struct log_files *f, const char *id);
+extern void own_place_clear (struct own_place *o);
+
+#define AUTO_OWN_PLACE __attribute__ ((cleanup (own_place_clear))) struct own_place
+
 /* False if a new copy at SPEC would have the name of a sidecar of a leg or another copy, or the
  * other way round.
  */
@@ -102,14 +110,6 @@ extern struct dm_log_copy copy_describe (const struct copy *c);
 extern void copy_give_to_log (struct log_files *f, struct copy *c);
 /* For a sidecar: true if a symbolic link in the name of its leg leads to another file now. */
 extern bool copy_is_left_behind (struct log_files *f, const struct copy *c);
-
-/* At a start with a majority, when the copies that log= names are open: open the voters that the
- * log has instead, if it names them. */
-extern void copies_follow_voters (struct log_files *f);
-
-/* As dm_log_change_voters. */
-extern bool copies_change_voters (struct log_files *f, const char *from, const char *to,
-                                  bool only_check, char **error);
 
 /* The volume may have grown without this open copy of LOG: if its file is too small now, make it
  * larger.  True if it has done so.

@@ -18,6 +18,7 @@
 #include "block-device/file/open-file.h"
 #include "dm-log/log-describe.h"
 #include "inspect/contents.h"
+#include "inspect/sidecar.h"
 #include "volume/log-files-private.h"
 
 /* Of an open copy. */
@@ -98,9 +99,9 @@ is_in_gap (struct copy *c)
   if (c->dev.region.sector == 0 || c->dev.spec->has_count || c->dev.behind_leg)
     return false;
   if (c->gap == GAP_NOT_KNOWN) {
-    around = contents_describe (&device);
+    around = contents_are_of_mirror (&device) ? NULL : contents_describe (&device);
     if (!bdev_is_away (device.bdev))
-      c->gap = around != NULL && strcmp (around, CONTENTS_LOG) != 0 ? IN_GAP : IN_NO_GAP;
+      c->gap = around != NULL ? IN_GAP : IN_NO_GAP;
   }
   return c->gap != IN_NO_GAP;
 }
@@ -207,7 +208,7 @@ log_files_catch_up (struct log_files *f, struct dm_log *log)
 static sector_t
 room_for_sums (struct log_files *f, struct copy *c, sector_t volume)
 {
-  return c->dev.region.count > SUM_STORE_OFFSET ? room_of (f, c, volume) : c->dev.region.count;
+  return c->dev.region.count > SIDECAR_AREA_SUMS ? room_of (f, c, volume) : c->dev.region.count;
 }
 
 /* For an open copy: NULL if it can have the checksums of a volume of WANTED sectors, which has
@@ -216,7 +217,7 @@ room_for_sums (struct log_files *f, struct copy *c, sector_t volume)
 static char *
 why_no_sums (struct log_files *f, struct copy *c, sector_t volume, sector_t wanted)
 {
-  const sector_t needed = sum_store_sectors (wanted);
+  const sector_t needed = sidecar_area_sectors (wanted);
   const sector_t room = is_file (c) ? needed : room_for_sums (f, c, volume);
   g_autofree char *how = room < needed ? explain (c, room, needed) : NULL;
 
@@ -229,12 +230,8 @@ why_no_sums (struct log_files *f, struct copy *c, sector_t volume, sector_t want
 void
 copy_offer_to_sums (struct log_files *f, struct copy *c)
 {
-  struct io_region region = c->dev.region;
-
-  if (is_file (c))
-    return;
-  region.count = room_for_sums (f, c, dm_log_volume (f->log));
-  sum_store_offer (f->store, c->place, &region);
+  if (!is_file (c))
+    device_offer (f->devices, &c->dev, room_for_sums (f, c, dm_log_volume (f->log)));
 }
 
 void
@@ -288,8 +285,8 @@ measure_all (struct log_files *f)
 static bool
 has_file (const struct log_files *f)
 {
-  for (unsigned int i = 0; i < f->n; i++)
-    if (IS_OPEN (&f->list[i]) ? is_file (&f->list[i]) : f->list[i].mode != 0)
+  FOR_EACH_COPY (c, f)
+    if (IS_OPEN (c) ? is_file (c) : c->mode != 0)
       return true;
   return false;
 }
@@ -298,7 +295,7 @@ bool
 log_files_check_sums (struct log_files *f, char **error)
 {
   copies_lock (f, NULL);
-  if (f->store != NULL)
+  if (f->log != NULL)
     measure_all (f);
   if (!has_file (f)) {
     const sector_t volume = find_volume (f);
@@ -373,6 +370,22 @@ have_room_for_sums (struct log_files *f, sector_t volume, sector_t wanted, char 
   return true;
 }
 
+/* The largest size below WANTED at which each copy that has the checksums keeps them. */
+static sector_t
+largest_with_sums (struct log_files *f, sector_t volume, sector_t wanted)
+{
+  const sector_t step = 2048;
+  sector_t room = UINT64_MAX;
+
+  FOR_EACH_COPY (c, f)
+    if (IS_OPEN (c) && room_for_sums (f, c, volume) >= sidecar_area_sectors (volume))
+      room = MIN (room, room_for_sums (f, c, volume));
+  for (sector_t more = (sector_t)1 << 62; room != UINT64_MAX && more >= step; more /= 2)
+    if (more < wanted - volume && sidecar_area_sectors (volume + more) <= room)
+      volume += more;
+  return volume;
+}
+
 sector_t
 log_files_make_room (void *context, sector_t wanted, struct dialogue *dialogue, char **limit)
 {
@@ -384,7 +397,7 @@ log_files_make_room (void *context, sector_t wanted, struct dialogue *dialogue, 
   measure_all (f);
   most = make_room_for_log (f, volume, wanted, limit);
   if (most > volume && dm_sum_is_on (f->sums) && !have_room_for_sums (f, volume, most, limit))
-    most = volume;
+    most = largest_with_sums (f, volume, most);
   copies_unlock (f);
   return most;
 }

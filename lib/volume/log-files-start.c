@@ -3,13 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Finds the copies of the log at a start.  Missing files are created only when everything else has
- * been checked, so a start that is refused leaves none behind.
- *
- * Without log= a copy need not be a sidecar: 'dmioctl log add' and 'log move' put them elsewhere.
- * The other copies record the place of one that was added.  Where one was moved away or removed, a
- * symbolic link to another copy is left, so a start finds a copy even if no sidecar is left.  And
- * if somebody has moved a region without its sidecar, that is still where the region was.
+/* Applies the plan of a start to the copies of the log.  Missing files are created only when
+ * everything else has been checked, so a start that is refused leaves none behind.
  */
 
 #include <config.h>
@@ -18,53 +13,40 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/same-identity.h"
-#include "dm-log/log-describe.h"
-#include "inspect/contents.h"
-#include "volume/label.h"
-#include "volume/log-files-private.h"
+#include "assemble/judge.h"
 #include "devices/overwrite.h"
+#include "inspect/contents.h"
 #include "inspect/sidecar.h"
+#include "volume/log-files-private.h"
 
 #define UNREACHABLE                                                                                \
   "no copy of the log can be reached, so nothing is known of the regions; make one reachable"
 
 struct log_files *
-log_files_new (const struct params *params, const struct discovery *found,
-               const struct volume_owner *owner, struct devices *devices, struct claim *claim,
-               struct legs *legs)
+log_files_new (const struct params *params, const struct volume_owner *owner,
+               struct devices *devices, struct claim *claim, struct legs *legs)
 {
   struct log_files *f = g_new (struct log_files, 1);
 
-  *f = (struct log_files){ .params = params,
-                           .found = found,
-                           .owner = owner,
-                           .devices = devices,
-                           .claim = claim,
-                           .legs = legs };
-  f->in_sidecars = params->num_logs == 0;
+  *f = (struct log_files){ params, owner, devices, claim, .legs = legs };
   pthread_mutex_init (&f->lock, NULL);
-  for (unsigned int i = 0; i < params->num_logs; i++) {
-    struct copy *c = copies_append (f, params->logs[i], NULL);
-
-    /* None is created on the file of a region, which is missing and not new; nor for a disk. */
-    if (!copy_begin (f, c, OPEN_AS_GIVEN) && !c->dev.spec->is_uri && !c->dev.spec->is_absent)
-      c->mode = S_IRUSR | S_IWUSR;
-  }
   return f;
 }
 
 struct dm_sum *
 log_files_attach (struct log_files *f, struct dm_log *log, uint64_t cache)
 {
-  struct dm_sum_store store;
-
   f->log = log;
-  f->store = sum_store_new (f->devices, log);
+  f->store = (struct sum_store){ f->devices, log };
   FOR_EACH_COPY (c, f)
-    if (IS_OPEN (c))
+    if (IS_OPEN (c)) {
+      device_set_in_use (f->devices, &c->dev);
       copy_offer_to_sums (f, c);
-  store = sum_store_interface (f->store);
+    }
+  log_files_pair (log);
+
+  const struct dm_sum_store store = sum_store_interface (&f->store);
+
   f->sums = dm_sum_new (log, &store, cache);
   return f->sums;
 }
@@ -74,219 +56,179 @@ log_files_free (struct log_files *f)
 {
   if (f == NULL)
     return;
-  while (f->n > 0)
-    copies_drop (f, f->list);
-  sum_store_free (f->store);
   pthread_mutex_destroy (&f->lock);
   g_free (f);
 }
 
 /*----------------------------------------------------------------------
- * With log=
+ * Opening
  */
 
+static struct copy *
+find_copy (const GPtrArray *copies, const struct planned_copy *planned)
+{
+  for (guint i = 0; i < copies->len; i++) {
+    struct copy *c = copies->pdata[i];
+
+    if (c->is_tried && !c->created && (c->kind == COPY_OWN) == (planned->kind == COPY_OWN) &&
+        strcmp (c->dev.spec->text, planned->spec->text) == 0 && planned->left == NULL)
+      return c;
+  }
+  return NULL;
+}
+
+/* None is created on the file of a region, which is missing and not new; nor for a disk. */
+static void
+begin (struct log_files *f, const struct plan *plan, const struct planned_copy *planned,
+       struct copy *c, struct inspections *all)
+{
+  const struct inspection *seen = inspect (all, planned->spec);
+  const struct identity known = plan->log != NULL && !plan->is_copy ?
+                                  judge_recorded_copy (plan->log, planned->spec) :
+                                  identity_parse (NULL);
+
+  c->dev.warrant = warrant_of_log (&seen->identity, seen);
+  c->is_other = identity_differs (&known, &seen->identity);
+  if (planned->left != NULL || (planned->kind != COPY_NAMED && !planned->spec->is_uri))
+    return;
+  if (!copy_begin (f, c, OPEN_AS_GIVEN) && planned->kind == COPY_NAMED && !planned->spec->is_uri &&
+      !planned->spec->is_absent && known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
+    c->mode = S_IRUSR | S_IWUSR;
+}
+
+/* The field created marks those that stay. */
+void
+log_files_begin (struct log_files *f, const struct plan *plan, struct inspections *seen)
+{
+  g_autoptr (GPtrArray) old = devices_list (f->devices, DEVICE_COPY);
+  const guint n = MIN (plan->copies->len, DM_IO_MAX_REGIONS);
+  struct copy *kept[DM_IO_MAX_REGIONS];
+
+  f->in_sidecars = plan->in_sidecars;
+  f->degraded = plan->degraded;
+  for (guint i = 0; i < n; i++)
+    if ((kept[i] = find_copy (old, PLANNED_COPY (plan, i))) != NULL)
+      kept[i]->created = true;
+  FOR_EACH_COPY (c, f)
+    if (!c->created)
+      copies_drop (f, c);
+  for (guint i = 0; i < n; i++) {
+    const struct planned_copy *planned = PLANNED_COPY (plan, i);
+    g_autofree char *leg =
+      planned->leg != NULL && planned->kind != COPY_LINKED ? spec_id (planned->leg) : NULL;
+    struct copy *c = kept[i] != NULL ? kept[i] : copies_append (f, planned->spec, leg);
+
+    devices_put_last (f->devices, &c->dev);
+    c->kind = planned->kind;
+    c->created = false;
+    if (kept[i] == NULL)
+      begin (f, plan, planned, c, seen);
+  }
+}
+
 /* A copy that cannot be reached may be newer than the others, so a start without it needs
- * degraded=yes (S2), or a majority of the others.
+ * degraded=yes (S2), or a majority of the others.  With a majority, a file that is not here may be
+ * on another host, and would have two votes.
  */
 static bool
-open_named (struct log_files *f, char **error)
+may_lack_named (struct log_files *f, struct copy *c, int err, const char *why, char **error)
 {
   const bool majority = f->params->log_quorum == LOG_QUORUM_MAJORITY;
   const bool is_new = f->params->init != INIT_NOT_SAID;
-  bool any = false;
 
-  FOR_EACH_COPY (c, f) {
-    g_autofree char *why = NULL;
-    const int err = device_end (f->devices, &c->dev, 0, NULL, &why);
-
-    /* With a majority, a file that is not here may be on another host, and would have two votes. */
-    if (err == 0 || (err == ENOENT && c->mode != 0 && (!majority || is_new))) {
-      any = true;
-      continue;
-    }
-    if (is_new || !device_may_return (&c->dev, err))
-      return refuse (error, "%s", why);
-    if (!f->params->degraded && !majority)
-      return refuse (error,
-                     "%s; it may be newer than other copies of the log: make it reachable, or say "
-                     "degraded=yes to start without it",
-                     why);
-    owner_error (f->owner, "%s", why);
-    c->mode = 0;
-  }
-  if (any && majority && !is_new)
-    copies_follow_voters (f);
-  return any || refuse (error, UNREACHABLE);
-}
-
-/*----------------------------------------------------------------------
- * Without log=
- */
-
-/* That of a missing region is not created, and may be read-only: it is worth reading, and is not
- * written before the next start.
- */
-static bool
-open_sidecar (struct log_files *f, unsigned int i, char **error)
-{
-  const struct spec *region = legs_device (f->legs, i)->spec;
-  const bool missing = legs_device (f->legs, i)->region.bdev == NULL;
-  const mode_t mode = missing || region->is_uri ? 0 : sidecar_file_mode (region->absolute);
-  g_autofree char *why = NULL;
-  struct copy *c;
-  int err;
-
-  AUTO_SPEC *on_disk = missing ? NULL : label_on_disk (region);
-  if (region->is_uri || f->found->foreign & 1UL << i || (!missing && mode == 0 && on_disk == NULL))
+  if (err == ENOENT && c->mode != 0 && (!majority || is_new))
     return true;
-  c = copies_append_sidecar (f, region, legs_get (f->legs, i).id);
-  c->mode = mode;
-  err = copy_open (f, c, OPEN_AS_GIVEN | (missing ? OPEN_READ_ONLY : 0), &why);
-  return err == 0 || err == ENOENT || (missing && device_may_return (&c->dev, err)) ||
-         refuse (error, "%s", why);
-}
-
-/* False if a link next to REGION leads to something that can never be a copy.  One that is only
- * missing may be newer than the others: these have recorded that it is in use (S2).
- */
-static bool
-open_linked (struct log_files *f, const struct spec *region, char **error)
-{
-  struct copy *c = copies_follow_link (f, region);
-  g_autofree char *why = NULL;
-  int err;
-
-  if (c == NULL || IS_OPEN (c) || c->leg != NULL ||
-      (err = copy_open (f, c, OPEN_AS_GIVEN, &why)) == 0)
-    return true;
-  refuse (&why, "%s" SIDECAR_LOG " leads to the %s", region->device, why);
-  if (!device_may_return (&c->dev, err))
+  if (is_new || !device_may_return (&c->dev, err))
     return refuse (error, "%s", why);
+  if (!f->degraded && !majority)
+    return refuse (error,
+                   "%s; it may be newer than other copies of the log: make it reachable, or say "
+                   "degraded=yes to start without it",
+                   why);
   owner_error (f->owner, "%s", why);
-  copies_drop (f, c);
+  c->mode = 0;
   return true;
 }
 
-/* Is the leg named at another place now? */
 static bool
-has_moved (const struct legs *legs, const struct log_names *names)
+is_open_leg (const struct log_files *f, const char *id)
 {
-  for (unsigned int i = 0; i < legs_count (legs); i++)
-    if (same_identity (legs_get (legs, i).identity, names->identity) &&
-        strcmp (legs_get (legs, i).id, names->id) != 0)
-      return true;
-  return false;
+  struct device *leg = devices_hold_id (f->devices, DEVICE_LEG, id);
+
+  if (leg != NULL)
+    devices_let_go (f->devices, leg);
+  return leg != NULL;
 }
 
-/* Open the copy that D records at PLACE, unless something else is there now.  A sidecar belongs to
- * its leg: it is left out unless that is named, at another place.
+/* The sidecar of a missing region is not created, and may be read-only: it is worth reading, and is
+ * not written before the next start.  A copy behind a link that is only missing may be newer than
+ * the others: these have recorded that it is in use (S2).
  */
-static void
-open_recorded (struct log_files *f, const struct log_description *d, const char *place)
-{
-  AUTO_SPEC *spec = relocation_find_log (&f->found->relocation, place);
-  const struct log_names *leg = NULL;
-  g_autofree char *why = NULL;
-  struct copy *c;
-
-  for (unsigned int i = 0; i < d->num_legs && leg == NULL; i++)
-    if (d->legs[i].names.id != NULL && sidecar_is_log_of (place, d->legs[i].names.id))
-      leg = &d->legs[i].names;
-  if (spec == NULL ||
-      (leg != NULL &&
-       (spec->has_sector || f->found->relocation.is_copy || !has_moved (f->legs, leg))) ||
-      copies_find (f, spec) != NULL ||
-      (c = copies_append (f, spec, leg != NULL ? leg->id : NULL)) == NULL)
-    return;
-  if (copy_open (f, c, OPEN_AS_GIVEN, &why) != 0)
-    owner_error (f->owner, "%s", why);
-  if (!IS_OPEN (c) || !dm_log_is_copy (&c->dev.region, d->uuid))
-    copies_drop (f, c);
-}
-
-/* Set *NEWEST to the newest copy that is open.  False if none is newer than *NEWEST was. */
 static bool
-find_newer (struct log_files *f, struct log_description *newest)
+open_one (struct log_files *f, const struct planned_copy *planned, struct copy *c, char **error)
 {
-  bool found = false;
+  const bool lacks_leg = c->kind == COPY_OWN && !is_open_leg (f, c->leg);
+  const unsigned int flags = OPEN_AS_GIVEN | (lacks_leg ? OPEN_READ_ONLY : 0);
+  g_autofree char *why = g_strdup (planned->left);
 
-  FOR_EACH_COPY (c, f) {
-    g_autofree char *why = NULL;
-    struct log_description d;
-    bool newer;
+  if (lacks_leg && c->dev.spec->has_sector)
+    return true;
+  if (c->kind == COPY_OWN && !lacks_leg)
+    c->mode = sidecar_file_mode (planned->leg->absolute);
 
-    if (!IS_OPEN (c) || !log_describe (&c->dev.region, &d, &why))
-      continue;
-    newer = d.generation > newest->generation ||
-            (d.generation == newest->generation && d.sequence > newest->sequence);
-    log_description_clear (newer ? newest : &d);
-    if (newer)
-      *newest = d;
-    found |= newer;
-  }
-  return found;
-}
+  const int err = why != NULL            ? EXDEV :
+                  c->dev.opening != NULL ? device_end (f->devices, &c->dev, flags, NULL, &why) :
+                                           copy_open (f, c, flags, &why);
 
-/* The newest copy knows best, and may itself be one that an older copy has recorded. */
-static void
-open_newer (struct log_files *f, struct log_description *newest)
-{
-  while (find_newer (f, newest))
-    for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
-      if (newest->copies >> i & 1 && newest->places[i] != NULL)
-        open_recorded (f, newest, newest->places[i]);
-}
-
-/* The state file, or a sidecar that is no member any more, may have led to a copy to which none of
- * those that are open does.
- */
-static void
-open_lone (struct log_files *f)
-{
-  AUTO_SPEC *spec = f->found->lone_log != NULL ? spec_parse_log (f->found->lone_log, NULL) : NULL;
-  struct copy *c =
-    spec != NULL && copies_find (f, spec) == NULL ? copies_append (f, spec, NULL) : NULL;
-  g_autofree char *why = NULL;
-
-  if (c != NULL && copy_open (f, c, OPEN_AS_GIVEN, &why) != 0) {
-    owner_error (f->owner, "%s", why);
-    copies_drop (f, c);
-  }
-}
-
-static bool
-open_unnamed (struct log_files *f, char **error)
-{
-  struct log_description newest = { .generation = 0 };
-  bool linked = false;
-
-  for (unsigned int i = 0; i < legs_count (f->legs); i++) {
-    g_autofree char *link = sidecar_read_link (legs_device (f->legs, i)->spec);
-
-    linked |= link != NULL;
-    if (link == NULL && !open_sidecar (f, i, error))
-      return false;
-  }
-  for (unsigned int i = 0; i < legs_count (f->legs); i++)
-    if (!(f->found->foreign & 1UL << i) && !open_linked (f, legs_device (f->legs, i)->spec, error))
-      return false;
-  open_newer (f, &newest);
-  open_lone (f);
-  open_newer (f, &newest);
-  log_description_clear (&newest);
-  if (f->n == 0 && linked)
-    return refuse (error, UNREACHABLE);
-  return f->n > 0 ||
-         refuse (error, "no region is a file, so there is no place for the log beside one: say "
-                        "label-disks=yes for empty disks; or log=FILE, best several times on "
-                        "different disks, or log=none if failed "
-                        "and interrupted writes need not be remembered");
+  if (err == 0)
+    return true;
+  if (c->kind == COPY_NAMED)
+    return may_lack_named (f, c, err, why, error);
+  if (c->kind == COPY_OWN)
+    return err == ENOENT || (lacks_leg && device_may_return (&c->dev, err)) ||
+           refuse (error, "%s", why);
+  if (c->kind == COPY_LINKED)
+    refuse (&why, "%s" SIDECAR_LOG " leads to the %s", planned->leg->device, why);
+  if (c->kind == COPY_LINKED && !device_may_return (&c->dev, err))
+    return refuse (error, "%s", why);
+  owner_error (f->owner, "%s", why);
+  return true;
 }
 
 bool
-log_files_open (struct log_files *f, char **error)
+log_files_open (struct log_files *f, const struct plan *plan, char **error)
 {
-  return f->in_sidecars ? open_unnamed (f, error) : open_named (f, error);
+  g_autoptr (GPtrArray) copies = devices_list (f->devices, DEVICE_COPY);
+
+  for (guint i = 0; i < copies->len; i++) {
+    struct copy *c = copies->pdata[i];
+
+    if (!c->is_tried && !open_one (f, PLANNED_COPY (plan, i), c, error))
+      return false;
+    c->is_tried = true;
+  }
+  return true;
+}
+
+bool
+log_files_suffice (struct log_files *f, const struct plan *plan, char **error)
+{
+  bool any = false, linked = false;
+
+  FOR_EACH_COPY (c, f) {
+    linked |= c->kind == COPY_LINKED;
+    any |= IS_OPEN (c) || c->mode != 0;
+    if (!IS_OPEN (c) && (c->kind == COPY_LINKED || c->kind == COPY_RECORDED))
+      copies_drop (f, c);
+  }
+  if (f->in_sidecars ? devices_count (f->devices, DEVICE_COPY) > 0 : any)
+    return true;
+  if (linked || !f->in_sidecars || plan->log != NULL)
+    return refuse (error, UNREACHABLE);
+  return refuse (error,
+                 "no region is a file, so there is no place for the log beside one: say "
+                 "label-disks=yes for empty disks; or log=FILE, best several times on different "
+                 "disks, or log=none if failed and interrupted writes need not be remembered");
 }
 
 /*----------------------------------------------------------------------
@@ -310,7 +252,7 @@ log_files_names (struct log_files *f)
   GString *names = g_string_new (NULL);
 
   FOR_EACH_COPY (c, f)
-    g_string_append_printf (names, "%s%s", c > f->list ? ", " : "", c->dev.spec->text);
+    g_string_append_printf (names, "%s%s", names->len > 0 ? ", " : "", c->dev.spec->text);
   return g_string_free (names, FALSE);
 }
 
@@ -329,12 +271,11 @@ log_files_least_room (struct log_files *f)
 static bool
 check_new_name (struct log_files *f, const struct copy *c, char **error)
 {
-  g_autofree char *holds = NULL, *why = NULL;
+  g_autofree char *why = NULL;
 
   if (f->in_sidecars || (!IS_OPEN (c) && c->mode == 0) || copies_check_name (f, c->dev.spec, &why))
     return true;
-  holds = IS_OPEN (c) ? contents_describe (&c->dev.region) : NULL;
-  return g_strcmp0 (holds, CONTENTS_LOG) == 0 || refuse (error, "%s", why);
+  return (IS_OPEN (c) && contents_are_of_mirror (&c->dev.region)) || refuse (error, "%s", why);
 }
 
 /* The remains of the only copies may show which leg is right, and are no place for a new log. */
@@ -360,14 +301,6 @@ check_remains (struct log_files *f, char **error)
                       "its size with truncate(1), or move it away to make a new mirror with init=");
 }
 
-void
-log_files_close_unclaimed (struct log_files *f)
-{
-  FOR_EACH_COPY (c, f)
-    if (IS_OPEN (c) && bdev_is_unclaimed (c->dev.region.bdev))
-      device_close (f->devices, &c->dev);
-}
-
 bool
 log_files_check (struct log_files *f, bool by_majority, char **error)
 {
@@ -377,7 +310,7 @@ log_files_check (struct log_files *f, bool by_majority, char **error)
     g_autofree char *why = NULL;
 
     if (check_new_name (f, c, &why) && device_has_room (&c->dev, least, &why) &&
-        (!IS_OPEN (c) || overwrite_may_start_copy (&c->dev, &c->lost, &why)))
+        (!IS_OPEN (c) || overwrite_may_start_copy (&c->dev, c->is_other, &c->lost, &why)))
       continue;
     if (!by_majority || !c->dev.spec->is_uri)
       return refuse (error, "%s", why);
@@ -396,7 +329,7 @@ create (struct log_files *f, struct copy *c, sector_t least, sector_t sectors, c
     return copy_open (f, c, OPEN_AS_GIVEN, error) == 0 && device_has_room (&c->dev, least, error);
   if (f->in_sidecars || f->params->init != INIT_NOT_SAID)
     return refuse (error, "%s", why);
-  if (!f->params->degraded)
+  if (!f->degraded)
     return refuse (error, "%s, or say degraded=yes to start without it", why);
   owner_error (f->owner, "%s; it is missing until then", why);
   return true;
@@ -427,5 +360,5 @@ void
 log_files_remove_sums (struct log_files *f)
 {
   FOR_EACH_COPY (c, f)
-    sum_store_remove (f->store, c->place);
+    sum_store_remove (&c->dev);
 }

@@ -11,6 +11,7 @@
 #ifndef DMIO_VOLUME_LOG_FILES_H
 #define DMIO_VOLUME_LOG_FILES_H
 
+#include "dm-sum/dm-sum.h"
 #include "volume/legs.h"
 
 struct log_files;
@@ -19,18 +20,25 @@ struct log_files;
  * The start: by one thread, in this order
  */
 
-/* Begin to open the copies that log= names.  The arguments must live as long as the result. */
-extern struct log_files *log_files_new (const struct params *params, const struct discovery *found,
+/* The arguments must live as long as the result. */
+extern struct log_files *log_files_new (const struct params *params,
                                         const struct volume_owner *owner, struct devices *devices,
                                         struct claim *claim, struct legs *legs);
-/* After legs_open: wait until they are open, or without log= find and open the copies. */
-extern bool log_files_open (struct log_files *f, char **error);
+
+/* After legs_begin: let the table be that of PLAN, and begin to connect to the servers that are new
+ * in it.  After legs_open: open all that is new.
+ */
+extern void log_files_begin (struct log_files *f, const struct plan *plan,
+                             struct inspections *seen);
+extern bool log_files_open (struct log_files *f, const struct plan *plan, char **error);
+
+/* The plan is final: false if no copy is there, or can be made. */
+extern bool log_files_suffice (struct log_files *f, const struct plan *plan, char **error);
+
 /* Set LIST to the open copies that this start has CREATED, or to the others; their strings belong
  * to F.  Returns how many.
  */
 extern unsigned int log_files_get (struct log_files *f, bool created, struct dm_log_copy *list);
-/* After the term was taken: close those on leg servers that have not taken it. */
-extern void log_files_close_unclaimed (struct log_files *f);
 /* Refuse those that must not be overwritten with a log.  If the start goes BY_MAJORITY, it does
  * without such a copy on a server (Q5).
  */
@@ -54,7 +62,7 @@ extern struct dm_sum *log_files_attach (struct log_files *f, struct dm_log *log,
 /* For integrity=off: remove the checksums. */
 extern void log_files_remove_sums (struct log_files *f);
 
-/* Close all copies, after the log was freed.  F may be NULL. */
+/* After devices_free.  F may be NULL. */
 extern void log_files_free (struct log_files *f);
 
 /*----------------------------------------------------------------------
@@ -62,10 +70,26 @@ extern void log_files_free (struct log_files *f);
  * no user has asked.
  */
 
-/* For open_copies of struct dm_mirror_options. */
+/* Open those copies that may have been used with this leg, which is about to return, and give them
+ * to the log.  Returns what struct dm_mirror_admission has as copies.
+ */
 extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
 /* How many copies that log= names are not open; with RETRY, after another attempt to open them. */
 extern unsigned int log_files_unopened (struct log_files *f, bool retry);
+/* For legs_follow_disk, with F as CONTEXT: the copy on that disk follows, too. */
+extern legs_follower log_files_follow_leg;
+
+/* Open the copy on the disk of this leg again, if it is closed, on the disk that the leg is now. */
+extern void log_files_reopen_own (struct log_files *f, const char *id);
+
+/* The same for those on other disks that were missing or pulled, wherever these are among the disks
+ * that ALL finds.  Without ALL it only returns whether there are any.
+ */
+extern bool log_files_follow_disks (struct log_files *f, struct inspections *all);
+
+/* Tell the log which copies are on the machines of which legs. */
+extern void log_files_pair (struct dm_log *log);
+
 /* False if no copy can have checksums; the message has the size that one needs.  This can be called
  * after log_files_open, too.
  */

@@ -9,18 +9,16 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <errno.h>
 #include <string.h>
 
 #include "block-device/file/guard.h"
 #include "block-device/nbd/nbd-uri.h"
-#include "volume/events.h"
-#include "inspect/identity.h"
-#include "volume/label.h"
-#include "devices/labelling.h"
-#include "volume/log-files.h"
-#include "devices/overwrite.h"
 #include "config/record.h"
+#include "devices/labelling.h"
+#include "devices/overwrite.h"
+#include "volume/events.h"
 #include "volume/registry.h"
 #include "volume/returns.h"
 #include "volume/spares.h"
@@ -133,9 +131,36 @@ follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
   log_files_add_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot), dialogue);
   log_files_remove_orphans (v->files, dialogue);
   log_files_heal_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot));
+  log_files_pair (v->log);
   registry_update (v->registry);
   returns_review (v->returns);
   return true;
+}
+
+/* If a link has led the leg to another file, its sidecar follows. */
+int
+volume_open_copies (struct volume *v, const char *id, char **error)
+{
+  log_files_pair (v->log);
+  if (legs_is_discarding (v->legs, id))
+    return -EAGAIN;
+
+  const bool left = log_files_remove_left (v->files, id, NULL);
+  const int r = log_files_open_for_leg (v->files, id, error);
+
+  if (r == 0 && left)
+    log_files_add_sidecar (v->files, id, NULL);
+  return r;
+}
+
+static bool
+prepare_return (void *context, const char *id, char **error)
+{
+  struct volume *v = context;
+
+  log_files_reopen_own (v->files, id);
+  volume_open_copies (v, id, error);
+  return *error == NULL;
 }
 
 /* A sidecar that the leg has left behind goes first: it may be gone with its disk, and the mirror
@@ -148,7 +173,11 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
   const enum dm_mirror_add copied = c->full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
   const struct legs_addition addition = { text,
                                           c->dialogue.overwrite ? DM_MIRROR_ADD_OVERWRITE : copied,
-                                          replaces, &c->dialogue };
+                                          replaces,
+                                          &c->dialogue,
+                                          c->recorded,
+                                          prepare_return,
+                                          v };
   const int slot = legs_find_slot (v->legs, text);
 
   free_slots (v);
@@ -157,8 +186,20 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
   return follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
 }
 
+/* True if SPEC is all of a disk that has or is to get a label. */
+static bool
+is_for_label (const struct volume *v, const struct spec *spec)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen =
+    inspect (all, spec != NULL && spec_is_absolute (spec, NULL) ? spec : NULL);
+
+  return spec != NULL && labelling_is_whole_disk (seen, spec) &&
+         (v->params.label_disks || (v->in_sidecars && seen->medium->label.id[0] != '\0'));
+}
+
 /* The whole disk that TEXT means, if it has or is to get a label; else NULL.  By its number, the
- * leg on a labelled disk means the disk that is at its place now.
+ * leg on a labelled disk means that disk wherever it is; or else the one that is at its place now.
  */
 static struct spec *
 find_disk (struct volume *v, const char *text, const struct volume_change *c)
@@ -166,22 +207,22 @@ find_disk (struct volume *v, const char *text, const struct volume_change *c)
   const int slot = dm_mirror_find_leg (v->mirror, text);
   struct dm_log_leg leg = { .id = (char *)text };
 
-  if (slot >= 0)
+  if (slot >= 0) {
+    returns_find (v->returns, slot, NULL);
     dm_log_get_leg (v->log, slot, &leg);
+  }
+
   AUTO_SPEC *spec = spec_parse_region (leg.id, NULL);
+
   if (spec != NULL && slot >= 0) {
     g_autofree char *whole = spec_quote (spec->absolute, leg.options != NULL ? leg.options : "");
     const bool is_wanted =
-      (c->full || c->dialogue.overwrite) && identity_is (leg.identity, IDENTITY_LABEL);
+      (c->full || c->dialogue.overwrite) && identity_parse (leg.identity).kind == IDENTITY_LABEL;
 
     spec_unref (spec);
     spec = is_wanted ? spec_parse_region (whole, NULL) : NULL;
   }
-  if (spec == NULL || v->params.num_logs > 0 || !labelling_is_whole_disk (spec) ||
-      !spec_is_absolute (spec, NULL))
-    return NULL;
-  AUTO_SPEC *labelled = label_expand (spec);
-  return v->params.label_disks || labelled != NULL ? g_steal_pointer (&spec) : NULL;
+  return c->recorded == NULL && is_for_label (v, spec) ? g_steal_pointer (&spec) : NULL;
 }
 
 /* A new disk may have the place of the leg that it replaces.  The user has been asked about all of
@@ -191,11 +232,17 @@ static bool
 add (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
      char **error)
 {
+  const int slot = dm_mirror_find_leg (v->mirror, text);
   AUTO_SPEC *disk = find_disk (v, text, c);
-  struct labelling labels = { .n = 0 };
+  struct labelling labels = { .undo = NULL };
 
   if (disk == NULL)
-    return add_region (v, text, replaces, c, error);
+    return add_region (v,
+                       slot >= 0 && dm_mirror_find_leg (v->mirror, text) < 0 ?
+                         dm_mirror_leg_id (v->mirror, slot) :
+                         text,
+                       replaces, c, error);
+  returns_find (v->returns, -1, disk);
   AUTO_SPEC *leg = labelling_add (&labels, v->devices, v->log, disk, &c->dialogue, error);
   g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : NULL;
   if (leg != NULL && replaces != NULL &&
@@ -203,8 +250,8 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
     replaces = NULL;
     c->full = true;
   }
-  c->full |= labels.n > 0;
-  c->dialogue.ask &= labels.n == 0;
+  c->full |= labels.undo != NULL;
+  c->dialogue.ask &= labels.undo == NULL;
   const bool ok = leg != NULL && add_region (v, place, replaces, c, error);
   if (ok)
     overwrite_report (&v->owner, &c->dialogue, disk, labels.lost);
@@ -269,15 +316,49 @@ pass_vote (struct volume *v, unsigned int slot, struct dialogue *dialogue, char 
   return cluster_pass_vote (v->cluster, from, to, dialogue != NULL ? dialogue : &nobody, error);
 }
 
-/* Else writes would wait. */
+/* How many legs there are when all replaces have ended, and the one in SLOT, which may be -1, is
+ * gone. */
+static unsigned int
+count_lasting_legs (struct volume *v, int slot)
+{
+  struct dm_log_leg leg;
+  unsigned int n = 0;
+
+  for (unsigned int i = 0; dm_log_next_leg (v->log, &i, &leg); i++) {
+    const int next = dm_mirror_find_replacement (v->mirror, i);
+
+    n += (int)i != slot && (next < 0 || next == slot);
+  }
+  return n;
+}
+
+static uint64_t
+quorum_in (const char *record)
+{
+  g_autofree char *quorum = record_get (record, "quorum");
+
+  return quorum != NULL ? g_ascii_strtoull (quorum, NULL, 10) : 0;
+}
+
+/* Else writes would wait, now or from the next start on. */
 static bool
 leaves_quorum (struct volume *v, unsigned int slot, char **error)
 {
-  return dm_log_can_spare (v->log, slot) ||
+  g_autofree char *record = dm_log_record (v->log);
+  const unsigned int left = count_lasting_legs (v, (int)slot);
+
+  if (!dm_log_can_spare (v->log, slot))
+    return refuse (
+      error,
+      "region '%s' is needed for quorum=%u; use 'dmioctl replace', or bring another leg "
+      "into sync first",
+      dm_mirror_leg_id (v->mirror, slot), dm_log_quorum (v->log));
+  return left == 0 || quorum_in (record) <= left ||
          refuse (error,
-                 "region '%s' is needed for quorum=%u; use 'dmioctl replace', or bring another leg "
-                 "into sync first",
-                 dm_mirror_leg_id (v->mirror, slot), dm_log_quorum (v->log));
+                 "region '%s' is needed for quorum=%" PRIu64
+                 ", which the log has recorded; use 'dmioctl "
+                 "replace', or first 'dmioctl set quorum=%u'",
+                 dm_mirror_leg_id (v->mirror, slot), quorum_in (record), left);
 }
 
 /* Q2: a command that gives less than the default says so. */
@@ -298,8 +379,8 @@ volume_leg_add (struct volume *v, struct volume_change *c, char **error)
 /* The sidecar goes first: if the server dies in between, the next one finds a leg without a copy,
  * and not a copy in use that nobody names.
  */
-bool
-volume_remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialogue, char **error)
+static bool
+remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialogue, char **error)
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
 
@@ -310,6 +391,23 @@ volume_remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialog
     return true;
   log_files_add_sidecar (v->files, id, dialogue);
   return false;
+}
+
+/* Legs that the user is just changing may take long; then the job tries again. */
+bool
+volume_remove_replaced (void *context, unsigned int slot, char **error)
+{
+  struct volume *v = context;
+
+  if (claim_is_lost (v->claim) || legs_are_changing (v->legs) ||
+      __atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST))
+    return refuse (error, "legs are being changed");
+
+  const bool ok = dm_mirror_find_replacement (v->mirror, slot) < 0 || /* it has been cancelled */
+                  remove_slot (v, slot, NULL, error);
+
+  __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
+  return end (v, ok);
 }
 
 bool
@@ -324,8 +422,7 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 
   const int slot = begin (v, c, error);
   const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
-  if (slot < 0 || !leaves_quorum (v, slot, error) ||
-      !volume_remove_slot (v, slot, &c->dialogue, error))
+  if (slot < 0 || !leaves_quorum (v, slot, error) || !remove_slot (v, slot, &c->dialogue, error))
     return end (v, false);
   remark_on_quorum (v, quorum, &c->dialogue);
   damage = g_new (struct damage_list, 1);
@@ -352,7 +449,7 @@ cancel_replace (struct volume *v, unsigned int slot, struct dialogue *dialogue, 
       error, "region '%s': a replace is just ending; see 'dmioctl status', and try again", id);
 
   const int other = dm_mirror_find_replacement (v->mirror, slot);
-  const bool ok = other >= 0 ? volume_remove_slot (v, other, dialogue, error) :
+  const bool ok = other >= 0 ? remove_slot (v, other, dialogue, error) :
                                refuse (error, "region '%s' is not being replaced", id);
 
   __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
@@ -399,7 +496,10 @@ volume_leg_move (struct volume *v, struct volume_change *c, char **error)
   const int slot =
     is_no_machine (v, c->to, error) && answers (v, c->to, error) ? begin (v, c, error) : -1;
   AUTO_SPEC *to = spec_parse_region (c->to, NULL);
-  AUTO_SPEC *leg = to != NULL && v->params.num_logs == 0 ? label_expand (to) : NULL;
+  g_autoptr (Inspections) all = inspections_new ();
+  AUTO_SPEC *leg = slot >= 0 && to != NULL && (v->in_sidecars || v->params.label_disks) ?
+                     inspection_expand (inspect (all, to), to) :
+                     NULL;
   g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : g_strdup (c->to);
 
   if (slot >= 0)
@@ -417,11 +517,18 @@ volume_leg_rename (struct volume *v, struct volume_change *c, char **error)
                    dm_mirror_rename (v->mirror, slot, c->to, error) == 0);
 }
 
+/* Also if it cannot grow, disks may have a new size. */
 bool
 volume_grow (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) &&
-                   legs_grow (v->legs, log_files_make_room, v->files, &c->dialogue, error));
+  if (!volume_may_change (v, true, error))
+    return false;
+
+  const bool ok = legs_grow (v->legs, log_files_make_room, v->files, &c->dialogue, error);
+
+  labels_verify (v->labels, true);
+  spares_check (v->spares, &c->dialogue);
+  return end (v, ok);
 }
 
 /*----------------------------------------------------------------------
@@ -429,35 +536,38 @@ volume_grow (struct volume *v, struct volume_change *c, char **error)
  */
 
 bool
-volume_use_spare (void *context, unsigned int number, const char *spec, char **error)
+volume_use_spare (void *context, unsigned int number, const struct spec *spare,
+                  const struct identity *recorded, char **error)
 {
-  g_autofree char *leg = g_strdup_printf ("%u", number);
-  struct volume_change change = { .what = leg, .to = (char *)spec, .dialogue.ask = true };
+  g_autofree char *leg = g_strdup_printf ("%u", number), *text = spec_absolute_text (spare);
+  struct volume_change change = {
+    .what = leg, .to = text, .dialogue.ask = true, .recorded = recorded
+  };
 
   return volume_leg_replace (context, &change, error);
-}
-
-bool
-volume_take_back (void *context, const char *spec, char **error)
-{
-  struct volume_change change = { .what = (char *)spec, .dialogue.ask = true };
-
-  return volume_leg_add (context, &change, error);
 }
 
 /* A disk gets its label now, by which it is found under any name. */
 bool
 volume_spare_add (struct volume *v, struct volume_change *c, char **error)
 {
-  struct labelling labels = { .n = 0 };
+  struct labelling labels = { .undo = NULL };
+  struct dialogue dialogue = { c->dialogue.overwrite, .ask = true, .remarks = c->dialogue.remarks };
 
   if (!volume_may_change (v, true, error) || !is_no_machine (v, c->what, error) ||
       !answers (v, c->what, error))
     return false;
-  AUTO_SPEC *disk = find_disk (v, c->what, &(struct volume_change){ .full = false });
-  AUTO_SPEC *spec = disk != NULL ?
-                      labelling_add (&labels, v->devices, v->log, disk, &c->dialogue, error) :
-                      spec_parse_region (c->what, error);
+
+  AUTO_SPEC *given = spec_parse_region (c->what, error);
+  AUTO_SPEC *spec =
+    given == NULL           ? NULL :
+    is_for_label (v, given) ? labelling_add (&labels, v->devices, v->log, given, &dialogue, error) :
+                              spec_ref (given);
+
+  c->dialogue.asked = dialogue.asked && c->dialogue.ask;
+  if (dialogue.asked && !c->dialogue.asked)
+    refuse (error, "%s; name another, or say --overwrite if that may be lost", *error);
+
   const bool ok =
     spec != NULL && spec_is_absolute (spec, error) && spares_add (v->spares, spec, error);
   if (ok)
@@ -482,11 +592,10 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
   record = registry_begin (v->registry);
   if (!params_change_record (&record, c->what, error))
     g_clear_pointer (&record, g_free);
-  g_autofree char *quorum = record_get (record, "quorum");
-  if (quorum != NULL && g_ascii_strncasecmp (c->what, "quorum=", strlen ("quorum=")) == 0 &&
-      g_ascii_strtoull (quorum, NULL, 10) > dm_mirror_count_legs (v->mirror)) {
-    refuse (error, "quorum=%s: there are only %u legs, so no write could succeed", quorum,
-            dm_mirror_count_legs (v->mirror));
+  if (record != NULL && g_ascii_strncasecmp (c->what, "quorum=", strlen ("quorum=")) == 0 &&
+      quorum_in (record) > count_lasting_legs (v, -1)) {
+    refuse (error, "%s: there are only %u legs, so no write could succeed", c->what,
+            count_lasting_legs (v, -1));
     g_clear_pointer (&record, g_free);
   }
   if (!registry_end (v->registry, record, error) || *error != NULL)
@@ -520,26 +629,50 @@ may_be_log (struct volume *v, const char *text, char **error)
   return spares_allow_log (v->spares, text, error);
 }
 
+/* As log_files_change.  A whole disk gets a label, unless only this release could read that (U1).
+ */
+static bool
+change_log (struct volume *v, const char *from, const char *to, struct dialogue *dialogue,
+            char **error)
+{
+  struct labelling labels = { .undo = NULL };
+  AUTO_SPEC *given =
+    to != NULL && dm_log_features (v->log) & DM_LOG_DISK_LABELS ? spec_parse_log (to, NULL) : NULL;
+  const bool is_disk = v->params.label_disks && is_for_label (v, given);
+  AUTO_SPEC *part =
+    is_disk ? labelling_add (&labels, v->devices, v->log, given, dialogue, error) : NULL;
+  g_autofree char *place = part != NULL ? spec_absolute_text (part) : g_strdup (to);
+  const bool ok = *error == NULL && log_files_change (v->files, from, place, dialogue, error);
+
+  if (ok) {
+    overwrite_report (&v->owner, dialogue, given, labels.lost);
+    registry_update (v->registry);
+    returns_review (v->returns);
+  }
+  labelling_end (&labels, ok, &v->owner);
+  return ok;
+}
+
 /* Another copy can be named also if none can be written. */
 bool
 volume_log_add (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v, volume_may_change (v, false, error) && may_be_log (v, c->what, error) &&
-                   log_files_change (v->files, NULL, c->what, &c->dialogue, error));
+                   change_log (v, NULL, c->what, &c->dialogue, error));
 }
 
 bool
 volume_log_remove (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v, volume_may_change (v, true, error) &&
-                   log_files_change (v->files, c->what, NULL, &c->dialogue, error));
+                   change_log (v, c->what, NULL, &c->dialogue, error));
 }
 
 bool
 volume_log_move (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v, volume_may_change (v, true, error) && may_be_log (v, c->to, error) &&
-                   log_files_change (v->files, c->what, c->to, &c->dialogue, error));
+                   change_log (v, c->what, c->to, &c->dialogue, error));
 }
 
 static void
@@ -603,9 +736,12 @@ set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **erro
 bool
 volume_upgrade (struct volume *v, struct volume_change *c, char **error)
 {
-  return volume_may_change (v, true, error) &&
-         (dm_log_upgrade (v->log) == 0 ||
-          refuse (error, "the log cannot be written now; the upgrade is recorded when it can"));
+  if (!volume_may_change (v, true, error))
+    return false;
+  if (dm_log_upgrade (v->log) != 0)
+    return refuse (error, "the log cannot be written now; the upgrade is recorded when it can");
+  labels_verify (v->labels, true);
+  return true;
 }
 
 bool

@@ -7,13 +7,13 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "inspect/identity.h"
 #include "config/record.h"
-#include "volume/registry.h"
 #include "inspect/state-file.h"
+#include "volume/registry.h"
 
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
 /* The file is not written more often only because the log has a new sequence number. */
@@ -25,6 +25,8 @@ struct registry {
   const char *path; /* of the state file, or NULL */
   struct job *job;  /* if there is one */
   bool is_log_elsewhere;
+  struct devices *devices;
+  GPtrArray *named_logs; /* struct spec, as they were given */
 
   /* Either comes before the lock of the log; nobody holds both. */
   pthread_mutex_t record_lock;    /* from registry_begin to registry_end */
@@ -35,58 +37,177 @@ struct registry {
 };
 
 static void
-add_place (char **record, const char *id, const char *identity)
+add_place (char **record, const char *id, const struct spec *spec, const struct identity *identity)
 {
-  AUTO_SPEC *spec = spec_parse_region (id, NULL);
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
 
   record_add_place (record, id);
-  if (disk != NULL && identity_is (identity, IDENTITY_LABEL))
+  if (disk != NULL && identity->kind == IDENTITY_LABEL)
     record_add_place (record, disk);
 }
 
 static void
-add_places (const struct registry *r, char **record)
+add_places (const struct registry *r, char **record, const struct roster *log)
 {
-  struct dm_log_leg leg;
+  FOR_EACH_SLOT (i, log) {
+    const struct log_names *names = &log->log.legs[i].names;
+    g_autofree char *with = record_place_with (names->id, names->identity);
 
-  for (unsigned int i = 0; dm_log_next_leg (r->log, &i, &leg); i++) {
-    g_autofree char *with = record_place_with (leg.id, leg.identity);
-
-    add_place (record, leg.id, leg.identity);
-    if (r->is_log_elsewhere && identity_is (leg.identity, IDENTITY_FILE))
+    add_place (record, names->id, log->legs[i].place, &log->legs[i].identity);
+    if (r->is_log_elsewhere && log->legs[i].identity.kind == IDENTITY_FILE)
       record_add_place (record, with);
   }
 }
 
-static bool
-has_twins (struct dm_log *log)
-{
-  struct dm_log_leg a, b;
-
-  for (unsigned int i = 0; dm_log_next_leg (log, &i, &a); i++)
-    for (unsigned int k = i + 1; dm_log_next_leg (log, &k, &b); k++)
-      if (same_identity (a.identity, b.identity))
-        return true;
-  return false;
-}
-
-/* A file that has been renamed to ID has left no twin behind. */
+/* A file that has been renamed to where it is SEEN has left no twin behind. */
 static void
-forget_former_place (const struct registry *r, char **record, const char *id, const char *identity)
+forget_former_place (char **record, const struct roster *log, struct inspections *all,
+                     const struct inspection *seen)
 {
-  struct dm_log_leg leg;
+  FOR_EACH_SLOT (i, log)
+    if (roster_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
+      return;
+  FOR_EACH_SLOT (i, log) {
+    const struct log_names *names = &log->log.legs[i].names;
+    g_autofree char *with = record_place_with (names->id, names->identity);
 
-  for (unsigned int i = 0; dm_log_next_leg (r->log, &i, &leg); i++)
-    if (same_identity (leg.identity, identity) && !spec_ids_meet (leg.id, id)) {
-      AUTO_SPEC *place = spec_parse_region (leg.id, NULL);
-      g_autofree char *there = place != NULL ? identity_of (place) : NULL;
-      g_autofree char *with = record_place_with (leg.id, leg.identity);
-
-      if (!same_identity (there, identity))
-        record_remove_place (record, with);
-    }
+    if (identity_is_same (&log->legs[i].identity, &seen->identity) &&
+        !identity_is_same (&inspect (all, log->legs[i].place)->identity, &seen->identity))
+      record_remove_place (record, with);
+  }
 }
+
+/*----------------------------------------------------------------------
+ * What the members are (L7, L10)
+ */
+
+/* Those of legs that are away stay as they were. */
+static void
+add_hardware (const struct registry *r, char **record, const char *old, const struct roster *log)
+{
+  g_autofree char *text = record_get (old, RECORD_SECTOR_SIZE);
+  uint64_t size = text != NULL ? g_ascii_strtoull (text, NULL, 10) : DM_IO_SECTOR_SIZE;
+
+  FOR_EACH_SLOT (i, log) {
+    const struct log_names *names = &log->log.legs[i].names;
+    struct device *d = devices_hold_id (r->devices, DEVICE_LEG, names->id);
+    const struct admitted disk = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
+
+    if (log->legs[i].identity.kind == IDENTITY_LABEL &&
+        identity_is_same (&disk.identity, &log->legs[i].identity)) {
+      record_set_hardware (record, names->identity, identity_text (&disk.hardware));
+      size = MAX (size, dm_bdev_block_size (d->region.bdev));
+    }
+    else if (log->legs[i].identity.kind == IDENTITY_LABEL) {
+      g_autofree char *known = record_identity (old, RECORD_DISK, names->identity);
+
+      record_set_identity (record, RECORD_DISK, names->identity, known);
+    }
+    if (d != NULL)
+      devices_let_go (r->devices, d);
+  }
+  if (size > DM_IO_SECTOR_SIZE) {
+    g_autofree char *value = g_strdup_printf ("%" G_GUINT64_FORMAT, size);
+
+    record_remove (record, RECORD_SECTOR_SIZE, NULL);
+    record_add (record, RECORD_SECTOR_SIZE, value);
+  }
+}
+
+/* IDENTITY NULL: as it was. */
+static void
+add_copy (char **record, const char *old, const char *path, sector_t sector, const char *identity)
+{
+  g_autofree char *id = spec_id (&(struct spec){ .absolute = (char *)path, .sector = sector });
+  g_autofree char *known = record_identity (old, RECORD_COPY, id);
+
+  if (identity != NULL || known != NULL)
+    record_set_identity (record, RECORD_COPY, id, identity != NULL ? identity : known);
+}
+
+/* A configuration goes on naming a copy where it was at first; a labelled disk by its plain name.
+ */
+static void
+add_copies (const struct registry *r, char **record, const char *old)
+{
+  struct dm_log_copy_status copy;
+
+  for (guint i = 0; i < r->named_logs->len; i++) {
+    const struct spec *spec = r->named_logs->pdata[i];
+
+    add_copy (record, old, spec->absolute, spec->sector, NULL);
+    add_copy (record, old, spec->absolute, DISK_LABEL_LOG_SECTOR, NULL);
+  }
+  for (unsigned int i = 0; dm_log_get_copy (r->log, i, &copy); i++) {
+    struct device *d =
+      copy.leg == NULL && !copy.on_server ? devices_hold (r->devices, copy.bdev) : NULL;
+
+    if (d == NULL)
+      continue;
+
+    const struct identity identity = bdev_whole (copy.bdev)->gate != NULL ?
+                                       write_gate_admitted (copy.bdev).identity :
+                                       d->warrant.seen;
+
+    add_copy (record, old, d->spec->absolute, d->spec->sector, identity_text (&identity));
+    if (identity.kind == IDENTITY_LABEL)
+      add_copy (record, old, d->spec->absolute, 0, identity.text);
+    devices_let_go (r->devices, d);
+  }
+}
+
+static int
+compare_lines (const void *a, const void *b)
+{
+  return strcmp (*(char *const *)a, *(char *const *)b);
+}
+
+/* A record that only has its lines in another order is not written. */
+static bool
+has_same_lines (const char *a, const char *b)
+{
+  g_auto (GStrv) x = g_strsplit (a != NULL ? a : "", "\n", -1),
+                 y = g_strsplit (b != NULL ? b : "", "\n", -1);
+
+  qsort (x, g_strv_length (x), sizeof *x, compare_lines);
+  qsort (y, g_strv_length (y), sizeof *y, compare_lines);
+  return g_strv_equal ((const char *const *)x, (const char *const *)y);
+}
+
+static void
+add_members (const struct registry *r, char **record, const struct roster *log)
+{
+  g_autofree char *old = g_strdup (*record);
+
+  record_forget_identities (record, RECORD_DISK);
+  record_forget_identities (record, RECORD_COPY);
+  add_hardware (r, record, old, log);
+  add_copies (r, record, old);
+  if (has_same_lines (*record, old)) {
+    g_free (*record);
+    *record = g_steal_pointer (&old);
+  }
+}
+
+unsigned int
+registry_note_members (struct registry *r)
+{
+  g_autoptr (Roster) log = roster_of_log (r->log);
+  g_autofree char *why = NULL;
+  char *record = registry_begin (r);
+
+  add_members (r, &record, log);
+
+  g_autofree char *size = record_get (record, RECORD_SECTOR_SIZE);
+
+  if (!registry_end (r, record, &why))
+    owner_debug (r->owner, "what the members are: %s", why);
+  return size != NULL && g_ascii_strtoull (size, NULL, 10) == DM_IO_PAGE_SIZE ? DM_IO_PAGE_SIZE : 0;
+}
+
+/*----------------------------------------------------------------------
+ * The record and the file
+ */
 
 char *
 registry_begin (struct registry *r)
@@ -135,13 +256,18 @@ write_file (struct registry *r, bool exactly)
   next = r->sequence != progress.sequence ? r->sequence_at : JOB_NEVER;
   progress.sequence = r->sequence;
   text = state_file_compose (r->log, progress);
-  if (g_strcmp0 (text, r->written) != 0 && state_file_write (r->path, text, &why)) {
+
+  g_autofree char *mark = g_strconcat (STATE_FILE_VOLUME, dm_log_uuid (r->log), NULL);
+
+  if (g_strcmp0 (text, r->written) != 0 && write_gate_replace (r->path, mark, text, &why)) {
     g_free (r->written);
     r->written = g_steal_pointer (&text);
   }
   if (why != NULL && !r->failing)
-    owner_error (r->owner, "%s; until it can, a start may miss new members, or take outdated ones",
-                 why);
+    owner_error (r->owner,
+                 "state=%s: cannot be written: %s; until it can, a start may miss new members, or "
+                 "take outdated ones",
+                 r->path, why);
   r->failing = why != NULL;
   pthread_mutex_unlock (&r->file_lock);
   return why == NULL ? next : clock_now () + RETRY_NSEC;
@@ -154,16 +280,22 @@ file_job (void *context)
 }
 
 struct registry *
-registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct scheduler *scheduler,
+registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *plan,
+              struct inspections *all, struct devices *devices, struct scheduler *scheduler,
               const struct volume_owner *owner)
 {
+  const struct params *p = seeds->params;
   struct registry *r = g_new (struct registry, 1);
+  g_autoptr (Roster) roster = roster_of_log (log);
   g_autofree char *why = NULL;
   char *record;
 
-  *r = (struct registry){
-    .log = log, .owner = owner, .path = p->state, .is_log_elsewhere = p->num_logs > 0
-  };
+  *r = (struct registry){ log,
+                          owner,
+                          p->state,
+                          .is_log_elsewhere = !plan->in_sidecars,
+                          .devices = devices,
+                          .named_logs = g_ptr_array_ref (seeds->logs) };
   pthread_mutex_init (&r->record_lock, NULL);
   pthread_mutex_init (&r->file_lock, NULL);
   if (r->path != NULL)
@@ -173,16 +305,18 @@ registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct s
     params_record (p, &record);
     record_remove (&record, "resync-rate", NULL); /* mostly meant for the resync at hand */
   }
-  if (is_copy)
+  if (plan->is_copy)
     record_disinherit (&record);
   else
-    add_places (r, &record);
-  for (unsigned int i = 0; i < p->num_regions; i++) {
-    g_autofree char *id = spec_id (p->regions[i]), *identity = identity_of (p->regions[i]);
+    add_places (r, &record, roster);
+  for (guint i = 0; i < plan->legs->len; i++) {
+    const struct spec *region = PLANNED_LEG (plan, i)->spec;
+    const struct inspection *seen = inspect (all, region);
+    g_autofree char *id = spec_id (region);
 
-    add_place (&record, id, identity);
-    if (r->is_log_elsewhere && !has_twins (log))
-      forget_former_place (r, &record, id, identity);
+    add_place (&record, id, region, &seen->identity);
+    if (r->is_log_elsewhere)
+      forget_former_place (&record, roster, all, seen);
   }
   if (!registry_end (r, record, &why))
     owner_message (owner, "%s", why);
@@ -192,10 +326,12 @@ registry_new (struct dm_log *log, const struct params *p, bool is_copy, struct s
 void
 registry_update (struct registry *r)
 {
+  g_autoptr (Roster) log = roster_of_log (r->log);
   g_autofree char *why = NULL;
   char *record = registry_begin (r);
 
-  add_places (r, &record);
+  add_places (r, &record, log);
+  add_members (r, &record, log);
   if (!registry_end (r, record, &why)) /* the next start records them; the cause is known */
     owner_debug (r->owner, "the places of the legs: %s", why);
   if (r->path != NULL)
@@ -227,6 +363,7 @@ registry_free (struct registry *r)
   job_free (r->job);
   pthread_mutex_destroy (&r->file_lock);
   pthread_mutex_destroy (&r->record_lock);
+  g_ptr_array_unref (r->named_logs);
   g_free (r->written);
   g_free (r);
 }

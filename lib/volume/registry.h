@@ -12,15 +12,17 @@
 #define DMIO_VOLUME_REGISTRY_H
 
 #include "base/scheduler.h"
-#include "config/params.h"
+#include "assemble/plan.h"
+#include "devices/devices.h"
 
 struct registry;
 
-/* Before legs_match and the start of the log, which makes it durable: record the places of the
- * legs, and the settings if none were ever recorded.  IS_COPY: see struct relocation.
+/* Before legs_adopt and the start of the log, which makes it durable: record the places of the
+ * legs, and the settings if none were ever recorded.
  */
-extern struct registry *registry_new (struct dm_log *log, const struct params *params, bool is_copy,
-                                      struct scheduler *scheduler,
+extern struct registry *registry_new (struct dm_log *log, const struct seeds *seeds,
+                                      const struct plan *plan, struct inspections *seen,
+                                      struct devices *devices, struct scheduler *scheduler,
                                       const struct volume_owner *owner);
 
 /* The members may have changed: record that now, and report if that fails; or soon, without
@@ -28,6 +30,10 @@ extern struct registry *registry_new (struct dm_log *log, const struct params *p
  */
 extern void registry_update (struct registry *r);
 extern void registry_wake (struct registry *r);
+
+/* After legs_adopt: record what the open members are.  Returns the sector size of the volume, or 0.
+ */
+extern unsigned int registry_note_members (struct registry *r);
 
 /* Change the record, which is the caller's in between.  registry_end stores and frees it; it is
  * durable if that returns true.  RECORD NULL: no change.

@@ -3,35 +3,50 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Takes back a labelled disk that has left and comes back under another device name.  Any thread
- * can call these functions, but for the first and the last two.
+/* The jobs that look after the members of a running volume: they open legs and copies of the log
+ * that are missing, close disks that are pulled and find them again under any name, and remove legs
+ * that have been replaced.  Any thread can call these functions, but for the first and the last
+ * two.
  */
 
 #ifndef DMIO_VOLUME_RETURNS_H
 #define DMIO_VOLUME_RETURNS_H
 
 #include "base/scheduler.h"
-#include "dm-mirror/dm-mirror.h"
-#include "config/owner.h"
+#include "volume/labels.h"
+#include "volume/log-files.h"
+#include "volume/registry.h"
 
 struct returns;
 
 struct returns_options {
   struct dm_mirror *mirror;
   struct dm_log *log;
+  struct devices *devices;
+  struct legs *legs;
+  struct log_files *files;
+  struct labels *labels;
+  struct registry *registry;
   const struct volume_owner *owner;
-  /* Called by a job: 'dmioctl add', where nobody can be asked. */
-  bool (*add) (void *context, const char *spec, char **error);
+
+  /* Called by a job, perhaps again and again, for a leg whose successor is in sync. */
+  bool (*remove) (void *context, unsigned int slot, char **error);
   void *context;
 };
 
 extern struct returns *returns_new (const struct returns_options *options,
                                     struct scheduler *scheduler);
 
-/* A leg has joined, which may be on a labelled disk. */
+/* A member has joined, which may be on a disk. */
 extern void returns_review (struct returns *r);
-/* A leg may have failed.  Never waits. */
+
+/* The log has changed.  Never waits. */
 extern void returns_wake (struct returns *r);
+
+/* For a command.  If the whole disk SPEC has the label of a leg that is not used, that leg is there
+ * from now on.  With SPEC NULL, the disk of the leg in SLOT is looked for.
+ */
+extern void returns_find (struct returns *r, int slot, const struct spec *spec);
 
 /* R may be NULL. */
 extern void returns_stop (struct returns *r);

@@ -10,13 +10,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/small-file.h"
 #include "block-device/file/guard.h"
 #include "volume/scrub-file.h"
 #include "inspect/sidecar.h"
 
 struct scrub_files {
   struct dm_log *log;
+  struct labels *labels;
   const struct volume_owner *owner;
   GPtrArray *paths; /* where the record was read from, or written to last */
   bool warned;      /* that one could not be written */
@@ -29,7 +29,7 @@ find_paths (struct dm_log *log)
   struct dm_log_copy_status copy;
 
   for (unsigned int i = 0; log != NULL && dm_log_get_copy (log, i, &copy); i++) {
-    char *path = sidecar_path (copy.place, ".dmscrub");
+    char *path = sidecar_path (copy.place, SIDECAR_SCRUB);
 
     if (path != NULL)
       g_ptr_array_add (paths, path);
@@ -55,7 +55,19 @@ read_text (int fd, char *text, size_t *length)
   return n == -1 ? g_strerror (errno) : NULL;
 }
 
-/* Take the contents of a file, unless it is of another mirror, or not newer than RECORD. */
+/* Take TEXT, unless it is of another mirror, or not newer than RECORD. */
+static void
+take (const struct scrub_files *files, const char *text, size_t length, struct scrub_record *record)
+{
+  struct scrub_record *found = g_new (struct scrub_record, 1);
+
+  if (scrub_record_parse (text, length, dm_log_uuid (files->log), dm_log_volume (files->log),
+                          found) &&
+      found->date > record->date)
+    *record = *found;
+  g_free (found);
+}
+
 static void
 load (const struct scrub_files *files, const char *path, struct scrub_record *record)
 {
@@ -67,7 +79,6 @@ load (const struct scrub_files *files, const char *path, struct scrub_record *re
     fd = open (path, flags);
   if (fd == -1 && errno == ENOENT)
     return;
-  struct scrub_record *found = g_new (struct scrub_record, 1);
   char *text = g_malloc (SCRUB_RECORD_MAX);
   const char *why = read_text (fd, text, &length);
 
@@ -76,22 +87,26 @@ load (const struct scrub_files *files, const char *path, struct scrub_record *re
   if (why != NULL)
     remark (files->owner, NULL, G_LOG_LEVEL_WARNING, "scrub file %s is ignored: %s; move it away",
             path, why);
-  else if (scrub_record_parse (text, length, dm_log_uuid (files->log), dm_log_volume (files->log),
-                               found) &&
-           found->date > record->date)
-    *record = *found;
+  else
+    take (files, text, length, record);
   g_free (text);
-  g_free (found);
 }
 
 struct scrub_files *
-scrub_files_open (struct dm_log *log, const struct volume_owner *owner, struct scrub_record *record)
+scrub_files_open (struct dm_log *log, struct labels *labels, const struct volume_owner *owner,
+                  struct scrub_record *record)
 {
   struct scrub_files *files = g_new (struct scrub_files, 1);
 
   *files = (struct scrub_files){ .log = log, .owner = owner, .paths = find_paths (log) };
   for (guint i = 0; i < files->paths->len; i++)
     load (files, files->paths->pdata[i], record);
+
+  g_autoptr (GPtrArray) texts = labels_read_scrub (labels);
+
+  files->labels = labels;
+  for (guint i = 0; i < texts->len; i++)
+    take (files, texts->pdata[i], strlen (texts->pdata[i]), record);
   return files;
 }
 
@@ -102,25 +117,19 @@ scrub_files_free (struct scrub_files *files)
   g_free (files);
 }
 
-/* True if what is there cannot be a scrub file.  The start has said so, and it is left alone. */
+/* *ST is set if it is there. */
 static bool
-is_foreign (const char *path)
+is_foreign (const char *path, struct stat *st)
 {
-  struct stat st;
-
-  return stat (path, &st) == 0 && (!S_ISREG (st.st_mode) || st.st_size > SCRUB_RECORD_MAX);
+  return stat (path, st) == 0 && (!S_ISREG (st->st_mode) || st->st_size > SCRUB_RECORD_MAX);
 }
 
+/* A line, so that a later text can be written over it if the file system is full by then. */
 static void
 reserve_file (void *path)
 {
-  const int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-
-  if (fd == -1)
-    return;
-  if (pwrite (fd, "\n", 1, 0) != 1)
-    unlink (path);
-  close (fd);
+  if (access (path, F_OK) == -1)
+    write_gate_replace (path, "", "\n", NULL);
 }
 
 void
@@ -146,10 +155,11 @@ write_file (void *data)
 {
   struct writing *w = data;
   const char *path = w->strings, *text = path + strlen (path) + 1;
-  g_autoptr (GError) error = NULL;
+  g_autofree char *why = NULL;
+  struct stat st;
 
-  if (!is_foreign (path) && !small_file_write (path, text, 0600, &error))
-    g_strlcpy (w->why, error->message, sizeof w->why);
+  if (!is_foreign (path, &st) && !write_gate_replace (path, "", text, &why))
+    g_strlcpy (w->why, why, sizeof w->why);
 }
 
 /* Of a place that hangs, the mirror tells. */
@@ -178,8 +188,20 @@ scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
   files->paths = find_paths (files->log);
   for (guint i = 0; i < files->paths->len; i++)
     write_one (files, files->paths->pdata[i], record);
+
+  struct stat st = { 0 };
+
   for (guint i = 0; i < old->len; i++)
     if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
-        !guard_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i]))
-      sidecar_unlink (old->pdata[i]);
+        !guard_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i], &st))
+      write_gate_remove (old->pdata[i], &st);
+
+  g_autofree char *text =
+    files->labels != NULL ? scrub_record_compose (record, dm_log_uuid (files->log), NULL) : NULL;
+
+  if (text != NULL && !labels_write_scrub (files->labels, text) && !files->warned) {
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
+            "what scrub finds cannot be written to all disks");
+    files->warned = true;
+  }
 }

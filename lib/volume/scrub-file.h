@@ -13,13 +13,15 @@
 
 #include "dm-log/dm-log.h"
 #include "config/owner.h"
+#include "volume/labels.h"
 #include "volume/scrub-record.h"
 
 struct scrub_files;
 
 /* Set *RECORD to the newest that was saved for LOG, if there is any.  LOG NULL: there are no files.
  */
-extern struct scrub_files *scrub_files_open (struct dm_log *log, const struct volume_owner *owner,
+extern struct scrub_files *scrub_files_open (struct dm_log *log, struct labels *labels,
+                                             const struct volume_owner *owner,
                                              struct scrub_record *record);
 extern void scrub_files_free (struct scrub_files *files);
 

@@ -31,6 +31,7 @@
 struct scrub {
   struct dm_mirror *mirror;
   struct dm_log *log;
+  struct labels *labels;
   const struct notice_sink *sink;
   struct job *job;
   struct scrub_files *files; /* the job's, as long as that can run */
@@ -217,6 +218,7 @@ verify_log (struct scrub *s)
   s->log_verified = true;
   pthread_mutex_unlock (&s->lock);
   dm_log_verify (s->log);
+  labels_verify (s->labels, false);
   pthread_mutex_lock (&s->lock);
 }
 
@@ -380,18 +382,19 @@ scrub_damage_changed (struct scrub *s)
 }
 
 struct scrub *
-scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct scheduler *scheduler,
-           const struct volume_owner *owner)
+scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct labels *labels,
+           struct scheduler *scheduler, const struct volume_owner *owner)
 {
   struct scrub *s = g_new0 (struct scrub, 1);
 
   s->mirror = mirror;
   s->log = log;
+  s->labels = labels;
   s->sink = &owner->notices;
   s->job = job_new (scheduler, scrub_job, s);
   s->save_at = JOB_NEVER;
   s->record.from = -1;
-  s->files = scrub_files_open (log, owner, &s->record);
+  s->files = scrub_files_open (log, labels, owner, &s->record);
   pthread_mutex_init (&s->lock, NULL);
   pthread_cond_init (&s->was_saved, NULL);
   dm_mirror_restore_damage (mirror, &s->record.damage);

@@ -15,12 +15,13 @@
 #include "config/owner.h"
 #include "volume/scrub-record.h"
 
+struct labels;
 struct scrub;
 
 /* Load what an earlier server has saved, and give the mirror its whole list of damage.  LOG is NULL
  * with log=none.  The arguments must live until scrub_close.
  */
-extern struct scrub *scrub_new (struct dm_mirror *mirror, struct dm_log *log,
+extern struct scrub *scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct labels *labels,
                                 struct scheduler *scheduler, const struct volume_owner *owner);
 /* After dm_mirror_start: continue a scrub that was running. */
 extern void scrub_continue (struct scrub *s);

@@ -6,24 +6,24 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "block-device/file/guard.h"
-#include "volume/finds.h"
-#include "inspect/identity.h"
-#include "devices/overwrite.h"
 #include "config/record.h"
+#include "devices/overwrite.h"
 #include "volume/spares.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 /* Between two attempts, if no spare can be used. */
 #define RETRY_NSEC (60 * NSEC_PER_SEC)
+#define CHECK_NSEC (86400 * NSEC_PER_SEC)
 
 struct spares {
   struct spares_options options;
-  struct job *job;
-  bool any, fresh; /* atomic: there may be a spare; one was added since the job ran */
+  struct job *job, *check;
+  pthread_mutex_t opening; /* held while a spare is tried or used; taken before all other locks */
+  bool any, fresh;         /* atomic: there may be a spare; one was added since the job ran */
 
   /* The job's. */
   uint64_t down_since[DM_IO_MAX_REGIONS]; /* by number of the leg; 0: it is in sync */
@@ -31,43 +31,38 @@ struct spares {
   GHashTable *told; /* why spares could not be used */
 };
 
-/* Under which the identity of a spare is recorded. */
-static char *
-identity_key (const char *spare)
+static struct identity
+recorded_identity (const char *record, const char *spare)
 {
-  g_autofree char *digest = g_compute_checksum_for_string (G_CHECKSUM_MD5, spare, -1);
+  g_autofree char *text = record_identity (record, RECORD_SPARE, spare);
 
-  return g_strdup_printf (RECORD_SPARE "-%.12s", digest);
+  return identity_parse (text);
 }
 
 /* Where the SPARE is now, to be released; or NULL. */
 static struct spec *
-locate (const char *record, const char *spare, char **error)
+locate (struct inspections *all, const char *record, const char *spare, char **error)
 {
-  g_autofree char *key = identity_key (spare), *known = record_get (record, key);
+  const struct identity known = recorded_identity (record, spare);
   AUTO_SPEC *spec = spec_parse_region (spare, error);
-  g_autofree char *identity = spec != NULL ? identity_of (spec) : NULL;
-  struct spec *found = NULL;
 
-  if (spec == NULL || known == NULL || same_identity (identity, known))
+  if (spec == NULL || known.kind == IDENTITY_NONE ||
+      identity_is_same (&inspect (all, spec)->identity, &known))
     return g_steal_pointer (&spec);
-  if (g_str_has_prefix (known, IDENTITY_LABEL)) {
-    struct finds *finds = finds_new ();
-    const GPtrArray *disks = finds_disks (finds);
 
-    for (unsigned int i = 0; i < disks->len && found == NULL; i++) {
-      g_autofree char *other = identity_of (disks->pdata[i]);
+  const GPtrArray *disks = known.kind == IDENTITY_LABEL ? inspect_disks (all) : NULL;
 
-      found = same_identity (other, known) ? spec_ref (disks->pdata[i]) : NULL;
-    }
-    finds_free (finds);
+  for (guint i = 0; disks != NULL && i < disks->len; i++) {
+    AUTO_SPEC *there = spec_moved_to (spec, ((const struct spec *)disks->pdata[i])->absolute);
+
+    if (identity_is_same (&inspect (all, there)->identity, &known))
+      return g_steal_pointer (&there);
   }
-  if (found == NULL)
-    spec_refuse (error, spec, "%s",
-                 guard_path_hangs (spec->absolute, NULL) ?
-                   "does not answer" :
-                   "is gone, or something else is in its place");
-  return found;
+  spec_refuse (error, spec, "%s",
+               inspection_is (inspect (all, spec), LOCATION_SILENT) ?
+                 "does not answer" :
+                 "is gone, or something else is in its place");
+  return NULL;
 }
 
 /*----------------------------------------------------------------------
@@ -79,6 +74,7 @@ static char *
 find (const char *record, const struct spec *spec)
 {
   g_auto (GStrv) spares = record_spares (record);
+  g_autoptr (Inspections) all = inspections_new ();
 
   for (char **spare = spares; *spare != NULL; spare++) { /* without a look at one that may hang */
     AUTO_SPEC *was = spec_parse_region (*spare, NULL);
@@ -88,7 +84,7 @@ find (const char *record, const struct spec *spec)
   }
   for (char **spare = spares; *spare != NULL; spare++) {
     AUTO_SPEC *was = spec_parse_region (*spare, NULL);
-    AUTO_SPEC *is = locate (record, *spare, NULL);
+    AUTO_SPEC *is = locate (all, record, *spare, NULL);
 
     if ((is != NULL && spec_is_same_path (is, spec)) ||
         (was != NULL && spec_is_same_path (was, spec)))
@@ -98,52 +94,126 @@ find (const char *record, const struct spec *spec)
 }
 
 static bool
-is_fit (const struct spares *s, struct spec *spec, char **error)
+has_room (const struct spares *s, const struct device *d, char **error)
 {
   const sector_t needed = dm_log_volume (s->options.log);
+  const unsigned int block = dm_bdev_block_size (d->region.bdev);
+
+  if (d->region.count < needed)
+    return spec_refuse (error, d->spec,
+                        "has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
+                        "; make it larger, or name another",
+                        d->region.count * DM_IO_SECTOR_SIZE, needed * DM_IO_SECTOR_SIZE);
+  return block <= dm_mirror_block_size (s->options.mirror) ||
+         spec_refuse (error, d->spec, "has sectors of %u bytes, and the volume of %u; name another",
+                      block, dm_mirror_block_size (s->options.mirror));
+}
+
+/* With s->opening. */
+static bool
+is_fit (const struct spares *s, struct spec *spec, struct warrant warrant, char **error)
+{
+  struct device *d = devices_try (s->options.devices, spec, warrant, error);
   struct dialogue dialogue = { .ask = true };
-  struct device d = { .spec = spec, .direct = spec->direct };
   g_autofree char *lost = NULL;
 
-  device_begin (s->options.devices, &d, 0);
-  if (device_end (s->options.devices, &d, 0, NULL, error) != 0)
+  if (d == NULL)
     return false;
-  if (d.region.count < needed)
-    spec_refuse (error, spec,
-                 "has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
-                 "; make it larger, or name another",
-                 d.region.count * DM_IO_SECTOR_SIZE, needed * DM_IO_SECTOR_SIZE);
-  else if (!overwrite_may_add_leg (&d, NULL, s->options.log, &dialogue, &lost, error) &&
-           dialogue.asked)
+  if (has_room (s, d, error) &&
+      !overwrite_may_add_leg (d, NULL, s->options.log, &dialogue, &lost, error) && dialogue.asked)
     refuse (error, "%s, and a spare is overwritten unasked; empty it first, or name another",
             *error);
-  device_close (s->options.devices, &d);
+  devices_drop (s->options.devices, d);
   return *error == NULL;
+}
+
+static bool
+is_leg (const struct spares *s, const struct spec *spec)
+{
+  g_autofree char *id = spec_id (spec);
+
+  return dm_mirror_find_leg (s->options.mirror, id) >= 0;
+}
+
+/* Returns whether there are any. */
+static bool
+check (struct spares *s, struct dialogue *dialogue, bool *are_fit)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autoptr (GString) text = g_string_new (NULL);
+
+  pthread_mutex_lock (&s->opening);
+
+  g_autofree char *record = dm_log_record (s->options.log);
+  g_auto (GStrv) spares = record_spares (record);
+
+  for (char **spare = spares; *spare != NULL; spare++) {
+    const struct identity known = recorded_identity (record, *spare);
+    g_autofree char *why = NULL;
+    AUTO_SPEC *spec = locate (all, record, *spare, &why);
+
+    if (spec == NULL || (!is_leg (s, spec) &&
+                         !is_fit (s, spec, warrant_of_log (&known, inspect (all, spec)), &why)))
+      g_string_append_printf (text, "%sa spare cannot be used: %s", text->len > 0 ? "; " : "", why);
+  }
+  *are_fit = text->len == 0;
+  if (!*are_fit)
+    g_string_append (text, " ('dmioctl spare remove' forgets it)");
+  dm_mirror_set_concern (s->options.mirror, DM_MIRROR_SPARE_UNUSABLE, *are_fit ? NULL : text->str);
+  pthread_mutex_unlock (&s->opening);
+  if (!*are_fit && dialogue != NULL && dialogue->remarks != NULL)
+    g_ptr_array_add (dialogue->remarks, g_strdup (text->str));
+  return spares[0] != NULL;
+}
+
+/* One that is unfit may soon be plugged in again. */
+static uint64_t
+check_job (void *context)
+{
+  bool are_fit;
+
+  return check (context, NULL, &are_fit) ? clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC) :
+                                           JOB_NEVER;
+}
+
+void
+spares_check (struct spares *s, struct dialogue *dialogue)
+{
+  bool are_fit;
+
+  if (check (s, dialogue, &are_fit))
+    job_schedule (s->check, clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC));
 }
 
 bool
 spares_add (struct spares *s, struct spec *spec, char **error)
 {
-  g_autofree char *text = spec_absolute_text (spec), *key = identity_key (text);
-  g_autofree char *identity = identity_of (spec), *id = spec_id (spec), *same = NULL;
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, spec);
+  g_autofree char *text = spec_absolute_text (spec), *same = NULL;
   char *record;
 
-  if (dm_mirror_find_leg (s->options.mirror, id) >= 0)
+  if (is_leg (s, spec))
     return spec_refuse (error, spec, "is a leg already");
-  if (!is_fit (s, spec, error))
+  pthread_mutex_lock (&s->opening);
+  is_fit (s, spec, warrant_of_user (seen), error);
+  pthread_mutex_unlock (&s->opening);
+  if (*error != NULL)
     return false;
+
   record = registry_begin (s->options.registry);
   same = find (record, spec);
-  if (same != NULL)
+  if (same != NULL) {
     record_remove (&record, RECORD_SPARE, same);
-  record_remove (&record, key, NULL);
+    record_set_identity (&record, RECORD_SPARE, same, NULL);
+  }
   record_add (&record, RECORD_SPARE, text);
-  if (identity != NULL)
-    record_add (&record, key, identity);
+  record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
   if (!registry_end (s->options.registry, record, error))
     return false;
   __atomic_store_n (&s->fresh, true, __ATOMIC_RELAXED);
   __atomic_store_n (&s->any, true, __ATOMIC_RELAXED);
+  spares_check (s, NULL);
   spares_wake (s);
   return true;
 }
@@ -151,11 +221,11 @@ spares_add (struct spares *s, struct spec *spec, char **error)
 static bool
 forget (struct spares *s, const char *spare, char **error)
 {
-  g_autofree char *key = identity_key (spare);
   char *record = registry_begin (s->options.registry);
 
   record_remove (&record, RECORD_SPARE, spare);
-  record_remove (&record, key, NULL);
+  record_set_identity (&record, RECORD_SPARE, spare, NULL);
+  job_schedule (s->check, clock_now () + ROUND_NSEC);
   return registry_end (s->options.registry, record, error);
 }
 
@@ -168,7 +238,10 @@ spares_remove (struct spares *s, const char *text, char **error)
 
   if (spec != NULL && spare == NULL)
     return refuse (error, "'%s' is no spare; 'dmioctl status' shows those that there are", text);
-  return spare != NULL && forget (s, spare, error);
+  if (spare == NULL || !forget (s, spare, error))
+    return false;
+  spares_check (s, NULL);
+  return true;
 }
 
 bool
@@ -198,29 +271,31 @@ tell_once (struct spares *s, const char *spare, unsigned int number, char *why)
 static bool
 use_spare (struct spares *s, const char *record, const char *spare, unsigned int number)
 {
-  g_autofree char *why = NULL, *text = NULL, *id = NULL;
-  AUTO_SPEC *spec = locate (record, spare, &why);
-  bool is_leg = false;
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct identity known = recorded_identity (record, spare);
+  g_autofree char *why = NULL;
+  AUTO_SPEC *spec = locate (all, record, spare, &why);
+  const bool was_leg = spec != NULL && is_leg (s, spec);
 
-  if (spec != NULL) {
-    text = spec_absolute_text (spec);
-    id = spec_id (spec);
-    is_leg = dm_mirror_find_leg (s->options.mirror, id) >= 0;
-  }
-  if (spec == NULL || (!is_leg && !s->options.replace (s->options.context, number, text, &why))) {
+  pthread_mutex_lock (&s->opening);
+  if (spec != NULL && !was_leg)
+    s->options.replace (s->options.context, number, spec, &known, &why);
+  pthread_mutex_unlock (&s->opening);
+  if (why != NULL) {
+    job_schedule (s->check, JOB_NOW);
     tell_once (s, spare, number, g_steal_pointer (&why));
     return false;
   }
-  if (!is_leg)
+  if (!was_leg)
     notice (&s->options.owner->notices, NOTICE_SPARE_USED, (int)number, spec->text,
             "spare '%s' replaces region %u, which has stayed failed", spec->text, number);
   if (!forget (s, spare, &why))
     owner_error (s->options.owner, "spare '%s' is a leg now, but is still listed: %s", spare, why);
-  return !is_leg;
+  return !was_leg;
 }
 
-/* A leg that the user has failed is the user's business.  If a spare fails on its way in, too, the
- * user has to cancel that.
+/* A leg that the user has failed is the user's business, and so is one with writes of its own (L8).
+ * If a spare fails on its way in, too, the user has to cancel that.
  */
 static bool
 needs_spare (const struct dm_mirror_status *status, const struct dm_mirror_leg_status *leg)
@@ -253,7 +328,8 @@ find_due (struct spares *s, bool *is_degraded)
       since[leg->number] = s->down_since[leg->number];
     if (is_down && since[leg->number] == 0)
       since[leg->number] = clock_now ();
-    if (is_down && due < 0 && clock_now () - since[leg->number] >= s->options.delay)
+    if (is_down && due < 0 && clock_now () - since[leg->number] >= s->options.delay &&
+        !legs_has_own_history (s->options.legs, leg->slot))
       due = (int)leg->number;
   }
   memcpy (s->down_since, since, sizeof since);
@@ -293,6 +369,10 @@ spares_new (const struct spares_options *options, struct scheduler *scheduler)
   s->any = first != NULL;
   s->told = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   s->job = job_new (scheduler, spares_job, s);
+  s->check = job_new (scheduler, check_job, s);
+  pthread_mutex_init (&s->opening, NULL);
+  if (s->any)
+    job_schedule (s->check, JOB_NOW);
   spares_wake (s);
   return s;
 }
@@ -307,8 +387,10 @@ spares_wake (struct spares *s)
 void
 spares_stop (struct spares *s)
 {
-  if (s != NULL)
-    job_stop (s->job);
+  if (s == NULL)
+    return;
+  job_stop (s->job);
+  job_stop (s->check);
 }
 
 void
@@ -317,6 +399,8 @@ spares_free (struct spares *s)
   if (s == NULL)
     return;
   job_free (s->job);
+  job_free (s->check);
+  pthread_mutex_destroy (&s->opening);
   g_hash_table_destroy (s->told);
   g_free (s);
 }

@@ -11,8 +11,8 @@
 #ifndef DMIO_VOLUME_SPARES_H
 #define DMIO_VOLUME_SPARES_H
 
-#include "dm-mirror/dm-mirror.h"
-#include "devices/devices.h"
+#include "base/scheduler.h"
+#include "volume/legs.h"
 #include "volume/registry.h"
 
 struct spares;
@@ -22,10 +22,12 @@ struct spares_options {
   struct dm_log *log;
   struct registry *registry;
   struct devices *devices;
+  struct legs *legs;
   const struct volume_owner *owner;
   uint64_t delay; /* nsec for which a leg has to be failed or missing */
   /* Called by a job: 'dmioctl replace', where nobody can be asked. */
-  bool (*replace) (void *context, unsigned int number, const char *spec, char **error);
+  bool (*replace) (void *context, unsigned int number, const struct spec *spare,
+                   const struct identity *recorded, char **error);
   void *context;
 };
 
@@ -37,6 +39,10 @@ extern void spares_wake (struct spares *s);
 
 /* Durable if they return true.  A spare must hold nothing that is recognised. */
 extern bool spares_add (struct spares *s, struct spec *spec, char **error);
+/* Find out if all can be used; a job does so once a day.  DIALOGUE, which may be NULL, hears if
+ * not. */
+extern void spares_check (struct spares *s, struct dialogue *dialogue);
+
 /* False if TEXT, the SPEC of a copy of the log, is on a spare. */
 extern bool spares_allow_log (struct spares *s, const char *text, char **error);
 extern bool spares_remove (struct spares *s, const char *text, char **error);

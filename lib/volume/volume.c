@@ -10,7 +10,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/same-identity.h"
 #include "base/worker.h"
 #include "volume/backups.h"
 #include "volume/health-events.h"
@@ -83,7 +82,7 @@ volume_start_jobs (struct volume *v, char **error)
   const unsigned int timeout = v->params.timeout != 0 ? v->params.timeout : DM_BDEV_TIMEOUT;
   int r;
 
-  v->scrub = scrub_new (v->mirror, v->log, v->scheduler, &v->owner);
+  v->scrub = scrub_new (v->mirror, v->log, v->labels, v->scheduler, &v->owner);
   v->health = health_events_new (v->mirror, v->events, v->scrub, timeout);
   if (v->log != NULL)
     v->backups = backups_new (
@@ -121,9 +120,10 @@ volume_free (struct volume *v)
   returns_free (v->returns);
   cluster_free (v->cluster);
   registry_free (v->registry);
+  g_clear_pointer (&v->devices, devices_free);
   log_files_free (v->files);
   legs_free (v->legs);
-  g_clear_pointer (&v->devices, devices_free);
+  labels_free (v->labels);
   g_clear_pointer (&v->health, health_events_free);
   g_clear_pointer (&v->scrub, scrub_free);
   stats_free (v->stats);
@@ -132,8 +132,6 @@ volume_free (struct volume *v)
   scheduler_free (v->scheduler);
   events_free (v->events);
   params_source_free (v->source);
-  relocation_clear (&v->found.relocation);
-  g_free (v->found.lone_log);
   params_clear (&v->params);
   g_free (v);
 }
@@ -170,8 +168,11 @@ volume_is_labelled (const struct volume *v, unsigned int slot)
   if (v->log == NULL)
     return false;
   dm_log_get_leg (v->log, slot, &leg);
-  return leg.is_labelled || identity_replica (leg.identity) != NULL ||
-         (v->params.num_logs == 0 && leg.state != DM_LOG_IN_SYNC && leg.stamp.valid);
+
+  const struct identity identity = identity_parse (leg.identity);
+
+  return leg.is_labelled || identity_is_replica (&identity) ||
+         (v->in_sidecars && leg.state != DM_LOG_IN_SYNC && leg.stamp.valid);
 }
 
 struct dm_mirror *

@@ -17,6 +17,7 @@
 #include "dm-mirror/dm-mirror.h"
 #include "config/owner.h"
 
+struct identity;
 struct volume;
 
 /*----------------------------------------------------------------------
@@ -112,6 +113,7 @@ struct volume_change {
   bool full;     /* copy everything to the leg */
   bool repair;
   struct dialogue dialogue;
+  const struct identity *recorded; /* of a spare that is used; NULL if the user has named it */
 };
 typedef bool volume_command (struct volume *v, struct volume_change *change, char **error);
 

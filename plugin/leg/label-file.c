@@ -21,7 +21,7 @@
 
 struct label_file {
   char *path;
-  char *identity; /* of what is served; NULL: it has none */
+  struct identity identity; /* of what is served */
   uint64_t mark;
   bool lacks_room; /* so it could not be made */
 };
@@ -36,8 +36,8 @@ record (struct label_file *file, const struct replica *label, uint64_t mark,
   g_autoptr (GError) error = NULL;
 
   g_key_file_set_string (keys, GROUP, "label", label->id != 0 ? word : "");
-  if (file->identity != NULL)
-    g_key_file_set_string (keys, GROUP, "identity", file->identity);
+  if (file->identity.kind != IDENTITY_NONE)
+    g_key_file_set_string (keys, GROUP, "identity", file->identity.text);
   g_key_file_set_uint64 (keys, GROUP, "mark", mark);
   if (stamp->valid) {
     g_key_file_set_uint64 (keys, GROUP, "size", stamp->size);
@@ -89,12 +89,13 @@ label_file_seal (struct label_file *file, const struct replica *label, struct bl
 static const char *
 why_void (const struct label_file *file, GKeyFile *keys, struct block_device *bdev)
 {
-  g_autofree char *identity = g_key_file_get_string (keys, GROUP, "identity", NULL);
+  g_autofree char *text = g_key_file_get_string (keys, GROUP, "identity", NULL);
+  const struct identity identity = identity_parse (text);
   const uint64_t size = g_key_file_get_uint64 (keys, GROUP, "size", NULL);
   const uint64_t mtime = g_key_file_get_uint64 (keys, GROUP, "mtime", NULL);
   struct bdev_stamp now;
 
-  if (other_identity (identity, file->identity))
+  if (identity_differs (&identity, &file->identity))
     return "it is another file or disk";
   bdev_glance (bdev, &now);
   if (size != 0 && now.valid && (now.size < size || (now.size == size && now.mtime != mtime)))
@@ -135,9 +136,11 @@ label_file_open (const char *terms, bool has_term, const char *served, struct bl
     strlen (terms) - (g_str_has_suffix (terms, FENCE_SUFFIX) ? strlen (FENCE_SUFFIX) : 0);
   struct label_file *file = g_new0 (struct label_file, 1);
   g_autoptr (GKeyFile) keys = g_key_file_new ();
+  struct stat st;
 
   file->path = g_strdup_printf ("%.*s" LABEL_FILE_SUFFIX, (int)stem, terms);
-  file->identity = identity_of_path (served, 0);
+  if (stat (served, &st) == 0)
+    file->identity = identity_of_path (served, &st, 0);
   file->mark = 1;
   *label = (struct replica){ .id = 0 };
 
@@ -162,6 +165,5 @@ void
 label_file_free (struct label_file *file)
 {
   g_free (file->path);
-  g_free (file->identity);
   g_free (file);
 }

@@ -17,7 +17,7 @@
 #include "tool/dmioctl-backup-label.h"
 #include "tool/dmioctl-die.h"
 #include "inspect/contents.h"
-#include "volume/label.h"
+#include "tool/dmioctl-label.h"
 #include "inspect/sidecar.h"
 
 #define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
@@ -99,7 +99,7 @@ backup_label_lags (const char *path)
 
   if (access (clone, F_OK) == 0 || sidecar_file_mode (sidecar) == 0 || stat (path, &st) == -1)
     return false;
-  l.region = sidecar_open_to_read (sidecar, NULL);
+  l.region = inspect_open (sidecar, NULL);
 
   const bool lags = l.region.bdev != NULL && read_header (&l, &l.header) &&
                     l.header.state == BACKUP_WHOLE && l.header.mtime == clock_nsec (st.st_mtim);
@@ -118,7 +118,7 @@ backup_label_look (const char *path)
   if (!S_ISREG (st.st_mode) || st.st_size % BACKUP_BLOCK != 0)
     return SIDECAR_IS_OTHER;
 
-  const struct io_region region = sidecar_open_to_read (path, NULL);
+  const struct io_region region = inspect_open (path, NULL);
   const bool is_ours =
     region.bdev != NULL &&
     (backup_header_read (&region, true, &h) == BACKUP_FOUND || contents_are_blank (&region));
@@ -149,13 +149,13 @@ backup_label_replica (const struct io_region *image)
 bool
 backup_label_find (struct backup_label *l, const struct spec *spec, const struct io_region *image)
 {
-  AUTO_SPEC *on_disk = label_expand (spec);
-  AUTO_SPEC *log = label_find_log (on_disk != NULL ? on_disk : spec);
+  g_autoptr (Inspections) all = inspections_new ();
+  AUTO_SPEC *log = member_find_log (all, (struct spec *)spec, NULL);
   g_autofree char *sidecar = log == NULL ? find_sidecar (spec) : NULL;
   char *why = NULL;
 
   *l = (struct backup_label){ .region = *image, .is_sidecar = sidecar != NULL };
-  if (sidecar != NULL && (l->region = sidecar_open_to_read (sidecar, &why)).bdev == NULL)
+  if (sidecar != NULL && (l->region = inspect_open (sidecar, &why)).bdev == NULL)
     die ("%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
   return log == NULL && backup_label_replica (image) == 0 && l->region.bdev != NULL &&
          read_header (l, &l->header);

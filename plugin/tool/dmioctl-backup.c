@@ -61,7 +61,12 @@ identity_of_uri (const char *text)
 {
   AUTO_SPEC *spec = spec_parse_region (text, NULL);
 
-  return spec != NULL && spec->is_uri ? identity_of_export (spec->absolute, 0, 0) : NULL;
+  if (spec == NULL || !spec->is_uri)
+    return NULL;
+
+  const struct identity identity = identity_of_export (spec->absolute, 0, 0);
+
+  return g_strdup (identity_text (&identity));
 }
 
 static void
@@ -144,11 +149,11 @@ static char *
 resolve (const char *text, const struct target_options *o)
 {
   AUTO_MACHINE m;
-  g_autofree char *why = NULL;
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
   g_auto (GStrv) exports = machine_parse (&m, text) ? machine_list (&m, o->timeout, &why) : NULL;
 
-  if (why != NULL && strstr (why, "does not answer") != NULL)
-    die ("%s", why);
+  if (why.code == MACHINE_SILENT)
+    die ("%s", why.text);
   if (exports == NULL)
     return g_strdup (text);
 
@@ -158,7 +163,7 @@ resolve (const char *text, const struct target_options *o)
   uint32_t token;
 
   if (!machine_create (spec, o->timeout, &size, &token, &why))
-    die ("%s", why);
+    die ("%s", why.text);
   return spec;
 }
 

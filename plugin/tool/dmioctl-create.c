@@ -82,7 +82,7 @@ is_same (const struct spec *a, const struct spec *b)
 static bool
 is_sidecar (const struct spec *file, const struct spec *owner)
 {
-  g_autofree char *log = owner->is_log || file->is_log ? NULL : sidecar_log_path (owner);
+  g_autofree char *log = owner->is_log || file->is_log ? NULL : sidecar_name (owner, SIDECAR_LOG);
 
   return sidecar_has_name (file, owner) || g_strcmp0 (log, file->absolute) == 0;
 }
@@ -194,12 +194,20 @@ parse_size (void)
 static uint64_t
 room_of (const struct place *leg)
 {
-  const uint64_t head =
-    leg->kind == PLACE_DISK ?
-      disk_label_data_sector (leg->size / DM_IO_SECTOR_SIZE) * DM_IO_SECTOR_SIZE :
-      0;
+  const sector_t sectors = leg->size / DM_IO_SECTOR_SIZE;
+  const struct disk_label label = disk_label_new (sectors, 0, DISK_LABEL_GPT);
 
-  return leg->size - MIN (head, leg->size);
+  return leg->kind == PLACE_DISK ? disk_label_leg_sectors (&label, sectors) * DM_IO_SECTOR_SIZE :
+                                   leg->size;
+}
+
+/* The same with slack, so that a slightly smaller disk can replace it. */
+static uint64_t
+ample_room_of (const struct place *leg)
+{
+  return leg->kind == PLACE_DISK ?
+           disk_label_volume_sectors (room_of (leg) / DM_IO_SECTOR_SIZE) * DM_IO_SECTOR_SIZE :
+           room_of (leg);
 }
 
 /* The smallest of the files that have a size, or of the other legs; NULL if there is none. */
@@ -224,28 +232,31 @@ choose_size (const struct creation *c, uint64_t wanted)
 {
   const struct place *file = smallest_leg (c, true), *fixed = smallest_leg (c, false);
   const uint64_t room = fixed != NULL ? room_of (fixed) : UINT64_MAX;
-  uint64_t unit = DM_IO_SECTOR_SIZE, least, size;
+  uint64_t unit = DM_IO_SECTOR_SIZE, ample = file != NULL ? file->size : UINT64_MAX, least, size;
 
-  for (unsigned int i = 0; i < c->num_legs; i++)
+  for (unsigned int i = 0; i < c->num_legs; i++) {
     unit = MAX (unit, PLACE (c, i)->block_size);
+    if (PLACE (c, i)->kind != PLACE_FILE)
+      ample = MIN (ample, ample_room_of (PLACE (c, i)));
+  }
   if (wanted != 0 && wanted < c->image.size)
     die ("--size %s is less than the image, which has %" PRIu64 " bytes", options.size,
          c->image.size);
   least = (MAX (wanted, c->image.size) + unit - 1) / unit * unit;
-  if (fixed != NULL && room < MAX (least, unit))
+  if (fixed != NULL && (room < MAX (least, unit) || MAX (least, ample) < unit))
     die ("region '%s' is too small: it has room for a volume of %" PRIu64 " bytes%s",
          fixed->dev.spec->text, room,
          fixed->kind == PLACE_DISK ? ", beside label, log and checksums" : "");
   if (wanted != 0 || (file == NULL && fixed == NULL))
     size = least;
   else
-    size = MAX (MIN (room, file != NULL ? file->size : room) / unit * unit, least);
+    size = MAX (ample / unit * unit, least);
   if (size == 0)
     die ("say how large the new files are to be, such as --size 10G, or give an image with --from");
   return size;
 }
 
-/* With --size, the rest of a larger disk or export is not a part of the leg. */
+/* With --size, the rest of a larger export is not a part of the leg. */
 static char *
 spec_of (const struct creation *c, const struct place *place)
 {
@@ -254,7 +265,7 @@ spec_of (const struct creation *c, const struct place *place)
   GString *text = g_string_new (absolute);
 
   if (options.size != NULL && !c->registration.is_shared && !spec->is_log &&
-      place->kind != PLACE_FILE && room_of (place) > c->size) {
+      place->kind == PLACE_REGION && room_of (place) > c->size) {
     if (spec->has_count)
       die ("region '%s' is larger than --size %s; leave out one of them", spec->text, options.size);
     g_string_append_printf (text, ",count=%" PRIu64, c->size / DM_IO_SECTOR_SIZE);
@@ -302,6 +313,15 @@ all_zero (const struct creation *c)
   return true;
 }
 
+static bool
+has_disk (const struct creation *c)
+{
+  for (unsigned int i = 0; c->places != NULL && i < c->places->len; i++)
+    if (PLACE (c, i)->kind == PLACE_DISK)
+      return true;
+  return false;
+}
+
 static GStrv
 parameters_of (const struct creation *c)
 {
@@ -315,8 +335,10 @@ parameters_of (const struct creation *c)
   g_ptr_array_add (all, g_strconcat ("name=", c->mirror->name, NULL));
   if (r->is_shared)
     g_ptr_array_add (all, g_strdup ("log-quorum=majority"));
-  if (r->logs->len == 0)
+  if (r->logs->len == 0 || has_disk (c))
     g_ptr_array_add (all, g_strdup ("label-disks=yes"));
+  if (has_disk (c))
+    g_ptr_array_add (all, g_strdup_printf ("size=%" PRIu64, c->size));
   g_ptr_array_add (all, g_strdup (all_zero (c) ? "init=clean" : "init=sync"));
   g_ptr_array_add (all, g_strdup (options.no_integrity ? "integrity=off" : "integrity=on"));
   g_ptr_array_add (all, NULL);
@@ -422,7 +444,8 @@ check_parameters (const struct creation *c)
     *value++ = '\0';
     params_set (&params, *key, value, &error);
   }
-  if (error != NULL || !params_check (&params, &error) || !params_check_members (&params, &error))
+  if (error != NULL || !params_check (&params, &error) ||
+      !params_check_members (&params, c->num_legs, &error))
     die ("%s", error);
   params_clear (&params);
 }

@@ -26,13 +26,11 @@
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "inspect/identity.h"
-#include "volume/label.h"
 #include "config/record.h"
 
 struct examination {
   struct member member;
-  struct log_description other;         /* a copy that rules over that of the member */
-  const struct log_description *newest; /* one of these two */
+  const struct roster *newest; /* that of the member, or a copy that rules over it */
   char *newest_place;
   uint64_t unread; /* the copies in use that could not be read: a bit for each */
 };
@@ -45,29 +43,24 @@ struct examination {
 static void
 read_copy (struct examination *e, unsigned int number, const char *place)
 {
-  const struct log_description *own = &e->member.description;
-  AUTO_SPEC *spec = place != NULL ? spec_parse_log (place, NULL) : NULL;
-  struct log_description d;
-  const bool is_read = label_read (spec, &d);
-  const bool is_ours = is_read && strcmp (d.uuid, own->uuid) == 0;
+  const struct roster *own = e->member.roster;
+  const struct roster *copy =
+    place != NULL ? inspect (e->member.seen, own->copies[number])->log : NULL;
+  const bool is_ours = copy != NULL && strcmp (copy->log.uuid, own->log.uuid) == 0;
 
-  if (!is_ours && (int)number != own->copy)
+  if (!is_ours && (int)number != own->log.copy)
     e->unread |= UINT64_C (1) << number;
-  if (is_ours && log_description_rules (&d, e->newest)) {
-    log_description_clear (&e->other);
-    e->other = d;
-    e->newest = &e->other;
+  if (is_ours && log_description_rules (&copy->log, &e->newest->log)) {
+    e->newest = copy;
     g_free (e->newest_place);
     e->newest_place = g_strdup (place);
   }
-  else if (is_read)
-    log_description_clear (&d);
 }
 
 static void
 read_copies (struct examination *e)
 {
-  const struct log_description *own = &e->member.description;
+  const struct log_description *own = &e->member.roster->log;
   const char *places[DM_IO_MAX_REGIONS];
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
@@ -84,21 +77,21 @@ is_leg (const struct log_leg_description *leg)
   return leg->state != DM_LOG_VACANT && leg->names.id != NULL;
 }
 
-/* The leg with that identity, or else one without at that place; or NULL.  Both may be NULL. */
-static const struct log_leg_description *
-find_leg (const struct log_description *d, const char *identity, const char *id)
+/* The slot of the leg with that IDENTITY, or else of one without at the place ID; or -1. */
+static int
+find_leg (const struct roster *r, const struct identity *identity, const char *id)
 {
-  const struct log_leg_description *found = NULL;
-  int best = 0;
+  int found = -1, best = 0;
 
-  for (const struct log_leg_description *leg = d->legs; leg < d->legs + d->num_legs; leg++) {
-    const bool is_it = same_identity (leg->names.identity, identity);
-    const bool is_other = other_identity (leg->names.identity, identity);
-    const bool is_there = g_strcmp0 (leg->names.id, id) == 0;
-    const int score = is_leg (leg) && !is_other ? 2 * is_it + is_there : 0;
+  FOR_EACH_SLOT (i, r) {
+    const struct identity *its = &r->legs[i].identity;
+    const bool is_there = g_strcmp0 (r->log.legs[i].names.id, id) == 0;
+    const int score = is_leg (&r->log.legs[i]) && !identity_differs (its, identity) ?
+                        2 * identity_is_same (its, identity) + is_there :
+                        0;
 
     if (score > best) {
-      found = leg;
+      found = (int)i;
       best = score;
     }
   }
@@ -106,16 +99,15 @@ find_leg (const struct log_description *d, const char *identity, const char *id)
 }
 
 /* As its own label has it.  A link in the place of the sidecar leads to that of another leg. */
-static const struct log_leg_description *
-own_leg (const struct member *m, const char *identity, const char *id)
+static int
+own_leg (const struct member *m, const struct identity *identity, const char *id)
 {
-  const int slot = member_slot (m);
+  int slot = member_slot (m);
 
-  if (slot >= 0 && !g_file_test (m->log->absolute, G_FILE_TEST_IS_SYMLINK))
-    return &m->description.legs[slot];
-  const struct log_leg_description *leg = find_leg (&m->description, identity, id);
-
-  return leg != NULL ? leg : find_leg (&m->description, NULL, id);
+  if (slot >= 0 && inspect (m->seen, m->leg)->link == NULL)
+    return slot;
+  slot = find_leg (m->roster, identity, id);
+  return slot >= 0 ? slot : find_leg (m->roster, &(struct identity){ IDENTITY_NONE }, id);
 }
 
 /* A server that has it open moves its time no further than the log says. */
@@ -188,11 +180,15 @@ static JsonObject *
 describe_leg (const struct examination *e)
 {
   const struct spec *region = e->member.leg;
-  g_autofree char *identity = identity_of (region), *id = spec_id (region);
-  const struct log_leg_description *own = own_leg (&e->member, identity, id);
-  const struct log_leg_description *now =
-    own != NULL ? find_leg (e->newest, own->names.identity, own->names.id) : NULL;
-  const bool is_copy = own != NULL && other_identity (identity, own->names.identity);
+  const struct roster *roster = e->member.roster;
+  const struct identity *identity = &inspect (e->member.seen, region)->identity;
+  g_autofree char *id = spec_id (region);
+  const int slot = own_leg (&e->member, identity, id);
+  const struct log_leg_description *own = slot >= 0 ? &roster->log.legs[slot] : NULL;
+  const int slot_now =
+    slot >= 0 ? find_leg (e->newest, &roster->legs[slot].identity, own->names.id) : -1;
+  const struct log_leg_description *now = slot_now >= 0 ? &e->newest->log.legs[slot_now] : NULL;
+  const bool is_copy = slot >= 0 && identity_differs (identity, &roster->legs[slot].identity);
   JsonObject *object = json_object_new ();
 
   if (own != NULL)
@@ -210,26 +206,26 @@ static JsonObject *
 describe (const struct examination *e)
 {
   const struct member *m = &e->member;
-  g_autofree char *name = record_get (e->newest->record, "name");
+  g_autofree char *name = record_get (e->newest->log.record, "name");
   g_autofree char *log = spec_absolute_text (m->log), *path = spec_quote (m->given->absolute, "");
-  g_autoptr (Mirror) known = register_find (m->description.uuid, path);
+  g_autoptr (Mirror) known = register_find (m->roster->log.uuid, path);
   JsonObject *object = json_object_new ();
 
   put_name (object, "name", name);
-  put_name (object, "uuid", m->description.uuid);
+  put_name (object, "uuid", m->roster->log.uuid);
   put_name (object, "known_as", known != NULL ? known->name : NULL);
-  json_object_set_int_member (object, "size", (int64_t)(e->newest->volume * DM_IO_SECTOR_SIZE));
+  json_object_set_int_member (object, "size", (int64_t)(e->newest->log.volume * DM_IO_SECTOR_SIZE));
   if (m->leg != NULL)
     json_object_set_object_member (object, "leg", describe_leg (e));
   else
     json_object_set_null_member (object, "leg");
   put_name (object, "log", log);
-  put_time (object, "written", m->description.date);
+  put_time (object, "written", m->roster->log.date);
   put_name (object, "newer_log", e->newest_place);
-  put_time (object, "newer_written", e->newest_place != NULL ? e->newest->date : 0);
+  put_time (object, "newer_written", e->newest_place != NULL ? e->newest->log.date : 0);
   json_object_set_int_member (object, "unread_copies",
-                              __builtin_popcountll (e->unread & e->newest->copies));
-  put_members (object, e->newest);
+                              __builtin_popcountll (e->unread & e->newest->log.copies));
+  put_members (object, &e->newest->log);
   return object;
 }
 
@@ -313,11 +309,11 @@ print_text (const struct examination *e, JsonObject *all)
   g_autofree char *name = line_of (all, "name"), *known = line_of (all, "known_as");
   g_autofree char *log = line_of (all, "log"), *newer = line_of (all, "newer_log");
   g_autofree char *size = text_size (json_object_get_int_member (all, "size"));
-  g_autofree char *written = text_of_date (e->member.description.date);
-  g_autofree char *newer_written = text_of_date (e->newest->date);
+  g_autofree char *written = text_of_date (e->member.roster->log.date);
+  g_autofree char *newer_written = text_of_date (e->newest->log.date);
   const int64_t unread = json_object_get_int_member (all, "unread_copies");
 
-  printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)", e->member.description.uuid,
+  printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)", e->member.roster->log.uuid,
           size);
   if (known != NULL)
     printf ("         known here as '%s'\n", known);
@@ -339,7 +335,7 @@ examine_member (const char *text)
   g_autoptr (JsonNode) node = NULL;
 
   member_read (&e->member, text);
-  e->newest = &e->member.description;
+  e->newest = e->member.roster;
   read_copies (e);
   all = describe (e);
   node = json_node_init_object (json_node_alloc (), all);
@@ -348,7 +344,6 @@ examine_member (const char *text)
   else
     print_text (e, all);
   member_clear (&e->member);
-  log_description_clear (&e->other);
   g_free (e->newest_place);
   g_free (e);
 }

@@ -23,7 +23,7 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
 #include "inspect/contents.h"
-#include "volume/label.h"
+#include "inspect/inspect.h"
 #include "cluster/machine.h"
 #include "inspect/mounted.h"
 
@@ -37,15 +37,15 @@ static struct spec *
 parse_image (const char *text, char **error)
 {
   AUTO_SPEC *given = spec_parse_region (text, error);
-  AUTO_SPEC *leg = given != NULL ? label_expand (given) : NULL;
-  AUTO_SPEC *log = leg != NULL && !leg->has_count ? label_on_disk (leg) : NULL;
-  struct log_description d;
+  g_autoptr (Inspections) all = inspections_new ();
+  AUTO_SPEC *leg = given != NULL ? inspection_expand (inspect (all, given), given) : NULL;
+  const struct roster *log =
+    leg != NULL && !leg->has_count ? inspect (all, inspect (all, leg)->own_log)->log : NULL;
 
-  if (label_read (log, &d)) {
-    g_autofree char *count = g_strdup_printf (",count=%" PRIu64, d.volume);
+  if (log != NULL) {
+    g_autofree char *count = g_strdup_printf (",count=%" PRIu64, log->log.volume);
 
     spec_inherit (&leg, count, true);
-    log_description_clear (&d);
   }
   return leg != NULL ? g_steal_pointer (&leg) : g_steal_pointer (&given);
 }
@@ -53,9 +53,7 @@ parse_image (const char *text, char **error)
 void
 image_open (struct image *image, const char *text)
 {
-  const struct dm_bdev_options options = {
-    .flags = DM_BDEV_READ_ONLY | (nbdev_is_uri (text) ? 0 : DM_BDEV_BUFFERED),
-  };
+  const struct dm_bdev_options options = { .flags = nbdev_is_uri (text) ? 0 : DM_BDEV_BUFFERED };
   g_autofree char *error = NULL, *idle = NULL, *how = NULL;
   struct block_device *bdev;
   const char *format;
@@ -64,9 +62,10 @@ image_open (struct image *image, const char *text)
   image->spec = parse_image (text, &error);
   if (image->spec == NULL)
     die ("--from: %s", error);
-  bdev = dm_bdev_open (image->spec->device, &options, &why);
+  bdev = inspect_open_with (image->spec->device, options, &why);
   if (bdev == NULL)
-    die ("--from %s: %s", text, why != NULL ? machine_advise (text, why) ?: why : strerror (errno));
+    die ("--from %s: %s", text,
+         why != NULL ? machine_advise (text, errno) ?: why : strerror (errno));
   image->region = contents_whole (bdev);
   image->size = bdev_size (bdev);
   if (image->spec->has_sector || image->spec->has_count) {

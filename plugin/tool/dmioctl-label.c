@@ -19,40 +19,35 @@
 #include "tool/dmioctl-probe.h"
 #include "inspect/contents.h"
 #include "inspect/foreign.h"
-#include "volume/label.h"
 #include "cluster/machine.h"
 
-static struct spec *
-region_of (struct spec *given)
-{
-  struct spec *on_disk = label_expand (given);
-
-  return on_disk != NULL ? on_disk : spec_ref (given);
-}
-
 struct spec *
-member_find_log (const char *text)
+member_find_log (struct inspections *all, struct spec *given, struct spec **leg)
 {
-  AUTO_SPEC *given = spec_parse_region (text, NULL);
-  AUTO_SPEC *leg = given != NULL ? region_of (given) : NULL;
+  AUTO_SPEC *region = inspection_expand (inspect (all, given), given) ?: spec_ref (given);
+  struct spec *log = inspect (all, region)->own_log;
 
-  return leg != NULL ? label_find_log (leg) : NULL;
+  if (leg != NULL)
+    *leg = spec_ref (region);
+  return inspection_is (inspect (all, log), LOCATION_FILE) ||
+             inspection_is (inspect (all, log), LOCATION_DISK) ?
+           spec_ref (log) :
+           NULL;
 }
 
 struct io_region
 member_open_region (const struct spec *spec)
 {
-  const struct dm_bdev_options options = {
-    .flags = DM_BDEV_READ_ONLY | (spec->is_uri ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK),
-  };
+  const struct dm_bdev_options options = { .flags =
+                                             spec->is_uri ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK };
   g_autofree char *error = NULL;
   char *why = NULL;
-  struct block_device *bdev = dm_bdev_open (spec->absolute, &options, &why);
+  struct block_device *bdev = inspect_open_with (spec->absolute, options, &why);
   struct io_region region;
 
   if (bdev == NULL)
     die ("%s: %s", spec->text,
-         why != NULL ? machine_advise (spec->text, why) ?: why : strerror (errno));
+         why != NULL ? machine_advise (spec->text, errno) ?: why : strerror (errno));
   if (!spec->has_sector && !spec->has_count)
     return contents_whole (bdev);
   if (!spec_resolve (spec, bdev, &region, &error))
@@ -79,25 +74,50 @@ die_of_stranger (const struct member *member, const struct io_region *region)
     text, holds != NULL ? ", and holds " : "", holds != NULL ? holds : "");
 }
 
+static struct roster *
+read_roster (const struct spec *log)
+{
+  const struct io_region all = inspect_open (log->absolute, NULL);
+  const sector_t at = MIN (log->sector, all.count);
+  struct roster *roster =
+    all.bdev != NULL ? roster_read (&(struct io_region){ all.bdev, at, all.count - at }) : NULL;
+
+  dm_bdev_close (all.bdev);
+  return roster;
+}
+
+/* A disk that has only a copy of the log stands for that. */
+static struct spec *
+find_log_alone (struct member *member)
+{
+  const struct medium *medium = inspect (member->seen, member->given)->medium;
+  AUTO_SPEC *disk = spec_of_path (member->given->absolute, true);
+
+  return medium->label.flags & DISK_LABEL_NO_LEG && !member->given->has_sector ?
+           inspection_expand (inspect (member->seen, disk), disk) :
+           NULL;
+}
+
 void
 member_read (struct member *member, const char *text)
 {
   g_autofree char *error = NULL;
   struct io_region region;
 
-  *member = (struct member){ .given = spec_parse_region (text, &error) };
+  *member = (struct member){ inspections_new (), .given = spec_parse_region (text, &error) };
   if (member->given == NULL)
     die ("%s", error);
   region = member_open_region (member->given);
-  member->leg = region_of (member->given);
-  member->log = label_find_log (member->leg);
-  if (!label_read (member->log, &member->description)) {
-    if (member->log != NULL || region.count == 0 ||
-        !log_describe_members (&region, &member->description, &error))
-      die_of_stranger (member, &region);
+  if ((member->log = find_log_alone (member)) == NULL)
+    member->log = member_find_log (member->seen, member->given, &member->leg);
+  if (member->log != NULL)
+    member->roster = read_roster (member->log);
+  else if (region.count > 0 && (member->roster = roster_read (&region)) != NULL) {
     g_clear_pointer (&member->leg, spec_unref);
     member->log = spec_ref (member->given);
   }
+  if (member->roster == NULL)
+    die_of_stranger (member, &region);
   dm_bdev_close (region.bdev);
 }
 
@@ -107,24 +127,24 @@ member_clear (struct member *member)
   spec_unref (member->given);
   spec_unref (member->leg);
   spec_unref (member->log);
-  log_description_clear (&member->description);
+  roster_free (member->roster);
+  inspections_free (member->seen);
 }
 
 int
 member_slot (const struct member *member)
 {
-  struct log_description d = member->description;
+  struct roster r = *member->roster;
   const char *ids[DM_IO_MAX_REGIONS] = { NULL };
 
-  if (d.leg >= 0) /* then no path is followed */
-    return label_slot (&d);
-  for (unsigned int i = 0; i < d.num_legs; i++)
-    ids[i] = d.legs[i].names.id;
-  probe_drop_silent (ids, d.num_legs);
-  for (unsigned int i = 0; i < d.num_legs; i++)
+  /* Only for a log before version 4 are paths followed. */
+  for (unsigned int i = 0; i < r.log.num_legs && r.log.leg < 0; i++)
+    ids[i] = r.log.legs[i].names.id;
+  probe_drop_silent (ids, r.log.num_legs);
+  for (unsigned int i = 0; i < r.log.num_legs && r.log.leg < 0; i++)
     if (ids[i] == NULL)
-      d.legs[i].names.id = NULL;
-  return label_slot (&d);
+      r.log.legs[i].names.id = NULL;
+  return inspection_own_slot (inspect, member->seen, &r);
 }
 
 bool
@@ -134,7 +154,10 @@ print_log_of (const char *file, char **error)
 
   probe_or_die (text, 0);
 
-  AUTO_SPEC *label = member_find_log (text);
+  g_autoptr (Inspections) all = inspections_new ();
+  AUTO_SPEC *given = spec_parse_region (text, NULL);
+  AUTO_SPEC *label = given != NULL ? member_find_log (all, given, NULL) : NULL;
+
   if (label == NULL)
     return print_log_file (file, 0, error);
   place = escape_line (label->text);

@@ -8,18 +8,21 @@
 #ifndef DMIOCTL_LABEL_H
 #define DMIOCTL_LABEL_H
 
-#include "dm-log/log-describe.h"
-#include "config/spec.h"
+#include "inspect/inspect.h"
 
 struct member {
+  struct inspections *seen;
   struct spec *given;
-  struct spec *leg;                   /* the region; NULL if GIVEN is a copy of the log */
-  struct spec *log;                   /* its label, or GIVEN */
-  struct log_description description; /* of LOG, without counts of chunks */
+  struct spec *leg;      /* the region; NULL if GIVEN is a copy of the log */
+  struct spec *log;      /* its own copy of the log, or GIVEN */
+  struct roster *roster; /* of LOG */
 };
 
-/* Returns the copy of the log that belongs to the leg TEXT, a SPEC; or NULL. */
-extern struct spec *member_find_log (const char *text);
+/* Returns the copy of the log that belongs to the leg GIVEN, or NULL.  *LEG, unless LEG is NULL, is
+ * set to the region that GIVEN means.  Both are to be released.
+ */
+extern struct spec *member_find_log (struct inspections *all, struct spec *given,
+                                     struct spec **leg);
 
 /* TEXT is the SPEC of a leg with a label, or of a copy of the log.  If it is neither, this exits
  * with a message that says what it is.
@@ -27,7 +30,7 @@ extern struct spec *member_find_log (const char *text);
 extern void member_read (struct member *member, const char *text);
 extern void member_clear (struct member *member);
 
-/* As label_slot, among the legs that answer. */
+/* As inspection_own_slot, among the legs that answer. */
 extern int member_slot (const struct member *member);
 
 /* As print_log_file; but if FILE is a leg, for its label. */

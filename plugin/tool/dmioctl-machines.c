@@ -44,7 +44,7 @@ free_row (void *data)
 
 /* NULL with a message if M is no machine. */
 static GPtrArray *
-ask_for_rows (const struct machine *m, char **error)
+ask_for_rows (const struct machine *m, struct machine_error *error)
 {
   g_auto (GStrv) lines = machine_list (m, REGISTER_SHARED_TIMEOUT, error);
   GPtrArray *rows = lines != NULL ? g_ptr_array_new_with_free_func (free_row) : NULL;
@@ -95,14 +95,14 @@ make_export (const struct machine *m, const char *name, const char *role, uint64
              GPtrArray *specs)
 {
   char *spec = machine_spec (m, name, role);
-  g_autofree char *error = NULL;
+  AUTO_MACHINE_ERROR error = { MACHINE_OK };
   uint64_t has = size;
   static struct made all[2 * DM_IO_MAX_REGIONS], *made = all;
 
   g_ptr_array_add (specs, spec);
   made->spec = spec;
   if (!machine_create (spec, REGISTER_SHARED_TIMEOUT, &has, &made->token, &error))
-    die ("%s", error);
+    die ("%s", error.text);
   if (made->token != 0)
     die_add_undo (discard, made++);
   else if (made != all && !options.overwrite)
@@ -125,14 +125,14 @@ count_machines (char **arguments, bool *any_witness, char **other)
 
   for (char **text = arguments; *text != NULL; text++) {
     AUTO_MACHINE m;
-    g_autofree char *why = NULL;
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
     g_autoptr (GPtrArray) rows = machine_parse (&m, *text) ? ask_for_rows (&m, &why) : NULL;
 
     n += rows != NULL;
     *any_witness |= m.is_witness;
     if (rows == NULL && *other == NULL)
-      *other = why != NULL ? g_steal_pointer (&why) :
-                             g_strdup_printf ("'%s' is no address of a leg server", *text);
+      *other = why.text != NULL ? g_steal_pointer (&why.text) :
+                                  g_strdup_printf ("'%s' is no address of a leg server", *text);
   }
   return n;
 }
@@ -329,13 +329,14 @@ import_one (const struct machine *m, const char *name, GHashTable *silent)
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
   g_autofree char *log = machine_spec (m, name, REPLICA_LOG);
   g_autofree struct member *seed = g_new (struct member, 1);
-  struct registration r = { seed->description.uuid, legs, logs, .is_shared = true };
+  struct registration r = { .legs = legs, .logs = logs, .is_shared = true };
   g_autoptr (Mirror) mirror = mirror_new (name);
 
   member_read (seed, log);
-  ask_voters (&seed->description, mirror, silent);
-  add_members (&seed->description, &r);
-  if (seed->description.voters == 0 || logs->len != seed->description.voters)
+  r.uuid = seed->roster->log.uuid;
+  ask_voters (&seed->roster->log, mirror, silent);
+  add_members (&seed->roster->log, &r);
+  if (seed->roster->log.voters == 0 || logs->len != seed->roster->log.voters)
     die ("%s does not know all voters of '%s'; name another of its machines", m->address, name);
   if (!is_called (logs, name)) {
     note ("%s has '%s' as a copy of a replica with another name, so it is left out; 'dmioctl "
@@ -358,15 +359,15 @@ bool
 machines_import (const char *text, const char *name)
 {
   AUTO_MACHINE m;
-  g_autofree char *why = NULL;
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
   g_autoptr (GPtrArray) rows = machine_parse (&m, text) ? ask_for_rows (&m, &why) : NULL;
   g_autoptr (JsonArray) list = json_array_new ();
   g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
   g_autoptr (GHashTable) silent = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   g_autofree char *backup = g_strconcat (name != NULL ? name : "", MACHINE_BACKUP, NULL);
 
-  if (why != NULL && strstr (why, "does not answer") != NULL)
-    die ("%s", why);
+  if (why.code == MACHINE_SILENT)
+    die ("%s", why.text);
   if (rows == NULL)
     return false;
   for (unsigned int i = 0; i < rows->len; i++) {
@@ -443,7 +444,7 @@ void
 machines_list (const char *text)
 {
   AUTO_MACHINE m;
-  g_autofree char *why = NULL;
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
   if (!machine_parse (&m, text))
     die ("list: '%s' is no address of a leg server, such as nbds://HOST; -m NAME names a mirror",
@@ -451,7 +452,7 @@ machines_list (const char *text)
 
   g_autoptr (GPtrArray) rows = ask_for_rows (&m, &why);
   if (rows == NULL)
-    die ("%s", why);
+    die ("%s", why.text);
   if (options.as_json)
     print_rows_as_json (rows);
   else if (rows->len > 0)

@@ -121,7 +121,7 @@ read_seed (struct member *seed, const char *text)
 static char *
 choose_name (const struct member *seed, const char *given)
 {
-  char *recorded = given == NULL ? record_get (seed->description.record, "name") : NULL;
+  char *recorded = given == NULL ? record_get (seed->roster->log.record, "name") : NULL;
   const char *why = recorded != NULL ? mirror_check_name (recorded) : NULL;
 
   if (given != NULL)
@@ -138,7 +138,7 @@ choose_name (const struct member *seed, const char *given)
 static void
 add_seeds (struct registration *r, const struct member *seed)
 {
-  const struct log_description *d = &seed->description;
+  const struct log_description *d = &seed->roster->log;
 
   if (!seed->given->is_uri)
     register_check_path (seed->given->absolute);
@@ -176,13 +176,14 @@ import_member (char **arguments)
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
   struct member *seed = g_new (struct member, 1);
-  struct registration registration = { seed->description.uuid, legs, .logs = logs };
+  struct registration registration = { .legs = legs, .logs = logs };
   g_autoptr (Mirror) known = NULL, mirror = NULL;
   g_autofree char *name = NULL, *path = NULL;
 
   read_seed (seed, arguments[0]);
+  registration.uuid = seed->roster->log.uuid;
   path = spec_quote (seed->given->absolute, "");
-  known = register_find (seed->description.uuid, path);
+  known = register_find (seed->roster->log.uuid, path);
   if (known != NULL)
     die ("%s: belongs to mirror '%s', which is known here already; 'dmioctl start %s' starts it",
          arguments[0], known->name, known->name);

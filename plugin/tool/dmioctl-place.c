@@ -66,7 +66,7 @@ place_new (const char *text, bool is_log)
     die_of (place, "%m");
   if (place->is_missing || S_ISREG (st.st_mode))
     place->kind = PLACE_FILE;
-  else if (S_ISBLK (st.st_mode) && !is_log)
+  else if (S_ISBLK (st.st_mode))
     place->kind = PLACE_DISK;
   return place;
 }
@@ -84,7 +84,7 @@ sidecar_of (const struct place *place, size_t i)
 {
   g_autofree char *path = spec_canonical_path (place->dev.spec);
   g_autofree char *log =
-    place->dev.spec->is_log ? g_strdup (path) : sidecar_log_path (place->dev.spec);
+    place->dev.spec->is_log ? g_strdup (path) : sidecar_name (place->dev.spec, SIDECAR_LOG);
 
   /* Those of a log called x.dmlog are x.dmsum and x.dmscrub. */
   if (i == 0)
@@ -103,29 +103,32 @@ static bool
 open_device (struct place *place, struct devices *all, char **error)
 {
   const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED };
-  struct block_device *bdev;
-  char *why = NULL;
+  const struct warrant warrant = warrant_of_user (NULL);
+  g_autofree char *why = NULL;
 
   if (place->kind != PLACE_FILE) {
-    device_begin (all, &place->dev, 0);
-    return device_end (all, &place->dev, 0, NULL, error) == 0;
+    place->trial = devices_try (all, place->dev.spec, warrant, error);
+    if (place->trial != NULL)
+      place->dev.region = place->trial->region;
+    return place->trial != NULL;
   }
-  bdev = dm_bdev_open (place->dev.spec->absolute, &options, &why);
+
+  struct block_device *bdev = write_gate_open (place->dev.spec, &warrant, &options, &why);
+
   if (bdev == NULL)
-    spec_refuse (error, place->dev.spec, "%s", why != NULL ? why : strerror (errno));
-  else
-    place->dev.region = contents_whole (bdev);
-  free (why);
-  return bdev != NULL;
+    return spec_refuse (error, place->dev.spec, "%s", why != NULL ? why : strerror (errno));
+  place->dev.region = contents_whole (bdev);
+  return true;
 }
 
 void
 place_close (struct place *place, struct devices *all)
 {
-  if (place->kind == PLACE_FILE)
-    dm_bdev_close (g_steal_pointer (&place->dev.region.bdev));
+  if (place->trial != NULL)
+    devices_drop (all, g_steal_pointer (&place->trial));
   else
-    device_close (all, &place->dev);
+    dm_bdev_close (place->dev.region.bdev);
+  place->dev.region = (struct io_region){ .bdev = NULL };
 }
 
 static sector_t
@@ -186,7 +189,7 @@ describe (struct place *place)
   place->is_zero =
     known == NULL &&
     (place->kind == PLACE_FILE ? file_is_zero (region) : reads_as_zero (region, READ_SECTORS));
-  if (place->kind == PLACE_DISK && disk_label_read (place->dev.spec->absolute, &label))
+  if (place->kind == PLACE_DISK && inspect_label (region->bdev, &label))
     return g_strdup ("has the label of a mirror (see 'dmioctl examine')");
   if (evidence != NULL)
     return g_steal_pointer (&evidence);
@@ -220,7 +223,7 @@ check_sidecar_unused (const struct place *place)
   g_autofree char *path = sidecar_of (place, 0);
   const bool is_there =
     path != NULL && sidecar_file_mode (path) != 0 && !g_file_test (path, G_FILE_TEST_IS_SYMLINK);
-  struct block_device *bdev = is_there ? sidecar_open_to_read (path, NULL).bdev : NULL;
+  struct block_device *bdev = is_there ? inspect_open (path, NULL).bdev : NULL;
 
   if (bdev != NULL && bdev->in_use)
     die_of (place, "a server has %s open; stop that, or name another place", path);
@@ -362,14 +365,13 @@ static void
 take_file (struct place *place, uint64_t size)
 {
   const struct block_device *bdev = place->dev.region.bdev;
-  g_autofree char *path = spec_canonical_path (place->dev.spec);
+  g_autofree char *path = spec_canonical_path (place->dev.spec), *left = NULL;
   struct stat st;
 
   if (!place_remove_sidecars (place))
     die_of (place, "the files of another mirror are still beside it");
-  g_autofree char *left =
-    backup_header_discard (place->dev.spec, &place->dev.region, place->dev.region.count);
-  if (left != NULL)
+  if (!overwrite_discard_rest (place->dev.spec, &place->dev.region, place->dev.region.count, false,
+                               &left))
     note ("%s", left);
   if (place->dev.spec->is_log) {
     place->is_made = place->is_missing || !place->is_zero || place->size == 0;

@@ -16,12 +16,13 @@
 
 enum place_kind {
   PLACE_FILE,   /* a whole regular file, or one that is to be made: its size can be chosen */
-  PLACE_DISK,   /* a whole block device as a leg: it gets a label */
+  PLACE_DISK,   /* a whole block device: it gets a label */
   PLACE_REGION, /* an NBD export, or some sectors of a device */
 };
 
 struct place {
-  struct device dev; /* open from place_open to place_close, unless there is no such file yet */
+  struct device dev;    /* open from place_open to place_close, unless there is no such file yet */
+  struct device *trial; /* has that open, unless it is a file */
   struct term_claim claim; /* of a leg server that has to be erased */
   enum place_kind kind;
   uint64_t size;                      /* bytes, before the command; 0 if there was no file */

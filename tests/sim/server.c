@@ -397,11 +397,12 @@ server_stop (struct server *s)
 static void
 make_export (const struct member *m, const char *export, uint64_t size)
 {
-  g_autofree char *spec = member_spec (m, export), *error = NULL;
+  g_autofree char *spec = member_spec (m, export);
+  AUTO_MACHINE_ERROR error = { MACHINE_OK };
   uint32_t token;
 
   if (!machine_create (spec, world.timeout, &size, &token, &error))
-    sim_fail ("%s is not made: %s", spec, error);
+    sim_fail ("%s is not made: %s", spec, error.text);
 }
 
 /* As from an image: each run of blocks is data or a hole. */
@@ -433,6 +434,8 @@ create (struct server *s, void *arg)
   say_members (line, &s->start, true);
   if (world.has_labels && world.setup != SETUP_MACHINES)
     SAY (line, "label-disks=yes");
+  if (world.has_labels && world.setup == SETUP_DISKS)
+    SAY (line, "size=%u", world.blocks * BLOCK);
   if (world.quorum > 1)
     SAY (line, "quorum=%u", world.quorum);
   SAY (line, "init=%s", plan->is_unusual && chance (30) ? "sync" : "clean");

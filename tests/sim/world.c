@@ -11,7 +11,7 @@
 
 #include "oracle.h"
 #include "inspect/disk-label.h"
-#include "devices/sum-store.h"
+#include "inspect/sidecar.h"
 
 struct world world;
 
@@ -109,7 +109,7 @@ member_sums (const struct member *m, uint64_t *offset)
 
   if (m->kind == MEMBER_FILE || m->kind == MEMBER_LOG)
     return m->has_log ? file_of (m, ".dmsum") : NULL;
-  *offset += (uint64_t)SUM_STORE_OFFSET * SECTOR;
+  *offset += (uint64_t)SIDECAR_AREA_SUMS * SECTOR;
   return log;
 }
 
@@ -314,11 +314,15 @@ make_disk (struct member *m)
 {
   const uint64_t size =
     (uint64_t)MAX (world.blocks, world.has_labels ? LEAST_DISK_BLOCKS : 0) * BLOCK;
+  struct disk_label label = { .flags = world.has_labels ? DISK_LABEL_GPT : 0 };
   uint64_t head = 0;
 
-  while (world.has_labels && disk_label_data_sector ((head + size) / SECTOR) * SECTOR > head)
-    head = disk_label_data_sector ((head + size) / SECTOR) * SECTOR;
-  m->drive = drive_new_disk (m->machine, head + size);
+  do {
+    head = label.data_sector * SECTOR;
+    if (world.has_labels)
+      label = disk_label_new ((head + size) / SECTOR + disk_label_tail (&label), 0, label.flags);
+  } while (label.data_sector * SECTOR > head);
+  m->drive = drive_new_disk (m->machine, head + size + disk_label_tail (&label) * SECTOR);
   m->drive->disk->leg = g_new0 (struct leg, 1);
   m->drive->disk->leg->offset = head;
   m->drive->block_size = world.unit * SECTOR;

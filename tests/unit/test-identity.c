@@ -20,7 +20,7 @@
 
 #include "loop-device.h"
 #include "test-files.h"
-#include "inspect/identity.h"
+#include "inspect/inspect.h"
 
 /* The birth of a file is known to one tick of the clock, 10 milliseconds at most. */
 #define TICK_US 20000
@@ -96,30 +96,46 @@ __wrap_statx (int dirfd, const char *path, int flags, unsigned int mask,
   return r;
 }
 
-extern int __real_fstat (int fd, struct stat *st);
-extern int __wrap_fstat (int fd, struct stat *st);
+extern int __real_stat (const char *path, struct stat *st);
+extern int __wrap_stat (const char *path, struct stat *st);
 int
-__wrap_fstat (int fd, struct stat *st)
+__wrap_stat (const char *path, struct stat *st)
 {
-  int r = __real_fstat (fd, st);
+  int r = __real_stat (path, st);
 
   if (disk != NULL && file_system == NULL)
     st->st_mode = S_IFBLK;
   return r;
 }
 
-extern int __real_fstatfs (int fd, struct statfs *st);
-extern int __wrap_fstatfs (int fd, struct statfs *st);
+extern int __real_statfs (const char *path, struct statfs *st);
+extern int __wrap_statfs (const char *path, struct statfs *st);
 int
-__wrap_fstatfs (int fd, struct statfs *st)
+__wrap_statfs (const char *path, struct statfs *st)
 {
   if (file_system == NULL)
-    return __real_fstatfs (fd, st);
+    return __real_statfs (path, st);
   *st = *file_system;
   return 0;
 }
 
 /*----------------------------------------------------------------------*/
+
+static bool
+same_identity (const char *a, const char *b)
+{
+  const struct identity one = identity_parse (a), other = identity_parse (b);
+
+  return identity_is_same (&one, &other);
+}
+
+static bool
+other_identity (const char *a, const char *b)
+{
+  const struct identity one = identity_parse (a), other = identity_parse (b);
+
+  return identity_differs (&one, &other);
+}
 
 /* TEXT is a SPEC. */
 static char *
@@ -127,10 +143,11 @@ identity_at (const char *text)
 {
   g_autofree char *error = NULL;
   struct spec *spec = spec_parse_region (text, &error);
+  g_autoptr (Inspections) all = inspections_new ();
   char *identity;
 
   g_assert_nonnull (spec);
-  identity = identity_of (spec);
+  identity = g_strdup (identity_text (&inspect (all, spec)->identity));
   spec_unref (spec);
   g_test_message ("%s: %s", text, identity);
   g_assert_true (identity == NULL || strlen (identity) <= IDENTITY_MAX);
@@ -149,7 +166,7 @@ test_file (struct files *f, gconstpointer unused)
     g_test_skip ("this file system does not know when a file was born");
     return;
   }
-  g_assert_true (g_str_has_prefix (was, IDENTITY_FILE));
+  g_assert_true (g_str_has_prefix (was, "file:"));
   g_assert_cmpstr (was, !=, other);
   g_assert_cmpint (g_rename (f->path[0], moved), ==, 0);
   g_assert_cmpint (truncate (moved, 2 * SIZE), ==, 0);
@@ -351,7 +368,7 @@ test_exports (void)
     g_autofree char *a = identity_at (exports[i].a);
     g_autofree char *b = identity_at (exports[i].b);
 
-    g_assert_true (g_str_has_prefix (a, IDENTITY_EXPORT));
+    g_assert_true (g_str_has_prefix (a, "nbd:"));
     g_assert_cmpint (strcmp (a, b) == 0, ==, exports[i].same);
     g_assert_null (strstr (a, "secret"));
   }

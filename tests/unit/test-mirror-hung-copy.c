@@ -380,14 +380,14 @@ await_other (struct volume *v)
 }
 
 /* Called before each resync.  With another stamp the start of the resync needs a commit. */
-static char *
-touch_and_hold (void *context, const char *id, const struct io_region *region)
+static void
+touch_and_hold (void *context, const char *id, const struct io_region *region,
+                const struct io_region *source, struct dm_mirror_admission *admission)
 {
   struct volume *v = context;
 
   mock_touch (v->legs[OTHER], volume_mtime (v, OTHER) + 1);
   hold_copy (v);
-  return NULL;
 }
 
 /* Writes go to that leg from now on, and it has no lease yet (S4). */
@@ -395,7 +395,7 @@ static void
 test_resync (struct volume *v, unsigned int unused)
 {
   volume_again (v, LEGS, SECTORS, CHUNK, ALL_LEGS & ~BIT (OTHER), &volume_stamped);
-  v->options.how_used = touch_and_hold;
+  v->options.admit = touch_and_hold;
   v->options.context = v;
   begin (v);
   g_assert_true (write_at (v, DIRTYING_AT));

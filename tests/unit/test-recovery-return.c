@@ -212,173 +212,99 @@ test_w6_join (struct volume *v, unsigned int unused)
  * Missing legs are opened again
  */
 
-struct opener {
-  struct volume *v;
-  unsigned int calls, failures; /* atomic; that come first */
-  unsigned int unopened;        /* atomic */
-  bool hangs;                   /* atomic: opening has to wait until this is false */
-};
-
-static bool
-reopen (void *context, const char *name, struct io_region *region)
-{
-  struct opener *o = context;
-
-  g_assert_cmpstr (name, ==, "leg1");
-  if (__atomic_fetch_add (&o->calls, 1, __ATOMIC_RELAXED) < o->failures)
-    return false;
-  AWAIT (!__atomic_load_n (&o->hangs, __ATOMIC_RELAXED));
-  *region = volume_region (o->v, 1);
-  return true;
-}
-
 static void
-unopen (void *context, struct io_region *region)
+start_without_1 (struct volume *v)
 {
-  struct opener *o = context;
-
-  g_assert_true (region->bdev == o->v->legs[1]);
-  __atomic_add_fetch (&o->unopened, 1, __ATOMIC_RELAXED);
-}
-
-static void
-start_without_1 (struct volume *v, struct opener *o)
-{
-  o->v = v;
+  v->closed = BIT (1);
   v->options.degraded = true;
-  v->options.reopen = reopen;
-  v->options.unopen = unopen;
-  v->options.context = o;
   volume_start (v);
   g_assert_cmpint (leg_state (v, 1), ==, DM_MIRROR_MISSING);
   g_assert_true (volume_write (v, 1, 4 * CHUNK, 1));
 }
 
-static void
-test_reopened (struct volume *v, unsigned int failures)
+static bool
+attach_1 (struct volume *v, char **error)
 {
-  struct opener o = { .failures = failures + 1, .hangs = true };
+  const struct io_region region = volume_region (v, 1);
 
-  volume_clear_traces (v);
-  v->closed = BIT (1);
-  start_without_1 (v, &o);
-  __atomic_store_n (&o.hangs, false, __ATOMIC_RELAXED);
-  volume_await_recovered (v, 1, CHUNK);
-  g_assert_cmpuint (o.calls, ==, failures + 2);
-  g_assert_cmpuint (o.unopened, ==, 0);
+  return dm_mirror_attach (v->mirror, 1, &region, error);
 }
 
-/* The region that was opened does not fit: it is closed, and a message says so. */
+static void
+test_reopened (struct volume *v, unsigned int unused)
+{
+  g_autofree char *error = NULL;
+
+  volume_clear_traces (v);
+  start_without_1 (v);
+  g_assert_true (attach_1 (v, &error));
+  volume_await_recovered (v, 1, CHUNK);
+}
+
+/* The region that was opened does not fit, and a message says so. */
 static void
 test_unopened (struct volume *v, unsigned int unused)
 {
-  struct opener o = { .failures = 0 };
+  g_autofree char *error = NULL;
 
-  v->closed = BIT (1);
   v->odd_count = SECTORS - 1;
-  start_without_1 (v, &o);
-  AWAIT (__atomic_load_n (&o.unopened, __ATOMIC_RELAXED) == 1);
-  log_lines_await_count ("*'leg1'*less than the volume*", 1);
+  start_without_1 (v);
+  g_assert_false (attach_1 (v, &error));
+  g_assert_true (g_pattern_match_simple ("*'leg1'*less than the volume*", error));
   g_assert_cmpint (leg_state (v, 1), ==, DM_MIRROR_MISSING);
-  g_usleep (1200000);
-  g_assert_cmpuint (o.calls, ==, 1);
 }
 
 /* The leg was changed while it was missing: all of it is copied. */
 static void
 test_reopened_changed (struct volume *v, unsigned int unused)
 {
-  struct opener o = { .failures = 1, .hangs = true };
+  g_autofree char *error = NULL;
 
   volume_clear_traces (v);
-  v->closed = BIT (1);
   leg_set (v, 1, 9, 7 * CHUNK, 1);
   mock_touch (v->legs[1], 1);
-  start_without_1 (v, &o);
-  __atomic_store_n (&o.hangs, false, __ATOMIC_RELAXED);
+  start_without_1 (v);
+  g_assert_true (attach_1 (v, &error));
   volume_await_recovered (v, 1, SECTORS);
 }
 
-/* A leg that was not named is not opened. */
-static void
-test_not_given (struct volume *v, unsigned int unused)
-{
-  struct opener o = { .failures = 0 };
-
-  v->given = BIT (0) | BIT (2);
-  start_without_1 (v, &o);
-  g_usleep (1200000);
-  g_assert_cmpuint (o.calls, ==, 0);
-}
-
-/* The server of a missing leg takes long to answer: another leg that has failed is back before. */
-static void
-test_silent (struct volume *v, unsigned int unused)
-{
-  struct opener o = { .hangs = true };
-
-  v->closed = BIT (1);
-  start_without_1 (v, &o);
-  AWAIT (__atomic_load_n (&o.calls, __ATOMIC_RELAXED) == 1);
-  miss_write (v, 2, 2, 5 * CHUNK);
-  log_lines_await ("*leg2*has failed*");
-  volume_await_state (v, 2, DM_MIRROR_IN_SYNC);
-  g_assert_cmpint (leg_state (v, 1), ==, DM_MIRROR_MISSING);
-  __atomic_store_n (&o.hangs, false, __ATOMIC_RELAXED);
-  volume_await_in_sync (v);
-}
-
-/* The user adds the leg while the finder looks at the region that it has opened: the region of the
- * user is used, at once, and the other is closed.
- */
-static bool
-reopen_and_add (void *context, const char *name, struct io_region *region)
-{
-  struct opener *o = context;
-
-  __atomic_add_fetch (&o->calls, 1, __ATOMIC_RELAXED);
-  volume_add_leg (o->v, 1);
-  *region = volume_region (o->v, 1);
-  return true;
-}
-
+/* The user has added the leg while its region was being opened: that of the user stays in use. */
 static void
 test_added_meanwhile (struct volume *v, unsigned int unused)
 {
-  struct opener o = { .v = v };
-  uint64_t begun = clock_now ();
+  g_autofree char *error = NULL;
 
-  v->closed = BIT (1);
-  v->options.degraded = true;
-  v->options.reopen = reopen_and_add;
-  v->options.unopen = unopen;
-  v->options.context = &o;
-  volume_start (v);
+  start_without_1 (v);
+  volume_add_leg (v, 1);
+  g_assert_false (attach_1 (v, &error));
+  g_assert_null (error);
   volume_await_in_sync (v);
-  g_assert_cmpuint (clock_now () - begun, <, RETRY_LAST_DELAY / 2);
-  AWAIT (__atomic_load_n (&o.unopened, __ATOMIC_RELAXED) == 1);
-  g_assert_cmpuint (o.calls, ==, 1);
 }
+
+struct opener {
+  unsigned int calls; /* atomic */
+  bool hangs;         /* atomic: opening has to wait until this is false */
+};
 
 /* A server that has a copy of the log does not answer when a leg returns.  Meanwhile the other legs
  * are lost, and one of them goes on (W4).
  */
-static int
-open_copies (void *context, const char *id, char **error)
+static void
+open_copies (void *context, const char *id, const struct io_region *region,
+             const struct io_region *source, struct dm_mirror_admission *admission)
 {
   struct opener *o = context;
 
   __atomic_add_fetch (&o->calls, 1, __ATOMIC_RELAXED);
   AWAIT (!__atomic_load_n (&o->hangs, __ATOMIC_RELAXED));
-  return 0;
 }
 
 static void
 test_silent_copy (struct volume *v, unsigned int unused)
 {
-  struct opener o = { .v = v, .hangs = true };
+  struct opener o = { .hangs = true };
 
-  v->options.open_copies = open_copies;
+  v->options.admit = open_copies;
   v->options.context = &o;
   volume_start (v);
   miss_write (v, 1, 2, 5 * CHUNK);
@@ -442,14 +368,11 @@ static const struct volume_test tests[] = {
   { "w6-last-leg", test_last_revived, 0, &volume_plain },
   { "s1-failed-meanwhile", test_failed_meanwhile, 0, &volume_plain },
   { "reopened", test_reopened, 0, &volume_plain },
-  { "reopened/later", test_reopened, 1, &volume_plain },
   { "reopened/changed", test_reopened_changed, 0, &volume_stamped },
-  { "reopened/silent", test_silent, 0, &volume_plain },
   { "reopened/added-meanwhile", test_added_meanwhile, 0, &volume_plain },
   { "s4-source-lost", test_source_lost, 0, &volume_plain },
   { "silent-copy", test_silent_copy, 0, &volume_plain },
   { "unopened", test_unopened, 0, &volume_plain },
-  { "not-given", test_not_given, 0, &volume_plain },
   { "w6-join", test_w6_join, 0, &volume_plain },
 };
 

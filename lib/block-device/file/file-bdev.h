@@ -45,6 +45,8 @@ struct file_bdev {
   bool direct;                  /* open with O_DIRECT */
   char *path;                   /* absolute; only of a file or block device that is locked, else
                                  * NULL */
+  GSList *old_paths;            /* that it had before its gate led to another; owned by choice */
+  unsigned int pulls;           /* atomic: how often its disk was taken out */
   dev_t rdev;                   /* atomic: of a block device */
   pthread_mutex_t choice;       /* owns which file is open as fd, and left; held while another is
                                  * opened.  Only the lock of open-file.c is taken below it */

@@ -119,6 +119,7 @@ fd_close (struct block_device *bdev)
   known_data_fini (&f->known);
   pthread_mutex_destroy (&f->choice);
   bdev_fini (bdev);
+  g_slist_free_full (f->old_paths, g_free);
   g_free (f->path);
   g_free (f);
 }

@@ -85,6 +85,7 @@ take_fd (struct file_bdev *f, int fd)
   file_end_watch (f);
   known_data_forget (&f->known, 0, INT64_MAX);
   __atomic_store_n (&f->common.shrunk, false, __ATOMIC_RELAXED);
+  __atomic_store_n (&f->common.pulled, false, __ATOMIC_RELEASE);
   __atomic_store_n (&f->common.failed, false, __ATOMIC_RELAXED);
   return 0;
 }
@@ -306,14 +307,32 @@ use_again (struct file_bdev *f, int fd, const struct stat *st, char **error)
   return r;
 }
 
-/* Called with f->choice held. */
+/* Called with f->choice held.  Other threads may be reading the old path. */
+static void
+follow_gate (struct file_bdev *f)
+{
+  char *path = f->common.gate->locate (f->common.gate);
+
+  if (strcmp (path, f->path) == 0) {
+    g_free (path);
+    return;
+  }
+  f->old_paths = g_slist_prepend (f->old_paths, f->path);
+  __atomic_store_n (&f->path, path, __ATOMIC_RELEASE);
+}
+
+/* Called with f->choice held.  While a disk is open, no other gets its number. */
 static int
 reopen (struct file_bdev *f, char **error)
 {
+  struct bdev_gate *gate = f->common.gate;
   bool read_only;
   struct stat st;
-  int r = find_again (f, &st, error), fd;
+  int r, fd;
 
+  if (gate != NULL)
+    follow_gate (f);
+  r = find_again (f, &st, error);
   if (r < 0)
     return r;
   fd = open_file_open (f->path, &st, f->direct ? O_DIRECT : 0,
@@ -322,7 +341,9 @@ reopen (struct file_bdev *f, char **error)
     return -errno;
   if (st.st_size == 0 || st.st_ino == f->left.st_ino)   /* another file may be anybody's */
     regain_size (f, fd);
-  if (read_only == f->common.read_only)
+  if (gate != NULL && !gate->admits (gate, f->path, error))
+    r = -EXDEV;
+  else if (read_only == f->common.read_only)
     r = use_again (f, fd, &st, error);
   else
     bdev_open_failed (-(r = -EROFS), error, "%s: cannot be written", f->path);

@@ -50,6 +50,35 @@ device_zero (struct block_device *bdev, uint64_t offset, uint64_t length)
   return fd_supported (ioctl (f->file->fd, BLKZEROOUT, range));
 }
 
+/* The kernel leaves a disk that is taken out open, but without a size. */
+static enum bdev_place
+device_place (struct block_device *bdev)
+{
+  struct file_bdev *f = (struct file_bdev *) bdev;
+
+  if (lseek (f->fd, 0, SEEK_END) == 0 && !__atomic_exchange_n (&bdev->pulled, true, __ATOMIC_ACQ_REL)) {
+    __atomic_add_fetch (&f->pulls, 1, __ATOMIC_RELAXED);
+    __atomic_store_n (&bdev->failed, true, __ATOMIC_RELAXED);
+  }
+  return bdev_is_pulled (bdev) ? BDEV_PULLED : BDEV_IN_PLACE;
+}
+
+static int
+device_revive (struct block_device *bdev)
+{
+  return device_place (bdev) == BDEV_PULLED || bdev_is_released (bdev) ? -EAGAIN : 0;
+}
+
+/* A disk loses its own cache when it is taken out. */
+static uint64_t
+device_cache_id (struct block_device *bdev)
+{
+  const uint64_t id = fd_cache_id (bdev);
+  const unsigned int pulls = __atomic_load_n (&((struct file_bdev *) bdev)->pulls, __ATOMIC_RELAXED);
+
+  return id != 0 ? (id - 1 + pulls) % BDEV_MAX_CACHE_ID + 1 : 0;
+}
+
 static ssize_t
 device_ring_result (struct block_device *bdev, enum dm_io_op op, ssize_t r)
 {
@@ -73,7 +102,8 @@ cannot (struct block_device *bdev, uint64_t offset, uint64_t length)
   .try_punch = device_try_punch, .punch = device_punch,                 \
   .zero = device_zero,                                                  \
   .grown = file_grown,                                                  \
-  .uncache = fd_uncache, .cache_id = fd_cache_id,                       \
+  .uncache = fd_uncache, .cache_id = device_cache_id,                   \
+  .place = device_place, .revive = device_revive,                       \
   .locked_out = file_locked_out,                                        \
   .release = file_release, .reopen = file_reopen, .close = fd_close
 

@@ -506,7 +506,25 @@ nbdev_cache_id (struct block_device *bdev)
   return bdev_is_released (bdev) ? 0 : __atomic_load_n (&((struct nbdev *) bdev)->cache, __ATOMIC_RELAXED);
 }
 
+static struct block_device *
+nbdev_open_beside (struct block_device *bdev, const char *suffix)
+{
+  const struct nbdev *nbd = (struct nbdev *) bdev;
+  const struct dm_bdev_options options = { DM_BDEV_READ_ONLY, .timeout = nbd->timeout };
+  g_autofree char *uri = nbdev_uri_with_suffix (nbd->uri, suffix);
+  char *why = NULL;
+  struct block_device *other = uri != NULL ? nbdev_begin (uri, &options, &why) : NULL;
+
+  if (other != NULL)
+    other = nbdev_end (other, uri, &options, &why);
+  if (why != NULL)
+    g_message ("%s; so this resync compares more, or the data itself", why);
+  free (why);
+  return other;
+}
+
 static const struct bdev_ops ops = {
+  .open_beside = nbdev_open_beside,
   .cache_id = nbdev_cache_id, .set_mark = nbdev_set_mark, .space = nbdev_space,
   .start = nbdev_start,
   .attend = nbdev_attend,

@@ -42,6 +42,7 @@ WRAP (realpath);
 WRAP (rename);
 WRAP (rmdir);
 WRAP (stat);
+WRAP (statfs);
 WRAP (statx);
 WRAP (symlink);
 WRAP (truncate);
@@ -128,6 +129,17 @@ __wrap_fstatfs (int fd, struct statfs *st)
   *st = (struct statfs){ .f_type = EXT4_SUPER_MAGIC };
   memcpy (&st->f_fsid, &drive->uuid, sizeof drive->uuid);
   return 0;
+}
+
+int
+__wrap_statfs (const char *path, struct statfs *st)
+{
+  const int fd = open (path, O_PATH);
+
+  if (fd == -1)
+    return -1;
+  fstatfs (fd, st);
+  return close (fd);
 }
 
 int

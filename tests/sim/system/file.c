@@ -41,6 +41,7 @@ struct file {
   struct sim_medium *medium;
   struct sim_lock *lock; /* NULL with BDEV_NO_LOCK */
   const char *node;      /* the name of its disk */
+  const char *path;      /* where it is opened again */
   unsigned int attachment, flags;
   bool is_closed, is_renewed;
   struct stat left; /* when it was released */
@@ -61,7 +62,7 @@ sim_opened_as (const struct sim_process *process, const char *name)
 {
   for (const struct file *f = files; f != NULL; f = f->next)
     if (f->process == process && f->lock != NULL && !f->bdev.released &&
-        strcmp (f->bdev.name, name) == 0)
+        strcmp (f->path, name) == 0)
       return f->medium;
   return NULL;
 }
@@ -561,6 +562,20 @@ file_place (struct block_device *bdev)
   return there != NULL ? BDEV_REPLACED : f->medium->links > 0 ? BDEV_MOVED : BDEV_DELETED;
 }
 
+static enum bdev_place
+disk_place (struct block_device *bdev)
+{
+  if (!bdev->released && is_dead (file_of (bdev)))
+    bdev->pulled = bdev->failed = true;
+  return bdev->pulled ? BDEV_PULLED : BDEV_IN_PLACE;
+}
+
+static int
+disk_revive (struct block_device *bdev)
+{
+  return disk_place (bdev) == BDEV_PULLED || bdev->released ? -EAGAIN : 0;
+}
+
 /*----------------------------------------------------------------------
  * Opening and closing
  */
@@ -615,10 +630,20 @@ open_anew (struct file *f)
       f->medium->drive->disk == NULL)
     open_file_create (f->bdev.name, f->bdev.size, &f->left);
 
-  struct sim_medium *m = names_follow (f->bdev.name, NULL).medium;
+  struct bdev_gate *gate = f->bdev.gate;
+
+  if (gate != NULL)
+    f->path = gate->locate (gate);
+
+  struct sim_medium *m = names_follow (f->path, NULL).medium;
+  const unsigned int attachment = m != NULL ? m->drive->attachment : 0;
 
   if (m == NULL)
     return -ENOENT;
+  /* The name of a disk that is open is not given to another. */
+  if (gate != NULL && (!gate->admits (gate, f->path, NULL) || m->drive->attachment != attachment ||
+                       names_follow (f->path, NULL).medium != m))
+    return -EXDEV;
   if (m == f->medium && m->size < f->bdev.size && f->flags & BDEV_REMAKE)
     medium_resize (m, f->bdev.size);
   if (m->size < f->bdev.size || (old != NULL && f->flags & BDEV_REMAKE && m->size > f->bdev.size))
@@ -634,7 +659,7 @@ open_anew (struct file *f)
   f->is_renewed |= old != NULL || m->inode != f->left.st_ino ||
                    m->mtime != f->left.st_mtim.tv_sec * SECOND + f->left.st_mtim.tv_nsec ||
                    m->ctime != f->left.st_ctim.tv_sec * SECOND + f->left.st_ctim.tv_nsec;
-  f->bdev.released = f->bdev.failed = false;
+  f->bdev.released = f->bdev.failed = f->bdev.pulled = false;
   return 0;
 }
 
@@ -700,7 +725,7 @@ file_close (struct block_device *bdev)
   .uncache = file_uncache, .cache_id = file_cache_id, .release = file_release,                     \
   .reopen = file_reopen, .close = file_close
 
-static const struct bdev_ops disk_ops = { COMMON_OPS };
+static const struct bdev_ops disk_ops = { COMMON_OPS, .place = disk_place, .revive = disk_revive };
 static const struct bdev_ops file_ops = {
   COMMON_OPS,
   .is_thick = file_is_thick,
@@ -735,6 +760,7 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
   }
   f->ops = m->drive->disk != NULL ? disk_ops : file_ops;
   bdev_init (&f->bdev, &f->ops, path, m->size);
+  f->path = f->bdev.name;
   f->bdev.file = f->lock != NULL ? &f->lock->file : NULL;
   f->bdev.shared_flush = f->lock != NULL && f->lock->file.in_parts ? &f->lock->file.flushes : NULL;
   f->bdev.in_use = f->lock == NULL && is_locked (m) && m->lock->process != f->process;

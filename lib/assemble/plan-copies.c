@@ -1,0 +1,333 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The copies of the log that a start opens.
+ *
+ * Without log= a copy need not be a sidecar: 'dmioctl log add' and 'log move' put them elsewhere.
+ * The other copies record the place of one that was added.  Where one was moved away or removed, a
+ * symbolic link to another copy is left, so a start finds a copy even if no sidecar is left.  And
+ * if somebody has moved a region without its sidecar, that is still where the region was.
+ *
+ * Once voters have been changed while the mirror ran, the log names them, and log= only has to lead
+ * to one of them (Q4).  So no other host needs an edit.
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "assemble/judge.h"
+#include "assemble/plan-private.h"
+
+#define BIT(number) (UINT64_C (1) << (number))
+
+static bool
+is_planned (const struct planner *p, const struct spec *place)
+{
+  for (guint i = 0; i < p->plan->copies->len; i++)
+    if (plan_meet (p, PLANNED_COPY (p->plan, i)->spec, place))
+      return true;
+  return false;
+}
+
+static void
+append (struct planner *p, struct spec *place, enum planned_copy_kind kind, struct spec *leg,
+        char *left)
+{
+  const struct planned_copy copy = { spec_ref (place), kind, leg != NULL ? spec_ref (leg) : NULL,
+                                     left };
+
+  g_array_append_val (p->plan->copies, copy);
+  p->plan->is_provisional |= place->is_uri && !plan_see (p, place)->export.is_tried;
+}
+
+static void
+add (struct planner *p, struct spec *place, enum planned_copy_kind kind, struct spec *leg)
+{
+  if (place != NULL && !is_planned (p, place) && p->plan->copies->len < DM_IO_MAX_REGIONS)
+    append (p, place, kind, leg, NULL);
+}
+
+/* An export may have one until it has been asked. */
+static bool
+may_have_log (const struct planner *p, const struct spec *place)
+{
+  const struct inspection *seen = plan_see (p, place);
+
+  return g_strcmp0 (seen->uuid, p->uuid) == 0 || (place->is_uri && !seen->export.is_connected);
+}
+
+/* The leg whose own copy the log has at PLACE; or -1. */
+static int
+owner_of (const struct planner *p, const struct spec *place)
+{
+  FOR_EACH_SLOT (i, p->plan->log)
+    if (inspection_is_log_of (inspected, p->seen, place, p->plan->log->legs[i].place))
+      return (int)i;
+  return -1;
+}
+
+static struct spec *
+follow_disk (struct planner *p, struct spec *place)
+{
+  const struct identity known = judge_recorded_copy (p->plan->log, place);
+
+  if ((known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE) ||
+      identity_is_same (&known, &plan_see (p, place)->identity))
+    return place;
+
+  struct spec *found =
+    judge_find_copy (inspected, p->seen, inspected_disks (p->seen), place, &known);
+
+  return found != NULL ? plan_keep (p, found) : place;
+}
+
+/* Where the copy with this NUMBER is, or NULL. */
+static struct spec *
+find_recorded (struct planner *p, unsigned int number)
+{
+  const struct roster *log = p->plan->log;
+  struct spec *place = log->log.copies & BIT (number) ? locate_log (p, log->copies[number]) : NULL;
+
+  return place != NULL ? follow_disk (p, place) : NULL;
+}
+
+static bool
+has_majority (const struct planner *p)
+{
+  return p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY ||
+         (p->plan->log != NULL && p->plan->log->log.voters != 0);
+}
+
+/* With degraded=yes only the named legs are used, and so only their own copies. */
+void
+copies_consider (struct planner *p)
+{
+  const struct roster *log = p->plan->log;
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    const struct spec *place = log->copies[i];
+
+    if (place != NULL && place->is_uri && log->log.super.seats & BIT (i))
+      history_log_at (p, place);
+    else if (place != NULL && place->sector == DISK_LABEL_LOG_SECTOR && owner_of (p, place) >= 0)
+      continue; /* it counts if its disk does */
+    else if (place != NULL &&
+             (!p->said_degraded || (p->plan->in_sidecars && owner_of (p, place) < 0)))
+      history_log_at (p, find_recorded (p, i));
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Copies of legs
+ */
+
+/* That of a region which is not there is worth reading, if it is a file's. */
+static void
+add_own (struct planner *p, const struct planned_leg *leg)
+{
+  const struct inspection *seen = plan_see (p, leg->spec);
+  const enum identity_kind kind =
+    leg->slot >= 0 ? p->plan->log->legs[leg->slot].identity.kind : IDENTITY_NONE;
+
+  if (seen->own_log != NULL && seen->link == NULL && history_has_own_log (p, seen) &&
+      !inspection_is (seen, LOCATION_OTHER) &&
+      (inspection_exists (seen) || (kind != IDENTITY_LABEL && kind != IDENTITY_DEVICE)) &&
+      !is_planned (p, seen->own_log))
+    append (p, seen->own_log, COPY_OWN, leg->spec, NULL);
+}
+
+/* Is the leg in SLOT planned at another place? */
+static bool
+has_moved (const struct planner *p, int slot)
+{
+  const struct roster_leg *known = &p->plan->log->legs[slot];
+
+  for (guint i = 0; i < p->plan->legs->len; i++) {
+    const struct planned_leg *leg = PLANNED_LEG (p->plan, i);
+
+    if (!leg->is_left && identity_is_same (&plan_see (p, leg->spec)->identity, &known->identity) &&
+        strcmp (leg->spec->absolute, known->place->absolute) != 0)
+      return true;
+  }
+  return false;
+}
+
+/* A sidecar belongs to its leg: it is left out unless that is planned, at another place. */
+static void
+add_recorded (struct planner *p, unsigned int number)
+{
+  const struct roster *log = p->plan->log;
+  const int slot = log->log.copies & BIT (number) ? owner_of (p, log->copies[number]) : -1;
+
+  if (slot >= 0 && (log->copies[number]->has_sector || p->is_copied || !has_moved (p, slot)))
+    return;
+
+  struct spec *place = find_recorded (p, number);
+
+  /* Why one is not there is told when it is tried. */
+  if (place != NULL && (may_have_log (p, place) || !(place->is_uri || plan_exists (p, place))))
+    add (p, place, COPY_RECORDED, slot >= 0 ? log->legs[slot].place : NULL);
+}
+
+static void
+plan_own_copies (struct planner *p)
+{
+  for (guint i = 0; i < p->plan->legs->len; i++)
+    if (!PLANNED_LEG (p->plan, i)->is_left)
+      add_own (p, PLANNED_LEG (p->plan, i));
+}
+
+static void
+plan_sidecars (struct planner *p)
+{
+  plan_own_copies (p);
+  for (guint i = 0; i < p->plan->legs->len; i++) {
+    const struct planned_leg *leg = PLANNED_LEG (p->plan, i);
+
+    if (!leg->is_left)
+      add (p, plan_see (p, leg->spec)->link, COPY_LINKED, leg->spec);
+  }
+  if (p->plan->log == NULL)
+    return;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    add_recorded (p, i);
+
+  /* The state file, or a sidecar that is no member any more, may have led to it. */
+  const struct find *ruling = history_ruling (p);
+
+  if (ruling->log->log.leg < 0)
+    add (p, (struct spec *)ruling->place, COPY_RECORDED, NULL);
+}
+
+/*----------------------------------------------------------------------
+ * With log=
+ */
+
+static void
+add_named (struct planner *p, struct spec *named)
+{
+  const struct roster *log = p->is_copied ? NULL : p->plan->log;
+  struct spec *place = log != NULL ? follow_disk (p, named) : named;
+
+  if (place == named || !is_planned (p, place))
+    append (p, place, COPY_NAMED, NULL,
+            log != NULL ? judge_copy (log, named, plan_see (p, place)) : NULL);
+}
+
+/* Copies that 'dmioctl log add' has made count like those of log=. */
+static void
+add_unnamed (struct planner *p)
+{
+  uint64_t unnamed = p->plan->log->log.copies;
+
+  for (guint i = 0; i < p->plan->copies->len; i++) {
+    const struct spec *place = PLANNED_COPY (p->plan, i)->spec;
+    const struct roster *log = plan_see (p, place)->log;
+
+    if (place->is_uri) /* it may be any of them, at a new address */
+      return;
+    if (log != NULL && log->log.copy >= 0 && strcmp (log->log.uuid, p->uuid) == 0)
+      unnamed &= ~BIT (log->log.copy);
+  }
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    const struct spec *recorded = p->plan->log->copies[i];
+    const bool is_own =
+      recorded != NULL && recorded->sector == DISK_LABEL_LOG_SECTOR && owner_of (p, recorded) >= 0;
+    struct spec *place = unnamed & BIT (i) && !is_own ? find_recorded (p, i) : NULL;
+
+    if (place != NULL && (place->is_uri || may_have_log (p, place)))
+      add (p, place, COPY_NAMED, NULL);
+  }
+}
+
+/* The seat that the planned copy I has by its label, as a set. */
+static uint64_t
+seat_of (const struct planner *p, guint i)
+{
+  const struct roster *log = plan_see (p, PLANNED_COPY (p->plan, i)->spec)->log;
+
+  return log != NULL && log->log.copy >= 0 && strcmp (log->log.uuid, p->uuid) == 0 ?
+           p->plan->log->log.super.seats & BIT (log->log.copy) :
+           0;
+}
+
+static uint64_t
+find_unheld (const struct planner *p)
+{
+  uint64_t seats = p->plan->log->log.super.seats;
+
+  for (guint i = 0; i < p->plan->copies->len; i++)
+    seats &= ~seat_of (p, i);
+  return seats;
+}
+
+static void
+add_unheld (struct planner *p, char *const *places)
+{
+  for (uint64_t seats = find_unheld (p); seats != 0; seats &= seats - 1) {
+    const char *place = places[__builtin_ctzll (seats)];
+
+    add (p, place != NULL ? plan_keep (p, spec_parse_log (place, NULL)) : NULL, COPY_VOTER, NULL);
+  }
+}
+
+static void
+drop_retired (struct planner *p, char *const *places)
+{
+  const uint64_t unheld = find_unheld (p);
+
+  for (guint i = p->plan->copies->len; i-- > 0;) {
+    const struct spec *spec = PLANNED_COPY (p->plan, i)->spec;
+    g_autofree char *place = spec_absolute_text (spec);
+    bool is_voter = seat_of (p, i) != 0;
+
+    for (uint64_t left = unheld; left != 0; left &= left - 1)
+      is_voter |= g_strcmp0 (places[__builtin_ctzll (left)], place) == 0;
+    if (is_voter)
+      continue;
+    plan_remark (p, "log copy '%s': is no voter of the mirror any more, and is ignored",
+                 spec->text);
+    g_array_remove_index (p->plan->copies, i);
+  }
+}
+
+/* A voter whose place another has taken is expected where that one was. */
+static void
+follow_voters (struct planner *p)
+{
+  const struct log_description *d = &p->plan->log->log;
+  char *places[DM_IO_MAX_REGIONS];
+
+  memcpy (places, d->places, sizeof places);
+  add_unheld (p, places);
+  for (guint i = 0; i < p->plan->copies->len; i++)
+    if (seat_of (p, i) != 0) {
+      g_autofree char *place = spec_absolute_text (PLANNED_COPY (p->plan, i)->spec);
+
+      log_trade_places (places, d->super.seats, __builtin_ctzll (seat_of (p, i)), place);
+      add_unheld (p, places);
+    }
+  if (!p->plan->is_provisional)
+    drop_retired (p, places);
+}
+
+void
+copies_plan (struct planner *p)
+{
+  if (p->plan->in_sidecars) {
+    plan_sidecars (p);
+    return;
+  }
+  for (guint i = 0; i < p->logs->len; i++)
+    add_named (p, p->logs->pdata[i]);
+  plan_own_copies (p);
+  if (p->plan->log == NULL)
+    return;
+  if (!has_majority (p) && !p->said_degraded)
+    add_unnamed (p);
+  if (p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY && p->plan->log->log.super.appointed)
+    follow_voters (p);
+}

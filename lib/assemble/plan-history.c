@@ -1,0 +1,515 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Which volume and which history the seeds mean, and which copy of its log is the newest. */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "assemble/plan-private.h"
+#include "base/value.h"
+
+#define FOR_EACH_FIND(f, p)                                                                        \
+  for (guint f##_at = 0; f##_at < (p)->finds->len; f##_at++)                                       \
+    for (struct find f = g_array_index ((p)->finds, struct find, f##_at); f.log != NULL;           \
+         f.log = NULL)
+
+static bool
+is_of (const struct roster *log, const char *uuid)
+{
+  return g_strcmp0 (log->log.uuid, uuid) == 0;
+}
+
+/*----------------------------------------------------------------------
+ * The copies that count
+ */
+
+static const struct roster *
+consider (struct planner *p, const struct spec *place, const struct inspection *leg)
+{
+  const struct find find = { plan_see (p, place)->log, place, leg };
+
+  for (guint i = 0; i < p->finds->len; i++) {
+    struct find *known = &g_array_index (p->finds, struct find, i);
+
+    if (known->log == find.log) {
+      known->leg = leg != NULL ? leg : known->leg;
+      return find.log;
+    }
+  }
+  if (find.log != NULL)
+    g_array_append_val (p->finds, find);
+  return find.log;
+}
+
+const struct roster *
+history_log_at (struct planner *p, const struct spec *place)
+{
+  return consider (p, place, NULL);
+}
+
+static bool
+labels_disks (const struct roster *log)
+{
+  g_autofree char *value = log != NULL ? record_get (log->log.record, "label-disks") : NULL;
+  bool yes = false;
+
+  return value != NULL && value_parse_bool (value, &yes) == NULL && yes;
+}
+
+bool
+history_has_own_log (const struct planner *p, const struct inspection *seen)
+{
+  if (p->plan->in_sidecars || seen->identity.kind != IDENTITY_LABEL)
+    return p->plan->in_sidecars;
+  return p->seeds->params->label_disks ||
+         labels_disks (p->plan->log != NULL ? p->plan->log : plan_see (p, seen->own_log)->log);
+}
+
+const struct roster *
+history_own_log (struct planner *p, const struct spec *region)
+{
+  const struct inspection *seen = plan_see (p, region);
+
+  return history_has_own_log (p, seen) ? consider (p, seen->own_log, seen) : NULL;
+}
+
+static struct spec *
+expand (const struct planner *p, struct spec *spec)
+{
+  return plan_keep (p, inspection_expand (plan_see (p, spec), spec));
+}
+
+const GPtrArray *
+history_disks (struct planner *p)
+{
+  const GPtrArray *all = inspected_disks (p->seen);
+
+  if (p->disks != NULL)
+    return p->disks;
+  p->disks = g_ptr_array_new ();
+  for (guint i = 0; i < all->len; i++) {
+    struct spec *leg = expand (p, all->pdata[i]);
+
+    if (leg != NULL) {
+      g_ptr_array_add (p->disks, leg);
+      history_own_log (p, leg);
+    }
+  }
+  return p->disks;
+}
+
+/*----------------------------------------------------------------------
+ * Clones of disks (L8)
+ */
+
+static const char *
+hardware_record (const struct planner *p)
+{
+  const struct state_file *state = &p->seeds->state;
+
+  return state->hardware->len > 0 ? state->hardware->str :
+         p->side != NULL          ? p->side->log.record :
+                                    NULL;
+}
+
+enum record_hardware
+history_hardware (const struct planner *p, const struct inspection *seen)
+{
+  if (seen == NULL || seen->identity.kind != IDENTITY_LABEL)
+    return HARDWARE_NOT_KNOWN;
+  return record_hardware (hardware_record (p), seen->identity.text,
+                          identity_text (&seen->medium->hardware));
+}
+
+static bool
+is_named (const struct planner *p, const struct inspection *seen)
+{
+  for (guint i = 0; i < p->named->len; i++)
+    if (inspections_share_medium (plan_see (p, p->named->pdata[i]), seen))
+      return true;
+  return false;
+}
+
+/* Is a disk of the volume there on its own hardware?  With LIKE, only one with that label counts.
+ */
+static bool
+has_original (struct planner *p, const struct identity *like)
+{
+  const GPtrArray *disks = history_disks (p);
+
+  for (guint i = 0; i < disks->len; i++) {
+    const struct inspection *seen = plan_see (p, disks->pdata[i]);
+
+    if (history_hardware (p, seen) == HARDWARE_SAME &&
+        (like != NULL ? identity_is_same (&seen->identity, like) :
+                        roster_slots_of (p->side, &seen->identity) != 0))
+      return true;
+  }
+  return false;
+}
+
+static bool
+has_same_term (const struct roster *a, const struct roster *b)
+{
+  return strcmp (a->log.term.owner, b->log.term.owner) == 0;
+}
+
+/* Snapshots of a running mirror are taken one after the other. */
+static bool
+is_fellow_clone (const struct planner *p, const struct inspection *seen)
+{
+  const struct roster *log = plan_see (p, seen->own_log)->log;
+  const enum record_hardware hardware = history_hardware (p, seen);
+
+  return log != NULL && hardware != HARDWARE_SAME && has_same_term (log, p->side) &&
+         (hardware == HARDWARE_OTHER || log->log.sequence <= p->side->log.sequence + 1);
+}
+
+/* If all disks are on other hardware, the machine has moved.  A name in a configuration with state=
+ * is no word of the user, as it may have got to any disk since.
+ */
+static bool
+is_wrong_disk (struct planner *p, const struct inspection *seen)
+{
+  if (seen == NULL || seen->identity.kind != IDENTITY_LABEL || p->side == NULL)
+    return false;
+  if (p->are_clones)
+    return !is_named (p, seen) && !is_fellow_clone (p, seen);
+  if (history_hardware (p, seen) != HARDWARE_OTHER)
+    return false;
+  return has_original (p,
+                       p->seeds->state.uuid == NULL && is_named (p, seen) ? &seen->identity : NULL);
+}
+
+bool
+history_is_wrong_disk (struct planner *p, const struct spec *region)
+{
+  return is_wrong_disk (p, plan_see (p, region));
+}
+
+/*----------------------------------------------------------------------
+ * Histories
+ */
+
+typedef bool relation (struct planner *p, const struct find *a, const struct roster *b);
+
+/* Does that hold for B and any copy that was last in use together with A? */
+static bool
+holds_in_epoch (struct planner *p, relation *holds, const struct roster *a, const struct roster *b)
+{
+  FOR_EACH_FIND (f, p)
+  if (f.log->log.epoch == a->log.epoch && is_of (f.log, a->log.uuid) && holds (p, &f, b))
+    return true;
+  return false;
+}
+
+static bool
+is_ahead (struct planner *p, const struct find *own, const struct roster *log)
+{
+  return roster_is_ahead (own->log, own->leg != NULL ? inspection_mtime (own->leg) : 0, log);
+}
+
+static bool
+is_original (struct planner *p, const struct find *f, const struct roster *clone)
+{
+  return identity_is_same (roster_own_identity (f->log), roster_own_identity (clone)) &&
+         f->log->log.sequence + 1 >= p->own->log.sequence && has_same_term (f->log, p->own);
+}
+
+/* The log of F has gone on from OWN.  So does a leg that was used elsewhere and is back.  But a
+ * copy forgets the legs of its original (M3); and of two disks that are one leg, ours has stayed as
+ * it was.
+ */
+static bool
+is_of_clone (struct planner *p, const struct find *f, const struct roster *own)
+{
+  const struct log_description *d = &f->log->log;
+
+  FOR_EACH_SLOT (i, own)
+    if (own->legs[i].identity.kind != IDENTITY_NONE && d->legs[i].names.id != NULL &&
+        d->legs[i].number == own->log.legs[i].number && d->legs[i].names.identity == NULL)
+      return true;
+  if (roster_own_identity (f->log)->kind != IDENTITY_LABEL ||
+      history_hardware (p, f->leg) == HARDWARE_SAME)
+    return false;
+  history_disks (p);
+  return holds_in_epoch (p, is_original, own, f->log);
+}
+
+/* Clones of all disks miss none when they are used together, so their epoch stays.  Only the terms
+ * show them: of two servers, the later one has both the higher term and the higher sequence.
+ */
+static bool
+has_forked (struct planner *p, const struct find *f)
+{
+  const struct log_description *d = &f->log->log, *own = p->own != NULL ? &p->own->log : NULL;
+
+  if (own == NULL || !p->is_exact || d->epoch != own->epoch || has_same_term (f->log, p->own) ||
+      roster_own_identity (f->log)->kind != IDENTITY_LABEL)
+    return false;
+  if (d->term.number > own->term.number)
+    return d->sequence <= own->sequence || is_of_clone (p, f, p->own);
+  return d->term.number == own->term.number || log_description_rules (d, own);
+}
+
+static bool
+is_other_side (struct planner *p, const struct find *f)
+{
+  const struct roster *log = f->log, *side = p->side;
+
+  if (log != side && is_wrong_disk (p, f->leg))
+    return true;
+  if (log->log.epoch == side->log.epoch)
+    return has_forked (p, f);
+  return log_descriptions_conflict (&log->log, &side->log) ||
+         holds_in_epoch (p, is_ahead, side, log) || holds_in_epoch (p, is_ahead, log, side) ||
+         (p->own != NULL && log->log.generation > p->own->log.generation &&
+          holds_in_epoch (p, is_of_clone, log, p->own));
+}
+
+bool
+history_is_other_side (struct planner *p, const struct roster *log)
+{
+  FOR_EACH_FIND (f, p)
+  if (f.log == log)
+    return is_other_side (p, &f);
+  return false;
+}
+
+/* The index of the newest of the mirror UUID, and of the side if there is one; or -1. */
+static int
+find_newest (struct planner *p, const char *uuid)
+{
+  const struct roster *newest = NULL;
+  int at = -1;
+
+  FOR_EACH_FIND (f, p)
+  if (is_of (f.log, uuid) && roster_newer (newest, f.log) != newest &&
+      (p->side == NULL || f.log == p->side || !is_other_side (p, &f))) {
+    newest = f.log;
+    at = (int)f_at;
+  }
+  return at;
+}
+
+static const struct roster *
+newest_of (struct planner *p, const char *uuid)
+{
+  const int at = find_newest (p, uuid);
+
+  return at >= 0 ? g_array_index (p->finds, struct find, at).log : NULL;
+}
+
+const struct find *
+history_ruling (struct planner *p)
+{
+  const int at = find_newest (p, p->uuid);
+
+  return &g_array_index (p->finds, struct find, at);
+}
+
+/*----------------------------------------------------------------------
+ * The volume
+ */
+
+static bool
+has_leg_at (const struct planner *p, const struct roster *log, const struct spec *region)
+{
+  FOR_EACH_SLOT (i, log)
+    if (plan_meet (p, log->legs[i].place, region))
+      return true;
+  return false;
+}
+
+/* A labelled disk is remembered by its plain name, too: another disk may have that now. */
+bool
+history_knows_place (const struct planner *p, const struct roster *log, const struct spec *region)
+{
+  g_autofree char *id = spec_id (region), *device = spec_quote (region->absolute, "");
+
+  return record_has_place (log->log.record, id) || has_leg_at (p, log, region) ||
+         (inspection_is (plan_see (p, region), LOCATION_DISK) &&
+          record_has_place (log->log.record, device));
+}
+
+/* The first sectors of a bare disk are the volume's, and a client may have put a label there. */
+static bool
+is_bare_leg (const struct planner *p, const struct spec *disk)
+{
+  FOR_EACH_FIND (f, p)
+  if (has_leg_at (p, f.log, disk) || roster_slots_of (f.log, &plan_see (p, disk)->identity) != 0)
+    return true;
+  return false;
+}
+
+static bool
+knows_all (const struct planner *p, const struct roster *log)
+{
+  for (guint i = 0; i < p->named->len; i++)
+    if (!history_knows_place (p, log, p->named->pdata[i]) &&
+        roster_slots_of (log, &plan_see (p, p->named->pdata[i])->identity) == 0)
+      return false;
+  return true;
+}
+
+static unsigned int
+count_copies (const struct planner *p, const char *uuid)
+{
+  unsigned int n = 0;
+
+  FOR_EACH_FIND (f, p)
+  n += is_of (f.log, uuid);
+  return n;
+}
+
+/* Of several mirrors, the only one that has or had a leg wherever the command line names one.  With
+ * a majority, the one that has most copies.
+ */
+static const char *
+choose_volume (struct planner *p)
+{
+  const char *most = NULL, *fitting = NULL;
+  unsigned int fit = 0;
+
+  FOR_EACH_FIND (f, p)
+  if (most == NULL || count_copies (p, f.log->log.uuid) > count_copies (p, most))
+    most = f.log->log.uuid;
+  if (count_copies (p, most) == p->finds->len ||
+      p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY)
+    return most;
+  FOR_EACH_FIND (f, p)
+  if (f.log == newest_of (p, f.log->log.uuid) && knows_all (p, f.log)) {
+    fitting = f.log->log.uuid;
+    fit++;
+  }
+  return fit == 1 ? fitting : NULL;
+}
+
+static void
+read_logs (struct planner *p)
+{
+  const struct seeds *s = p->seeds;
+  const struct roster *first = NULL;
+
+  for (guint i = 0; i < s->logs->len; i++) {
+    struct spec *part = expand (p, s->logs->pdata[i]);
+
+    g_ptr_array_add (p->logs, part != NULL ? part : s->logs->pdata[i]);
+    first = history_log_at (p, p->logs->pdata[i]);
+  }
+  for (guint i = 0; i < s->state.logs->len; i++)
+    history_log_at (p, s->state.logs->pdata[i]);
+
+  /* A sidecar that is named alone with log= only stands for its mirror. */
+  p->plan->in_sidecars =
+    s->logs->len == 0 || (s->logs->len == 1 && s->regions->len == 0 && first != NULL &&
+                          first->log.leg >= 0 && !((const struct spec *)p->logs->pdata[0])->is_uri);
+}
+
+static void
+read_regions (struct planner *p)
+{
+  const struct seeds *s = p->seeds;
+
+  for (guint i = 0; i < s->regions->len; i++)
+    history_own_log (p, s->regions->pdata[i]);
+  for (guint i = 0; i < s->state.regions->len; i++)
+    history_own_log (p, s->state.regions->pdata[i]);
+  for (guint i = 0; i < s->regions->len; i++) {
+    struct spec *given = s->regions->pdata[i], *leg = expand (p, given);
+
+    if (leg == NULL || !history_has_own_log (p, plan_see (p, leg)) || is_bare_leg (p, given))
+      leg = given;
+    g_ptr_array_add (p->named, leg);
+    history_own_log (p, leg);
+  }
+}
+
+void
+history_read_seeds (struct planner *p)
+{
+  const struct seeds *s = p->seeds;
+  const char *wanted = s->params->volume != NULL ? s->params->volume : s->state.uuid;
+
+  read_logs (p);
+  read_regions (p);
+  if (wanted != NULL && newest_of (p, wanted) == NULL &&
+      s->params->log_quorum != LOG_QUORUM_MAJORITY)
+    history_disks (p);
+  p->uuid = wanted == NULL ? choose_volume (p) : newest_of (p, wanted) != NULL ? wanted : NULL;
+}
+
+/* A copy of the log as the last server with this state= has left it, or NULL.  Unless EXACTLY,
+ * others may have gone on from there in the same epoch.  Disks on other hardware come last.
+ */
+static const struct roster *
+find_own (const struct planner *p, bool exactly)
+{
+  const struct state_file *state = &p->seeds->state;
+  const struct roster *elsewhere = NULL;
+
+  FOR_EACH_FIND (f, p)
+  if (is_of (f.log, state->uuid) && f.log->log.epoch == state->progress.epoch &&
+      state_file_is_reached (state, &f.log->log) &&
+      (!exactly || strcmp (f.log->log.term.owner, state->progress.owner) == 0)) {
+    if (history_hardware (p, f.leg) != HARDWARE_OTHER)
+      return f.log;
+    elsewhere = elsewhere != NULL ? elsewhere : f.log;
+  }
+  return elsewhere;
+}
+
+static bool
+had_disks (const struct planner *p)
+{
+  const GPtrArray *regions = p->seeds->state.regions;
+
+  for (guint i = 0; i < regions->len; i++)
+    if (((const struct spec *)regions->pdata[i])->has_sector)
+      return true;
+  return false;
+}
+
+static bool
+is_on_other_hardware (const struct planner *p, const struct roster *log)
+{
+  FOR_EACH_FIND (f, p)
+  if (f.log == log)
+    return history_hardware (p, f.leg) == HARDWARE_OTHER;
+  return false;
+}
+
+/* The newest on the hardware that this host knows, or NULL. */
+static const struct roster *
+find_on_own_hardware (const struct planner *p)
+{
+  const struct roster *newest = NULL;
+
+  FOR_EACH_FIND (f, p)
+  if (is_of (f.log, p->uuid) && history_hardware (p, f.leg) == HARDWARE_SAME)
+    newest = roster_newer (newest, f.log);
+  return newest;
+}
+
+/* Clones may have taken the names of all disks. */
+void
+history_choose_side (struct planner *p)
+{
+  if (had_disks (p) && (find_own (p, true) == NULL || is_on_other_hardware (p, find_own (p, true))))
+    history_disks (p);
+
+  const struct roster *exact = find_own (p, true), *known = find_on_own_hardware (p);
+
+  p->own = exact != NULL ? exact : find_own (p, false);
+  if (known != NULL && is_on_other_hardware (p, p->own))
+    p->own = NULL;
+  p->is_exact = p->own == exact;
+  p->side = p->own != NULL ? p->own : known != NULL ? known : newest_of (p, p->uuid);
+  FOR_EACH_FIND (f, p)
+  p->has_both_sides |= p->own == NULL && !p->are_clones && is_of (f.log, p->uuid) &&
+                       !is_wrong_disk (p, f.leg) && is_other_side (p, &f);
+}

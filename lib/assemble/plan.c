@@ -1,0 +1,499 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Completes a command line from the log: members that it does not name are added, retired legs are
+ * taken out, and recorded options apply where it gives none (M1, M2).
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "assemble/judge.h"
+#include "assemble/plan-private.h"
+
+#define FOR_EACH_PLANNED(leg, p)                                                                   \
+  for (struct planned_leg * (leg) = (struct planned_leg *)(void *)(p)->plan->legs->data;           \
+       (leg) < PLANNED_LEG ((p)->plan, (p)->plan->legs->len); (leg)++)
+
+static void
+clear_leg (void *data)
+{
+  spec_unref (((struct planned_leg *)data)->spec);
+  g_free (((struct planned_leg *)data)->moved);
+}
+
+static void
+clear_copy (void *data)
+{
+  struct planned_copy *copy = data;
+
+  spec_unref (copy->spec);
+  spec_unref (copy->leg);
+  g_free (copy->left);
+}
+
+static struct plan *
+plan_new (void)
+{
+  struct plan *plan = g_new0 (struct plan, 1);
+
+  plan->legs = g_array_sized_new (FALSE, FALSE, sizeof (struct planned_leg), 4);
+  plan->copies = g_array_new (FALSE, FALSE, sizeof (struct planned_copy));
+  plan->remarks = g_ptr_array_new_with_free_func (g_free);
+  g_array_set_clear_func (plan->legs, clear_leg);
+  g_array_set_clear_func (plan->copies, clear_copy);
+  return plan;
+}
+
+void
+plan_free (struct plan *plan)
+{
+  if (plan == NULL)
+    return;
+  g_array_unref (plan->legs);
+  g_array_unref (plan->copies);
+  g_ptr_array_unref (plan->remarks);
+  g_free (plan->refusal);
+  g_free (plan);
+}
+
+static void
+append (struct planner *p, struct spec *region, int slot, bool is_named)
+{
+  const struct planned_leg leg = { spec_ref (region), slot, .is_named = is_named };
+
+  g_array_append_val (p->plan->legs, leg);
+}
+
+static unsigned long
+taken_slots (const struct planner *p)
+{
+  unsigned long slots = 0;
+
+  FOR_EACH_PLANNED (leg, p)
+  slots |= leg->slot >= 0 ? 1UL << leg->slot : 0;
+  return slots;
+}
+
+/*----------------------------------------------------------------------
+ * The members
+ */
+
+static bool
+is_at_old_place (const struct planner *p, const struct spec *region)
+{
+  FOR_EACH_SLOT (i, p->plan->log)
+    if (plan_meet (p, p->plan->log->legs[i].place, region))
+      return false;
+  return !p->is_copied && !p->are_clones && history_knows_place (p, p->plan->log, region);
+}
+
+/* At a place that its leg has left, a region is not that leg, whatever its name= and its label. */
+static bool
+is_left_behind (struct planner *p, const struct spec *region)
+{
+  return (is_at_old_place (p, region) && !locate_has_returned (p, region)) ||
+         locate_cloned (p, region) != NULL;
+}
+
+/* The plain name of a labelled disk that is missing: that is reported of its leg. */
+static bool
+is_disk_of_leg (const struct planner *p, const struct spec *region)
+{
+  FOR_EACH_SLOT (i, p->plan->log) {
+    const struct spec *leg = p->plan->log->legs[i].place;
+
+    if (!region->has_sector && leg != NULL && leg->has_sector &&
+        strcmp (plan_see (p, leg)->medium->path, plan_see (p, region)->medium->path) == 0)
+      return true;
+  }
+  return false;
+}
+
+static void
+ignore (struct planner *p, const struct spec *region)
+{
+  const struct spec *disk = locate_cloned (p, region);
+
+  if (disk != NULL)
+    plan_remark (p, "region '%s': is a clone of the leg that is at %s now, and is ignored",
+                 region->text, disk->absolute);
+  else if (!is_disk_of_leg (p, region))
+    plan_remark (p, "region '%s': is no leg of the mirror any more, and is ignored", region->text);
+}
+
+static void
+take_named (struct planner *p)
+{
+  const struct log_description *d = &p->plan->log->log;
+
+  for (guint i = 0; i < p->named->len && p->plan->refusal == NULL; i++) {
+    struct spec *region = p->named->pdata[i];
+    const int original = region->name == NULL ? locate_original (p, region) : -1;
+
+    if (is_left_behind (p, region))
+      ignore (p, region);
+    else if (original >= 0)
+      spec_refuse (
+        &p->plan->refusal, region,
+        "is a copy of leg %u, which is still at %s; name only the mirror, or only the copy",
+        d->legs[original].number, d->legs[original].names.id);
+    else
+      append (p, region, locate_claim (p, region), true);
+  }
+}
+
+/* Is it where a leg once was?  With degraded=yes, which needs no other, a label will do. */
+static bool
+has_belonged (struct planner *p, const struct spec *region)
+{
+  const struct roster *own = p->said_degraded ? history_own_log (p, region) : NULL;
+  const int slot = own != NULL ? inspection_own_slot (inspected, p->seen, own) : -1;
+  const struct spec *leg = slot >= 0 ? own->legs[slot].place : NULL;
+
+  return history_knows_place (p, p->plan->log, region) || locate_moved_place (p, region) >= 0 ||
+         (leg != NULL && leg->sector == region->sector && strcmp (own->log.uuid, p->uuid) == 0);
+}
+
+/* Any other region that is no leg stays: the mirror refuses it. */
+static void
+drop_retired (struct planner *p)
+{
+  for (guint i = p->plan->legs->len; i-- > 0 && !p->is_copied;) {
+    const struct planned_leg *leg = PLANNED_LEG (p->plan, i);
+    const unsigned long slots = roster_slots_of (p->plan->log, &plan_see (p, leg->spec)->identity);
+
+    if (leg->is_named && leg->slot < 0 && (slots & ~taken_slots (p)) == 0 &&
+        has_belonged (p, leg->spec)) {
+      ignore (p, leg->spec);
+      g_array_remove_index (p->plan->legs, i);
+    }
+  }
+}
+
+static void
+add_legs (struct planner *p, struct spec *(*find) (struct planner *p, unsigned int slot))
+{
+  if (p->said_degraded && p->named->len > 0)
+    return;
+  FOR_EACH_SLOT (i, p->plan->log) {
+    struct spec *region = taken_slots (p) & 1UL << i ? NULL : find (p, i);
+
+    if (region != NULL && !is_left_behind (p, region))
+      append (p, region, (int)i, false);
+  }
+}
+
+/* The leg itself, wherever it is, comes before what is at its place.  The members may have a newer
+ * copy of the log, which knows others.
+ */
+static void
+find_members (struct planner *p)
+{
+  const struct roster *before;
+
+  do {
+    before = p->plan->log;
+    g_array_set_size (p->plan->legs, 0);
+    g_ptr_array_set_size (p->plan->remarks, 0);
+    take_named (p);
+    match_legs (p, false);
+    add_legs (p, locate_leg);
+    match_legs (p, true);
+    drop_retired (p);
+    add_legs (p, locate_place);
+    FOR_EACH_PLANNED (leg, p)
+    history_own_log (p, leg->spec);
+    copies_consider (p);
+    p->plan->log = history_ruling (p)->log;
+  } while (p->plan->log != before && p->plan->refusal == NULL);
+}
+
+/*----------------------------------------------------------------------
+ * What is left as it is (L8)
+ */
+
+/* If nothing says which side of a split brain is wanted, the log refuses the start. */
+static bool
+has_foreign_log (struct planner *p, const struct planned_leg *leg)
+{
+  const struct roster *own = history_own_log (p, leg->spec);
+
+  if (own == NULL || strcmp (own->log.uuid, p->uuid) != 0)
+    return own != NULL;
+  if (log_descriptions_conflict (&own->log, &p->side->log))
+    return p->own != NULL || (!leg->is_named && p->seeds->state.uuid == NULL);
+  return history_is_other_side (p, own);
+}
+
+/* The gate opens no other disk than the recorded one, unless the user has just named it. */
+static bool
+is_other_disk (const struct planner *p, const struct planned_leg *leg)
+{
+  const struct inspection *seen = plan_see (p, leg->spec);
+  const struct identity *known = &p->plan->log->legs[leg->slot].identity;
+
+  if (!inspection_is (seen, LOCATION_DISK) || !identity_differs (&seen->identity, known))
+    return false;
+  return seen->identity.kind == IDENTITY_LABEL || known->kind == IDENTITY_LABEL || !leg->is_named ||
+         p->seeds->state.uuid != NULL;
+}
+
+static void
+settle_legs (struct planner *p)
+{
+  if (p->plan->legs->len > DM_IO_MAX_REGIONS)
+    g_array_set_size (p->plan->legs, DM_IO_MAX_REGIONS);
+  FOR_EACH_PLANNED (leg, p)
+  if (leg->slot >= 0) {
+    leg->has_returned = is_at_old_place (p, leg->spec);
+    leg->is_left =
+      has_foreign_log (p, leg) || is_other_disk (p, leg) || locate_is_spoilt (p, leg->spec);
+    plan_keep (p, spec_ref (leg->spec));
+    spec_inherit (&leg->spec, p->plan->log->log.legs[leg->slot].names.options, !leg->is_named);
+  }
+}
+
+/* Returns true if the leg in SLOT is used, or may be when its server is asked. */
+static bool
+is_there (const struct planner *p, unsigned int slot, bool or_left)
+{
+  FOR_EACH_PLANNED (leg, p)
+  if (leg->slot == (int)slot && (or_left || !leg->is_left))
+    return leg->spec->is_uri || plan_exists (p, leg->spec);
+  return false;
+}
+
+static bool
+is_planned (const struct planner *p, const struct spec *region)
+{
+  FOR_EACH_PLANNED (leg, p)
+  if (inspections_share_medium (plan_see (p, leg->spec), plan_see (p, region)))
+    return true;
+  return false;
+}
+
+/* Tell of the disks that a search has come across, and that could stand in for a missing leg. */
+static void
+remark_on_disks (struct planner *p)
+{
+  for (guint i = 0; p->disks != NULL && !p->are_clones && i < p->disks->len; i++) {
+    const struct spec *region = p->disks->pdata[i];
+    const struct inspection *seen = plan_see (p, region);
+    const int slot = g_bit_nth_lsf (roster_slots_of (p->plan->log, &seen->identity), -1);
+
+    if (slot >= 0 && !is_there (p, slot, false) && !is_planned (p, region))
+      g_ptr_array_add (p->plan->remarks,
+                       judge_why_left (p->plan->log, slot, seen, history_own_log (p, region),
+                                       history_hardware (p, seen) == HARDWARE_OTHER));
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Refusals
+ */
+
+/* True if only labelled disks are named, in this very command, and the plan would use none of them.
+ */
+static bool
+outranks_named (struct planner *p)
+{
+  FOR_EACH_PLANNED (leg, p)
+  if (leg->is_named && !leg->is_left)
+    return false;
+  for (guint i = 0; i < p->named->len; i++) {
+    const struct roster *own = history_own_log (p, p->named->pdata[i]);
+
+    if (plan_see (p, p->named->pdata[i])->identity.kind != IDENTITY_LABEL || own == NULL ||
+        roster_slots_of (p->plan->log, &plan_see (p, p->named->pdata[i])->identity) == 0)
+      return false;
+  }
+  return p->named->len > 0 && p->seeds->state.uuid == NULL;
+}
+
+static bool
+names_clones (struct planner *p)
+{
+  for (guint i = 0; i < p->named->len; i++)
+    if (history_hardware (p, plan_see (p, p->named->pdata[i])) != HARDWARE_OTHER &&
+        locate_cloned (p, p->named->pdata[i]) == NULL)
+      return false;
+  return true;
+}
+
+static void
+refuse_old_image (struct planner *p)
+{
+  const struct spec *named = p->named->pdata[0];
+
+  spec_refuse (
+    &p->plan->refusal, named,
+    "is an older image of its leg, or holds something else now, and the mirror has gone on "
+    "at %s; name that disk to serve the mirror, or take it away to serve the image",
+    history_ruling (p)->place->absolute);
+}
+
+/* Somebody else has served what is there since this host has. */
+static void
+check_not_ahead (struct planner *p)
+{
+  const struct state_file *state = &p->seeds->state;
+  const struct find *f = history_ruling (p);
+  const enum record_hardware hardware = history_hardware (p, f->leg);
+
+  if (state->uuid == NULL || f->leg == NULL || f->leg->identity.kind != IDENTITY_LABEL ||
+      f->log->log.sequence <= state->progress.sequence || state->progress.owner[0] == '\0' ||
+      strcmp (f->log->log.term.owner, state->progress.owner) == 0 || hardware == HARDWARE_SAME ||
+      (hardware == HARDWARE_NOT_KNOWN && term_is_of_host (&f->log->log.term, p->seeds->host)))
+    return;
+  refuse (
+    &p->plan->refusal,
+    "%s has been served on host %s since this host last served the mirror, and may be a clone.  "
+    "To go on with the disks of this host, take it away or use 'dmioctl label clear %s'; to go "
+    "on with what it holds, use 'dmioctl destroy' and 'dmioctl import %s' (or remove state=%s)",
+    f->place->absolute, term_host (&f->log->log.term), f->place->absolute, f->place->absolute,
+    p->seeds->params->state);
+}
+
+/* The state file would be overwritten, and its mirror would not start any more (L7). */
+static void
+check_state_is_ours (struct planner *p)
+{
+  const GPtrArray *regions = p->seeds->state.regions;
+
+  for (guint i = 0; i < regions->len && p->is_copied && p->plan->refusal == NULL; i++) {
+    const struct spec *region = regions->pdata[i];
+    const struct inspection *seen = plan_see (p, region);
+
+    if (inspection_exists (seen) && !is_planned (p, region) &&
+        (!p->plan->in_sidecars || strcmp (plan_see (p, seen->own_log)->uuid, p->uuid) == 0))
+      refuse (&p->plan->refusal,
+              "state=%s: belongs to the mirror at %s, of which this is a copy; name another file",
+              p->seeds->params->state, region->absolute);
+  }
+}
+
+static void
+check_not_outdated (struct planner *p)
+{
+  const struct params *params = p->seeds->params;
+
+  if (params->degraded_auto && !state_file_is_reached (&p->seeds->state, &p->plan->log->log))
+    refuse (
+      &p->plan->refusal,
+      "the members that are there are outdated: state=%s shows that the mirror went on without "
+      "them, or they are old images; bring back the others, or remove that file to give up what "
+      "only those have (for a named mirror: 'dmioctl destroy', and 'dmioctl import' of a leg "
+      "that is there)",
+      params->state);
+}
+
+/*----------------------------------------------------------------------
+ * The plan
+ */
+
+static void
+plan_without_log (struct planner *p)
+{
+  const struct params *params = p->seeds->params;
+  const char *wanted = params->volume != NULL ? params->volume : p->seeds->state.uuid;
+  const struct spec *first = p->named->len > 0 ? p->named->pdata[0] : NULL;
+
+  for (guint i = 0; i < p->named->len; i++)
+    append (p, p->named->pdata[i], -1, true);
+  copies_plan (p);
+  p->plan->is_waiting = p->logs->len == 0 && params->init == INIT_NOT_SAID;
+  if (wanted != NULL && p->logs->len == 0)
+    refuse (
+      &p->plan->refusal,
+      "no member of mirror %s was found%s%s; bring one back, or name its place ('dmioctl "
+      "examine' shows whose leg a file or disk is).  If all copies of the log are lost, 'dmioctl "
+      "create --from LEG' makes a new mirror",
+      wanted, first != NULL ? ", such as " : "", first != NULL ? first->text : "");
+}
+
+static void
+plan_with_log (struct planner *p)
+{
+  struct plan *plan = p->plan;
+
+  history_choose_side (p);
+  plan->log = history_ruling (p)->log;
+  locate_anchor (p);
+  if (plan->refusal == NULL)
+    find_members (p);
+  if (plan->refusal != NULL)
+    return;
+  settle_legs (p);
+  copies_plan (p);
+  remark_on_disks (p);
+  plan->is_copy = p->is_copied || p->are_clones;
+  if (plan->is_copy)
+    plan_remark (p, "this is a copy of mirror %s: only %s%s are used, and nothing of the original",
+                 p->uuid, p->are_clones ? "clones" : "members in ",
+                 p->are_clones ? "" :
+                 p->to != NULL ? p->to :
+                                 "it");
+  FOR_EACH_SLOT (i, plan->log)
+    plan->is_waiting |=
+      plan->log->log.legs[i].state == DM_LOG_IN_SYNC && !is_there (p, i, true) && !p->are_clones;
+
+  /* A copy that has not been asked yet may know that the other legs have been retired. */
+  while (plan->is_provisional && !plan->in_sidecars && plan->legs->len > 0 &&
+         !PLANNED_LEG (plan, plan->legs->len - 1)->is_named)
+    g_array_set_size (plan->legs, plan->legs->len - 1);
+  if (!plan->is_provisional)
+    check_not_outdated (p);
+  check_not_ahead (p);
+  check_state_is_ours (p);
+}
+
+/* Returns NULL if the seeds turn out to be clones. */
+static struct plan *
+try_plan (const struct seeds *seeds, struct inspections *seen, bool are_clones)
+{
+  g_autoptr (GPtrArray) kept = spec_array_new (), named = g_ptr_array_new (),
+                        logs = g_ptr_array_new ();
+  g_autoptr (GArray) finds = g_array_new (FALSE, FALSE, sizeof (struct find));
+  const bool said_degraded = seeds->params->degraded && !seeds->params->degraded_auto;
+  struct planner p = { seeds,
+                       seen,
+                       plan_new (),
+                       kept,
+                       named,
+                       logs,
+                       finds,
+                       .said_degraded = said_degraded,
+                       .are_clones = are_clones };
+
+  p.plan->degraded = said_degraded || seeds->params->degraded_auto;
+  history_read_seeds (&p);
+  if (p.uuid == NULL || seeds->params->init != INIT_NOT_SAID)
+    plan_without_log (&p);
+  else
+    plan_with_log (&p);
+  if (p.plan->log != NULL && p.plan->refusal == NULL && !are_clones && outranks_named (&p)) {
+    if (names_clones (&p))
+      g_clear_pointer (&p.plan, plan_free);
+    else
+      refuse_old_image (&p);
+  }
+  g_clear_pointer (&p.disks, g_ptr_array_unref);
+  g_free (p.from);
+  g_free (p.to);
+  return p.plan;
+}
+
+/* A search never outranks what the user has named (L8). */
+struct plan *
+plan_make (const struct seeds *seeds, struct inspections *seen)
+{
+  struct plan *plan = seeds->params->log_none ? plan_new () : try_plan (seeds, seen, false);
+
+  for (guint i = 0; seeds->params->log_none && i < seeds->regions->len; i++)
+    append (&(struct planner){ .plan = plan }, seeds->regions->pdata[i], -1, true);
+  return plan != NULL ? plan : try_plan (seeds, seen, true);
+}

@@ -1,0 +1,79 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What a start is to do with each member (L6): a pure function of what the command line names, and
+ * of what has been seen at these and at the locations that their logs record (M1 to M3).
+ */
+
+#ifndef DMIO_ASSEMBLE_PLAN_H
+#define DMIO_ASSEMBLE_PLAN_H
+
+#include "config/params.h"
+#include "inspect/inspect.h"
+#include "inspect/state-file.h"
+
+/* What the user has given, before a log has added to it. */
+struct seeds {
+  const struct params *params; /* but for its regions and copies of the log */
+  GPtrArray *regions, *logs;   /* struct spec */
+  struct state_file state;
+  const char *host; /* the name of this one */
+};
+
+struct planned_leg {
+  struct spec *spec; /* with the options that the log has recorded */
+  int slot;          /* -1: it is no leg, which the mirror refuses; or there is no log yet */
+  bool is_named;     /* else a search has found it, or it is where the log expects the leg */
+  bool is_left;      /* it is not opened, as it belongs to something else (L8) */
+  bool has_returned; /* to a place that a leg had left */
+  bool is_ignored;   /* after plan_match: it is missing, and its leg is elsewhere */
+  char *moved;       /* after plan_match: the report that its leg has moved, or NULL */
+};
+
+enum planned_copy_kind {
+  COPY_NAMED,    /* by log=, or recorded like those */
+  COPY_OWN,      /* of a leg (L1) */
+  COPY_LINKED,   /* a link in the place of a leg's sidecar leads there */
+  COPY_RECORDED, /* the start does without it if it cannot be opened, or is no copy any more */
+  COPY_VOTER,    /* that the log names, and log= does not (Q4) */
+};
+
+struct planned_copy {
+  struct spec *spec;
+  enum planned_copy_kind kind;
+  struct spec *leg; /* whose own copy or link it is; or NULL */
+  char *left;       /* NULL, or why it is not opened */
+};
+
+struct plan {
+  char *refusal;            /* NULL, or why there is no start; then the rest may be incomplete */
+  const struct roster *log; /* the newest of the history that is started; NULL: none was found */
+  GArray *legs, *copies;    /* struct planned_leg, planned_copy */
+  GPtrArray *remarks;       /* for the user */
+  bool in_sidecars;         /* files have their own copies of the log */
+  bool is_copy;             /* of another mirror, which is left alone (M3) */
+  bool is_provisional;      /* an NBD server that has not been asked yet may have a newer log */
+  bool is_waiting;          /* for a leg in sync, or any log, that may still appear */
+  bool degraded;            /* by degraded=yes or degraded=auto */
+};
+
+#define PLANNED_LEG(plan, i) (&g_array_index ((plan)->legs, struct planned_leg, (i)))
+#define PLANNED_COPY(plan, i) (&g_array_index ((plan)->copies, struct planned_copy, (i)))
+
+/* Does no I/O: see inspected.  The plan refers to SEEN. */
+extern struct plan *plan_make (const struct seeds *seeds, struct inspections *seen);
+extern void plan_free (struct plan *plan);
+
+/* The log has been loaded, and is LOG: set the slots by that.  MISSING has a bit for each leg of
+ * the plan that is not open.  Returns the reasons for a refusal.
+ */
+extern GPtrArray *plan_match (struct plan *plan, struct inspections *seen, const struct roster *log,
+                              unsigned long missing);
+
+/* The one of SLOTS of LOG that the region SPEC is, though it may not be at its place; or -1. */
+extern int plan_recognise (struct inspections *seen, const struct roster *log, unsigned long slots,
+                           const struct spec *spec);
+
+#endif /* DMIO_ASSEMBLE_PLAN_H */

@@ -1,0 +1,346 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/small-file.h"
+#include "block-device/file/guard.h"
+#include "block-device/file/open-file.h"
+#include "devices/write-gate.h"
+
+struct disk_gate {
+  struct bdev_gate gate; /* first */
+  pthread_mutex_t lock;  /* owns the rest; a leaf */
+  struct spec *spec;
+  struct admitted admitted;
+};
+
+static struct warrant
+warrant_for (const struct inspection *seen)
+{
+  if (seen == NULL || !(inspection_is (seen, LOCATION_FILE) || inspection_is (seen, LOCATION_DISK)))
+    return (struct warrant){ .kind = LOCATION_ABSENT };
+
+  const struct stat *st = &seen->medium->st;
+
+  return (struct warrant){ .kind = seen->medium->kind,
+                           .device = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
+                           .inode = S_ISBLK (st->st_mode) ? 0 : st->st_ino,
+                           .seen = seen->identity };
+}
+
+struct warrant
+warrant_of_user (const struct inspection *seen)
+{
+  struct warrant w = warrant_for (seen);
+
+  w.is_named = true;
+  return w;
+}
+
+struct warrant
+warrant_of_log (const struct identity *recorded, const struct inspection *seen)
+{
+  struct warrant w = warrant_for (seen);
+
+  w.recorded = *recorded;
+  return w;
+}
+
+/*----------------------------------------------------------------------
+ * Disks that are opened anew
+ */
+
+static bool
+is_still (const struct identity *before, const struct identity *now)
+{
+  return before->kind == IDENTITY_NONE || identity_is_same (before, now);
+}
+
+static char *
+locate (struct bdev_gate *gate)
+{
+  struct disk_gate *g = (struct disk_gate *)gate;
+
+  pthread_mutex_lock (&g->lock);
+  char *path = g_strdup (g->spec->absolute);
+  pthread_mutex_unlock (&g->lock);
+  return path;
+}
+
+static bool
+admits (struct bdev_gate *gate, const char *path, char **error)
+{
+  struct disk_gate *g = (struct disk_gate *)gate;
+  g_autoptr (Inspections) all = inspections_new ();
+
+  pthread_mutex_lock (&g->lock);
+  AUTO_SPEC *spec = spec_moved_to (g->spec, path);
+  const struct admitted before = g->admitted;
+  pthread_mutex_unlock (&g->lock);
+
+  const struct inspection *now = inspect (all, spec);
+
+  if (inspection_is (now, LOCATION_DISK) && is_still (&before.identity, &now->identity) &&
+      !identity_differs (&before.hardware, &now->medium->hardware))
+    return true;
+  bdev_open_failed (EXDEV, error, "%s: is another disk now, or cannot be read", path);
+  return false;
+}
+
+static void
+free_gate (struct bdev_gate *gate)
+{
+  struct disk_gate *g = (struct disk_gate *)gate;
+
+  pthread_mutex_destroy (&g->lock);
+  spec_unref (g->spec);
+  g_free (g);
+}
+
+struct admitted
+write_gate_admitted (const struct block_device *bdev)
+{
+  struct disk_gate *g = bdev != NULL ? (struct disk_gate *)bdev_whole (bdev)->gate : NULL;
+
+  if (g == NULL)
+    return (struct admitted){ .identity.kind = IDENTITY_NONE };
+  pthread_mutex_lock (&g->lock);
+  const struct admitted admitted = g->admitted;
+  pthread_mutex_unlock (&g->lock);
+  return admitted;
+}
+
+void
+write_gate_redirect (struct block_device *bdev, struct spec *spec, const struct inspection *seen)
+{
+  struct disk_gate *g = (struct disk_gate *)bdev->gate;
+
+  if (g == NULL || !inspection_is (seen, LOCATION_DISK))
+    return;
+  pthread_mutex_lock (&g->lock);
+  spec_ref (spec);
+  spec_unref (g->spec);
+  g->spec = spec;
+  g->admitted = (struct admitted){ seen->identity, .hardware = seen->medium->hardware };
+  if (seen->identity.kind == IDENTITY_LABEL)
+    g->admitted.label = seen->medium->label;
+  pthread_mutex_unlock (&g->lock);
+}
+
+/*----------------------------------------------------------------------
+ * Opening
+ */
+
+static struct admitted
+identify (struct block_device *bdev, const struct spec *spec)
+{
+  const struct stat *st = &bdev->file->st;
+  struct admitted a = { .hardware = identity_of_path (spec->absolute, st, 0) };
+  struct disk_label label;
+
+  if (spec->sector != 0 && inspect_label (bdev, &label) &&
+      spec->sector == (spec->is_log ? DISK_LABEL_LOG_SECTOR : label.data_sector)) {
+    a.label = label;
+    a.identity = identity_of_label (label.id);
+  }
+  else
+    a.identity =
+      spec->sector != 0 ? identity_of_path (spec->absolute, st, spec->sector) : a.hardware;
+  return a;
+}
+
+static bool
+is_as_seen (const struct warrant *w, const struct stat *st)
+{
+  if (w->kind == LOCATION_ABSENT)
+    return true;
+  if (S_ISBLK (st->st_mode))
+    return w->kind == LOCATION_DISK && w->device == st->st_rdev;
+  return w->kind == LOCATION_FILE && w->device == st->st_dev && w->inode == st->st_ino;
+}
+
+/* NULL if BDEV, a file or disk, may be written; else why not. */
+static const char *
+check (struct block_device *bdev, const struct spec *spec, const struct warrant *w)
+{
+  static const char changed[] = "has changed since it was looked at, or cannot be read";
+
+  if (!is_as_seen (w, &bdev->file->st))
+    return changed;
+  if (!S_ISBLK (bdev->file->st.st_mode))
+    return NULL;
+
+  const struct admitted now = identify (bdev, spec);
+
+  if (!is_still (&w->seen, &now.identity))
+    return changed;
+  /* The kernel knows less of a disk in a container, but a label is the same everywhere. */
+  if (!w->is_named &&
+      (w->recorded.kind == IDENTITY_LABEL ? !is_still (&w->recorded, &now.identity) :
+                                            identity_differs (&w->recorded, &now.identity)))
+    return "is not the disk that the log has recorded, and is left as it is";
+
+  struct disk_gate *g = g_new (struct disk_gate, 1);
+
+  *g = (struct disk_gate){ { locate, admits, free_gate },
+                           .spec = spec_ref ((struct spec *)spec),
+                           .admitted = now };
+  pthread_mutex_init (&g->lock, NULL);
+  bdev->gate = &g->gate;
+  return NULL;
+}
+
+struct bdev_opening *
+write_gate_begin (const char *name, const struct dm_bdev_options *options)
+{
+  return bdev_open_begin (name, options);
+}
+
+struct block_device *
+write_gate_end (struct bdev_opening *opening, const struct spec *spec,
+                const struct warrant *warrant, char **error)
+{
+  char *why = NULL;
+  struct block_device *bdev = bdev_open_end (opening, &why);
+  const int err = bdev == NULL ? errno : EXDEV;
+  const char *refusal = bdev != NULL && bdev->file != NULL ? check (bdev, spec, warrant) : NULL;
+
+  if (bdev != NULL && refusal == NULL)
+    return bdev;
+  refuse (error, "%s", refusal != NULL ? refusal : why != NULL ? why : g_strerror (err));
+  free (why);
+  dm_bdev_close (bdev);
+  errno = err;
+  return NULL;
+}
+
+struct block_device *
+write_gate_open (const struct spec *spec, const struct warrant *warrant,
+                 const struct dm_bdev_options *options, char **error)
+{
+  return write_gate_end (write_gate_begin (spec->absolute, options), spec, warrant, error);
+}
+
+/*----------------------------------------------------------------------
+ * Names of files
+ */
+
+int
+write_gate_create (const char *path, uint64_t size, const struct stat *like)
+{
+  return -open_file_create (path, size, like);
+}
+
+/* It may outlive its caller. */
+struct change {
+  enum { RESIZE, REMOVE, LINK } what;
+  char path[PATH_MAX], target[PATH_MAX];
+  struct stat seen;
+  uint64_t size;
+  int error;
+};
+
+static int
+make_link (const struct change *c)
+{
+  g_autofree char *new = g_strconcat (c->path, ".new", NULL);
+  struct stat st;
+
+  if (lstat (new, &st) == 0 && S_ISLNK (st.st_mode)) /* a crash has left it */
+    unlink (new);
+  if (symlink (c->target, new) == -1)
+    return errno;
+
+  const int err = rename (new, c->path) == -1 ? errno : 0;
+
+  if (err != 0)
+    unlink (new);
+  return err;
+}
+
+static void
+do_change (void *change)
+{
+  struct change *c = change;
+  struct stat now;
+
+  if ((c->what == RESIZE ? stat (c->path, &now) : lstat (c->path, &now)) == -1)
+    c->error = errno == ENOENT && c->what == LINK ? make_link (c) : errno;
+  else if (now.st_dev != c->seen.st_dev || now.st_ino != c->seen.st_ino)
+    c->error = EXDEV;
+  else if (c->what == LINK)
+    c->error = make_link (c);
+  else if (c->what == RESIZE)
+    c->error = truncate (c->path, (off_t)c->size) == -1 ? errno : 0;
+  else
+    c->error = unlink (c->path) == -1 ? errno : 0;
+}
+
+static int
+change (struct change *c, const char *path, const char *target)
+{
+  c->error = ETIMEDOUT;
+  if (g_strlcpy (c->path, path, PATH_MAX) >= PATH_MAX ||
+      g_strlcpy (c->target, target, PATH_MAX) >= PATH_MAX)
+    return ENAMETOOLONG;
+  guard_use_path (path, &(struct guard_task){ do_change, c, .size = sizeof *c });
+  return c->error;
+}
+
+int
+write_gate_resize (const char *path, const struct stat *seen, uint64_t size)
+{
+  return change (&(struct change){ RESIZE, .seen = *seen, .size = size }, path, "");
+}
+
+int
+write_gate_remove (const char *path, const struct stat *seen)
+{
+  return change (&(struct change){ REMOVE, .seen = *seen }, path, "");
+}
+
+int
+write_gate_link (const char *path, const struct stat *seen, const char *target)
+{
+  return change (&(struct change){ LINK, .seen = *seen }, path, target);
+}
+
+/* A power cut on a full file system can leave a part of the mark, or zeroes. */
+static bool
+has_mark (const char *path, const char *mark)
+{
+  const int fd = open (path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+  char head[128] = "";
+  struct stat st;
+
+  if (fd == -1)
+    return true; /* the write tells what is wrong */
+
+  const bool is_read =
+    fstat (fd, &st) == 0 && S_ISREG (st.st_mode) && read (fd, head, sizeof head - 1) != -1;
+
+  close (fd);
+  return is_read && (g_str_has_prefix (head, mark) || g_str_has_prefix (mark, g_strchomp (head)));
+}
+
+bool
+write_gate_replace (const char *path, const char *mark, const char *text, char **error)
+{
+  g_autoptr (GError) why = NULL;
+
+  if (!has_mark (path, mark))
+    return refuse (error, "it holds something else, which is left as it is");
+  return small_file_write (path, text, 0600, &why) || refuse (error, "%s", why->message);
+}

@@ -1,0 +1,81 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The one way to open a member of a volume for writing, and to make, change or delete one by its
+ * name (L7).  A name can lead to something else at any moment.  So the gate looks at what it has
+ * opened, before anything is written, and again whenever a disk is opened anew.  Any thread can
+ * call these functions.  tests/plugin/layers.py sees to it that there is no other way.
+ */
+
+#ifndef DMIO_DEVICES_WRITE_GATE_H
+#define DMIO_DEVICES_WRITE_GATE_H
+
+#include "dm-io/open-bdev.h"
+#include "inspect/inspect.h"
+
+/* Why something may be written.  A file or an export is taken at its place (L3); a leg server
+ * checks its own label (Q1).
+ */
+struct warrant {
+  bool is_named;            /* by the user, in this very command */
+  struct identity recorded; /* else a disk has to be this, unless none was ever recorded (L5) */
+
+  /* What was seen when that was decided, unless KIND is LOCATION_ABSENT: it has to be that still.
+   */
+  enum location_kind kind;
+  dev_t device;
+  ino_t inode;
+  struct identity seen;
+};
+
+/* SEEN may be NULL. */
+extern struct warrant warrant_of_user (const struct inspection *seen);
+extern struct warrant warrant_of_log (const struct identity *recorded,
+                                      const struct inspection *seen);
+
+/* As bdev_open_begin and bdev_open_end, for NAME, which is the device of SPEC.  errno is EXDEV if
+ * the warrant does not cover what is there.  *ERROR is to be freed with g_free.
+ */
+extern struct bdev_opening *write_gate_begin (const char *name,
+                                              const struct dm_bdev_options *options);
+extern struct block_device *write_gate_end (struct bdev_opening *opening, const struct spec *spec,
+                                            const struct warrant *warrant, char **error);
+extern struct block_device *write_gate_open (const struct spec *spec, const struct warrant *warrant,
+                                             const struct dm_bdev_options *options, char **error);
+
+/* What the gate has admitted as BDEV; all zero unless that is a disk. */
+struct admitted {
+  struct identity identity, hardware;
+  struct disk_label label; /* if the region is its leg or its copy of the log */
+};
+
+extern struct admitted write_gate_admitted (const struct block_device *bdev);
+
+/* The disk BDEV is closed (bdev_release).  From now on it is opened as SPEC, and has to be SEEN. */
+extern void write_gate_redirect (struct block_device *bdev, struct spec *spec,
+                                 const struct inspection *seen);
+
+/*----------------------------------------------------------------------
+ * Names of files.  These return 0 or a positive errno.
+ */
+
+/* As open_file_create, which replaces nothing. */
+extern int write_gate_create (const char *path, uint64_t size, const struct stat *like);
+
+/* The rest acts only on the file that SEEN describes; else it gives EXDEV.  That is a symbolic link
+ * itself, and not its target, except for write_gate_resize.  ETIMEDOUT: the place hangs, and it may
+ * still be done later.
+ */
+extern int write_gate_resize (const char *path, const struct stat *seen, uint64_t size);
+extern int write_gate_remove (const char *path, const struct stat *seen);
+/* Put a symbolic link in its place, at once but not durably. */
+extern int write_gate_link (const char *path, const struct stat *seen, const char *target);
+
+/* Replace the small file at PATH by TEXT, durably, unless it holds something that does not begin
+ * with MARK.  False with a message.
+ */
+extern bool write_gate_replace (const char *path, const char *mark, const char *text, char **error);
+
+#endif /* DMIO_DEVICES_WRITE_GATE_H */
