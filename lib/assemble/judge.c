@@ -144,9 +144,18 @@ judge_recorded_copy (const struct roster *log, const struct spec *place)
   return identity_parse (text);
 }
 
+bool
+judge_is_clone (const char *record, const struct inspection *seen)
+{
+  const struct identity label = identity_of_label (seen->medium->label.id);
+
+  return record_hardware (record, label.text, identity_text (&seen->medium->hardware)) ==
+         HARDWARE_OTHER;
+}
+
 struct spec *
-judge_find_copy (inspector *look, struct inspections *all, const GPtrArray *disks,
-                 const struct spec *place, const struct identity *known)
+judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disks,
+                 const struct spec *place, const struct identity *known, const char *record)
 {
   AUTO_SPEC *found = NULL;
 
@@ -154,10 +163,11 @@ judge_find_copy (inspector *look, struct inspections *all, const GPtrArray *disk
     const struct spec *disk = disks->pdata[i];
     const struct inspection *seen = look (all, disk);
     AUTO_SPEC *whole = spec_of_path (disk->absolute, true);
-    AUTO_SPEC *there = known->kind == IDENTITY_LABEL ? inspection_expand (seen, whole) :
-                                                       spec_moved_to (place, disk->absolute);
+    AUTO_SPEC *there = known->kind == IDENTITY_LABEL && place->is_log ?
+                         inspection_expand (seen, whole) :
+                         spec_moved_to (place, disk->absolute);
 
-    if (there != NULL &&
+    if (there != NULL && !judge_is_clone (record, seen) &&
         (known->kind == IDENTITY_LABEL ||
          g_str_has_prefix (known->text, seen->medium->hardware.text)) &&
         identity_is_same (known, &look (all, there)->identity)) {
@@ -171,15 +181,17 @@ judge_find_copy (inspector *look, struct inspections *all, const GPtrArray *disk
 
 /* A file that has taken the place of one is checked for its contents when it is open. */
 char *
-judge_copy (const struct roster *log, const struct spec *place, const struct inspection *seen)
+judge_copy (const struct roster *log, const struct spec *place, const struct inspection *seen,
+            bool is_clone)
 {
   const struct identity known = judge_recorded_copy (log, place);
+  const bool is_other = known.kind == IDENTITY_LABEL ? !identity_is_same (&known, &seen->identity) :
+                                                       identity_differs (&known, &seen->identity);
+  const bool is_current = known.kind != IDENTITY_LABEL && is_ours (log, seen->log) &&
+                          seen->log->log.sequence + 1 >= log->log.sequence;
   char *why = NULL;
 
-  if (inspection_is (seen, LOCATION_DISK) && known.kind != IDENTITY_NONE &&
-      (known.kind == IDENTITY_LABEL ? !identity_is_same (&known, &seen->identity) :
-                                      identity_differs (&known, &seen->identity)) &&
-      !(is_ours (log, seen->log) && seen->log->log.sequence + 1 >= log->log.sequence))
+  if (inspection_is (seen, LOCATION_DISK) && (is_clone || (is_other && !is_current)))
     spec_refuse (
       &why, place,
       "is another disk than it was, and is left as it is; if what that holds may be lost, "
@@ -296,10 +308,7 @@ is_stranger (const struct facts *f, bool *needs_samples)
 static char *
 why_left (const struct facts *f)
 {
-  const bool is_clone =
-    !f->c->is_accepted &&
-    record_hardware (f->log->log.record, f->seen->identity.text,
-                     identity_text (&f->seen->medium->hardware)) == HARDWARE_OTHER;
+  const bool is_clone = !f->c->is_accepted && judge_is_clone (f->log->log.record, f->seen);
 
   if (f->c->slot < 0 || f->c->is_open || f->seen->identity.kind != IDENTITY_LABEL ||
       (!is_clone && judge_disk (f->log, f->seen, f->own) == DISK_IS_LEG))

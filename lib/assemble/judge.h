@@ -73,13 +73,21 @@ extern char *judge_why_left (const struct roster *log, int slot, const struct in
 /* The identity that LOG records for a copy at PLACE that is no leg's own. */
 extern struct identity judge_recorded_copy (const struct roster *log, const struct spec *place);
 
-/* The copy that was at PLACE, on the only one of DISKS that is KNOWN; to be released, or NULL. */
-extern struct spec *judge_find_copy (inspector *look, struct inspections *all,
-                                     const GPtrArray *disks, const struct spec *place,
-                                     const struct identity *known);
+/* True if the disk that is SEEN has a label, and RECORD, which may be NULL, has other hardware for
+ * it. */
+extern bool judge_is_clone (const char *record, const struct inspection *seen);
 
-/* NULL if what is SEEN may be written as that copy (L7); else why not, to be freed with g_free. */
+/* The copy or spare that was at PLACE, on the only one of DISKS that is KNOWN, and is no clone by
+ * RECORD; to be released, or NULL.
+ */
+extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
+                                     const GPtrArray *disks, const struct spec *place,
+                                     const struct identity *known, const char *record);
+
+/* NULL if what is SEEN may be written as the copy at PLACE (L7); else why not, to be freed with
+ * g_free.
+ */
 extern char *judge_copy (const struct roster *log, const struct spec *place,
-                         const struct inspection *seen);
+                         const struct inspection *seen, bool is_clone);
 
 #endif /* DMIO_ASSEMBLE_JUDGE_H */

@@ -75,13 +75,24 @@ follow_disk (struct planner *p, struct spec *place)
   const struct identity known = judge_recorded_copy (p->plan->log, place);
 
   if ((known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE) ||
-      identity_is_same (&known, &plan_see (p, place)->identity))
+      (identity_is_same (&known, &plan_see (p, place)->identity) &&
+       !history_is_wrong_disk (p, place)))
     return place;
 
-  struct spec *found =
-    judge_find_copy (inspected, p->seen, inspected_disks (p->seen), place, &known);
+  struct spec *found = judge_find_disk (inspected, p->seen, inspected_disks (p->seen), place,
+                                        &known, history_hardware_record (p));
 
   return found != NULL ? plan_keep (p, found) : place;
+}
+
+/* That copy goes with its leg, whichever had this name before. */
+static bool
+is_on_disk_of_leg (const struct planner *p, const struct spec *place)
+{
+  const struct inspection *seen = plan_see (p, place);
+
+  return seen->identity.kind == IDENTITY_LABEL && history_has_own_log (p, seen) &&
+         roster_slots_of (p->plan->log, &seen->identity) != 0;
 }
 
 /* Where the copy with this NUMBER is, or NULL. */
@@ -91,7 +102,8 @@ find_recorded (struct planner *p, unsigned int number)
   const struct roster *log = p->plan->log;
   struct spec *place = log->log.copies & BIT (number) ? locate_log (p, log->copies[number]) : NULL;
 
-  return place != NULL ? follow_disk (p, place) : NULL;
+  place = place != NULL ? follow_disk (p, place) : NULL;
+  return is_on_disk_of_leg (p, place) || history_is_wrong_disk (p, place) ? NULL : place;
 }
 
 static bool
@@ -212,9 +224,13 @@ add_named (struct planner *p, struct spec *named)
   const struct roster *log = p->is_copied ? NULL : p->plan->log;
   struct spec *place = log != NULL ? follow_disk (p, named) : named;
 
+  if (log != NULL && is_on_disk_of_leg (p, place))
+    return;
   if (place == named || !is_planned (p, place))
     append (p, place, COPY_NAMED, NULL,
-            log != NULL ? judge_copy (log, named, plan_see (p, place)) : NULL);
+            log != NULL ?
+              judge_copy (log, named, plan_see (p, place), history_is_wrong_disk (p, place)) :
+              NULL);
 }
 
 /* Copies that 'dmioctl log add' has made count like those of log=. */

@@ -48,7 +48,9 @@ consider (struct planner *p, const struct spec *place, const struct inspection *
 const struct roster *
 history_log_at (struct planner *p, const struct spec *place)
 {
-  return consider (p, place, NULL);
+  const struct inspection *seen = plan_see (p, place);
+
+  return consider (p, place, seen->identity.kind == IDENTITY_LABEL ? seen : NULL);
 }
 
 static bool
@@ -131,6 +133,9 @@ is_named (const struct planner *p, const struct inspection *seen)
   for (guint i = 0; i < p->named->len; i++)
     if (inspections_share_medium (plan_see (p, p->named->pdata[i]), seen))
       return true;
+  for (guint i = 0; i < p->logs->len; i++)
+    if (inspections_share_medium (plan_see (p, p->logs->pdata[i]), seen))
+      return true;
   return false;
 }
 
@@ -139,17 +144,25 @@ is_named (const struct planner *p, const struct inspection *seen)
 static bool
 has_original (struct planner *p, const struct identity *like)
 {
-  const GPtrArray *disks = history_disks (p);
+  const GPtrArray *disks = inspected_disks (p->seen);
 
+  history_disks (p);
   for (guint i = 0; i < disks->len; i++) {
-    const struct inspection *seen = plan_see (p, disks->pdata[i]);
+    const struct medium *disk = plan_see (p, disks->pdata[i])->medium;
+    const struct identity label = identity_of_label (disk->label.id);
 
-    if (history_hardware (p, seen) == HARDWARE_SAME &&
-        (like != NULL ? identity_is_same (&seen->identity, like) :
-                        roster_slots_of (p->side, &seen->identity) != 0))
+    if (record_hardware (hardware_record (p), label.text, identity_text (&disk->hardware)) ==
+          HARDWARE_SAME &&
+        (like == NULL || identity_is_same (&label, like)))
       return true;
   }
   return false;
+}
+
+const char *
+history_hardware_record (struct planner *p)
+{
+  return has_original (p, NULL) ? hardware_record (p) : NULL;
 }
 
 static bool

@@ -22,7 +22,7 @@
 struct find {
   const struct roster *log;
   const struct spec *place;
-  const struct inspection *leg; /* whose own copy it is; or NULL */
+  const struct inspection *leg; /* whose own copy it is, or its labelled disk; or NULL */
 };
 
 struct planner {
@@ -106,6 +106,9 @@ extern bool history_is_wrong_disk (struct planner *p, const struct spec *region)
  */
 extern enum record_hardware history_hardware (const struct planner *p,
                                               const struct inspection *seen);
+
+/* The record that tells clones from the disks of the volume; NULL if none of these is there. */
+extern const char *history_hardware_record (struct planner *p);
 
 /* The newest of those that count and are of the side, and where it was found. */
 extern const struct find *history_ruling (struct planner *p);

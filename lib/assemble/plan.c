@@ -255,6 +255,8 @@ settle_legs (struct planner *p)
     plan_keep (p, spec_ref (leg->spec));
     spec_inherit (&leg->spec, p->plan->log->log.legs[leg->slot].names.options, !leg->is_named);
   }
+  else
+    leg->is_left = history_is_wrong_disk (p, leg->spec);
 }
 
 /* Returns true if the leg in SLOT is used, or may be when its server is asked. */

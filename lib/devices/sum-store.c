@@ -90,6 +90,18 @@ files_of (const struct sum_store *s)
   return devices_are_read_only (s->devices) ? &sum_files_to_read : &sum_files;
 }
 
+/* Beside another file under the name of the copy, the checksums are somebody else's, too (L7). */
+static bool
+is_in_place (const struct sum_store *s, const char *place, char **error)
+{
+  struct device *d = devices_hold_id (s->devices, DEVICE_COPY, place);
+  const bool is = d == NULL || bdev_place (d->region.bdev) == BDEV_IN_PLACE;
+
+  if (d != NULL)
+    devices_let_go (s->devices, d);
+  return is || refuse (error, "that copy is not in its place");
+}
+
 static int
 open_sums (void *context, const char *place, sector_t sectors, struct io_region *region,
            char **error)
@@ -97,6 +109,8 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
   struct sum_store *s = context;
   struct device *d = hold_area (s, region->bdev, place);
 
+  if (d == NULL && region->bdev == NULL && !is_in_place (s, place, error))
+    return -EIO;
   if (d == NULL)
     return files_of (s)->open (NULL, place, sectors, region, error);
 

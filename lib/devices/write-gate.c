@@ -37,7 +37,8 @@ warrant_for (const struct inspection *seen)
   return (struct warrant){ .kind = seen->medium->kind,
                            .device = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
                            .inode = S_ISBLK (st->st_mode) ? 0 : st->st_ino,
-                           .seen = seen->identity };
+                           .seen = seen->identity,
+                           .hardware = seen->medium->hardware };
 }
 
 struct warrant
@@ -55,6 +56,8 @@ warrant_of_log (const struct identity *recorded, const struct inspection *seen)
   struct warrant w = warrant_for (seen);
 
   w.recorded = *recorded;
+  w.is_no_disk =
+    seen != NULL && (!inspection_is (seen, LOCATION_DISK) || seen->medium->is_unreadable);
   return w;
 }
 
@@ -184,7 +187,8 @@ check (struct block_device *bdev, const struct spec *spec, const struct warrant 
 
   const struct admitted now = identify (bdev, spec);
 
-  if (!is_still (&w->seen, &now.identity))
+  if (w->is_no_disk || !is_still (&w->seen, &now.identity) ||
+      identity_differs (&w->hardware, &now.hardware))
     return changed;
   /* The kernel knows less of a disk in a container, but a label is the same everywhere. */
   if (!w->is_named &&

@@ -27,7 +27,8 @@ struct warrant {
   enum location_kind kind;
   dev_t device;
   ino_t inode;
-  struct identity seen;
+  struct identity seen, hardware;
+  bool is_no_disk; /* at least none whose label could be read; then none may be there now */
 };
 
 /* SEEN may be NULL. */

@@ -258,6 +258,7 @@ extern unsigned int dm_log_copies (struct dm_log *log, unsigned int *all);
 struct dm_log_copy_status {
   unsigned int number;          /* the copy's number in the log's format */
   const char *place;            /* the log's own string; NULL: not known */
+  const char *first_place;      /* see dm_log_current_places */
   const struct block_device *bdev; /* on which it is */
   const char *leg;              /* id of the leg beside which it is, the log's own; or NULL */
   bool in_use;                  /* and not on a file that was deleted or replaced */
@@ -534,9 +535,11 @@ extern void dm_log_clean_sums (struct dm_log *log, uint64_t token);
 
 /* Set PLACES[i], of DM_IO_MAX_REGIONS, to the place of a copy that knows of all writes that have begun,
  * or to NULL.  These are the copies in use; if there are none, the last that were.  A copy keeps its i,
- * and its string, which is the log's own, has an address that no other ever has.
+ * and its string, which is the log's own, has an address that no other ever has.  So this is the first
+ * place of a copy that has moved.  dm_log_place_now returns its present one; NULL if it is removed.
  */
 extern void dm_log_current_places (struct dm_log *log, const char **places);
+extern const char *dm_log_place_now (struct dm_log *log, const char *first_place);
 /* True if the copy at one of these places is beside a leg that is FAILED: dm_log_release will take it out. */
 extern bool dm_log_place_is_leaving (struct dm_log *log, const char *place);
 
@@ -835,10 +838,12 @@ extern bool dm_log_is_copy (const struct io_region *region, const char *uuid);
  */
 extern uint32_t dm_log_identify (const struct io_region *region, char *uuid);
 
-/* The disk of the copy on the device of COPY has got another name: take the strings of COPY.  False if it is in use, or
- * has to be before any other can.
+/* A disk has got another name: take the ID for the leg on it, and for its copy, or the strings of COPY for the one on
+ * that device.  That is recorded as soon as a copy can be written, which may be only on this disk.  Errors are those of
+ * dm_log_rename, without -EIO.
  */
-extern bool dm_log_move_copy (struct dm_log *log, const struct dm_log_copy *copy);
+extern int dm_log_move_leg (struct dm_log *log, unsigned int leg, const char *id);
+extern void dm_log_move_copy (struct dm_log *log, const struct dm_log_copy *copy);
 
 /* Bring copies that are not in use up to date and into use, if they can be written (again).
  * Returns true if one came into use.

@@ -188,8 +188,10 @@ describe_names (struct describer *r, unsigned int slot)
   read_block (r, log_leg_at (&r->g, leg->described));
   if (!log_decode_leg (r->writer.buffer, r->find.super.uuid, slot,
                        leg->revision, &r->d->legs[slot].names,
-                       r->writer.checksum))
+                       r->writer.checksum)) {
     complain (r, "name of region %u: torn or corrupt", leg->number);
+    r->d->lacks_names = true;
+  }
 }
 
 static void
@@ -200,8 +202,10 @@ describe_record (struct describer *r)
 
   read_block (r, log_leg_at (&r->g, record->described));
   if (!log_decode_leg (r->writer.buffer, r->find.super.uuid, LOG_RECORD, record->revision, &names,
-                       r->writer.checksum))
+                       r->writer.checksum)) {
     complain (r, "record of the volume: torn or corrupt");
+    r->d->lacks_names = true;
+  }
   r->d->record = g_steal_pointer (&names.id);
   log_names_clear (&names);
 }

@@ -246,7 +246,7 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
     }
     else {
       done |= 1UL << i;
-      places[i] = log->copies[t->parts[i].copy].place;
+      places[i] = log->copies[t->parts[i].copy].first_place;
       nsec[i] = t->parts[i].result.nsec;
     }
   }

@@ -304,7 +304,7 @@ log_new_copy (struct dm_log *log, const struct dm_log_copy *copy)
     __atomic_store_n (&c->region.bdev->check_return, true, __ATOMIC_RELEASE);
   c->name = g_strdup (copy->name);
   if (copy->place != NULL && strlen (copy->place) <= DM_LOG_MAX_ID)
-    c->place = g_strdup (copy->place);
+    c->first_place = c->place = g_strdup (copy->place);
   c->leg = g_strdup (copy->leg);
   c->room = copy->region.count;
   log_lay_out (log, c);
@@ -510,4 +510,11 @@ dm_log_copies (struct dm_log *log, unsigned int *all)
     *all += log_is_there (&log->copies[i]);
   pthread_mutex_unlock (&log->lock);
   return n;
+}
+
+void
+log_replace_string (struct dm_log *log, char **string, const char *new)
+{
+  log->old_strings = g_slist_prepend (log->old_strings, *string);
+  __atomic_store_n (string, g_strdup (new), __ATOMIC_RELEASE);
 }

@@ -55,7 +55,7 @@ dm_log_note_times (struct dm_log *log, unsigned long set, const char *const *pla
       continue;
     pthread_mutex_lock (&log->lock);
     FOR_EACH_COPY (copy, log)
-      if (copy->place == places[i] && lag_meter_note (&copy->pace.meter, nsec[i] - others)) {
+      if (copy->first_place == places[i] && lag_meter_note (&copy->pace.meter, nsec[i] - others)) {
         copy->pace.lags = true;
         copy->pace.limit = lag_limit (others);
       }

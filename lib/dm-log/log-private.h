@@ -78,6 +78,7 @@ struct log_copy {
   struct io_region region;
   char *name;
   char *place;                  /* absolute path or URI, for the user; or NULL */
+  const char *first_place;      /* that string before any dm_log_move_copy: its address stands for the copy */
   char *leg;                    /* id of the leg beside which it is; or NULL */
   /* Where it has its blocks.  In a small place the bitmaps are shorter than those of log->g, by
    * which blocks are numbered in memory.  Only its extension changes, under log->lock, by a thread that
@@ -285,6 +286,9 @@ extern void log_lay_out (const struct dm_log *log, struct log_copy *copy);
 /* Add a copy that is not in use yet. */
 extern struct log_copy *log_new_copy (struct dm_log *log,
                                       const struct dm_log_copy *copy);
+
+/* Locked.  *STRING becomes a copy of NEW; who is still reading the old one can go on. */
+extern void log_replace_string (struct dm_log *log, char **string, const char *new);
 /* Locked.  The copies that are closed, or will be: see dm_log_release. */
 extern unsigned long log_released (const struct dm_log *log);
 /* Those of COPIES, which must not be empty, that have the layout of the first of them. */

@@ -44,7 +44,7 @@ dm_log_place_is_leaving (struct dm_log *log, const char *place)
     if (log->legs[i].info.state == DM_LOG_FAILED)
       copies |= copies_beside (log, i);
   for (; copies != 0 && !leaving; copies &= copies - 1)
-    leaving = log->copies[__builtin_ctzl (copies)].place == place;
+    leaving = log->copies[__builtin_ctzl (copies)].first_place == place;
   pthread_mutex_unlock (&log->lock);
   return leaving;
 }

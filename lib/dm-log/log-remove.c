@@ -145,31 +145,31 @@ dm_log_remove_copy (struct dm_log *log, const struct block_device *bdev,
   return r;
 }
 
-static void
-replace_string (struct dm_log *log, char **string, const char *new)
-{
-  log->old_strings = g_slist_prepend (log->old_strings, *string);
-  *string = g_strdup (new);
-}
-
-bool
+void
 dm_log_move_copy (struct dm_log *log, const struct dm_log_copy *given)
 {
+  struct log_writer writer = { 0 };
+
   pthread_mutex_lock (&log->lock);
   log_begin_to_look (log);
   log_wait_to_lead (log);
 
-  const unsigned long unused = copy_on (log, given->region.bdev) & ~(log->dead ? log->last : log->current);
+  const unsigned long moved = copy_on (log, given->region.bdev), current = log->current;
 
-  if (unused != 0) {
-    struct log_copy *copy = &log->copies[__builtin_ctzl (unused)];
+  if (moved != 0) {
+    struct log_copy *copy = &log->copies[__builtin_ctzl (moved)];
 
-    replace_string (log, &copy->name, given->name);
-    replace_string (log, &copy->place, given->place);
-    replace_string (log, &copy->leg, given->leg);
+    log_replace_string (log, &copy->name, given->name);
+    log_replace_string (log, &copy->place, given->place);
+    log_replace_string (log, &copy->leg, given->leg);
+    copy->unplaced = true;
   }
   log_end_to_lead (log);
+  pthread_mutex_unlock (&log->lock);
+  if (log_writer_init (&writer))
+    log_write_where (log, &writer, current & ~moved);
+  log_writer_fini (&writer);
+  pthread_mutex_lock (&log->lock);
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
-  return unused != 0;
 }

@@ -316,7 +316,7 @@ merge_names (const struct dm_log_leg *given, const struct log_names *old)
 
 /* Locked, and nobody else uses the strings.  Takes NAMES if it returns 0. */
 static int
-take_names (struct dm_log *log, unsigned int leg, const struct log_names *names)
+take_names (struct dm_log *log, unsigned int leg, const struct log_names *names, bool has_moved)
 {
   struct log_leg *l = &log->legs[leg];
   struct log_names old = l->names;
@@ -336,7 +336,10 @@ take_names (struct dm_log *log, unsigned int leg, const struct log_names *names)
   l->info.revision = new_revision ();
   log_flag_block (log->sets, log_leg_at (&log->g, block));
   log->super_wanted++;
-  if (log->starting || commit_change (log)) {
+  for (unsigned int i = 0; has_moved && i < log->num_copies; i++)
+    if (g_strcmp0 (log->copies[i].leg, old.id) == 0)
+      log_replace_string (log, &log->copies[i].leg, names->id);
+  if (log->starting || (!log->dead && commit_change (log)) || has_moved) {
     keep_old_names (log, &old);
     return 0;
   }
@@ -348,9 +351,8 @@ take_names (struct dm_log *log, unsigned int leg, const struct log_names *names)
 }
 
 /* No commit and no thread that examines copies may use the strings meanwhile. */
-int
-dm_log_rename (struct dm_log *log, unsigned int leg,
-               const struct dm_log_leg *given)
+static int
+rename_leg (struct dm_log *log, unsigned int leg, const struct dm_log_leg *given, bool has_moved)
 {
   struct log_names names;
   int r = -ENAMETOOLONG;
@@ -360,13 +362,25 @@ dm_log_rename (struct dm_log *log, unsigned int leg,
   log_wait_to_lead (log);
   names = merge_names (given, &log->legs[leg].names);
   if (log_names_fit (&names))
-    r = log->dead ? -EIO : take_names (log, leg, &names);
+    r = log->dead && !has_moved ? -EIO : take_names (log, leg, &names, has_moved);
   if (r < 0)
     log_names_clear (&names);
   log_end_to_lead (log);
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
   return r;
+}
+
+int
+dm_log_rename (struct dm_log *log, unsigned int leg, const struct dm_log_leg *given)
+{
+  return rename_leg (log, leg, given, false);
+}
+
+int
+dm_log_move_leg (struct dm_log *log, unsigned int leg, const char *id)
+{
+  return rename_leg (log, leg, &(struct dm_log_leg){ .id = (char *)id }, true);
 }
 
 int

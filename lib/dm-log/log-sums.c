@@ -52,8 +52,21 @@ dm_log_current_places (struct dm_log *log, const char **places)
   pthread_mutex_lock (&log->lock);
   copies = log->dead ? log->before_death : log->current;
   for (i = 0; i < LOG_MAX_COPIES; i++)
-    places[i] = copies & 1UL << i ? log->copies[i].place : NULL;
+    places[i] = copies & 1UL << i ? log->copies[i].first_place : NULL;
   pthread_mutex_unlock (&log->lock);
+}
+
+const char *
+dm_log_place_now (struct dm_log *log, const char *first_place)
+{
+  const char *place = NULL;
+
+  pthread_mutex_lock (&log->lock);
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    if (log->copies[i].first_place == first_place)
+      place = log->copies[i].place;
+  pthread_mutex_unlock (&log->lock);
+  return place;
 }
 
 /* While this thread leads, all that the log has written to a copy in use is durable. */

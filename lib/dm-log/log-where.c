@@ -166,7 +166,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
   if (found) {
     copy = &log->copies[slot];
     *status = (struct dm_log_copy_status) {
-      .number = copy->number, .place = copy->place,
+      .number = copy->number, .place = copy->place, .first_place = copy->first_place,
       .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open, .is_slow = copy->pace.rests,
       .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced &&
         !bdev_shares_failure (copy->region.bdev),

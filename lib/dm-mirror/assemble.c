@@ -131,8 +131,15 @@ may_leave_hung (const struct dm_mirror *m, unsigned int leg)
   return copies == NULL && bdev_is_given_up (members_bdev (m, leg));
 }
 
-/* If a leg that is there cannot be used the start fails, so that the user sees it before anything
- * is recorded.
+/* A leg that fails during the start is no more in the way than one that is missing (Q5). */
+static bool
+may_lack_legs (const struct dm_mirror *m)
+{
+  return m->options.degraded || dm_log_is_vouched (m->log);
+}
+
+/* If a leg that is there is unfit the start fails, so that the user sees it before anything is
+ * recorded.
  */
 static bool
 check_legs (struct dm_mirror *m, struct findings *f, char **error)
@@ -156,9 +163,18 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     f->stamped |= known.stamp.valid ? 1UL << i : 0;
     const bool resumes = f->recorded & f->kept_cache & 1UL << i && dm_log_is_dirty (m->log);
     if (!examine_leg (m, i, l->name, &l->region, resumes, &change, &f->now[i], error)) {
-      if (!may_leave_hung (m, i))
+      g_autofree char *why = g_steal_pointer (error);
+
+      if (!examine_geometry (m, l->name, &l->region, known.sectors, error))
         return false;
-      g_clear_pointer (error, g_free);
+      if (!may_leave_hung (m, i) && !may_lack_legs (m))
+        return REFUSE (error, "%s", why);
+      if (!may_leave_hung (m, i)) {
+        g_warning ("%s", why);
+        members_give (m, i, &(struct dm_mirror_leg){ .name = l->name });
+        f->there &= ~(1UL << i);
+        continue;
+      }
       f->lost |= 1UL << i; /* it has shown no stamp */
       f->verdicts[i].why = "it does not answer";
       continue;
@@ -206,6 +222,8 @@ trust_one (struct dm_mirror *m, struct findings *f)
   const unsigned long source = 1UL << members_given_first (m, f->in_sync);
 
   f->distrusted = members_all (m) & ~source;
+  if (m->options.log_is_last && dm_log_ended_in_order (m->log))
+    f->distrusted &= f->there | ~m->options.labelled;
   FOR_EACH_LEG (i, has_own_sums (m, f, FIRST (source)) ? f->in_sync : 0)
     if (has_own_sums (m, f, i))
       f->distrusted &= ~(1UL << i);
@@ -431,11 +449,10 @@ is_unreadable (struct dm_mirror *m, unsigned int leg)
   return examine_samples (m, leg, leg, &members_leg (m, leg)->region, 0, &at) < 0;
 }
 
-/* Q5: with a majority, a leg that cannot be read is no more in the way than one that is missing. */
 static bool
 leave_unreadable (struct dm_mirror *m, struct findings *f, unsigned int source, unsigned int leg)
 {
-  if (!(dm_log_is_vouched (m->log) || may_leave_hung (m, source) || may_leave_hung (m, leg)) ||
+  if (!(may_lack_legs (m) || may_leave_hung (m, source) || may_leave_hung (m, leg)) ||
       f->unproven != 0)
     return false;
   const unsigned long bad = 1UL << (is_unreadable (m, source) ? source : leg);

@@ -140,6 +140,7 @@ struct dm_mirror_options {
   bool integrity;
   bool degraded;
   bool log_is_last;             /* the mirror is known not to have gone on without the copies that are there */
+  unsigned long labelled;       /* the legs on labelled disks, whose own copies show if another server has used them */
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
   bool keeps_replaced;

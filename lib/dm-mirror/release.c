@@ -113,7 +113,7 @@ are_sidecars_held (struct dm_mirror *m, unsigned int leg)
 
   for (unsigned int i = 0; dm_log_get_copy (m->log, i, &copy); i++)
     if (g_strcmp0 (copy.leg, members_leg (m, leg)->id) == 0 &&
-        (copy.held_open || (m->sums != NULL && dm_sum_is_held_open (m->sums, copy.place))))
+        (copy.held_open || (m->sums != NULL && dm_sum_is_held_open (m->sums, copy.first_place))))
       return true;
   return false;
 }

@@ -34,16 +34,11 @@
  * Opening and closing
  */
 
-/* True if the log has a copy at PLACE, one of its own strings, whether in use or not. */
+/* True if the log has a copy whose first place is PLACE, whether in use or not. */
 static bool
 has_place (struct dm_log *log, const char *place)
 {
-  struct dm_log_copy_status status;
-
-  for (unsigned int i = 0; dm_log_get_copy (log, i, &status); i++)
-    if (status.place == place)
-      return true;
-  return false;
+  return dm_log_place_now (log, place) != NULL;
 }
 
 int
@@ -79,7 +74,7 @@ sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error
   if (again && bdev_revive (region.bdev) == 0)
     bdev_flush_again (region.bdev);
   const int r =
-    s->store.open (s->store.context, c->place, pages * SUM_PAGE_SECTORS, &region, error);
+    s->store.open (s->store.context, sum_place (s, c), pages * SUM_PAGE_SECTORS, &region, error);
   const uint64_t cache = r == 0 ? bdev_cache_id (region.bdev) : c->cache;
   pthread_mutex_lock (&s->lock);
   c->users--;

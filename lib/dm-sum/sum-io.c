@@ -86,12 +86,12 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
   struct sum_copy *c = &s->copies[copy];
 
   if (why != NULL && !c->told && c->region.bdev != NULL && window_is_stale (c->region.bdev))
-    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_place (s, c),
             "the checksums beside log copy %s: they are written again, as that copy was out of use",
-            c->place);
+            sum_place (s, c));
   else if (why != NULL && !c->told)
-    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
-            "the checksums beside log copy %s: %s; %s", c->place, why,
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_place (s, c),
+            "the checksums beside log copy %s: %s; %s", sum_place (s, c), why,
             sum_usable (s) == 1UL << copy ?
               "no other copy of them is up to date, so writes fail until they can be written "
               "again, or 'dmioctl log add' gives them another place, or 'dmioctl integrity off' "
@@ -111,10 +111,10 @@ sum_tell_damage (struct dm_sum *s, unsigned int copy)
   struct sum_copy *c = &s->copies[copy];
 
   if (!c->told_damage)
-    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, c->place,
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_place (s, c),
             "the checksums beside log copy %s: a part of them is damaged or cannot be read, and is "
             "written again; check that disk, and look for more with 'dmioctl scrub start'",
-            c->place);
+            sum_place (s, c));
   c->told_damage = s->repairs = true;
 }
 

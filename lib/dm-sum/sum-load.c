@@ -51,7 +51,7 @@ look_at_all (struct dm_sum *s, struct found *f, bool in_use)
 
   for (unsigned int n = 0; dm_log_get_copy (s->log, n, &status); n++) {
     const bool wanted = status.place != NULL && status.in_use == in_use;
-    const int copy = wanted ? sum_find_copy (s, status.place) : -1;
+    const int copy = wanted ? sum_find_copy (s, status.first_place) : -1;
 
     if (copy < 0)
       continue;

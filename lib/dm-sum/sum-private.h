@@ -466,6 +466,15 @@ extern void sum_digests_end (struct dm_sum *s);
 
 /* The number of the copy for this place of the log, or -1 if there are too many. */
 extern int sum_find_copy (struct dm_sum *s, const char *place);
+
+/* Where the copy of the log beside C is now. */
+static inline const char *
+sum_place (const struct dm_sum *s, const struct sum_copy *c)
+{
+  const char *now = dm_log_place_now (s->log, c->place);
+
+  return now != NULL ? now : c->place;
+}
 /* Open a copy if it is not open, and make it large enough for so many PAGES.  Returns what the
  * store does.
  */

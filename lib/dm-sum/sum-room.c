@@ -176,6 +176,9 @@ find_holes (struct dm_sum *s, uint64_t first, uint64_t n)
   unsigned long copies = 0;
 
   FOR_EACH_COPY (i, find_sparse (s)) {
+    if (!(find_sparse (s) & 1UL << i)) /* it has failed meanwhile */
+      continue;
+
     struct sum_copy *c = &s->copies[i];
     const struct io_region where = sum_locate (c, sum_page_at (first), n);
     struct bdev_extent extent;

@@ -292,7 +292,7 @@ is_only_copy (struct dm_sum *s, const char *place)
   bool is_current = false;
 
   FOR_EACH_COPY (i, s->current)
-    if (g_strcmp0 (s->copies[i].place, place) == 0) {
+    if (g_strcmp0 (sum_place (s, &s->copies[i]), place) == 0) {
       is_current = true;
       others &= ~(1UL << i);
     }

@@ -133,8 +133,8 @@ tell_in_use (struct dm_sum *s)
     struct sum_copy *c = &s->copies[i];
 
     if (c->told)
-      notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, c->place,
-              "the checksums beside log copy %s: they are in use again", c->place);
+      notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, sum_place (s, c),
+              "the checksums beside log copy %s: they are in use again", sum_place (s, c));
     c->told = false;
     c->told_damage = c->told_damage && s->filled < s->blocks;
   }

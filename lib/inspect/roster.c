@@ -61,10 +61,22 @@ roster_free (struct roster *r)
   g_free (r);
 }
 
+/* B is as new but for a commit, and has the names of the legs and the record, of which A lacks
+ * some. */
+static bool
+stands_in (const struct roster *b, const struct roster *a)
+{
+  return a->log.lacks_names && !b->log.lacks_names && a->log.epoch == b->log.epoch &&
+         b->log.sequence + 1 >= a->log.sequence;
+}
+
 const struct roster *
 roster_newer (const struct roster *a, const struct roster *b)
 {
-  return a == NULL || (b != NULL && log_description_rules (&b->log, &a->log)) ? b : a;
+  if (a == NULL || b == NULL)
+    return a != NULL ? a : b;
+  return stands_in (b, a) || (!stands_in (a, b) && log_description_rules (&b->log, &a->log)) ? b :
+                                                                                               a;
 }
 
 unsigned long

@@ -82,10 +82,12 @@ ask_exports (const struct application *a, struct volume *v)
   return is_news;
 }
 
-/* Was a copy of the log written between the look at it and the lock? */
+/* Was a copy of the log written between the look at it and the lock, or has the newest gone? */
 static bool
 has_changed (const struct application *a, struct volume *v)
 {
+  bool has_newest = a->plan->log == NULL;
+
   FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY) {
     g_autoptr (Roster) now =
       d->region.bdev != NULL && !d->spec->is_uri ? roster_read (&d->region) : NULL;
@@ -94,8 +96,10 @@ has_changed (const struct application *a, struct volume *v)
     if (now != NULL && (then == NULL || now->log.sequence != then->log.sequence ||
                         strcmp (now->log.uuid, then->log.uuid) != 0))
       return true;
+    has_newest = has_newest || d->spec->is_uri ||
+                 (now != NULL && now->log.sequence >= a->plan->log->log.sequence);
   }
-  return false;
+  return !has_newest;
 }
 
 /*----------------------------------------------------------------------

@@ -454,6 +454,17 @@ before_recovery (void *context, const char *id, const struct io_region *region,
   registry_update (v->registry);
 }
 
+static unsigned long
+find_labelled (const struct volume *v)
+{
+  struct dm_log_leg leg;
+  unsigned long slots = 0;
+
+  for (unsigned int i = 0; dm_log_next_leg (v->log, &i, &leg); i++)
+    slots |= identity_parse (leg.identity).kind == IDENTITY_LABEL ? 1UL << i : 0;
+  return v->in_sidecars || v->params.label_disks ? slots : 0;
+}
+
 static bool
 make_mirror (struct volume *v, const struct findings *found, char **error)
 {
@@ -486,6 +497,7 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
   if (v->log != NULL) {
     v->sums = options.sums = log_files_attach (
       v->files, v->log, p->integrity_cache ? p->integrity_cache : dm_sum_default_cache ());
+    options.labelled = find_labelled (v);
     options.block_size = registry_note_members (v->registry);
     options.integrity = (p->integrity == INTEGRITY_ON && !p->readonly) ||
                         (p->integrity != INTEGRITY_OFF && dm_log_sums (v->log) != 0);

@@ -474,7 +474,7 @@ give_to_mirror (const struct adding *s, const struct dm_mirror_leg *leg, bool is
   const bool forced = leg->add == DM_MIRROR_ADD_OVERWRITE;
   int slot = -1;
 
-  if (s->was_open && bdev_is_released (row->dev.region.bdev))
+  if (s->was_open && !is_used (s) && bdev_is_released (row->dev.region.bdev))
     write_gate_redirect (row->dev.region.bdev, row->dev.spec, inspect (s->all, row->dev.spec));
   legs_set (legs, &row->discarding, forced && (s->slot < 0 || is_claimed));
   announce (legs, row, replica);
@@ -565,7 +565,14 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
   if (!s.was_open)
     row->dev.warrant =
       a->recorded != NULL ? warrant_of_log (a->recorded, seen) : warrant_of_user (seen);
-  if (a->recorded != NULL && identity_differs (a->recorded, &seen->identity))
+
+  g_autofree char *record = dm_log_record (legs->log);
+  /* The number of a leg does not name what has got its place (L8). */
+  const bool is_named =
+    a->recorded == NULL && (g_path_is_absolute (a->text) || a->add != DM_MIRROR_ADD);
+
+  if ((a->recorded != NULL && identity_differs (a->recorded, &seen->identity)) ||
+      (!is_named && judge_is_clone (record, seen)))
     spec_refuse (error, spec, "something else is in its place");
   if (*error != NULL || !legs_open_row (legs, row, NULL, error))
     return -1;

@@ -158,16 +158,6 @@ legs_is_discarding (struct legs *legs, const char *id)
   return is;
 }
 
-struct identity
-legs_identity (struct legs *legs, const char *id)
-{
-  pthread_mutex_lock (&legs->lock);
-  const struct leg_row *row = legs_find_id (legs, id);
-  const struct identity identity = row != NULL ? row->identity : identity_parse (NULL);
-  pthread_mutex_unlock (&legs->lock);
-  return identity;
-}
-
 struct device *
 legs_hold_source (struct legs *legs)
 {

@@ -265,15 +265,15 @@ struct following {
   struct legs *legs;
   legs_follower *follow;
   void *context;
-  bool is_command;
+  bool stays_closed; /* the leg */
 };
 
-/* Give the leg in SLOT this ID, durably.  Its ROW may be NULL. */
+/* Give the leg in SLOT this ID.  Its ROW may be NULL. */
 static bool
 change_id (const struct following *f, unsigned int slot, struct leg_row *row, const char *name,
            const char *id)
 {
-  if (dm_log_rename (f->legs->log, slot, &(struct dm_log_leg){ .id = (char *)id }) < 0)
+  if (dm_log_move_leg (f->legs->log, slot, id) < 0)
     return false;
   dm_mirror_set_place (f->legs->mirror, slot, name, id);
   if (row != NULL)
@@ -281,7 +281,7 @@ change_id (const struct following *f, unsigned int slot, struct leg_row *row, co
   return true;
 }
 
-/* Another leg, which is away, too, may have had the place ID. */
+/* Another leg, which is away, too, may have had the place ID.  The last one stays in use. */
 static bool
 vacate (const struct following *f, const char *id)
 {
@@ -291,7 +291,7 @@ vacate (const struct following *f, const char *id)
 
   if (slot < 0 || strcmp (dm_mirror_leg_id (mirror, slot), id) != 0)
     return row == NULL;
-  if (dm_mirror_get_slots (mirror).used & 1UL << slot || (row != NULL && !hold (f->legs, row)))
+  if (row != NULL && !hold (f->legs, row))
     return false;
 
   g_autofree char *nowhere = legs_id_nowhere (id, dm_mirror_leg_number (mirror, slot));
@@ -304,9 +304,7 @@ vacate (const struct following *f, const char *id)
   return ok;
 }
 
-/* ROW is held, and closed.  While the log cannot be written, as this disk may have its only copy,
- * the leg keeps its id.
- */
+/* ROW is held, and closed. */
 static bool
 relocate (const struct following *f, unsigned int slot, struct leg_row *row, struct spec *spec,
           const struct inspection *seen)
@@ -315,13 +313,10 @@ relocate (const struct following *f, unsigned int slot, struct leg_row *row, str
   const char *old_id = dm_mirror_leg_id (legs->mirror, slot);
   g_autofree char *id = spec_id (spec);
   const bool moves = strcmp (id, old_id) != 0;
-  const bool is_recorded = !moves || (vacate (f, id) && change_id (f, slot, row, spec->text, id));
   char *why = NULL;
 
-  if (!is_recorded && (row == NULL || row->dev.region.bdev == NULL))
+  if (moves && !(vacate (f, id) && change_id (f, slot, row, spec->text, id)))
     return false;
-  if (!is_recorded)
-    dm_mirror_set_place (legs->mirror, slot, spec->text, NULL);
   if (moves)
     notice (&legs->owner->notices, NOTICE_LEG_MOVED, (int)dm_mirror_leg_number (legs->mirror, slot),
             spec->text, "region '%s': is leg %u of the mirror, which has moved from %s", spec->text,
@@ -333,7 +328,7 @@ relocate (const struct following *f, unsigned int slot, struct leg_row *row, str
   row->first_path = g_strdup (seen->medium->path);
   row->retry_at = 0;
   f->follow (f->context, old_id, row->dev.id, seen);
-  if (row->dev.region.bdev == NULL || f->is_command)
+  if (row->dev.region.bdev == NULL || f->stays_closed)
     return true;
   write_gate_redirect (row->dev.region.bdev, spec, seen);
   if (bdev_reopen (row->dev.region.bdev, &why) < 0)
@@ -354,9 +349,8 @@ legs_follow_disk (struct legs *legs, unsigned int slot, struct spec *spec,
 
   const char *id = dm_mirror_leg_id (legs->mirror, slot);
   struct leg_row *row = legs_find_id (legs, id);
-  const bool is_wanted =
-    dm_mirror_find_leg (legs->mirror, id) == (int)slot &&
-    (is_command || !(dm_mirror_get_slots (legs->mirror).by_user & 1UL << slot));
+  const bool is_wanted = dm_mirror_find_leg (legs->mirror, id) == (int)slot;
+  const bool stays_closed = is_command || dm_mirror_get_slots (legs->mirror).by_user & 1UL << slot;
 
   if (is_wanted && (row == NULL || hold (legs, row))) {
     struct block_device *bdev = row != NULL ? row->dev.region.bdev : NULL;
@@ -366,8 +360,8 @@ legs_follow_disk (struct legs *legs, unsigned int slot, struct spec *spec,
         bdev->file->st.st_rdev == seen->medium->st.st_rdev)
       ok = true;
     else if (bdev == NULL || bdev_release (bdev) >= 0)
-      ok =
-        relocate (&(struct following){ legs, follow, context, is_command }, slot, row, spec, seen);
+      ok = relocate (&(struct following){ legs, follow, context, stays_closed }, slot, row, spec,
+                     seen);
     if (row != NULL)
       legs_set (legs, &row->held, false);
   }

@@ -191,6 +191,7 @@ has_log_too (const struct adoption *a, const struct leg_row *row)
     const struct planned_copy *copy = PLANNED_COPY (a->plan, i);
 
     if (copy->kind == COPY_NAMED && copy->left == NULL && !copy->spec->is_uri &&
+        inspect (a->seen, copy->spec)->identity.kind != IDENTITY_LABEL &&
         inspect (a->seen, copy->spec)->medium == inspect (a->seen, row->dev.spec)->medium)
       return true;
   }
@@ -383,14 +384,17 @@ void
 legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror)
 {
   const bool has_log = mirror != NULL && log != NULL;
-  const unsigned long in_sync = has_log ? dm_mirror_get_slots (mirror).in_sync : 0;
+  const struct dm_mirror_slots slots =
+    has_log ? dm_mirror_get_slots (mirror) : (struct dm_mirror_slots){ 0 };
 
   legs->log = log;
   legs->mirror = mirror;
   FOR_EACH (row, legs) {
     const int slot = has_log ? dm_mirror_find_leg (mirror, row->dev.id) : -1;
 
-    if (slot >= 0 && in_sync & 1UL << slot && row->verdict.kind == DM_MIRROR_UNVERIFIED)
+    if (slot >= 0 && slots.missing & 1UL << slot) /* it may have failed just now */
+      device_close (legs->devices, &row->dev);
+    if (slot >= 0 && slots.in_sync & 1UL << slot && row->verdict.kind == DM_MIRROR_UNVERIFIED)
       legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, &row->identity, slot);
     if (row->dev.region.bdev != NULL)
       device_set_in_use (legs->devices, &row->dev);

@@ -71,9 +71,6 @@ extern void legs_before_recovery (struct legs *legs, const char *id, const struc
 /* Try to open the legs that are missing, and give them to the mirror.  True if any is left. */
 extern bool legs_reopen (struct legs *legs);
 
-/* What the leg with this ID was when it was opened; none if it is not open. */
-extern struct identity legs_identity (struct legs *legs, const char *id);
-
 /* True if the leg in SLOT is there, and has writes that this mirror has not. */
 extern bool legs_has_own_history (struct legs *legs, unsigned int slot);
 

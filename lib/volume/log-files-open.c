@@ -235,19 +235,25 @@ copy_is_left_behind (struct log_files *f, const struct copy *c)
 static bool
 find_warrant (struct log_files *f, struct copy *c, char **error)
 {
-  const struct identity leg =
-    c->leg != NULL ? legs_identity (f->legs, c->leg) : identity_parse (NULL);
+  struct device *leg = c->leg != NULL ? devices_hold_id (f->devices, DEVICE_LEG, c->leg) : NULL;
+  const struct admitted disk = write_gate_admitted (leg != NULL ? leg->region.bdev : NULL);
 
-  c->dev.warrant = warrant_of_log (&leg, NULL);
+  c->dev.warrant = (struct warrant){ .recorded = disk.identity,
+                                     .hardware = disk.hardware,
+                                     .is_no_disk = disk.identity.kind == IDENTITY_NONE };
+  if (leg != NULL)
+    devices_let_go (f->devices, leg);
   if (c->leg != NULL || c->dev.spec->is_uri)
     return true;
 
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, c->dev.spec);
   g_autoptr (Roster) log = roster_of_log (f->log);
+  const struct identity known = judge_recorded_copy (log, c->dev.spec);
 
   c->dev.warrant = warrant_of_log (&seen->identity, seen);
-  *error = judge_copy (log, c->dev.spec, seen);
+  c->is_other = identity_differs (&known, &seen->identity);
+  *error = judge_copy (log, c->dev.spec, seen, judge_is_clone (log->log.record, seen));
   return *error == NULL;
 }
 
@@ -256,8 +262,10 @@ static int
 open_late (struct log_files *f, struct copy *c, char **error)
 {
   int err = find_warrant (f, c, error) ? copy_open (f, c, 0, error) : EXDEV;
+  g_autofree char *lost = NULL;
 
-  if (err == 0 && !claim_device (f->claim, c->dev.spec, c->dev.region.bdev, true, false, error)) {
+  if (err == 0 && ((c->is_other && !overwrite_may_start_copy (&c->dev, true, &lost, error)) ||
+                   !claim_device (f->claim, c->dev.spec, c->dev.region.bdev, true, false, error))) {
     device_close (f->devices, &c->dev);
     err = EBUSY;
   }
@@ -470,9 +478,10 @@ static void
 relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *place, const char *id)
 {
   const struct dm_log_copy copy = { c->dev.region, spec->text, place, id };
-  const bool is_recorded = !IS_OPEN (c) || dm_log_move_copy (f->log, &copy);
 
-  device_relocate (f->devices, &c->dev, spec, is_recorded ? place : NULL);
+  if (IS_OPEN (c))
+    dm_log_move_copy (f->log, &copy);
+  device_relocate (f->devices, &c->dev, spec, place);
   g_free (c->leg);
   c->leg = g_strdup (id);
 }
@@ -515,15 +524,19 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
 void
 log_files_reopen_own (struct log_files *f, const char *id)
 {
-  const struct identity leg = legs_identity (f->legs, id);
+  struct device *d = devices_hold_id (f->devices, DEVICE_LEG, id);
+  const struct admitted leg = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
 
+  if (d != NULL)
+    devices_let_go (f->devices, d);
   copies_lock (f, NULL);
   FOR_EACH_COPY (c, f)
     if (g_strcmp0 (c->leg, id) == 0 && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)) {
       g_autoptr (Inspections) all = inspections_new ();
       const struct inspection *seen = inspect (all, c->dev.spec);
 
-      if (identity_is_same (&leg, &seen->identity))
+      if (identity_is_same (&leg.identity, &seen->identity) &&
+          !identity_differs (&leg.hardware, &seen->medium->hardware))
         reopen (f, c, seen);
     }
   copies_unlock (f);
@@ -546,7 +559,8 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
     return false;
 
   AUTO_SPEC *spec =
-    all != NULL ? judge_find_copy (inspect, all, inspect_disks (all), c->dev.spec, &known) : NULL;
+    all != NULL ? judge_find_disk (inspect, all, inspect_disks (all), c->dev.spec, &known, record) :
+                  NULL;
   g_autofree char *place = spec != NULL ? spec_absolute_text (spec) : NULL, *why = NULL;
 
   if (spec == NULL)

@@ -150,14 +150,15 @@ may_lack_named (struct log_files *f, struct copy *c, int err, const char *why, c
   return true;
 }
 
-static bool
-is_open_leg (const struct log_files *f, const char *id)
+/* Nothing is closed by others during the start. */
+static struct device *
+find_open_leg (const struct log_files *f, const char *id)
 {
   struct device *leg = devices_hold_id (f->devices, DEVICE_LEG, id);
 
   if (leg != NULL)
     devices_let_go (f->devices, leg);
-  return leg != NULL;
+  return leg;
 }
 
 /* The sidecar of a missing region is not created, and may be read-only: it is worth reading, and is
@@ -167,7 +168,7 @@ is_open_leg (const struct log_files *f, const char *id)
 static bool
 open_one (struct log_files *f, const struct planned_copy *planned, struct copy *c, char **error)
 {
-  const bool lacks_leg = c->kind == COPY_OWN && !is_open_leg (f, c->leg);
+  const bool lacks_leg = c->kind == COPY_OWN && find_open_leg (f, c->leg) == NULL;
   const unsigned int flags = OPEN_AS_GIVEN | (lacks_leg ? OPEN_READ_ONLY : 0);
   g_autofree char *why = g_strdup (planned->left);
 
@@ -184,7 +185,9 @@ open_one (struct log_files *f, const struct planned_copy *planned, struct copy *
     return true;
   if (c->kind == COPY_NAMED)
     return may_lack_named (f, c, err, why, error);
-  if (c->kind == COPY_OWN)
+  if (c->kind == COPY_OWN && c->dev.spec->has_sector && device_may_return (&c->dev, err))
+    device_close (f->devices, find_open_leg (f, c->leg)); /* its disk has just gone */
+  else if (c->kind == COPY_OWN)
     return err == ENOENT || (lacks_leg && device_may_return (&c->dev, err)) ||
            refuse (error, "%s", why);
   if (c->kind == COPY_LINKED)
@@ -312,10 +315,11 @@ log_files_check (struct log_files *f, bool by_majority, char **error)
     if (check_new_name (f, c, &why) && device_has_room (&c->dev, least, &why) &&
         (!IS_OPEN (c) || overwrite_may_start_copy (&c->dev, c->is_other, &c->lost, &why)))
       continue;
-    if (!by_majority || !c->dev.spec->is_uri)
+    if (c->dev.spec->is_uri ? !by_majority : !c->is_other || !f->degraded)
       return refuse (error, "%s", why);
     owner_error (f->owner, "%s", why);
     device_close (f->devices, &c->dev);
+    c->mode = 0;
   }
   return check_remains (f, error);
 }

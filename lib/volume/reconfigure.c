@@ -387,10 +387,14 @@ remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialogue, cha
   if (!dm_mirror_may_remove (v->mirror, slot, error) || !pass_vote (v, slot, dialogue, error) ||
       !log_files_remove_sidecar (v->files, id, dialogue, error))
     return false;
-  if (legs_remove (v->legs, slot, error))
-    return true;
-  log_files_add_sidecar (v->files, id, dialogue);
-  return false;
+
+  const bool ok = legs_remove (v->legs, slot, error);
+
+  if (ok) /* its recovery may have begun in between, and made the sidecar again */
+    log_files_remove_orphans (v->files, dialogue);
+  else
+    log_files_add_sidecar (v->files, id, dialogue);
+  return ok;
 }
 
 /* Legs that the user is just changing may take long; then the job tries again. */

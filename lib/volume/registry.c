@@ -81,6 +81,16 @@ forget_former_place (char **record, const struct roster *log, struct inspections
  * What the members are (L7, L10)
  */
 
+/* LABEL may be NULL, or another identity. */
+static void
+keep_hardware (char **record, const char *old, const char *label)
+{
+  g_autofree char *known = label != NULL ? record_identity (old, RECORD_DISK, label) : NULL;
+
+  if (known != NULL)
+    record_set_identity (record, RECORD_DISK, label, known);
+}
+
 /* Those of legs that are away stay as they were. */
 static void
 add_hardware (const struct registry *r, char **record, const char *old, const struct roster *log)
@@ -98,11 +108,8 @@ add_hardware (const struct registry *r, char **record, const char *old, const st
       record_set_hardware (record, names->identity, identity_text (&disk.hardware));
       size = MAX (size, dm_bdev_block_size (d->region.bdev));
     }
-    else if (log->legs[i].identity.kind == IDENTITY_LABEL) {
-      g_autofree char *known = record_identity (old, RECORD_DISK, names->identity);
-
-      record_set_identity (record, RECORD_DISK, names->identity, known);
-    }
+    else
+      keep_hardware (record, old, names->identity);
     if (d != NULL)
       devices_let_go (r->devices, d);
   }
@@ -123,6 +130,8 @@ add_copy (char **record, const char *old, const char *path, sector_t sector, con
 
   if (identity != NULL || known != NULL)
     record_set_identity (record, RECORD_COPY, id, identity != NULL ? identity : known);
+  if (identity == NULL)
+    keep_hardware (record, old, known);
 }
 
 /* A configuration goes on naming a copy where it was at first; a labelled disk by its plain name.
@@ -145,13 +154,15 @@ add_copies (const struct registry *r, char **record, const char *old)
     if (d == NULL)
       continue;
 
-    const struct identity identity = bdev_whole (copy.bdev)->gate != NULL ?
-                                       write_gate_admitted (copy.bdev).identity :
-                                       d->warrant.seen;
+    const struct admitted disk = write_gate_admitted (copy.bdev);
+    const struct identity identity =
+      bdev_whole (copy.bdev)->gate != NULL ? disk.identity : d->warrant.seen;
 
     add_copy (record, old, d->spec->absolute, d->spec->sector, identity_text (&identity));
-    if (identity.kind == IDENTITY_LABEL)
+    if (identity.kind == IDENTITY_LABEL) {
       add_copy (record, old, d->spec->absolute, 0, identity.text);
+      record_set_hardware (record, identity.text, identity_text (&disk.hardware));
+    }
     devices_let_go (r->devices, d);
   }
 }
@@ -178,11 +189,17 @@ static void
 add_members (const struct registry *r, char **record, const struct roster *log)
 {
   g_autofree char *old = g_strdup (*record);
+  g_auto (GStrv) spares = record_spares (old);
 
   record_forget_identities (record, RECORD_DISK);
   record_forget_identities (record, RECORD_COPY);
-  add_hardware (r, record, old, log);
+  for (char **spare = spares; *spare != NULL; spare++) {
+    g_autofree char *label = record_identity (old, RECORD_SPARE, *spare);
+
+    keep_hardware (record, old, label);
+  }
   add_copies (r, record, old);
+  add_hardware (r, record, old, log);
   if (has_same_lines (*record, old)) {
     g_free (*record);
     *record = g_steal_pointer (&old);

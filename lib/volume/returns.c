@@ -13,7 +13,6 @@
 
 #include "assemble/judge.h"
 #include "base/clock.h"
-#include "config/record.h"
 #include "volume/returns.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
@@ -101,7 +100,9 @@ is_pulled (const struct returns *r, const char *id)
   return is;
 }
 
-/* The slots of legs on disks that have left.  The last one stays in sync. */
+/* The slots of legs on disks that have left.  The last one stays in sync.  One that the user has
+ * failed is needed if no copy of the log can be written.
+ */
 static unsigned long
 find_away (const struct returns *r)
 {
@@ -116,7 +117,7 @@ find_away (const struct returns *r)
         (kind != IDENTITY_FILE && kind != IDENTITY_EXPORT && is_pulled (r, leg.id)))
       away |= 1UL << slot;
   }
-  return away & ~slots.by_user;
+  return dm_log_copies (r->options.log, &(unsigned int){ 0 }) > 0 ? away & ~slots.by_user : away;
 }
 
 /* Does OWN name another leg that has the identity of that in SLOT, as one was cloned from the other
@@ -168,9 +169,7 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
     AUTO_SPEC *region = region_on (all, log, slot, disks->pdata[i]);
     const struct inspection *seen = inspect (all, region);
     const struct roster *own = inspect (all, seen->own_log)->log;
-    const bool is_clone =
-      record_hardware (log->log.record, identity_text (&seen->identity),
-                       identity_text (&seen->medium->hardware)) == HARDWARE_OTHER;
+    const bool is_clone = judge_is_clone (log->log.record, seen);
 
     if (region == NULL || is_of_twin (log, slot, own))
       continue;

@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "assemble/judge.h"
 #include "base/clock.h"
 #include "config/record.h"
 #include "devices/overwrite.h"
@@ -45,24 +46,22 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
 {
   const struct identity known = recorded_identity (record, spare);
   AUTO_SPEC *spec = spec_parse_region (spare, error);
+  const struct inspection *seen = inspect (all, spec);
 
   if (spec == NULL || known.kind == IDENTITY_NONE ||
-      identity_is_same (&inspect (all, spec)->identity, &known))
+      (identity_is_same (&seen->identity, &known) && !judge_is_clone (record, seen)))
     return g_steal_pointer (&spec);
 
-  const GPtrArray *disks = known.kind == IDENTITY_LABEL ? inspect_disks (all) : NULL;
+  struct spec *found = known.kind == IDENTITY_LABEL ?
+                         judge_find_disk (inspect, all, inspect_disks (all), spec, &known, record) :
+                         NULL;
 
-  for (guint i = 0; disks != NULL && i < disks->len; i++) {
-    AUTO_SPEC *there = spec_moved_to (spec, ((const struct spec *)disks->pdata[i])->absolute);
-
-    if (identity_is_same (&inspect (all, there)->identity, &known))
-      return g_steal_pointer (&there);
-  }
-  spec_refuse (error, spec, "%s",
-               inspection_is (inspect (all, spec), LOCATION_SILENT) ?
-                 "does not answer" :
-                 "is gone, or something else is in its place");
-  return NULL;
+  if (found == NULL)
+    spec_refuse (error, spec, "%s",
+                 inspection_is (seen, LOCATION_SILENT) ?
+                   "does not answer" :
+                   "is gone, or something else is in its place");
+  return found;
 }
 
 /*----------------------------------------------------------------------
@@ -209,6 +208,8 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   }
   record_add (&record, RECORD_SPARE, text);
   record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
+  if (seen->identity.kind == IDENTITY_LABEL)
+    record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
   if (!registry_end (s->options.registry, record, error))
     return false;
   __atomic_store_n (&s->fresh, true, __ATOMIC_RELAXED);
