@@ -714,7 +714,7 @@ remove_leaves_a_stranger_alone (void)
   fail_leg (MEMBER (1));
   sim_sleep (5 * SECOND);
   member_pull (MEMBER (1));
-  operator_reuse_name (MEMBER (1));
+  strangers_take_name (MEMBER (1), false);
   server_call (server, user_remove, MEMBER (1));
   history_finish ();
 }
@@ -725,7 +725,7 @@ disk_returns_under_a_new_name (void)
   begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_no_aliases = true });
   fail_leg (MEMBER (1));
   member_pull (MEMBER (1));
-  operator_reuse_name (MEMBER (1));
+  strangers_take_name (MEMBER (1), false);
   member_plug (MEMBER (1));
   history_finish ();
 }
@@ -870,6 +870,182 @@ cancelled_replace_leaves_the_log (void)
 }
 
 /*----------------------------------------------------------------------
+ * Disks that come and go, and strangers (L7 to L10)
+ */
+
+static void
+displace (struct member *m, enum stranger_kind kind)
+{
+  strangers_make (kind, m);
+  member_pull (m);
+  strangers_take_name (m, true);
+  sim_sleep (5 * SECOND);
+}
+
+static void
+begin_on_disks (unsigned int legs, bool has_log_disk)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .faults = FAULTS_CHANGES, .legs = legs, .blocks = 32,
+                             .has_no_aliases = true, .has_log_disk = has_log_disk });
+}
+
+/* The mirror keeps the disk closed meanwhile, and opens it again by its name. */
+static void
+stranger_is_not_taken_back (void)
+{
+  begin_on_disks (2, false);
+  displace (MEMBER (1), pick (STRANGER_BLANK, STRANGER_OF_MIRROR));
+  write_and_flush (OLD);
+  sim_sleep (70 * SECOND);
+  history_finish ();
+}
+
+/* The gate alone stands between the look and the first write. */
+static void
+stranger_comes_during_a_start (void)
+{
+  begin_on_disks (2, false);
+  for (unsigned int i = 0; i < 8; i++) {
+    stop ();
+    strangers_make (STRANGER_CLONE, MEMBER (1));
+    server = server_start ((struct start){ .host = world.host });
+    sim_await_steps (pick (1, 150), sim_now + SECOND);
+    member_pull (MEMBER (1));
+    strangers_take_name (MEMBER (1), true);
+    if (!server_await_start (server))
+      sim_fail ("it does not start: %s", server->refusal);
+    member_plug (MEMBER (1));
+    wait_until_whole ();
+  }
+  history_finish ();
+}
+
+static void
+start_leaves_a_clone_alone (void)
+{
+  begin_on_disks (2, false);
+  stop ();
+  displace (MEMBER (1), chance (50) ? STRANGER_CLONE : STRANGER_USED_CLONE);
+  start ();
+  write_and_flush (OLD);
+  sim_sleep (70 * SECOND);
+  history_finish ();
+}
+
+static void
+search_leaves_a_clone_alone (void)
+{
+  begin_on_disks (2, false);
+  sim_sleep (40 * SECOND);
+  strangers_make (STRANGER_CLONE, MEMBER (1));
+  member_pull (MEMBER (1));
+  strangers_plug_all ();
+  write_and_flush (OLD);
+  sim_sleep (70 * SECOND);
+  history_finish ();
+}
+
+static void
+clone_of_log_disk_is_left_alone (void)
+{
+  begin_on_disks (2, true);
+  displace (MEMBER (2), STRANGER_CLONE);
+  write_and_flush (OLD);
+  sim_sleep (20 * SECOND);
+  stop ();
+  start ();
+  history_finish ();
+}
+
+static void
+run_add_spare (struct server *s, void *unused)
+{
+  user_add_spare (s);
+}
+
+static void
+clone_of_spare_is_left_alone (void)
+{
+  begin_on_disks (2, false);
+  server_call (server, run_add_spare, NULL);
+  displace (MEMBER (2), STRANGER_CLONE);
+  member_pull (MEMBER (1));
+  write_and_flush (OLD);
+  sim_sleep (70 * SECOND);
+  history_finish ();
+}
+
+/* No log can be written when it gets its new name. */
+static void
+last_disk_returns_under_a_new_name (void)
+{
+  begin_on_disks (1, false);
+  write_and_flush (OLD);
+  displace (MEMBER (0), STRANGER_CLONE);
+  order ((struct client_order){ FAR, 1, .flushes = true });
+  member_plug (MEMBER (0));
+  wait_until_whole ();
+  write_and_flush (OLD);
+  history_finish ();
+}
+
+/* It leaves while no server runs, or while the mirror rests, and misses one block. */
+static void
+replugged_disk_gets_what_it_missed (void)
+{
+  const bool is_served = chance (50);
+
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .blocks = LARGE_BLOCKS,
+                             .chunk_blocks = LARGE_CHUNK, .has_no_aliases = true });
+  sim_sleep (40 * SECOND);
+  if (!is_served)
+    stop ();
+  displace (MEMBER (1), STRANGER_DATA);
+  if (!is_served)
+    start ();
+  write_and_flush (OLD);
+
+  const struct sim_medium *source = member_leg (MEMBER (0));
+  const uint64_t before = source->bytes_read;
+
+  member_plug (MEMBER (1));
+  wait_until_whole ();
+  if (source->bytes_read - before > LARGE_BLOCKS / 2 * BLOCK)
+    sim_fail ("bytes: %" G_GUINT64_FORMAT " are read for a disk that has missed one block",
+              source->bytes_read - before);
+  history_finish ();
+}
+
+/* The leg that is named is stale, and the other has rot. */
+static void
+source_is_read_as_a_volume (void)
+{
+  begin (chance (50) ? SETUP_FILES : SETUP_DISKS, 3, 0);
+  member_pull (MEMBER (0));
+  write_and_flush (OLD);
+  stop ();
+  member_plug (MEMBER (0));
+  rot (MEMBER (1), FAR);
+  if (!operator_read_from (MEMBER (0)))
+    sim_fail ("the mirror cannot be read from a stale leg");
+  history_finish ();
+}
+
+/* The start may mend the first; the second is left for the scrub. */
+static void
+damaged_label_is_mended (void)
+{
+  begin_on_disks (1, false);
+  stop ();
+  fault_damage_label (MEMBER (0), false);
+  start ();
+  sim_sleep (5 * SECOND);
+  if (member_has_label (MEMBER (0), false))
+    fault_damage_label (MEMBER (0), true);
+  history_finish ();
+}
+
+/*----------------------------------------------------------------------
  * Machines (Q6, Q7)
  */
 
@@ -979,6 +1155,16 @@ const struct scripted_case scripted_cases[] = {
   CASE (hung_disk_gets_its_log),
   CASE (log_without_a_leg_is_found),
   CASE (cancelled_replace_leaves_the_log),
+  CASE (stranger_is_not_taken_back),
+  CASE (stranger_comes_during_a_start),
+  CASE (start_leaves_a_clone_alone),
+  CASE (search_leaves_a_clone_alone),
+  CASE (clone_of_log_disk_is_left_alone),
+  CASE (clone_of_spare_is_left_alone),
+  CASE (last_disk_returns_under_a_new_name),
+  CASE (replugged_disk_gets_what_it_missed),
+  CASE (source_is_read_as_a_volume),
+  CASE (damaged_label_is_mended),
   CASE (partial_write_waits_for_checksums),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),

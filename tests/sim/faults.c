@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "dm-sum/sum-format.h"
+#include "inspect/disk-label.h"
 #include "oracle.h"
 
 /* Something that is undone after a while. */
@@ -194,6 +195,32 @@ garble_sums (void)
       garble (m, first + i, byte);
 }
 
+/* It becomes zeroes or garbage, or cannot be read. */
+void
+fault_damage_label (struct member *m, bool is_second)
+{
+  const uint64_t sector = is_second ? DISK_LABEL_SECOND_SECTOR : 0;
+  unsigned char data[BLOCK];
+
+  sim_trace ("%s: the label at sector %" G_GUINT64_FORMAT " is damaged", m->drive->path, sector);
+  sim_count ("a copy of a label is damaged");
+  memset (data, chance (50) ? 0 : (int)pick (1, 255), sizeof data);
+  if (chance (30))
+    medium_set_bad (m->drive->disk, sector);
+  else
+    medium_poke (m->drive->disk, sector * SECTOR, chance (50) ? SECTOR : BLOCK, data);
+}
+
+static void
+damage_label (void)
+{
+  struct member *m = member_pick ();
+  const bool is_second = chance (30);
+
+  if (m->kind == MEMBER_DISK && m->has_log && member_has_label (m, !is_second))
+    fault_damage_label (m, is_second);
+}
+
 /*----------------------------------------------------------------------
  * Errors and hangs
  */
@@ -300,6 +327,12 @@ fill_file_systems (void)
  * Absence
  */
 
+void
+fault_plug_later (struct member *m)
+{
+  undo_at (some_time (), member_plug, m);
+}
+
 static void
 pull (void)
 {
@@ -310,8 +343,10 @@ pull (void)
   await_change (m);
   sim_count ("a member is pulled");
   member_pull (m);
+  if (m->kind == MEMBER_DISK && chance (30))
+    strangers_take_name (m, true);
   if (chance (60))
-    undo_at (some_time (), member_plug, m);
+    fault_plug_later (m);
 }
 
 static void
@@ -544,6 +579,7 @@ const struct act fault_acts[] = {
   { lose_write, FAULTS_LIES, { 4, 4, 4 } },
   { misread, FAULTS_LIES, { 3, 3, 3 } },
   { garble_sums, FAULTS_LIES, { 3, 3, 3 } },
+  { damage_label, FAULTS_LIES, { 0, 6, 0 } },
   { fail_requests, FAULTS_ERRORS, { 14, 14, 10 } },
   { make_bad_sector, FAULTS_ERRORS, { 4, 4, 4 } },
   { hang, FAULTS_HANGS, { 14, 14, 8 } },

@@ -207,6 +207,34 @@ take_over_behind_a_cut (void)
   }
 }
 
+static void
+displace_during_a_start (void)
+{
+  if (server_current () != NULL) {
+    server_stop (server_current ());
+    server_await_end (server_alive ());
+  }
+  if (server_alive () != NULL || start () == NULL)
+    return;
+  sim_await_steps (pick (1, chance (50) ? 200 : 800), sim_now + 100 * MSEC);
+  strangers_displace ();
+}
+
+static void
+displace_during_a_command (void)
+{
+  const bool is_before = chance (40);
+
+  if (is_before) {
+    strangers_displace ();
+    sim_sleep (pick (0, 4000) * MSEC);
+  }
+  user_begin_command ();
+  sim_await_steps (pick (1, chance (50) ? 100 : 600), sim_now + 100 * MSEC);
+  if (!is_before)
+    strangers_displace ();
+}
+
 static const struct act basic_acts[] = {
   { kill_server, 0, { 8, 8, 8 } },
   { stop_server, 0, { 6, 6, 4 } },
@@ -214,6 +242,8 @@ static const struct act basic_acts[] = {
   { cut_all_power, 0, { 1, 1, 2 } },
   { start_rival, FAULTS_NETWORK, { 0, 0, 10 } },
   { take_over_behind_a_cut, FAULTS_NETWORK, { 0, 0, 4 } },
+  { displace_during_a_start, FAULTS_STRANGERS, { 2, 10, 0 } },
+  { displace_during_a_command, FAULTS_STRANGERS | FAULTS_CHANGES, { 4, 25, 0 } },
   { read_all, 0, { 4, 4, 4 } },
   { wait_a_while, 0, { 6, 6, 6 } },
   { rest, 0, { 1, 1, 1 } },
@@ -223,7 +253,8 @@ static const struct act basic_acts[] = {
 static void
 act (void)
 {
-  const struct act *const lists[] = { basic_acts, fault_acts, user_acts, operator_acts };
+  const struct act *const lists[] = { basic_acts, fault_acts, user_acts, operator_acts,
+                                      stranger_acts };
   const struct act *chosen = NULL;
   unsigned int sum = 0;
 
@@ -268,11 +299,14 @@ work (void)
       if (s != NULL && chance (85))
         server_await_start (s);
     }
+    if (world.is_over)
+      return;
     if (chance (75))
       start_clients ();
     if (server_alive () != NULL)
       pause_between_acts ();
-    act ();
+    if (!world.is_over)
+      act ();
   }
   start_clients ();
   pause_between_acts ();
@@ -282,13 +316,14 @@ work (void)
  * The end
  */
 
-/* The last leg in sync, and the last copy of the log, stay in use although they are gone. */
+/* The last file in sync, and the last copy of the log, stay in use although they are gone. */
 static bool
 has_lost_its_last (const struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if ((sim_has_dead_device (s->process, m->drive) || (m->is_meddled && member_is_remote (m))) &&
-        (!status_has_other (m) || !m->has_log))
+    if ((sim_has_dead_device (s->process, m->drive) ||
+         (m->is_meddled && (member_is_remote (m) || m->kind == MEMBER_DISK))) &&
+        (!status_has_other (m) || !m->has_log) && (m->kind != MEMBER_DISK || m->is_meddled))
       return true;
   return false;
 }
@@ -379,7 +414,7 @@ history_finish (void)
 static unsigned int
 choose_faults (void)
 {
-  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30, 40, 15, 4 };
+  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30, 40, 15, 4, 55 };
   unsigned int faults = 0;
 
   for (unsigned int i = 0; i < FAULTS_KINDS; i++)
@@ -402,6 +437,7 @@ choose_plan (void)
   plan.filled = pick (0, 2) * 50;
   plan.no_integrity = chance (15);
   plan.is_unusual = chance (plan.setup == SETUP_FILES ? 40 : 15);
+  plan.has_log_disk = plan.setup == SETUP_DISKS && chance (12);
   return plan;
 }
 

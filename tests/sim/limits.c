@@ -546,9 +546,9 @@ find_rollback (const struct server *s)
     return LIMIT_NONE;
   if (s->start.degraded)
     return LIMIT_DEGRADED;
-  if (is_restored && (!world.is_named || limits.has_crashed))
+  if (is_restored && (!server_is_named (s) || limits.has_crashed))
     return LIMIT_RESTORED;
-  return world.is_named && limits.state_lags ? LIMIT_STATE_LAGS : LIMIT_NONE;
+  return server_is_named (s) && limits.state_lags ? LIMIT_STATE_LAGS : LIMIT_NONE;
 }
 
 static bool

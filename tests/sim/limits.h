@@ -25,9 +25,7 @@
   X (9, NO_GOOD_LEG, false, "A block cannot be read while no leg in use has it")                   \
   X (10, TOO_FEW, false, "Requests fail or wait while too few members work")                       \
   X (11, NO_START, false, "A start is refused if nothing shows which legs are right")              \
-  X (12, START_ERROR, false, "An error of one member can refuse a start")                          \
-  X (13, REPLUGGED, false, "A disk that comes back may need your help")                            \
-  X (14, NAME_REUSED, false, "A disk that gets the name of a failed leg can be written")
+  X (12, CLONES, false, "Clones pass for the mirror if none of its disks is there")
 
 enum limit {
   LIMIT_NONE,

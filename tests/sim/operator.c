@@ -21,7 +21,6 @@ static const char *const suffixes[] = { "", ".dmlog", ".dmsum" };
 static struct {
   struct sim_drive *images[MAX_MEMBERS]; /* or NULL */
   uint32_t imaged;                       /* tick */
-  struct sim_drive *clones[MAX_MEMBERS]; /* that are plugged in */
   struct sim_drive *stranger;            /* with a leg of another mirror */
   uint64_t ended_at;
   bool has_ended_whole; /* the last server, and in order */
@@ -40,18 +39,18 @@ operator_note_end (const struct server *s, bool in_order)
     return;
   done.ended_at = sim_now;
   done.has_ended_whole = in_order && status_is_whole ();
+  if (in_order)
+    strangers_note_stop ();
+  FOR_EACH_MEMBER (m)
+    if (done.has_ended_whole && !m->belongs && !m->is_spare && !member_is_remote (m) &&
+        (m->has_leg || !m->is_on_line))
+      world_forbid (m->drive, "it is no member any more (L7)");
 }
 
 bool
 operator_has_ended_whole (void)
 {
   return done.has_ended_whole && server_alive () == NULL;
-}
-
-static bool
-can_have_drives (unsigned int n)
-{
-  return sim_num_drives + n + MAX_MEMBERS < SIM_MAX_DRIVES + world.num_members;
 }
 
 static struct sim_drive *
@@ -62,14 +61,8 @@ copy_of (const struct sim_drive *drive)
                                                  drive_new_file_system (drive->machine, path);
 
   drive_copy (copy, drive);
+  world_forbid (copy, "it is an image that nobody has named (L8)");
   return copy;
-}
-
-static void
-forbid (const struct sim_drive *drive, const char *why)
-{
-  for (struct sim_medium *m = drive->media; m != NULL; m = m->next)
-    m->off_limits = why;
 }
 
 /*----------------------------------------------------------------------
@@ -82,7 +75,7 @@ begin_meddling (struct member *m)
   oracle_note_logs ();
   m->is_meddled = m->may_be_foreign = true;
   status_doubt (m, sim_now);
-  forbid (m->drive, NULL);
+  world_forbid (m->drive, NULL);
 }
 
 /* SHOWS: dmio(7) promises that the change is noticed. */
@@ -99,16 +92,14 @@ end_meddling (struct member *m, unsigned int parts, bool shows)
   }
 }
 
-/* An old log still has the legs that were removed since, and goes with an old clone. */
+/* An old log still has the legs that were removed since. */
 static void
 note_restored (struct member *m, bool has_old_log)
 {
   m->is_restored |= has_old_log;
   FOR_EACH_MEMBER (other)
     if (has_old_log && !other->belongs)
-      forbid (other->drive, NULL);
-    else if (has_old_log && done.clones[other - world.members] != NULL)
-      forbid (done.clones[other - world.members], NULL);
+      world_forbid (other->drive, NULL);
 }
 
 /* Of a file that gets the time of now, or another inode. */
@@ -238,7 +229,7 @@ swap (void)
   struct member *m = pick_victim (MEMBER_FILE), *other = pick_other_file (m);
   const unsigned int parts = chance (70) ? LEG : LOG | SUMS;
 
-  if (other == NULL || !can_have_drives (1))
+  if (other == NULL || !world_can_have_drives (1))
     return;
   if (chance (50)) {
     const char *path = m->drive->path;
@@ -377,7 +368,7 @@ edit_served (void)
 void
 operator_back_up (void)
 {
-  if (!can_have_drives (world.num_members + 4))
+  if (!world_can_have_drives (world.num_members + 4))
     return;
   sim_trace ("$ images are taken");
   done.imaged = tick ();
@@ -408,8 +399,6 @@ replace_drive (struct member *m, const struct sim_drive *image)
 void
 operator_restore (struct member *m)
 {
-  FOR_EACH_MEMBER (other)
-    operator_pull_clone (other); /* limit 15 */
   replace_drive (m, done.images[m - world.members]);
 }
 
@@ -437,7 +426,7 @@ blank_machine (void)
 {
   struct member *m = member_pick ();
 
-  if (!status_is_whole () || !can_have_drives (1))
+  if (!status_is_whole () || !world_can_have_drives (1))
     return;
   sim_count ("a machine is back with a blank disk");
   operator_blank (m);
@@ -446,69 +435,6 @@ blank_machine (void)
 /*----------------------------------------------------------------------
  * What has to be left alone
  */
-
-/* One that is as new as its disk cannot be told from that. */
-static void
-plug_clone (void)
-{
-  struct member *m = member_pick_leg ();
-  const size_t i = m - world.members;
-
-  if (m->kind != MEMBER_DISK || done.images[i] == NULL || done.clones[i] != NULL ||
-      server_current () == NULL || server_current ()->begun < done.imaged || !status_is_whole () ||
-      !can_have_drives (1))
-    return;
-  done.clones[i] = copy_of (done.images[i]);
-  drive_plug (done.clones[i], world_free_device ());
-  forbid (done.clones[i], "it is an old clone of a disk that is there (M3)");
-  sim_trace ("$ a clone of member %zu is plugged in at %s", i, done.clones[i]->path);
-  sim_count ("an old clone of a disk is plugged in");
-}
-
-void
-operator_pull_clone (const struct member *m)
-{
-  struct sim_drive *clone = g_steal_pointer (&done.clones[m - world.members]);
-
-  if (clone != NULL) {
-    drive_pull (clone);
-    clone->is_powered_down = false;
-  }
-}
-
-void
-operator_note_pull (struct member *m)
-{
-  operator_pull_clone (m);
-
-  if (m->kind == MEMBER_DISK && m->has_log && !world.is_ending && chance (30))
-    operator_reuse_name (m);
-}
-
-void
-operator_reuse_name (struct member *m)
-{
-  unsigned char data[SECTOR];
-
-  if (!can_have_drives (1) || m->machine->is_off || !sim_is_device_name_free (m->drive->path))
-    return;
-  if ((m->is_changing && m->is_failed_by_user) ||
-      (m->is_renamed && m->leg_since == 0 &&
-       server_alive () != NULL)) { /* it would be taken for the leg from then on */
-    limit_use (LIMIT_NAME_REUSED);
-    return;
-  }
-
-  struct sim_drive *other = drive_new_disk (m->machine, m->drive->disk->size);
-
-  memset (data, 0x5a, sizeof data);
-  if (chance (50))
-    medium_poke (other->disk, 0, sizeof data, data);
-  drive_plug (m->successor = other, m->drive->path);
-  forbid (other, "it is another disk, under the name of one that has gone (L3)");
-  sim_trace ("another disk is at %s", other->path);
-  sim_count ("the name of a disk is used again");
-}
 
 static void *
 make_stranger (void *unused)
@@ -528,7 +454,7 @@ bring_stranger (void)
 {
   struct member *m = world.has_labels && world.is_named ? pick_victim (MEMBER_FILE) : NULL;
 
-  if (m == NULL || !m->has_leg || done.stranger != NULL || !can_have_drives (1))
+  if (m == NULL || !m->has_leg || done.stranger != NULL || !world_can_have_drives (1))
     return;
   done.stranger = drive_new_file_system (world.host, "/sim/stranger");
   names_put ("/sim/stranger/v.img", world_new_leg (done.stranger));
@@ -557,25 +483,28 @@ write_copy (struct server *s, void *unused)
   sim_sleep (3 * SECOND);
 }
 
-/* No member may change while that server runs. */
-static void
+/* No member may change while that server runs.  False if it has not. */
+static bool
 visit (struct start start, void (*work) (struct server *s, void *arg), const char *why)
 {
   FOR_EACH_MEMBER (m)
     if (m->is_meddled || m->is_moved || m->kind == MEMBER_EXPORT)
-      return;
+      return false;
   FOR_EACH_MEMBER (m)
     if (m->belongs && !member_is_remote (m))
-      forbid (m->drive, why);
+      world_forbid (m->drive, why);
   sim_names_off_limits = start.copy != NULL ? "/sim/0" : "/sim/";
   sim_names_why = why;
   if (world.setup == SETUP_MACHINES)
     sim_names_off_limits = NULL;
 
   struct server *s = server_start (start);
+  const bool serves = s != NULL && server_await_start (s);
 
-  if (s != NULL && server_await_start (s)) {
+  if (serves) {
     sim_count ("a copy of the mirror is started, or the mirror with readonly=yes");
+    if (start.is_source)
+      sim_count ("the mirror is read from one leg");
     server_call (s, work, NULL);
     server_stop (s);
     server_await_end (s);
@@ -583,7 +512,8 @@ visit (struct start start, void (*work) (struct server *s, void *arg), const cha
   sim_names_off_limits = NULL;
   FOR_EACH_MEMBER (m)
     if (m->belongs)
-      forbid (m->drive, NULL);
+      world_forbid (m->drive, NULL);
+  return serves;
 }
 
 static void
@@ -593,18 +523,43 @@ start_readonly (void)
     visit ((struct start){ world.host, .readonly = true }, client_read_all, "readonly=yes (M4)");
 }
 
+bool
+operator_read_from (const struct member *leg)
+{
+  return visit ((struct start){ world.host, .readonly = true, .is_source = true, .seed = leg },
+                client_read_all, "it is only read (L9)");
+}
+
+static void
+read_from_a_leg (void)
+{
+  const struct member *m = member_pick_leg ();
+  struct server *s = server_current ();
+
+  if (s != NULL && chance (60)) {
+    server_stop (s);
+    server_await_end (s);
+  }
+  if (server_alive () == NULL && !world.host->is_off && m->belongs && m->has_log &&
+      member_is_present (m))
+    operator_read_from (m);
+}
+
 static void
 start_copy (void)
 {
   const struct member *m = pick_victim (MEMBER_FILE);
 
-  if (m == NULL || !m->has_leg || !m->has_log || !status_is_whole () || !can_have_drives (1))
+  if (m == NULL || !m->has_leg || !m->has_log || !status_is_whole () || !world_can_have_drives (1))
     return;
 
-  const char *leg = g_strconcat (copy_of (m->drive)->path, m->stem, NULL);
+  const struct sim_drive *copy = copy_of (m->drive);
+  const char *leg = g_strconcat (copy->path, m->stem, NULL);
 
+  world_forbid (copy, NULL);
   visit ((struct start){ world.host, .degraded = chance (70), .copy = leg }, write_copy,
          "it is the original of what is started (M3)");
+  world_forbid (copy, "it is a copy of the mirror, which has been used (M3)");
 }
 
 /* A leg that is gone is made anew, and one from before the growth is enlarged. */
@@ -636,9 +591,9 @@ const struct act operator_acts[] = {
   { edit_served, FAULTS_OPERATOR, { 5, 0, 0 } },
   { restore_image, FAULTS_OPERATOR, { 4, 12, 10 } },
   { blank_machine, FAULTS_OPERATOR, { 0, 0, 6 } },
-  { plug_clone, FAULTS_OPERATOR, { 0, 14, 0 } },
   { bring_stranger, FAULTS_OPERATOR, { 4, 0, 0 } },
   { start_readonly, FAULTS_OPERATOR, { 6, 6, 3 } },
+  { read_from_a_leg, 0, { 3, 3, 1 } },
   { start_copy, FAULTS_OPERATOR, { 3, 0, 0 } },
   { .run = NULL },
 };

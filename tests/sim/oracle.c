@@ -717,15 +717,6 @@ has_undecided_block (void)
   return false;
 }
 
-static bool
-has_failed_during (const struct server *s)
-{
-  FOR_EACH_MEMBER (m)
-    if (m->belongs && m->fails_until > s->begun_at)
-      return true;
-  return false;
-}
-
 static void
 judge_refusal (const struct server *s, const char *error)
 {
@@ -749,14 +740,12 @@ judge_refusal (const struct server *s, const char *error)
   if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested || is_misnamed)
     return;
   if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
-                                      is_missing && !world.is_named && !s->start.degraded)
+                                      is_missing && !server_is_named (s) && !s->start.degraded)
     return;
   if (!status_suffices (s, s->begun) || (!world.is_named && !server_line_has_log ()))
     limit_use (LIMIT_TOO_FEW);
   else if (has_undecided_block () && strstr (error, "differ") != NULL)
     limit_use (LIMIT_NO_START);
-  else if (has_failed_during (s))
-    limit_use (LIMIT_START_ERROR);
   else
     sim_fail ("it does not start: %s", error);
 }
@@ -952,9 +941,20 @@ oracle_rested (void)
   check_clean_chunks ();
 }
 
+static void
+check_labels (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->kind == MEMBER_DISK && m->has_log &&
+        !(member_has_label (m, false) && member_has_label (m, true)))
+      sim_fail ("lost copy: after a scrub a copy of the label of %s is damaged (L10)",
+                m->drive->path);
+}
+
 void
 oracle_scrubbed (const struct damage_list *damage, uint32_t size)
 {
+  check_labels ();
   demand_reports (sim_now - REPORT_DELAY);
   for (uint32_t b = 0; b < size; b++) {
     struct damage_range range;

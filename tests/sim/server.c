@@ -26,6 +26,12 @@ struct user {
  */
 
 bool
+server_is_named (const struct server *s)
+{
+  return world.is_named && !s->start.is_source;
+}
+
+bool
 server_is_superseded (const struct server *s)
 {
   FOR_EACH_SERVER (other)
@@ -152,13 +158,12 @@ server_update_line (void)
   world.line = g_ptr_array_new ();
   FOR_EACH_MEMBER (m) {
     m->is_on_line = m->belongs && (!m->is_added || m->was_in_use);
-    m->is_renamed = false;
     if (m->is_added && !m->was_in_use)
       continue; /* the log knows if 'add' has got that far */
     if (m->belongs && m->has_leg)
       say_leg (world.line, m);
     if ((m->belongs || (m->kind == MEMBER_MACHINE && m->is_removed)) && m->has_log &&
-        (world.setup == SETUP_MACHINES || !world.has_labels))
+        (world.setup == SETUP_MACHINES || !world.has_labels || (world.says_log && !m->has_leg)))
       SAY (world.line, "log=%s", member_spec (m, "/v/log"));
   }
 }
@@ -185,7 +190,13 @@ say_members (GPtrArray *line, const struct start *start, bool is_new)
     say_leg (line, start->seed);
   for (unsigned int i = 0; i < n && start->copy == NULL && start->seed == NULL; i++)
     g_ptr_array_add (line, world.line->pdata[(first + i) % n]);
+  if (start->is_source && world.setup == SETUP_MACHINES)
+    SAY (line, "log=%s", member_spec (start->seed, "/v/log"));
+  if (start->is_source)
+    return;
   SAY (line, "name=v");
+  if (world.says_log)
+    SAY (line, "label-disks=yes");
   if (world.setup == SETUP_MACHINES)
     SAY (line, "log-quorum=majority");
   if (world.timeout != 0)
@@ -195,9 +206,11 @@ say_members (GPtrArray *line, const struct start *start, bool is_new)
 static void
 say_settings (GPtrArray *line, const struct start *start)
 {
-  if (world.is_named && start->copy == NULL)
+  const bool is_named = world.is_named && start->copy == NULL && !start->is_source;
+
+  if (is_named)
     SAY (line, "volume=%s", world.uuid);
-  if (world.is_named && world.setup != SETUP_MACHINES && start->copy == NULL) {
+  if (is_named && world.setup != SETUP_MACHINES) {
     SAY (line, "state=/sim/state/v");
     if (!start->degraded)
       SAY (line, "degraded=auto");
@@ -263,10 +276,12 @@ end (struct server *s, bool in_order)
   sim_trace ("**** server %u %s", s->number, in_order ? "has ended" : "is killed");
   sim_kill (s->process);
   s->ended = tick ();
+  if (s->has_command)
+    strangers_end_command (false);
   FOR_EACH_MEMBER (m)
     m->is_changing &= !s->has_command && !world.is_ending;
   world.has_dead_claimant |= s->serving == 0 && world.setup == SETUP_MACHINES;
-  if (s->serving != 0 || !in_order)
+  if ((s->serving != 0 || !in_order) && !world.is_over)
     oracle_end (s, in_order);
   operator_note_end (s, in_order);
   sim_wake (s, true);
@@ -297,6 +312,8 @@ run_start (void *server)
   struct volume *volume = assemble (s, line, &error);
 
   sim_trace ("server %u %s", s->number, volume != NULL ? "serves" : error);
+  if (volume != NULL && !strangers_end_start (s))
+    sim_yield ();
   oracle_started (s, error);
   if (volume == NULL) {
     check_closed (s);
@@ -432,7 +449,7 @@ create (struct server *s, void *arg)
       make_export (m, "/v/log", machine_log_size ((uint64_t)world.blocks * BLOCK));
   }
   say_members (line, &s->start, true);
-  if (world.has_labels && world.setup != SETUP_MACHINES)
+  if (world.has_labels && world.setup != SETUP_MACHINES && !world.says_log)
     SAY (line, "label-disks=yes");
   if (world.has_labels && world.setup == SETUP_DISKS)
     SAY (line, "size=%u", world.blocks * BLOCK);

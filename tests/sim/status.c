@@ -208,13 +208,6 @@ has_copy_in_use (const struct server *s, const struct dm_mirror_status *status,
   return in_use;
 }
 
-/* The user restarts then, which counts as LIMIT_REPLUGGED. */
-static bool
-may_lack_its_log (const struct server *s, const struct member *m)
-{
-  return m->kind == MEMBER_DISK && m->fails_until > s->begun_at;
-}
-
 static void
 learn_copies (const struct server *s, const struct dm_mirror_status *status, struct member *m,
               bool is_complete)
@@ -233,7 +226,7 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))
     m->copies_since = tick ();
   if (is_complete && m->belongs && m->has_log && !in_use && !is_troubled (s, m) &&
-      world.is_ending && !s->has_command && !may_lack_its_log (s, m))
+      world.is_ending && !s->has_command)
     sim_fail ("lost copy: the mirror is complete, and does not use the log of member %u",
               (unsigned int)(m - world.members));
 }
@@ -276,7 +269,8 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
   FOR_EACH_MEMBER (m) {
     if (is_whole)
       m->has_lost_cache = m->may_be_rewritten = m->is_meddled = m->is_restored = m->is_moved =
-        m->is_failed_by_user = m->has_lapsed = false;
+        m->has_lapsed = false;
+    m->was_commanded &= !is_whole || m->is_changing;
     if (is_whole && member_leg (m) != NULL && !has_requests ())
       member_leg (m)->was_opaque = false;
     m->was_full &= !is_whole || m->full_until + 10 * SECOND > sim_now;
@@ -363,4 +357,18 @@ status_has_leg_to_add (struct server *s)
     has |= status.legs[i].by_user || status.legs[i].stuck;
   dm_mirror_status_clear (&status);
   return has;
+}
+
+bool
+status_waits_for_user (struct server *s, const struct member *m)
+{
+  struct dm_mirror_status status;
+  bool waits = false;
+
+  dm_mirror_get_status (volume_mirror (s->volume), &status);
+  for (unsigned int i = 0; i < status.num_legs; i++)
+    waits |=
+      (int)status.legs[i].number == m->number && (status.legs[i].by_user || status.legs[i].stuck);
+  dm_mirror_status_clear (&status);
+  return waits;
 }

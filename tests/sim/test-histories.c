@@ -62,7 +62,8 @@ extern const struct sim_counter __start_sim_counters[], __stop_sim_counters[];
 
 static const char *const setup_names[SETUPS] = { "files", "disks", "machines" };
 static const char *const fault_names[FAULTS_KINDS] = {
-  "lies", "errors", "absence", "hangs", "changes", "operator", "network", "full", "clock",
+  "lies",     "errors",  "absence", "hangs", "changes",
+  "operator", "network", "full",    "clock", "strangers",
 };
 
 static struct shared {
@@ -271,7 +272,7 @@ parse_faults (const char *text)
 static int
 parse_case (const char *name)
 {
-  const char *names[64];
+  const char *names[128];
   int n = 0;
 
   for (; scripted_cases[n].name != NULL; n++)

@@ -25,8 +25,13 @@ run (struct server *s, volume_command *command, const char *name, struct volume_
   sim_trace ("$ %s %s %s%s%s", name, change.what != NULL ? change.what : "",
              change.to != NULL ? change.to : "", change.full ? " --full" : "",
              change.dialogue.overwrite ? " --overwrite" : "");
+  strangers_begin_command (command == volume_log_remove ? NULL :
+                           change.to != NULL            ? change.to :
+                                                          change.what);
+
   const bool ok = command (s->volume, &change, &error);
 
+  strangers_end_command (!ok);
   sim_trace ("%s: %s", name, ok ? "done" : error);
   if (ok != (error == NULL))
     sim_fail ("%s %s", name, ok ? "succeeds with an error" : "is refused without a reason");
@@ -77,7 +82,7 @@ spec_of (const struct member *m)
 static void
 begin_change (struct member *m)
 {
-  m->is_changing = true;
+  m->is_changing = m->was_commanded = true;
   status_doubt (m, 0);
 }
 
@@ -96,7 +101,6 @@ end_change (struct server *s, struct member *m, bool ok)
 bool
 user_fail (struct server *s, struct member *m)
 {
-  m->is_failed_by_user = true;
   m->may_be_rewritten |= m->troubled_until > sim_now; /* no event tells if its flush fails, too */
   begin_change (m);
   return end_change (s, m, COMMAND (s, volume_leg_fail, .what = number_of (m)));
@@ -105,16 +109,14 @@ user_fail (struct server *s, struct member *m)
 static bool
 add_again (struct server *s, struct member *m, bool full, bool overwrite)
 {
-  for (struct sim_medium *file = m->drive->media; overwrite && file != NULL; file = file->next)
-    file->off_limits = NULL;
-  if (m->successor != NULL && m->successor->disk->off_limits != NULL && m->is_failed_by_user) {
-    limit_use (LIMIT_NAME_REUSED);
-    m->successor->disk->off_limits = NULL;
-  }
+  const bool by_number = m->kind == MEMBER_DISK && m->number >= 0 && !full && chance (40);
+
+  if (overwrite)
+    world_forbid (m->drive, NULL);
   begin_change (m);
   return end_change (s, m,
-                     COMMAND (s, volume_leg_add, .what = spec_of (m), .full = full,
-                              .dialogue.overwrite = overwrite));
+                     COMMAND (s, volume_leg_add, .what = by_number ? number_of (m) : spec_of (m),
+                              .full = full, .dialogue.overwrite = overwrite));
 }
 
 bool
@@ -187,8 +189,8 @@ add_leg (struct server *s)
     sim_count ("dmioctl add, of a new leg");
 }
 
-static void
-add_spare (struct server *s)
+void
+user_add_spare (struct server *s)
 {
   struct member *m = new_leg ();
 
@@ -204,11 +206,8 @@ add_spare (struct server *s)
 static void
 retire (struct member *m)
 {
-  if (!m->belongs && !member_is_remote (m) && member_leg (m) != NULL &&
-      m->troubled_until < sim_now && m->kind != MEMBER_DISK)
+  if (!m->belongs && !member_is_remote (m) && member_leg (m) != NULL && m->troubled_until < sim_now)
     member_leg (m)->off_limits = "it is no leg any more (M2)";
-  if (!m->belongs && world.has_twins)
-    server_update_line (); /* limit 15 */
 }
 
 void
@@ -304,8 +303,12 @@ rename_leg (struct server *s)
 static void
 grow (struct server *s)
 {
-  if (!world_enlarge_legs ())
+  if (!world_enlarge_legs ()) {
+    if (world.setup == SETUP_DISKS && world.blocks >= LEAST_DISK_BLOCKS && world.grown_from == 0 &&
+        COMMAND (s, volume_grow, .what = NULL))
+      sim_fail ("the volume grows, although its legs have not");
     return;
+  }
   sim_sleep (pick (0, 300) * USEC);
   if (!COMMAND (s, volume_grow, .what = NULL))
     return;
@@ -334,7 +337,9 @@ change_pace (struct server *s)
 static struct member *
 new_copy (void)
 {
-  struct member *m = member_new (world.setup == SETUP_MACHINES ? MEMBER_WITNESS : MEMBER_LOG);
+  struct member *m = world.setup == SETUP_DISKS && world.has_labels && chance (60) ?
+                       member_new_log_disk () :
+                       member_new (world.setup == SETUP_MACHINES ? MEMBER_WITNESS : MEMBER_LOG);
 
   if (m != NULL) {
     m->belongs = true;
@@ -366,7 +371,7 @@ remove_copy (struct server *s)
 
   char *what = member_spec (old, "/v/log");
 
-  if (old->kind == MEMBER_LOG && chance (40))
+  if (old->kind != MEMBER_WITNESS && chance (40))
     m = new_copy ();
   begin_change (old);
   const bool ok = m != NULL ? COMMAND (s, volume_log_move, .what = what, .to = spec_of (m)) :
@@ -431,18 +436,18 @@ static void
 give_command (struct server *s, void *unused)
 {
   static void (*const commands[]) (struct server *s) = {
-    fail_leg,       fail_leg,      fail_leg,    fail_leg,    add_failed_legs, add_failed_legs,
-    add_leg,        remove_leg,    replace_leg, move_leg,    rename_leg,      grow,
-    change_pace,    user_add_copy, remove_copy, remove_copy, scrub_some_time, scrub_some_time,
-    turn_checksums, add_spare,     grow,
+    fail_leg,       fail_leg,       fail_leg,    fail_leg,    add_failed_legs, add_failed_legs,
+    add_leg,        remove_leg,     replace_leg, move_leg,    rename_leg,      grow,
+    change_pace,    user_add_copy,  remove_copy, remove_copy, scrub_some_time, scrub_some_time,
+    turn_checksums, user_add_spare, grow,
   };
 
   PICK_FROM (commands) (s);
   s->has_command = false;
 }
 
-static void
-command (void)
+void
+user_begin_command (void)
 {
   struct server *s = server_current ();
 
@@ -466,12 +471,14 @@ user_heed (const char *refusal)
   }
 }
 
+/* A disk comes back by itself, under any name, unless the user or the operator has had a hand in
+ * it.
+ */
 static bool
-may_wait_for_user (const struct server *s, const struct member *m)
+may_need_command (struct server *s, const struct member *m)
 {
-  return m->kind == MEMBER_DISK &&
-         (m->has_had_errors ||
-          (m->drive->alias != NULL && sim_has_dead_device (s->process, m->drive)));
+  return m->kind != MEMBER_DISK || m->is_meddled ||
+         ((m->was_commanded || m->may_be_foreign) && status_waits_for_user (s, m));
 }
 
 /* The user's word is needed for a leg that others have written, or that may have been elsewhere. */
@@ -484,14 +491,11 @@ take_legs_back (struct server *s, bool insists)
     COMMAND (s, volume_leg_remove, .what = g_strdup_printf ("%d", stray));
 
   FOR_EACH_MEMBER (m)
-    if (insists && m->belongs && m->leg_since == 0 && may_wait_for_user (s, m) && user_fail (s, m))
-      limit_use (LIMIT_REPLUGGED);
-  FOR_EACH_MEMBER (m)
     if (insists && m->belongs && m->kind == MEMBER_MACHINE && member_leg (m) == NULL)
       user_fail (s, m); /* its disk is new */
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->has_leg && m->leg_since == 0 && !user_add (s, m) && insists &&
-        (m->may_be_foreign || world.has_wrong_clock))
+    if (m->belongs && m->has_leg && m->leg_since == 0 && may_need_command (s, m) &&
+        !user_add (s, m) && insists && (m->may_be_foreign || world.has_wrong_clock))
       add_again (s, m, true, true);
 }
 
@@ -507,18 +511,6 @@ choose_among_peers (struct server *s)
     if (m->belongs && m->has_leg && m->leg_since == 0 &&
         strstr (health, "away at the same time") != NULL && add_again (s, m, true, false))
       limit_use (LIMIT_NO_START);
-}
-
-/* Something has happened to a disk under this server, or to its name, and it is not back. */
-static bool
-needs_restart (const struct server *s)
-{
-  FOR_EACH_MEMBER (m)
-    if (m->belongs && m->kind == MEMBER_DISK &&
-        (m->troubled_until > s->begun_at || m->is_renamed) &&
-        (m->leg_since == 0 || m->copies_since == 0))
-      return true;
-  return false;
 }
 
 /* The write that would cure it needs the legs that wait for it. */
@@ -557,8 +549,8 @@ user_mend (struct server *s, void *is_done)
   volume_resync_pause (s->volume, false, &error);
   volume_resync_rate (s->volume, 0, &error);
   for (unsigned int round = 0; !user_wait (s, round == 0 ? 0 : PATIENCE / 8); round++) {
-    if (round > 3 && (needs_restart (s) || s->has_met_command)) {
-      limit_use (s->has_met_command ? LIMIT_TOO_FEW : LIMIT_REPLUGGED);
+    if (round > 3 && s->has_met_command) {
+      limit_use (LIMIT_TOO_FEW);
       server_update_line ();
       *(bool *)is_done = false;
       return;
@@ -591,6 +583,6 @@ user_mend (struct server *s, void *is_done)
 }
 
 const struct act user_acts[] = {
-  { command, FAULTS_CHANGES, { 30, 30, 24 } },
+  { user_begin_command, FAULTS_CHANGES, { 30, 30, 24 } },
   { .run = NULL },
 };

@@ -43,6 +43,19 @@ sim_on_name (struct sim_medium *m)
   }
 }
 
+bool
+world_can_have_drives (unsigned int n)
+{
+  return sim_num_drives + n + MAX_MEMBERS < SIM_MAX_DRIVES + world.num_members;
+}
+
+void
+world_forbid (const struct sim_drive *drive, const char *why)
+{
+  for (struct sim_medium *m = drive->media; m != NULL; m = m->next)
+    m->off_limits = why;
+}
+
 struct sim_medium *
 world_new_leg (struct sim_drive *drive)
 {
@@ -57,14 +70,18 @@ world_enlarge_legs (void)
 
   FOR_EACH_MEMBER (m)
     if (m->is_spare ||
-        (m->belongs && (member_is_remote (m) || (m->kind == MEMBER_DISK && m->has_log &&
-                                                 world.blocks < LEAST_DISK_BLOCKS))))
+        (m->belongs && (member_is_remote (m) ||
+                        (m->kind == MEMBER_DISK && m->has_log && more != LEAST_DISK_BLOCKS))))
       return false;
   if (!status_is_whole ())
     return false;
   sim_trace ("$ the legs are enlarged");
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->has_leg && more > 0) {
+      const uint64_t end = member_leg (m)->leg->offset + (uint64_t)world.blocks * BLOCK;
+
+      if (m->kind == MEMBER_DISK && m->has_log) /* the oracle takes the new part for zeroes */
+        medium_poke (member_leg (m), end, member_leg (m)->size - end, NULL);
       member_leg (m)->size += (uint64_t)more * BLOCK;
       medium_touch (member_leg (m));
     }
@@ -111,6 +128,16 @@ member_sums (const struct member *m, uint64_t *offset)
     return m->has_log ? file_of (m, ".dmsum") : NULL;
   *offset += (uint64_t)SIDECAR_AREA_SUMS * SECTOR;
   return log;
+}
+
+bool
+member_has_label (const struct member *m, bool is_second)
+{
+  const uint64_t block = is_second ? DISK_LABEL_SECOND_SECTOR / BLOCK_SECTORS : 0;
+  struct disk_label label;
+
+  return !medium_is_bad (m->drive->disk, block) &&
+         disk_label_decode (medium_stable_block (m->drive->disk, block), is_second, &label);
 }
 
 struct member *
@@ -206,13 +233,15 @@ attach (struct member *m)
 {
   if (m->drive->is_present || m->is_pulled || m->machine->is_off)
     return;
-  if (m->kind == MEMBER_DISK && (m->drive->path == NULL || (world.has_labels && chance (30)) ||
-                                 !sim_is_device_name_free (m->drive->path))) {
-    drive_plug (m->drive, world_free_device ());
-    m->is_renamed = m->drive->alias == NULL;
-  }
-  else
-    drive_plug (m->drive, NULL);
+  if (m->kind != MEMBER_DISK)
+    strangers_give_way (m->drive->path);
+
+  const bool is_renamed =
+    m->kind == MEMBER_DISK && (m->drive->path == NULL || m->is_to_be_renamed || chance (30) ||
+                               !sim_is_device_name_free (m->drive->path));
+
+  drive_plug (m->drive, is_renamed ? world_free_device () : NULL);
+  m->is_to_be_renamed = false;
   sim_trace ("member %u is there, at %s", (unsigned int)(m - world.members), m->drive->path);
 }
 
@@ -238,7 +267,6 @@ member_pull (struct member *m)
   if (m->daemon != NULL)
     sim_kill (m->daemon);
   drive_pull (m->drive);
-  operator_note_pull (m);
   status_doubt (m, sim_now);
 }
 
@@ -253,7 +281,6 @@ machine_cut_power (struct sim_machine *machine)
   FOR_EACH_MEMBER (m)
     if (m->machine == machine) {
       m->has_lost_cache = true;
-      operator_pull_clone (m);
       if (m->daemon != NULL)
         sim_kill (m->daemon);
     }
@@ -278,6 +305,7 @@ machine_boot (struct sim_machine *machine)
     return;
   sim_trace ("%s boots", machine->name);
   machine->is_off = false;
+  strangers_boot (machine, 50);
   FOR_EACH_MEMBER (m)
     if (m->machine == machine) {
       attach (m);
@@ -286,6 +314,7 @@ machine_boot (struct sim_machine *machine)
       if (member_is_remote (m))
         status_doubt (m, sim_now);
     }
+  strangers_boot (machine, 100);
   for (unsigned int i = 0; i < sim_num_drives; i++)
     if (sim_drives[i]->machine == machine && sim_drives[i]->is_powered_down) {
       sim_drives[i]->is_powered_down = false;
@@ -364,6 +393,18 @@ member_new (enum member_kind kind)
   return m;
 }
 
+struct member *
+member_new_log_disk (void)
+{
+  struct member *m = member_new (MEMBER_DISK);
+
+  if (m != NULL) {
+    m->has_leg = false;
+    m->drive->disk->leg = NULL;
+  }
+  return m;
+}
+
 /* Large volumes take much time, so they are rare. */
 static void
 choose_size (const struct plan *plan)
@@ -391,6 +432,11 @@ choose_size (const struct plan *plan)
     world.chunk_blocks = plan->chunk_blocks;
   }
   world.most_blocks = MIN (world.blocks + pick (1, 40), MAX_BLOCKS);
+  if (plan->setup == SETUP_DISKS && plan->faults & FAULTS_CHANGES && plan->blocks == 0 &&
+      world.has_labels && chance (15)) {
+    world.blocks = LEAST_DISK_BLOCKS;
+    world.most_blocks = 2 * LEAST_DISK_BLOCKS; /* those grow by whole MiB */
+  }
   for (size_t i = 0; i < G_N_ELEMENTS (world.hot); i++)
     world.hot[i] = chance (30) && i > 0 ? MIN (world.hot[i - 1] + 1, world.blocks - 1) :
                                           pick (0, world.blocks - 1);
@@ -424,6 +470,8 @@ make_members (const struct plan *plan)
     member_new (MEMBER_WITNESS);
   for (unsigned int n = world.has_labels ? 0 : pick (1, 2); n > 0; n--)
     member_new (MEMBER_LOG);
+  if (plan->has_log_disk && world.has_labels && !plan->is_unusual)
+    world.says_log = member_new_log_disk () != NULL;
   FOR_EACH_MEMBER (m)
     m->belongs = true;
   if (plan->setup == SETUP_FILES && plan->is_unusual && world.has_labels && chance (20))
@@ -467,6 +515,7 @@ world_create (const struct plan *plan)
   oracle_reset ();
   status_reset ();
   operator_reset ();
+  strangers_reset ();
   make_members (plan);
   sim_sleep (MSEC);
   server_create (plan);

@@ -27,16 +27,17 @@ enum setup { SETUP_FILES, SETUP_DISKS, SETUP_MACHINES, SETUPS };
 
 /* What may happen in a history besides requests, stops and crashes: a set. */
 enum {
-  FAULTS_LIES = 1 << 0,     /* rot, lost writes, misreads, damaged checksums */
-  FAULTS_ERRORS = 1 << 1,   /* requests fail, sectors are bad */
-  FAULTS_ABSENCE = 1 << 2,  /* disks are pulled and late, machines are off */
-  FAULTS_HANGS = 1 << 3,    /* disks hang or are slow */
-  FAULTS_CHANGES = 1 << 4,  /* commands of dmioctl */
-  FAULTS_OPERATOR = 1 << 5, /* edits, swaps, restored images, clones */
-  FAULTS_NETWORK = 1 << 6,  /* cables, late messages, suspends, rival servers */
-  FAULTS_FULL = 1 << 7,     /* file systems */
-  FAULTS_CLOCK = 1 << 8,    /* somebody sets the date */
-  FAULTS_KINDS = 9
+  FAULTS_LIES = 1 << 0,      /* rot, lost writes, misreads, damaged checksums */
+  FAULTS_ERRORS = 1 << 1,    /* requests fail, sectors are bad */
+  FAULTS_ABSENCE = 1 << 2,   /* disks are pulled and late, machines are off */
+  FAULTS_HANGS = 1 << 3,     /* disks hang or are slow */
+  FAULTS_CHANGES = 1 << 4,   /* commands of dmioctl */
+  FAULTS_OPERATOR = 1 << 5,  /* edits, swaps, restored images, clones */
+  FAULTS_NETWORK = 1 << 6,   /* cables, late messages, suspends, rival servers */
+  FAULTS_FULL = 1 << 7,      /* file systems */
+  FAULTS_CLOCK = 1 << 8,     /* somebody sets the date */
+  FAULTS_STRANGERS = 1 << 9, /* other disks and files take the names of members */
+  FAULTS_KINDS = 10
 };
 
 /* What a medium that holds the volume is going to do wrong. */
@@ -48,7 +49,7 @@ struct leg {
 
 enum member_kind {
   MEMBER_FILE,    /* with sidecars, unless the log is elsewhere */
-  MEMBER_DISK,    /* labelled, unless the log is elsewhere */
+  MEMBER_DISK,    /* labelled, unless the log is elsewhere; it may have only a log */
   MEMBER_EXPORT,  /* of a plain NBD server */
   MEMBER_LOG,     /* a file with a copy of the log, and its checksums */
   MEMBER_MACHINE, /* a leg server */
@@ -67,9 +68,9 @@ struct member {
   /* What has been done to it. */
   bool is_pulled;
   uint64_t pulled_at;
-  uint64_t fails_until;        /* its requests, or its connections */
-  bool is_failed_by_user;      /* since the mirror was last whole */
-  struct sim_drive *successor; /* NULL, or another disk that has got its name */
+  uint64_t fails_until;  /* its requests, or its connections */
+  bool was_commanded;    /* since the mirror was last whole */
+  bool is_to_be_renamed; /* a disk, when it is plugged in */
   bool is_daemon_ending;
   uint64_t troubled_until; /* a fault lasts until then, or the server may not have noticed */
   bool has_lost_cache;     /* since the mirror was last whole; so are the next three */
@@ -88,7 +89,6 @@ struct member {
   /* What the status has said of it. */
   bool belongs;           /* to the mirror, perhaps */
   bool is_on_line;        /* the configuration names it */
-  bool is_renamed;        /* a disk, since then */
   bool was_in_use;        /* ever */
   bool is_added;          /* by a command */
   bool is_removed;        /* or the user has tried to */
@@ -104,6 +104,7 @@ struct member {
 struct start {
   struct sim_machine *host;
   bool takeover, degraded, readonly, grows;
+  bool is_source; /* of 'create --from': it has no state file, whatever the configuration */
   const struct member *seed; /* NULL, or the only one that it names */
   const char *copy;          /* NULL, or the only leg that it names, in a copy of the mirror */
 };
@@ -138,6 +139,7 @@ struct world {
   unsigned int timeout; /* seconds */
   bool is_named;        /* as by 'dmioctl create': with state= and degraded=auto */
   bool has_labels;      /* no log= */
+  bool says_log;        /* the configuration names disks that have only a log, as with --log */
   bool is_paused;       /* the user has last asked for that */
   uint32_t grown_from;  /* blocks before the legs were enlarged, or 0 */
   bool has_twins;       /* the file systems of the first legs are clones */
@@ -187,6 +189,7 @@ struct plan {
   uint32_t blocks, chunk_blocks;
   unsigned int filled; /* percent of the blocks */
   bool no_integrity, is_unnamed, has_aliases, has_no_aliases, is_wide;
+  bool has_log_disk;
   bool is_unusual; /* command lines that 'create' does not write: log=, exports, quorum= ... */
 };
 
@@ -195,6 +198,15 @@ extern void world_create (const struct plan *plan);
 
 /* An empty one that does not belong to the mirror yet; NULL if there can be no more. */
 extern struct member *member_new (enum member_kind kind);
+
+/* The same for a disk that is to have only a copy of the log. */
+extern struct member *member_new_log_disk (void);
+
+/* Is there room for so many, besides those of all members that there can be? */
+extern bool world_can_have_drives (unsigned int n);
+
+/* WHY it is a finding if the product changes anything on it; NULL: it is none. */
+extern void world_forbid (const struct sim_drive *drive, const char *why);
 
 /* A blank file of the size of a leg. */
 extern struct sim_medium *world_new_leg (struct sim_drive *drive);
@@ -210,6 +222,9 @@ extern char *member_spec (const struct member *m, const char *export);
 extern struct sim_medium *member_leg (const struct member *m);
 extern struct sim_medium *member_log (const struct member *m, uint64_t *offset);
 extern struct sim_medium *member_sums (const struct member *m, uint64_t *offset);
+
+/* That copy of the label of a disk is whole, durably. */
+extern bool member_has_label (const struct member *m, bool is_second);
 
 /* The one whose leg this is, or NULL. */
 extern struct member *member_of (const struct sim_medium *leg);
@@ -236,6 +251,9 @@ extern uint32_t world_pick_block (void);
 /*----------------------------------------------------------------------
  * server.c
  */
+
+/* It has state= and degraded=auto. */
+extern bool server_is_named (const struct server *s);
 
 /* These return at once.  A start is left out, and NULL returned, if there have been too many. */
 extern struct server *server_start (struct start start);
@@ -307,6 +325,7 @@ extern bool status_look (struct server *s);
 /* Likewise: why it would not; and whether a leg waits for the user. */
 extern char *status_describe (struct server *s);
 extern bool status_has_leg_to_add (struct server *s);
+extern bool status_waits_for_user (struct server *s, const struct member *m);
 
 /* And the number of one that is no member, which an 'add' that was cut short can leave; or -1. */
 extern int status_find_stray_leg (struct server *s);
@@ -338,13 +357,15 @@ struct act {
 };
 
 /* Each list ends with an empty act. */
-extern const struct act fault_acts[], user_acts[], operator_acts[];
+extern const struct act fault_acts[], user_acts[], operator_acts[], stranger_acts[];
 
 /* faults.c */
 extern void fault_rot (struct member *m, uint32_t block, uint32_t value);
 extern void fault_fill (struct member *m, uint64_t until);
 extern void fault_cut_off (struct sim_machine *machine, uint64_t until);
 extern void fault_suspend (struct sim_machine *machine, uint64_t nsec);
+extern void fault_plug_later (struct member *m);
+extern void fault_damage_label (struct member *m, bool is_second);
 extern void faults_end (void);
 
 /* user.c, in a fiber of the server. */
@@ -353,10 +374,14 @@ extern bool user_add (struct server *s, struct member *m);
 extern void user_remove (struct server *s, void *member);
 extern void user_add_by_path (struct server *s, void *member); /* a disk, and not by its link */
 extern void user_add_copy (struct server *s);
+extern void user_add_spare (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
 
 /* 'dmioctl wait', for at most so many seconds. */
 extern bool user_wait (struct server *s, unsigned int seconds);
+
+/* Give any command to the server that runs, and return at once; in any fiber. */
+extern void user_begin_command (void);
 
 /* The user does what the refusal of a start says; in any fiber. */
 extern void user_heed (const char *refusal);
@@ -371,12 +396,8 @@ extern void operator_back_up (void);
 extern void operator_restore (struct member *m);
 extern void operator_blank (struct member *m);
 
-/* A clone is never there without its disk, nor at a boot, when it could get its name (limit 15). */
-extern void operator_pull_clone (const struct member *m);
-
-/* A disk has been pulled; another gets its name, if that is free. */
-extern void operator_note_pull (struct member *m);
-extern void operator_reuse_name (struct member *m);
+/* Read all of the stopped mirror, given only this leg, as 'dmioctl create --from' does. */
+extern bool operator_read_from (const struct member *leg);
 
 /* A server has ended. */
 extern void operator_note_end (const struct server *s, bool in_order);
@@ -386,6 +407,48 @@ extern bool operator_has_ended_whole (void);
 
 /* Nothing goes wrong any more. */
 extern void operator_end (void);
+
+/*----------------------------------------------------------------------
+ * strangers.c
+ */
+
+enum stranger_kind {
+  STRANGER_BLANK,
+  STRANGER_DATA,
+  STRANGER_CLONE,
+  STRANGER_USED_CLONE, /* it has been served on another machine */
+  STRANGER_OF_MIRROR,
+};
+
+extern void strangers_reset (void);
+
+/* Put a disk on the shelf that is LIKE this member; with NULL, one for each leg. */
+extern void strangers_make (enum stranger_kind kind, const struct member *like);
+
+/* All disks from the shelf get free names. */
+extern void strangers_plug_all (void);
+
+/* M has been pulled.  A stranger gets its name as soon as that is free; perhaps a new one. */
+extern void strangers_take_name (const struct member *m, bool is_from_shelf);
+
+/* The same for any member or spare, which is pulled for that. */
+extern void strangers_displace (void);
+
+/* So many PERCENT of those that were there before the power cut are back. */
+extern void strangers_boot (const struct sim_machine *machine, unsigned int percent);
+
+/* A file system of the mirror is to be mounted there again. */
+extern void strangers_give_way (const char *path);
+
+/* To name one is the user's word, with which it may be written.  SPEC may be NULL. */
+extern void strangers_begin_command (const char *spec);
+extern void strangers_end_command (bool is_refused);
+
+/* A server has stopped in order. */
+extern void strangers_note_stop (void);
+
+/* See that a server which is about to serve has none open.  False if the history is over. */
+extern bool strangers_end_start (const struct server *server);
 
 /*----------------------------------------------------------------------
  * history.c, cases.c

@@ -78,6 +78,15 @@ sim_has_dead_device (const struct sim_process *process, const struct sim_drive *
 }
 
 bool
+sim_has_locked (const struct sim_process *process, const struct sim_drive *drive)
+{
+  for (const struct file *f = files; f != NULL; f = f->next)
+    if (f->process == process && f->medium->drive == drive && f->lock != NULL && !f->bdev.released)
+      return true;
+  return false;
+}
+
+bool
 sim_is_device_name_free (const char *path)
 {
   for (const struct file *f = files; f != NULL; f = f->next)
@@ -191,7 +200,9 @@ static int
 change (struct file *f, uint64_t offset, uint64_t length, const char *data, bool punches)
 {
   const uint32_t unit = f->bdev.block_size;
-  const uint64_t split = chance (25) ? (uint64_t)pick (0, length / unit) * unit : 0;
+  const uint64_t cut = chance (25) ? (uint64_t)pick (0, length / unit) * unit : 0;
+  /* A block of which each half is punched alone would keep its room. */
+  const uint64_t split = punches ? cut - MIN (cut, (offset + cut) % BLOCK) : cut;
   const uint64_t parts[2][2] = { { 0, split }, { split, length - split } };
   const unsigned int first = chance (50);
 
@@ -685,6 +696,7 @@ file_release (struct block_device *bdev)
   sim_trace ("%s: is closed for a while", bdev->name);
   names_describe ((struct sim_node){ NODE_MEDIUM, .medium = f->medium }, &f->left);
   bdev->released = bdev->failed = true;
+  sim_wake (&sim_announcements, true);
   return --f->lock->file.users > 0;
 }
 
@@ -715,6 +727,7 @@ file_close (struct block_device *bdev)
   if (f->lock != NULL && !bdev->released && --f->lock->file.users == 0)
     close (f->lock->file.fd);
   f->is_closed = true;
+  sim_wake (&sim_announcements, true);
   bdev_fini (bdev);
   sim_yield ();
 }

@@ -248,7 +248,7 @@ static void *
 next_disk (struct sim_drive **from)
 {
   for (; from < sim_drives + sim_num_drives; from++)
-    if ((*from)->disk != NULL && (*from)->is_present)
+    if ((*from)->disk != NULL && drive_is_visible (*from))
       return (void *)from;
   return NULL;
 }

@@ -181,7 +181,7 @@ medium_count_allocated (const struct sim_medium *m)
 void
 medium_check_limits (const struct sim_medium *m, const char *how)
 {
-  if (m->off_limits != NULL && sim_process () != NULL)
+  if (m->off_limits != NULL && sim_process () != NULL && !sim_on_forbidden (m))
     sim_fail ("lost copy: %s is %s, although %s", m->name, how, m->off_limits);
 }
 

@@ -130,6 +130,13 @@ drive_plug (struct sim_drive *drive, const char *path)
   sim_announcements++;
 }
 
+bool
+drive_is_visible (const struct sim_drive *drive)
+{
+  return drive->is_present && (drive->disk == NULL || sim_process () == NULL ||
+                               sim_process ()->machine == drive->machine);
+}
+
 void
 drive_pull (struct sim_drive *drive)
 {
@@ -214,7 +221,7 @@ find_outside (const char *path)
   for (unsigned int i = 0; i < sim_num_drives; i++) {
     struct sim_drive *drive = sim_drives[i];
 
-    if (!drive->is_present)
+    if (!drive_is_visible (drive))
       continue;
     if (strcmp (drive->path, path) == 0)
       return (struct sim_node){ NODE_MEDIUM, drive->disk, .drive = drive };

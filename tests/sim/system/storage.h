@@ -18,7 +18,7 @@
 #define SECTOR 512
 #define BLOCK 4096
 #define BLOCK_SECTORS (BLOCK / SECTOR)
-#define SIM_MAX_DRIVES 40
+#define SIM_MAX_DRIVES 48
 #define SIM_ROOMY (INT64_C (1) << 24) /* free blocks */
 
 /* Kinds of operations, a set. */
@@ -91,6 +91,9 @@ extern void sim_on_read (struct sim_medium *leg, uint64_t offset, uint64_t lengt
 extern void sim_on_name (struct sim_medium *m);
 extern void sim_on_failed_flush (const struct sim_medium *medium);
 
+/* And before the product changes one that is off limits.  That is a finding unless this is true. */
+extern bool sim_on_forbidden (const struct sim_medium *medium);
+
 extern struct sim_medium *medium_new (struct sim_drive *drive, uint64_t size);
 
 /* What a block holds now, and what a power cut leaves of it at least.  Valid until it changes. */
@@ -136,7 +139,7 @@ extern void medium_lose_cache (struct sim_medium *m);
 extern struct sim_drive *sim_drives[SIM_MAX_DRIVES];
 extern unsigned int sim_num_drives;
 
-/* Grows whenever a drive comes or goes. */
+/* Grows whenever a drive comes or goes.  sim_wake of it tells that a name may have become free. */
 extern unsigned int sim_announcements;
 
 /* A hash of the names that the product has made or removed beside the legs. */
@@ -151,6 +154,9 @@ extern void sim_storage_reset (void);
 extern struct sim_drive *drive_new_file_system (struct sim_machine *machine, const char *path);
 extern struct sim_drive *drive_new_disk (struct sim_machine *machine, uint64_t size);
 extern void drive_plug (struct sim_drive *drive, const char *path);
+
+/* It is present; and a disk, on the machine of the process that asks. */
+extern bool drive_is_visible (const struct sim_drive *drive);
 
 /* It loses its cache, and all that is open on it is dead. */
 extern void drive_pull (struct sim_drive *drive);
@@ -196,6 +202,9 @@ extern struct sim_medium *sim_opened_as (const struct sim_process *process, cons
 
 /* Does it still have something open from before the drive was pulled? */
 extern bool sim_has_dead_device (const struct sim_process *process, const struct sim_drive *drive);
+
+/* Does it have something of the drive open as a member? */
+extern bool sim_has_locked (const struct sim_process *process, const struct sim_drive *drive);
 
 /* The kernel keeps the name of a disk that has gone, as long as that is open. */
 extern bool sim_is_device_name_free (const char *path);
