@@ -19,6 +19,8 @@ tests:
     alert_rule_test:
       - {eval_time: 50m, alertname: DmioDown}
       - {eval_time: 50m, alertname: DmioDegraded}
+      - {eval_time: 50m, alertname: DmioLabelDamaged}
+      - {eval_time: 50m, alertname: DmioSpareUnusable}
       - {eval_time: 50m, alertname: DmioBadSectors}
       - {eval_time: 50m, alertname: DmioSlowLeg}
 
@@ -28,6 +30,10 @@ tests:
       - series: up{job="dmio", instance="b"}
         values: 1x9 0x50
       - series: dmio_problem{instance="b", cause="leg-not-in-sync", severity="warning", leg="1", region="b.img"}
+        values: _x10 1x50
+      - series: dmio_problem{instance="b", cause="label-damaged", severity="warning"}
+        values: _x10 1x50
+      - series: dmio_problem{instance="b", cause="spare-unusable", severity="warning"}
         values: _x10 1x50
       - series: dmio_leg_repaired_bytes_total{instance="b", leg="1", region="b.img"}
         values: 0x9 4096x50
@@ -56,6 +62,21 @@ tests:
               {cause: leg-not-in-sync, severity: warning, instance: b, leg: "1", region: b.img}
             exp_annotations:
               summary: Region 1 (b.img) is not in sync.
+      - eval_time: 12m
+        alertname: DmioLabelDamaged
+        exp_alerts:
+          - exp_labels: {cause: label-damaged, severity: warning, instance: b}
+            exp_annotations:
+              summary: The label of a disk of the mirror b is damaged, and cannot be written.
+              description: "'dmioctl status' says which.  Replace that disk."
+      - {eval_time: 12m, alertname: DmioSpareUnusable}
+      - eval_time: 30m
+        alertname: DmioSpareUnusable
+        exp_alerts:
+          - exp_labels: {cause: spare-unusable, severity: warning, instance: b}
+            exp_annotations:
+              summary: A spare of the mirror b cannot be used.
+              description: "'dmioctl status' says why."
       - eval_time: 30m
         alertname: DmioBadSectors
         exp_alerts:

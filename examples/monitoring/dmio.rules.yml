@@ -126,6 +126,19 @@ groups:
           summary: A block of the mirror {{ $labels.instance }} is wrong on all regions.
           description: "'dmioctl status' lists the places, and says what to do."
 
+      - alert: DmioLabelDamaged
+        expr: dmio_problem{cause="label-damaged"}
+        annotations:
+          summary: The label of a disk of the mirror {{ $labels.instance }} is damaged, and cannot be written.
+          description: "'dmioctl status' says which.  Replace that disk."
+
+      - alert: DmioSpareUnusable
+        expr: dmio_problem{cause="spare-unusable"}
+        for: 5m
+        annotations:
+          summary: A spare of the mirror {{ $labels.instance }} cannot be used.
+          description: "'dmioctl status' says why."
+
   # Early signs, in a mirror that may be healthy.
   - name: dmio-trends
     rules:
