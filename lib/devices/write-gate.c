@@ -217,7 +217,8 @@ write_gate_end (struct bdev_opening *opening, const struct spec *spec,
                 const struct warrant *warrant, char **error)
 {
   char *why = NULL;
-  struct block_device *bdev = bdev_open_end (opening, &why);
+  struct block_device *bdev =
+    inspect_refuse_partition (bdev_open_end (opening, &why), spec->absolute, &why);
   const int err = bdev == NULL ? errno : EXDEV;
   const char *refusal = bdev != NULL && bdev->file != NULL ? check (bdev, spec, warrant) : NULL;
 

@@ -130,7 +130,9 @@ encode (const struct disk_label *label, const char *magic, void *block)
   memcpy (block, &stored, sizeof stored);
 }
 
-/* The first copy lies where a partition table leaves room for boot code. */
+/* Each copy lies where a partition table leaves room for boot code.  The table with the second one
+ * keeps mkfs and its kin from taking the partition for empty; the kernel does not read it.
+ */
 struct disk_label_part *
 disk_label_encode (const struct disk_label *label, bool is_complete, sector_t sectors,
                    unsigned int block_size)
@@ -140,6 +142,7 @@ disk_label_encode (const struct disk_label *label, bool is_complete, sector_t se
   const struct partition_table table = { label->id, sectors * DM_IO_SECTOR_SIZE / block_size,
                                          DISK_LABEL_SECOND_SECTOR * DM_IO_SECTOR_SIZE / block_size,
                                          block_size };
+  const struct partition_table inner = { label->id, table.first, 1, block_size };
   struct disk_label_part *parts = g_new0 (struct disk_label_part, DISK_LABEL_PARTS);
 
   parts[0].name = "its first copy, or the partition table";
@@ -152,6 +155,7 @@ disk_label_encode (const struct disk_label *label, bool is_complete, sector_t se
   parts[1].sector = DISK_LABEL_SECOND_SECTOR;
   parts[1].count = one;
   encode (label, DISK_LABEL_SECOND_MAGIC, parts[1].data);
+  partition_table_dos (&inner, parts[1].data);
   if (label->flags & DISK_LABEL_GPT) {
     parts[0].count = parts[2].count = most;
     parts[2].sector = table.blocks * block_size / DM_IO_SECTOR_SIZE - most;

@@ -5,12 +5,16 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/path.h"
 #include "block-device/file/guard.h"
+#include "block-device/file/open-file.h"
 #include "inspect/contents.h"
 #include "inspect/disks.h"
 #include "inspect/inspect.h"
@@ -115,11 +119,54 @@ inspections_renew (struct inspections *all)
  * Copies of the log, and labels
  */
 
+static bool
+read_block (struct block_device *bdev, sector_t sector, void *block)
+{
+  struct io_region where = { bdev, sector, DISK_LABEL_BYTES / DM_IO_SECTOR_SIZE };
+
+  return sector + where.count <= dm_bdev_sectors (bdev) &&
+         dm_io_sync_vm (1, &where, READ, block, NULL) == 0;
+}
+
+/* Only a partition is read for this. */
+struct block_device *
+inspect_refuse_partition (struct block_device *bdev, const char *name, char **error)
+{
+  struct stat st = { .st_mode = 0 };
+
+  if (bdev != NULL && bdev->file != NULL)
+    st = bdev->file->st;
+  else if (bdev == NULL || stat (name, &st) == -1)
+    return bdev;
+  if (!S_ISBLK (st.st_mode))
+    return bdev;
+
+  g_autofree char *path =
+    g_strdup_printf ("/sys/dev/block/%u:%u/partition", major (st.st_rdev), minor (st.st_rdev));
+  unsigned char block[DISK_LABEL_BYTES];
+  struct disk_label label;
+
+  if (access (path, F_OK) == -1 || !read_block (bdev, 0, block) ||
+      !disk_label_decode (block, true, &label))
+    return bdev;
+
+  g_autofree char *real = realpath (path, NULL);
+  g_autofree char *above = g_canonicalize_filename ("../..", real != NULL ? real : path);
+  g_autofree char *disk = g_path_get_basename (above);
+
+  dm_bdev_close (bdev);
+  bdev_open_failed (EINVAL, error,
+                    "%s: is the partition that shows a disk of a mirror as in use; name the whole "
+                    "disk, /dev/%s",
+                    name, disk);
+  return NULL;
+}
+
 struct block_device *
 inspect_open_with (const char *name, struct dm_bdev_options options, char **error)
 {
   options.flags |= DM_BDEV_READ_ONLY;
-  return dm_bdev_open (name, &options, error);
+  return inspect_refuse_partition (dm_bdev_open (name, &options, error), name, error);
 }
 
 struct io_region
@@ -154,15 +201,6 @@ read_log (struct known_medium *m, struct block_device *bdev, sector_t sector)
   if (bdev != NULL && log->roster == NULL)
     log->later_version = dm_log_identify (&region, log->uuid);
   return log;
-}
-
-static bool
-read_block (struct block_device *bdev, sector_t sector, void *block)
-{
-  struct io_region where = { bdev, sector, DISK_LABEL_BYTES / DM_IO_SECTOR_SIZE };
-
-  return sector + where.count <= dm_bdev_sectors (bdev) &&
-         dm_io_sync_vm (1, &where, READ, block, NULL) == 0;
 }
 
 /* The log on a disk records the id and the first sector of its leg. */

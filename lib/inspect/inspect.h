@@ -155,6 +155,12 @@ extern struct io_region inspect_open (const char *path, char **error);
 extern struct block_device *inspect_open_with (const char *name, struct dm_bdev_options options,
                                                char **error);
 
+/* Returns BDEV, which has just been opened as NAME, or is NULL.  But the partition of a labelled
+ * disk is nothing of its own (L10): that is closed, and fails as in dm_bdev_open.
+ */
+extern struct block_device *inspect_refuse_partition (struct block_device *bdev, const char *name,
+                                                      char **error);
+
 /* The label of the disk that BDEV has open; false if it has none, or cannot be read. */
 extern bool inspect_label (struct block_device *bdev, struct disk_label *label);
 

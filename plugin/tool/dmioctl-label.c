@@ -158,6 +158,8 @@ print_log_of (const char *file, char **error)
   AUTO_SPEC *given = spec_parse_region (text, NULL);
   AUTO_SPEC *label = given != NULL ? member_find_log (all, given, NULL) : NULL;
 
+  if (label == NULL && inspection_is (inspect (all, given), LOCATION_DISK))
+    dm_bdev_close (member_open_region (given).bdev); /* that refuses the partition of a member */
   if (label == NULL)
     return print_log_file (file, 0, error);
   place = escape_line (label->text);
