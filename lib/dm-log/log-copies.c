@@ -343,8 +343,8 @@ log_try_copies (struct dm_log *log)
 
 /* Locked, but for the I/O.  A server that went away with unflushed writes of the checksums has
  * failed, though the log may have nothing to write there for long.  It is connected to again only
- * when its copy has gone out of use.  So has a label whose leg could not be flushed.  Returns true
- * if there was such a copy.
+ * when its copy has gone out of use.  So has a label whose leg could not be flushed, and a disk
+ * that was pulled.  Returns true if there was such a copy.
  */
 static bool
 expel_disconnected (struct dm_log *log)
@@ -352,7 +352,8 @@ expel_disconnected (struct dm_log *log)
   for (unsigned long left = log->current; left != 0; left &= left - 1) {
     const struct block_device *bdev = log->copies[__builtin_ctzl (left)].region.bdev;
 
-    if (bdev_is_on_server (bdev) ? __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED) : bdev_shares_failure (bdev)) {
+    if (bdev_is_on_server (bdev) ? __atomic_load_n (&bdev->failed, __ATOMIC_RELAXED) :
+                                   bdev_shares_failure (bdev) || bdev_is_pulled (bdev)) {
       log_try_copies (log);
       return true;
     }
@@ -440,12 +441,19 @@ welcome (struct dm_log *log, const struct log_copy *copy)
     bdev_welcome (copy->region.bdev, false);
 }
 
-/* For a copy that is not in use.  The checksums may be on its device, too. */
+/* For a copy that is not in use.  The checksums may be on its device, too.  It is written anew, so a
+ * flush that its leg has failed meanwhile has cost it nothing: a flush of its own takes that error.
+ */
 static int
 revive (const struct log_copy *copy)
 {
-  window_tell_loss (copy->region.bdev);
-  return bdev_revive (copy->region.bdev);
+  struct block_device *bdev = copy->region.bdev;
+
+  window_tell_loss (bdev);
+
+  const int r = bdev_revive (bdev);
+
+  return r == 0 && bdev_shares_failure (bdev) && bdev_flush (bdev) < 0 ? bdev_revive (bdev) : r;
 }
 
 /* Returns those of COPIES that are in use now.  The caller has set restoring. */
