@@ -133,6 +133,8 @@ describe_end (const struct dm_mirror_status *status, const struct health_problem
   if (problem->cause == HEALTH_SPACE_LOW)
     return g_strdup_printf ("region %d (%s) is not short of space any more", problem->leg,
                             problem->name);
+  if (problem->cause == HEALTH_SPARE_UNUSABLE)
+    return g_strdup ("no spare is unusable any more");
   if (!is_back (status, problem))
     return NULL;
   return g_strdup_printf ("%s %d (%s) can be reached again",

@@ -311,7 +311,7 @@ needs_spare (const struct dm_mirror_status *status, const struct dm_mirror_leg_s
 }
 
 /* Returns the number of a leg whose time is up, or -1.  One that fails again during each recovery
- * has stayed failed, too.
+ * has stayed failed, too.  The time of one with writes of its own begins when they are given up.
  */
 static int
 find_due (struct spares *s, bool *is_degraded)
@@ -324,13 +324,13 @@ find_due (struct spares *s, bool *is_degraded)
   for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
        leg++) {
     const bool is_down = needs_spare (status, leg);
+    const bool is_for_user = is_down && legs_has_own_history (s->options.legs, leg->slot);
 
     if (is_down || leg->state == DM_MIRROR_RECOVERING || leg->state == DM_MIRROR_OUT_OF_SYNC)
       since[leg->number] = s->down_since[leg->number];
-    if (is_down && since[leg->number] == 0)
+    if (is_down && (since[leg->number] == 0 || is_for_user))
       since[leg->number] = clock_now ();
-    if (is_down && due < 0 && clock_now () - since[leg->number] >= s->options.delay &&
-        !legs_has_own_history (s->options.legs, leg->slot))
+    if (is_down && !is_for_user && due < 0 && clock_now () - since[leg->number] >= s->options.delay)
       due = (int)leg->number;
   }
   memcpy (s->down_since, since, sizeof since);
