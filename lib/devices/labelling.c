@@ -95,6 +95,20 @@ labelling_repair (struct block_device *bdev, const struct disk_label *label, boo
   return ok;
 }
 
+bool
+labelling_is_incomplete (struct block_device *bdev, const struct disk_label *label)
+{
+  struct disk_label_part *parts =
+    disk_label_encode (label, false, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
+  unsigned char found[DISK_LABEL_BYTES];
+  const bool is = label->flags == 0 &&
+                  transfer ((struct io_region){ bdev, 0, parts[0].count }, READ, found) &&
+                  memcmp (found, parts[0].data, sizeof found) == 0;
+
+  g_free (parts);
+  return is;
+}
+
 static void
 free_undo (void *data)
 {

@@ -43,6 +43,9 @@ extern void labelling_end (struct labelling *l, bool kept, const struct volume_o
 extern bool labelling_repair (struct block_device *bdev, const struct disk_label *label,
                               bool is_complete, const char **wrong);
 
+/* True if the disk BDEV has LABEL as a volume without the feature disk-labels writes it. */
+extern bool labelling_is_incomplete (struct block_device *bdev, const struct disk_label *label);
+
 /* Zero both ends of the disk BDEV, durably.  Then it has no label, log or signature. */
 extern bool labelling_clear (struct block_device *bdev);
 

@@ -78,13 +78,15 @@ labels_verify (struct labels *l, bool is_expected)
   for (guint i = 0; i < disks->len; i++) {
     const struct device *d = disks->pdata[i];
     const struct admitted disk = write_gate_admitted (d->region.bdev);
+    /* It was away at the upgrade, or a spare. */
+    const bool is_late = is_complete && labelling_is_incomplete (d->region.bdev, &disk.label);
     const char *wrong;
 
     if (!labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong))
       g_string_append_printf (
         damaged, "%sthe label of %s is damaged (%s), and cannot be written: use 'dmioctl replace'",
         damaged->len > 0 ? "; " : "", d->spec->absolute, wrong);
-    else if (wrong != NULL && !is_expected)
+    else if (wrong != NULL && !is_expected && !is_late)
       notice (&l->owner->notices, NOTICE_LABEL_REPAIRED, -1, d->spec->absolute,
               "the label of %s was damaged (%s), and has been repaired", d->spec->absolute, wrong);
   }
