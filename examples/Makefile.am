@@ -10,6 +10,10 @@ noinst_PROGRAMS = mirror-three-files
 mirror_three_files_SOURCES = mirror-three-files.c
 mirror_three_files_LDADD = ../lib/libdmio.la
 
+# udev reads this directory below /usr and below /usr/local.
+udevrulesdir = $(prefix)/lib/udev/rules.d
+dist_udevrules_DATA = systemd/59-dmio-member.rules
+
 EXTRA_DIST = \
 	failover/dmio \
 	failover/kubernetes.yml \

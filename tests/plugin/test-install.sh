@@ -59,6 +59,7 @@ nm -D --defined-only "$plugin" | sed 's/.* //' | sort | paste -sd' ' > symbols
 grep -x 'dmio_debug_io plugin_init' symbols
 
 [ -s "$(find root -path '*/bash-completion/completions/dmioctl')" ]
+[ -s "$(find root -path '*/lib/udev/rules.d/59-dmio-member.rules')" ]
 "${nbdkit[@]}" "${plugin%/*}/nbdkit-dmio-leg-plugin.so" --dump-plugin | grep -x 'name=dmio-leg'
 for page in man1/dmioctl.1 man1/nbdkit-dmio-plugin.1 man1/nbdkit-dmio-leg-plugin.1 man3/dm_io.3 \
             man3/libdmio.3 man5/dmio-backup.5 man5/dmio-log.5 man5/dmio-sum.5 man7/dmio.7 man7/dmio-control.7; do
