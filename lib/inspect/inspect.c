@@ -244,6 +244,37 @@ inspect_label (struct block_device *bdev, struct disk_label *label)
   return found;
 }
 
+/* True if the start of the disk has all that LABEL has put there; see disk_label_encode. */
+static bool
+is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool is_complete)
+{
+  struct disk_label_part *parts =
+    disk_label_encode (label, is_complete, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
+  unsigned char block[DISK_LABEL_BYTES];
+  bool is = true;
+
+  for (unsigned int i = 0; i < (is_complete ? 2 : 1); i++)
+    is = is && read_block (bdev, parts[i].sector, block) &&
+         memcmp (block, parts[i].data, sizeof block) == 0;
+  g_free (parts);
+  return is;
+}
+
+/* Partitioning tools keep the first copy, as they do boot code, and mkfs on a partition leaves it.
+ */
+static char *
+find_overlay (const struct io_region *disk, const struct medium *m)
+{
+  const sector_t at = MIN (DISK_LABEL_SECOND_SECTOR, disk->count);
+
+  if (!m->is_label_damaged && (is_as_labelled (disk->bdev, &m->label, true) ||
+                               is_as_labelled (disk->bdev, &m->label, false)))
+    return NULL;
+  return contents_besides_label (disk, m->label.id) ?:
+           contents_besides_label (&(struct io_region){ disk->bdev, at, disk->count - at },
+                                   m->label.id);
+}
+
 /* What is left of a label may be on a disk that has been given to something else. */
 static void
 look_at_disk (struct known_medium *m)
@@ -253,8 +284,7 @@ look_at_disk (struct known_medium *m)
   m->medium.hardware = identity_of_path (m->medium.path, &m->medium.st, 0);
   if (disk.bdev != NULL && read_label (disk.bdev, &m->medium)) {
     read_log (m, disk.bdev, DISK_LABEL_LOG_SECTOR);
-    if (m->medium.is_label_damaged)
-      m->medium.overlay = contents_besides_label (&disk, m->medium.label.id);
+    m->medium.overlay = find_overlay (&disk, &m->medium);
   }
   dm_bdev_close (disk.bdev);
 }
