@@ -124,6 +124,7 @@ plugin_tests = \
 	backup/test-mistakes.sh \
 	backup/test-servers.sh \
 	compat/test-stored.sh \
+	$(disk_tests) \
 	integrity/test-disks.sh \
 	integrity/test-files.sh \
 	integrity/test-machines.sh \
@@ -293,6 +294,7 @@ plugin_tests = \
 
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
+	compat/test-labels.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
 	docs/test-manual.sh \
@@ -331,6 +333,7 @@ long_tests = \
 # and these take long over variants of what it has.
 long_tests += \
 	backup/test-disks.sh \
+	compat/test-labels.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
 	crash/test-crash-log-servers.sh \
@@ -379,7 +382,7 @@ sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh $(sim_sliced) \
 	crash/test-operator-real.sh crash/test-rot.sh \
 	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh names/test-cluster-pace.sh \
-	backup/test-instant.sh backup/test-servers.sh
+	backup/test-instant.sh backup/test-servers.sh $(disk_sliced)
 
 # Of the C tests in which threads meet, the short run has these under TSan, too.
 thread_tests = \
@@ -404,8 +407,8 @@ set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sani
 set_long_asan = $(sort $(plugin_tests) $(quicker_plain) $(sim_tests) unit/test-log-power-cuts)
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 # The simulator uses nothing of the machine, so it would only repeat its histories on another release.
-set_without_vm = $(filter-out $(vm_tests) compat/test-releases.sh compat/test-upgrade.sh failover/% sim/%,\
-	$(all_tests)) vm/test-packages.sh
+set_without_vm = $(filter-out $(vm_tests) compat/test-labels.sh compat/test-releases.sh \
+	compat/test-upgrade.sh failover/% sim/%,$(all_tests)) vm/test-packages.sh
 
 # 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
 chosen = $(or $(set_$(SET)),$(SET))
@@ -671,6 +674,7 @@ crash_crash_load_LDADD = $(LIBNBD_LIBS) -lpthread
 
 include $(srcdir)/sim/sim.am
 include $(srcdir)/crash/files.am
+include $(srcdir)/disks/files.am
 
 TEST_EXTENSIONS = .sh
 LOG_COMPILER = bash $(srcdir)/lib/timed.sh
@@ -692,6 +696,7 @@ EXTRA_DIST = \
 	$(plugin_tests) \
 	$(plain_tests) \
 	$(vm_tests) \
+	$(disk_files) \
 	$(process_files) \
 	.shellcheckrc \
 	README.md \
