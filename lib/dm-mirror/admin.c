@@ -107,6 +107,16 @@ dm_mirror_attach (struct dm_mirror *m, unsigned int leg, const struct io_region 
   return check_region (m, leg, &how, error) && members_readmit (m, leg, &how, error);
 }
 
+void
+dm_mirror_reopen (struct dm_mirror *m, unsigned int leg, char **error)
+{
+  JOBS_VISIT (m);
+  if (members_displace (m, leg, BDEV_PULLED))
+    bdev_reopen (members_bdev (m, leg), error);
+  else
+    members_resume_alone (m, leg, error);
+}
+
 /* If a copy of the log cannot be read now there is no message: the retry of the leg waits for it.
  * If a leg that was closed is refused, a job closes it again.
  */

@@ -419,7 +419,12 @@ extern int dm_mirror_add (struct dm_mirror *mirror,
  */
 extern bool dm_mirror_attach (struct dm_mirror *mirror, unsigned int leg, const struct io_region *region, char **error);
 
-/* The disk of a leg has got another name.  Its ID, unless that is NULL, has to be recorded in the log first. */
+/* The disk of a leg was pulled and closed, and is back: open it again.  What it had in its cache counts as lost, also
+ * if no request has met its absence.  *ERROR may be set, as by bdev_reopen.  Waits for I/O.
+ */
+extern void dm_mirror_reopen (struct dm_mirror *mirror, unsigned int leg, char **error);
+
+/* The disk of a leg has got another name.  Its ID has to be recorded in the log first. */
 extern void dm_mirror_set_place (struct dm_mirror *mirror, unsigned int leg, const char *name, const char *id);
 
 /* The legs whose successors are in sync, and which are to be removed; and WHY one cannot be, or NULL. */

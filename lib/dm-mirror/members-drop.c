@@ -460,10 +460,12 @@ set_unverified (struct members *ms, unsigned int leg, unsigned long in_sync)
  * the loss (F1).  The status and members_fail do not wait.
  */
 void
-members_resume_alone (struct dm_mirror *m, unsigned int leg)
+members_resume_alone (struct dm_mirror *m, unsigned int leg, char **reopen_error)
 {
+  const bool reopens = reopen_error != NULL;
+
   /* A file that has replaced that of the leg has none of its data. */
-  if (bdev_place (members_bdev (m, leg)) != BDEV_IN_PLACE)
+  if (!reopens && bdev_place (members_bdev (m, leg)) != BDEV_IN_PLACE)
     return;
   struct members *ms = members_lock (m);
   const unsigned long in_sync = ms->in_sync, partial = ms->partial;
@@ -477,10 +479,12 @@ members_resume_alone (struct dm_mirror *m, unsigned int leg)
   members_set_partial (ms, 0);
   members_unlock (m);
 
+  if (reopens)
+    bdev_reopen (members_bdev (m, leg), reopen_error);
   STORE (members_bdev (m, leg)->has_old_changes, dm_log_is_dirty (m->log));
   const bool revived = bdev_revive (members_bdev (m, leg)) == 0;
 
-  const bool is_whole = revived && members_has_same_cache (m, leg);
+  const bool is_whole = revived && !reopens && members_has_same_cache (m, leg);
 
   members_lock_now (m);
   const unsigned long others = (in_sync | ms->recovering) & ~(1UL << leg);

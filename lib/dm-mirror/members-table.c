@@ -719,7 +719,6 @@ dm_mirror_set_place (struct dm_mirror *m, unsigned int leg, const char *name, co
   struct member *member = &ms->legs[leg].member;
 
   STORE (member->name, keep (ms, name));
-  if (id != NULL)
-    STORE (member->id, keep (ms, id));
+  STORE (member->id, keep (ms, id));
   members_unlock (m);
 }

@@ -211,9 +211,10 @@ extern bool members_write_off (struct dm_mirror *m, unsigned int leg);
 extern void members_stop_recovering (struct dm_mirror *m);
 
 /* In an outage (W4): revive a leg in sync whose device has failed, and drop all others.  Or use one
- * that is back and has lost nothing.  Neither can be compared with anything.
+ * that is back and has lost nothing.  Neither can be compared with anything.  With REOPEN_ERROR its
+ * disk was closed, and is opened as by bdev_reopen.
  */
-extern void members_resume_alone (struct dm_mirror *m, unsigned int leg);
+extern void members_resume_alone (struct dm_mirror *m, unsigned int leg, char **reopen_error);
 extern void members_resume_unverified (struct dm_mirror *m, unsigned int leg);
 
 /* Or go on with one that was dropped, but is kept (Q2), and can be reached.  False if it is not. */

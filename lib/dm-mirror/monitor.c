@@ -94,7 +94,7 @@ watch_legs (struct dm_mirror *m)
     else if (members_recovering (m) & 1UL << i || !members_is_outage (m))
       members_drop_unflushed (m, i, ENOTCONN);
     else if (may_resume (m))
-      members_resume_alone (m, i);
+      members_resume_alone (m, i, NULL);
   FOR_EACH_LEG (i, members_recovering (m))
     if (may_reinstate (m, i))
       members_resume_kept (m, i);
