@@ -96,6 +96,7 @@ unit_tests = \
 	nbd/test-reconnect \
 	unit/test-recent-writes \
 	unit/test-written-sums \
+	unit/test-plan \
 	unit/test-recognise \
 	unit/test-recovery \
 	unit/test-recovery-return \
@@ -486,6 +487,7 @@ unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c \
 	../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
 unit_test_value_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
 unit_test_value_LDADD = $(spec_libs) $(JSON_GLIB_LIBS)
+unit_test_plan_LDADD = $(spec_libs)
 unit_test_recognise_LDADD = $(spec_libs)
 
 unit_test_cache_SOURCES = unit/test-cache.c unit/loop-device.c unit/loop-device.h lib/test-files.h

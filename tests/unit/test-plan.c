@@ -1,0 +1,337 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The decisions of a start (L6, L8, M1 to M3), without I/O.  The mirror has two legs, which its log
+ * records at a and b; one of disks has a third disk at g, with only a log.
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "assemble/scan.h"
+#include "config/record.h"
+
+#define OURS "11111111-1111-4111-8111-111111111111"
+#define THEIRS "22222222-2222-4222-8222-222222222222"
+#define DATA_SECTOR 153600
+#define SEQUENCE 10
+#define LOG_ONLY 2
+#define OWNER "0123456789abcdef-here"
+
+struct row {
+  const char *name;
+  const char *seen;  /* PLACE:THING ... */
+  const char *given; /* places of regions, log=PLACE, other parameters, and "state" for that file */
+  const char *plan;  /* SLOT=PLACE ..., "|" and the places of the logs; or a part of the refusal */
+};
+
+/* A THING is a member, 0, 1 or 2 for the log; or x for a blank one.  These letters can follow:
+ *   c  a clone: other hardware, or another inode       o  an older image
+ *   u  used on another host since, without the others  m  of another mirror
+ *   p  something has been put over its label
+ * In a plan, a member in parentheses is left as it is.  "copy" says that the original is not used.
+ */
+static const struct row disks[] = {
+  { "whole", "a:0 b:1 g:2", "a b state", "0=a 1=b | a b g" },
+  { "one-is-named", "a:0 b:1 g:2", "b", "1=b 0=a | b a g" },
+  { "swapped", "a:1 b:0 g:2", "a b state", "1=a 0=b | a b g" },
+  { "all-renamed", "d:1 e:2 f:0", "a b state", "0=f 1=d | f d e" },
+  { "missing", "a:0 g:2", "a b state", "0=a 1=b | a g" },
+  { "none-is-there", "a:x", "a b state", "no member of mirror " OURS " was found" },
+  { "degraded-takes-only-the-named", "a:0 b:1", "a degraded=yes", "0=a | a g" },
+  { "blank-has-the-name", "a:0 b:x g:2", "a b state", "0=a (1=b) | a g" },
+  { "blank-has-the-name-of-a-moved-one", "a:0 b:x d:1 g:2", "a b state", "0=a 1=d | a d g" },
+  { "other-mirror-has-the-name", "a:0 b:1m g:2", "a b state", "0=a (1=b) | a g" },
+  { "overlaid", "a:0 b:1p g:2", "a b state", "0=a (1=b) | a g" },
+  { "old-image-has-the-name", "a:0 b:1o g:2", "a b state", "0=a (1=b) | a g" },
+  { "old-image-is-not-searched", "a:0 d:1o g:2", "a b state", "0=a 1=b | a g" },
+  { "only-old-images", "a:0o b:1o", "a b state", "are outdated" },
+  { "old-image-is-named", "a:0 d:1o", "d", "is an older image of its leg" },
+  { "clone-beside-its-disk", "a:0 b:1 d:1c g:2", "a b state", "0=a 1=b | a b g" },
+  { "clone-has-the-name", "a:0 b:1c g:2", "a b state", "0=a (1=b) | a g" },
+  { "clone-has-the-name-of-a-moved-one", "a:0 b:1c d:1 g:2", "a b state", "0=a 1=d | a d g" },
+  { "clone-is-not-searched", "a:0 d:1c g:2", "a b state", "0=a 1=b | a g" },
+  { "clones-have-all-names", "a:0c b:1c d:0 e:1 g:2", "a b state", "0=d 1=e | d e g" },
+  { "clones-and-only-the-log-disk", "a:0c b:1c g:2", "a b state", "(0=a) (1=b) | g" },
+  { "machine-has-moved", "a:0c b:1c g:2c", "a b state", "0=a 1=b | a b g" },
+  { "clone-is-named", "a:0 b:1 d:0c e:1c g:2", "d", "0=d 1=e | d e copy" },
+  { "used-clone-has-the-name", "a:0 b:1cu g:2", "a b state", "0=a (1=b) | a g" },
+  { "only-a-used-clone", "a:0cu", "a b state", "may be a clone" },
+  { "leg-was-used-elsewhere", "a:0u b:1", "a b state", "0=a 1=b | a b" },
+  { "blank-has-the-name-of-the-log", "a:0 b:1 g:x", "a b log=g state", "0=a 1=b | (g) a b" },
+  { "clone-has-the-name-of-the-log", "a:0 b:1 g:2c", "a b log=g state", "0=a 1=b | (g) a b" },
+  { "clone-of-the-log-is-not-searched", "a:0 b:1 g:2c", "a b state", "0=a 1=b | a b" },
+  { "log-and-leg-are-swapped", "a:0 b:2 g:1", "a b log=g state", "0=a 1=g | b a g" },
+};
+
+static const struct row files[] = {
+  { "whole", "a:0 b:1", "a b", "0=a 1=b | a b" },
+  { "one-is-named", "a:0 b:1", "b", "1=b 0=a | b a" },
+  { "swapped", "a:1 b:0", "a b", "1=a 0=b | a b" },
+  { "moved", "a:0 d:1", "a d", "0=a 1=d | a d" },
+  { "missing", "a:0", "a b", "0=a 1=b | a b" },
+  { "copy-in-its-place", "a:0 b:1c", "a b", "0=a 1=b | a b" },
+  { "other-mirror-in-its-place", "a:0 b:1m", "a b state", "0=a (1=b) | a" },
+  { "never-a-leg", "a:0 b:1 d:x", "a b d", "0=a 1=b -1=d | a b d" },
+  { "copy-is-named", "a:0 b:1 d:1c", "d", "1=d | d copy" },
+  { "copy-and-original", "a:0 b:1 d:1c", "a d", "is a copy of leg 1" },
+  { "copy-with-state-of-original", "a:0 b:1 d:1c", "d state", "of which this is a copy" },
+};
+
+static bool on_disks;
+
+/*----------------------------------------------------------------------
+ * What is seen
+ */
+
+/* To be freed with g_free, as are the results of the next two. */
+static char *
+path_of (char place, const char *suffix)
+{
+  return g_strdup_printf (on_disks ? "/members/%c%s" : "/members/%c/v%s", place, suffix);
+}
+
+static char *
+leg_at (char place)
+{
+  return path_of (place, on_disks ? ",sector=" G_STRINGIFY (DATA_SECTOR) : "");
+}
+
+static char *
+log_at (char place)
+{
+  g_autofree char *part = g_strdup_printf (",sector=%d,count=%d", DISK_LABEL_LOG_SECTOR,
+                                           DATA_SECTOR - DISK_LABEL_LOG_SECTOR);
+
+  return path_of (place, on_disks ? part : ".dmlog");
+}
+
+/* The hardware of a disk, or a file; and the label of a disk. */
+static struct identity
+thing_of (unsigned int member, bool is_clone, bool is_theirs)
+{
+  g_autofree char *text =
+    g_strdup_printf ("%s:%u%d%d", on_disks ? "wwid" : "file", member, is_clone, is_theirs);
+
+  return identity_parse (text);
+}
+
+static struct identity
+label_of (unsigned int member, bool is_theirs)
+{
+  g_autofree char *id = g_strdup_printf ("%u%d", member, is_theirs);
+
+  return on_disks ? identity_of_label (id) : thing_of (member, false, is_theirs);
+}
+
+static char *
+make_record (bool is_theirs)
+{
+  g_autofree char *plain = path_of ('g', "");
+  g_autofree char *part = path_of ('g', ",sector=" G_STRINGIFY (DISK_LABEL_LOG_SECTOR));
+  char *record = NULL;
+
+  for (const char *place = "ab"; *place != '\0'; place++) {
+    g_autofree char *whole = path_of (*place, ""), *leg = leg_at (*place);
+
+    record_add_place (&record, whole);
+    record_add_place (&record, leg);
+  }
+  if (!on_disks)
+    return record;
+  record_add (&record, "label-disks", "yes");
+  record_set_identity (&record, RECORD_COPY, plain, label_of (LOG_ONLY, is_theirs).text);
+  record_set_identity (&record, RECORD_COPY, part, label_of (LOG_ONLY, is_theirs).text);
+  for (unsigned int i = 0; i <= LOG_ONLY; i++)
+    record_set_hardware (&record, label_of (i, is_theirs).text,
+                         thing_of (i, false, is_theirs).text);
+  return record;
+}
+
+static struct roster *
+make_log (unsigned int member, const char *how)
+{
+  const bool is_theirs = strchr (how, 'm') != NULL, is_used = strchr (how, 'u') != NULL;
+  struct log_description d = {
+    .sequence = strchr (how, 'o') != NULL ? SEQUENCE - 5 : SEQUENCE + 4 * is_used,
+    .generation = 1 + is_used,
+    .epoch = 1 + is_used,
+    .term.number = 1 + is_used,
+    .copy = (int)member,
+    .leg = member != LOG_ONLY ? (int)member : -1,
+    .record = make_record (is_theirs),
+    .copies = is_used  ? 1U << member :
+              on_disks ? 7 :
+                         3,
+    .num_legs = 2,
+  };
+
+  g_strlcpy (d.uuid, is_theirs ? THEIRS : OURS, sizeof d.uuid);
+  g_strlcpy (d.term.owner, is_used ? "fedcba9876543210-there" : OWNER, sizeof d.term.owner);
+  d.super = (struct log_super){ .uuid = { is_theirs },
+                                .sequence = d.sequence,
+                                .generation = d.generation,
+                                .epoch = d.epoch,
+                                .num_history = is_used,
+                                .history = { 1 } };
+  for (unsigned int i = 0; i < d.num_legs; i++)
+    d.legs[i] = (struct log_leg_description){
+      .names = { .id = leg_at ("ab"[i]), .identity = g_strdup (label_of (i, is_theirs).text) },
+      .number = i,
+      .state = !is_used || i == member ? DM_LOG_IN_SYNC : DM_LOG_FAILED,
+      .label = MIN (d.sequence, SEQUENCE),
+    };
+  for (unsigned int i = 0; i < d.num_legs + on_disks; i++)
+    d.places[i] = log_at ("abg"[i]);
+  return roster_new (&d);
+}
+
+static void
+assume (struct inspections *all, const char *word)
+{
+  const char place = word[0], *how = word + 3;
+  const bool is_blank = word[2] == 'x', is_theirs = strchr (how, 'm') != NULL;
+  const unsigned int member = word[2] - '0';
+  const struct identity thing = thing_of (member, strchr (how, 'c') != NULL, is_theirs);
+  g_autofree char *path = path_of (place, ""), *sidecar = log_at (place);
+  struct roster *log = is_blank ? NULL : make_log (member, how);
+  struct medium m = {
+    on_disks ? LOCATION_DISK : LOCATION_FILE, path,
+    .st = { .st_mode = on_disks ? S_IFBLK : S_IFREG, .st_rdev = place, .st_ino = place }
+  };
+
+  if (on_disks) {
+    m.hardware = thing;
+    m.overlay = strchr (how, 'p') != NULL ? (char *)"a file system" : NULL;
+  }
+  if (on_disks && !is_blank) {
+    const struct identity label = label_of (member, is_theirs);
+
+    m.label = (struct disk_label){ .data_sector = DATA_SECTOR,
+                                   .flags = member == LOG_ONLY ? DISK_LABEL_NO_LEG : 0 };
+    g_strlcpy (m.label.id, identity_label (&label), sizeof m.label.id);
+  }
+  inspections_assume (all, &m, &thing, DISK_LABEL_LOG_SECTOR, on_disks ? log : NULL);
+  if (on_disks || is_blank)
+    return;
+  m.path = sidecar;
+  m.st.st_ino += 256;
+  inspections_assume (all, &m, &(struct identity){ .kind = IDENTITY_NONE }, 0, log);
+}
+
+/*----------------------------------------------------------------------
+ * What is given
+ */
+
+static void
+give_state (struct seeds *seeds, struct params *params)
+{
+  g_autofree char *record = make_record (false), *hardware = record_all_hardware (record);
+
+  params->state = g_strdup ("/state");
+  params->degraded_auto = true;
+  seeds->state.uuid = g_strdup (OURS);
+  seeds->state.progress =
+    (struct dm_log_progress){ .generation = 1, .epoch = 1, .sequence = SEQUENCE, .owner = OWNER };
+  g_string_append (seeds->state.hardware, hardware);
+  for (const char *place = "ab"; *place != '\0'; place++) {
+    g_autofree char *leg = leg_at (*place);
+
+    g_ptr_array_add (seeds->state.regions, spec_parse_region (leg, NULL));
+  }
+}
+
+static void
+give (struct seeds *seeds, struct params *params, const char *word)
+{
+  g_autofree char *path = path_of (word[strlen (word) - 1], "");
+
+  if (strcmp (word, "state") == 0)
+    give_state (seeds, params);
+  else if (strcmp (word, "degraded=yes") == 0)
+    params->degraded = true;
+  else if (g_str_has_prefix (word, "log="))
+    g_ptr_array_add (seeds->logs, spec_parse_log (path, NULL));
+  else
+    g_ptr_array_add (seeds->regions, spec_parse_region (path, NULL));
+}
+
+/*----------------------------------------------------------------------
+ * The plan
+ */
+
+static char *
+describe (const struct plan *plan)
+{
+  const size_t at = strlen ("/members/");
+  GString *text = g_string_new (NULL);
+
+  for (guint i = 0; i < plan->legs->len; i++) {
+    const struct planned_leg *leg = PLANNED_LEG (plan, i);
+
+    g_string_append_printf (text, leg->is_left ? "(%d=%c) " : "%d=%c ", leg->slot,
+                            leg->spec->absolute[at]);
+  }
+  g_string_append (text, "|");
+  for (guint i = 0; i < plan->copies->len; i++) {
+    const struct planned_copy *copy = PLANNED_COPY (plan, i);
+
+    g_string_append_printf (text, copy->left != NULL ? " (%c)" : " %c", copy->spec->absolute[at]);
+  }
+  return g_string_free (g_string_append (text, plan->is_copy ? " copy" : ""), FALSE);
+}
+
+static void
+test_row (const void *data)
+{
+  const struct row *row = data;
+  g_auto (GStrv) things = g_strsplit (row->seen, " ", -1), words = g_strsplit (row->given, " ", -1);
+  g_autoptr (Inspections) all = inspections_new ();
+  struct params params = { 0 };
+  struct seeds seeds;
+  struct plan *plan = NULL;
+
+  on_disks = false;
+  for (size_t i = 0; i < G_N_ELEMENTS (disks); i++)
+    on_disks |= row == &disks[i];
+  g_assert_true (scan_read_seeds (&seeds, &params, NULL));
+  seeds.host = "here";
+  for (char **thing = things; *thing != NULL; thing++)
+    assume (all, *thing);
+  for (char **word = words; *word != NULL; word++)
+    give (&seeds, &params, *word);
+  do {
+    plan_free (plan);
+    plan = plan_make (&seeds, all);
+  } while (inspections_catch_up (all));
+
+  g_autofree char *text = plan->refusal != NULL ? g_strdup (plan->refusal) : describe (plan);
+
+  if (plan->refusal != NULL ? strstr (text, row->plan) == NULL : strcmp (text, row->plan) != 0)
+    g_test_fail_printf ("the plan is '%s', and not '%s'", text, row->plan);
+  plan_free (plan);
+  scan_clear_seeds (&seeds);
+  params_clear (&params);
+}
+
+static void
+add_rows (const char *prefix, const struct row *rows, size_t n)
+{
+  for (size_t i = 0; i < n; i++) {
+    g_autofree char *path = g_strconcat (prefix, rows[i].name, NULL);
+
+    g_test_add_data_func (path, &rows[i], test_row);
+  }
+}
+
+int
+main (int argc, char *argv[])
+{
+  g_test_init (&argc, &argv, NULL);
+  add_rows ("/plan/disks/", disks, G_N_ELEMENTS (disks));
+  add_rows ("/plan/files/", files, G_N_ELEMENTS (files));
+  return g_test_run ();
+}
