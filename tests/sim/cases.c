@@ -946,10 +946,10 @@ search_leaves_a_clone_alone (void)
 }
 
 static void
-clone_of_log_disk_is_left_alone (void)
+stranger_for_log_disk_is_left_alone (void)
 {
   begin_on_disks (2, true);
-  displace (MEMBER (2), STRANGER_CLONE);
+  displace (MEMBER (2), chance (50) ? STRANGER_CLONE : STRANGER_BLANK);
   write_and_flush (OLD);
   sim_sleep (20 * SECOND);
   stop ();
@@ -989,6 +989,20 @@ last_disk_returns_under_a_new_name (void)
   history_finish ();
 }
 
+/* No request meets its absence, and it has lost what was not flushed. */
+static void
+quick_replug_is_noticed (void)
+{
+  begin_on_disks (pick (1, 2), false);
+  MEMBER (0)->drive->write_back = 0;
+  write_and_flush (NEIGHBOUR);
+  sim_sleep (pick (0, 2000) * MSEC);
+  order ((struct client_order){ OLD, .count = 1 });
+  member_pull (MEMBER (0));
+  member_plug (MEMBER (0));
+  history_finish ();
+}
+
 /* It leaves while no server runs, or while the mirror rests, and misses one block. */
 static void
 replugged_disk_gets_what_it_missed (void)
@@ -1016,7 +1030,7 @@ replugged_disk_gets_what_it_missed (void)
   history_finish ();
 }
 
-/* The leg that is named is stale, and the other has rot. */
+/* The leg that is named is stale, and the others have rot. */
 static void
 source_is_read_as_a_volume (void)
 {
@@ -1026,6 +1040,7 @@ source_is_read_as_a_volume (void)
   stop ();
   member_plug (MEMBER (0));
   rot (MEMBER (1), FAR);
+  rot (MEMBER (2), NEIGHBOUR);
   if (!operator_read_from (MEMBER (0)))
     sim_fail ("the mirror cannot be read from a stale leg");
   history_finish ();
@@ -1159,9 +1174,10 @@ const struct scripted_case scripted_cases[] = {
   CASE (stranger_comes_during_a_start),
   CASE (start_leaves_a_clone_alone),
   CASE (search_leaves_a_clone_alone),
-  CASE (clone_of_log_disk_is_left_alone),
+  CASE (stranger_for_log_disk_is_left_alone),
   CASE (clone_of_spare_is_left_alone),
   CASE (last_disk_returns_under_a_new_name),
+  CASE (quick_replug_is_noticed),
   CASE (replugged_disk_gets_what_it_missed),
   CASE (source_is_read_as_a_volume),
   CASE (damaged_label_is_mended),

@@ -42,8 +42,8 @@ operator_note_end (const struct server *s, bool in_order)
   if (in_order)
     strangers_note_stop ();
   FOR_EACH_MEMBER (m)
-    if (done.has_ended_whole && !m->belongs && !m->is_spare && !member_is_remote (m) &&
-        (m->has_leg || !m->is_on_line))
+    if (done.has_ended_whole && !m->belongs && !m->is_listed && !m->is_spare &&
+        !member_is_remote (m) && (m->has_leg || !m->is_on_line))
       world_forbid (m->drive, "it is no member any more (L7)");
 }
 

@@ -220,6 +220,7 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
   if (m->kind == MEMBER_MACHINE && !m->is_changing &&
       (is_known || (is_complete && (m->is_added || m->is_removed))))
     m->has_log = is_known; /* the command may have been cut short */
+  m->is_listed = is_known;
   m->was_in_use |= in_use && !m->has_leg;
   if (!m->belongs || !in_use)
     m->copies_since = 0;

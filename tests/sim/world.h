@@ -89,6 +89,7 @@ struct member {
   /* What the status has said of it. */
   bool belongs;           /* to the mirror, perhaps */
   bool is_on_line;        /* the configuration names it */
+  bool is_listed;         /* among the copies of the log, which may outlast its leg */
   bool was_in_use;        /* ever */
   bool is_added;          /* by a command */
   bool is_removed;        /* or the user has tried to */

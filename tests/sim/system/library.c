@@ -318,7 +318,11 @@ udev_device_new_from_syspath (struct udev *udev, const char *path)
 struct udev_device *
 udev_device_new_from_devnum (struct udev *udev, char type, dev_t devnum)
 {
-  return (struct udev_device *)&sim_drives[(devnum - 1) % SIM_MAX_DRIVES];
+  struct sim_drive **disk = next_disk (sim_drives);
+
+  while (disk != NULL && drive_device_number (*disk) != devnum)
+    disk = next_disk (disk + 1);
+  return (struct udev_device *)disk;
 }
 
 struct udev_device *

@@ -130,6 +130,12 @@ drive_plug (struct sim_drive *drive, const char *path)
   sim_announcements++;
 }
 
+dev_t
+drive_device_number (const struct sim_drive *drive)
+{
+  return g_str_hash (drive->path);
+}
+
 bool
 drive_is_visible (const struct sim_drive *drive)
 {
@@ -340,7 +346,7 @@ names_describe (struct sim_node node, struct stat *st)
   st->st_ino = m->inode;
   if (m == drive->disk) {
     st->st_mode = S_IFBLK | 0600;
-    st->st_rdev = number;
+    st->st_rdev = drive_device_number (drive);
     return;
   }
   st->st_mode = S_IFREG | 0600;

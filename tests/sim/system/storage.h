@@ -155,6 +155,9 @@ extern struct sim_drive *drive_new_file_system (struct sim_machine *machine, con
 extern struct sim_drive *drive_new_disk (struct sim_machine *machine, uint64_t size);
 extern void drive_plug (struct sim_drive *drive, const char *path);
 
+/* That of a disk goes with its name. */
+extern dev_t drive_device_number (const struct sim_drive *drive);
+
 /* It is present; and a disk, on the machine of the process that asks. */
 extern bool drive_is_visible (const struct sim_drive *drive);
 
