@@ -181,13 +181,12 @@ judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disk
 
 /* A file that has taken the place of one is checked for its contents when it is open. */
 char *
-judge_copy (const struct roster *log, const struct spec *place, const struct inspection *seen,
-            bool is_clone)
+judge_copy (const struct roster *log, const struct spec *place, const struct identity *known,
+            const struct inspection *seen, bool is_clone)
 {
-  const struct identity known = judge_recorded_copy (log, place);
-  const bool is_other = known.kind == IDENTITY_LABEL ? !identity_is_same (&known, &seen->identity) :
-                                                       identity_differs (&known, &seen->identity);
-  const bool is_current = known.kind != IDENTITY_LABEL && is_ours (log, seen->log) &&
+  const bool is_other = known->kind == IDENTITY_LABEL ? !identity_is_same (known, &seen->identity) :
+                                                        identity_differs (known, &seen->identity);
+  const bool is_current = known->kind != IDENTITY_LABEL && is_ours (log, seen->log) &&
                           seen->log->log.sequence + 1 >= log->log.sequence;
   char *why = NULL;
 

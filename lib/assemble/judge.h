@@ -84,10 +84,11 @@ extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
                                      const GPtrArray *disks, const struct spec *place,
                                      const struct identity *known, const char *record);
 
-/* NULL if what is SEEN may be written as the copy at PLACE (L7); else why not, to be freed with
- * g_free.
+/* NULL if what is SEEN may be written as the copy at PLACE, which is KNOWN (L7); else why not, to
+ * be freed with g_free.
  */
 extern char *judge_copy (const struct roster *log, const struct spec *place,
-                         const struct inspection *seen, bool is_clone);
+                         const struct identity *known, const struct inspection *seen,
+                         bool is_clone);
 
 #endif /* DMIO_ASSEMBLE_JUDGE_H */

@@ -80,13 +80,15 @@ labels_verify (struct labels *l, bool is_expected)
     const struct admitted disk = write_gate_admitted (d->region.bdev);
     /* It was away at the upgrade, or a spare. */
     const bool is_late = is_complete && labelling_is_incomplete (d->region.bdev, &disk.label);
+    const sector_t size = dm_bdev_sectors (d->region.bdev);
     const char *wrong;
 
+    bdev_grown (d->region.bdev); /* where it has ended before, the volume may be now */
     if (!labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong))
       g_string_append_printf (
         damaged, "%sthe label of %s is damaged (%s), and cannot be written: use 'dmioctl replace'",
         damaged->len > 0 ? "; " : "", d->spec->absolute, wrong);
-    else if (wrong != NULL && !is_expected && !is_late)
+    else if (wrong != NULL && !is_expected && !is_late && size == dm_bdev_sectors (d->region.bdev))
       notice (&l->owner->notices, NOTICE_LABEL_REPAIRED, -1, d->spec->absolute,
               "the label of %s was damaged (%s), and has been repaired", d->spec->absolute, wrong);
   }

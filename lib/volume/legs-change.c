@@ -15,6 +15,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "devices/labelling.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/legs-private.h"
@@ -574,6 +575,9 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
   if ((a->recorded != NULL && identity_differs (a->recorded, &seen->identity)) ||
       (!is_named && judge_is_clone (record, seen)))
     spec_refuse (error, spec, "something else is in its place");
+  else if (s.slot < 0 && a->recorded == NULL && legs->params->label_disks &&
+           labelling_is_whole_disk (seen, spec)) /* it would have got a label */
+    spec_refuse (error, spec, "has only just appeared; try again");
   if (*error != NULL || !legs_open_row (legs, row, NULL, error))
     return -1;
   s.target = (struct device){ .spec = row->dev.spec, .region = row->dev.region };

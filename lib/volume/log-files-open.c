@@ -15,8 +15,8 @@
 #include "assemble/judge.h"
 #include "base/clock.h"
 #include "block-device/file/guard.h"
+#include "block-device/file/open-file.h"
 #include "cluster/machine.h"
-#include "config/record.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/log-files-private.h"
@@ -127,7 +127,13 @@ int
 copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error)
 {
   copy_begin (f, c, flags);
-  return device_end (f->devices, &c->dev, flags, NULL, error);
+
+  const int err = device_end (f->devices, &c->dev, flags, NULL, error);
+  const struct open_file *file = err == 0 && c->leg == NULL ? c->dev.region.bdev->file : NULL;
+
+  if (file != NULL && c->dev.warrant.seen.kind == IDENTITY_NONE) /* for the record, of a new one */
+    c->dev.warrant.seen = identity_of_path (c->dev.spec->absolute, &file->st, c->dev.spec->sector);
+  return err;
 }
 
 /* Remains are only made longer, so that a start that is refused can leave them as they were. */
@@ -249,11 +255,10 @@ find_warrant (struct log_files *f, struct copy *c, char **error)
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, c->dev.spec);
   g_autoptr (Roster) log = roster_of_log (f->log);
-  const struct identity known = judge_recorded_copy (log, c->dev.spec);
 
   c->dev.warrant = warrant_of_log (&seen->identity, seen);
-  c->is_other = identity_differs (&known, &seen->identity);
-  *error = judge_copy (log, c->dev.spec, seen, judge_is_clone (log->log.record, seen));
+  c->is_other = identity_differs (&c->known, &seen->identity);
+  *error = judge_copy (log, c->dev.spec, &c->known, seen, judge_is_clone (log->log.record, seen));
   return *error == NULL;
 }
 
@@ -550,10 +555,9 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
       (IS_OPEN (c) && !bdev_is_pulled (c->dev.region.bdev)))
     return false;
 
-  g_autofree char *record = dm_log_record (f->log), *id = spec_id (c->dev.spec);
-  g_autofree char *text = record_identity (record, RECORD_COPY, id);
+  g_autofree char *record = dm_log_record (f->log);
   const struct identity known =
-    IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : identity_parse (text);
+    IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->known;
 
   if (known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
     return false;

@@ -88,6 +88,7 @@ begin (struct log_files *f, const struct plan *plan, const struct planned_copy *
                                   identity_parse (NULL);
 
   c->dev.warrant = warrant_of_log (&seen->identity, seen);
+  c->known = known.kind == IDENTITY_NONE && seen->log != NULL ? seen->identity : known;
   c->is_other = identity_differs (&known, &seen->identity);
   if (planned->left != NULL || (planned->kind != COPY_NAMED && !planned->spec->is_uri))
     return;

@@ -527,10 +527,10 @@ volume_grow (struct volume *v, struct volume_change *c, char **error)
 {
   if (!volume_may_change (v, true, error))
     return false;
+  labels_verify (v->labels, true); /* first: the volume grows over the old partition tables */
 
   const bool ok = legs_grow (v->legs, log_files_make_room, v->files, &c->dialogue, error);
 
-  labels_verify (v->labels, true);
   spares_check (v->spares, &c->dialogue);
   return end (v, ok);
 }

@@ -28,6 +28,7 @@
 struct returns {
   struct returns_options options;
   struct job *reopen, *remove, *disks;
+  uint64_t remove_at; /* that job's: a removal that fails may change the log, which wakes it */
 
   /* The job for disks: what it has seen when it last read the labels. */
   unsigned long away, in_sync;
@@ -72,9 +73,14 @@ has_successor (struct dm_log *log)
 static uint64_t
 remove_job (void *context)
 {
-  const struct returns_options *o = context;
+  struct returns *r = context;
+  const struct returns_options *o = &r->options;
   const unsigned long replaced = dm_mirror_replaced (o->mirror);
 
+  if (clock_now () < r->remove_at)
+    return r->remove_at;
+  if (replaced != 0)
+    r->remove_at = clock_now () + ROUND_NSEC;
   for (unsigned int slot = 0; slot < DM_IO_MAX_REGIONS; slot++) {
     g_autofree char *why = NULL;
 
@@ -307,7 +313,7 @@ returns_new (const struct returns_options *options, struct scheduler *scheduler)
   r->options = *options;
   r->told = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   r->reopen = job_new (scheduler, reopen_job, &r->options);
-  r->remove = job_new (scheduler, remove_job, &r->options);
+  r->remove = job_new (scheduler, remove_job, r);
   r->disks = job_new (scheduler, disks_job, r);
   returns_review (r);
   return r;
