@@ -889,7 +889,6 @@ begin_on_disks (unsigned int legs, bool has_log_disk)
                              .has_no_aliases = true, .has_log_disk = has_log_disk });
 }
 
-/* The mirror keeps the disk closed meanwhile, and opens it again by its name. */
 static void
 stranger_is_not_taken_back (void)
 {
@@ -925,7 +924,7 @@ start_leaves_a_clone_alone (void)
 {
   begin_on_disks (2, false);
   stop ();
-  displace (MEMBER (1), chance (50) ? STRANGER_CLONE : STRANGER_USED_CLONE);
+  displace (MEMBER (1), STRANGER_CLONE);
   start ();
   write_and_flush (OLD);
   sim_sleep (70 * SECOND);

@@ -739,6 +739,8 @@ judge_refusal (const struct server *s, const char *error)
     sim_fail ("a start makes or removes a file, and is refused: %s", error);
   if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested || is_misnamed)
     return;
+  if (s->start.is_source && !oracle.logs[s->start.seed - world.members].is_valid)
+    return; /* the user has named nothing that leads to the mirror */
   if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
                                       is_missing && !server_is_named (s) && !s->start.degraded)
     return;

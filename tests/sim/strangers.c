@@ -442,9 +442,9 @@ pick_target (bool only_disks)
     const bool is_spare = m->is_spare && !m->belongs && !m->was_in_use;
     const unsigned int weight = is_spare || !m->has_leg || m->is_changing ? 3 : 1;
 
-    if ((m->kind == MEMBER_DISK ? m->belongs || is_spare :
-                                  !only_disks && m->kind == MEMBER_LOG && m->belongs) ||
-        (!only_disks && m->kind == MEMBER_FILE && is_spare && server_alive () == NULL))
+    if (m->kind == MEMBER_DISK ?
+          m->belongs || is_spare :
+          !only_disks && (m->kind == MEMBER_LOG ? m->belongs : m->kind == MEMBER_FILE && is_spare))
       chosen = pick (1, n += weight) <= weight ? m : chosen;
   }
   return chosen;

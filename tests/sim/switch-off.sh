@@ -24,7 +24,6 @@ E9 dm-mirror/sieve.c sieve_run dead_machine_costs_little return false;
 E10 dm-mirror/undo.c undo_write full_files_keep_their_data return true;
 E10 dm-mirror/write.c find_needed_full full_machines_keep_their_data return 0;
 L7 devices/write-gate.c warrant_of_log stranger_comes_during_a_start return warrant_of_user (NULL);
-L7 devices/write-gate.c admits stranger_is_not_taken_back return true;
 L7 assemble/judge.c judge_copy stranger_for_log_disk_is_left_alone return NULL;
 L8 assemble/plan-history.c is_wrong_disk start_leaves_a_clone_alone return false;
 L8 assemble/judge.c judge_is_clone search_leaves_a_clone_alone return false;

@@ -303,6 +303,8 @@ rename_leg (struct server *s)
 static void
 grow (struct server *s)
 {
+  if (world.setup == SETUP_DISKS) /* a label that is being verified would undo the zeroes */
+    sim_sleep (10 * MSEC);
   if (!world_enlarge_legs ()) {
     if (world.setup == SETUP_DISKS && world.blocks >= LEAST_DISK_BLOCKS && world.grown_from == 0 &&
         COMMAND (s, volume_grow, .what = NULL))
