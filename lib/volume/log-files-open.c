@@ -514,7 +514,8 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
   FOR_EACH_COPY (c, f) {
     if (g_strcmp0 (c->leg, old_id) != 0)
       continue;
-    if (IS_OPEN (c) && !bdev_is_released (c->dev.region.bdev))
+    if (IS_OPEN (c) && !bdev_is_released (c->dev.region.bdev) &&
+        (seen == NULL || c->dev.region.bdev->file->st.st_rdev != seen->medium->st.st_rdev))
       c->is_closed_here = bdev_release (c->dev.region.bdev) >= 0;
 
     g_autofree char *place = seen != NULL ? spec_absolute_text (seen->own_log) :
