@@ -353,6 +353,8 @@ libdmio_volume_la_SOURCES = \
 	inspect/roster.h \
 	inspect/sidecar.c \
 	inspect/sidecar.h \
+	inspect/stack.c \
+	inspect/stack.h \
 	inspect/state-file.c \
 	inspect/state-file.h \
 	cluster/claim.c \

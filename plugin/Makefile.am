@@ -154,6 +154,16 @@ dmioctl_SOURCES = \
 	tool/dmioctl-image.h \
 	tool/dmioctl-label.c \
 	tool/dmioctl-label.h \
+	tool/dmioctl-plan.c \
+	tool/dmioctl-plan.h \
+	tool/dmioctl-relabel.c \
+	tool/dmioctl-relabel.h \
+	tool/dmioctl-source-leg.c \
+	tool/dmioctl-source-leg.h \
+	tool/dmioctl-unfinished.c \
+	tool/dmioctl-unfinished.h \
+	tool/dmioctl-volume.c \
+	tool/dmioctl-volume.h \
 	tool/dmioctl-list.c \
 	tool/dmioctl-list.h \
 	tool/dmioctl-log.c \

@@ -39,6 +39,7 @@
 #include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"
+#include "inspect/stack.h"
 #include "volume/volume.h"
 
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
@@ -302,7 +303,16 @@ dmio_after_fork (void)
 static const char *
 dmio_export_description (void *handle)
 {
-  return nbdkit_printf_intern ("dmio mirror of %u regions", ASK (dm_mirror_count_legs));
+  const char *name = handle != NULL ? nbdkit_export_name () : NULL;
+  const char *question = name != NULL ? strstr (name, STACK_QUESTION) : NULL;
+  const int depth = question != NULL ? g_ascii_digit_value (question[strlen (STACK_QUESTION)]) : -1;
+
+  if (depth < 0)
+    return nbdkit_printf_intern (BDEV_MIRROR "%u regions", ASK (dm_mirror_count_legs));
+  farewell_enter ();
+  g_autofree char *uuids = volume_stack (dmio.volume, depth);
+  farewell_leave (true);
+  return nbdkit_printf_intern (BDEV_MIRROR "%s", uuids);
 }
 
 static int

@@ -175,6 +175,9 @@ plugin_tests = \
 	names/test-create.sh \
 	names/test-clones.sh \
 	names/test-twin-disks.sh \
+	names/test-create-from-leg.sh \
+	names/test-create-killed.sh \
+	names/test-plans.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \
 	names/test-named.sh \
@@ -380,7 +383,8 @@ quicker_plain = $(sim_quicker_plain) unit/test-kinds unit/test-log-epochs unit/t
 sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
 
 # In both runs: with DMIO_SHORT they do fewer rounds or histories.
-sliced_tests = crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh $(sim_sliced) \
+sliced_tests = names/test-create-killed.sh \
+	crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh $(sim_sliced) \
 	crash/test-operator-real.sh crash/test-rot.sh \
 	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh names/test-cluster-pace.sh \
 	backup/test-instant.sh backup/test-servers.sh $(disk_sliced)

@@ -117,11 +117,14 @@ static void
 ignore (struct planner *p, const struct spec *region)
 {
   const struct spec *disk = locate_cloned (p, region);
+  /* The configuration of a named mirror keeps the device names of its first day. */
+  const bool is_first_name =
+    p->seeds->state.uuid != NULL && g_str_has_prefix (region->absolute, "/dev/");
 
   if (disk != NULL)
     plan_remark (p, "region '%s': is a clone of the leg that is at %s now, and is ignored",
                  region->text, disk->absolute);
-  else if (!is_disk_of_leg (p, region))
+  else if (!is_disk_of_leg (p, region) && !is_first_name)
     plan_remark (p, "region '%s': is no leg of the mirror any more, and is ignored", region->text);
 }
 
@@ -187,6 +190,27 @@ add_legs (struct planner *p, struct spec *(*find) (struct planner *p, unsigned i
   }
 }
 
+/* Machines may have exchanged their addresses: a leg that is not found may be where another was. */
+static void
+add_other_addresses (struct planner *p)
+{
+  bool lacks_leg = false;
+
+  FOR_EACH_SLOT (i, p->plan->log)
+    lacks_leg |= !(taken_slots (p) & 1UL << i);
+  FOR_EACH_SLOT (i, p->plan->log) {
+    struct spec *place = lacks_leg && !p->said_degraded ? locate_place (p, i) : NULL;
+    const struct inspection *seen = place != NULL && place->is_uri ? plan_see (p, place) : NULL;
+    const int slot =
+      seen != NULL ?
+        g_bit_nth_lsf (roster_slots_of (p->plan->log, &seen->identity) & ~taken_slots (p), -1) :
+        -1;
+
+    if (seen != NULL && (!seen->export.is_tried || slot >= 0))
+      append (p, place, slot, false);
+  }
+}
+
 /* The leg itself, wherever it is, comes before what is at its place.  The members may have a newer
  * copy of the log, which knows others.
  */
@@ -205,6 +229,7 @@ find_members (struct planner *p)
     match_legs (p, true);
     drop_retired (p);
     add_legs (p, locate_place);
+    add_other_addresses (p);
     FOR_EACH_PLANNED (leg, p)
     history_own_log (p, leg->spec);
     copies_consider (p);
@@ -449,6 +474,10 @@ plan_with_log (struct planner *p)
     g_array_set_size (plan->legs, plan->legs->len - 1);
   if (!plan->is_provisional)
     check_not_outdated (p);
+  if (record_has (plan->log->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    refuse (&plan->refusal,
+            "mirror %s is incomplete, as 'dmioctl create' was interrupted; run that command again",
+            p->uuid);
   check_not_ahead (p);
   check_state_is_ours (p);
 }

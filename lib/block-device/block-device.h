@@ -61,6 +61,9 @@ enum bdev_place {
   BDEV_PULLED,                  /* it is a disk that has been taken out */
 };
 
+/* The description of the export of a mirror begins with this. */
+#define BDEV_MIRROR "dmio mirror of "
+
 /* A disk that is closed for a while may get another name, and another disk its name.  So its gate
  * says where it is opened again, and whether that is the right disk (L7).
  */
@@ -238,6 +241,7 @@ struct block_device {
   uint64_t late;                /* nsec for which a server may still do changes after their
                                  * connection has ended; 0: no server, or a leg server (T2) */
   const struct term_report *leg_server; /* what it has said of itself; NULL: no server that obeys terms */
+  const char *mirror;           /* if its server is a mirror: what follows BDEV_MIRROR in its description; else NULL */
   uint64_t term_count;          /* atomic: of the term in its last connections to a leg server */
   uint64_t replica;             /* atomic: see bdev_replica */
   uint64_t mark;                /* atomic: see bdev_mark */
@@ -604,7 +608,7 @@ bdev_is_pulled (const struct block_device *bdev)
   return __atomic_load_n (&bdev_whole (bdev)->pulled, __ATOMIC_ACQUIRE);
 }
 
-/* Connect, for reading, to what the leg server of BDEV has under the name of its export with SUFFIX (replica.h).
+/* Connect, for reading, to what the server of BDEV has under the name of its export with SUFFIX (replica.h).
  * NULL if that fails, which is logged.  To be closed with dm_bdev_close.
  */
 static inline struct block_device *

@@ -28,6 +28,7 @@ struct volume_owner {
    * need, to wait for a moment.  If it returns false the request fails.  NULL: none waits. */
   bool (*pause) (void *context);
   void *context;
+  bool fills; /* a new volume cannot be started again before volume_filled */
 };
 
 /* The dialogue with a user who changes a running volume. */

@@ -390,7 +390,8 @@ params_check (const struct params *p, char **error)
   const bool has_seed =
     p->num_regions > 0 || p->num_logs > 0 || p->volume != NULL || p->state != NULL;
 
-  if ((!has_seed || p->log_none || p->init != INIT_NOT_SAID) && !params_check_members (p, p->num_regions, error))
+  if ((!has_seed || p->log_none || p->init != INIT_NOT_SAID) &&
+      !params_check_members (p, p->num_regions, error))
     return false;
   if (p->degraded_auto && p->state == NULL)
     return refuse (error, "degraded=auto: needs state=FILE, which shows if the members that are "
@@ -432,12 +433,13 @@ params_setting (unsigned int i)
   return NULL;
 }
 
-void
-params_record (const struct params *p, char **record)
+char *
+params_first_record (const struct params *p)
 {
-  g_autofree char *old = *record;
+  char *record = g_strdup (p->settings != NULL ? p->settings : "");
 
-  *record = g_strconcat (old != NULL ? old : "", p->settings, NULL);
+  record_remove (&record, "resync-rate", NULL); /* mostly meant for the resync at hand */
+  return record;
 }
 
 void
@@ -476,7 +478,10 @@ params_change_record (char **record, const char *setting, char **error)
                    setting, keys->str);
   if (words[1][0] == '\0' || params_set (&trial, key, words[1], error)) {
     record_remove (record, key, NULL);
-    params_record (&trial, record);
+
+    g_autofree char *old = *record;
+
+    *record = g_strconcat (old != NULL ? old : "", trial.settings, NULL);
   }
   params_clear (&trial);
   return *error == NULL;

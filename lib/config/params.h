@@ -56,12 +56,12 @@ extern bool params_check (const struct params *params, char **error);
 /* The same for what depends on the number of regions, when all members have been looked for. */
 extern bool params_check_members (const struct params *params, unsigned int regions, char **error);
 
-/* Settings are the parameters that the log records (M1).  params_record adds those that were given
- * to *RECORD; params_inherit takes the others from it, and tells OWNER, unless that is NULL, of
- * those that are wrong.  params_change_record checks the SETTING,
- * which is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
+/* Settings are the parameters that the log records (M1).  params_first_record has those that were
+ * given; params_inherit takes the others from it, and tells OWNER, unless that is NULL, of those
+ * that are wrong.  params_change_record checks the SETTING, which is KEY=VALUE, or KEY= for none,
+ * and puts it into *RECORD.
  */
-extern void params_record (const struct params *params, char **record);
+extern char *params_first_record (const struct params *params);
 extern void params_inherit (struct params *params, const char *record,
                             const struct volume_owner *owner);
 extern bool params_change_record (char **record, const char *setting, char **error);

@@ -59,6 +59,14 @@ record_get (const char *record, const char *key)
   return g_strdup (values[0]);
 }
 
+bool
+record_has (const char *record, const char *key, const char *value)
+{
+  g_autofree char *found = record_get (record, key);
+
+  return found != NULL && (value == NULL || strcmp (found, value) == 0);
+}
+
 char **
 record_spares (const char *record)
 {

@@ -19,9 +19,15 @@
 #define RECORD_DISK "disk"
 /* In bytes: the largest that any labelled disk of the volume has had (L10). */
 #define RECORD_SECTOR_SIZE "sector-size"
+/* From 'dmioctl create' until the first start: so the volume has never been served. */
+#define RECORD_CREATE "create"
+#define RECORD_CREATE_BEGUN "begun"
+#define RECORD_CREATE_DONE "done"
 
 /* The value of KEY, or NULL. */
 extern char *record_get (const char *record, const char *key);
+/* True if KEY has this VALUE; any, if that is NULL. */
+extern bool record_has (const char *record, const char *key, const char *value);
 /* The SPECs of the spares. */
 extern char **record_spares (const char *record);
 /* The values that backups.c keeps. */
@@ -38,8 +44,8 @@ extern void record_add (char **record, const char *key, const char *value);
 extern void record_remove (char **record, const char *key, const char *value);
 extern void record_add_place (char **record, const char *id);
 extern void record_remove_place (char **record, const char *id);
-/* The identity that is recorded for the copy of the log or the spare at PLACE, or NULL; and set it, or
- * with NULL forget it.  KIND is RECORD_COPY or RECORD_SPARE.
+/* The identity that is recorded for the copy of the log or the spare at PLACE, or NULL; and set it,
+ * or with NULL forget it.  KIND is RECORD_COPY or RECORD_SPARE.
  */
 extern char *record_identity (const char *record, const char *kind, const char *place);
 extern void record_set_identity (char **record, const char *kind, const char *place,

@@ -70,6 +70,20 @@ labelling_clear (struct block_device *bdev)
   return ok && flush (bdev);
 }
 
+bool
+labelling_write_text (struct block_device *bdev, const char *text)
+{
+  const sector_t most = DISK_LABEL_SECOND_SECTOR - DISK_LABEL_SCRUB_SECTOR;
+  const sector_t count =
+    (strlen (text) / DISK_LABEL_BYTES + 1) * (DISK_LABEL_BYTES / DM_IO_SECTOR_SIZE);
+  g_autofree char *blocks = g_malloc0 (count * DM_IO_SECTOR_SIZE);
+
+  g_stpcpy (blocks, text);
+  return count <= most &&
+         transfer ((struct io_region){ bdev, DISK_LABEL_SCRUB_SECTOR, count }, WRITE, blocks) &&
+         flush (bdev);
+}
+
 /* The first copy comes last: with it, the disk is labelled. */
 bool
 labelling_repair (struct block_device *bdev, const struct disk_label *label, bool is_complete,
@@ -180,7 +194,9 @@ write_label (struct labelling *l, const struct device *d, const struct disk_labe
   if (l->undo == NULL)
     l->undo = g_ptr_array_new_with_free_func (free_undo);
   g_ptr_array_add (l->undo, u);
-  if (labelling_clear (bdev) && labelling_repair (bdev, label, is_complete, &wrong))
+  if (labelling_clear (bdev) &&
+      (!l->is_unfinished || labelling_write_text (bdev, DISK_LABEL_UNFINISHED)) &&
+      labelling_repair (bdev, label, is_complete, &wrong))
     return part_of (d->spec, label);
   spec_refuse (error, d->spec, "%s cannot be written; name another disk", d->spec->absolute);
   return NULL;
@@ -229,7 +245,7 @@ is_empty (const struct device *d, char **error)
   const struct io_region head = end_of (d->region.bdev, 0);
   g_autofree char *holds = contents_describe (&d->region);
 
-  return overwrite_is_unused (d, error) &&
+  return overwrite_is_unused (d, NULL, error) &&
          ((holds == NULL && contents_are_blank (&head)) ||
           spec_refuse (error, d->spec,
                        "holds %s, which a label would overwrite; if that may be lost, use 'dmioctl "

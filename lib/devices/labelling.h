@@ -15,7 +15,8 @@
 /* What was overwritten; all zero at first. */
 struct labelling {
   GPtrArray *undo;
-  char *lost; /* what labelling_add has recognised there, or NULL */
+  char *lost;         /* what labelling_add has recognised there, or NULL */
+  bool is_unfinished; /* set by the caller: see DISK_LABEL_UNFINISHED */
 };
 
 /* True if SPEC, which is SEEN, is all of a block device. */
@@ -45,6 +46,9 @@ extern bool labelling_repair (struct block_device *bdev, const struct disk_label
 
 /* True if the disk BDEV has LABEL as a volume without the feature disk-labels writes it. */
 extern bool labelling_is_incomplete (struct block_device *bdev, const struct disk_label *label);
+
+/* Put TEXT, or nothing for "", in the place of the last scrub of the disk BDEV, durably. */
+extern bool labelling_write_text (struct block_device *bdev, const char *text);
 
 /* Zero both ends of the disk BDEV, durably.  Then it has no label, log or signature. */
 extern bool labelling_clear (struct block_device *bdev);

@@ -16,6 +16,7 @@
 #include "inspect/sidecar.h"
 #include "inspect/foreign.h"
 #include "inspect/mounted.h"
+#include "inspect/stack.h"
 #include "devices/overwrite.h"
 
 /* A whole file of this size is a disk image: no log needs more than 70 MB. */
@@ -58,19 +59,26 @@ look_around (const struct device *t, findings *f)
 }
 
 static bool
-check_unused (const struct device *t, char **idle, char **error)
+check_unused (const struct device *t, const char *own, char **idle, char **error)
 {
   g_autofree char *how = mounted_how (t->spec, t->region.count, idle);
+  g_autoptr (GString) below = g_string_new (NULL);
 
+  if (own != NULL && t->region.bdev != NULL)
+    stack_append (below, t->spec, t->region.bdev, STACK_MOST_DEPTH);
+  if (own != NULL && strstr (below->str, own) != NULL)
+    return spec_refuse (error, t->spec,
+                        "is this mirror itself, or lies on it, so each write would wait for "
+                        "itself; name another place");
   return how == NULL || spec_refuse (error, t->spec, "%s; end that first, or name another", how);
 }
 
 bool
-overwrite_is_unused (const struct device *t, char **error)
+overwrite_is_unused (const struct device *t, const char *own, char **error)
 {
   g_autofree char *idle = NULL;
 
-  return check_unused (t, &idle, error);
+  return check_unused (t, own, &idle, error);
 }
 
 /* False if the target is in use.  OWN: the UUID of this mirror, if it has one yet. */
@@ -79,7 +87,7 @@ look (const struct device *t, const char *own, findings *f, char **error)
 {
   g_autofree char *idle = NULL;
 
-  if (!check_unused (t, &idle, error))
+  if (!check_unused (t, own, &idle, error))
     return false;
   f->foreign = foreign_find (t->spec, &t->region, own);
   f->holds = contents_describe (&t->region);
@@ -102,9 +110,8 @@ loss_of (const findings *f)
 {
   if (f->foreign.uuid == NULL)
     return g_strdup (f->holds);
-  return g_strdup_printf (
-    "%s of mirror %s", f->holds == NULL || f->is_log ? "data" : f->holds,
-    f->foreign.uuid);
+  return g_strdup_printf ("%s of mirror %s", f->holds == NULL || f->is_log ? "data" : f->holds,
+                          f->foreign.uuid);
 }
 
 static bool
@@ -201,7 +208,7 @@ overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialo
   g_auto (findings) f = { 0 };
 
   if (content == DM_LOG_OLDER)
-    return overwrite_is_unused (t, error);
+    return overwrite_is_unused (t, dm_log_uuid (log), error);
   if (!look (t, dm_log_uuid (log), &f, error))
     return false;
   if (content == DM_LOG_SPLIT && !dialogue->overwrite)
@@ -346,6 +353,7 @@ overwrite_discard_rest (const struct spec *spec, const struct io_region *region,
   if (holds_something && end > 0 && !region->bdev->endless)
     ok = zero (region, region->count - end, end) && ok;
   return remove_backup_label (spec, error) &&
-         (ok || refuse (error, "%s: the label or signature at its end cannot be erased; check the device",
-                        spec->text));
+         (ok ||
+          refuse (error, "%s: the label or signature at its end cannot be erased; check the device",
+                  spec->text));
 }

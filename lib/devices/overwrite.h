@@ -23,8 +23,9 @@
 /* A log takes a place of which so much is zero. */
 #define LOG_START_SECTORS 2048
 
-/* Not mounted, and not behind a loop device in use. */
-extern bool overwrite_is_unused (const struct device *target, char **error);
+/* Not mounted, and not behind a loop device in use; nor on the mirror with the UUID OWN, which may
+ * be NULL. */
+extern bool overwrite_is_unused (const struct device *target, const char *own, char **error);
 
 /* May init=sync copy SOURCE over TARGET?  *LOST is set to what is known to be there, or NULL. */
 extern bool overwrite_may_sync (const struct device *source, const struct device *target,
@@ -46,10 +47,11 @@ extern bool overwrite_may_add_copy (const struct device *target, struct dm_log *
 /* At a start: may a log be written to TARGET?  If one is there, the log itself judges that.
  * IS_OTHER: it is not the file that has had this copy.
  */
-extern bool overwrite_may_start_copy (const struct device *target, bool is_other, char **lost, char **error);
+extern bool overwrite_may_start_copy (const struct device *target, bool is_other, char **lost,
+                                      char **error);
 
-/* The only one that writes.  The user gives up REGION, which is SPEC, and its first USED sectors will
- * be overwritten: remove what would outlast that.  That is the label of a backup and, if it
+/* The only one that writes.  The user gives up REGION, which is SPEC, and its first USED sectors
+ * will be overwritten: remove what would outlast that.  That is the label of a backup and, if it
  * HOLDS_SOMETHING, any signature at its end.
  */
 extern bool overwrite_discard_rest (const struct spec *spec, const struct io_region *region,

@@ -317,6 +317,17 @@ write_gate_remove (const char *path, const struct stat *seen)
 }
 
 int
+write_gate_rename (const char *from, const char *to, const struct stat *seen)
+{
+  struct stat now;
+
+  if (seen != NULL && lstat (to, &now) == 0 &&
+      (now.st_dev != seen->st_dev || now.st_ino != seen->st_ino))
+    return EXDEV;
+  return rename (from, to) == -1 ? errno : -open_file_sync_directory (to);
+}
+
+int
 write_gate_link (const char *path, const struct stat *seen, const char *target)
 {
   return change (&(struct change){ LINK, .seen = *seen }, path, target);

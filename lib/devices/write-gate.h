@@ -71,6 +71,9 @@ extern int write_gate_create (const char *path, uint64_t size, const struct stat
  */
 extern int write_gate_resize (const char *path, const struct stat *seen, uint64_t size);
 extern int write_gate_remove (const char *path, const struct stat *seen);
+/* Put the file FROM in the place of TO, durably.  SEEN is TO; NULL: a sidecar of ours, or nothing.
+ */
+extern int write_gate_rename (const char *from, const char *to, const struct stat *seen);
 /* Put a symbolic link in its place, at once but not durably. */
 extern int write_gate_link (const char *path, const struct stat *seen, const char *target);
 

@@ -122,6 +122,7 @@ extern sector_t dm_log_new_copy_sectors (sector_t volume, sector_t chunk);
  * *ERROR to be freed with g_free.
  */
 extern struct dm_log *dm_log_new (const unsigned char *uuid, /* of 16 bytes; NULL: a random one */
+                                  const char *record,        /* see dm_log_record; or NULL */
                                   unsigned int num_copies,
                                   const struct dm_log_copy *copies,
                                   sector_t volume, sector_t chunk,

@@ -165,7 +165,8 @@ check_new (unsigned int num_copies, const struct dm_log_copy *copies,
 }
 
 struct dm_log *
-dm_log_new (const unsigned char *uuid, unsigned int num_copies, const struct dm_log_copy *copies,
+dm_log_new (const unsigned char *uuid, const char *record,
+            unsigned int num_copies, const struct dm_log_copy *copies,
             sector_t volume, sector_t chunk, unsigned int num_legs,
             const struct dm_log_leg *legs, char **error)
 {
@@ -196,6 +197,10 @@ dm_log_new (const unsigned char *uuid, unsigned int num_copies, const struct dm_
     log_new_copy (log, &copies[i]);
   if (!new_legs (log, num_legs, legs))
     goto no_memory;
+  if (record != NULL && num_legs <= DM_LOG_RECORD_LEGS) {
+    log->legs[LOG_RECORD].names.id = g_strdup (record);
+    log->legs[LOG_RECORD].info = (struct log_super_leg) { .described = num_legs, .revision = 1 };
+  }
   log->features = DM_LOG_FEATURES;
   log->super.generation = 1;
   log->super.epoch = log_random ();

@@ -253,12 +253,14 @@ check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
     return false;
   if (r == -ESTALE)
     members_reject (m, leg, REJECT_UNTIL_ADDED, DIFFERS_FROM_PEER);
-  else if (r < 0 && members_reject (m, leg, REJECT_FOR_NOW, "it cannot be read") &&
+  else if (r < 0 &&
+           members_reject (m, leg, REJECT_FOR_NOW, "it cannot be compared with what it was") &&
            is_news (m, leg, "unreadable"))
-    members_report (m, leg, NOTICE_LEG_STUCK,
-                    "cannot be read (%s), so it is not used until it can; look at its disk, or use "
-                    "'dmioctl replace'",
-                    g_strerror (-r));
+    members_report (
+      m, leg, NOTICE_LEG_STUCK,
+      "cannot be compared with what it was (%s), so it is not used until it can; if its "
+      "disk is dead, use 'dmioctl replace'",
+      g_strerror (-r));
   if (r > 0)
     dm_log_set_all_out_of_sync (m->log, leg);
   return r == 0 || (r > 0 && dm_log_commit (m->log) == 0);

@@ -22,7 +22,8 @@
 #define SLACK_PART 200
 #define LEAST_SLACK (2 * MIB)
 
-/* As it is stored; numbers are little endian.  Release 0.3.0 has left the last two fields zero. */
+/* As it is stored; numbers are little endian.  Releases before 0.4.0 have left the last two fields
+ * zero. */
 struct stored_label {
   char magic[8];
   uint64_t version;

@@ -26,6 +26,9 @@
 #define DISK_LABEL_SECOND_SECTOR 2048
 #define DISK_LABEL_LOG_SECTOR 2056
 
+/* This text is in the place of the last scrub until 'dmioctl create' has finished. */
+#define DISK_LABEL_UNFINISHED "dmio: create has not finished\n"
+
 enum disk_label_flags {
   DISK_LABEL_GPT = 1,    /* the end of the disk is kept free for a GPT; else the table is of DOS */
   DISK_LABEL_NO_LEG = 2, /* the disk has only a copy of the log */

@@ -242,3 +242,65 @@ mounted_how (const struct spec *spec, sector_t count, char **idle)
   return mounted_how_path (spec->absolute, spec->sector * DM_IO_SECTOR_SIZE,
                            count * DM_IO_SECTOR_SIZE, idle);
 }
+
+/*----------------------------------------------------------------------
+ * The devices of 'dmioctl attach'
+ */
+
+/* Devices are stacked no deeper. */
+#define MAX_DEPTH 8
+
+static void find_below_path (const char *path, GPtrArray *sockets, unsigned int depth);
+
+/* DIRECTORY is that of a block device in sysfs. */
+static void
+find_below (const char *directory, GPtrArray *sockets,
+            unsigned int depth) /* NOLINT(misc-no-recursion) */
+{
+  g_autofree char *start = attribute (directory, "start");
+  g_autofree char *disk = g_build_filename (directory, start != NULL ? ".." : ".", NULL);
+  g_autofree char *file = attribute (disk, "loop/backing_file"),
+                  *backend = attribute (disk, "backend");
+  g_autofree char *pattern = g_build_filename (disk, "slaves", "*", NULL);
+  glob_t slaves;
+
+  if (file != NULL)
+    find_below_path (file, sockets, depth + 1);
+  if (backend != NULL && g_str_has_prefix (backend, "dmio/"))
+    g_ptr_array_add (sockets,
+                     g_strdup_printf ("%s/run/%s.sock", g_getenv ("DMIO_ROOT") ?: "", backend));
+  if (depth < MAX_DEPTH && glob (pattern, 0, NULL, &slaves) == 0) {
+    for (size_t i = 0; i < slaves.gl_pathc; i++)
+      find_below (slaves.gl_pathv[i], sockets, depth + 1);
+    globfree (&slaves);
+  }
+}
+
+/* The file of nbdfuse is below RUNTIME/NAME@attach, and the socket is RUNTIME/NAME.sock. */
+static void
+find_below_path (const char *path, GPtrArray *sockets,
+                 unsigned int depth) /* NOLINT(misc-no-recursion) */
+{
+  const char *attach =
+    g_str_has_suffix (path, ".dmio-device") ? g_strrstr (path, "@attach/") : NULL;
+  struct stat st;
+
+  if (attach != NULL)
+    g_ptr_array_add (sockets, g_strdup_printf ("%.*s.sock", (int)(attach - path), path));
+  else if (depth < MAX_DEPTH && stat (path, &st) == 0) {
+    const dev_t device = S_ISBLK (st.st_mode) ? st.st_rdev : st.st_dev;
+    g_autofree char *directory =
+      g_strdup_printf ("/sys/dev/block/%u:%u", major (device), minor (device));
+
+    find_below (directory, sockets, depth);
+  }
+}
+
+void
+mounted_find_mirrors (const char *path, GPtrArray *sockets)
+{
+  g_autofree char *real = realpath (path, NULL);
+
+  if (real != NULL)
+    find_below_path (real, sockets, 0);
+}

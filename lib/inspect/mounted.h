@@ -24,4 +24,8 @@ extern char *mounted_how_path (const char *path, uint64_t offset, uint64_t lengt
 /* The file behind SPEC, if that is a loop device or a partition of one, to be freed with g_free. */
 extern char *mounted_backing_file (const struct spec *spec);
 
+/* Add to SOCKETS, which frees them, those of the mirrors on whose devices the file or disk at PATH
+ * lies. */
+extern void mounted_find_mirrors (const char *path, GPtrArray *sockets);
+
 #endif /* DMIO_MOUNTED_H */

@@ -119,6 +119,7 @@ label_disks (struct application *a, struct volume *v, char **error)
 {
   const GPtrArray *regions = a->seeds.regions, *logs = a->seeds.logs;
 
+  a->labels.is_unfinished = v->owner.fills;
   if (!labelling_first (&a->labels, v->devices, (struct spec **)regions->pdata, regions->len,
                         error) ||
       !labelling_first (&a->labels, v->devices, (struct spec **)logs->pdata, logs->len, error))

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "config/record.h"
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
 #include "inspect/mounted.h"
@@ -156,7 +157,7 @@ check_contents (const struct volume *v, struct findings *found, char **error)
       owner_error (&v->owner, "%s", why);
     if (is_copied_to (v, i) ?
           !overwrite_may_sync (legs_device (v->legs, 0), d, &found->lost[i], error) :
-          !overwrite_is_unused (d, error))
+          !overwrite_is_unused (d, NULL, error))
       return false;
   }
   return true;
@@ -284,8 +285,13 @@ make_log (struct volume *v, struct findings *found, char **error)
     return false;
   n = log_files_get (v->files, false, copies);
   n += log_files_get (v->files, true, copies + n);
-  v->log = dm_log_new (found->outlook->has_leg_servers ? found->outlook->uuid : NULL, n, copies,
-                       sectors, chunk, legs_count (v->legs), legs, error);
+
+  g_autofree char *record = params_first_record (&v->params);
+
+  if (v->owner.fills)
+    record_add (&record, RECORD_CREATE, RECORD_CREATE_BEGUN);
+  v->log = dm_log_new (found->outlook->has_leg_servers ? found->outlook->uuid : NULL, record, n,
+                       copies, sectors, chunk, legs_count (v->legs), legs, error);
   if (v->log == NULL)
     return false;
   if (!found->outlook->has_leg_servers)

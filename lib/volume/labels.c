@@ -99,12 +99,12 @@ labels_verify (struct labels *l, bool is_expected)
 }
 
 static bool
-transfer (const struct device *d, int rw, char *text, size_t from, size_t bytes)
+read_text (const struct device *d, char *text, size_t from, size_t bytes)
 {
   struct io_region where = { d->region.bdev, DISK_LABEL_SCRUB_SECTOR + from / DM_IO_SECTOR_SIZE,
                              bytes / DM_IO_SECTOR_SIZE };
 
-  return dm_io_sync_vm (1, &where, rw, text + from, NULL) == 0;
+  return dm_io_sync_vm (1, &where, READ, text + from, NULL) == 0;
 }
 
 GPtrArray *
@@ -117,7 +117,7 @@ labels_read_scrub (struct labels *l)
     char *text = g_malloc0 (SCRUB_BYTES + 1);
 
     for (size_t at = 0; at < SCRUB_BYTES && strlen (text) == at; at += SCRUB_STEP)
-      if (!transfer (disks->pdata[i], READ, text, at, SCRUB_STEP))
+      if (!read_text (disks->pdata[i], text, at, SCRUB_STEP))
         *text = '\0';
     g_ptr_array_add (texts, text);
   }
@@ -129,20 +129,14 @@ labels_read_scrub (struct labels *l)
 bool
 labels_write_scrub (struct labels *l, const char *text)
 {
-  const size_t bytes = MIN ((strlen (text) / SCRUB_STEP + 1) * SCRUB_STEP, SCRUB_BYTES);
   GPtrArray *disks = l != NULL ? hold_disks (l) : NULL;
-  char *padded = g_malloc0 (bytes);
+  g_autofree char *fitting = g_strndup (text, SCRUB_BYTES - 1);
   bool ok = true;
 
-  g_strlcpy (padded, text, bytes);
-  for (guint i = 0; disks != NULL && i < disks->len; i++) {
-    const struct device *d = disks->pdata[i];
-
-    ok = transfer (d, WRITE, padded, 0, bytes) &&
-         dm_io (&(struct dm_io_request){ .op = DM_IO_FLUSH }, 1, &d->region, NULL) == 0 && ok;
-  }
+  for (guint i = 0; disks != NULL && i < disks->len; i++)
+    ok =
+      labelling_write_text (((const struct device *)disks->pdata[i])->region.bdev, fitting) && ok;
   if (disks != NULL)
     devices_let_go_all (l->devices, disks);
-  g_free (padded);
   return ok;
 }

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "devices/labelling.h"
+#include "base/clock.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/legs-private.h"
@@ -271,7 +272,7 @@ may_move (struct legs *legs, struct inspections *all, struct leg_row *row, unsig
   const int err = device_end (legs->devices, &row->dev, 0, old, error);
   if (err == EBUSY && old != NULL && !bdev_is_released (old))
     return refuse (error, "%s (if it is the leg itself, use 'dmioctl fail' first)", *error);
-  if (err != 0 || !overwrite_is_unused (&row->dev, error))
+  if (err != 0 || !overwrite_is_unused (&row->dev, dm_log_uuid (legs->log), error))
     return false;
   const struct candidate c = { row->dev.spec, (int)slot, .is_accepted = true, .is_moving = true };
   AUTO_JUDGEMENT j = legs_judge (legs, all, c, row->dev.region.bdev, "add");
@@ -382,7 +383,7 @@ may_overwrite (const struct adding *s, char **lost, char **error)
   if (t->region.count < dm_mirror_sectors (s->legs->mirror) || is_used (s))
     return true;
   if (s->slot >= 0 && (s->source == NULL || t->region.bdev == NULL))
-    return overwrite_is_unused (t, error);
+    return overwrite_is_unused (t, dm_log_uuid (s->legs->log), error);
   return overwrite_may_add_leg (t, s->slot >= 0 ? s->source : NULL, s->legs->log, s->a->dialogue,
                                 lost, error);
 }
@@ -594,6 +595,20 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
   return slot;
 }
 
+/* Hold ROW.  The job that opens missing legs mostly has it for a moment only. */
+static bool
+await_row (struct legs *legs, struct leg_row *row)
+{
+  const uint64_t until = clock_now () + 2 * NSEC_PER_SEC;
+
+  while (legs_set (legs, &row->held, true)) {
+    if (clock_now () >= until)
+      return false;
+    g_usleep (G_USEC_PER_SEC / 100);
+  }
+  return true;
+}
+
 int
 legs_add (struct legs *legs, const struct legs_addition *a, char **error)
 {
@@ -603,7 +618,7 @@ legs_add (struct legs *legs, const struct legs_addition *a, char **error)
 
   begin_change (legs);
   row = find_or_append (legs, a->text, &is_new, error);
-  if (row != NULL && legs_set (legs, &row->held, true))
+  if (row != NULL && !await_row (legs, row))
     spec_refuse (error, row->dev.spec, "is just being opened; try again");
   else if (row != NULL) {
     const bool was_open = row->dev.region.bdev != NULL;

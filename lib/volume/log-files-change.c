@@ -193,8 +193,8 @@ find_occupant (const struct log_files *f, const struct copy *c)
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, c->dev.spec);
   const struct admitted disk = write_gate_admitted (c->dev.region.bdev);
-  const bool is_link =
-    is_whole_file (c->dev.spec) && g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
+  const bool is_link = inspection_exists (seen) && is_whole_file (c->dev.spec) &&
+                       g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
   struct dm_log_copy_status other;
 
   if (!inspection_exists (seen))

@@ -318,10 +318,10 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
   if (r->path != NULL)
     r->job = job_new (scheduler, file_job, r);
   record = registry_begin (r);
-  if (record == NULL) {
-    params_record (p, &record);
-    record_remove (&record, "resync-rate", NULL); /* mostly meant for the resync at hand */
-  }
+  if (record == NULL)
+    record = params_first_record (p);
+  if (plan->log != NULL)
+    record_remove (&record, RECORD_CREATE, NULL);
   if (plan->is_copy)
     record_disinherit (&record);
   else

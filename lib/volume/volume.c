@@ -12,7 +12,10 @@
 
 #include "base/worker.h"
 #include "volume/backups.h"
+#include "config/record.h"
+#include "inspect/stack.h"
 #include "volume/health-events.h"
+#include "volume/labels.h"
 #include "volume/log-files.h"
 #include "volume/reader.h"
 #include "volume/registry.h"
@@ -99,6 +102,38 @@ volume_start_jobs (struct volume *v, char **error)
   return r == 0 || refuse (error, "cannot start a thread: %s", strerror (-r));
 }
 
+/* The disks come first: one that has its mark is taken by the next 'dmioctl create'. */
+bool
+volume_filled (struct volume *v, char **error)
+{
+  if (!labels_write_scrub (v->labels, ""))
+    return refuse (error, "the label of a disk cannot be written; name another disk");
+
+  char *record = registry_begin (v->registry);
+
+  if (record_has (record, RECORD_CREATE, NULL)) {
+    record_remove (&record, RECORD_CREATE, NULL);
+    record_add (&record, RECORD_CREATE, RECORD_CREATE_DONE);
+  }
+  return registry_end (v->registry, record, error);
+}
+
+/* The block gets a checksum that its data lacks.  The read puts it into the list of damage. */
+bool
+volume_spoil (struct volume *v, sector_t sector)
+{
+  const sector_t count = MIN (DM_SUM_SECTORS, dm_mirror_sectors (v->mirror) - sector);
+  const uint64_t other = ~dm_sum_of (NULL, count) | 1;
+  const struct dm_sum_run run = { sector / DM_SUM_SECTORS, 1, &other, DM_SUM_SURE };
+  g_autofree char *block = g_malloc0 (DM_SUM_BYTES);
+  struct volume_outcome outcome;
+
+  return dm_sum_is_on (v->sums) &&
+         volume_io_write (v, DM_IO_WRITE, DM_IO_FUA, block, sector, count, &outcome) &&
+         dm_sum_learn (v->sums, dm_sum_ticket (v->sums), &run, true) &&
+         !volume_io_read (v, block, sector, count, &outcome);
+}
+
 void
 volume_free (struct volume *v)
 {
@@ -158,6 +193,25 @@ const char *
 volume_name (const struct volume *v)
 {
   return v->params.name;
+}
+
+char *
+volume_stack (const struct volume *v, unsigned int depth)
+{
+  const unsigned long used = dm_mirror_get_slots (v->mirror).used;
+  GString *uuids = g_string_new (v->log != NULL ? dm_log_uuid (v->log) : "");
+
+  for (unsigned int slot = 0; slot < DM_IO_MAX_REGIONS && depth > 0; slot++) {
+    struct device *d = used & 1UL << slot ? devices_hold_id (v->devices, DEVICE_LEG,
+                                                             dm_mirror_leg_id (v->mirror, slot)) :
+                                            NULL;
+
+    if (d != NULL) {
+      stack_append (uuids, d->spec, d->region.bdev, depth - 1);
+      devices_let_go (v->devices, d);
+    }
+  }
+  return g_string_free (uuids, FALSE);
 }
 
 bool

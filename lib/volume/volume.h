@@ -50,6 +50,12 @@ extern void volume_quiesce (struct volume *v);
 /* Start the background jobs.  Requests and commands can follow. */
 extern bool volume_start_jobs (struct volume *v, char **error);
 
+/* For an owner that fills: all is written and flushed.  And before that, if there are checksums:
+ * reads of the block of these at SECTOR are to fail until it is written again.
+ */
+extern bool volume_filled (struct volume *v, char **error);
+extern bool volume_spoil (struct volume *v, sector_t sector);
+
 /* Stop in order, and close everything.  No request or command may be under way.  V may be NULL. */
 extern void volume_free (struct volume *v);
 
@@ -65,6 +71,11 @@ extern bool volume_takes_over (const struct volume *v);
  */
 extern const char *volume_name (const struct volume *v);
 extern bool volume_is_labelled (const struct volume *v, unsigned int slot);
+
+/* The UUIDs of this volume and of those that it is stacked on, at most DEPTH deep, with blanks
+ * between them; to be freed with g_free.  Waits for their servers.
+ */
+extern char *volume_stack (const struct volume *v, unsigned int depth);
 
 /* After volume_assemble: the mirror, for its geometry and status; the log, NULL with log=none; and
  * the number of the term.

@@ -13,16 +13,17 @@
 #include <unistd.h>
 
 #include "block-device/file/open-file.h"
+#include "devices/write-gate.h"
 #include "tool/dmioctl-backup-clone.h"
 #include "tool/dmioctl-backup-label.h"
 #include "tool/dmioctl-die.h"
 
 static void
-promote (const char *path, const char *suffix)
+promote (const char *path, const char *suffix, const struct stat *seen)
 {
   g_autofree char *from = g_strconcat (path, BACKUP_CLONE, suffix, NULL);
   g_autofree char *to = g_strconcat (path, suffix, NULL);
-  const int err = rename (from, to) == -1 ? errno : -open_file_sync_directory (to);
+  const int err = write_gate_rename (from, to, seen);
 
   if (err != 0)
     die ("%s: cannot take the place of %s: %s", from, to, g_strerror (err));
@@ -32,9 +33,12 @@ static void
 discard (const char *path, const char *suffix)
 {
   g_autofree char *file = g_strconcat (path, BACKUP_CLONE, suffix, NULL);
+  struct stat st;
+  const int err = lstat (file, &st) == 0 ? write_gate_remove (file, &st) : 0;
 
-  if (access (file, F_OK) == 0 && unlink (file) == -1)
-    die ("%s: is left of a backup that has failed, and cannot be removed: %m", file);
+  if (err != 0)
+    die ("%s: is left of a backup that has failed, and cannot be removed: %s", file,
+         g_strerror (err));
 }
 
 /* The sidecar is made first and removed last: it shows that the clone is ours. */
@@ -65,7 +69,7 @@ clone_tidy (const char *path)
   g_autofree char *sidecar = g_strconcat (path, BACKUP_CLONE, BACKUP_SIDECAR, NULL);
 
   if (backup_label_lags (path))
-    promote (path, BACKUP_SIDECAR);
+    promote (path, BACKUP_SIDECAR, NULL);
   else if (backup_label_look (sidecar) == SIDECAR_IS_OURS)
     discard_both (path);
 }
@@ -74,13 +78,14 @@ clone_tidy (const char *path)
 static int
 fill (const char *clone, const struct block_device *image)
 {
-  const int fd = open (clone, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+  AUTO_SPEC *spec = spec_of_path (clone, false);
+  const struct warrant warrant = warrant_of_user (NULL);
+  struct block_device *bdev =
+    write_gate_open (spec, &warrant, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, NULL);
+  const int err =
+    bdev == NULL || ioctl (bdev->file->fd, FICLONE, image->file->fd) == -1 ? errno : 0;
 
-  if (fd == -1)
-    return errno;
-
-  const int err = ioctl (fd, FICLONE, image->file->fd) == -1 ? errno : 0;
-  close (fd);
+  dm_bdev_close (bdev);
   return err;
 }
 
@@ -92,9 +97,9 @@ clone_make (const char *path, const struct block_device *image)
 
   clone_check_names (path);
 
-  int err = -open_file_create (sidecar, BACKUP_BLOCK, &image->file->st);
+  int err = write_gate_create (sidecar, BACKUP_BLOCK, &image->file->st);
   if (err == 0)
-    err = -open_file_create (clone, 0, &image->file->st);
+    err = write_gate_create (clone, 0, &image->file->st);
   if (err == 0 && (err = fill (clone, image)) == 0)
     return g_steal_pointer (&clone);
   discard_both (path);
@@ -105,8 +110,8 @@ clone_make (const char *path, const struct block_device *image)
 }
 
 void
-clone_promote (const char *path)
+clone_promote (const char *path, const struct stat *old)
 {
-  promote (path, "");
-  promote (path, BACKUP_SIDECAR);
+  promote (path, "", old);
+  promote (path, BACKUP_SIDECAR, NULL);
 }

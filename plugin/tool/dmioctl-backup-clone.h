@@ -11,6 +11,8 @@
 #ifndef DMIOCTL_BACKUP_CLONE_H
 #define DMIOCTL_BACKUP_CLONE_H
 
+#include <sys/stat.h>
+
 #include "block-device/block-device.h"
 
 /* Exit if a file of somebody else has the name of the clone, or of its sidecar. */
@@ -22,7 +24,7 @@ extern void clone_tidy (const char *path);
 /* Returns the path of a clone of IMAGE, to be freed with g_free; NULL if there can be none. */
 extern char *clone_make (const char *path, const struct block_device *image);
 
-/* The clone and its sidecar are whole. */
-extern void clone_promote (const char *path);
+/* The clone and its sidecar are whole.  OLD is the image whose place it takes. */
+extern void clone_promote (const char *path, const struct stat *old);
 
 #endif /* DMIOCTL_BACKUP_CLONE_H */

@@ -12,6 +12,7 @@
 #include "tool/dmioctl-backup-show.h"
 #include "tool/dmioctl-backup-verify.h"
 #include "tool/dmioctl-create.h"
+#include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-place.h"
@@ -147,7 +148,7 @@ backup_import (const char *text, const char *name)
 {
   struct backup_header header;
 
-  if (!peek (text, false, &header))
+  if (!peek (text, options.dry_run, &header))
     return false;
   if (name == NULL && mirror_check_name (header.name) != NULL)
     die ("%s: is a backup of a mirror without a name that dmioctl can use; give one: dmioctl "
@@ -155,6 +156,15 @@ backup_import (const char *text, const char *name)
          text);
 
   g_autoptr (Mirror) mirror = register_reserve (name != NULL ? name : header.name);
-  adopt (text, mirror);
+  if (!options.dry_run)
+    adopt (text, mirror);
+  else if (header.state != BACKUP_WHOLE)
+    die ("%s: is a backup that is not whole: %s; " ANYWAY, text, backup_label_flaw (&header));
+  else
+    backup_show_label (text, &header);
+  if (options.dry_run)
+    note (
+      "%s would be no backup any more, but the only leg of a new mirror '%s'; nothing was changed",
+      text, mirror->name);
   return true;
 }

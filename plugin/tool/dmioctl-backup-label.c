@@ -16,6 +16,7 @@
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-label.h"
 #include "tool/dmioctl-die.h"
+#include "devices/write-gate.h"
 #include "inspect/contents.h"
 #include "tool/dmioctl-label.h"
 #include "inspect/sidecar.h"
@@ -240,13 +241,17 @@ backup_label_attach (struct backup_label *l, const char *path, const struct io_r
   g_autofree char *sidecar = g_strconcat (path, BACKUP_SIDECAR, NULL);
   const int err = access (sidecar, F_OK) == 0 ?
                     0 :
-                    -open_file_create (sidecar, BACKUP_BLOCK, &image->bdev->file->st);
+                    write_gate_create (sidecar, BACKUP_BLOCK, &image->bdev->file->st);
   char *why = NULL;
 
   if (err != 0)
     die ("%s: cannot be made: %s; name a place in another directory", sidecar, g_strerror (err));
+
+  AUTO_SPEC *spec = spec_of_path (sidecar, false);
+  const struct warrant warrant = warrant_of_user (NULL);
+
   l->region.bdev =
-    dm_bdev_open (sidecar, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, &why);
+    write_gate_open (spec, &warrant, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, &why);
   if (l->region.bdev == NULL)
     die ("%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
   backup_io_resize (&l->region, label_sectors (l->header.pieces));
@@ -307,7 +312,12 @@ void
 backup_label_erase (struct backup_label *l)
 {
   store_header (l, (char[BACKUP_BLOCK]){ 0 });
-  if (l->is_sidecar && unlink (l->region.bdev->name) == -1)
-    note ("%s: is not needed any more, but cannot be removed: %m", l->region.bdev->name);
+
+  const int err =
+    l->is_sidecar ? write_gate_remove (l->region.bdev->name, &l->region.bdev->file->st) : 0;
+
+  if (err != 0)
+    note ("%s: is not needed any more, but cannot be removed: %s", l->region.bdev->name,
+          g_strerror (err));
   detach (l);
 }

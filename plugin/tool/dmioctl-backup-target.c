@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/clock.h"
+#include "block-device/file/open-file.h"
 #include "tool/dmioctl-backup-clone.h"
 #include "tool/dmioctl-backup-io.h"
 #include "tool/dmioctl-backup-target.h"
@@ -456,5 +457,5 @@ target_seal (struct target *t, uint64_t instant)
   t->label.header.instant = instant;
   backup_label_write_header (&t->label, BACKUP_WHOLE);
   if (t->clone != NULL)
-    clone_promote (t->path);
+    clone_promote (t->path, &t->place->dev.region.bdev->file->st);
 }

@@ -48,13 +48,14 @@ agrees (FILE *terminal, const char *finding, const char *question)
   return g_ascii_strcasecmp (answer, "y") == 0 || g_ascii_strcasecmp (answer, "yes") == 0;
 }
 
-void
+bool
 confirm (const char *warning, const char *question)
 {
   FILE *const terminal = find_terminal ();
 
   if (terminal != NULL && !agrees (terminal, warning, question))
     die ("nothing was changed");
+  return terminal != NULL;
 }
 
 static void

@@ -8,10 +8,14 @@
 #ifndef DMIO_DMIOCTL_CONFIRM_H
 #define DMIO_DMIOCTL_CONFIRM_H
 
+#include <stdbool.h>
+
 #include <gio/gio.h>
 
-/* If a person is at the terminal: show WARNING and QUESTION, and exit unless the answer is yes. */
-extern void confirm (const char *warning, const char *question);
+/* If a person is at the terminal: show WARNING and QUESTION, and exit unless the answer is yes.
+ * False if nobody is there.
+ */
+extern bool confirm (const char *warning, const char *question);
 
 /* Like call, and prints the server's remarks on stderr.  If a person is at the terminal and the
  * server finds something that METHOD would overwrite, it asks, and exits unless the answer is yes.

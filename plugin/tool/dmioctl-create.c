@@ -24,6 +24,8 @@
 #include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
+#include "tool/dmioctl-unfinished.h"
+#include "tool/dmioctl-volume.h"
 #include "inspect/disk-label.h"
 #include "config/params.h"
 #include "inspect/sidecar.h"
@@ -277,33 +279,6 @@ spec_of (const struct creation *c, const struct place *place)
  * The mirror
  */
 
-/* Warnings are kept for a failure.  Otherwise the server says again what still matters. */
-static void
-on_message (void *context, GLogLevelFlags level, const char *text)
-{
-  static GMutex lock;
-  GPtrArray *const said = context;
-
-  if (level & (G_LOG_LEVEL_CRITICAL | G_LOG_LEVEL_WARNING)) {
-    g_mutex_lock (&lock);
-    g_ptr_array_add (said, g_strdup (text));
-    g_mutex_unlock (&lock);
-  }
-}
-
-static void
-on_notice (void *context, const struct notice *notice)
-{
-  if (!notice->unlogged)
-    on_message (context, notice_level (notice->kind), notice->message);
-}
-
-static void
-on_takeover (void *context, const char *text)
-{
-  note ("%s", text);
-}
-
 static bool
 all_zero (const struct creation *c)
 {
@@ -322,27 +297,22 @@ has_disk (const struct creation *c)
   return false;
 }
 
-static GStrv
+static GPtrArray *
 parameters_of (const struct creation *c)
 {
-  GPtrArray *all = g_ptr_array_new ();
   const struct registration *r = &c->registration;
+  GPtrArray *all = register_members (r);
 
-  for (unsigned int i = 0; i < r->legs->len; i++)
-    g_ptr_array_add (all, g_strconcat ("region=", r->legs->pdata[i], NULL));
-  for (unsigned int i = 0; i < r->logs->len; i++)
-    g_ptr_array_add (all, g_strconcat ("log=", r->logs->pdata[i], NULL));
-  g_ptr_array_add (all, g_strconcat ("name=", c->mirror->name, NULL));
+  own_volume_add (all, "name", c->mirror->name);
   if (r->is_shared)
-    g_ptr_array_add (all, g_strdup ("log-quorum=majority"));
+    own_volume_add (all, "log-quorum", "majority");
   if (r->logs->len == 0 || has_disk (c))
-    g_ptr_array_add (all, g_strdup ("label-disks=yes"));
+    own_volume_add (all, "label-disks", "yes");
   if (has_disk (c))
     g_ptr_array_add (all, g_strdup_printf ("size=%" PRIu64, c->size));
-  g_ptr_array_add (all, g_strdup (all_zero (c) ? "init=clean" : "init=sync"));
-  g_ptr_array_add (all, g_strdup (options.no_integrity ? "integrity=off" : "integrity=on"));
-  g_ptr_array_add (all, NULL);
-  return (GStrv)g_ptr_array_free (all, FALSE);
+  own_volume_add (all, "init", all_zero (c) ? "clean" : "sync");
+  own_volume_add (all, "integrity", options.no_integrity ? "off" : "on");
+  return all;
 }
 
 /* The ends of a disk are not those of the volume on it. */
@@ -394,29 +364,25 @@ fill (const struct creation *c, struct volume *volume, char **error)
          check_legs (volume, error);
 }
 
-/* Returns its UUID. */
+/* Returns its UUID.  Warnings are kept for a failure; otherwise the server says again what still
+ * matters. */
 static char *
 make_mirror (const struct creation *c)
 {
-  g_autoptr (GPtrArray) said = g_ptr_array_new_with_free_func (g_free);
-  const struct volume_owner owner = {
-    .notices = { .fn = on_notice, .context = said },
-    .message = on_message,
-    .taken_over = on_takeover,
-    .context = said,
-  };
-  g_auto (GStrv) parameters = parameters_of (c);
-  g_autofree char *error = NULL;
-  struct volume *volume = volume_from_args ((const char *const *)parameters, &owner, &error);
+  g_autoptr (GPtrArray) parameters = parameters_of (c);
+  struct own_volume own = { .least = G_LOG_LEVEL_WARNING };
+  const bool fills = c->places != NULL;
   char *uuid = NULL;
 
-  if (volume != NULL && (c->places == NULL || fill (c, volume, &error)))
-    uuid = g_strdup (dm_log_uuid (volume_log (volume)));
-  volume_free (volume);
-  for (unsigned int i = 0; i < said->len && uuid == NULL; i++)
-    note ("%s", (const char *)said->pdata[i]);
+  if (own_volume_open (&own, parameters, fills) &&
+      (!fills || (fill (c, own.volume, &own.error) && volume_filled (own.volume, &own.error))))
+    uuid = g_strdup (dm_log_uuid (volume_log (own.volume)));
+  g_clear_pointer (&own.volume, volume_free);
+  for (unsigned int i = 0; i < own.said->len && uuid == NULL; i++)
+    note ("%s", (const char *)own.said->pdata[i]);
   if (uuid == NULL)
-    die ("%s", error);
+    die ("%s", own.error);
+  own_volume_clear (&own);
   return uuid;
 }
 
@@ -434,15 +400,15 @@ create_as_it_is (struct mirror *mirror, const struct registration *r)
 static void
 check_parameters (const struct creation *c)
 {
-  g_auto (GStrv) parameters = parameters_of (c);
+  g_autoptr (GPtrArray) parameters = parameters_of (c);
   g_autofree char *error = NULL;
   struct params params = { .given = 0 };
 
-  for (char **key = parameters; *key != NULL && error == NULL; key++) {
-    char *value = strchr (*key, '=');
+  for (guint i = 0; i < parameters->len && error == NULL; i++) {
+    char *key = parameters->pdata[i], *value = strchr (key, '=');
 
     *value++ = '\0';
-    params_set (&params, *key, value, &error);
+    params_set (&params, key, value, &error);
   }
   if (error != NULL || !params_check (&params, &error) ||
       !params_check_members (&params, c->num_legs, &error))
@@ -456,7 +422,12 @@ prepare_places (struct creation *c, uint64_t wanted)
   c->devices = devices_new (0, false);
   die_add_undo (undo_places, c);
   for (unsigned int i = 0; i < c->places->len; i++)
-    place_open (PLACE (c, i), c->devices, options.overwrite);
+    place_lock (PLACE (c, i), c->devices);
+  for (unsigned int i = 0; i < c->places->len; i++)
+    place_survey (PLACE (c, i));
+  unfinished_give_up (c->places, c->image.holds, c->registration.is_shared);
+  for (unsigned int i = 0; i < c->places->len && !options.overwrite; i++)
+    place_check_empty (PLACE (c, i));
   c->size = choose_size (c, wanted);
   for (unsigned int i = 0; i < c->places->len; i++) {
     g_ptr_array_add (i < c->num_legs ? c->registration.legs : c->registration.logs,
@@ -499,9 +470,7 @@ command_create (char **arguments)
     die ("--salvage needs --from BACKUP");
   if (options.from != NULL) {
     probe_or_die (options.from, 0);
-    image_open (&c.image, options.from);
-    if (!image_is_backup (&c.image, options.salvage))
-      machines_tell_of_image (&c.image);
+    image_open (&c.image, options.from, options.salvage);
   }
   if (!name_machines (&c, arguments + 1, wanted, (GPtrArray *[]){ leg_exports, log_exports }))
     name_places (&c, arguments + 1);

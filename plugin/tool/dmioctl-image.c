@@ -21,6 +21,7 @@
 #include "block-device/file/open-file.h"
 #include "tool/dmioctl-backup-verify.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-source-leg.h"
 #include "tool/dmioctl-image.h"
 #include "inspect/contents.h"
 #include "inspect/inspect.h"
@@ -50,8 +51,48 @@ parse_image (const char *text, char **error)
   return leg != NULL ? g_steal_pointer (&leg) : g_steal_pointer (&given);
 }
 
+/* If so, its label is left out. */
+static bool
+is_backup (struct image *image)
+{
+  struct backup_label label;
+  const bool found = backup_label_find (&label, image->spec, &image->region);
+  const char *flaw = !found && label.is_sidecar ? "its label is damaged" : NULL;
+
+  if (found && !backup_is_whole (&label, &image->region, true))
+    flaw = backup_label_flaw (&label.header);
+  if (flaw != NULL && !image->salvage)
+    die ("--from %s: is a backup that is not whole: %s; use another backup, or say --salvage to "
+         "copy it as it is; while its mirror runs, 'dmioctl backup --full --overwrite' mends it",
+         image->spec->text, flaw);
+  if (flaw != NULL)
+    note ("--from %s: is a backup that is not whole: %s", image->spec->text, flaw);
+  if (found && !label.is_sidecar) {
+    image->region.count = label.header.pieces.volume;
+    image->size = image->region.count * DM_IO_SECTOR_SIZE;
+  }
+  backup_label_close (&label);
+  return found;
+}
+
+/* Its own lock would keep the volume out. */
+static void
+use_volume (struct image *image)
+{
+  AUTO_SPEC *log = source_leg_find_log (image->spec, image->region.bdev, image->salvage);
+  const struct dm_bdev_options options = { .flags = image->spec->is_uri ? 0 : DM_BDEV_BUFFERED };
+
+  if (log == NULL)
+    return;
+  dm_bdev_close (g_steal_pointer (&image->region.bdev));
+  if (source_leg_open (&image->source, image->spec, log, image->salvage))
+    image->size = dm_mirror_sectors (volume_mirror (image->source.volume)) * DM_IO_SECTOR_SIZE;
+  else if ((image->region.bdev = inspect_open_with (image->spec->device, options, NULL)) == NULL)
+    die ("--from %s: %m", image->spec->text);
+}
+
 void
-image_open (struct image *image, const char *text)
+image_open (struct image *image, const char *text, bool salvage)
 {
   const struct dm_bdev_options options = { .flags = nbdev_is_uri (text) ? 0 : DM_BDEV_BUFFERED };
   g_autofree char *error = NULL, *idle = NULL, *how = NULL;
@@ -83,13 +124,19 @@ image_open (struct image *image, const char *text)
   how = mounted_how (image->spec, image->region.count, &idle);
   if (how != NULL)
     die ("--from %s: %s, so it may change while it is copied; end that first", text, how);
+  image->holds = contents_describe (&image->region);
+  image->salvage = salvage;
+  if (!is_backup (image))
+    use_volume (image);
 }
 
 void
 image_close (struct image *image)
 {
   dm_bdev_close (image->region.bdev);
+  own_volume_clear (&image->source);
   spec_unref (image->spec);
+  g_free (image->holds);
   *image = (struct image){ .spec = NULL };
 }
 
@@ -98,6 +145,7 @@ struct copy {
   struct volume *volume;
   bool is_zero;
   uint64_t end; /* of the image, in whole blocks unless the volume ends before */
+  GArray *lost; /* uint64_t: the offsets of the blocks that no leg of the source has right */
   char **error;
 };
 
@@ -112,6 +160,41 @@ put (const struct copy *c, const char *data, uint64_t offset, uint64_t length)
   return volume_io_write (c->volume, data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES, 0, data,
                           offset / DM_IO_SECTOR_SIZE, length / DM_IO_SECTOR_SIZE, &outcome) ||
          refuse (c->error, "the image cannot be written to all legs, at offset %" PRIu64, offset);
+}
+
+static bool
+read_source (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+{
+  struct volume_outcome outcome;
+
+  return volume_io_read (c->image->source.volume, buffer, offset / DM_IO_SECTOR_SIZE,
+                         length / DM_IO_SECTOR_SIZE, &outcome);
+}
+
+/* A block is lost, unless the source cannot be read any more at all. */
+static bool
+get_of_source (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+{
+  const uint64_t n = MIN (length, c->image->size - offset);
+
+  memset (buffer + n, 0, length - n);
+  if (read_source (c, buffer, offset, n))
+    return true;
+  for (uint64_t at = 0; at < n; at += BLOCK) {
+    const uint64_t lost = offset + at;
+
+    if (read_source (c, buffer + at, lost, MIN (BLOCK, n - at)))
+      continue;
+    if (!source_leg_has_damage (c->image->source.volume, lost) && !c->image->salvage)
+      return refuse (c->error,
+                     "--from %s: cannot be read at offset %" PRIu64
+                     "; name another leg, or say --salvage to "
+                     "do without what cannot be read",
+                     c->image->spec->text, lost);
+    memset (buffer + at, 0, MIN (BLOCK, n - at));
+    g_array_append_val (c->lost, lost);
+  }
+  return true;
 }
 
 /* What is behind the end of the image is zero. */
@@ -144,7 +227,7 @@ is_zero_block (const char *buffer, uint64_t at, uint64_t length)
 static bool
 copy_piece (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
-  if (!get (c, buffer, offset, length))
+  if (!(c->image->source.volume != NULL ? get_of_source : get) (c, buffer, offset, length))
     return false;
   for (uint64_t begin = 0, end; begin < length; begin = end) {
     const bool zero = is_zero_block (buffer, begin, length);
@@ -163,13 +246,16 @@ static uint64_t
 hole_at (const struct copy *c, uint64_t offset)
 {
   const struct io_region *region = &c->image->region;
-  const uint64_t size = region->count * DM_IO_SECTOR_SIZE;
+  struct volume *source = c->image->source.volume;
+  const uint64_t size = source != NULL ? c->image->size : region->count * DM_IO_SECTOR_SIZE;
   const uint64_t most = offset < size ? MIN (size - offset, MOST_ZEROES) : 0;
-  struct bdev_extent extent;
+  struct bdev_extent extent = { .zero = false };
 
   if (most == 0 ||
-      bdev_extents (region->bdev, region->sector * DM_IO_SECTOR_SIZE + offset, most, &extent, 1) <
-        1 ||
+      (source != NULL ? volume_io_extents (source, offset / DM_IO_SECTOR_SIZE,
+                                           most / DM_IO_SECTOR_SIZE, &extent, 1) :
+                        bdev_extents (region->bdev, region->sector * DM_IO_SECTOR_SIZE + offset,
+                                      most, &extent, 1)) < 1 ||
       !extent.zero)
     return 0;
   return MIN (extent.length, most) / BLOCK * BLOCK;
@@ -185,12 +271,42 @@ show_progress (const struct copy *c, uint64_t offset, int *shown)
   *shown = percent;
 }
 
+/* Without checksums the copy cannot remember what is lost. */
+static bool
+pass_on_damage (const struct copy *c)
+{
+  const char *const from = c->image->spec->text;
+  bool are_marked = true;
+
+  if (c->lost->len == 0)
+    return true;
+  for (guint i = 0; i < c->lost->len && are_marked; i++)
+    are_marked = volume_spoil (c->volume, g_array_index (c->lost, uint64_t, i) / DM_IO_SECTOR_SIZE);
+
+  g_autofree char *which =
+    g_strdup_printf ("%u blocks of 4 KiB are damaged, the first at offset %" PRIu64, c->lost->len,
+                     g_array_index (c->lost, uint64_t, 0));
+
+  if (!are_marked && !c->image->salvage)
+    return refuse (c->error,
+                   "--from %s: %s, and only checksums can mark them in the copy; leave out "
+                   "--no-integrity, or say "
+                   "--salvage to get zeroes there",
+                   from, which);
+  note ("--from %s: %s; %s", from, which,
+        are_marked ? "in the copy they cannot be read until they are written, and 'dmioctl scrub "
+                     "status' lists them" :
+                     "the copy has zeroes there");
+  return true;
+}
+
 bool
 image_copy (const struct image *image, struct volume *volume, bool is_zero, char **error)
 {
   const uint64_t size = dm_mirror_sectors (volume_mirror (volume)) * DM_IO_SECTOR_SIZE;
+  g_autoptr (GArray) lost = g_array_new (FALSE, FALSE, sizeof (uint64_t));
   const struct copy c = {
-    image, volume, is_zero, MIN ((image->size + BLOCK - 1) / BLOCK * BLOCK, size), error,
+    image, volume, is_zero, MIN ((image->size + BLOCK - 1) / BLOCK * BLOCK, size), lost, error,
   };
   char *buffer = g_aligned_alloc (1, PIECE, BLOCK);
   bool ok = size >= image->size ||
@@ -209,28 +325,7 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
     show_progress (&c, offset + length, &shown);
   }
   g_aligned_free (buffer);
-  return ok;
-}
-
-bool
-image_is_backup (struct image *image, bool salvage)
-{
-  struct backup_label label;
-  const bool is_backup = backup_label_find (&label, image->spec, &image->region);
-  const char *flaw = !is_backup && label.is_sidecar ? "its label is damaged" : NULL;
-
-  if (is_backup && !backup_is_whole (&label, &image->region, true))
-    flaw = backup_label_flaw (&label.header);
-  if (flaw != NULL && !salvage)
-    die ("--from %s: is a backup that is not whole: %s; use another backup, or say --salvage to "
-         "copy it as it is; while its mirror runs, 'dmioctl backup --full --overwrite' mends it",
-         image->spec->text, flaw);
-  if (flaw != NULL)
-    note ("--from %s: is a backup that is not whole: %s", image->spec->text, flaw);
-  if (is_backup && !label.is_sidecar) {
-    image->region.count = label.header.pieces.volume;
-    image->size = image->region.count * DM_IO_SECTOR_SIZE;
-  }
-  backup_label_close (&label);
-  return is_backup;
+  if (ok && image->source.volume != NULL)
+    source_leg_tell_unverified (image->source.volume, image->spec);
+  return ok && pass_on_damage (&c);
 }

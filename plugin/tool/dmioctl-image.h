@@ -9,18 +9,22 @@
 #define DMIOCTL_IMAGE_H
 
 #include "config/spec.h"
-#include "volume/volume.h"
+#include "tool/dmioctl-volume.h"
 
 struct image {
   struct spec *spec;
-  struct io_region region; /* its whole blocks */
-  uint64_t size;           /* bytes; a file can end within a sector */
+  struct own_volume source; /* if it is a leg: the volume that is read in its place (L9) */
+  struct io_region region;  /* else its whole blocks */
+  uint64_t size;            /* bytes; a file can end within a sector */
+  char *holds;              /* see contents_describe */
+  bool salvage;
 };
 
 /* TEXT is a SPEC.  The image is locked against writers until image_close.  Exits with a message if
- * it cannot be read, is in use, or is not raw.
+ * it cannot be read, is in use, or is not raw; and unless SALVAGE, if it is a backup or a leg that
+ * is not whole.
  */
-extern void image_open (struct image *image, const char *text);
+extern void image_open (struct image *image, const char *text, bool salvage);
 extern void image_close (struct image *image);
 
 /* Write the image to the start of VOLUME, which must be large enough.  Blocks of zeroes are left
@@ -28,8 +32,5 @@ extern void image_close (struct image *image);
  */
 extern bool image_copy (const struct image *image, struct volume *volume, bool is_zero,
                         char **error);
-
-/* If so, its label is left out.  Exits if it is not whole, unless SALVAGE. */
-extern bool image_is_backup (struct image *image, bool salvage);
 
 #endif /* DMIOCTL_IMAGE_H */

@@ -74,15 +74,17 @@ die_of_stranger (const struct member *member, const struct io_region *region)
     text, holds != NULL ? ", and holds " : "", holds != NULL ? holds : "");
 }
 
-static struct roster *
-read_roster (const struct spec *log)
+struct roster *
+member_read_roster (const struct spec *log)
 {
-  const struct io_region all = inspect_open (log->absolute, NULL);
-  const sector_t at = MIN (log->sector, all.count);
+  const struct dm_bdev_options options = { .flags =
+                                             log->is_uri ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK };
+  struct block_device *bdev = inspect_open_with (log->absolute, options, NULL);
+  const sector_t size = bdev != NULL ? dm_bdev_sectors (bdev) : 0, at = MIN (log->sector, size);
   struct roster *roster =
-    all.bdev != NULL ? roster_read (&(struct io_region){ all.bdev, at, all.count - at }) : NULL;
+    bdev != NULL ? roster_read (&(struct io_region){ bdev, at, size - at }) : NULL;
 
-  dm_bdev_close (all.bdev);
+  dm_bdev_close (bdev);
   return roster;
 }
 
@@ -111,7 +113,7 @@ member_read (struct member *member, const char *text)
   if ((member->log = find_log_alone (member)) == NULL)
     member->log = member_find_log (member->seen, member->given, &member->leg);
   if (member->log != NULL)
-    member->roster = read_roster (member->log);
+    member->roster = member_read_roster (member->log);
   else if (region.count > 0 && (member->roster = roster_read (&region)) != NULL) {
     g_clear_pointer (&member->leg, spec_unref);
     member->log = spec_ref (member->given);

@@ -30,6 +30,9 @@ extern struct spec *member_find_log (struct inspections *all, struct spec *given
 extern void member_read (struct member *member, const char *text);
 extern void member_clear (struct member *member);
 
+/* What the copy at LOG says, or NULL. */
+extern struct roster *member_read_roster (const struct spec *log);
+
 /* As inspection_own_slot, among the legs that answer. */
 extern int member_slot (const struct member *member);
 

@@ -20,6 +20,7 @@
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-log/log-describe.h"
+#include "inspect/inspect.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-text.h"
 #include "config/record.h"
@@ -161,13 +162,13 @@ bool
 print_log_file (const char *file, sector_t sector, char **error)
 {
   const struct dm_bdev_options options = {
-    .flags = DM_BDEV_READ_ONLY | (nbdev_is_uri (file) ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK),
+    .flags = nbdev_is_uri (file) ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK,
   };
   struct block_device *bdev;
   char *message;
   bool ok;
 
-  bdev = dm_bdev_open (file, &options, &message);
+  bdev = inspect_open_with (file, options, &message);
   if (bdev == NULL) {
     *error = g_strdup (message != NULL ? message : strerror (errno));
     free (message);

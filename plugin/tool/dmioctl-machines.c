@@ -20,6 +20,7 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
+#include "config/record.h"
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-text.h"
@@ -89,10 +90,45 @@ discard (void *context)
     note ("%s", why);
 }
 
+/* False if the copy of the log at the SPEC TEXT, which may be NULL, cannot be read. */
+static bool
+read_log (const char *text, struct log_description *d)
+{
+  AUTO_SPEC *log = text != NULL ? spec_parse_log (text, NULL) : NULL;
+  const struct dm_bdev_options how = { .timeout = REGISTER_SHARED_TIMEOUT };
+  struct block_device *bdev = log != NULL ? inspect_open_with (log->absolute, how, NULL) : NULL;
+  g_autofree char *why = NULL;
+  const bool ok =
+    bdev != NULL &&
+    log_describe_members (&(struct io_region){ bdev, 0, dm_bdev_sectors (bdev) }, d, &why);
+
+  dm_bdev_close (bdev);
+  return ok;
+}
+
+/* True if M has a replica NAME, but no log of a volume that has been served. */
+static bool
+may_be_unfinished (const struct machine *m, const char *name)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_autoptr (GPtrArray) rows = ask_for_rows (m, &why);
+  g_autofree char *log = machine_spec (m, name, REPLICA_LOG);
+  struct log_description d;
+  bool has = false;
+
+  for (guint i = 0; rows != NULL && i < rows->len; i++)
+    has |= strcmp (((const struct replica_row *)rows->pdata[i])->name, name) == 0;
+  if (has && read_log (log, &d)) {
+    has = record_has (d.record, RECORD_CREATE, NULL);
+    log_description_clear (&d);
+  }
+  return has;
+}
+
 /* One that is there already is taken like any other place: only if it is empty, or by force. */
 static void
 make_export (const struct machine *m, const char *name, const char *role, uint64_t size,
-             GPtrArray *specs)
+             bool is_unfinished, GPtrArray *specs)
 {
   char *spec = machine_spec (m, name, role);
   AUTO_MACHINE_ERROR error = { MACHINE_OK };
@@ -105,6 +141,8 @@ make_export (const struct machine *m, const char *name, const char *role, uint64
     die ("%s", error.text);
   if (made->token != 0)
     die_add_undo (discard, made++);
+  else if (is_unfinished && has == size)
+    return;
   else if (made != all && !options.overwrite)
     die ("%s has a replica '%s' already, or is a second address of a machine before it; name each "
          "machine once, or choose another name",
@@ -160,6 +198,13 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
   if (size == 0)
     die ("say how large the volume is to be, such as --size 10G, or give an image with --from");
 
+  bool is_unfinished[DM_IO_MAX_REGIONS];
+
+  for (char **text = arguments; *text != NULL; text++) {
+    AUTO_MACHINE m;
+
+    is_unfinished[text - arguments] = machine_parse (&m, *text) && may_be_unfinished (&m, name);
+  }
   for (char **text = arguments; *text != NULL; text++) {
     AUTO_MACHINE m;
 
@@ -171,82 +216,13 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
         die ("'%s' is named twice; name each machine once", m.address);
     }
     if (!m.is_witness)
-      make_export (&m, name, REPLICA_LEG, size, legs);
-    make_export (&m, name, REPLICA_LOG, machine_log_size (size), logs);
+      make_export (&m, name, REPLICA_LEG, size, is_unfinished[text - arguments], legs);
+    make_export (&m, name, REPLICA_LOG, machine_log_size (size), is_unfinished[text - arguments],
+                 logs);
   }
   if (legs->len == 0)
     die ("all machines are witnesses; at least one has to have the data");
   return true;
-}
-
-/* False if the copy of the log at the SPEC TEXT, which may be NULL, cannot be read. */
-static bool
-read_log (const char *text, struct log_description *d)
-{
-  AUTO_SPEC *log = text != NULL ? spec_parse_log (text, NULL) : NULL;
-  const struct dm_bdev_options how = { DM_BDEV_READ_ONLY, .timeout = REGISTER_SHARED_TIMEOUT };
-  struct block_device *bdev = log != NULL ? dm_bdev_open (log->absolute, &how, NULL) : NULL;
-  g_autofree char *why = NULL;
-  const bool ok =
-    bdev != NULL &&
-    log_describe_members (&(struct io_region){ bdev, 0, dm_bdev_sectors (bdev) }, d, &why);
-
-  dm_bdev_close (bdev);
-  return ok;
-}
-
-/* What the copy of the log beside the leg says of it, or NULL. */
-static char *
-describe_leg (const struct spec *leg)
-{
-  g_autofree char *text = machine_log_of (leg->text), *id = spec_id (leg);
-  struct log_description d;
-  char *said = NULL;
-
-  if (read_log (text, &d)) {
-    g_autoptr (GDateTime) date = g_date_time_new_from_unix_local ((int64_t)(d.date / NSEC_PER_SEC));
-    g_autofree char *time = date != NULL ? g_date_time_format (date, "%F %T") : NULL;
-
-    for (unsigned int i = 0; i < d.num_legs && said == NULL && time != NULL; i++)
-      if (g_strcmp0 (d.legs[i].names.id, id) == 0 && d.legs[i].state != DM_LOG_VACANT &&
-          !d.super.legs[i].is_new)
-        said = g_strdup_printf (
-          "its machine last took part at %s, and it was %s", time,
-          d.legs[i].state == DM_LOG_IN_SYNC ?
-            "in sync then: all that was written later is given up" :
-            "out of sync then: it lacks older writes, too, and may be a mixture of several times");
-    log_description_clear (&d);
-  }
-  return said;
-}
-
-void
-machines_tell_of_image (const struct image *image)
-{
-  const struct term_report *server = image->region.bdev->leg_server;
-  g_autofree char *volume = machine_volume_of (image->spec->text, REPLICA_LEG);
-
-  if (server == NULL || (server->replica.id == 0 && volume == NULL))
-    return;
-  if (g_str_has_prefix (server->replica.use, "log="))
-    die ("--from %s: is a copy of the log of a mirror; name a leg, as in NAME" REPLICA_LEG,
-         image->spec->text);
-  if (server->in_use)
-    die ("--from %s: a server on host %s is using it, so it may change while it is copied; stop "
-         "that first",
-         image->spec->text, term_host (&server->term));
-
-  g_autofree char *age = server->replica.id != 0 ? describe_leg (image->spec) : NULL;
-  if (age == NULL && volume != NULL && !g_str_has_suffix (volume, MACHINE_BACKUP))
-    die ("--from %s: the log beside it does not know it as a leg that has been in sync, so any "
-         "part of the "
-         "volume may be old or missing; name another machine, or to take it anyway its file "
-         "%s/leg.img",
-         image->spec->text, volume);
-
-  g_autofree char *what = replica_describe (&server->replica);
-  note ("--from %s: is %s; %s", image->spec->text, what,
-        age != NULL ? age : "all that was written without it is given up");
 }
 
 /*----------------------------------------------------------------------
@@ -338,6 +314,13 @@ import_one (const struct machine *m, const char *name, GHashTable *silent)
   add_members (&seed->roster->log, &r);
   if (seed->roster->log.voters == 0 || logs->len != seed->roster->log.voters)
     die ("%s does not know all voters of '%s'; name another of its machines", m->address, name);
+  if (record_has (seed->roster->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN)) {
+    note ("'%s' is incomplete, as 'dmioctl create' has not finished, so it is left out; run that "
+          "command again",
+          name);
+    member_clear (seed);
+    return NULL;
+  }
   if (!is_called (logs, name)) {
     note ("%s has '%s' as a copy of a replica with another name, so it is left out; 'dmioctl "
           "create NEW --from' "
@@ -350,8 +333,11 @@ import_one (const struct machine *m, const char *name, GHashTable *silent)
   const bool is_known = register_is_of (mirror, r.uuid);
   if (!is_known)
     register_check_free (mirror);
-  register_write (mirror, &r);
+  if (!options.dry_run)
+    register_write (mirror, &r);
   member_clear (seed);
+  if (options.dry_run)
+    return is_known ? "is known, and would get its present machines" : "would be made known here";
   return is_known ? "was known, and has its present machines now" : "is known here now";
 }
 

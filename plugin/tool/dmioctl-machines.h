@@ -9,16 +9,16 @@
 #ifndef DMIOCTL_MACHINES_H
 #define DMIOCTL_MACHINES_H
 
-#include "tool/dmioctl-image.h"
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <glib.h>
 #include "tool/dmioctl-register.h"
 
 /* For 'create'.  If ARGUMENTS are machines, make the replicas of the volume NAME there, with SIZE
  * bytes, and add their SPECs to LEGS and LOGS; die removes them again.  False if they are not. */
 extern bool machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *legs,
                              GPtrArray *logs);
-
-/* For 'create --from': if IMAGE is a leg on a leg server, say what is given up. */
-extern void machines_tell_of_image (const struct image *image);
 
 /* For 'import'.  If TEXT is a machine, make its volume NAME known; all of them if that is NULL. */
 extern bool machines_import (const char *text, const char *name);

@@ -18,12 +18,14 @@
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-mirrors.h"
+#include "tool/dmioctl-plan.h"
 #include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-service.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/dmioctl-volume.h"
 #include "config/record.h"
 #include "inspect/sidecar.h"
 
@@ -46,11 +48,26 @@ print_outcome (const struct mirror *mirror, const char *outcome)
     printf ("mirror %s %s\n", mirror->name, outcome);
 }
 
+static void
+plan_start (const struct mirror *mirror)
+{
+  g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
+
+  if (!survey_is_stopped (mirror))
+    die ("mirror '%s' is running already; 'dmioctl status' shows its legs", mirror->name);
+  own_volume_add (parameters, "config", mirror->config);
+  plan_print (mirror->name, parameters);
+}
+
 void
 command_start (char **arguments)
 {
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
 
+  if (options.dry_run) {
+    plan_start (mirror);
+    return;
+  }
   if (!service_start (mirror, options.takeover))
     note ("mirror '%s' is running already", mirror->name);
   if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
@@ -170,6 +187,19 @@ name_all_legs (const struct mirror *mirror, struct registration *r)
   register_write (mirror, r);
 }
 
+/* An import removes a state file that is left, and no file has the name of this one. */
+static void
+plan_import (const struct mirror *mirror, const struct registration *r)
+{
+  g_autoptr (GPtrArray) parameters = register_members (r);
+  g_autofree char *state = g_strconcat (mirror->state, "@none", NULL);
+
+  own_volume_add (parameters, "volume", r->uuid);
+  own_volume_add (parameters, "degraded", "auto");
+  own_volume_add (parameters, "state", state);
+  plan_print (mirror->name, parameters);
+}
+
 static void
 import_member (char **arguments)
 {
@@ -190,10 +220,14 @@ import_member (char **arguments)
   name = choose_name (seed, arguments[1] != NULL ? arguments[1] : mirror_option);
   mirror = register_reserve (name);
   add_seeds (&registration, seed);
-  register_start (mirror, &registration);
-  if (seed->leg != NULL)
-    name_all_legs (mirror, &registration);
-  register_finish (mirror);
+  if (options.dry_run)
+    plan_import (mirror, &registration);
+  else {
+    register_start (mirror, &registration);
+    if (seed->leg != NULL)
+      name_all_legs (mirror, &registration);
+    register_finish (mirror);
+  }
   member_clear (seed);
   g_free (seed);
 }

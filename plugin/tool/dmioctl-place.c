@@ -8,7 +8,6 @@
 #include <config.h>
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -243,7 +242,7 @@ check_usable (const struct place *place)
   if (bdev->leg_server != NULL && bdev->leg_server->in_use)
     die_of (place, "a server on host %s is using it; stop that, or name another",
             term_host (&bdev->leg_server->term));
-  if (!overwrite_is_unused (&place->dev, &error))
+  if (!overwrite_is_unused (&place->dev, NULL, &error))
     die ("%s", error);
 }
 
@@ -276,11 +275,9 @@ place_survey (struct place *place)
 }
 
 void
-place_open (struct place *place, struct devices *all, bool overwrite)
+place_check_empty (const struct place *place)
 {
-  place_lock (place, all);
-  place_survey (place);
-  if (place->holds != NULL && !overwrite)
+  if (place->holds != NULL)
     die_of (place,
             "%s; name another place, or say --overwrite if that may be lost ('dmioctl import' "
             "takes a mirror that exists, and --from IMAGE copies an image)",
@@ -301,24 +298,12 @@ set_size (int fd, uint64_t size, bool clear)
 static bool
 make_file (struct place *place, uint64_t size)
 {
-  const char *const path = place->dev.spec->absolute;
-  g_autofree char *directory = g_path_get_dirname (path);
-  const int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  int parent;
-  bool ok;
+  const struct stat like = { .st_uid = (uid_t)-1,
+                             .st_gid = (gid_t)-1,
+                             .st_mode = S_IRUSR | S_IWUSR };
 
-  place->is_made = fd != -1;
-  if (fd == -1)
-    return false;
-  ok = set_size (fd, size, false);
-  close (fd);
-  /* One that may only be written cannot be flushed. */
-  parent = ok ? open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-  if (parent != -1) {
-    ok = fsync (parent) == 0;
-    close (parent);
-  }
-  return ok;
+  errno = write_gate_create (place->dev.spec->absolute, size, &like);
+  return place->is_made = errno == 0;
 }
 
 void
@@ -341,7 +326,11 @@ place_make (struct place *place, uint64_t size)
 static bool
 remove_file (const char *path)
 {
-  return path == NULL || unlink (path) == 0 || errno == ENOENT;
+  struct stat st;
+
+  if (path == NULL || lstat (path, &st) == -1)
+    return path == NULL || errno == ENOENT;
+  return (errno = write_gate_remove (path, &st)) == 0;
 }
 
 bool

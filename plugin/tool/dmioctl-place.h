@@ -21,7 +21,7 @@ enum place_kind {
 };
 
 struct place {
-  struct device dev;    /* open from place_open to place_close, unless there is no such file yet */
+  struct device dev;    /* open from place_lock to place_close, unless there is no such file yet */
   struct device *trial; /* has that open, unless it is a file */
   struct term_claim claim; /* of a leg server that has to be erased */
   enum place_kind kind;
@@ -37,15 +37,13 @@ struct place {
 extern struct place *place_new (const char *text, bool is_log);
 extern void place_free (struct place *place);
 
-/* Open and lock the place, and find out what it holds.  Exits if it is in use; and if it is not
- * empty, unless OVERWRITE.  Nothing is written.
+/* Open and lock the place, or exit if it is in use; then set holds and is_zero; then exit if it
+ * holds something.  Nothing is written.
  */
-extern void place_open (struct place *place, struct devices *all, bool overwrite);
-extern void place_close (struct place *place, struct devices *all);
-
-/* The steps of place_open, for one who judges by itself.  The second sets holds and is_zero. */
 extern void place_lock (struct place *place, struct devices *all);
 extern void place_survey (struct place *place);
+extern void place_check_empty (const struct place *place);
+extern void place_close (struct place *place, struct devices *all);
 
 /* If it is on a leg server, have that accept writes. */
 extern void place_claim (struct place *place);

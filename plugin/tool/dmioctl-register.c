@@ -41,8 +41,9 @@ register_check_free (const struct mirror *mirror)
 
   daemon_check (mirror);
   if (lstat (mirror->config, &st) == 0)
-    die ("there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first",
-         name, mirror->config, name);
+    die ("there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first; "
+         "'dmioctl start %s' starts it",
+         name, mirror->config, name, name);
   if (!survey_is_stopped (mirror))
     die ("a server listens at %s; end it, or choose another name", mirror->control);
   check_writable (mirror->config);
@@ -91,6 +92,18 @@ sync_directory_of (const char *path)
   if (fd == -1 || fsync (fd) == -1)
     die ("%s: cannot be flushed: %m", directory);
   close (fd);
+}
+
+GPtrArray *
+register_members (const struct registration *what)
+{
+  GPtrArray *all = g_ptr_array_new_with_free_func (g_free);
+
+  for (guint i = 0; i < what->legs->len; i++)
+    g_ptr_array_add (all, g_strconcat ("region=", what->legs->pdata[i], NULL));
+  for (guint i = 0; i < what->logs->len; i++)
+    g_ptr_array_add (all, g_strconcat ("log=", what->logs->pdata[i], NULL));
+  return all;
 }
 
 void

@@ -34,6 +34,9 @@ extern void register_check_path (const char *path);
 /* Write the configuration and start the mirror.  Until register_finish, die undoes that. */
 extern void register_start (const struct mirror *mirror, const struct registration *what);
 
+/* The parameters region= and log= for it, in an array that frees them. */
+extern GPtrArray *register_members (const struct registration *what);
+
 /* Replace the configuration, at once and durably. */
 extern void register_write (const struct mirror *mirror, const struct registration *what);
 

@@ -28,6 +28,7 @@
 #include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-mirrors.h"
 #include "tool/dmioctl-names.h"
+#include "tool/dmioctl-relabel.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-upgrade.h"
 
@@ -108,9 +109,9 @@ static const GOptionEntry create_options[] = {
   { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
     "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
   { "from", 0, 0, G_OPTION_ARG_FILENAME, &options.from,
-    "Copy this raw image to the volume", "IMAGE" },
+    "Copy this raw image, backup or leg to the volume", "IMAGE" },
   { "salvage", 0, 0, G_OPTION_ARG_NONE, &options.salvage,
-    "Copy it also if it is a backup that is not whole", NULL },
+    "Copy it also if it is a backup or a leg that is not whole", NULL },
   { "log", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &options.logs,
     "Keep a copy of the log there, and not beside the files; can be repeated", "SPEC" },
   { "no-integrity", 0, 0, G_OPTION_ARG_NONE, &options.no_integrity,
@@ -123,6 +124,22 @@ static const GOptionEntry create_options[] = {
 static const GOptionEntry start_options[] = {
   { "takeover", 0, 0, G_OPTION_ARG_NONE, &options.takeover,
     "Also if another host may be serving it; that server ends", NULL },
+  { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
+    "Only say what would be done with each leg", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry import_options[] = {
+  { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
+    "Only say what would be done with each leg", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry label_options[] = {
+  { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
+    "Also if something else has been put over the label", NULL },
+  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
+    "Do not ask", NULL },
   G_OPTION_ENTRY_NULL
 };
 
@@ -262,7 +279,7 @@ static const struct command {
     "stop a mirror and forget it; the data stays",
     "Stop a mirror, and remove its configuration.  The legs stay as they are, and 'import' takes them\n"
     "again.  The mirror has to be named, here or with -m." },
-  { "import", "FILE [NAME]", command_import, NULL,
+  { "import", "FILE [NAME]", command_import, import_options,
     "take a mirror that exists, by one of its legs",
     "Make the mirror known to which a file or disk belongs, start it, and enable it for the next boot.\n"
     "Without NAME it keeps its name.  For legs without a label, name a copy of the log.\n"
@@ -272,6 +289,14 @@ static const struct command {
     "whose leg a file or disk is (needs no server)",
     "Show to which mirror a file or disk belongs, whether it is in sync, how old it is, where its data\n"
     "begins and where the other legs are.  Nothing is written." },
+  { "label repair", "DISK", command_label_repair, label_options,
+    "write a damaged label again (needs no server)",
+    "Write again what is damaged of the two copies of a disk's label, and of its partition table.\n"
+    "While the mirror runs, a scrub does that." },
+  { "label clear", "DISK", command_label_clear, label_options,
+    "make a disk no member of any mirror",
+    "Erase the label, the partition table and the log of a disk.  It is no leg any more, and what it\n"
+    "holds cannot be imported.  This asks, or wants --yes." },
   { "status", "", command_status, status_options,
     "what state the mirror and its legs are in",
     "Show the state of the mirror and of each of its legs, how fast they are, and where the\n"

@@ -45,7 +45,7 @@ logs_new (unsigned int num_copies, const struct dm_log_copy *copies,
       .id = (char *) ids[i], .state = states[i], .sectors = VOLUME + i,
       .until = FAR_OFF,
     };
-  return dm_log_new (NULL, num_copies, copies, VOLUME, CHUNK, num_legs, legs, error);
+  return dm_log_new (NULL, NULL, num_copies, copies, VOLUME, CHUNK, num_legs, legs, error);
 }
 
 void

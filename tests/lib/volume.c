@@ -89,7 +89,7 @@ make_log (struct volume *v, unsigned long in_sync)
     legs[i].sectors = v->sectors;
     g_assert_cmpint (bdev_stamp (v->legs[i], &legs[i].stamp), ==, 0);
   }
-  v->log = dm_log_new (NULL, get_copies (v, copies), copies, v->sectors, v->chunk,
+  v->log = dm_log_new (NULL, NULL, get_copies (v, copies), copies, v->sectors, v->chunk,
                        v->num_legs, legs, &error);
   if (v->log == NULL)
     g_error ("dm_log_new: %s", error);

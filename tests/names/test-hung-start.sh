@@ -56,7 +56,8 @@ for kind in ${DMIO_KINDS:-fuse loop frozen}; do
   hang
   client "write 0 4096 1" flush
   sleep 1.5 # until the kernel has forgotten what FUSE has said of the names
-  exits 1 'region.*(cannot be reached|does not answer)' -m "$kind" grow
+  # A disk has room beyond the volume, so there the other leg is the limit.
+  exits 1 'region.*(cannot be reached|does not answer|loop-a.img.*larger first)' -m "$kind" grow
   exits 0 'is stopped' stop "$kind"
   [ "$(grep -c killed said.text)" -eq 0 ]
   exits 0 'does not answer' start "$kind"

@@ -9,7 +9,8 @@ own; any other .c file is a module by itself.  X-private.h is part of X.  These 
 
 - a call or an #include of a layer above; modules that call, or files that include, in a circle;
 - a name of ours that begins with nbd_, as the next libnbd may have it; nbdkit's names in lib/;
-- writable global data, exit and printing in the layers of which a process can have many instances.
+- writable global data, exit and printing in the layers of which a process can have many instances;
+- a call that can open a member for writing, or make, rename or delete a file, beside the gate (L7).
 
 To take the address of a function, or to use a variable, counts as a call.  $CC is the compiler of
 the build, which is needed if the objects were made for link-time optimization.
@@ -43,6 +44,38 @@ FORBIDDEN = {
     "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}"),
     **{f"lib/{layer}": re.compile(f"{EXITS}|{PRINTS}|g_logv?|g_log_structured.*")
        for layer in ["config", "inspect", "cluster", "devices", "assemble", "volume"]},
+}
+# From this layer up, only these files may make these calls.  None of those below the gate's own is
+# for a member of a volume.
+GATED_FROM = "lib/config"
+GATED = re.compile(r"(?:__)?(dm_bdev_open|bdev_open_begin|file_bdev_open|nbdev_begin"
+                   r"|open_file_(?:create|open|get)|small_file_write|g_file_set_contents"
+                   r"|(?:g_)?(?:f?open|creat|unlink|remove|rename|truncate|symlink|link|mkstemp))"
+                   r"(?:at2?)?(?:_full)?(?:64)?(?:_2)?")
+MAY_CALL = {
+    "lib/devices/write-gate.c": "bdev_open_begin open open_file_create rename small_file_write"
+                                " symlink truncate unlink",
+    # They only read.
+    "lib/config/config-file.c": "fopen",
+    "lib/inspect/identity.c": "open",
+    "lib/inspect/inspect.c": "dm_bdev_open",
+    "lib/inspect/mounted.c": "open",
+    "lib/cluster/machine.c": "dm_bdev_open",
+    "lib/volume/scrub-file.c": "open",
+    "plugin/tool/dmioctl-probe.c": "open",
+    # Sockets, locks, keys, configuration, temporary files and the attached device.
+    "plugin/control/control-socket.c": "unlink",
+    "plugin/request/listener.c": "unlink",
+    "plugin/tool/dmioctl-attach.c": "open",
+    "plugin/tool/dmioctl-attach-fuse.c": "open",
+    "plugin/tool/dmioctl-attach-keeper.c": "open symlink unlink",
+    "plugin/tool/dmioctl-attach-kernel.c": "open",
+    "plugin/tool/dmioctl-backup-spool.c": "g_mkstemp unlink",
+    "plugin/tool/dmioctl-daemon.c": "open rename unlink",
+    "plugin/tool/dmioctl-machines.c": "open unlink",
+    "plugin/tool/dmioctl-names.c": "open unlink",
+    "plugin/tool/dmioctl-register.c": "g_file_set_contents open unlink",
+    "plugin/tool/dmioctl-service.c": "g_file_set_contents unlink",
 }
 WRITABLE = re.compile(r"\.t?bss|\.t?data(?!\.rel\.ro)|\*COM\*")
 OF_COMPILER = re.compile(r"__|\.L|anon\.")  # such as the data of sanitizers and coverage
@@ -158,6 +191,12 @@ def check_symbol(path, symbol):
     if symbol.kind == "U":
         if path.parts[0] == "lib" and symbol.name.startswith("nbdkit_"):
             yield f"{path}: calls {symbol.name}, but lib/ does not know nbdkit"
+        gated = GATED.fullmatch(symbol.name)
+        # A leg server is the gate of what it serves (Q1).
+        if (gated and LAYERS.index(layer_of(path)) >= LAYERS.index(GATED_FROM)
+                and layer_of(path) != "plugin/leg"
+                and gated[1] not in MAY_CALL.get(str(path), "").split()):
+            yield f"{path}: calls {symbol.name}, and not the gate"
         if forbidden and forbidden.fullmatch(symbol.name):
             yield f"{path}: uses {symbol.name}, but must neither print nor exit"
     elif re.fullmatch(r"nbd_\w+", symbol.name) and symbol.kind.isupper():

@@ -72,9 +72,9 @@ stop_server
 # The volume does not outgrow its checksums.
 lay_out "$needed" 32768
 start_mirror "${parts[@]}" grow=yes
-logged 'grow=yes: the volume cannot grow: .* no room for checksums.*integrity off'
-[ "$(status .size)" -eq 8388608 ]
-is_healthy_with 2
+logged 'the volume stays smaller than its regions: .* no room for checksums.*integrity off'
+[ "$(status .size)" -eq 9437184 ]
+wait_for is_healthy_with 2
 
 # They follow the log to a disk of its own, and the volume grows when that has been made larger.
 make_regions $(( needed * 512 )) three.img

@@ -76,6 +76,9 @@ for options in "${variants[@]}"; do
     'uses printf'
 done
 
+for call in dm_bdev_open open64 unlinkat rename; do
+  refused lib/volume/b.c "void $call (void); void w (void) { $call (); }" "calls $call, and not the gate"
+done
 refused lib/base/low.c 'void nbdkit_debug (void); void d (void) { nbdkit_debug (); }' 'know nbdkit'
 refused lib/base/low.c 'void nbd_mine (void) { }' 'of libnbd'
 refused lib/base/low.h 'extern bool nbd_is_uri (const char *name);' 'of libnbd'

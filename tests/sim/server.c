@@ -256,7 +256,7 @@ static struct volume *
 assemble (struct server *s, GPtrArray *line, char **error)
 {
   const struct volume_owner owner = {
-    { status_notice, s }, on_message, on_takeover, client_pause, s
+    { status_notice, s }, on_message, on_takeover, client_pause, .context = s
   };
 
   g_ptr_array_add (line, NULL);

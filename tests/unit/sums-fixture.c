@@ -71,7 +71,7 @@ sums_open (unsigned int n, uint64_t blocks, uint64_t cache)
     open_mocks (&f->log_copies[i].region, 1, dm_log_new_copy_sectors (volume, CHUNK), &plain);
     f->devices[i] = open_blank (dm_sum_sectors (2 * volume) * SECTOR);
   }
-  f->log = dm_log_new (NULL, n, f->log_copies, volume, CHUNK, 1, &leg, &error);
+  f->log = dm_log_new (NULL, NULL, n, f->log_copies, volume, CHUNK, 1, &leg, &error);
   g_assert_cmpstr (error, ==, NULL);
   return f;
 }

@@ -235,7 +235,7 @@ make_wide (struct logs *f, sector_t room)
 
   logs_open (f, 2, sectors_for (9, true));
   f->copies[0].region.count = room;
-  f->log = dm_log_new (NULL, 1, f->copies, WIDE, CHUNK, 2, legs, &error);
+  f->log = dm_log_new (NULL, NULL, 1, f->copies, WIDE, CHUNK, 2, legs, &error);
   g_assert_cmpstr (error, ==, NULL);
   g_assert_cmpint (dm_log_start (f->log, 1 << 1, 0), ==, 0);
 }

@@ -61,7 +61,7 @@ check_geometry (sector_t volume, sector_t chunk)
 
   open_mocks (where, 1, dm_log_copy_sectors (volume, chunk), &plain);
   copy.region = where[0];
-  log = dm_log_new (NULL, 1, &copy, volume, chunk, 2, legs, &error);
+  log = dm_log_new (NULL, NULL, 1, &copy, volume, chunk, 2, legs, &error);
   g_assert_cmpstr (error, ==, NULL);
   g_assert_cmpuint (dm_log_out_of_sync (log, 1), ==, chunks);
   dm_log_copied (log, 1, 0, chunks);

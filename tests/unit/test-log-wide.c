@@ -41,7 +41,7 @@ make (struct logs *f)
   logs_open (f, 2, dm_log_copy_sectors (SIZE, CHUNK));
   for (unsigned int i = 0; i < 2; i++)
     mock_set_cache_id (f->where[i].bdev, 1 + i);
-  f->log = dm_log_new (NULL, 2, f->copies, SIZE, CHUNK, 2, legs, &error);
+  f->log = dm_log_new (NULL, NULL, 2, f->copies, SIZE, CHUNK, 2, legs, &error);
   g_assert_cmpstr (error, ==, NULL);
   g_assert_cmpint (dm_log_start (f->log, 0, 0), ==, 0);
 }

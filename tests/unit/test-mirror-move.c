@@ -44,8 +44,11 @@ static int
 move (struct volume *v, unsigned int new, char **error)
 {
   struct dm_mirror_leg to = volume_leg (v, new);
+  struct dm_log_leg known;
 
+  dm_log_get_leg (v->log, 1, &known);
   to.identity = "serial:1";
+  to.verdict.is_same = g_strcmp0 (known.identity, to.identity) == 0;
   return dm_mirror_may_move (v->mirror, 1, &to, error) ? dm_mirror_move (v->mirror, 1, &to, error) : -1;
 }
 

@@ -41,17 +41,18 @@ struct example {
   struct expected regions[MOST];
 };
 
-#define REGION(PLACE, IDENTITY) { .place = PLACE, .identity = IDENTITY }
+#define ID(TEXT) (&(const struct identity) { .text = TEXT })
+#define REGION(PLACE, IDENTITY) { .place = PLACE, .identity = ID (IDENTITY) }
 #define NAMED(NAME, PLACE, IDENTITY)                    \
-  { .name = NAME, .place = PLACE, .identity = IDENTITY }
+  { .name = NAME, .place = PLACE, .identity = ID (IDENTITY) }
 #define MISSING(PLACE) { .place = PLACE, .missing = true }
 
 #define DISKS                                                           \
-  { { .place = "/dev/sda", .identity = "wwid:a" },                      \
-    { .place = "/dev/sdb", .identity = "wwid:b" } }
+  { { .place = "/dev/sda", .identity = ID ("wwid:a") },                      \
+    { .place = "/dev/sdb", .identity = ID ("wwid:b") } }
 #define FILES                                                           \
-  { { .place = "/old/a.img", .identity = "file:1" },                    \
-    { .place = "/old/b.img", .identity = "file:2" } }
+  { { .place = "/old/a.img", .identity = ID ("file:1") },                    \
+    { .place = "/old/b.img", .identity = ID ("file:2") } }
 
 static const struct example examples[] = {
   { "disks/same", DISKS,
@@ -61,15 +62,15 @@ static const struct example examples[] = {
     { { REGION ("/dev/sda", "wwid:b"), MOVED, 4 },
       { REGION ("/dev/sdb", "wwid:a"), MOVED, 3 } } },
   { "disks/swapped-names-too", /* the command line has the names with the devices */
-    { { .name = "left", .place = "/dev/sda", .identity = "wwid:a" },
-      { .name = "right", .place = "/dev/sdb", .identity = "wwid:b" } },
+    { { .name = "left", .place = "/dev/sda", .identity = ID ("wwid:a") },
+      { .name = "right", .place = "/dev/sdb", .identity = ID ("wwid:b") } },
     { { NAMED ("left", "/dev/sda", "wwid:b"), MOVED, 4 },
       { NAMED ("right", "/dev/sdb", "wwid:a"), MOVED, 3 } } },
   { "disks/replaced", DISKS,
     { { REGION ("/dev/sda", "wwid:c"), LEG, 3 },
       { REGION ("/dev/sdb", "wwid:b"), LEG, 4 } } },
   { "disks/replaced-named",
-    { { .name = "left", .place = "/dev/sda", .identity = "wwid:a" },
+    { { .name = "left", .place = "/dev/sda", .identity = ID ("wwid:a") },
       { .place = "/dev/sdb" } },
     { { NAMED ("left", "/dev/sdb", "wwid:c"), MOVED, 3 } } },
   { "disks/other-at-old-place", DISKS, /* whose leg is found elsewhere */
@@ -79,8 +80,8 @@ static const struct example examples[] = {
     { { REGION ("/dev/sda", "wwid:b"), MOVED, 4 },
       { MISSING ("/dev/sdb"), IGNORED, -1 } } },
   { "disks/one-shifted-named",
-    { { .name = "left", .place = "/dev/sda", .identity = "wwid:a" },
-      { .name = "right", .place = "/dev/sdb", .identity = "wwid:b" } },
+    { { .name = "left", .place = "/dev/sda", .identity = ID ("wwid:a") },
+      { .name = "right", .place = "/dev/sdb", .identity = ID ("wwid:b") } },
     { { NAMED ("left", "/dev/sda", "wwid:b"), MOVED, 4 },
       { .region = { .name = "right", .place = "/dev/sdc", .missing = true },
         IGNORED, -1 } } },
@@ -88,8 +89,8 @@ static const struct example examples[] = {
     { { MISSING ("/dev/sda"), LEG, 3 },
       { REGION ("/dev/sdb", "wwid:b"), LEG, 4 } } },
   { "disks/identity-not-had", DISKS, /* for once */
-    { { REGION ("/dev/sda", NULL), LEG, 3 },
-      { REGION ("/dev/sdb", NULL), LEG, 4 } } },
+    { { REGION ("/dev/sda", ""), LEG, 3 },
+      { REGION ("/dev/sdb", ""), LEG, 4 } } },
   { "disks/identity-not-recorded", /* by a log of version 1 */
     { { .place = "/dev/sda" }, { .place = "/dev/sdb" } },
     { { REGION ("/dev/sda", "wwid:b"), LEG, 3 },
@@ -97,37 +98,37 @@ static const struct example examples[] = {
   { "disks/became-a-file", DISKS, /* dd wrote to a device that was not there */
     { { REGION ("/dev/sda", "file:9"), LEG, 3 } } },
   { "disks/parts", /* of one disk */
-    { { .place = "/dev/sda", .identity = "wwid:a" },
-      { .place = "/dev/sda,sector=8", .identity = "wwid:a,sector=8" } },
+    { { .place = "/dev/sda", .identity = ID ("wwid:a") },
+      { .place = "/dev/sda,sector=8", .identity = ID ("wwid:a,sector=8") } },
     { { REGION ("/dev/sdb,sector=8", "wwid:a,sector=8"), MOVED, 4 },
       { REGION ("/dev/sdb", "wwid:a"), MOVED, 3 } } },
 
   { "alike/in-place", /* disks with the same serial number */
-    { { .place = "/dev/sda", .identity = "serial:0" },
-      { .place = "/dev/sdb", .identity = "serial:0" } },
+    { { .place = "/dev/sda", .identity = ID ("serial:0") },
+      { .place = "/dev/sdb", .identity = ID ("serial:0") } },
     { { REGION ("/dev/sdb", "serial:0"), LEG, 4 },
       { REGION ("/dev/sda", "serial:0"), LEG, 3 } } },
   { "alike/one-moved",
-    { { .place = "/dev/sda", .identity = "serial:0" },
-      { .place = "/dev/sdb", .identity = "serial:0" } },
+    { { .place = "/dev/sda", .identity = ID ("serial:0") },
+      { .place = "/dev/sdb", .identity = ID ("serial:0") } },
     { { REGION ("/dev/sdc", "serial:0"), MOVED, 3 },
       { REGION ("/dev/sdb", "serial:0"), LEG, 4 } } },
   { "alike/both-moved",
-    { { .place = "/dev/sda", .identity = "serial:0" },
-      { .place = "/dev/sdb", .identity = "serial:0" } },
+    { { .place = "/dev/sda", .identity = ID ("serial:0") },
+      { .place = "/dev/sdb", .identity = ID ("serial:0") } },
     { { REGION ("/dev/sdc", "serial:0"), ALIKE, 3 },
       { REGION ("/dev/sdd", "serial:0"), ALIKE, 3 } } },
   { "alike/both-moved-one-named",
-    { { .place = "/dev/sda", .identity = "serial:0" },
-      { .place = "/dev/sdb", .identity = "serial:0" } },
+    { { .place = "/dev/sda", .identity = ID ("serial:0") },
+      { .place = "/dev/sdb", .identity = ID ("serial:0") } },
     { { NAMED ("/dev/sdb", "/dev/sdc", "serial:0"), MOVED, 4 },
       { REGION ("/dev/sdd", "serial:0"), MOVED, 3 } } },
   { "alike/copied", /* a partition, and a copy of it on another disk */
-    { { .place = "/dev/sda1", .identity = "partition:1" } },
+    { { .place = "/dev/sda1", .identity = ID ("partition:1") } },
     { { REGION ("/dev/sdb1", "partition:1"), ALIKE, 3 },
       { REGION ("/dev/sdc1", "partition:1"), ALIKE, 3 } } },
   { "alike/copied-old-place",
-    { { .place = "/dev/sda1", .identity = "partition:1" } },
+    { { .place = "/dev/sda1", .identity = ID ("partition:1") } },
     { { REGION ("/dev/sdb1", "partition:1"), NO_LEG, -1 },
       { REGION ("/dev/sda1", "partition:1"), LEG, 3 } } },
 
@@ -163,31 +164,46 @@ static const struct example examples[] = {
     { { .place = "/a.img" } },
     { { NAMED ("left", "/a.img", "file:1"), LEG, 3 } } },
   { "names/missing",
-    { { .name = "left", .place = "/a.img", .identity = "file:1" } },
+    { { .name = "left", .place = "/a.img", .identity = ID ("file:1") } },
     { { .region = { .name = "left", .place = "/b.img", .missing = true },
         LEG, 3 } } },
   { "names/twice", /* in a log that somebody has damaged */
     { { .name = "left", .place = "/a.img" },
       { .name = "left", .place = "/b.img" } },
-    { { NAMED ("left", "/a.img", NULL), LEG, 3 },
-      { NAMED ("left", "/c.img", NULL), NO_LEG, -1 } } },
+    { { NAMED ("left", "/a.img", ""), LEG, 3 },
+      { NAMED ("left", "/c.img", ""), NO_LEG, -1 } } },
 
   { "exports/other-way-to-write-it",
-    { { .place = "nbd://north", .identity = "nbd: north 10809 " } },
+    { { .place = "nbd://north", .identity = ID ("nbd: north 10809 ") } },
     { { REGION ("nbd://north:10809/", "nbd: north 10809 "), LEG, 3 } } },
   { "exports/moved",
-    { { .name = "north", .place = "nbd://north", .identity = "nbd: north 10809 " } },
+    { { .name = "north", .place = "nbd://north", .identity = ID ("nbd: north 10809 ") } },
     { { NAMED ("north", "nbd://south", "nbd: south 10809 "), MOVED, 3 } } },
   { "exports/other",
-    { { .place = "nbd://north", .identity = "nbd: north 10809 " } },
+    { { .place = "nbd://north", .identity = ID ("nbd: north 10809 ") } },
     { { REGION ("nbd://south", "nbd: south 10809 "), NO_LEG, -1 } } },
   { "exports/missing",
-    { { .place = "nbd://north", .identity = "nbd: north 10809 " } },
+    { { .place = "nbd://north", .identity = ID ("nbd: north 10809 ") } },
     { { MISSING ("nbd://north"), LEG, 3 } } },
 
   { "nothing-known", { { 0 } },
     { { REGION ("/a.img", "file:1"), NO_LEG, -1 } } },
 };
+
+/* The same text gives the same pointer. */
+static const struct identity *
+parsed (const char *text)
+{
+  static struct identity all[64];
+  static unsigned int n = 1;
+
+  for (unsigned int i = 0; i < n; i++)
+    if (g_strcmp0 (all[i].text, text != NULL ? text : "") == 0)
+      return &all[i];
+  g_assert_cmpuint (n, <, G_N_ELEMENTS (all));
+  all[n] = identity_parse (text);
+  return &all[n++];
+}
 
 /* Returns how many there are, in their order or backwards. */
 static unsigned int
@@ -201,6 +217,7 @@ legs_of (const struct example *e, bool backwards, struct known_leg *legs)
     struct known_leg *leg = &legs[backwards ? n - 1 - i : i];
 
     *leg = e->legs[i];
+    leg->identity = parsed (leg->identity != NULL ? leg->identity->text : NULL);
     leg->number = FIRST_LEG + i;
     leg->name = leg->name != NULL ? leg->name : leg->place;
   }
@@ -219,6 +236,7 @@ regions_of (const struct example *e, bool backwards,
     struct given_region *region = &regions[backwards ? n - 1 - i : i];
 
     *region = e->regions[i].region;
+    region->identity = parsed (region->identity != NULL ? region->identity->text : NULL);
     region->text = region->place;
   }
   return n;
@@ -296,24 +314,24 @@ test_random (void)
     m = round % 100 == 0 ? 64 : g_test_rand_int_range (0, 5);
     for (i = 0; i < n; i++)
       legs[i] = (struct known_leg) {
-        i, any_of (names, 4), any_of (names, 4), any_of (identities, 6),
+        i, any_of (names, 4), any_of (names, 4), parsed (any_of (identities, 6)),
       };
     for (i = 0; i < m; i++)
       regions[i] = (struct given_region) {
-        "x", any_of (names, 4), any_of (names, 4), any_of (identities, 6),
+        "x", any_of (names, 4), any_of (names, 4), parsed (any_of (identities, 6)),
         .missing = false,
       };
     recognise (n, legs, m, regions, results);
     for (i = 0; i < m; i++) {
       unsigned int as_leg = 0, as_region = 0, leg = 0;
 
-      for (k = 0; k < n && regions[i].identity != NULL; k++)
-        if (g_strcmp0 (legs[k].identity, regions[i].identity) == 0) {
+      for (k = 0; k < n && regions[i].identity != parsed (NULL); k++)
+        if (legs[k].identity == regions[i].identity) {
           as_leg++;
           leg = k;
         }
       for (k = 0; k < m; k++)
-        as_region += g_strcmp0 (regions[k].identity, regions[i].identity) == 0;
+        as_region += regions[k].identity == regions[i].identity;
       if (as_leg == 1 && as_region == 1)
         g_assert_cmpint (results[i].leg, ==, leg);
       if (results[i].leg != -1) {

@@ -61,7 +61,9 @@ on_pause (void *context)
 static char *
 try_start (struct owned *o, const char *const *args)
 {
-  const struct volume_owner owner = { { on_notice, o }, on_message, on_takeover, on_pause, o };
+  const struct volume_owner owner = {
+    { on_notice, o }, on_message, on_takeover, on_pause, .context = o
+  };
   char *error = NULL;
 
   *o = (struct owned){ .v = NULL };

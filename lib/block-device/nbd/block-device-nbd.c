@@ -576,6 +576,7 @@ init_common (struct nbdev *nbd, const char *name, unsigned int flags)
     nbd->common.leg_server = &export->report;
   else
     nbd->common.late = nbd->timeout * NSEC_PER_SEC;
+  nbd->common.mirror = export->mirror[0] != '\0' ? export->mirror : NULL;
   nbd->common.may_fill = true;
   nbd->common.zeroes_may_fill = !export->is_leg_server;
   nbd->common.block_size = export->block_size;

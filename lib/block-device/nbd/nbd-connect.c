@@ -35,6 +35,7 @@
 
 #include "base/clock.h"
 #include "base/worker.h"
+#include "block-device/block-device.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-io.h"
@@ -249,6 +250,8 @@ recognise_leg_server (struct nbd_handle *nbd, struct nbdev_export *export)
   char *description = nbd_get_export_description (nbd);
 
   export->is_leg_server = description != NULL && term_parse_description (description, &export->report);
+  g_strlcpy (export->mirror, description != NULL && g_str_has_prefix (description, BDEV_MIRROR) ?
+             description + strlen (BDEV_MIRROR) : "", sizeof export->mirror);
   free (description);
 }
 

@@ -30,6 +30,7 @@ struct nbdev_export {
   unsigned int block_size;      /* of requests, at least a sector */
   bool read_only, rotational;
   struct nbdev_abilities can;
+  char mirror[1024];            /* see struct block_device; empty: none */
   bool is_leg_server;           /* then: */
   struct term_report report;
 };

@@ -216,6 +216,11 @@ mounted_how_path (const char *path, uint64_t offset, uint64_t length, char **idl
   return *idle = NULL;
 }
 
+void
+mounted_find_mirrors (const char *path, GPtrArray *sockets)
+{
+}
+
 char *
 mounted_backing_file (const struct spec *spec)
 {

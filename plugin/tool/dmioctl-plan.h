@@ -1,0 +1,17 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* --dry-run of 'dmioctl start' and 'import': assemble the volume read-only, and print what a start
+ * would do. */
+
+#ifndef DMIOCTL_PLAN_H
+#define DMIOCTL_PLAN_H
+
+#include <glib.h>
+
+/* Of the mirror NAME with these PARAMETERS, to which more are added.  Sets the exit status. */
+extern void plan_print (const char *name, GPtrArray *parameters);
+
+#endif /* DMIOCTL_PLAN_H */

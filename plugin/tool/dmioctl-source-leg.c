@@ -1,0 +1,183 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See dmioctl-source-leg.h. */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/machine.h"
+#include "config/record.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-label.h"
+#include "tool/dmioctl-register.h"
+#include "tool/dmioctl-source-leg.h"
+
+#define SALVAGE "say --salvage to copy it as it is"
+
+static struct spec *
+find_log_on_machine (const struct spec *leg, const struct term_report *server, bool salvage)
+{
+  g_autofree char *volume = machine_volume_of (leg->text, REPLICA_LEG),
+                  *log = machine_log_of (leg->text);
+  g_autofree char *what = replica_describe (&server->replica);
+
+  if (server->replica.id == 0 && (volume == NULL || g_str_has_suffix (volume, MACHINE_BACKUP)))
+    return NULL;
+  if (g_str_has_prefix (server->replica.use, "log="))
+    die ("--from %s: is a copy of the log of a mirror; name a leg, as in NAME" REPLICA_LEG,
+         leg->text);
+  if (server->in_use)
+    die ("--from %s: a server on host %s is using it, so it may change while it is copied; stop "
+         "that first",
+         leg->text, term_host (&server->term));
+  if (log != NULL && server->replica.id != 0)
+    return spec_parse_log (log, NULL);
+  if (log != NULL && !salvage)
+    die ("--from %s: the log beside it does not know it as a leg that has been in sync, so any "
+         "part of the volume may "
+         "be old or missing; name another machine, or " SALVAGE,
+         leg->text);
+  note ("--from %s: is %s; all that was written without it is given up, and nothing is verified",
+        leg->text, what);
+  return NULL;
+}
+
+struct spec *
+source_leg_find_log (struct spec *leg, const struct block_device *bdev, bool salvage)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+
+  return bdev->leg_server != NULL ? find_log_on_machine (leg, bdev->leg_server, salvage) :
+                                    member_find_log (all, leg, NULL);
+}
+
+/* If the leg IS_ALONE, no other member is looked at. */
+static bool
+assemble (struct own_volume *own, const struct spec *leg, const struct spec *log,
+          const struct roster *roster, bool is_alone)
+{
+  g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
+  g_autofree char *region = spec_absolute_text (leg), *copy = spec_absolute_text (log);
+
+  own_volume_clear (own);
+  own_volume_add (parameters, "region", region);
+  own_volume_add (parameters, "readonly", "yes");
+  if (is_alone) {
+    own_volume_add (parameters, "log", copy);
+    own_volume_add (parameters, "degraded", "yes");
+  }
+  if (roster->log.voters != 0)
+    own_volume_add (parameters, "log-quorum", is_alone ? "any" : "majority");
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && leg->is_uri && !is_alone; i++)
+    if (roster->log.copies >> i & 1 && roster->log.places[i] != NULL)
+      own_volume_add (parameters, "log", roster->log.places[i]);
+  if (leg->is_uri)
+    own_volume_add (parameters, "timeout", G_STRINGIFY (REGISTER_SHARED_TIMEOUT));
+  return own_volume_open (own, parameters, false);
+}
+
+static bool
+is_in_sync (struct volume *volume, const struct spec *leg)
+{
+  g_autofree char *id = spec_id (leg);
+  const int slot = dm_mirror_find_leg (volume_mirror (volume), id);
+
+  return slot >= 0 && dm_mirror_get_slots (volume_mirror (volume)).in_sync & 1UL << slot;
+}
+
+/* The slot of LEG in its own LOG, or -1. */
+static int
+find_slot (const struct roster *log, const struct spec *leg)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autofree char *id = spec_id (leg);
+
+  FOR_EACH_SLOT (i, log)
+    if (leg->is_uri && strcmp (log->log.legs[i].names.id, id) == 0)
+      return (int)i;
+  return leg->is_uri ? -1 : inspection_own_slot (inspect, all, log);
+}
+
+static char *
+text_of_date (uint64_t nsec)
+{
+  g_autoptr (GDateTime) date =
+    nsec != 0 ? g_date_time_new_from_unix_local ((int64_t)(nsec / NSEC_PER_SEC)) : NULL;
+
+  return date != NULL ? g_date_time_format (date, "%F %T") :
+                        g_strdup ("a time that is not recorded");
+}
+
+bool
+source_leg_open (struct own_volume *own, const struct spec *leg, const struct spec *log,
+                 bool salvage)
+{
+  g_autoptr (Roster) roster = member_read_roster (log);
+  const int slot = roster != NULL ? find_slot (roster, leg) : -1;
+  g_autofree char *date = text_of_date (roster != NULL ? roster->log.date : 0);
+  const char *flaw = NULL;
+
+  if (roster != NULL && record_has (roster->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    flaw = "'dmioctl create' has not finished it";
+  else if (slot >= 0 ? roster->log.super.legs[slot].is_new : leg->is_uri)
+    flaw = "the log beside it does not know it as a leg that has been in sync";
+  if (flaw != NULL && !salvage)
+    die ("--from %s: %s, so any part of the volume may be old or missing; name another leg, "
+         "or " SALVAGE,
+         leg->text, flaw);
+
+  if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, false) &&
+      is_in_sync (own->volume, leg) && volume_start_jobs (own->volume, &own->error))
+    return true;
+  if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, true) &&
+      volume_start_jobs (own->volume, &own->error)) {
+    note ("--from %s: it last took part in its mirror at %s, and it was in sync then: all that was "
+          "written later is given up",
+          leg->text, date);
+    return true;
+  }
+  if (flaw == NULL && slot >= 0 && roster->log.legs[slot].state != DM_LOG_IN_SYNC)
+    note ("--from %s: it last took part in its mirror at %s, and it was out of sync then: it lacks "
+          "older writes, too, and may "
+          "be a mixture of several times; it is copied as it is, unverified",
+          leg->text, date);
+  else
+    note ("--from %s: is copied as it is, unverified, and may be damaged or outdated: %s",
+          leg->text,
+          flaw         ?:
+            own->error ?:
+                         "its copy of the log cannot be read");
+  own_volume_clear (own);
+  return false;
+}
+
+void
+source_leg_tell_unverified (struct volume *volume, const struct spec *leg)
+{
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+
+  dm_mirror_get_status (volume_mirror (volume), status);
+  if (status->unverified > 0)
+    note (
+      "--from %s: %" PRIu64
+      " bytes do not match their checksums, which may be outdated; they are copied as they are, "
+      "and may be damaged",
+      leg->text, status->unverified);
+  dm_mirror_status_clear (status);
+}
+
+bool
+source_leg_has_damage (struct volume *volume, uint64_t offset)
+{
+  g_autofree struct damage_list *list = g_new (struct damage_list, 1);
+  struct damage_range found;
+
+  dm_mirror_get_damage (volume_mirror (volume), list);
+  return damage_find (list, offset / DM_IO_SECTOR_SIZE, 1, DAMAGE_ANY, &found);
+}

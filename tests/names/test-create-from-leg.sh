@@ -1,0 +1,100 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# dmioctl create --from reads a leg as a volume, with its states and checksums (L9).
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+set -x
+
+rot ()
+{
+  printf XXXX | dd of="$1" bs=1 "seek=$2" conv=notrunc status=none
+}
+
+# As a medium does it, without a trace in the time.
+rot_quietly ()
+{
+  touch -r "$1" time
+  rot "$@"
+  touch -r time "$1"
+}
+
+forget_copy ()
+{
+  dmioctl destroy n
+  rm legs/n*
+}
+
+random_file image 1M
+dmioctl create m --from image legs/a legs/b
+dmioctl stop m
+
+# The other leg stands in for a bad block, and the source stays as it is.
+rot_quietly legs/a 5000
+before=$(cksum legs/[ab]*)
+dmioctl create n --from legs/a legs/n1 legs/n2
+serves n image
+[ "$(cksum legs/[ab]*)" = "$before" ]
+forget_copy
+
+# Without it the block is damaged in the copy, too, until it is written.
+mkdir away
+mv legs/b* away
+refused 'damaged.*only checksums' create n --no-integrity --from legs/a legs/n1
+exits 0 '1 blocks.* damaged, the first at offset 4096' create n --from legs/a legs/n1 legs/n2
+ask n "read 4096 4096 0 EIO"
+exits 2 'right on no leg' -m n status --check
+cmp -n 4096 image legs/n1
+cmp -i 8192 image legs/n2
+ask n "write 4096 4096 7" flush "read 4096 4096 7"
+exits 0 OK -m n status --check
+forget_copy
+exits 0 'zeroes there' create n --salvage --no-integrity --from legs/a legs/n1
+ask n "read 4096 4096 0"
+forget_copy
+mv away/* legs
+
+# A leg that has left has its own data, and that is said.
+dmioctl start m
+dmioctl -m m scrub start --repair --wait
+dmioctl -m m fail 1
+ask m "write 0 4096 9" flush
+exits 0 'last took part' create n --from legs/b legs/n1
+serves n image
+forget_copy
+
+# One that was never filled is refused.
+truncate -s 1M legs/c
+dmioctl -m m pause
+dmioctl -m m add legs/c
+dmioctl stop m
+refused 'may be old or missing' create n --from legs/c legs/n1
+exits 0 unverified create n --salvage --from legs/c legs/n1
+forget_copy
+
+# On machines, with the others.  Without them the checksums of one may be outdated.
+for m in n s w; do
+  boot $m
+done
+on one
+dmioctl create vol --from image "$(at n)" "$(at s)" "$(at w)"
+dmioctl stop vol
+rot_quietly n/vol/leg.img 5000
+dmioctl create n --from "nbds+unix:///vol/leg?socket=$tmp/n.sock" legs/n1
+serves n image
+forget_copy
+stop_named s
+stop_named w
+exits 0 '4096 bytes do not match their checksums' create n --from "nbds+unix:///vol/leg?socket=$tmp/n.sock" legs/n1
+cmp -i 8192 image legs/n1
+dmioctl stop n
+stop_named n
