@@ -761,6 +761,8 @@ EXTRA_DIST = \
 	nbd/tls.sh \
 	vm/build-initramfs.sh \
 	vm/functions.sh \
+	vm/hotplug-guest.sh \
+	vm/hotplug.sh \
 	vm/init \
 	vm/machines-guest.sh \
 	vm/reboots-guest.sh \

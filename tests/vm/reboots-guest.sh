@@ -225,6 +225,8 @@ step_destroy ()
 
 # shellcheck source=vm/machines-guest.sh
 . /root/machines-guest.sh
+# shellcheck source=vm/hotplug-guest.sh
+. /root/hotplug-guest.sh
 
 step=$(sed 's/.*dmio\.step=\([a-z_]*\).*/\1/' /proc/cmdline)
 "step_$step"

@@ -7,6 +7,8 @@
 # virtual machine and boots it.  What happens there is in reboots-guest.sh.  Then that of a volume on leg servers, with
 # machines-guest.sh.
 
+more_devices=()
+
 # power_on STEP DISK...: with these disks in this order.
 power_on ()
 {
@@ -17,7 +19,7 @@ power_on ()
              -device "virtio-blk-pci,drive=$disk,serial=$disk")
   done
   start_vm user,id=net,restrict=on "dmio.scenario=system dmio.step=$1 systemd.show_status=no ${more_parameters:-}" \
-           -m "${memory:-512}" -smp "${cores:-2}" "${drives[@]}"
+           -m "${memory:-512}" -smp "${cores:-2}" "${drives[@]}" "${more_devices[@]}"
 }
 
 boot ()
@@ -34,7 +36,7 @@ prepare_reboots ()
   # shellcheck disable=SC2154
   cp -r --parents "/lib/modules/$version" "$1/usr"
   # shellcheck disable=SC2154
-  cp "$srcdir"/vm/{reboots,machines}-guest.sh "$1/root"
+  cp "$srcdir"/vm/{reboots,machines,hotplug}-guest.sh "$1/root"
   # It also runs if the boot fails.
   cat > "$1/etc/systemd/system/reboots.service" <<'UNIT'
 [Unit]
@@ -71,7 +73,7 @@ run_machines ()
 {
   local memory=1024 cores=1       # on a busy host two emulated cores wait for each other
 
-  mv fresh.img disk.img
+  cp --sparse=always fresh.img disk.img
   power_on machines
   wait_vm serving
   wait_vm moved

@@ -8,7 +8,8 @@
 #
 # That system also boots in a virtual machine, where systemd serves a mirror with the units of the packages: see
 # vm/systemd.sh.  Then fstab mounts one there while its disks change, and a volume on leg servers outlives a power
-# cut: see vm/reboots.sh.  DMIO_WITHOUT_VM=yes leaves all that out.
+# cut: see vm/reboots.sh.  Disks are pulled and plugged in while it runs: see vm/hotplug.sh.
+# DMIO_WITHOUT_VM=yes leaves all that out.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -25,6 +26,8 @@ if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
   . "$srcdir/vm/functions.sh"
   # shellcheck source=vm/reboots.sh
   . "$srcdir/vm/reboots.sh"
+  # shellcheck source=vm/hotplug.sh
+  . "$srcdir/vm/hotplug.sh"
 fi
 set -x
 
@@ -114,11 +117,12 @@ UNIT
   cp -a system second
   system=second inside sh -e -c "
     systemctl disable ${units[*]:0:3}
-    apt-get install -y --no-install-recommends dma e2fsprogs kmod" > second.log 2>&1
+    apt-get install -y --no-install-recommends dma e2fsprogs kmod xfsprogs" > second.log 2>&1
   prepare_reboots second
   rm -r second
   run_reboots
   run_machines
+  run_hotplug
 fi
 
 inside dpkg -L nbdkit-plugin-dmio dmioctl libdmio0 libdmio-dev | sort -u > files
