@@ -296,7 +296,7 @@ is_stranger (const struct facts *f, bool *needs_samples)
     return !f->c->is_moving && is_disk && !f->seen->medium->is_unreadable;
   if (!is_other_thing (f) || is_copied_with_label (f))
     return false;
-  if (is_disk && !f->c->is_accepted)
+  if (is_disk ? !f->c->is_accepted : f->has_labels && f->place != NULL && f->place->is_unreadable)
     return true;
   *needs_samples = f->c->region == NULL || f->c->source == NULL ||
                    samples_count (f->c->source, f->c->region, f->log->log.volume, &all, &n) < 0;

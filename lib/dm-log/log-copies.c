@@ -227,9 +227,13 @@ is_as_it_was (struct dm_log *log, struct log_copy *copy, bool *foreign)
   *foreign = !older && find.what != LOG_FIND_BLANK;
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);
-  if (same)
-    bdev_revive (copy->region.bdev);
-  return same;
+  if (!same)
+    return false;
+  bdev_revive (copy->region.bdev);
+  pthread_mutex_lock (&log->lock); /* an image may have that superblock, and older bitmaps */
+  log_verify_copies (log, 1UL << (copy - log->copies));
+  pthread_mutex_unlock (&log->lock);
+  return true;
 }
 
 /* True if somebody has truncated or overwritten the file of a copy in use.  No commit writes the label. */

@@ -267,6 +267,7 @@ describe (const struct io_region *region, struct log_description *d, bool bitmap
   d->invalid = (char **) g_ptr_array_free (r.invalid, FALSE);
   if (!ok)
     log_description_clear (d);
+  d->is_unreadable = r.find.what == LOG_FIND_UNREADABLE && region->count >= LOG_DIRTY_AT * LOG_BLOCK_SECTORS;
   return ok;
 }
 

@@ -29,6 +29,7 @@ struct log_description {
   uint64_t generation, sequence, epoch;
   bool has_one_super;           /* the other is not valid, and may have been the newer */
   bool lacks_names;             /* those of a leg, or the record, could not be read */
+  bool is_unreadable;           /* the only field that is set if that is why there is no description */
   struct term term;             /* of the last server; number 0: not known */
   unsigned int voters;          /* see struct dm_log_rules */
   sector_t volume, chunk;

@@ -574,6 +574,9 @@ extern void log_read_where (const struct log_geometry *g,
 /* The place of the copy with this number, or NULL.  Locked, or as for log_write_where. */
 extern const char *log_place_of (const struct dm_log *log, unsigned int number);
 
+/* Locked, but for the I/O; the caller has set restoring.  As dm_log_verify, for these COPIES. */
+extern unsigned int log_verify_copies (struct dm_log *log, unsigned long copies);
+
 /* True if the copy is long enough for the blocks with places. */
 extern bool log_records_places (const struct log_copy *copy);
 

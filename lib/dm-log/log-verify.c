@@ -320,19 +320,27 @@ verify_copy (struct dm_log *log, struct log_writer *reader, unsigned int copy)
 }
 
 unsigned int
-dm_log_verify (struct dm_log *log)
+log_verify_copies (struct dm_log *log, unsigned long copies)
 {
   struct log_writer reader = { 0 };
   unsigned int damaged = 0;
 
-  if (log_writer_init (&reader)) {
-    pthread_mutex_lock (&log->lock);
-    log_begin_to_look (log);
-    for (unsigned long copies = log->current; copies != 0; copies &= copies - 1)
+  if (log_writer_init (&reader))
+    for (; copies != 0; copies &= copies - 1)
       damaged += verify_copy (log, &reader, __builtin_ctzl (copies));
-    log_end_to_look (log);
-    pthread_mutex_unlock (&log->lock);
-  }
   log_writer_fini (&reader);
+  return damaged;
+}
+
+unsigned int
+dm_log_verify (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+
+  const unsigned int damaged = log_verify_copies (log, log->current);
+
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
   return damaged;
 }

@@ -32,6 +32,7 @@ struct known_log {
   struct roster *roster;
   char uuid[37];
   uint32_t later_version;
+  bool is_unreadable;
 };
 
 struct inspections {
@@ -196,8 +197,12 @@ read_log (struct known_medium *m, struct block_device *bdev, sector_t sector)
 {
   const sector_t size = bdev != NULL ? dm_bdev_sectors (bdev) : 0;
   const struct io_region region = { bdev, MIN (sector, size), size - MIN (sector, size) };
-  struct known_log *log = add_log (m, sector, bdev != NULL ? roster_read (&region) : NULL);
+  struct log_description d = { .is_unreadable = false };
+  g_autofree char *why = NULL;
+  struct known_log *log = add_log (
+    m, sector, bdev != NULL && log_describe_members (&region, &d, &why) ? roster_new (&d) : NULL);
 
+  log->is_unreadable = d.is_unreadable;
   if (bdev != NULL && log->roster == NULL)
     log->later_version = dm_log_identify (&region, log->uuid);
   return log;
@@ -346,6 +351,7 @@ take_log (struct inspection *seen, const struct known_log *log)
 {
   seen->log = log->roster;
   seen->later_version = log->later_version;
+  seen->is_unreadable = log->is_unreadable;
   memcpy (seen->uuid, log->uuid, sizeof seen->uuid);
 }
 

@@ -59,6 +59,7 @@ struct inspection {
   const struct roster *log; /* NULL: none that is valid is there */
   char uuid[37];            /* also if it was not written to the end; or empty */
   uint32_t later_version;   /* of a log that this release does not know; or 0 */
+  bool is_unreadable;       /* so it may be anybody's */
 };
 
 struct inspections;
