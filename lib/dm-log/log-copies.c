@@ -511,6 +511,19 @@ dm_log_restore (struct dm_log *log)
   return copies != 0 && restore (log, copies) != 0;
 }
 
+unsigned int
+dm_log_verify (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+
+  const unsigned int damaged = log_verify_copies (log, log->current);
+
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
+  return damaged;
+}
+
 void
 dm_log_look_after (struct dm_log *log)
 {

@@ -331,16 +331,3 @@ log_verify_copies (struct dm_log *log, unsigned long copies)
   log_writer_fini (&reader);
   return damaged;
 }
-
-unsigned int
-dm_log_verify (struct dm_log *log)
-{
-  pthread_mutex_lock (&log->lock);
-  log_begin_to_look (log);
-
-  const unsigned int damaged = log_verify_copies (log, log->current);
-
-  log_end_to_look (log);
-  pthread_mutex_unlock (&log->lock);
-  return damaged;
-}
