@@ -290,7 +290,10 @@ bool
 locate_has_returned (struct planner *p, const struct spec *region)
 {
   const struct roster *log = p->plan->log, *own = label_of (p, region);
+  g_autofree char *id = spec_id (region), *twin = record_place_with (id, RECORD_TWIN);
 
+  if (own == NULL && record_has_place (log->log.record, twin))
+    return false;
   FOR_EACH_SLOT (i, log)
     if (is_leg (p, log, i, region) && !has_stayed (p, log, i, region) &&
         (!p->plan->in_sidecars || !inspection_is (plan_see (p, region), LOCATION_FILE) ||

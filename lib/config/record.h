@@ -17,6 +17,8 @@
 #define RECORD_BACKUP "backup"
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
+/* For record_place_with: the file there has had the identity of another leg. */
+#define RECORD_TWIN "twin"
 /* In bytes: the largest that any labelled disk of the volume has had (L10). */
 #define RECORD_SECTOR_SIZE "sector-size"
 /* From 'dmioctl create' until the first start: so the volume has never been served. */

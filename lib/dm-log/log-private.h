@@ -20,10 +20,10 @@
  * log-exact.c      keeps the exact record
  * log-wide.c       marks spans as dirty while first writes are frequent
  * log-join.c       brings copies into use
+ * log-verify.c     reads copies in use back, and repairs them
  * log-copies.c     looks after copies that are not in use
  * log-look.c       looks at regions before they are overwritten
  * log-remove.c     removes copies for good
- * log-verify.c     reads copies in use back, and repairs them
  * log-release.c    closes copies, and opens them again
  *
  * Above them are the functions that a running mirror calls: log-stamps.c, log-legs.c,

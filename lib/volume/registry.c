@@ -52,8 +52,12 @@ add_places (const struct registry *r, char **record, const struct roster *log)
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
     g_autofree char *with = record_place_with (names->id, names->identity);
+    g_autofree char *twin = record_place_with (names->id, RECORD_TWIN);
 
     add_place (record, names->id, log->legs[i].place, &log->legs[i].identity);
+    if (log->legs[i].identity.kind == IDENTITY_FILE &&
+        roster_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
+      record_add_place (record, twin);
     if (r->is_log_elsewhere && log->legs[i].identity.kind == IDENTITY_FILE)
       record_add_place (record, with);
   }

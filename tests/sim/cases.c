@@ -974,6 +974,21 @@ clone_of_spare_is_left_alone (void)
   history_finish ();
 }
 
+/* It has the inode of the legs, and the configuration still names it. */
+static void
+former_twin_is_left_alone (void)
+{
+  begin_with ((struct plan){ SETUP_FILES, .legs = pick (2, 3), .has_twins = true });
+  server_call (server, user_remove, MEMBER (world.num_members - 1));
+  write_and_flush (OLD);
+  stop ();
+  member_pull (MEMBER (0));
+  if (try_start (world.host))
+    write_and_flush (OLD);
+  sim_sleep (20 * SECOND);
+  history_finish ();
+}
+
 /* No log can be written when it gets its new name. */
 static void
 last_disk_returns_under_a_new_name (void)
@@ -1175,6 +1190,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (search_leaves_a_clone_alone),
   CASE (stranger_for_log_disk_is_left_alone),
   CASE (clone_of_spare_is_left_alone),
+  CASE (former_twin_is_left_alone),
   CASE (last_disk_returns_under_a_new_name),
   CASE (quick_replug_is_noticed),
   CASE (replugged_disk_gets_what_it_missed),

@@ -474,7 +474,8 @@ make_members (const struct plan *plan)
     world.says_log = member_new_log_disk () != NULL;
   FOR_EACH_MEMBER (m)
     m->belongs = true;
-  if (plan->setup == SETUP_FILES && plan->is_unusual && world.has_labels && chance (20))
+  if (plan->has_twins ||
+      (plan->setup == SETUP_FILES && plan->is_unusual && world.has_labels && chance (20)))
     make_twins ();
 }
 

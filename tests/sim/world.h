@@ -190,7 +190,7 @@ struct plan {
   uint32_t blocks, chunk_blocks;
   unsigned int filled; /* percent of the blocks */
   bool no_integrity, is_unnamed, has_aliases, has_no_aliases, is_wide;
-  bool has_log_disk;
+  bool has_log_disk, has_twins;
   bool is_unusual; /* command lines that 'create' does not write: log=, exports, quorum= ... */
 };
 
