@@ -336,6 +336,7 @@ long_tests = \
 	plugin/test-valgrind.sh
 # and these take long over variants of what it has.
 long_tests += \
+	$(disk_long_tests) \
 	backup/test-disks.sh \
 	compat/test-labels.sh \
 	compat/test-releases.sh \
