@@ -234,7 +234,10 @@ step_hotplug ()
   ctl events --since 0 --timeout 0 | cut -d'"' -f10 | sort | uniq -c | sed 's/^ */GUEST: saw events: /'
   subjects | sort | uniq -c | sed 's/^ */GUEST: saw mails: /'
   [ "$(subjects | wc -l)" -eq $(( 4 * rounds )) ]
-  ctl status --check | sed 's/^/GUEST: saw /'
+  # A disk that has failed ten times in a day is rightly called unreliable.
+  ctl -m tank metrics > /run/metrics
+  grep '^dmio_health' /run/metrics | sed 's/^/GUEST: saw /'
+  ! grep '^dmio_problem{' /run/metrics | grep -v 'cause="leg-unreliable"' || return 1
 
   ctl stop tank
   is_seen_in_use 'appears to contain a partition table'
