@@ -383,6 +383,7 @@ may_pass_for_mirror (const struct stranger *s, const struct server *server)
 {
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->kind == MEMBER_DISK && m->was_in_use && member_is_present (m) &&
+        (member_has_label (m, false) || member_has_label (m, true)) &&
         m->troubled_until <= server->begun_at)
       return false;
   return server->serving == 0 && s->kind == STRANGER_CLONE &&
