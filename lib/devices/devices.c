@@ -29,6 +29,7 @@ struct devices {
   unsigned int timeout;
   bool read_only, are_guarded;
   pthread_mutex_t lock; /* owns the list, and what its devices have of sectors; a leaf */
+  pthread_cond_t let_go;
   GPtrArray *list;
 };
 
@@ -59,6 +60,7 @@ devices_new (unsigned int timeout, bool read_only)
   all->read_only = read_only;
   all->list = g_ptr_array_sized_new (DM_IO_MAX_REGIONS);
   pthread_mutex_init (&all->lock, NULL);
+  pthread_cond_init (&all->let_go, NULL);
   return all;
 }
 
@@ -72,6 +74,7 @@ devices_free (struct devices *all)
     devices_drop (all, d);
   }
   g_ptr_array_unref (all->list);
+  pthread_cond_destroy (&all->let_go);
   pthread_mutex_destroy (&all->lock);
   g_free (all);
 }
@@ -304,6 +307,7 @@ devices_let_go (struct devices *all, struct device *d)
 {
   pthread_mutex_lock (&all->lock);
   d->holds--;
+  pthread_cond_broadcast (&all->let_go);
   close_if_unused (all, d);
 }
 
@@ -629,6 +633,8 @@ device_close (struct devices *all, struct device *d)
   g_clear_pointer (&d->opening, bdev_open_cancel);
   pthread_mutex_lock (&all->lock);
   d->is_taken = d->is_in_use = false;
+  while (d->role == DEVICE_LEG && d->holds > 0)
+    pthread_cond_wait (&all->let_go, &all->lock);
   d->reserved = d->for_sums = 0;
   d->region = (struct io_region){ .bdev = NULL };
   pthread_mutex_unlock (&all->lock);

@@ -140,7 +140,8 @@ extern void device_begin (struct devices *all, struct device *d, unsigned int fl
 extern int device_end (struct devices *all, struct device *d, unsigned int flags,
                        const struct block_device *instead, char **error);
 
-/* Close D if it is open, and give back its sectors.  Nobody may hold it. */
+/* Close D if it is open, and give back its sectors.  Nobody may hold a copy; for who holds a leg,
+ * this waits. */
 extern void device_close (struct devices *all, struct device *d);
 
 /* A device with the role DEVICE_TRIAL that is open, or NULL; to be ended with devices_drop. */
