@@ -660,6 +660,8 @@ note_unwritten_blocks (void)
 void
 limits_started (const struct server *s, bool ok)
 {
+  limits.may_be_weak |= lacks_log_of_others (); /* it may have gone during the start */
+  limits.may_have_lapsed |= limits.may_be_weak;
   if (ok && (usable_sums () == 0 || limits.may_be_weak))
     note_unwritten_blocks ();
   if (ok && limits.rollback == LIMIT_NONE && !s->start.readonly)
