@@ -122,7 +122,7 @@ judge_why_left (const struct roster *log, int slot, const struct inspection *see
   if (verdict == DISK_IS_OVERLAID)
     return g_strdup_printf (
       "%s was leg %u, but has got %s since, and is left as it is; if that was a "
-      "mistake, use 'dmioctl label repair %s'",
+      "mistake, use 'dmioctl label repair --overwrite %s'",
       path, number, seen->medium->overlay, path);
   return g_strdup_printf (
     "%s %s leg %u, and is left as it is; if what it holds may be lost, 'dmioctl add %s%s' makes it "
@@ -132,8 +132,18 @@ judge_why_left (const struct roster *log, int slot, const struct inspection *see
     is_clone                     ? "is on other hardware, so it may be a clone of" :
                "is one of several disks, or of another history, with the label of",
     number,
-    own != NULL && !log_description_knows_no_more (&own->log, &log->log) ? "--overwrite " : "",
+    (own != NULL && !log_description_knows_no_more (&own->log, &log->log)) ||
+        inspection_is_of_copy (seen, own, log) ?
+      "--overwrite " :
+      "",
     path);
+}
+
+bool
+judge_was_served_since (const struct roster *log, const struct roster *own)
+{
+  return is_ours (log, own) && own->log.term.number >= log->log.term.number &&
+         strcmp (own->log.term.owner, log->log.term.owner) != 0;
 }
 
 struct identity
@@ -167,7 +177,7 @@ judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disk
                          inspection_expand (seen, whole) :
                          spec_moved_to (place, disk->absolute);
 
-    if (there != NULL && !judge_is_clone (record, seen) &&
+    if (there != NULL && !judge_is_clone (record, seen) && seen->medium->overlay == NULL &&
         (known->kind == IDENTITY_LABEL ||
          g_str_has_prefix (known->text, seen->medium->hardware.text)) &&
         identity_is_same (known, &look (all, there)->identity)) {
@@ -182,15 +192,18 @@ judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disk
 /* A file that has taken the place of one is checked for its contents when it is open. */
 char *
 judge_copy (const struct roster *log, const struct spec *place, const struct identity *known,
-            const struct inspection *seen, bool is_clone)
+            const struct inspection *seen, bool is_clone, bool is_named)
 {
-  const bool is_other = known->kind == IDENTITY_LABEL ? !identity_is_same (known, &seen->identity) :
-                                                        identity_differs (known, &seen->identity);
+  const bool is_other =
+    known->kind == IDENTITY_LABEL ? !identity_is_same (known, &seen->identity) :
+    known->kind == IDENTITY_NONE  ? !is_named && strcmp (seen->uuid, log->log.uuid) != 0 :
+                                    identity_differs (known, &seen->identity);
   const bool is_current = known->kind != IDENTITY_LABEL && is_ours (log, seen->log) &&
                           seen->log->log.sequence + 1 >= log->log.sequence;
   char *why = NULL;
 
-  if (inspection_is (seen, LOCATION_DISK) && (is_clone || (is_other && !is_current)))
+  if (inspection_is (seen, LOCATION_DISK) &&
+      (is_clone || seen->medium->overlay != NULL || (is_other && !is_current)))
     spec_refuse (
       &why, place,
       "is another disk than it was, and is left as it is; if what that holds may be lost, "
@@ -221,6 +234,8 @@ claim_of_label (const struct facts *f)
       (is_new || f->has_labels || is_known_only_there (f)))
     return g_strdup_printf ("%s is the log of mirror %s, so this may be a leg of that", text,
                             f->own->log.uuid);
+  if (inspection_is_of_copy (f->seen, f->own, f->log))
+    return g_strdup (OF_COPY);
   if (!is_ours (f->log, f->own) || !is_new)
     return NULL;
   if (!log_description_knows_no_more (&f->own->log, &f->log->log))
@@ -228,7 +243,7 @@ claim_of_label (const struct facts *f)
   if (is_known_only_there (f) && record != NULL && !record_has_place (record, id) &&
       f->own->log.copy >= 0 &&
       inspections_meet (inspect (f->all, f->own->copies[f->own->log.copy]), f->place))
-    return g_strdup ("is a leg of a copy of this mirror, or of the one that this is a copy of");
+    return g_strdup (OF_COPY);
   return NULL;
 }
 
@@ -423,7 +438,7 @@ why_unverified (const struct facts *f)
     return "it is a copy of the leg, or something else in its place";
   if (is_ambiguous (f) || is_other_leg (f))
     return "another leg has the same serial number or inode, or may have had";
-  if (f->seen->medium->overlay != NULL)
+  if (f->seen->medium->overlay != NULL || f->seen->medium->is_suspect)
     return "something else was put over its label";
   return lacks_label (f) ? "its label is missing" : NULL;
 }

@@ -84,11 +84,15 @@ extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
                                      const GPtrArray *disks, const struct spec *place,
                                      const struct identity *known, const char *record);
 
+/* True if another server has had the copy OWN since that of LOG, which is running, has started. */
+extern bool judge_was_served_since (const struct roster *log, const struct roster *own);
+
 /* NULL if what is SEEN may be written as the copy at PLACE, which is KNOWN (L7); else why not, to
  * be freed with g_free.
- */
+  Unless it IS_NAMED by the user, a disk of which nothing
+ * is recorded has to have the log. */
 extern char *judge_copy (const struct roster *log, const struct spec *place,
-                         const struct identity *known, const struct inspection *seen,
-                         bool is_clone);
+                         const struct identity *known, const struct inspection *seen, bool is_clone,
+                         bool is_named);
 
 #endif /* DMIO_ASSEMBLE_JUDGE_H */

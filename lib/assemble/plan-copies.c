@@ -226,13 +226,18 @@ add_named (struct planner *p, struct spec *named)
   const struct identity known =
     log != NULL ? judge_recorded_copy (log, named) : identity_parse (NULL);
 
-  if (log != NULL && is_on_disk_of_leg (p, place))
+  g_autofree char *removed = log != NULL && p->seeds->state.uuid != NULL ?
+                               record_identity (log->log.record, RECORD_REMOVED, named->absolute) :
+                               NULL;
+
+  if (removed != NULL || (log != NULL && is_on_disk_of_leg (p, place)))
     return;
   if (place == named || !is_planned (p, place))
     append (p, place, COPY_NAMED, NULL,
-            log != NULL ? judge_copy (log, named, &known, plan_see (p, place),
-                                      history_is_wrong_disk (p, place)) :
-                          NULL);
+            log != NULL ?
+              judge_copy (log, named, &known, plan_see (p, place), history_is_wrong_disk (p, place),
+                          p->seeds->state.uuid == NULL) :
+              NULL);
 }
 
 /* Copies that 'dmioctl log add' has made count like those of log=. */

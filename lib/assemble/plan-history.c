@@ -14,8 +14,8 @@
 
 #define FOR_EACH_FIND(f, p)                                                                        \
   for (guint f##_at = 0; f##_at < (p)->finds->len; f##_at++)                                       \
-    for (struct find f = g_array_index ((p)->finds, struct find, f##_at); f.log != NULL;           \
-         f.log = NULL)
+    for (struct find (f) = g_array_index ((p)->finds, struct find, f##_at); (f).log != NULL;       \
+         (f).log = NULL)
 
 static bool
 is_of (const struct roster *log, const char *uuid)
@@ -94,12 +94,14 @@ history_disks (struct planner *p)
     return p->disks;
   p->disks = g_ptr_array_new ();
   for (guint i = 0; i < all->len; i++) {
-    struct spec *leg = expand (p, all->pdata[i]);
+    struct spec *disk = all->pdata[i], *leg = expand (p, disk);
 
     if (leg != NULL) {
       g_ptr_array_add (p->disks, leg);
       history_own_log (p, leg);
     }
+    else if (p->uuid == NULL && plan_see (p, disk)->medium->label.flags & DISK_LABEL_NO_LEG)
+      history_log_at (p, expand (p, plan_keep (p, spec_of_path (disk->absolute, true))));
   }
   return p->disks;
 }
@@ -215,8 +217,8 @@ static bool
 holds_in_epoch (struct planner *p, relation *holds, const struct roster *a, const struct roster *b)
 {
   FOR_EACH_FIND (f, p)
-  if (f.log->log.epoch == a->log.epoch && is_of (f.log, a->log.uuid) && holds (p, &f, b))
-    return true;
+    if (f.log->log.epoch == a->log.epoch && is_of (f.log, a->log.uuid) && holds (p, &f, b))
+      return true;
   return false;
 }
 
@@ -288,8 +290,8 @@ bool
 history_is_other_side (struct planner *p, const struct roster *log)
 {
   FOR_EACH_FIND (f, p)
-  if (f.log == log)
-    return is_other_side (p, &f);
+    if (f.log == log)
+      return is_other_side (p, &f);
   return false;
 }
 
@@ -301,11 +303,11 @@ find_newest (struct planner *p, const char *uuid)
   int at = -1;
 
   FOR_EACH_FIND (f, p)
-  if (is_of (f.log, uuid) && roster_newer (newest, f.log) != newest &&
-      (p->side == NULL || f.log == p->side || !is_other_side (p, &f))) {
-    newest = f.log;
-    at = (int)f_at;
-  }
+    if (is_of (f.log, uuid) && roster_newer (newest, f.log) != newest &&
+        (p->side == NULL || f.log == p->side || !is_other_side (p, &f))) {
+      newest = f.log;
+      at = (int)f_at;
+    }
   return at;
 }
 
@@ -354,8 +356,8 @@ static bool
 is_bare_leg (const struct planner *p, const struct spec *disk)
 {
   FOR_EACH_FIND (f, p)
-  if (has_leg_at (p, f.log, disk) || roster_slots_of (f.log, &plan_see (p, disk)->identity) != 0)
-    return true;
+    if (has_leg_at (p, f.log, disk) || roster_slots_of (f.log, &plan_see (p, disk)->identity) != 0)
+      return true;
   return false;
 }
 
@@ -375,7 +377,7 @@ count_copies (const struct planner *p, const char *uuid)
   unsigned int n = 0;
 
   FOR_EACH_FIND (f, p)
-  n += is_of (f.log, uuid);
+    n += is_of (f.log, uuid);
   return n;
 }
 
@@ -389,16 +391,16 @@ choose_volume (struct planner *p)
   unsigned int fit = 0;
 
   FOR_EACH_FIND (f, p)
-  if (most == NULL || count_copies (p, f.log->log.uuid) > count_copies (p, most))
-    most = f.log->log.uuid;
+    if (most == NULL || count_copies (p, f.log->log.uuid) > count_copies (p, most))
+      most = f.log->log.uuid;
   if (count_copies (p, most) == p->finds->len ||
       p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY)
     return most;
   FOR_EACH_FIND (f, p)
-  if (f.log == newest_of (p, f.log->log.uuid) && knows_all (p, f.log)) {
-    fitting = f.log->log.uuid;
-    fit++;
-  }
+    if (f.log == newest_of (p, f.log->log.uuid) && knows_all (p, f.log)) {
+      fitting = f.log->log.uuid;
+      fit++;
+    }
   return fit == 1 ? fitting : NULL;
 }
 
@@ -466,13 +468,13 @@ find_own (const struct planner *p, bool exactly)
   const struct roster *elsewhere = NULL;
 
   FOR_EACH_FIND (f, p)
-  if (is_of (f.log, state->uuid) && f.log->log.epoch == state->progress.epoch &&
-      state_file_is_reached (state, &f.log->log) &&
-      (!exactly || strcmp (f.log->log.term.owner, state->progress.owner) == 0)) {
-    if (history_hardware (p, f.leg) != HARDWARE_OTHER)
-      return f.log;
-    elsewhere = elsewhere != NULL ? elsewhere : f.log;
-  }
+    if (is_of (f.log, state->uuid) && f.log->log.epoch == state->progress.epoch &&
+        state_file_is_reached (state, &f.log->log) &&
+        (!exactly || strcmp (f.log->log.term.owner, state->progress.owner) == 0)) {
+      if (history_hardware (p, f.leg) != HARDWARE_OTHER)
+        return f.log;
+      elsewhere = elsewhere != NULL ? elsewhere : f.log;
+    }
   return elsewhere;
 }
 
@@ -491,8 +493,8 @@ static bool
 is_on_other_hardware (const struct planner *p, const struct roster *log)
 {
   FOR_EACH_FIND (f, p)
-  if (f.log == log)
-    return history_hardware (p, f.leg) == HARDWARE_OTHER;
+    if (f.log == log)
+      return history_hardware (p, f.leg) == HARDWARE_OTHER;
   return false;
 }
 
@@ -503,8 +505,8 @@ find_on_own_hardware (const struct planner *p)
   const struct roster *newest = NULL;
 
   FOR_EACH_FIND (f, p)
-  if (is_of (f.log, p->uuid) && history_hardware (p, f.leg) == HARDWARE_SAME)
-    newest = roster_newer (newest, f.log);
+    if (is_of (f.log, p->uuid) && history_hardware (p, f.leg) == HARDWARE_SAME)
+      newest = roster_newer (newest, f.log);
   return newest;
 }
 
@@ -523,6 +525,6 @@ history_choose_side (struct planner *p)
   p->is_exact = p->own == exact;
   p->side = p->own != NULL ? p->own : known != NULL ? known : newest_of (p, p->uuid);
   FOR_EACH_FIND (f, p)
-  p->has_both_sides |= p->own == NULL && !p->are_clones && is_of (f.log, p->uuid) &&
-                       !is_wrong_disk (p, f.leg) && is_other_side (p, &f);
+    p->has_both_sides |= p->own == NULL && !p->are_clones && is_of (f.log, p->uuid) &&
+                         !is_wrong_disk (p, f.leg) && is_other_side (p, &f);
 }

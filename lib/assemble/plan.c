@@ -15,7 +15,7 @@
 #include "assemble/plan-private.h"
 
 #define FOR_EACH_PLANNED(leg, p)                                                                   \
-  for (struct planned_leg * (leg) = (struct planned_leg *)(void *)(p)->plan->legs->data;           \
+  for (struct planned_leg * (leg) = PLANNED_LEG ((p)->plan, 0);                                    \
        (leg) < PLANNED_LEG ((p)->plan, (p)->plan->legs->len); (leg)++)
 
 static void
@@ -74,7 +74,7 @@ taken_slots (const struct planner *p)
   unsigned long slots = 0;
 
   FOR_EACH_PLANNED (leg, p)
-  slots |= leg->slot >= 0 ? 1UL << leg->slot : 0;
+    slots |= leg->slot >= 0 ? 1UL << leg->slot : 0;
   return slots;
 }
 
@@ -231,7 +231,7 @@ find_members (struct planner *p)
     add_legs (p, locate_place);
     add_other_addresses (p);
     FOR_EACH_PLANNED (leg, p)
-    history_own_log (p, leg->spec);
+      history_own_log (p, leg->spec);
     copies_consider (p);
     p->plan->log = history_ruling (p)->log;
   } while (p->plan->log != before && p->plan->refusal == NULL);
@@ -273,15 +273,21 @@ settle_legs (struct planner *p)
   if (p->plan->legs->len > DM_IO_MAX_REGIONS)
     g_array_set_size (p->plan->legs, DM_IO_MAX_REGIONS);
   FOR_EACH_PLANNED (leg, p)
-  if (leg->slot >= 0) {
-    leg->has_returned = is_at_old_place (p, leg->spec);
-    leg->is_left =
-      has_foreign_log (p, leg) || is_other_disk (p, leg) || locate_is_spoilt (p, leg->spec);
-    plan_keep (p, spec_ref (leg->spec));
-    spec_inherit (&leg->spec, p->plan->log->log.legs[leg->slot].names.options, !leg->is_named);
-  }
-  else
-    leg->is_left = history_is_wrong_disk (p, leg->spec);
+    if (leg->slot >= 0) {
+      leg->has_returned = is_at_old_place (p, leg->spec);
+      leg->is_left =
+        has_foreign_log (p, leg) || is_other_disk (p, leg) || locate_is_spoilt (p, leg->spec);
+      if (has_foreign_log (p, leg) &&
+          strcmp (history_own_log (p, leg->spec)->log.uuid, p->uuid) == 0 &&
+          plan_see (p, leg->spec)->identity.kind != IDENTITY_LABEL)
+        plan_remark (
+          p, "region '%s': has another history of this mirror (split brain), and is left as it is",
+          leg->spec->text);
+      plan_keep (p, spec_ref (leg->spec));
+      spec_inherit (&leg->spec, p->plan->log->log.legs[leg->slot].names.options, !leg->is_named);
+    }
+    else
+      leg->is_left = history_is_wrong_disk (p, leg->spec);
 }
 
 /* Returns true if the leg in SLOT is used, or may be when its server is asked. */
@@ -289,8 +295,8 @@ static bool
 is_there (const struct planner *p, unsigned int slot, bool or_left)
 {
   FOR_EACH_PLANNED (leg, p)
-  if (leg->slot == (int)slot && (or_left || !leg->is_left))
-    return leg->spec->is_uri || plan_exists (p, leg->spec);
+    if (leg->slot == (int)slot && (or_left || !leg->is_left))
+      return leg->spec->is_uri || plan_exists (p, leg->spec);
   return false;
 }
 
@@ -298,8 +304,8 @@ static bool
 is_planned (const struct planner *p, const struct spec *region)
 {
   FOR_EACH_PLANNED (leg, p)
-  if (inspections_share_medium (plan_see (p, leg->spec), plan_see (p, region)))
-    return true;
+    if (inspections_share_medium (plan_see (p, leg->spec), plan_see (p, region)))
+      return true;
   return false;
 }
 
@@ -329,8 +335,8 @@ static bool
 outranks_named (struct planner *p)
 {
   FOR_EACH_PLANNED (leg, p)
-  if (leg->is_named && !leg->is_left)
-    return false;
+    if (leg->is_named && !leg->is_left)
+      return false;
   for (guint i = 0; i < p->named->len; i++) {
     const struct roster *own = history_own_log (p, p->named->pdata[i]);
 
@@ -372,7 +378,8 @@ check_not_ahead (struct planner *p)
   const enum record_hardware hardware = history_hardware (p, f->leg);
 
   if (state->uuid == NULL || f->leg == NULL || f->leg->identity.kind != IDENTITY_LABEL ||
-      f->log->log.sequence <= state->progress.sequence || state->progress.owner[0] == '\0' ||
+      p->plan->refusal != NULL || state->progress.owner[0] == '\0' ||
+      (f->log->log.sequence <= state->progress.sequence && hardware != HARDWARE_OTHER) ||
       strcmp (f->log->log.term.owner, state->progress.owner) == 0 || hardware == HARDWARE_SAME ||
       (hardware == HARDWARE_NOT_KNOWN && term_is_of_host (&f->log->log.term, p->seeds->host)))
     return;

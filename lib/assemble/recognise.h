@@ -15,19 +15,19 @@
 /* A leg that the log knows. */
 struct known_leg {
   unsigned int number;
-  const char *name;     /* for messages, and to be compared with those that are given */
-  const char *place;    /* spec_id */
+  const char *name;  /* for messages, and to be compared with those that are given */
+  const char *place; /* spec_id */
   const struct identity *identity;
 };
 
 /* A region that the user names. */
 struct given_region {
-  const char *text;     /* as given, for messages */
-  const char *name;     /* of name=; NULL: none was given */
-  const char *place;    /* spec_id */
+  const char *text;  /* as given, for messages */
+  const char *name;  /* of name=; NULL: none was given */
+  const char *place; /* spec_id */
   const struct identity *identity;
-  bool missing;         /* it is not open */
-  bool is_told;         /* its label or its directory says that it is the leg with this number: */
+  bool missing; /* it is not open */
+  bool is_told; /* its label or its directory says that it is the leg with this number: */
   unsigned int told;
 };
 

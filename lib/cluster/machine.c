@@ -160,7 +160,9 @@ ask (const char *uri, const char *question, unsigned int timeout, struct machine
     g_clear_pointer (&answer, g_free);
   }
   if (answer == NULL)
-    error->code = bdev != NULL ? MACHINE_REFUSES : err == ETIMEDOUT ? MACHINE_SILENT : MACHINE_UNREACHABLE;
+    error->code = bdev != NULL     ? MACHINE_REFUSES :
+                  err == ETIMEDOUT ? MACHINE_SILENT :
+                                     MACHINE_UNREACHABLE;
   free (why);
   dm_bdev_close (bdev);
   return g_steal_pointer (&answer);
@@ -184,7 +186,8 @@ machine_list (const struct machine *m, unsigned int timeout, struct machine_erro
 }
 
 static char *
-ask_about (const char *text, const char *question, unsigned int timeout, struct machine_error *error)
+ask_about (const char *text, const char *question, unsigned int timeout,
+           struct machine_error *error)
 {
   AUTO_SPEC *spec = spec_parse_region (text, &error->text);
 

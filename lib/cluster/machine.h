@@ -65,7 +65,8 @@ machine_error_clear (struct machine_error *e)
 /* Its exports: lines of the name, the size and, if a server is using it, the host of that, with
  * blanks between them; to be freed with g_strfreev.  NULL if it is no machine or cannot be
  * reached. */
-extern char **machine_list (const struct machine *m, unsigned int timeout, struct machine_error *error);
+extern char **machine_list (const struct machine *m, unsigned int timeout,
+                            struct machine_error *error);
 
 /* See to it that there is the export that the SPEC TEXT means.  A new one gets *SIZE bytes, and
  * a *TOKEN that is not 0; else *SIZE is set. */

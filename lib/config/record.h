@@ -17,6 +17,8 @@
 #define RECORD_BACKUP "backup"
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
+/* A place of log= whose copy the user has removed.  That counts with state= (M2). */
+#define RECORD_REMOVED "removed"
 /* For record_place_with: the file there has had the identity of another leg. */
 #define RECORD_TWIN "twin"
 /* In bytes: the largest that any labelled disk of the volume has had (L10). */
@@ -47,7 +49,7 @@ extern void record_remove (char **record, const char *key, const char *value);
 extern void record_add_place (char **record, const char *id);
 extern void record_remove_place (char **record, const char *id);
 /* The identity that is recorded for the copy of the log or the spare at PLACE, or NULL; and set it,
- * or with NULL forget it.  KIND is RECORD_COPY or RECORD_SPARE.
+ * or with NULL forget it.  KIND is RECORD_COPY, RECORD_SPARE or RECORD_REMOVED.
  */
 extern char *record_identity (const char *record, const char *kind, const char *place);
 extern void record_set_identity (char **record, const char *kind, const char *place,

@@ -34,7 +34,7 @@ struct devices {
 };
 
 #define EACH(d, all)                                                                               \
-  for (struct device **at = (struct device **)(all)->list->pdata, *(d);                           \
+  for (struct device **at = (struct device **)(all)->list->pdata, *(d);                            \
        at < (struct device **)(all)->list->pdata + (all)->list->len && ((d) = *at) != NULL; at++)
 
 static void
@@ -437,7 +437,8 @@ hold_file (struct devices *all, const struct device *d, char **error)
 static bool
 is_same_file (const struct device *a, const struct device *b)
 {
-  return a->region.bdev->file != NULL && a->region.bdev->file == b->region.bdev->file;
+  return a->region.bdev != NULL && b->region.bdev != NULL && a->region.bdev->file != NULL &&
+         a->region.bdev->file == b->region.bdev->file;
 }
 
 /* A leg server gives each export that it opens a random id.  As two members it would count twice,
@@ -495,7 +496,8 @@ device_reserve (struct devices *all, struct device *d, sector_t sectors)
   bool ok = d->is_taken && sectors <= d->for_sums;
 
   EACH (other, all)
-    ok = ok && (!other->is_taken || device_room_before (d, other->spec, other->region.count) >= sectors);
+    ok = ok &&
+         (!other->is_taken || device_room_before (d, other->spec, other->region.count) >= sectors);
   if (ok)
     d->reserved = MAX (d->reserved, sectors);
   pthread_mutex_unlock (&all->lock);
@@ -536,7 +538,8 @@ is_behind (const struct device *d, const struct device *leg)
                             is_same_file (d, leg));
 }
 
-/* NEW is D with its device open.  Take the sectors that its spec means, instead of any that D has. */
+/* NEW is D with its device open.  Take the sectors that its spec means, instead of any that D has.
+ */
 static bool
 take (struct devices *all, struct device *d, struct device *new, const struct block_device *instead,
       char **error)
@@ -597,7 +600,8 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
 {
   struct device new = { .spec = d->spec, .is_sidecar = d->is_sidecar };
   g_autofree char *why = NULL;
-  struct block_device *bdev = write_gate_end (g_steal_pointer (&d->opening), d->spec, &d->warrant, &why);
+  struct block_device *bdev =
+    write_gate_end (g_steal_pointer (&d->opening), d->spec, &d->warrant, &why);
   int err = bdev == NULL ? errno : ENOMEM;
 
   d->remains = REMAINS_NONE;
@@ -661,12 +665,11 @@ devices_try (struct devices *all, struct spec *spec, struct warrant warrant, cha
 bool
 device_may_return (const struct device *d, int err)
 {
-  static const int passing[] = { ENOENT,   ENOTDIR,   ENXIO,     ENODEV, EIO,    ESTALE,
-                                 ENOTCONN, ETIMEDOUT, EHOSTDOWN, EROFS,  EACCES, EPERM, EXDEV };
+  static const int passing[] = { ENOENT,    ENOTDIR,   ENXIO, ENODEV, EIO,   ESTALE, ENOTCONN,
+                                 ETIMEDOUT, EHOSTDOWN, EROFS, EACCES, EPERM, EXDEV };
 
   for (size_t i = 0; i < G_N_ELEMENTS (passing); i++)
     if (err == passing[i])
       return true;
   return d->spec->is_uri && err != EINVAL && err != EBUSY;
 }
-

@@ -84,6 +84,14 @@ labelling_write_text (struct block_device *bdev, const char *text)
          flush (bdev);
 }
 
+bool
+labelling_has_room (struct block_device *bdev, const struct disk_label *label, sector_t volume)
+{
+  return dm_bdev_sectors (bdev) >= label->data_sector +
+                                     (label->flags & DISK_LABEL_NO_LEG ? 0 : volume) +
+                                     disk_label_tail (label);
+}
+
 /* The first copy comes last: with it, the disk is labelled. */
 bool
 labelling_repair (struct block_device *bdev, const struct disk_label *label, bool is_complete,
@@ -256,7 +264,7 @@ is_empty (const struct device *d, char **error)
 /* All are checked, and stay locked, before the first is written. */
 bool
 labelling_first (struct labelling *l, struct devices *devices, struct spec **specs, unsigned int n,
-                 char **error)
+                 sector_t volume, char **error)
 {
   g_autoptr (Inspections) all = inspections_new ();
   struct device *disks[DM_IO_MAX_REGIONS] = { NULL };
@@ -267,9 +275,9 @@ labelling_first (struct labelling *l, struct devices *devices, struct spec **spe
 
     if (labelling_is_whole_disk (seen, specs[i]) && seen->medium->label.id[0] == '\0' &&
         (disks[i] = devices_try (devices, specs[i], warrant_of_user (seen), error)) != NULL) {
-      labels[i] = choose_label (disks[i], 0, true);
+      labels[i] = choose_label (disks[i], volume, true);
       if (is_empty (disks[i], error))
-        fits (disks[i], &labels[i], 0, error);
+        fits (disks[i], &labels[i], volume, error);
     }
   }
   for (unsigned int i = 0; i < n; i++) {
@@ -324,8 +332,19 @@ labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
   AUTO_SPEC *part = inspection_expand (seen, spec);
   g_autofree char *lost = NULL;
 
-  if (part != NULL && keeps_label (all, log, part))
+  if (part != NULL && (seen->medium->overlay == NULL || !dialogue->overwrite) &&
+      keeps_label (all, log, part))
     return g_steal_pointer (&part);
+
+  g_autoptr (Roster) roster = roster_of_log (log);
+  const struct inspection *leg = inspect (all, part);
+
+  if (!dialogue->overwrite &&
+      inspection_is_of_copy (leg, inspect (all, leg->own_log)->log, roster)) {
+    spec_refuse (error, spec,
+                 OF_COPY "; name another disk, or say --overwrite if what it holds may be lost");
+    return NULL;
+  }
 
   struct device *d = devices_try (devices, spec, warrant_of_user (seen), error);
 

@@ -23,10 +23,11 @@ struct labelling {
 extern bool labelling_is_whole_disk (const struct inspection *seen, const struct spec *spec);
 
 /* At a first start: label the whole disks among the N SPECS, regions or copies of the log, which
- * have to be empty or labelled.  Each is replaced by the part of it that is meant.
+ * have to be empty or labelled.  Each is replaced by the part of it that is meant.  VOLUME: its
+ * size, or 0.
  */
 extern bool labelling_first (struct labelling *l, struct devices *devices, struct spec **specs,
-                             unsigned int n, char **error);
+                             unsigned int n, sector_t volume, char **error);
 
 /* The leg, or the copy of the log, on the whole disk SPEC.  That is labelled for the mirror of LOG,
  * unless it is already.  To be released; NULL with a message.
@@ -46,6 +47,12 @@ extern bool labelling_repair (struct block_device *bdev, const struct disk_label
 
 /* True if the disk BDEV has LABEL as a volume without the feature disk-labels writes it. */
 extern bool labelling_is_incomplete (struct block_device *bdev, const struct disk_label *label);
+
+/* False if the disk BDEV has become too small for a VOLUME of so many sectors.  Then
+ * labelling_repair would put the end of its partition table into the data.
+ */
+extern bool labelling_has_room (struct block_device *bdev, const struct disk_label *label,
+                                sector_t volume);
 
 /* Put TEXT, or nothing for "", in the place of the last scrub of the disk BDEV, durably. */
 extern bool labelling_write_text (struct block_device *bdev, const char *text);

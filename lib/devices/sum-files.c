@@ -234,7 +234,7 @@ close_sums_to_read (void *context, struct io_region *region, bool remove)
 }
 
 const struct dm_sum_store sum_files_to_read = { .open = open_sums_to_read,
-                                                   .close = close_sums_to_read };
+                                                .close = close_sums_to_read };
 
 /* Only a file that has checksums, and that nobody uses. */
 void

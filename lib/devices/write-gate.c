@@ -56,6 +56,8 @@ warrant_of_log (const struct identity *recorded, const struct inspection *seen)
   struct warrant w = warrant_for (seen);
 
   w.recorded = *recorded;
+  w.is_overlaid =
+    seen != NULL && seen->identity.kind == IDENTITY_LABEL && seen->medium->overlay != NULL;
   w.is_no_disk =
     seen != NULL && (!inspection_is (seen, LOCATION_DISK) || seen->medium->is_unreadable);
   return w;
@@ -190,6 +192,8 @@ check (struct block_device *bdev, const struct spec *spec, const struct warrant 
   if (w->is_no_disk || !is_still (&w->seen, &now.identity) ||
       identity_differs (&w->hardware, &now.hardware))
     return changed;
+  if (w->is_overlaid)
+    return "has got something else over its label, and is left as it is";
   /* The kernel knows less of a disk in a container, but a label is the same everywhere. */
   if (!w->is_named &&
       (w->recorded.kind == IDENTITY_LABEL ? !is_still (&w->recorded, &now.identity) :

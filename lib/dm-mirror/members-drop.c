@@ -192,6 +192,14 @@ drop_for_good (struct dm_mirror *m, const struct leg_failure *f)
                   COUNT (members_in_sync (m)), dm_mirror_num_legs (m));
 }
 
+void
+members_notice_pulls (struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, members_in_sync (m))
+    if (bdev_whole (members_bdev (m, i))->gate != NULL)
+      bdev_place (members_bdev (m, i));
+}
+
 int
 members_drop (struct dm_mirror *m, const struct leg_failure *f)
 {
@@ -199,6 +207,8 @@ members_drop (struct dm_mirror *m, const struct leg_failure *f)
     drop_for_good (m, f);
     return -EIO;
   }
+  members_notice_pulls (m);
+
   const bool differ = (members_lock (m)->in_sync & f->legs) != 0 && is_change (f->op);
   if (is_change (f->op))
     note_doubt (m, f);
@@ -209,6 +219,8 @@ members_drop (struct dm_mirror *m, const struct leg_failure *f)
            m->members->failed_flush | (f->legs & (dropped | ~members_in_sync (m))));
   FOR_EACH_LEG (i, dropped) {
     g_autofree char *reason =
+      bdev_is_pulled (members_bdev (m, i)) ?
+        g_strdup (MEMBERS_PULLED) :
       f->errors[i] == 0 ?
         g_strdup ("it may have writes that the leg in sync does not have") :
         g_strdup_printf ("%s failed: %s", failure_log_op_name (f->op), g_strerror (f->errors[i]));

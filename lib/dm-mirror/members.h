@@ -182,6 +182,10 @@ leg_failure_add (struct leg_failure *failure, unsigned int leg, int error)
   failure->errors[leg] = error;
 }
 
+/* Before a disk is dropped: if the others have been pulled, too, that is an outage (W4).  Does not
+ * wait. */
+extern void members_notice_pulls (struct dm_mirror *m);
+
 /* Drop the legs that failed, but never all that are in sync (W4).  Returns 0 when that is durable
  * (W3); -EIO if the log cannot be written, or there is none.
  */

@@ -79,6 +79,7 @@ static void
 watch_legs (struct dm_mirror *m)
 {
   members_end_doubts (m);
+  members_notice_pulls (m);
   FOR_EACH_LEG (i, members_in_sync (m))
     if (members_is_outage (m) && bdev_has_returned (members_bdev (m, i)))
       members_resume_unverified (m, i);

@@ -53,10 +53,9 @@ piece_read (struct dm_mirror *m, struct pieces p, uint64_t index, char **error)
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 
   if (!dm_mirror_read (m, piece->data, sector, count, results)) {
-    *error = g_strdup_printf (
-            "the volume cannot be read in the %zu bytes from offset %" PRIu64
-            "; 'dmioctl status' shows why",
-            piece->bytes, sector * DM_IO_SECTOR_SIZE);
+    *error = g_strdup_printf ("the volume cannot be read in the %zu bytes from offset %" PRIu64
+                              "; 'dmioctl status' shows why",
+                              piece->bytes, sector * DM_IO_SECTOR_SIZE);
     return NULL;
   }
   if (memory_is_zero (piece->data, piece->bytes))

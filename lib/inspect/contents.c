@@ -25,7 +25,6 @@
 
 #define MIB ((sector_t)2048)
 
-
 /* contents_are_blank reads this much without a gap, and so many samples of the rest. */
 #define BLANK_SECTORS (64 * MIB)
 #define BLANK_SAMPLES 256
@@ -159,7 +158,8 @@ size_of_copy (const struct io_region *region)
   return MIN (region->count, limit.rlim_cur / DM_IO_SECTOR_SIZE);
 }
 
-/* Copy up to CONTENTS_END_SECTORS from AT on to the file, which has SIZE sectors.  True if there is data. */
+/* Copy up to CONTENTS_END_SECTORS from AT on to the file, which has SIZE sectors.  True if there is
+ * data. */
 static bool
 copy_end (const struct io_region *region, sector_t at, int fd, sector_t size)
 {
@@ -223,7 +223,8 @@ describe_found (blkid_probe probe, const char *own_id)
   if (type == NULL)
     type = value_of (probe, "PTTYPE");
   /* A table of DOS has only the beginning of the id; one that lacks its GPT has none. */
-  if (type == NULL || (own_id != NULL && (uuid != NULL ? g_str_has_prefix (own_id, uuid) : strcmp (type, "PMBR") == 0)))
+  if (type == NULL || (own_id != NULL && (uuid != NULL ? g_str_has_prefix (own_id, uuid) :
+                                                         strcmp (type, "PMBR") == 0)))
     return NULL;
   text = g_string_new (kind);
   g_string_append_printf (text, " (%s", type);
@@ -286,7 +287,8 @@ contents_describe (const struct io_region *region)
 bool
 contents_are_of_mirror (const struct io_region *region)
 {
-  const struct magic *magic = region->bdev->endless ? NULL : find_magic (region->bdev, region->sector);
+  const struct magic *magic =
+    region->bdev->endless ? NULL : find_magic (region->bdev, region->sector);
 
   return magic != NULL && magic->is_of_mirror;
 }

@@ -14,7 +14,6 @@
 
 #include "dm-io.h"
 
-
 /* Signatures are this near to the start or the end. */
 #define CONTENTS_END_SECTORS ((sector_t)4096)
 
@@ -26,7 +25,8 @@ extern char *contents_describe (const struct io_region *region);
 /* True if a log or the label of a disk begins there. */
 extern bool contents_are_of_mirror (const struct io_region *region);
 
-/* As contents_describe; but not that, nor the partition table of the disk whose label has this ID. */
+/* As contents_describe; but not that, nor the partition table of the disk whose label has this ID.
+ */
 extern char *contents_besides_label (const struct io_region *region, const char *id);
 
 /* If a disk image that is not raw begins at SECTOR: its format, as qemu calls it.  Else NULL. */

@@ -28,6 +28,8 @@
 
 /* This text is in the place of the last scrub until 'dmioctl create' has finished. */
 #define DISK_LABEL_UNFINISHED "dmio: create has not finished\n"
+/* And this one from 'dmioctl label repair --overwrite' until its leg is in sync again. */
+#define DISK_LABEL_SUSPECT "dmio: another program has written to this disk\n"
 
 enum disk_label_flags {
   DISK_LABEL_GPT = 1,    /* the end of the disk is kept free for a GPT; else the table is of DOS */

@@ -181,8 +181,7 @@ file_identity (const char *path)
 {
   struct statx st;
 
-  if (statx (AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) == -1 ||
-      !(st.stx_mask & STATX_BTIME))
+  if (statx (AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) == -1 || !(st.stx_mask & STATX_BTIME))
     return NULL;
   return g_strdup_printf (FILE_PREFIX "%" PRIu64 ",born=%" PRId64 ".%09" PRIu32,
                           (uint64_t)st.stx_ino, (int64_t)st.stx_btime.tv_sec,

@@ -15,6 +15,7 @@
 #include "base/path.h"
 #include "block-device/file/guard.h"
 #include "block-device/file/open-file.h"
+#include "config/record.h"
 #include "inspect/contents.h"
 #include "inspect/disks.h"
 #include "inspect/inspect.h"
@@ -208,6 +209,15 @@ read_log (struct known_medium *m, struct block_device *bdev, sector_t sector)
   return log;
 }
 
+bool
+inspect_has_text (struct block_device *bdev, const char *text)
+{
+  char block[DISK_LABEL_BYTES];
+
+  return read_block (bdev, DISK_LABEL_SCRUB_SECTOR, block) &&
+         memcmp (block, text, strlen (text) + 1) == 0;
+}
+
 /* The log on a disk records the id and the first sector of its leg. */
 static bool
 find_label_in_log (struct block_device *bdev, struct disk_label *label)
@@ -290,6 +300,7 @@ look_at_disk (struct known_medium *m)
   if (disk.bdev != NULL && read_label (disk.bdev, &m->medium)) {
     read_log (m, disk.bdev, DISK_LABEL_LOG_SECTOR);
     m->medium.overlay = find_overlay (&disk, &m->medium);
+    m->medium.is_suspect = inspect_has_text (disk.bdev, DISK_LABEL_SUSPECT);
   }
   dm_bdev_close (disk.bdev);
 }
@@ -594,6 +605,17 @@ inspection_expand (const struct inspection *seen, const struct spec *spec)
   if (spec->is_log)
     return spec->has_count ? NULL : log_on_disk (spec, label);
   return label->flags & DISK_LABEL_NO_LEG ? NULL : spec_region_from (spec, label->data_sector);
+}
+
+bool
+inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
+                       const struct roster *log)
+{
+  const char *hardware = identity_text (&seen->medium->hardware);
+
+  return own != NULL && seen->identity.kind == IDENTITY_LABEL &&
+         record_hardware (own->log.record, seen->identity.text, hardware) == HARDWARE_SAME &&
+         record_hardware (log->log.record, seen->identity.text, hardware) == HARDWARE_OTHER;
 }
 
 bool

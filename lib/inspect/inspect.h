@@ -34,6 +34,7 @@ struct medium {
   struct disk_label label;
   bool is_unreadable;    /* a disk, which may have a label */
   bool is_label_damaged; /* it is known only from its second copy, or from the log */
+  bool is_suspect;       /* see DISK_LABEL_SUSPECT */
   char *overlay;         /* NULL, or what somebody has put over that label since, such as "a ..." */
 };
 
@@ -133,6 +134,14 @@ extern bool inspections_share_medium (const struct inspection *a, const struct i
  */
 extern struct spec *inspection_expand (const struct inspection *seen, const struct spec *spec);
 
+#define OF_COPY "is a leg of a copy of this mirror, or of the one that this is a copy of"
+
+/* True if the labelled disk SEEN, with its OWN log, has served as a leg where LOG knows it only as
+ * a clone: so it is of a copy of that mirror, or of its original.
+ */
+extern bool inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
+                                   const struct roster *log);
+
 /* The next two ask for further inspections, by inspect or inspected. */
 typedef const struct inspection *inspector (struct inspections *all, const struct spec *spec);
 
@@ -161,6 +170,9 @@ extern struct block_device *inspect_open_with (const char *name, struct dm_bdev_
  */
 extern struct block_device *inspect_refuse_partition (struct block_device *bdev, const char *name,
                                                       char **error);
+
+/* True if the disk BDEV has this TEXT in the place of its last scrub. */
+extern bool inspect_has_text (struct block_device *bdev, const char *text);
 
 /* The label of the disk that BDEV has open; false if it has none, or cannot be read. */
 extern bool inspect_label (struct block_device *bdev, struct disk_label *label);

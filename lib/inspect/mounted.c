@@ -250,6 +250,16 @@ mounted_how (const struct spec *spec, sector_t count, char **idle)
 /* Devices are stacked no deeper. */
 #define MAX_DEPTH 8
 
+#define FUSE_SUFFIX ".dmio-device"
+
+/* Of the mirror of root whose name is NAME without SUFFIX. */
+static void
+add_socket (GPtrArray *sockets, const char *name, const char *suffix)
+{
+  g_ptr_array_add (sockets, g_strdup_printf ("%s/run/dmio/%.*s.sock", g_getenv ("DMIO_ROOT") ?: "",
+                                             (int)(strlen (name) - strlen (suffix)), name));
+}
+
 static void find_below_path (const char *path, GPtrArray *sockets, unsigned int depth);
 
 /* DIRECTORY is that of a block device in sysfs. */
@@ -267,8 +277,7 @@ find_below (const char *directory, GPtrArray *sockets,
   if (file != NULL)
     find_below_path (file, sockets, depth + 1);
   if (backend != NULL && g_str_has_prefix (backend, "dmio/"))
-    g_ptr_array_add (sockets,
-                     g_strdup_printf ("%s/run/%s.sock", g_getenv ("DMIO_ROOT") ?: "", backend));
+    add_socket (sockets, backend + strlen ("dmio/"), "");
   if (depth < MAX_DEPTH && glob (pattern, 0, NULL, &slaves) == 0) {
     for (size_t i = 0; i < slaves.gl_pathc; i++)
       find_below (slaves.gl_pathv[i], sockets, depth + 1);
@@ -276,17 +285,20 @@ find_below (const char *directory, GPtrArray *sockets,
   }
 }
 
-/* The file of nbdfuse is below RUNTIME/NAME@attach, and the socket is RUNTIME/NAME.sock. */
+/* The file of nbdfuse is below RUNTIME/NAME@attach, and the socket is RUNTIME/NAME.sock.  That of a
+ * loop device has been unmounted, so it has only its own name.
+ */
 static void
 find_below_path (const char *path, GPtrArray *sockets,
                  unsigned int depth) /* NOLINT(misc-no-recursion) */
 {
-  const char *attach =
-    g_str_has_suffix (path, ".dmio-device") ? g_strrstr (path, "@attach/") : NULL;
+  const char *attach = g_str_has_suffix (path, FUSE_SUFFIX) ? g_strrstr (path, "@attach/") : NULL;
   struct stat st;
 
   if (attach != NULL)
     g_ptr_array_add (sockets, g_strdup_printf ("%.*s.sock", (int)(attach - path), path));
+  else if (depth > 0 && g_str_has_suffix (path, FUSE_SUFFIX))
+    add_socket (sockets, strrchr (path, '/') + 1, FUSE_SUFFIX);
   else if (depth < MAX_DEPTH && stat (path, &st) == 0) {
     const dev_t device = S_ISBLK (st.st_mode) ? st.st_rdev : st.st_dev;
     g_autofree char *directory =

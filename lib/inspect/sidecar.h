@@ -19,6 +19,7 @@
 #define SIDECAR_SUMS ".dmsum"
 #define SIDECAR_SCRUB ".dmscrub"
 #define SIDECAR_TERM ".dmterm"
+#define SIDECAR_REPLICA ".dmlabel"
 
 /* A copy of the log that is no file has the checksums in its own area, from this sector on.  No log
  * reaches that far, so neither ever has to move for the other.

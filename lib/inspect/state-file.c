@@ -117,9 +117,10 @@ state_file_compose (struct dm_log *log, struct dm_log_progress progress)
   struct dm_log_copy_status copy;
   struct dm_log_leg leg;
 
-  g_string_printf (
-    text, STATE_FILE_VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64 "\n" SEQUENCE "%" PRIu64 "\n",
-    dm_log_uuid (log), progress.generation, progress.epoch, progress.sequence);
+  g_string_printf (text,
+                   STATE_FILE_VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64
+                                     "\n" SEQUENCE "%" PRIu64 "\n",
+                   dm_log_uuid (log), progress.generation, progress.epoch, progress.sequence);
   append_place (text, OWNER, progress.owner);
   for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
     append_place (text, "", leg.id);

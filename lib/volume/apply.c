@@ -121,8 +121,9 @@ label_disks (struct application *a, struct volume *v, char **error)
 
   a->labels.is_unfinished = v->owner.fills;
   if (!labelling_first (&a->labels, v->devices, (struct spec **)regions->pdata, regions->len,
-                        error) ||
-      !labelling_first (&a->labels, v->devices, (struct spec **)logs->pdata, logs->len, error))
+                        v->params.size / DM_IO_SECTOR_SIZE, error) ||
+      !labelling_first (&a->labels, v->devices, (struct spec **)logs->pdata, logs->len,
+                        v->params.size / DM_IO_SECTOR_SIZE, error))
     return false;
   inspections_renew (a->seen);
   plan (a, v, false);

@@ -62,6 +62,14 @@ hold_disks (const struct labels *l)
   return held;
 }
 
+static bool
+is_in_sync (const struct labels *l, const struct identity *disk)
+{
+  g_autoptr (Roster) log = roster_of_log (l->log);
+
+  return (roster_slots_of (log, disk) & dm_mirror_get_slots (l->mirror).in_sync) != 0;
+}
+
 void
 labels_verify (struct labels *l, bool is_expected)
 {
@@ -84,6 +92,10 @@ labels_verify (struct labels *l, bool is_expected)
     const char *wrong;
 
     bdev_grown (d->region.bdev); /* where it has ended before, the volume may be now */
+    if (!labelling_has_room (d->region.bdev, &disk.label, dm_log_volume (l->log)))
+      continue; /* that is told of its leg */
+    if (inspect_has_text (d->region.bdev, DISK_LABEL_SUSPECT) && is_in_sync (l, &disk.identity))
+      labelling_write_text (d->region.bdev, "");
     if (!labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong))
       g_string_append_printf (
         damaged, "%sthe label of %s is damaged (%s), and cannot be written: use 'dmioctl replace'",

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "config/record.h"
 #include "volume/legs-private.h"
 
 static struct leg_row *
@@ -250,9 +251,39 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   }
 }
 
+/* L10: a disk in a bridge with larger sectors does not change those of the volume, unless no other
+ * is left. */
+static void
+keep_sector_size (const struct adoption *a)
+{
+  g_autofree char *text = record_get (a->log->log.record, RECORD_SECTOR_SIZE);
+  const uint64_t size = text != NULL ? g_ascii_strtoull (text, NULL, 10) : UINT64_MAX;
+  bool has_other = false;
+
+  for (guint i = 0; i < a->plan->legs->len; i++) {
+    const struct leg_row *row = row_at (a->legs, i);
+    const int slot = PLANNED_LEG (a->plan, i)->slot;
+
+    has_other |= slot >= 0 && row->dev.region.bdev != NULL &&
+                 a->log->log.legs[slot].state == DM_LOG_IN_SYNC &&
+                 dm_bdev_block_size (row->dev.region.bdev) <= size;
+  }
+  FOR_EACH (row, a->legs)
+    if (has_other && a->plan->degraded && row->identity.kind == IDENTITY_LABEL &&
+        row->dev.region.bdev != NULL && dm_bdev_block_size (row->dev.region.bdev) > size) {
+      owner_error (
+        a->legs->owner,
+        "region '%s': has sectors of %u bytes now, and the volume of %s, so it is not used; "
+        "attach it as before, or use 'dmioctl replace'",
+        row->dev.spec->text, dm_bdev_block_size (row->dev.region.bdev), text);
+      device_close (a->legs->devices, &row->dev);
+    }
+}
+
 static void
 judge_rows (const struct adoption *a)
 {
+  keep_sector_size (a);
   for (guint i = 0; i < a->plan->legs->len; i++)
     judge_row (a, i, NULL);
 

@@ -203,6 +203,9 @@ find_occupant (const struct log_files *f, const struct copy *c)
       (!identity_is_same (&disk.identity, &seen->identity) ||
        identity_differs (&disk.hardware, &seen->medium->hardware)))
     return OCCUPANT_OTHER;
+  if (inspection_is (seen, LOCATION_DISK) && !status_of (f, c).in_use &&
+      (seen->medium->overlay != NULL || (seen->uuid[0] == '\0' && !seen->is_unreadable)))
+    return OCCUPANT_OTHER;
   if (seen->log == NULL)
     return !IS_OPEN (c) || c->dev.region.bdev->file->st.st_ino == seen->medium->st.st_ino ||
                strcmp (seen->uuid, dm_log_uuid (f->log)) == 0 ?

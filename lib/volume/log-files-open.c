@@ -258,7 +258,8 @@ find_warrant (struct log_files *f, struct copy *c, char **error)
 
   c->dev.warrant = warrant_of_log (&seen->identity, seen);
   c->is_other = identity_differs (&c->known, &seen->identity);
-  *error = judge_copy (log, c->dev.spec, &c->known, seen, judge_is_clone (log->log.record, seen));
+  *error = judge_copy (log, c->dev.spec, &c->known, seen, judge_is_clone (log->log.record, seen),
+                       f->params->state == NULL);
   return *error == NULL;
 }
 
@@ -568,7 +569,9 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
                   NULL;
   g_autofree char *place = spec != NULL ? spec_absolute_text (spec) : NULL, *why = NULL;
 
-  if (spec == NULL)
+  g_autoptr (Roster) log = spec != NULL && IS_OPEN (c) ? roster_of_log (f->log) : NULL;
+
+  if (spec == NULL || (log != NULL && judge_was_served_since (log, inspect (all, spec)->log)))
     return true;
   relocate (f, c, spec, place, NULL);
   if (IS_OPEN (c))

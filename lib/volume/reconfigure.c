@@ -250,6 +250,15 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
     replaces = NULL;
     c->full = true;
   }
+
+  /* On a disk of another size the leg begins elsewhere. */
+  const int former = leg != NULL && replaces == NULL && labels.undo != NULL ?
+                       legs_find_slot (v->legs, disk->absolute) :
+                       -1;
+
+  if (former >= 0 && legs_find_slot (v->legs, place) < 0 &&
+      !(dm_mirror_get_slots (v->mirror).used & 1UL << former))
+    replaces = dm_mirror_leg_id (v->mirror, former);
   c->full |= labels.undo != NULL;
   c->dialogue.ask &= labels.undo == NULL;
   const bool ok = leg != NULL && add_region (v, place, replaces, c, error);
@@ -372,6 +381,11 @@ remark_on_quorum (struct volume *v, unsigned int before, struct dialogue *dialog
 bool
 volume_leg_add (struct volume *v, struct volume_change *c, char **error)
 {
+  AUTO_SPEC *disk =
+    v->returns != NULL && c->what[0] == '/' ? spec_parse_region (c->what, NULL) : NULL;
+
+  if (disk != NULL && returns_find_last (v->returns, disk))
+    return end (v, true);
   return end (v,
               volume_may_change (v, true, error) && add_member (v, c->what, NULL, NULL, c, error));
 }
@@ -646,10 +660,12 @@ change_log (struct volume *v, const char *from, const char *to, struct dialogue 
   AUTO_SPEC *part =
     is_disk ? labelling_add (&labels, v->devices, v->log, given, dialogue, error) : NULL;
   g_autofree char *place = part != NULL ? spec_absolute_text (part) : g_strdup (to);
+  const uint64_t named = registry_named_copies (v->registry);
   const bool ok = *error == NULL && log_files_change (v->files, from, place, dialogue, error);
 
   if (ok) {
     overwrite_report (&v->owner, dialogue, given, labels.lost);
+    registry_retire_copies (v->registry, named);
     registry_update (v->registry);
     returns_review (v->returns);
   }

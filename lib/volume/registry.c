@@ -101,23 +101,25 @@ add_hardware (const struct registry *r, char **record, const char *old, const st
 {
   g_autofree char *text = record_get (old, RECORD_SECTOR_SIZE);
   uint64_t size = text != NULL ? g_ascii_strtoull (text, NULL, 10) : DM_IO_SECTOR_SIZE;
+  bool has_disk = false;
 
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
     struct device *d = devices_hold_id (r->devices, DEVICE_LEG, names->id);
     const struct admitted disk = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
 
-    if (log->legs[i].identity.kind == IDENTITY_LABEL &&
+    if (d != NULL && log->legs[i].identity.kind == IDENTITY_LABEL &&
         identity_is_same (&disk.identity, &log->legs[i].identity)) {
       record_set_hardware (record, names->identity, identity_text (&disk.hardware));
       size = MAX (size, dm_bdev_block_size (d->region.bdev));
+      has_disk = true;
     }
     else
       keep_hardware (record, old, names->identity);
     if (d != NULL)
       devices_let_go (r->devices, d);
   }
-  if (size > DM_IO_SECTOR_SIZE) {
+  if (has_disk) {
     g_autofree char *value = g_strdup_printf ("%" G_GUINT64_FORMAT, size);
 
     record_remove (record, RECORD_SECTOR_SIZE, NULL);
@@ -357,6 +359,40 @@ registry_update (struct registry *r)
     owner_debug (r->owner, "the places of the legs: %s", why);
   if (r->path != NULL)
     write_file (r, true);
+}
+
+uint64_t
+registry_named_copies (struct registry *r)
+{
+  g_autofree char *record = dm_log_record (r->log);
+  uint64_t set = 0;
+
+  for (guint i = 0; i < r->named_logs->len; i++) {
+    const struct spec *named = r->named_logs->pdata[i];
+    g_autofree char *id = spec_id (named), *known = record_identity (record, RECORD_COPY, id);
+
+    FOR_EACH_DEVICE (struct device, d, r->devices, DEVICE_COPY)
+      if (strcmp (d->spec->absolute, named->absolute) == 0 ||
+          (known != NULL && strcmp (known, d->warrant.seen.text) == 0))
+        set |= UINT64_C (1) << i;
+  }
+  return set;
+}
+
+void
+registry_retire_copies (struct registry *r, uint64_t before)
+{
+  const uint64_t now = registry_named_copies (r);
+  g_autofree char *why = NULL;
+  char *record = registry_begin (r);
+
+  for (guint i = 0; i < r->named_logs->len && r->path != NULL; i++)
+    if ((before ^ now) >> i & 1)
+      record_set_identity (&record, RECORD_REMOVED,
+                           ((const struct spec *)r->named_logs->pdata[i])->absolute,
+                           now >> i & 1 ? NULL : "yes");
+  if (!registry_end (r, record, &why))
+    owner_error (r->owner, "the next start may use a removed copy of the log again: %s", why);
 }
 
 void

@@ -21,7 +21,7 @@ struct registry;
  * legs, and the settings if none were ever recorded.
  */
 extern struct registry *registry_new (struct dm_log *log, const struct seeds *seeds,
-                                      const struct plan *plan, struct inspections *seen,
+                                      const struct plan *plan, struct inspections *all,
                                       struct devices *devices, struct scheduler *scheduler,
                                       const struct volume_owner *owner);
 
@@ -44,5 +44,11 @@ extern bool registry_end (struct registry *r, char *record, char **error);
 /* registry_stop writes the file once more, before the log is freed.  R may be NULL. */
 extern void registry_stop (struct registry *r);
 extern void registry_free (struct registry *r);
+
+/* The places of log= that have a copy now, as a set.  Those of that set BEFORE a command that have
+ * none after it are left out by later starts, as a configuration with state= needs no edit.
+ */
+extern uint64_t registry_named_copies (struct registry *r);
+extern void registry_retire_copies (struct registry *r, uint64_t before);
 
 #endif /* DMIO_VOLUME_REGISTRY_H */

@@ -179,7 +179,13 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
 
     if (region == NULL || is_of_twin (log, slot, own))
       continue;
-    if (!is_clone && judge_disk (log, seen, own) == DISK_IS_LEG) {
+    if (log->log.legs[slot].state == DM_LOG_IN_SYNC && judge_was_served_since (log, own))
+      tell_once (r, log->log.legs[slot].number, region,
+                 g_strdup_printf ("%s has been served on host %s since it was pulled, and is left "
+                                  "as it is; stop this server, and "
+                                  "start it again",
+                                  seen->medium->path, term_host (&own->log.term)));
+    else if (!is_clone && judge_disk (log, seen, own) == DISK_IS_LEG) {
       if (found != NULL)
         return NULL;
       found = g_steal_pointer (&region);
@@ -227,6 +233,28 @@ search (struct returns *r, unsigned long away)
   }
   if (r->copies_away && !log_files_follow_disks (r->options.files, all))
     registry_update (r->options.registry);
+}
+
+bool
+returns_find_last (struct returns *r, const struct spec *disk)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autoptr (Roster) log = roster_of_log (r->options.log);
+  const unsigned long last = find_away (r) & dm_mirror_get_slots (r->options.mirror).in_sync;
+
+  FOR_EACH_SLOT (i, log) {
+    AUTO_SPEC *region = last & 1UL << i ? region_on (all, log, i, disk) : NULL;
+    const struct inspection *seen = inspect (all, region);
+
+    const struct roster *own = inspect (all, seen->own_log)->log;
+
+    if (region != NULL && judge_disk (log, seen, own) == DISK_IS_LEG &&
+        !judge_was_served_since (log, own)) {
+      follow (r, all, log, i, region, false);
+      return !is_pulled (r, dm_mirror_leg_id (r->options.mirror, i));
+    }
+  }
+  return false;
 }
 
 void

@@ -52,4 +52,9 @@ extern void returns_find (struct returns *r, int slot, const struct spec *spec);
 extern void returns_stop (struct returns *r);
 extern void returns_free (struct returns *r);
 
+/* True if DISK, which the user has named, is a leg that was pulled as the last in sync, and has
+ * been taken back.  That needs no log, which may be on that very disk.
+ */
+extern bool returns_find_last (struct returns *r, const struct spec *disk);
+
 #endif /* DMIO_VOLUME_RETURNS_H */

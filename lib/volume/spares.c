@@ -49,7 +49,8 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
   const struct inspection *seen = inspect (all, spec);
 
   if (spec == NULL || known.kind == IDENTITY_NONE ||
-      (identity_is_same (&seen->identity, &known) && !judge_is_clone (record, seen)))
+      (identity_is_same (&seen->identity, &known) && !judge_is_clone (record, seen) &&
+       seen->medium->overlay == NULL))
     return g_steal_pointer (&spec);
 
   struct spec *found = known.kind == IDENTITY_LABEL ?

@@ -125,7 +125,7 @@ volume_spoil (struct volume *v, sector_t sector)
   const sector_t count = MIN (DM_SUM_SECTORS, dm_mirror_sectors (v->mirror) - sector);
   const uint64_t other = ~dm_sum_of (NULL, count) | 1;
   const struct dm_sum_run run = { sector / DM_SUM_SECTORS, 1, &other, DM_SUM_SURE };
-  g_autofree char *block = g_malloc0 (DM_SUM_BYTES);
+  char block[DM_SUM_BYTES] = "";
   struct volume_outcome outcome;
 
   return dm_sum_is_on (v->sums) &&

@@ -26,6 +26,7 @@
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "inspect/identity.h"
+#include "inspect/mounted.h"
 #include "cluster/machine.h"
 
 /* More than this is copied ahead of the instant, as long as that gains on the clients. */
@@ -102,13 +103,23 @@ check_not_volume (const struct run *r)
   const char *name = value_get_string (r->status, "name");
   g_autofree char *export = identity_of_uri (r->name);
 
-  if (export == NULL || name == NULL || mirror_check_name (name) != NULL)
+  if (name == NULL || mirror_check_name (name) != NULL)
     return;
 
   g_autoptr (Mirror) mirror = mirror_new (name);
   g_autofree char *uri = mirror_uri (mirror), *own = identity_of_uri (uri);
-  if (g_strcmp0 (export, own) == 0 && register_is_of (mirror, value_get_string (r->status, "uuid")))
-    die ("backup '%s': is this mirror itself; name the place for its image", r->name);
+  AUTO_SPEC *spec = export == NULL ? spec_parse_region (r->name, NULL) : NULL;
+  g_autofree char *directory = spec != NULL ? g_path_get_dirname (spec->absolute) : NULL;
+  g_autoptr (GPtrArray) below = g_ptr_array_new_with_free_func (g_free);
+
+  if (spec != NULL)
+    mounted_find_mirrors (
+      g_file_test (spec->absolute, G_FILE_TEST_EXISTS) ? spec->absolute : directory, below);
+  if ((g_strcmp0 (export, own) == 0 ||
+       g_ptr_array_find_with_equal_func (below, mirror->socket, g_str_equal, NULL)) &&
+      register_is_of (mirror, value_get_string (r->status, "uuid")))
+    die ("backup '%s': is this mirror itself, or lies on it; name the place for its image",
+         r->name);
 }
 
 /* By names alone: no member is touched. */
@@ -256,9 +267,9 @@ command_backup (char **arguments)
   if (!g_variant_lookup (status, "backups", "*", NULL))
     die ("the server is of a release without backups; stop it, and start it again");
   r.source = source_begin (stream, name, r.timeout);
-  check_not_volume (&r);
   check_not_member (&r);
   probe_or_die (arguments[0], r.timeout);
+  check_not_volume (&r);
   r.spool = spool_new ();
   r.target = open_target (&r, arguments[0]);
   copy_ahead (&r);

@@ -192,12 +192,14 @@ parse_size (void)
   return size;
 }
 
-/* How many bytes of the volume the leg can hold as it is. */
+/* How many bytes of the volume the leg can hold as it is.  For the LEAST that it has to, a disk
+ * leaves less room to grow. */
 static uint64_t
-room_of (const struct place *leg)
+room_of (const struct place *leg, uint64_t least)
 {
   const sector_t sectors = leg->size / DM_IO_SECTOR_SIZE;
-  const struct disk_label label = disk_label_new (sectors, 0, DISK_LABEL_GPT);
+  const struct disk_label label =
+    disk_label_new (sectors, (least + DM_IO_SECTOR_SIZE - 1) / DM_IO_SECTOR_SIZE, DISK_LABEL_GPT);
 
   return leg->kind == PLACE_DISK ? disk_label_leg_sectors (&label, sectors) * DM_IO_SECTOR_SIZE :
                                    leg->size;
@@ -208,13 +210,13 @@ static uint64_t
 ample_room_of (const struct place *leg)
 {
   return leg->kind == PLACE_DISK ?
-           disk_label_volume_sectors (room_of (leg) / DM_IO_SECTOR_SIZE) * DM_IO_SECTOR_SIZE :
-           room_of (leg);
+           disk_label_volume_sectors (room_of (leg, 0) / DM_IO_SECTOR_SIZE) * DM_IO_SECTOR_SIZE :
+           room_of (leg, 0);
 }
 
 /* The smallest of the files that have a size, or of the other legs; NULL if there is none. */
 static const struct place *
-smallest_leg (const struct creation *c, bool files)
+smallest_leg (const struct creation *c, bool files, uint64_t least)
 {
   const struct place *smallest = NULL;
 
@@ -222,7 +224,7 @@ smallest_leg (const struct creation *c, bool files)
     const struct place *leg = PLACE (c, i);
 
     if ((leg->kind == PLACE_FILE) == files && leg->size >= DM_IO_SECTOR_SIZE &&
-        (smallest == NULL || room_of (leg) < room_of (smallest)))
+        (smallest == NULL || room_of (leg, least) < room_of (smallest, least)))
       smallest = leg;
   }
   return smallest;
@@ -232,8 +234,9 @@ smallest_leg (const struct creation *c, bool files)
 static uint64_t
 choose_size (const struct creation *c, uint64_t wanted)
 {
-  const struct place *file = smallest_leg (c, true), *fixed = smallest_leg (c, false);
-  const uint64_t room = fixed != NULL ? room_of (fixed) : UINT64_MAX;
+  const struct place *file = smallest_leg (c, true, 0),
+                     *fixed = smallest_leg (c, false, MAX (wanted, c->image.size));
+  const uint64_t room = fixed != NULL ? room_of (fixed, MAX (wanted, c->image.size)) : UINT64_MAX;
   uint64_t unit = DM_IO_SECTOR_SIZE, ample = file != NULL ? file->size : UINT64_MAX, least, size;
 
   for (unsigned int i = 0; i < c->num_legs; i++) {
@@ -267,7 +270,7 @@ spec_of (const struct creation *c, const struct place *place)
   GString *text = g_string_new (absolute);
 
   if (options.size != NULL && !c->registration.is_shared && !spec->is_log &&
-      place->kind == PLACE_REGION && room_of (place) > c->size) {
+      place->kind == PLACE_REGION && room_of (place, 0) > c->size) {
     if (spec->has_count)
       die ("region '%s' is larger than --size %s; leave out one of them", spec->text, options.size);
     g_string_append_printf (text, ",count=%" PRIu64, c->size / DM_IO_SECTOR_SIZE);

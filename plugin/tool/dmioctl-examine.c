@@ -110,34 +110,9 @@ own_leg (const struct member *m, const struct identity *identity, const char *id
   return slot >= 0 ? slot : find_leg (m->roster, &(struct identity){ IDENTITY_NONE }, id);
 }
 
-/* A server that has it open moves its time no further than the log says. */
-static bool
-was_changed (const struct spec *region, const struct log_leg_description *leg)
-{
-  struct stat st;
-  uint64_t mtime;
-
-  if (!leg->stamp.valid || stat (region->absolute, &st) == -1 || !S_ISREG (st.st_mode))
-    return false;
-  mtime = st.st_mtim.tv_sec * NSEC_PER_SEC + st.st_mtim.tv_nsec;
-  return (uint64_t)st.st_size != leg->stamp.size || mtime < leg->stamp.mtime ||
-         mtime > MAX (leg->stamp.mtime, leg->until);
-}
-
 /*----------------------------------------------------------------------
  * JSON
  */
-
-static void
-put_name (JsonObject *object, const char *key, const char *name)
-{
-  g_autofree char *text = name != NULL ? escape_name (name) : NULL;
-
-  if (text != NULL)
-    json_object_set_string_member (object, key, text);
-  else
-    json_object_set_null_member (object, key);
-}
 
 static void
 put_time (JsonObject *object, const char *key, uint64_t nsec)
@@ -146,7 +121,7 @@ put_time (JsonObject *object, const char *key, uint64_t nsec)
     nsec != 0 ? g_date_time_new_from_unix_utc ((int64_t)(nsec / NSEC_PER_SEC)) : NULL;
   g_autofree char *text = time != NULL ? g_date_time_format (time, "%FT%TZ") : NULL;
 
-  put_name (object, key, text);
+  value_put_name (object, key, text);
 }
 
 static void
@@ -159,9 +134,9 @@ put_members (JsonObject *object, const struct log_description *d)
       JsonObject *each = json_object_new ();
 
       json_object_set_int_member (each, "number", leg->number);
-      put_name (each, "name", leg->names.name);
-      put_name (each, "spec", leg->names.id);
-      put_name (each, "state", log_state_name (leg->state));
+      value_put_name (each, "name", leg->names.name);
+      value_put_name (each, "spec", leg->names.id);
+      value_put_name (each, "state", log_state_name (leg->state));
       json_array_add_object_element (legs, each);
     }
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
@@ -169,7 +144,7 @@ put_members (JsonObject *object, const struct log_description *d)
       JsonObject *each = json_object_new ();
 
       json_object_set_int_member (each, "number", i);
-      put_name (each, "place", d->places[i]);
+      value_put_name (each, "place", d->places[i]);
       json_array_add_object_element (copies, each);
     }
   json_object_set_array_member (object, "legs", legs);
@@ -195,9 +170,10 @@ describe_leg (const struct examination *e)
     json_object_set_int_member (object, "number", (now != NULL ? now : own)->number);
   else
     json_object_set_null_member (object, "number");
-  put_name (object, "state", now != NULL ? log_state_name (now->state) : "removed");
+  value_put_name (object, "state", now != NULL ? log_state_name (now->state) : "removed");
   json_object_set_boolean_member (object, "is_copy", is_copy);
-  json_object_set_boolean_member (object, "changed", now != NULL && was_changed (region, now));
+  json_object_set_boolean_member (object, "changed",
+                                  now != NULL && member_was_changed (region, now));
   json_object_set_int_member (object, "data_offset", (int64_t)(region->sector * DM_IO_SECTOR_SIZE));
   return object;
 }
@@ -208,20 +184,20 @@ describe (const struct examination *e)
   const struct member *m = &e->member;
   g_autofree char *name = record_get (e->newest->log.record, "name");
   g_autofree char *log = spec_absolute_text (m->log), *path = spec_quote (m->given->absolute, "");
-  g_autoptr (Mirror) known = register_find (m->roster->log.uuid, path);
+  g_autoptr (Mirror) known = register_find (m->roster->log.uuid, path, inspect (m->seen, m->leg));
   JsonObject *object = json_object_new ();
 
-  put_name (object, "name", name);
-  put_name (object, "uuid", m->roster->log.uuid);
-  put_name (object, "known_as", known != NULL ? known->name : NULL);
+  value_put_name (object, "name", name);
+  value_put_name (object, "uuid", m->roster->log.uuid);
+  value_put_name (object, "known_as", known != NULL ? known->name : NULL);
   json_object_set_int_member (object, "size", (int64_t)(e->newest->log.volume * DM_IO_SECTOR_SIZE));
   if (m->leg != NULL)
     json_object_set_object_member (object, "leg", describe_leg (e));
   else
     json_object_set_null_member (object, "leg");
-  put_name (object, "log", log);
+  value_put_name (object, "log", log);
   put_time (object, "written", m->roster->log.date);
-  put_name (object, "newer_log", e->newest_place);
+  value_put_name (object, "newer_log", e->newest_place);
   put_time (object, "newer_written", e->newest_place != NULL ? e->newest->log.date : 0);
   json_object_set_int_member (object, "unread_copies",
                               __builtin_popcountll (e->unread & e->newest->log.copies));

@@ -75,6 +75,24 @@ is_backup (struct image *image)
   return found;
 }
 
+/* A backup or a leg holds whatever its volume does. */
+static void
+check_raw (const struct image *image)
+{
+  const char *format = contents_image_format (image->region.bdev, image->region.sector);
+
+  if (format != NULL)
+    die ("--from %s: is a %s image, not a raw one; make a raw copy with 'qemu-img convert -O raw', "
+         "or serve it with 'qemu-nbd -r -f %s' and name that NBD URI",
+         image->spec->text, format, format);
+  if (!image->spec->has_sector && contents_are_of_mirror (&image->region))
+    die ("--from %s: begins with the label or the log of a mirror, and not with its data; if it is "
+         "the image of a disk, "
+         "name the device that 'losetup --read-only --find --show' makes of it; to copy it as it "
+         "is, add ,sector=0",
+         image->spec->text);
+}
+
 /* Its own lock would keep the volume out. */
 static void
 use_volume (struct image *image)
@@ -82,8 +100,10 @@ use_volume (struct image *image)
   AUTO_SPEC *log = source_leg_find_log (image->spec, image->region.bdev, image->salvage);
   const struct dm_bdev_options options = { .flags = image->spec->is_uri ? 0 : DM_BDEV_BUFFERED };
 
-  if (log == NULL)
+  if (log == NULL) {
+    check_raw (image);
     return;
+  }
   dm_bdev_close (g_steal_pointer (&image->region.bdev));
   if (source_leg_open (&image->source, image->spec, log, image->salvage))
     image->size = dm_mirror_sectors (volume_mirror (image->source.volume)) * DM_IO_SECTOR_SIZE;
@@ -97,7 +117,6 @@ image_open (struct image *image, const char *text, bool salvage)
   const struct dm_bdev_options options = { .flags = nbdev_is_uri (text) ? 0 : DM_BDEV_BUFFERED };
   g_autofree char *error = NULL, *idle = NULL, *how = NULL;
   struct block_device *bdev;
-  const char *format;
   char *why = NULL;
 
   image->spec = parse_image (text, &error);
@@ -116,11 +135,6 @@ image_open (struct image *image, const char *text, bool salvage)
   }
   if (bdev->endless || image->size == 0)
     die ("--from %s: %s; name a raw image", text, bdev->endless ? "has no end" : "is empty");
-  format = contents_image_format (bdev, image->region.sector);
-  if (format != NULL)
-    die ("--from %s: is a %s image, not a raw one; make a raw copy with 'qemu-img convert -O raw', "
-         "or serve it with 'qemu-nbd -r -f %s' and name that NBD URI",
-         text, format, format);
   how = mounted_how (image->spec, image->region.count, &idle);
   if (how != NULL)
     die ("--from %s: %s, so it may change while it is copied; end that first", text, how);
@@ -326,6 +340,6 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
   }
   g_aligned_free (buffer);
   if (ok && image->source.volume != NULL)
-    source_leg_tell_unverified (image->source.volume, image->spec);
+    source_leg_tell (&image->source, image->spec);
   return ok && pass_on_damage (&c);
 }

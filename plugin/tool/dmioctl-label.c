@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "block-device/block-device.h"
+#include "base/clock.h"
 #include "base/escape.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
@@ -149,6 +150,20 @@ member_slot (const struct member *member)
   return inspection_own_slot (inspect, member->seen, &r);
 }
 
+/* A server that has it open moves its time no further than the log says. */
+bool
+member_was_changed (const struct spec *region, const struct log_leg_description *leg)
+{
+  struct stat st;
+  uint64_t mtime;
+
+  if (!leg->stamp.valid || stat (region->absolute, &st) == -1 || !S_ISREG (st.st_mode))
+    return false;
+  mtime = st.st_mtim.tv_sec * NSEC_PER_SEC + st.st_mtim.tv_nsec;
+  return (uint64_t)st.st_size != leg->stamp.size || mtime < leg->stamp.mtime ||
+         mtime > MAX (leg->stamp.mtime, leg->until);
+}
+
 bool
 print_log_of (const char *file, char **error)
 {
@@ -160,7 +175,7 @@ print_log_of (const char *file, char **error)
   AUTO_SPEC *given = spec_parse_region (text, NULL);
   AUTO_SPEC *label = given != NULL ? member_find_log (all, given, NULL) : NULL;
 
-  if (label == NULL && inspection_is (inspect (all, given), LOCATION_DISK))
+  if (given != NULL && label == NULL && inspection_is (inspect (all, given), LOCATION_DISK))
     dm_bdev_close (member_open_region (given).bdev); /* that refuses the partition of a member */
   if (label == NULL)
     return print_log_file (file, 0, error);

@@ -36,6 +36,9 @@ extern struct roster *member_read_roster (const struct spec *log);
 /* As inspection_own_slot, among the legs that answer. */
 extern int member_slot (const struct member *member);
 
+/* True if REGION is a file whose size or time is not what the log has recorded of LEG. */
+extern bool member_was_changed (const struct spec *region, const struct log_leg_description *leg);
+
 /* As print_log_file; but if FILE is a leg, for its label. */
 extern bool print_log_of (const char *file, char **error);
 

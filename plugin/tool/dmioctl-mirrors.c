@@ -53,6 +53,9 @@ plan_start (const struct mirror *mirror)
 {
   g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
 
+  if (options.takeover)
+    die ("--dry-run cannot foresee a takeover, as the other server still changes the log; leave "
+         "out one of them");
   if (!survey_is_stopped (mirror))
     die ("mirror '%s' is running already; 'dmioctl status' shows its legs", mirror->name);
   own_volume_add (parameters, "config", mirror->config);
@@ -149,6 +152,26 @@ choose_name (const struct member *seed, const char *given)
   return recorded;
 }
 
+/* True if the SEED is a copy or a clone of a log: that is still at its place, or on other hardware.
+ */
+static bool
+is_copied_log (const struct member *seed)
+{
+  const struct roster *log = seed->roster;
+  const struct inspection *seen = inspect (seed->seen, seed->log);
+  const struct inspection *first =
+    inspect (seed->seen, log->log.copy >= 0 ? log->copies[log->log.copy] : NULL);
+
+  if (seen->identity.kind == IDENTITY_LABEL &&
+      record_hardware (log->log.record, seen->identity.text,
+                       identity_text (&seen->medium->hardware)) == HARDWARE_OTHER)
+    die ("%s: is on other hardware, so it may be a clone, and the legs that it names another's; "
+         "name one of its legs",
+         seed->given->text);
+  return strcmp (first->uuid, log->log.uuid) == 0 && inspection_exists (seen) &&
+         !inspections_share_medium (first, seen);
+}
+
 /* A leg is enough, and the recorded places may be those of the original of a copy (M3).  Legs
  * without labels are known only by these.
  */
@@ -160,7 +183,9 @@ add_seeds (struct registration *r, const struct member *seed)
   if (!seed->given->is_uri)
     register_check_path (seed->given->absolute);
   g_ptr_array_add (seed->leg != NULL ? r->legs : r->logs, spec_absolute_text (seed->given));
-  for (unsigned int i = 0; i < d->num_legs && seed->leg == NULL; i++) {
+  if (seed->leg != NULL || is_copied_log (seed))
+    return;
+  for (unsigned int i = 0; i < d->num_legs; i++) {
     const struct log_names *names = &d->legs[i].names;
 
     if (d->legs[i].state != DM_LOG_VACANT && names->id != NULL)
@@ -188,16 +213,49 @@ name_all_legs (const struct mirror *mirror, struct registration *r)
 }
 
 /* An import removes a state file that is left, and no file has the name of this one. */
-static void
-plan_import (const struct mirror *mirror, const struct registration *r)
+static GPtrArray *
+parameters_of (const struct mirror *mirror, const struct registration *r)
 {
-  g_autoptr (GPtrArray) parameters = register_members (r);
+  GPtrArray *parameters = register_members (r);
   g_autofree char *state = g_strconcat (mirror->state, "@none", NULL);
 
   own_volume_add (parameters, "volume", r->uuid);
   own_volume_add (parameters, "degraded", "auto");
   own_volume_add (parameters, "state", state);
-  plan_print (mirror->name, parameters);
+  return parameters;
+}
+
+/* The SEED is or leads to MEMBER.  That has the region LEG, or none. */
+static void
+check_not_known (const struct member *seed, const struct spec *member, const struct spec *leg)
+{
+  const struct inspection *seen = inspect (seed->seen, leg);
+  const char *const paths[] = { member->absolute, inspect (seed->seen, member)->medium->path };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (paths); i++) {
+    g_autofree char *path = spec_quote (paths[i], "");
+    g_autoptr (Mirror) known = register_find (seed->roster->log.uuid, path, seen);
+
+    if (known != NULL)
+      die ("%s: belongs to mirror '%s', which is known here already; 'dmioctl start %s' starts it",
+           seed->given->text, known->name, known->name);
+  }
+}
+
+/* Only a copy of a known mirror can get another name, and that opens no leg of the original. */
+static void
+check_is_copy (const struct member *seed, const struct mirror *mirror, const struct registration *r)
+{
+  g_autoptr (GPtrArray) parameters = parameters_of (mirror, r);
+  g_autoptr (Mirror) original = register_find (r->uuid, NULL, NULL);
+  g_autoptr (GPtrArray) legs = original != NULL ? plan_list_legs (parameters) : NULL;
+
+  for (guint i = 0; legs != NULL && i < legs->len; i++) {
+    AUTO_SPEC *leg = spec_parse_region (legs->pdata[i], NULL);
+
+    if (leg != NULL)
+      check_not_known (seed, leg, leg);
+  }
 }
 
 static void
@@ -207,21 +265,21 @@ import_member (char **arguments)
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
   struct member *seed = g_new (struct member, 1);
   struct registration registration = { .legs = legs, .logs = logs };
-  g_autoptr (Mirror) known = NULL, mirror = NULL;
-  g_autofree char *name = NULL, *path = NULL;
+  g_autoptr (Mirror) mirror = NULL;
+  g_autofree char *name = NULL;
 
   read_seed (seed, arguments[0]);
   registration.uuid = seed->roster->log.uuid;
-  path = spec_quote (seed->given->absolute, "");
-  known = register_find (seed->roster->log.uuid, path);
-  if (known != NULL)
-    die ("%s: belongs to mirror '%s', which is known here already; 'dmioctl start %s' starts it",
-         arguments[0], known->name, known->name);
+  check_not_known (seed, seed->given, seed->leg);
   name = choose_name (seed, arguments[1] != NULL ? arguments[1] : mirror_option);
   mirror = register_reserve (name);
   add_seeds (&registration, seed);
-  if (options.dry_run)
-    plan_import (mirror, &registration);
+  check_is_copy (seed, mirror, &registration);
+  if (options.dry_run) {
+    g_autoptr (GPtrArray) parameters = parameters_of (mirror, &registration);
+
+    plan_print (mirror->name, parameters);
+  }
   else {
     register_start (mirror, &registration);
     if (seed->leg != NULL)

@@ -17,17 +17,6 @@
 #include "tool/dmioctl-value.h"
 #include "tool/dmioctl-volume.h"
 
-static void
-put_text (JsonObject *object, const char *key, const char *text)
-{
-  g_autofree char *escaped = text != NULL ? escape_name (text) : NULL;
-
-  if (escaped != NULL)
-    json_object_set_string_member (object, key, escaped);
-  else
-    json_object_set_null_member (object, key);
-}
-
 static const char *
 action_of (const struct dm_mirror_leg_status *leg)
 {
@@ -44,10 +33,10 @@ tell_leg (JsonArray *legs, const struct dm_mirror_leg_status *leg)
   JsonObject *object = json_object_new ();
 
   json_object_set_int_member (object, "number", leg->number);
-  put_text (object, "spec", leg->name);
-  put_text (object, "state", dm_mirror_state_name (leg->state));
-  put_text (object, "reason", leg->reason);
-  put_text (object, "action", action_of (leg));
+  value_put_name (object, "spec", leg->name);
+  value_put_name (object, "state", dm_mirror_state_name (leg->state));
+  value_put_name (object, "reason", leg->reason);
+  value_put_name (object, "action", action_of (leg));
   json_object_set_int_member (object, "out_of_sync", (int64_t)leg->out_of_sync);
   json_array_add_object_element (legs, object);
   if (options.as_json)
@@ -91,8 +80,8 @@ plan_print (const char *name, GPtrArray *parameters)
     if (!options.as_json)
       printf ("%s\n", line);
   }
-  put_text (all, "name", name);
-  put_text (all, "refusal", own.error);
+  value_put_name (all, "name", name);
+  value_put_name (all, "refusal", own.error);
   json_object_set_array_member (all, "legs", legs);
   json_object_set_array_member (all, "remarks", remarks);
 
@@ -105,4 +94,24 @@ plan_print (const char *name, GPtrArray *parameters)
   else
     printf ("mirror %s would start; nothing was changed\n", name);
   own_volume_clear (&own);
+}
+
+GPtrArray *
+plan_list_legs (GPtrArray *parameters)
+{
+  struct own_volume own = { .least = G_LOG_LEVEL_ERROR };
+  GPtrArray *legs = g_ptr_array_new_with_free_func (g_free);
+
+  own_volume_add (parameters, "readonly", "yes");
+  if (own_volume_open (&own, parameters, false)) {
+    struct dm_mirror *mirror = volume_mirror (own.volume);
+    const unsigned long missing = dm_mirror_get_slots (mirror).missing;
+    struct dm_log_leg leg;
+
+    for (unsigned int slot = 0; dm_log_next_leg (volume_log (own.volume), &slot, &leg); slot++)
+      if (!(missing & 1UL << slot))
+        g_ptr_array_add (legs, g_strdup (leg.id));
+  }
+  own_volume_clear (&own);
+  return legs;
 }

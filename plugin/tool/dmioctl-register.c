@@ -22,6 +22,8 @@
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-value.h"
 #include "config/config-file.h"
+#include "config/record.h"
+#include "inspect/state-file.h"
 
 static void
 check_writable (const char *path)
@@ -218,8 +220,24 @@ register_is_of (const struct mirror *mirror, const char *uuid)
   return file_names (mirror->config, uuid);
 }
 
+/* The name of a disk may be another's, or a clone's, by now. */
+static enum record_hardware
+hardware_of (const struct mirror *mirror, const struct inspection *seen)
+{
+  struct state_file state;
+  g_autofree char *error = NULL;
+  const enum record_hardware hardware =
+    state_file_read (mirror->state, &state, &error) ?
+      record_hardware (state.hardware->str, identity_text (&seen->identity),
+                       identity_text (&seen->medium->hardware)) :
+      HARDWARE_NOT_KNOWN;
+
+  state_file_clear (&state);
+  return hardware;
+}
+
 struct mirror *
-register_find (const char *uuid, const char *place)
+register_find (const char *uuid, const char *place, const struct inspection *seen)
 {
   g_autofree char *error = NULL;
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
@@ -227,8 +245,17 @@ register_find (const char *uuid, const char *place)
   for (unsigned int i = 0; mirrors != NULL && i < mirrors->len; i++) {
     const struct mirror *mirror = mirrors->pdata[i];
 
+    if (place == NULL && register_is_of (mirror, uuid))
+      return g_ptr_array_steal_index (mirrors, i);
+    if (place == NULL)
+      continue;
+
+    const enum record_hardware hardware = hardware_of (mirror, seen);
+
     if (file_names (mirror->config, uuid) &&
-        (file_names (mirror->config, place) || file_names (mirror->state, place)))
+        (hardware != HARDWARE_NOT_KNOWN ?
+           hardware == HARDWARE_SAME :
+           file_names (mirror->config, place) || file_names (mirror->state, place)))
       return g_ptr_array_steal_index (mirrors, i);
   }
   return NULL;

@@ -10,6 +10,7 @@
 #ifndef DMIOCTL_REGISTER_H
 #define DMIOCTL_REGISTER_H
 
+#include "inspect/inspect.h"
 #include "tool/dmioctl-names.h"
 
 /* The timeout= of a volume on machines: for so many seconds one that has died holds up clients. */
@@ -52,7 +53,10 @@ extern void register_forget (const struct mirror *mirror);
 /* True if it has a configuration, and that is for the volume UUID. */
 extern bool register_is_of (const struct mirror *mirror, const char *uuid);
 
-/* Returns the known mirror with that UUID whose configuration or state names PLACE, or NULL. */
-extern struct mirror *register_find (const char *uuid, const char *place);
+/* Returns the known mirror with that UUID whose configuration or state names PLACE, or whose
+ * state has the disk that is SEEN there; or NULL.  Without PLACE, any with that UUID.
+ */
+extern struct mirror *register_find (const char *uuid, const char *place,
+                                     const struct inspection *seen);
 
 #endif /* DMIOCTL_REGISTER_H */

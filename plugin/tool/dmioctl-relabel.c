@@ -79,12 +79,11 @@ finish (struct disk *disk, bool has_changed, const char *outcome)
 {
   g_autoptr (JsonObject) object = json_object_new ();
   g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
-  g_autofree char *name = escape_name (disk->medium->path),
-                  *line = escape_line (disk->medium->path);
+  g_autofree char *line = escape_line (disk->medium->path);
 
+  value_put_name (object, "disk", disk->medium->path);
   devices_free (disk->devices);
   inspections_free (disk->all);
-  json_object_set_string_member (object, "disk", name);
   json_object_set_boolean_member (object, "changed", has_changed);
   if (options.as_json)
     value_print_node (node);
@@ -101,6 +100,12 @@ command_label_repair (char **arguments)
                            (disk.log != NULL && disk.log->log.super.features & DM_LOG_DISK_LABELS);
   const char *wrong;
 
+  if (!labelling_has_room (disk.bdev, &disk.medium->label,
+                           disk.log != NULL ? disk.log->log.volume : 0))
+    die ("%s: is smaller than its volume needs; give it its size back, or use 'dmioctl replace'",
+         arguments[0]);
+  if (disk.medium->overlay != NULL && !labelling_write_text (disk.bdev, DISK_LABEL_SUSPECT))
+    die ("%s: cannot be written; use 'dmioctl replace' with another disk", arguments[0]);
   if (!labelling_repair (disk.bdev, &disk.medium->label, is_complete, &wrong))
     die ("%s: cannot be written (%s); use 'dmioctl replace' with another disk", arguments[0],
          wrong);

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "cluster/machine.h"
 #include "config/record.h"
+#include "inspect/sidecar.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-register.h"
@@ -52,7 +53,13 @@ struct spec *
 source_leg_find_log (struct spec *leg, const struct block_device *bdev, bool salvage)
 {
   g_autoptr (Inspections) all = inspections_new ();
+  g_autofree char *label = sidecar_name (leg, SIDECAR_REPLICA);
 
+  if (label != NULL && sidecar_file_mode (label) != 0)
+    note ("--from %s: is the file of a leg server, and is copied as it is, unverified; it may be "
+          "damaged or outdated.  Its NBD "
+          "URI would be read with its log and checksums",
+          leg->text);
   return bdev->leg_server != NULL ? find_log_on_machine (leg, bdev->leg_server, salvage) :
                                     member_find_log (all, leg, NULL);
 }
@@ -66,8 +73,10 @@ assemble (struct own_volume *own, const struct spec *leg, const struct spec *log
   g_autofree char *region = spec_absolute_text (leg), *copy = spec_absolute_text (log);
 
   own_volume_clear (own);
+  own->least = G_LOG_LEVEL_MESSAGE;
   own_volume_add (parameters, "region", region);
   own_volume_add (parameters, "readonly", "yes");
+  own_volume_add (parameters, "read", "first");
   if (is_alone) {
     own_volume_add (parameters, "log", copy);
     own_volume_add (parameters, "degraded", "yes");
@@ -131,6 +140,8 @@ source_leg_open (struct own_volume *own, const struct spec *leg, const struct sp
     die ("--from %s: %s, so any part of the volume may be old or missing; name another leg, "
          "or " SALVAGE,
          leg->text, flaw);
+  if (flaw == NULL && slot >= 0 && member_was_changed (leg, &roster->log.legs[slot]))
+    flaw = "its size or time has changed since a server had it";
 
   if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, false) &&
       is_in_sync (own->volume, leg) && volume_start_jobs (own->volume, &own->error))
@@ -158,11 +169,14 @@ source_leg_open (struct own_volume *own, const struct spec *leg, const struct sp
 }
 
 void
-source_leg_tell_unverified (struct volume *volume, const struct spec *leg)
+source_leg_tell (const struct own_volume *own, const struct spec *leg)
 {
   g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
 
-  dm_mirror_get_status (volume_mirror (volume), status);
+  dm_mirror_get_status (volume_mirror (own->volume), status);
+  for (guint i = 0;
+       i < own->said->len && (status->in_sync < status->num_legs || status->unverified > 0); i++)
+    note ("--from %s: %s", leg->text, (const char *)own->said->pdata[i]);
   if (status->unverified > 0)
     note (
       "--from %s: %" PRIu64

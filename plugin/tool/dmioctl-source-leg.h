@@ -23,8 +23,9 @@ extern struct spec *source_leg_find_log (struct spec *leg, const struct block_de
 extern bool source_leg_open (struct own_volume *own, const struct spec *leg, const struct spec *log,
                              bool salvage);
 
-/* All has been read: say how much of it did not match checksums that were in doubt (E8). */
-extern void source_leg_tell_unverified (struct volume *volume, const struct spec *leg);
+/* All has been read: say which legs have not taken part, and what did not match checksums that were
+ * in doubt (E8). */
+extern void source_leg_tell (const struct own_volume *own, const struct spec *leg);
 
 /* True if the block at OFFSET, which could not be read, is in the list of damage. */
 extern bool source_leg_has_damage (struct volume *volume, uint64_t offset);

@@ -14,6 +14,7 @@
 #include "config/record.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
+#include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
 #include "tool/dmioctl-unfinished.h"
 
@@ -60,28 +61,30 @@ is_marked (const struct copy *copy)
   return copy->log != NULL && record_has (copy->log->log.record, RECORD_CREATE, NULL);
 }
 
-static bool
-has_marked_label (const struct place *place)
-{
-  char block[DISK_LABEL_BYTES];
-
-  return place->dev.region.count > DISK_LABEL_SECOND_SECTOR &&
-         contents_read (&place->dev.region, DISK_LABEL_SCRUB_SECTOR,
-                        sizeof block / DM_IO_SECTOR_SIZE, block) == CONTENTS_DATA &&
-         memcmp (block, DISK_LABEL_UNFINISHED, sizeof DISK_LABEL_UNFINISHED) == 0;
-}
-
-/* Has the leg in SLOT of LOG been written by nobody else, as far as times and signatures tell? */
+/* Has the leg in SLOT of LOG been written by nobody else?  Of an export only a leg server can tell
+ * that. */
 static bool
 is_untouched (struct inspections *all, const struct place *place, const struct roster *log,
               unsigned int slot, const char *image)
 {
-  const struct log_leg_description *leg = &log->log.legs[slot];
-  g_autofree char *holds = place->is_missing ? NULL : contents_describe (&place->dev.region);
+  if (place->is_zero)
+    return true;
 
-  return (holds == NULL || g_strcmp0 (holds, image) == 0) &&
-         (!leg->stamp.valid || place->is_zero ||
-          inspection_mtime (inspect (all, place->dev.spec)) <= MAX (leg->stamp.mtime, leg->until));
+  const struct log_leg_description *leg = &log->log.legs[slot];
+  const struct spec *spec = place->dev.spec;
+  g_autofree char *holds = contents_describe (&place->dev.region);
+
+  if (spec->is_uri)
+    inspect_export (all, spec, &place->dev.region);
+
+  const struct inspection *seen = inspect (all, spec);
+
+  if (identity_differs (&seen->identity, &log->legs[slot].identity) ||
+      (holds != NULL && g_strcmp0 (holds, image) != 0))
+    return false;
+  return spec->is_uri ? identity_is_replica (&seen->identity) :
+                        leg->stamp.valid && inspection_mtime (seen) >= leg->stamp.mtime &&
+                          inspection_mtime (seen) <= MAX (leg->stamp.mtime, leg->until);
 }
 
 static bool
@@ -135,9 +138,13 @@ unfinished_give_up (const GPtrArray *places, const char *image, bool on_machines
          k < places->len && !is_log && (copies[i].log == NULL || is_marked (&copies[i])); k++)
       is_left |= is_marked (&copies[k]) && is_leg_of (all, place, copies[k].log, image);
     if (place->kind == PLACE_DISK)
-      is_left = (is_left || has_marked_label (place)) && !is_overlaid (all, place);
+      is_left = (is_left || inspect_has_text (place->dev.region.bdev, DISK_LABEL_UNFINISHED)) &&
+                !is_overlaid (all, place);
     else
       is_left |= is_blank && !place->is_missing && (copies[i].is_begun || (on_machines && !is_log));
+    if (is_left && place->holds != NULL)
+      note ("%s '%s': taking what an interrupted create has left", place->dev.spec->what,
+            place->dev.spec->text);
     if (is_left)
       g_clear_pointer (&place->holds, g_free);
   }

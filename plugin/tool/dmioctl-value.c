@@ -83,3 +83,14 @@ value_print_node (JsonNode *node)
 
   printf ("%s\n", text);
 }
+
+void
+value_put_name (JsonObject *object, const char *key, const char *name)
+{
+  g_autofree char *text = name != NULL ? escape_name (name) : NULL;
+
+  if (text != NULL)
+    json_object_set_string_member (object, key, text);
+  else
+    json_object_set_null_member (object, key);
+}

@@ -28,4 +28,7 @@ extern GPtrArray *value_get_list (GVariant *dict, const char *key);
 /* Print JSON on stdout. */
 extern void value_print_node (JsonNode *node);
 
+/* Set KEY to NAME, with escapes; or to null. */
+extern void value_put_name (JsonObject *object, const char *key, const char *name);
+
 #endif /* DMIOCTL_VALUE_H */

@@ -37,4 +37,5 @@ def remove(device):
             sys.exit(1)
 
 
-{"pull": pull, "remove": remove}[sys.argv[1]](sys.argv[2])
+for name in sys.argv[2:]:
+    {"pull": pull, "remove": remove}[sys.argv[1]](name)

@@ -49,25 +49,27 @@ elsewhere ()
 }
 
 a='' b='' c=''
-make_regions 100M a.disk b.disk c.disk blank
+make_regions 100M a.disk b.first c.disk blank
 new_disk a a.disk --lasting
-new_disk b b.disk --lasting
+new_disk b b.first --lasting
 new_disk c c.disk --lasting
 random_file image 4194304
 dmioctl create m --from image "$a" "$b"
 put 1
-cp --sparse=always b.disk b.old
+cp --sparse=always b.first b.old
 
 # An image of the disk in its place is not believed, although nothing but its label shows its age.
 start_whole
 put 2
-cp --sparse=always b.old b.restored
-plug "$b" b.restored
-dmioctl start m
+cp --sparse=always b.old b.disk
+plug "$b" b.disk
+exits 0 'older image.*left as it is' start m
+has_it
+cmp b.old b.disk
+dmioctl -m m add "$b"
 dmioctl -m m wait --timeout 120
 cmp -n 4M -i "$(dmioctl examine --json "$a" | jq .leg.data_offset)" "$a" "$b"
 put 3
-mv b.restored b.disk
 
 # An old clone has the name of a disk that is there, too.
 before=$(cksum b.old)

@@ -81,6 +81,23 @@ refused 'may be old or missing' create n --from legs/c legs/n1
 exits 0 unverified create n --salvage --from legs/c legs/n1
 forget_copy
 
+# A file that somebody has changed is taken as it is, and a log is no image.
+printf edit >> legs/b
+exits 0 'unverified.*has changed' create n --from legs/b legs/n1
+serves n legs/b
+forget_copy
+refused 'begins with the label or the log' create n --from legs/a.dmlog legs/n1
+
+# Without checksums nothing says that another leg is better.
+dmioctl create bare --no-integrity --from image legs/x legs/y
+dmioctl stop bare
+for at in 5000 300000 600000 900000; do
+  rot_quietly legs/x $at
+done
+dmioctl create n --from legs/y legs/n1
+serves n image
+forget_copy
+
 # On machines, with the others.  Without them the checksums of one may be outdated.
 for m in n s w; do
   boot $m

@@ -95,15 +95,26 @@ everywhere "$(at n)" "$(at n)" "$(at s)" "$(at w)"
 [ -n "$DMIO_SHORT" ] || everywhere "$c" "$a" legs/b --log "$c" --log legs/log
 [ $kills -ge 4 ]
 
-# What somebody has put there since is not given up.
-for leg in legs/a "$a"; do
+half_make ()
+{
+  local n
   for ((n = 8; ; n += n / 3)); do
     begin_anew
-    killed futex $n --size 8M "$leg" || die "the mirror was never half made"
-    dmioctl import "$leg" 2> said.text || true
+    killed futex $n --size 8M "$1" || die "the mirror was never half made"
+    dmioctl import "$1" 2> said.text || true
     ! grep -q 'is incomplete' said.text || break
   done
+}
+
+# What somebody has put there since is not given up.
+for leg in legs/a "$a"; do
+  half_make "$leg"
   mkfs.ext4 -qF "$leg"
   refused 'say --overwrite' create m --from image --size 8M "$leg"
 done
+half_make legs/a
+touch -d yesterday image
+cp -p image older
+mv older legs/a
+refused 'say --overwrite' create m --from image --size 8M legs/a
 stop_named n s w

@@ -51,6 +51,25 @@ dmioctl destroy m
 plans 'use use resync' import legs/a
 [ ! -e "$DMIO_ROOT/etc/dmio/m.conf" ]
 
+# A leg that has been moved aside leads to a mirror that is known.
+dmioctl create known --from image legs/k1 legs/k2
+dmioctl -m known fail 1
+dmioctl stop known
+mv legs/k2* away
+exits 1 "belongs to mirror 'known'" import away/k2 second
+
+# The log of a copied directory leads to the legs there.
+mkdir original
+dmioctl create logged --from image --log original/log original/a original/b
+dmioctl stop logged
+cp -a original copy
+before=$(cksum original/*)
+dmioctl import copy/log trial
+uri=$(dmioctl uri trial) client "write 0 4096 2" flush
+dmioctl destroy trial
+[ "$(cksum original/*)" = "$before" ]
+holds copy/a 0 4096 2
+
 # By its URI, by other mirrors, and in any order.
 dmioctl import legs/a
 dmioctl create one --size 8M legs/one

@@ -1,0 +1,193 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Disks that return as something else than they were: too short, with a file system, or in another enclosure.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=disks/disks.sh
+. "$srcdir/disks/disks.sh"
+requires mkfs.ext4 e2fsprogs
+set -x
+
+new_disks a b
+dmioctl create m --no-integrity "${dev[a]}" "${dev[b]}"
+random_file data "$(status m .size)"
+bounded nbdcopy --flush data "$(dmioctl uri m)"
+is_whole
+dmioctl stop
+
+# Under a new name it is still the disk of a mirror that is known.
+unplug a
+plug a
+exits 1 "belongs to mirror 'm'" import "${dev[a]}" other
+
+# The end of its partition table does not go into the data.
+device=${dev[a]}
+unplug a
+losetup --sizelimit $(( (90 << 20) + 65536 )) "$device" a.disk
+dev[a]=$device
+exits 1 'smaller than its volume' label repair "$device"
+exits 0 'smaller than it was' start
+dmioctl scrub start
+dmioctl stop
+unplug a
+plug a
+disks_hold data a
+
+# After a repair over something else, all of the leg is compared.
+mkfs.ext4 -qF -b 4096 -g 22000 -O ^has_journal,^resize_inode -E nodiscard "${dev[a]}"
+! disks_hold data a || die "mkfs has missed the data"
+exits 1 'holds a file system.*--overwrite' label repair "${dev[a]}"
+dmioctl label repair --overwrite "${dev[a]}"
+dmioctl start
+is_whole
+disks_hold data a b
+
+# The last disk in sync, which has the only log, is taken back at the user's word.
+pull a
+write_new data
+pull b
+mv b.disk c.disk
+plug c
+dmioctl add "${dev[c]}"
+wait_for has_causes leg-not-in-sync log-copy-unused
+serves m data
+uri=$(dmioctl uri m) client "flush EIO" flush
+write_new data
+plug a
+is_whole
+dmioctl stop
+disks_hold data a c
+
+[ -z "$DMIO_SHORT" ] || exit 0
+
+# Both go at once, just after a write, and either is enough.
+for disk in a b; do
+  start_over
+  new_disks a b
+  create_on a b
+  write_new data
+  "$python" -S "$srcdir/disks/loop.py" pull "${dev[a]}" "${dev[b]}"
+  unplug a b
+  plug $disk
+  wait_for has_causes leg-not-in-sync log-copy-unused
+  serves m data
+  dmioctl stop
+done
+
+# A copy of the log that was removed stays so, although the configuration names it.
+start_over
+new_disks a b l
+dmioctl create m --log "${dev[l]}" "${dev[a]}" "${dev[b]}"
+write_new data
+dmioctl log remove "${dev[l]}"
+dmioctl stop
+seal l
+dmioctl start
+is_whole
+dmioctl stop
+are_untouched l
+
+# Clones that have been served as a mirror of their own are not this one, nor is it theirs.
+copy_disk a c
+copy_disk b d
+plug c
+plug d
+dmioctl import "${dev[c]}" n
+write_new other n
+dmioctl start m
+write_new data
+dmioctl stop m
+seal a b
+dmioctl -m n fail 0
+exits 1 'copy of this mirror.*--overwrite' -m n replace 0 "${dev[a]}"
+exits 1 'copy of this mirror.*--overwrite' -m n add "${dev[b]}"
+dmioctl stop n
+are_untouched a b
+first=${dev[a]} second=${dev[b]}
+unplug a b c d
+plug c "$first"
+plug d "$second"
+seal c d
+exits 1 'has not started' start m
+are_untouched c d
+plug a
+plug b
+dmioctl start m
+serves m data
+
+# A failed disk that has got a file system keeps it, and a larger one under its name becomes its leg.
+start_over
+new_disks a b c
+create_on a b c
+dmioctl fail 2
+mkfs.ext4 -qF -E nodiscard "${dev[c]}"
+seal c
+dmioctl remove 2
+are_untouched c
+device=${dev[a]}
+pull a
+make_regions 200M large.disk
+plug large "$device"
+dmioctl add --full 0
+is_whole
+shows '[.legs[].number] | sort | @csv' 0,1
+dmioctl stop
+disks_hold data b large
+
+# A disk for the log is found under a new name, and is left alone once it has a file system; so is a spare.
+start_over
+new_disks l s
+dmioctl create m --size 4M --log "${dev[l]}" legs/a legs/b
+dmioctl spare add "${dev[s]}"
+dmioctl stop
+unplug l
+plug l
+dmioctl start
+dmioctl log add "$tmp/legs/log"
+dmioctl stop
+for disk in l s; do
+  mkfs.ext4 -qF -E nodiscard "${dev[$disk]}"
+done
+seal l s
+dmioctl start
+wait_for has_causes log-copy-unused spare-unusable
+dmioctl stop
+are_untouched l s
+
+# One disk with larger sectors is left out.  Disks that were served elsewhere do not return to the old server.
+start_over
+new_disks a b
+create_on a b
+dmioctl stop
+unplug a
+sector_size[a]=4096
+plug a
+exits 0 'has sectors of 4096 bytes now' start
+uri=$(dmioctl uri m) client "write 512 512 1" flush
+pull a
+pull b
+server=$(< "$DMIO_ROOT/run/dmio/m/pid")
+kill -STOP "$server"
+plug b
+DMIO_ROOT=$tmp/other dmioctl import "${dev[b]}"
+DMIO_ROOT=$tmp/other write_new data
+DMIO_ROOT=$tmp/other dmioctl destroy m
+kill -CONT "$server"
+wait_for grep 'has been served on host' "$DMIO_ROOT/var/lib/dmio/m.messages"
+dmioctl stop
+dmioctl start
+serves m data
+dmioctl stop
+
+# An image that leaves no room to grow fits all the same.
+start_over
+new_disks a b
+random_file image $(( 1 << 20 ))
+truncate -s 21M image
+dmioctl create m --from image "${dev[a]}" "${dev[b]}"
+serves m image
+dmioctl stop
