@@ -337,11 +337,46 @@ follow_voters (struct planner *p)
     drop_retired (p, places);
 }
 
+/* A disk that is away has the name that the user gave, without the sectors of its log. */
+static bool
+names_disk (const struct planner *p, const struct spec *place)
+{
+  for (guint i = 0; i < p->plan->copies->len; i++)
+    if (strcmp (PLANNED_COPY (p->plan, i)->spec->absolute, place->absolute) == 0)
+      return true;
+  return false;
+}
+
+/* One that is away stays in the plan, so that it is told of, and is taken back. */
+static void
+add_log_disks (struct planner *p)
+{
+  const struct roster *log = p->plan->log;
+  g_auto (GStrv) places =
+    record_log_disks (log != NULL && !p->is_copied && !p->are_clones ? log->log.record : NULL);
+
+  for (char **text = places; *text != NULL && !has_majority (p) && !p->said_degraded; text++) {
+    struct spec *recorded = plan_keep (p, spec_parse_log (*text, NULL));
+    struct spec *place = recorded != NULL ? follow_disk (p, recorded) : NULL;
+
+    if (place == NULL || is_planned (p, place) || names_disk (p, place) ||
+        p->plan->copies->len >= DM_IO_MAX_REGIONS)
+      continue;
+
+    const struct identity known = judge_recorded_copy (log, recorded);
+
+    append (p, place, COPY_RECORDED, NULL,
+            judge_copy (log, recorded, &known, plan_see (p, place),
+                        history_is_wrong_disk (p, place), false));
+  }
+}
+
 void
 copies_plan (struct planner *p)
 {
   if (p->plan->in_sidecars) {
     plan_sidecars (p);
+    add_log_disks (p);
     return;
   }
   for (guint i = 0; i < p->logs->len; i++)
@@ -351,6 +386,7 @@ copies_plan (struct planner *p)
     return;
   if (!has_majority (p) && !p->said_degraded)
     add_unnamed (p);
+  add_log_disks (p);
   if (p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY && p->plan->log->log.super.appointed)
     follow_voters (p);
 }

@@ -437,7 +437,8 @@ read_regions (struct planner *p)
   for (guint i = 0; i < s->regions->len; i++) {
     struct spec *given = s->regions->pdata[i], *leg = expand (p, given);
 
-    if (leg == NULL || !history_has_own_log (p, plan_see (p, leg)) || is_bare_leg (p, given))
+    if (leg == NULL || !history_has_own_log (p, plan_see (p, leg)) || is_bare_leg (p, given) ||
+        (s->params->init != INIT_NOT_SAID && plan_see (p, given)->medium->overlay != NULL))
       leg = given;
     g_ptr_array_add (p->named, leg);
     history_own_log (p, leg);

@@ -313,16 +313,25 @@ is_planned (const struct planner *p, const struct spec *region)
 static void
 remark_on_disks (struct planner *p)
 {
+  bool has_any = false; /* else the start is refused before the legs are told of */
+
+  FOR_EACH_SLOT (i, p->plan->log)
+    has_any |= is_there (p, i, false);
+  if (!has_any)
+    history_disks (p);
   for (guint i = 0; p->disks != NULL && !p->are_clones && i < p->disks->len; i++) {
     const struct spec *region = p->disks->pdata[i];
     const struct inspection *seen = plan_see (p, region);
     const int slot = g_bit_nth_lsf (roster_slots_of (p->plan->log, &seen->identity), -1);
 
-    if (slot >= 0 && !is_there (p, slot, false) && !is_planned (p, region))
+    if (slot >= 0 && !is_there (p, slot, false) && (!is_planned (p, region) || !has_any))
       g_ptr_array_add (p->plan->remarks,
                        judge_why_left (p->plan->log, slot, seen, history_own_log (p, region),
                                        history_hardware (p, seen) == HARDWARE_OTHER));
   }
+  if (!has_any && p->plan->remarks->len > 0)
+    plan_remark (p, "to serve disks that are on other hardware, use 'dmioctl import' (after "
+                    "'dmioctl destroy', for a known mirror)");
 }
 
 /*----------------------------------------------------------------------
@@ -390,6 +399,33 @@ check_not_ahead (struct planner *p)
     "on with what it holds, use 'dmioctl destroy' and 'dmioctl import %s' (or remove state=%s)",
     f->place->absolute, term_host (&f->log->log.term), f->place->absolute, f->place->absolute,
     p->seeds->params->state);
+}
+
+/* The only current disk may be in another enclosure, while a stale one is on its own hardware. */
+static void
+check_none_is_newer (struct planner *p)
+{
+  const struct roster *log = p->plan->log;
+  const struct state_file *state = &p->seeds->state;
+
+  if (p->are_clones || p->said_degraded ||
+      (state->uuid != NULL && state_file_is_reached (state, &log->log)))
+    return;
+  for (guint i = 0; p->disks != NULL && i < p->disks->len; i++) {
+    const struct spec *disk = p->disks->pdata[i];
+    const struct roster *own = history_own_log (p, disk);
+    const int slot = g_bit_nth_lsf (roster_slots_of (log, &plan_see (p, disk)->identity), -1);
+
+    if (own != NULL && slot >= 0 && !is_there (p, slot, false) && history_is_wrong_disk (p, disk) &&
+        log_description_knows_no_more (&log->log, &own->log) &&
+        !log_description_knows_no_more (&own->log, &log->log))
+      refuse (&p->plan->refusal,
+              "%s has later writes than the other disks, but is on other hardware than before.  If "
+              "it was moved or rescued, use "
+              "'dmioctl import %s' (after 'dmioctl destroy', for a known mirror); if it is a "
+              "clone, take it away",
+              disk->absolute, disk->absolute);
+  }
 }
 
 /* The state file would be overwritten, and its mirror would not start any more (L7). */
@@ -485,6 +521,7 @@ plan_with_log (struct planner *p)
     refuse (&plan->refusal,
             "mirror %s is incomplete, as 'dmioctl create' was interrupted; run that command again",
             p->uuid);
+  check_none_is_newer (p);
   check_not_ahead (p);
   check_state_is_ours (p);
 }

@@ -74,6 +74,12 @@ record_spares (const char *record)
 }
 
 char **
+record_log_disks (const char *record)
+{
+  return values_of (record, RECORD_COPY);
+}
+
+char **
 record_backups (const char *record)
 {
   return values_of (record, RECORD_BACKUP);
@@ -144,6 +150,7 @@ record_disinherit (char **record)
   record_remove (record, PLACE, NULL);
   record_remove (record, RECORD_SPARE, NULL);
   record_remove (record, RECORD_BACKUP, NULL);
+  record_remove (record, RECORD_COPY, NULL);
   record_forget_identities (record, RECORD_COPY);
   record_forget_identities (record, RECORD_DISK);
 }
@@ -212,6 +219,19 @@ record_set_hardware (char **record, const char *label, const char *hardware)
   g_autofree char *digest = hardware != NULL ? digest_of (hardware) : NULL;
 
   record_set_identity (record, RECORD_DISK, label, digest);
+}
+
+bool
+record_hardware_differs (const char *a, const char *b)
+{
+  g_auto (GStrv) ours = lines_of (a);
+  g_auto (GStrv) theirs = lines_of (b);
+
+  for (char **x = ours; *x != NULL; x++)
+    for (char **y = theirs; *y != NULL && g_str_has_prefix (*x, RECORD_DISK "-"); y++)
+      if (strncmp (*x, *y, strcspn (*x, "=") + 1) == 0 && strcmp (*x, *y) != 0)
+        return true;
+  return false;
 }
 
 char *

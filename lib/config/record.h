@@ -34,6 +34,9 @@ extern char *record_get (const char *record, const char *key);
 extern bool record_has (const char *record, const char *key, const char *value);
 /* The SPECs of the spares. */
 extern char **record_spares (const char *record);
+/* The places of the labelled disks that have only a copy of the log, also of those that are away.
+ */
+extern char **record_log_disks (const char *record);
 /* The values that backups.c keeps. */
 extern char **record_backups (const char *record);
 /* True if a leg is or was at the place ID, a spec_id. */
@@ -66,6 +69,9 @@ enum record_hardware { HARDWARE_NOT_KNOWN, HARDWARE_SAME, HARDWARE_OTHER };
 extern enum record_hardware record_hardware (const char *record, const char *label,
                                              const char *hardware);
 extern void record_set_hardware (char **record, const char *label, const char *hardware);
+
+/* True if A and B have some label on different hardware. */
+extern bool record_hardware_differs (const char *a, const char *b);
 
 /* Only the lines about hardware, which begin with RECORD_DISK. */
 extern char *record_all_hardware (const char *record);

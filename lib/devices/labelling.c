@@ -318,6 +318,8 @@ keeps_label (struct inspections *all, struct dm_log *log, const struct spec *par
            !identity_is_same (&leg->identity, &seen->identity);
   }
   return (own == NULL && seen->medium->overlay == NULL &&
+          disk_label_leg_sectors (&seen->medium->label, seen->medium->sectors) >=
+            roster->log.volume &&
           seen->medium->label.data_sector >=
             DISK_LABEL_LOG_SECTOR + sidecar_area_sectors (roster->log.volume));
 }

@@ -309,6 +309,7 @@ members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
 {
   const bool moved = place == BDEV_MOVED, pulled = place == BDEV_PULLED;
 
+  members_notice_pulls (m);
   members_lock (m);
   const bool is_last = members_is_last (m, leg);
   const bool leaves = !is_last && members_written (m) & 1UL << leg;

@@ -70,6 +70,8 @@ bool
 members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others,
                      const char *reason)
 {
+  members_notice_pulls (m);
+
   const struct members *ms = members_lock (m);
   const bool is_used = members_written (m) & 1UL << leg;
   const bool can =

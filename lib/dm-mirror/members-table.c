@@ -563,6 +563,18 @@ members_replaced (struct dm_mirror *m)
 }
 
 void
+dm_mirror_note_left (struct dm_mirror *m, unsigned int leg, const char *why)
+{
+  struct leg *l = &members_lock (m)->legs[leg];
+
+  if ((l->state == DM_MIRROR_FAILED || l->state == DM_MIRROR_MISSING) && !l->by_user) {
+    g_free (l->reason);
+    l->reason = g_strdup (why);
+  }
+  members_unlock (m);
+}
+
+void
 dm_mirror_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *why)
 {
   struct leg *l = &members_lock (m)->legs[leg];

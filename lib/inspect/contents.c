@@ -21,6 +21,7 @@
 #include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
 #include "inspect/contents.h"
+#include "inspect/partition-table.h"
 #include "inspect/disk-label.h"
 
 #define MIB ((sector_t)2048)
@@ -213,7 +214,7 @@ kind_of (const char *usage)
 }
 
 static char *
-describe_found (blkid_probe probe, const char *own_id)
+describe_found (blkid_probe probe)
 {
   const char *type = value_of (probe, "TYPE"), *label = value_of (probe, "LABEL");
   const char *uuid = value_of (probe, type != NULL ? "UUID" : "PTUUID");
@@ -222,9 +223,7 @@ describe_found (blkid_probe probe, const char *own_id)
 
   if (type == NULL)
     type = value_of (probe, "PTTYPE");
-  /* A table of DOS has only the beginning of the id; one that lacks its GPT has none. */
-  if (type == NULL || (own_id != NULL && (uuid != NULL ? g_str_has_prefix (own_id, uuid) :
-                                                         strcmp (type, "PMBR") == 0)))
+  if (type == NULL)
     return NULL;
   text = g_string_new (kind);
   g_string_append_printf (text, " (%s", type);
@@ -234,6 +233,26 @@ describe_found (blkid_probe probe, const char *own_id)
     g_string_append_printf (text, ", UUID %s", uuid);
   g_string_append_c (text, ')');
   return g_string_free (text, FALSE);
+}
+
+/* Partitioning tools keep the id of a table, or change nothing else: so only its partitions tell.
+ * One that lacks its GPT has none.
+ */
+static bool
+is_our_table (blkid_probe probe)
+{
+  if (value_of (probe, "TYPE") != NULL)
+    return false;
+  if (g_strcmp0 (value_of (probe, "PTTYPE"), "PMBR") == 0)
+    return true;
+
+  blkid_partlist list = blkid_probe_get_partitions (probe);
+  blkid_partition only = list != NULL && blkid_partlist_numof_partitions (list) == 1 ?
+                           blkid_partlist_get_partition (list, 0) :
+                           NULL;
+
+  return only != NULL && (blkid_partition_get_type (only) == PARTITION_TYPE_DOS ||
+                          g_strcmp0 (blkid_partition_get_type_string (only), PARTITION_TYPE) == 0);
 }
 
 /* A VHD of fixed size is a raw image with a footer. */
@@ -248,7 +267,7 @@ has_vhd_footer (int fd, sector_t sectors)
 
 /* The first signature counts: a region that has several holds something all the more. */
 char *
-contents_besides_label (const struct io_region *region, const char *id)
+contents_besides_label (const struct io_region *region, bool is_labelled)
 {
   const int fd = copy_ends (region);
   blkid_probe probe = fd != -1 ? blkid_new_probe () : NULL;
@@ -259,7 +278,9 @@ contents_besides_label (const struct io_region *region, const char *id)
                                                 BLKID_SUBLKS_LABEL | BLKID_SUBLKS_UUID);
     blkid_probe_enable_partitions (probe, 1);
     if (blkid_do_probe (probe) == 0)
-      text = describe_found (probe, id);
+      text = describe_found (probe);
+    if (text != NULL && is_labelled && is_our_table (probe))
+      g_clear_pointer (&text, g_free);
   }
   blkid_free_probe (probe);
   if (text == NULL && fd != -1 && has_vhd_footer (fd, region->count))
@@ -280,7 +301,7 @@ contents_describe (const struct io_region *region)
   magic = find_magic (region->bdev, region->sector);
   if (magic != NULL && magic->format != NULL)
     return g_strdup_printf ("a disk image (%s)", magic->format);
-  text = magic == NULL || !magic->is_of_mirror ? contents_besides_label (region, NULL) : NULL;
+  text = magic == NULL || !magic->is_of_mirror ? contents_besides_label (region, false) : NULL;
   return text == NULL && magic != NULL ? g_strdup (magic->other) : text;
 }
 

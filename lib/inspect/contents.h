@@ -25,9 +25,9 @@ extern char *contents_describe (const struct io_region *region);
 /* True if a log or the label of a disk begins there. */
 extern bool contents_are_of_mirror (const struct io_region *region);
 
-/* As contents_describe; but not that, nor the partition table of the disk whose label has this ID.
- */
-extern char *contents_besides_label (const struct io_region *region, const char *id);
+/* As contents_describe; but not that, nor the partition table that goes with the label if it
+ * IS_LABELLED. */
+extern char *contents_besides_label (const struct io_region *region, bool is_labelled);
 
 /* If a disk image that is not raw begins at SECTOR: its format, as qemu calls it.  Else NULL. */
 extern const char *contents_image_format (struct block_device *bdev, sector_t sector);

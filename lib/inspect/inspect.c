@@ -265,12 +265,15 @@ is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool 
 {
   struct disk_label_part *parts =
     disk_label_encode (label, is_complete, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
-  unsigned char block[DISK_LABEL_BYTES];
+  g_autofree unsigned char *found = g_malloc (DISK_LABEL_PART_BYTES);
   bool is = true;
 
-  for (unsigned int i = 0; i < (is_complete ? 2 : 1); i++)
-    is = is && read_block (bdev, parts[i].sector, block) &&
-         memcmp (block, parts[i].data, sizeof block) == 0;
+  for (unsigned int i = 0; i < DISK_LABEL_PARTS && is; i++) {
+    struct io_region where = { bdev, parts[i].sector, parts[i].count };
+
+    is = where.count == 0 || (dm_io_sync_vm (1, &where, READ, found, NULL) == 0 &&
+                              memcmp (found, parts[i].data, where.count * DM_IO_SECTOR_SIZE) == 0);
+  }
   g_free (parts);
   return is;
 }
@@ -278,16 +281,16 @@ is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool 
 /* Partitioning tools keep the first copy, as they do boot code, and mkfs on a partition leaves it.
  */
 static char *
-find_overlay (const struct io_region *disk, const struct medium *m)
+find_overlay (const struct io_region *disk, const struct medium *m, bool has_log)
 {
   const sector_t at = MIN (DISK_LABEL_SECOND_SECTOR, disk->count);
 
-  if (!m->is_label_damaged && (is_as_labelled (disk->bdev, &m->label, true) ||
-                               is_as_labelled (disk->bdev, &m->label, false)))
+  if (has_log && !m->is_label_damaged &&
+      (is_as_labelled (disk->bdev, &m->label, true) ||
+       is_as_labelled (disk->bdev, &m->label, false)))
     return NULL;
-  return contents_besides_label (disk, m->label.id) ?:
-           contents_besides_label (&(struct io_region){ disk->bdev, at, disk->count - at },
-                                   m->label.id);
+  return contents_besides_label (disk, true) ?:
+           contents_besides_label (&(struct io_region){ disk->bdev, at, disk->count - at }, true);
 }
 
 /* What is left of a label may be on a disk that has been given to something else. */
@@ -298,8 +301,10 @@ look_at_disk (struct known_medium *m)
 
   m->medium.hardware = identity_of_path (m->medium.path, &m->medium.st, 0);
   if (disk.bdev != NULL && read_label (disk.bdev, &m->medium)) {
-    read_log (m, disk.bdev, DISK_LABEL_LOG_SECTOR);
-    m->medium.overlay = find_overlay (&disk, &m->medium);
+    const struct roster *log = read_log (m, disk.bdev, DISK_LABEL_LOG_SECTOR)->roster;
+
+    m->medium.sectors = dm_bdev_sectors (disk.bdev);
+    m->medium.overlay = find_overlay (&disk, &m->medium, log != NULL && !log->log.has_one_super);
     m->medium.is_suspect = inspect_has_text (disk.bdev, DISK_LABEL_SUSPECT);
   }
   dm_bdev_close (disk.bdev);
@@ -615,7 +620,8 @@ inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
 
   return own != NULL && seen->identity.kind == IDENTITY_LABEL &&
          record_hardware (own->log.record, seen->identity.text, hardware) == HARDWARE_SAME &&
-         record_hardware (log->log.record, seen->identity.text, hardware) == HARDWARE_OTHER;
+         record_hardware (log->log.record, seen->identity.text, hardware) != HARDWARE_SAME &&
+         record_hardware_differs (own->log.record, log->log.record);
 }
 
 bool

@@ -31,6 +31,7 @@ struct medium {
   char *path;               /* with symbolic links resolved; or the URI */
   struct stat st;           /* of a file or disk */
   struct identity hardware; /* of a disk: what the kernel knows, whatever its label says */
+  sector_t sectors;         /* of a labelled disk */
   struct disk_label label;
   bool is_unreadable;    /* a disk, which may have a label */
   bool is_label_damaged; /* it is known only from its second copy, or from the log */
@@ -136,8 +137,8 @@ extern struct spec *inspection_expand (const struct inspection *seen, const stru
 
 #define OF_COPY "is a leg of a copy of this mirror, or of the one that this is a copy of"
 
-/* True if the labelled disk SEEN, with its OWN log, has served as a leg where LOG knows it only as
- * a clone: so it is of a copy of that mirror, or of its original.
+/* True if the labelled disk SEEN, with its OWN log, has served as a leg among other disks than
+ * those that LOG knows: so it is of a copy of that mirror, or of its original.
  */
 extern bool inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
                                    const struct roster *log);

@@ -13,7 +13,6 @@
 #define DOS_ID_AT 440
 #define DOS_ENTRY_AT 446
 #define DOS_SIGNATURE_AT 510
-#define DOS_NO_FILE_SYSTEM 0xda
 #define DOS_PROTECTIVE 0xee
 
 #define GPT_ENTRIES 128
@@ -72,7 +71,7 @@ void
 partition_table_dos (const struct partition_table *t, unsigned char *head)
 {
   put (head + DOS_ID_AT, 4, g_ascii_strtoull (t->id, NULL, 16));
-  put_dos_entry (head, DOS_NO_FILE_SYSTEM, t->first, t->blocks);
+  put_dos_entry (head, PARTITION_TYPE_DOS, t->first, t->blocks);
 }
 
 static uint64_t

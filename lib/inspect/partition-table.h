@@ -12,7 +12,8 @@
 
 #include <stdint.h>
 
-/* Its type in a GPT. */
+/* Its type in a table of DOS, and in a GPT. */
+#define PARTITION_TYPE_DOS 0xda
 #define PARTITION_TYPE "6d7a1b0e-52c4-4f0b-9a63-d310d310d310"
 
 struct partition_table {

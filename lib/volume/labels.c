@@ -96,7 +96,12 @@ labels_verify (struct labels *l, bool is_expected)
       continue; /* that is told of its leg */
     if (inspect_has_text (d->region.bdev, DISK_LABEL_SUSPECT) && is_in_sync (l, &disk.identity))
       labelling_write_text (d->region.bdev, "");
-    if (!labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong))
+
+    const bool is_whole = labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong);
+
+    if (bdev_is_released (bdev_whole (d->region.bdev)))
+      continue; /* it has been failed by the user, or pulled */
+    if (!is_whole)
       g_string_append_printf (
         damaged, "%sthe label of %s is damaged (%s), and cannot be written: use 'dmioctl replace'",
         damaged->len > 0 ? "; " : "", d->spec->absolute, wrong);

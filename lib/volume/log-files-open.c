@@ -309,9 +309,9 @@ count_unopened (struct log_files *f, bool retry)
 
   retry = retry && clock_now () >= f->not_before;
   FOR_EACH_COPY (c, f) {
-    if (retry && !IS_OPEN (c) && c->leg == NULL)
+    if (retry && !IS_OPEN (c) && c->leg == NULL && !f->in_sidecars)
       retry_named (f, c);
-    n += !IS_OPEN (c) && c->leg == NULL;
+    n += !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
   }
   if (retry && n > 0)
     f->not_before = clock_now () + RETRY_NSEC;
@@ -323,8 +323,6 @@ log_files_unopened (struct log_files *f, bool retry)
 {
   unsigned int n;
 
-  if (f->in_sidecars)
-    return 0;
   copies_lock (f, NULL);
   n = count_unopened (f, retry);
   copies_unlock (f);

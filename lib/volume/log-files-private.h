@@ -121,4 +121,10 @@ extern void copy_offer_to_sums (struct log_files *f, struct copy *c);
 /* With checksums: tell the user if it has no room for them. */
 extern void copy_report_no_sums (struct log_files *f, struct copy *c);
 
+static inline bool
+is_log_disk (const struct copy *c)
+{
+  return c->leg == NULL && c->known.kind == IDENTITY_LABEL;
+}
+
 #endif /* DMIO_VOLUME_LOG_FILES_PRIVATE_H */

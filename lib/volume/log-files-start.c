@@ -222,7 +222,7 @@ log_files_suffice (struct log_files *f, const struct plan *plan, char **error)
   FOR_EACH_COPY (c, f) {
     linked |= c->kind == COPY_LINKED;
     any |= IS_OPEN (c) || c->mode != 0;
-    if (!IS_OPEN (c) && (c->kind == COPY_LINKED || c->kind == COPY_RECORDED))
+    if (!IS_OPEN (c) && (c->kind == COPY_LINKED || (c->kind == COPY_RECORDED && !is_log_disk (c))))
       copies_drop (f, c);
   }
   if (f->in_sidecars ? devices_count (f->devices, DEVICE_COPY) > 0 : any)

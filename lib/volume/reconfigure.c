@@ -183,7 +183,12 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
   free_slots (v);
   if (slot >= 0 && replaces == NULL)
     log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->dialogue);
-  return follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
+
+  const bool ok = follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
+
+  if (ok && c->recorded == NULL)
+    spares_review (v->spares);
+  return ok;
 }
 
 /* True if SPEC is all of a disk that has or is to get a label. */

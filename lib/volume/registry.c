@@ -173,6 +173,28 @@ add_copies (const struct registry *r, char **record, const char *old)
   }
 }
 
+/* The log itself forgets a copy that is not there at a start. */
+static void
+add_log_disks (const struct registry *r, char **record, const char *old)
+{
+  record_remove (record, RECORD_COPY, NULL);
+  FOR_EACH_DEVICE (struct device, d, r->devices, DEVICE_COPY) {
+    g_autofree char *id = spec_id (d->spec);
+    g_autofree char *text =
+      record_identity (*record, RECORD_COPY, id) ?: record_identity (old, RECORD_COPY, id);
+    g_autofree char *hardware = text != NULL ? record_identity (old, RECORD_DISK, text) : NULL;
+    const struct identity known = identity_parse (text);
+
+    if (known.kind != IDENTITY_LABEL || d->is_sidecar || d->spec->sector != DISK_LABEL_LOG_SECTOR)
+      continue;
+    record_add (record, RECORD_COPY, d->id);
+    if (d->region.bdev == NULL) {
+      record_set_identity (record, RECORD_COPY, id, text);
+      record_set_identity (record, RECORD_DISK, text, hardware);
+    }
+  }
+}
+
 static int
 compare_lines (const void *a, const void *b)
 {
@@ -205,6 +227,7 @@ add_members (const struct registry *r, char **record, const struct roster *log)
     keep_hardware (record, old, label);
   }
   add_copies (r, record, old);
+  add_log_disks (r, record, old);
   add_hardware (r, record, old, log);
   if (has_same_lines (*record, old)) {
     g_free (*record);

@@ -161,6 +161,14 @@ tell_once (struct returns *r, unsigned int number, const struct spec *disk, char
     notice (&r->options.owner->notices, NOTICE_LEG_STUCK, (int)number, disk->text, "%s", why);
 }
 
+/* A disk that another program has written can only come back by a copy from another leg. */
+static bool
+is_unverifiable (const struct returns *r, const struct inspection *seen)
+{
+  return seen->medium->is_suspect &&
+         (dm_mirror_get_slots (r->options.mirror).in_sync & ~find_away (r)) == 0;
+}
+
 /* The only disk that is the leg in SLOT, to be released; or NULL.  An old image or a clone of it is
  * left to the user (L8).
  */
@@ -185,14 +193,24 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
                                   "as it is; stop this server, and "
                                   "start it again",
                                   seen->medium->path, term_host (&own->log.term)));
+    else if (is_unverifiable (r, seen))
+      tell_once (r, log->log.legs[slot].number, region,
+                 g_strdup_printf ("%s has been written by another program, and no leg is there to "
+                                  "compare it with; bring back another, or stop this server and "
+                                  "start it again",
+                                  seen->medium->path));
     else if (!is_clone && judge_disk (log, seen, own) == DISK_IS_LEG) {
       if (found != NULL)
         return NULL;
       found = g_steal_pointer (&region);
     }
-    else if (tells && !inspections_meet (inspect (all, log->legs[slot].place), seen))
-      tell_once (r, log->log.legs[slot].number, region,
-                 judge_why_left (log, (int)slot, seen, own, is_clone));
+    else if (tells) {
+      g_autofree char *why = judge_why_left (log, (int)slot, seen, own, is_clone);
+
+      dm_mirror_note_left (r->options.mirror, slot, why);
+      if (!inspections_meet (inspect (all, log->legs[slot].place), seen))
+        tell_once (r, log->log.legs[slot].number, region, g_steal_pointer (&why));
+    }
   }
   return g_steal_pointer (&found);
 }
@@ -245,11 +263,10 @@ returns_find_last (struct returns *r, const struct spec *disk)
   FOR_EACH_SLOT (i, log) {
     AUTO_SPEC *region = last & 1UL << i ? region_on (all, log, i, disk) : NULL;
     const struct inspection *seen = inspect (all, region);
-
     const struct roster *own = inspect (all, seen->own_log)->log;
 
     if (region != NULL && judge_disk (log, seen, own) == DISK_IS_LEG &&
-        !judge_was_served_since (log, own)) {
+        !is_unverifiable (r, seen) && !judge_was_served_since (log, own)) {
       follow (r, all, log, i, region, false);
       return !is_pulled (r, dm_mirror_leg_id (r->options.mirror, i));
     }

@@ -58,10 +58,13 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
                          NULL;
 
   if (found == NULL)
-    spec_refuse (error, spec, "%s",
-                 inspection_is (seen, LOCATION_SILENT) ?
-                   "does not answer" :
-                   "is gone, or something else is in its place");
+    spec_refuse (
+      error, spec, "%s",
+      inspection_is (seen, LOCATION_SILENT) ?
+        "does not answer" :
+      identity_is_same (&seen->identity, &known) && seen->medium->overlay == NULL ?
+        "is on other hardware, so it may be a clone; 'dmioctl spare add' takes it again" :
+        "is gone, or something else is in its place");
   return found;
 }
 
@@ -135,7 +138,18 @@ is_leg (const struct spares *s, const struct spec *spec)
   return dm_mirror_find_leg (s->options.mirror, id) >= 0;
 }
 
-/* Returns whether there are any. */
+static bool
+forget (struct spares *s, const char *spare, char **error)
+{
+  char *record = registry_begin (s->options.registry);
+
+  record_remove (&record, RECORD_SPARE, spare);
+  record_set_identity (&record, RECORD_SPARE, spare, NULL);
+  job_schedule (s->check, clock_now () + ROUND_NSEC);
+  return registry_end (s->options.registry, record, error);
+}
+
+/* Returns whether there are any.  One that the user has made a leg is forgotten. */
 static bool
 check (struct spares *s, struct dialogue *dialogue, bool *are_fit)
 {
@@ -152,8 +166,9 @@ check (struct spares *s, struct dialogue *dialogue, bool *are_fit)
     g_autofree char *why = NULL;
     AUTO_SPEC *spec = locate (all, record, *spare, &why);
 
-    if (spec == NULL || (!is_leg (s, spec) &&
-                         !is_fit (s, spec, warrant_of_log (&known, inspect (all, spec)), &why)))
+    if (spec != NULL && is_leg (s, spec) ?
+          !forget (s, *spare, &why) :
+          spec == NULL || !is_fit (s, spec, warrant_of_log (&known, inspect (all, spec)), &why))
       g_string_append_printf (text, "%sa spare cannot be used: %s", text->len > 0 ? "; " : "", why);
   }
   *are_fit = text->len == 0;
@@ -183,6 +198,12 @@ spares_check (struct spares *s, struct dialogue *dialogue)
 
   if (check (s, dialogue, &are_fit))
     job_schedule (s->check, clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC));
+}
+
+void
+spares_review (struct spares *s)
+{
+  job_schedule (s->check, JOB_NOW);
 }
 
 bool
@@ -218,17 +239,6 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   spares_check (s, NULL);
   spares_wake (s);
   return true;
-}
-
-static bool
-forget (struct spares *s, const char *spare, char **error)
-{
-  char *record = registry_begin (s->options.registry);
-
-  record_remove (&record, RECORD_SPARE, spare);
-  record_set_identity (&record, RECORD_SPARE, spare, NULL);
-  job_schedule (s->check, clock_now () + ROUND_NSEC);
-  return registry_end (s->options.registry, record, error);
 }
 
 bool

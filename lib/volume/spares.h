@@ -51,4 +51,7 @@ extern bool spares_remove (struct spares *s, const char *text, char **error);
 extern void spares_stop (struct spares *s);
 extern void spares_free (struct spares *s);
 
+/* Have them checked soon, as legs have changed. */
+extern void spares_review (struct spares *s);
+
 #endif /* DMIO_VOLUME_SPARES_H */

@@ -19,6 +19,7 @@ struct target_options {
   struct pieces pieces;    /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool full, overwrite;
+  bool is_recorded; /* the mirror knows of its whole backup there */
   /* Called before the last whole image is given up, or when there turns out to be none. */
   void (*broken) (void *context);
   /* Called before anything is taken that may not be the last backup; exits to refuse it. */

@@ -184,6 +184,18 @@ on_broken (void *run)
   source_tell_broken (((const struct run *)run)->source);
 }
 
+static bool
+is_recorded (const struct run *r)
+{
+  g_autoptr (GPtrArray) backups = value_get_list (r->status, "backups");
+
+  for (guint i = 0; i < backups->len; i++)
+    if (g_strcmp0 (value_get_string (backups->pdata[i], "target"), r->name) == 0 &&
+        value_get_bool (backups->pdata[i], "whole"))
+      return true;
+  return false;
+}
+
 static struct target *
 open_target (struct run *r, const char *text)
 {
@@ -196,6 +208,7 @@ open_target (struct run *r, const char *text)
     .timeout = r->timeout,
     .full = options.full,
     .overwrite = options.overwrite,
+    .is_recorded = is_recorded (r),
     .broken = on_broken,
     .check_place = check_no_alias,
     .context = r,

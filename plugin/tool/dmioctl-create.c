@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 
 #include "base/value.h"
+#include "dm-io/samples.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-create.h"
 #include "tool/dmioctl-die.h"
@@ -419,6 +420,40 @@ check_parameters (const struct creation *c)
   params_clear (&params);
 }
 
+/* What only the volume would find out, when the places have been emptied. */
+static void
+check_places (const struct creation *c)
+{
+  const struct place *small = NULL;
+  bool has_sums = options.no_integrity || options.logs == NULL || has_leg (c, PLACE_DISK);
+
+  for (unsigned int i = 0; i < c->places->len; i++) {
+    const struct place *place = PLACE (c, i);
+    const sector_t sectors = place->size / DM_IO_SECTOR_SIZE;
+    const sector_t label = place->kind == PLACE_DISK ? 2 * DISK_LABEL_LOG_SECTOR : 0;
+    struct samples_tally n;
+
+    if (i >= c->num_legs && place->kind != PLACE_FILE &&
+        sectors < label + sidecar_area_sectors (c->size / DM_IO_SECTOR_SIZE))
+      small = place;
+    else if (i >= c->num_legs)
+      has_sums = true;
+    else if (c->image.region.bdev != NULL && c->image.spec->is_uri && !place->is_zero &&
+             place->size == c->image.size &&
+             samples_count (&c->image.region, &place->dev.region, c->image.region.count, NULL,
+                            &n) == 0 &&
+             n.different == 0 && n.with_data > 0)
+      die ("'%s' has the same data as the image, and may be what that export serves; name another "
+           "place, or empty this one "
+           "first",
+           place->dev.spec->text);
+  }
+  if (!has_sums && small != NULL)
+    die ("log copy '%s' has no room for checksums; name a larger place or a file, or say "
+         "--no-integrity",
+         small->dev.spec->text);
+}
+
 static void
 prepare_places (struct creation *c, uint64_t wanted)
 {
@@ -432,6 +467,7 @@ prepare_places (struct creation *c, uint64_t wanted)
   for (unsigned int i = 0; i < c->places->len && !options.overwrite; i++)
     place_check_empty (PLACE (c, i));
   c->size = choose_size (c, wanted);
+  check_places (c);
   for (unsigned int i = 0; i < c->places->len; i++) {
     g_ptr_array_add (i < c->num_legs ? c->registration.legs : c->registration.logs,
                      spec_of (c, PLACE (c, i)));
@@ -473,7 +509,7 @@ command_create (char **arguments)
     die ("--salvage needs --from BACKUP");
   if (options.from != NULL) {
     probe_or_die (options.from, 0);
-    image_open (&c.image, options.from, options.salvage);
+    image_open (&c.image, options.from, arguments + 1, options.salvage);
   }
   if (!name_machines (&c, arguments + 1, wanted, (GPtrArray *[]){ leg_exports, log_exports }))
     name_places (&c, arguments + 1);

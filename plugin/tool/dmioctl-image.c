@@ -21,6 +21,7 @@
 #include "block-device/file/open-file.h"
 #include "tool/dmioctl-backup-verify.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-label.h"
 #include "tool/dmioctl-source-leg.h"
 #include "tool/dmioctl-image.h"
 #include "inspect/contents.h"
@@ -39,7 +40,7 @@ parse_image (const char *text, char **error)
 {
   AUTO_SPEC *given = spec_parse_region (text, error);
   g_autoptr (Inspections) all = inspections_new ();
-  AUTO_SPEC *leg = given != NULL ? inspection_expand (inspect (all, given), given) : NULL;
+  AUTO_SPEC *leg = given != NULL ? member_expand (all, given) : NULL;
   const struct roster *log =
     leg != NULL && !leg->has_count ? inspect (all, inspect (all, leg)->own_log)->log : NULL;
 
@@ -95,7 +96,7 @@ check_raw (const struct image *image)
 
 /* Its own lock would keep the volume out. */
 static void
-use_volume (struct image *image)
+use_volume (struct image *image, char *const *places)
 {
   AUTO_SPEC *log = source_leg_find_log (image->spec, image->region.bdev, image->salvage);
   const struct dm_bdev_options options = { .flags = image->spec->is_uri ? 0 : DM_BDEV_BUFFERED };
@@ -105,14 +106,14 @@ use_volume (struct image *image)
     return;
   }
   dm_bdev_close (g_steal_pointer (&image->region.bdev));
-  if (source_leg_open (&image->source, image->spec, log, image->salvage))
+  if (source_leg_open (&image->source, image->spec, log, places, image->salvage))
     image->size = dm_mirror_sectors (volume_mirror (image->source.volume)) * DM_IO_SECTOR_SIZE;
   else if ((image->region.bdev = inspect_open_with (image->spec->device, options, NULL)) == NULL)
     die ("--from %s: %m", image->spec->text);
 }
 
 void
-image_open (struct image *image, const char *text, bool salvage)
+image_open (struct image *image, const char *text, char *const *places, bool salvage)
 {
   const struct dm_bdev_options options = { .flags = nbdev_is_uri (text) ? 0 : DM_BDEV_BUFFERED };
   g_autofree char *error = NULL, *idle = NULL, *how = NULL;
@@ -141,7 +142,7 @@ image_open (struct image *image, const char *text, bool salvage)
   image->holds = contents_describe (&image->region);
   image->salvage = salvage;
   if (!is_backup (image))
-    use_volume (image);
+    use_volume (image, places);
 }
 
 void

@@ -20,11 +20,11 @@ struct image {
   bool salvage;
 };
 
-/* TEXT is a SPEC.  The image is locked against writers until image_close.  Exits with a message if
- * it cannot be read, is in use, or is not raw; and unless SALVAGE, if it is a backup or a leg that
- * is not whole.
+/* TEXT is a SPEC, as are the PLACES that it is copied to.  The image is locked against writers
+ * until image_close.  Exits with a message if it cannot be read, is in use, or is not raw; and
+ * unless SALVAGE, if it is a backup or a leg that is not whole.
  */
-extern void image_open (struct image *image, const char *text, bool salvage);
+extern void image_open (struct image *image, const char *text, char *const *places, bool salvage);
 extern void image_close (struct image *image);
 
 /* Write the image to the start of VOLUME, which must be large enough.  Blocks of zeroes are left

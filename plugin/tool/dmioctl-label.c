@@ -23,9 +23,17 @@
 #include "cluster/machine.h"
 
 struct spec *
+member_expand (struct inspections *all, const struct spec *given)
+{
+  const struct inspection *seen = inspect (all, given);
+
+  return seen->medium->overlay == NULL ? inspection_expand (seen, given) : NULL;
+}
+
+struct spec *
 member_find_log (struct inspections *all, struct spec *given, struct spec **leg)
 {
-  AUTO_SPEC *region = inspection_expand (inspect (all, given), given) ?: spec_ref (given);
+  AUTO_SPEC *region = member_expand (all, given) ?: spec_ref (given);
   struct spec *log = inspect (all, region)->own_log;
 
   if (leg != NULL)
@@ -62,7 +70,12 @@ die_of_stranger (const struct member *member, const struct io_region *region)
   const char *const text = member->given->text;
   const struct foreign foreign = foreign_find (member->given, region, NULL);
   const char *const holds = contents_describe (region);
+  const struct medium *medium = inspect (member->seen, member->given)->medium;
 
+  if (medium->overlay != NULL)
+    die ("%s: was a disk of a mirror, but holds %s now; if that was a mistake, use 'dmioctl label "
+         "repair --overwrite %s'",
+         text, medium->overlay, text);
   if (member->log != NULL)
     die ("%s: its label has no valid log: it is a spare or a removed leg, or that is damaged "
          "('dmioctl log %s' says how); try another leg",

@@ -18,6 +18,9 @@ struct member {
   struct roster *roster; /* of LOG */
 };
 
+/* As inspection_expand; but a disk that has been given to something else is no leg. */
+extern struct spec *member_expand (struct inspections *all, const struct spec *given);
+
 /* Returns the copy of the log that belongs to the leg GIVEN, or NULL.  *LEG, unless LEG is NULL, is
  * set to the region that GIVEN means.  Both are to be released.
  */

@@ -152,7 +152,7 @@ choose_name (const struct member *seed, const char *given)
   return recorded;
 }
 
-/* True if the SEED is a copy or a clone of a log: that is still at its place, or on other hardware.
+/* True if the SEED is a copy or a clone of a log that is still at its place.
  */
 static bool
 is_copied_log (const struct member *seed)
@@ -162,14 +162,23 @@ is_copied_log (const struct member *seed)
   const struct inspection *first =
     inspect (seed->seen, log->log.copy >= 0 ? log->copies[log->log.copy] : NULL);
 
-  if (seen->identity.kind == IDENTITY_LABEL &&
+  bool has_labels = false;
+
+  FOR_EACH_SLOT (i, log)
+    has_labels |= log->legs[i].identity.kind == IDENTITY_LABEL;
+  if (has_labels && seen->identity.kind == IDENTITY_LABEL &&
       record_hardware (log->log.record, seen->identity.text,
                        identity_text (&seen->medium->hardware)) == HARDWARE_OTHER)
     die ("%s: is on other hardware, so it may be a clone, and the legs that it names another's; "
          "name one of its legs",
          seed->given->text);
-  return strcmp (first->uuid, log->log.uuid) == 0 && inspection_exists (seen) &&
-         !inspections_share_medium (first, seen);
+  if (strcmp (first->uuid, log->log.uuid) != 0 || !inspection_exists (seen) ||
+      inspections_share_medium (first, seen))
+    return false;
+  note ("%s is a copy of the log at %s, so only legs beside it are used; to use those of the "
+        "original, move that log away",
+        seed->given->text, first->medium->path);
+  return true;
 }
 
 /* A leg is enough, and the recorded places may be those of the original of a copy (M3).  Legs

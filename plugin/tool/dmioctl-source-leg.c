@@ -123,9 +123,27 @@ text_of_date (uint64_t nsec)
                         g_strdup ("a time that is not recorded");
 }
 
+/* Not if one of them is among the PLACES.  Nor without checksums, if they would be read in its
+ * place. */
+static bool
+may_use_others (const struct roster *log, int slot, char *const *places)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+
+  for (; *places != NULL; places++) {
+    AUTO_SPEC *place = spec_parse_region (*places, NULL);
+    AUTO_SPEC *leg = place != NULL ? inspection_expand (inspect (all, place), place) : NULL;
+
+    if (roster_slots_of (log, &inspect (all, leg != NULL ? leg : place)->identity) != 0)
+      return false;
+  }
+  return slot < 0 || log->log.super.sums != 0 || log->log.legs[slot].names.options == NULL ||
+         strstr (log->log.legs[slot].names.options, "write-mostly") == NULL;
+}
+
 bool
 source_leg_open (struct own_volume *own, const struct spec *leg, const struct spec *log,
-                 bool salvage)
+                 char *const *places, bool salvage)
 {
   g_autoptr (Roster) roster = member_read_roster (log);
   const int slot = roster != NULL ? find_slot (roster, leg) : -1;
@@ -143,8 +161,9 @@ source_leg_open (struct own_volume *own, const struct spec *leg, const struct sp
   if (flaw == NULL && slot >= 0 && member_was_changed (leg, &roster->log.legs[slot]))
     flaw = "its size or time has changed since a server had it";
 
-  if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, false) &&
-      is_in_sync (own->volume, leg) && volume_start_jobs (own->volume, &own->error))
+  if (flaw == NULL && roster != NULL && may_use_others (roster, slot, places) &&
+      assemble (own, leg, log, roster, false) && is_in_sync (own->volume, leg) &&
+      volume_start_jobs (own->volume, &own->error))
     return true;
   if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, true) &&
       volume_start_jobs (own->volume, &own->error)) {
@@ -177,6 +196,12 @@ source_leg_tell (const struct own_volume *own, const struct spec *leg)
   for (guint i = 0;
        i < own->said->len && (status->in_sync < status->num_legs || status->unverified > 0); i++)
     note ("--from %s: %s", leg->text, (const char *)own->said->pdata[i]);
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if (status->legs[i].wrong > 0)
+      note ("--from %s: %" PRIu64
+            " bytes of %s do not match their checksums, and were taken from another leg; "
+            "if they were changed on purpose, copy that leg with dd instead",
+            leg->text, status->legs[i].wrong, status->legs[i].name);
   if (status->unverified > 0)
     note (
       "--from %s: %" PRIu64

@@ -19,9 +19,10 @@
 extern struct spec *source_leg_find_log (struct spec *leg, const struct block_device *bdev,
                                          bool salvage);
 
-/* False if LEG is to be copied as it is, unverified; that has been said. */
+/* False if LEG is to be copied as it is, unverified; that has been said.  PLACES, which end with
+ * NULL, are to be written. */
 extern bool source_leg_open (struct own_volume *own, const struct spec *leg, const struct spec *log,
-                             bool salvage);
+                             char *const *places, bool salvage);
 
 /* All has been read: say which legs have not taken part, and what did not match checksums that were
  * in doubt (E8). */

@@ -50,7 +50,7 @@ dmioctl destroy trial
 name=${dev[b]}
 unplug b a-clone b-clone
 plug b-clone "$name"
-exits 0 "$name .*clone of leg 1, and is left as it is" start m
+exits 0 "$name.*is a leg of a copy of this mirror.*--overwrite" start m
 serves m data
 shows '[.in_sync, .health.level != "ok"] | @csv' 1,true
 write_new data
@@ -86,4 +86,15 @@ exits 1 'state=' start copy
 dmioctl start m
 is_whole
 serves m data
+dmioctl stop m
+
+# A copy has the id of its original, but not its backups.
+dmioctl start m
+dmioctl -m m backup legs/backup
+rm "$DMIO_ROOT/etc/dmio/copy.conf"
+dmioctl import legs/second/1 copy
+write_new trial-data copy
+exits 1 "backup of 'm'.*--overwrite" -m copy backup legs/backup
+cmp -n "$(stat -c %s data)" data legs/backup
+dmioctl stop copy
 dmioctl stop m

@@ -107,7 +107,7 @@ do_remove ()
   [ -z "$is_removed" ] || return 0
   case $role in
     leg) dmioctl remove "$number" ;;
-    log) shows .log.all 3 || dmioctl log remove "$number" ;;
+    log) dmioctl log remove "$number" ;;
     spare) return 0 ;;
   esac
   is_removed=yes
@@ -228,8 +228,6 @@ play_round ()
   make_impostor
   run_commands
   pick ending member_returns member_is_replaced
-  # A start forgets a copy of 'dmioctl log add' that is not there.
-  [ "$role" != log ] || shows .log.all 4 || is_removed=yes
   [ -z "$is_removed" ] || ending=member_is_replaced
   [ "$role" != spare ] || ending=end_for_spare
   say "$ending"

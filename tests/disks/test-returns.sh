@@ -42,6 +42,11 @@ mkfs.ext4 -qF -b 4096 -g 22000 -O ^has_journal,^resize_inode -E nodiscard "${dev
 ! disks_hold data a || die "mkfs has missed the data"
 exits 1 'holds a file system.*--overwrite' label repair "${dev[a]}"
 dmioctl label repair --overwrite "${dev[a]}"
+if [ -z "$DMIO_SHORT" ]; then
+  unplug b
+  exits 1 'has not started' start
+  plug b
+fi
 dmioctl start
 is_whole
 disks_hold data a b
@@ -63,6 +68,22 @@ dmioctl stop
 disks_hold data a c
 
 [ -z "$DMIO_SHORT" ] || exit 0
+
+# The last one is not taken back if something else has written to it meanwhile.
+dmioctl start
+is_whole
+pull a
+write_new data
+pull c
+mkfs.ext4 -qF -E nodiscard c.disk
+plug c
+dmioctl label repair --overwrite "${dev[c]}"
+wait_for has_told leg-stuck 'has been written by another program'
+dmioctl stop
+start_over
+new_disks a c
+create_on a c
+dmioctl stop
 
 # Both go at once, just after a write, and either is enough.
 for disk in a b; do
@@ -90,6 +111,20 @@ dmioctl start
 is_whole
 dmioctl stop
 are_untouched l
+
+# One that is away at some starts is missed, and taken back.
+dmioctl start
+dmioctl log add --overwrite "${dev[l]}"
+for _ in 1 2; do
+  dmioctl stop
+  [ -z "${dev[l]:-}" ] || unplug l
+  dmioctl start
+  has_causes log-copy-unused
+done
+plug l
+is_whole
+dmioctl log remove "${dev[l]}"
+dmioctl stop
 
 # Clones that have been served as a mirror of their own are not this one, nor is it theirs.
 copy_disk a c
@@ -173,9 +208,9 @@ pull b
 server=$(< "$DMIO_ROOT/run/dmio/m/pid")
 kill -STOP "$server"
 plug b
-DMIO_ROOT=$tmp/other dmioctl import "${dev[b]}"
-DMIO_ROOT=$tmp/other write_new data
-DMIO_ROOT=$tmp/other dmioctl destroy m
+DMIO_ROOT=$tmp/other-host dmioctl import "${dev[b]}"
+DMIO_ROOT=$tmp/other-host write_new data
+DMIO_ROOT=$tmp/other-host dmioctl destroy m
 kill -CONT "$server"
 wait_for grep 'has been served on host' "$DMIO_ROOT/var/lib/dmio/m.messages"
 dmioctl stop
@@ -191,3 +226,60 @@ truncate -s 21M image
 dmioctl create m --from image "${dev[a]}" "${dev[b]}"
 serves m image
 dmioctl stop
+
+# A disk with other partitions is not ours, although its table has our id; with another id alone it is.
+requires sfdisk fdisk
+start_over
+new_disks a b
+create_on a b
+dmioctl fail 1
+dmioctl stop
+dmioctl start
+dmioctl add 1
+is_whole
+dmioctl stop
+sfdisk -q --no-reread --no-tell-kernel --disk-id "${dev[a]}" 11111111-2222-3333-4444-555555555555
+sfdisk -q --no-reread --no-tell-kernel --part-type "${dev[b]}" 1 0fc63daf-8483-4772-8e79-3d69d8477de4
+seal b
+exits 0 'has got a partition table' start
+serves m data
+dmioctl stop
+are_untouched b
+exits 1 'was a disk of a mirror' examine "${dev[b]}"
+
+# The only current disk is in another enclosure: the stale one is not served, and the advice works.
+start_over
+new_disks a b
+create_on a b
+pull b
+write_new data
+dmioctl stop
+unplug a
+mv a.disk c.disk
+plug c
+plug b
+exits 1 "later writes.*import ${dev[c]}" start
+dmioctl destroy m
+exits 1 "later writes.*import ${dev[c]}" import "${dev[b]}"
+dmioctl import "${dev[c]}"
+serves m data
+dmioctl destroy m
+
+# A leg is copied onto the other.
+dmioctl create m --overwrite --from "${dev[c]}" "${dev[b]}" legs/a
+serves m data
+dmioctl stop
+
+# One clone is served by itself: the other disk of the original is not its missing leg.
+start_over
+new_disks a b
+create_on a b
+dmioctl stop
+copy_disk a c
+plug c
+seal a b
+dmioctl import "${dev[c]}" trial
+write_new trial-data trial
+exits 1 'copy of this mirror.*--overwrite' -m trial add "${dev[b]}"
+dmioctl stop trial
+are_untouched a b

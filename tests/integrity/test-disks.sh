@@ -50,7 +50,7 @@ rot a $((data + 5242880))
 unplug c
 dmioctl start vol
 use "read 5242880 4096 0x11" "read 0 4096 0x22"
-block_is a $((data + 5242880)) 11
+wait_for block_is a $((data + 5242880)) 11 # by a resync, if the start has sampled that block
 block_is b $((data + 5242880)) 11
 
 plug c

@@ -88,6 +88,13 @@ serves n legs/b
 forget_copy
 refused 'begins with the label or the log' create n --from legs/a.dmlog legs/n1
 
+# An export may be the very file that is to be emptied.
+cp image legs/served
+launch_named served -U "$tmp/served.sock" -r file legs/served
+await_named served
+refused 'same data as the image' create n --overwrite --from "nbd+unix:///?socket=$tmp/served.sock" legs/served
+stop_named served
+
 # Without checksums nothing says that another leg is better.
 dmioctl create bare --no-integrity --from image legs/x legs/y
 dmioctl stop bare
