@@ -337,13 +337,17 @@ follow_voters (struct planner *p)
     drop_retired (p, places);
 }
 
-/* A disk that is away has the name that the user gave, without the sectors of its log. */
+/* A disk that is away may be in the plan under an earlier name, which the user gave. */
 static bool
-names_disk (const struct planner *p, const struct spec *place)
+awaits_disk (const struct planner *p, const struct identity *disk)
 {
-  for (guint i = 0; i < p->plan->copies->len; i++)
-    if (strcmp (PLANNED_COPY (p->plan, i)->spec->absolute, place->absolute) == 0)
+  for (guint i = 0; i < p->plan->copies->len; i++) {
+    const struct identity known =
+      judge_recorded_copy (p->plan->log, PLANNED_COPY (p->plan, i)->spec);
+
+    if (identity_is_same (&known, disk))
       return true;
+  }
   return false;
 }
 
@@ -359,15 +363,15 @@ add_log_disks (struct planner *p)
     struct spec *recorded = plan_keep (p, spec_parse_log (*text, NULL));
     struct spec *place = recorded != NULL ? follow_disk (p, recorded) : NULL;
 
-    if (place == NULL || is_planned (p, place) || names_disk (p, place) ||
-        p->plan->copies->len >= DM_IO_MAX_REGIONS)
+    if (place == NULL || is_planned (p, place) || p->plan->copies->len >= DM_IO_MAX_REGIONS)
       continue;
 
     const struct identity known = judge_recorded_copy (log, recorded);
 
-    append (p, place, COPY_RECORDED, NULL,
-            judge_copy (log, recorded, &known, plan_see (p, place),
-                        history_is_wrong_disk (p, place), false));
+    if (!awaits_disk (p, &known))
+      append (p, place, COPY_RECORDED, NULL,
+              judge_copy (log, recorded, &known, plan_see (p, place),
+                          history_is_wrong_disk (p, place), false));
   }
 }
 

@@ -521,6 +521,11 @@ plan_with_log (struct planner *p)
     refuse (&plan->refusal,
             "mirror %s is incomplete, as 'dmioctl create' was interrupted; run that command again",
             p->uuid);
+  if (p->is_copied && plan->legs->len == 0)
+    refuse (&plan->refusal,
+            "this copy of mirror %s has no leg; copy the legs, too, or move the "
+            "original log away to use its legs",
+            p->uuid);
   check_none_is_newer (p);
   check_not_ahead (p);
   check_state_is_ours (p);

@@ -98,3 +98,15 @@ exits 1 "backup of 'm'.*--overwrite" -m copy backup legs/backup
 cmp -n "$(stat -c %s data)" data legs/backup
 dmioctl stop copy
 dmioctl stop m
+
+# A copy of the log alone does not lead to the legs of its original.
+start_over
+mkdir legs/first
+dmioctl create m --size 16M --log legs/first/log legs/{1,2}
+dmioctl destroy m
+cp -a legs/first legs/second
+exits 1 'has no leg.*move the original log away' import legs/second/log
+rm -r legs/first
+dmioctl import legs/second/log
+is_whole
+dmioctl stop m
