@@ -306,7 +306,8 @@ keeps_label (struct inspections *all, struct dm_log *log, const struct spec *par
   g_autoptr (Roster) roster = roster_of_log (log);
 
   if (part->is_log)
-    return seen->medium->label.flags & DISK_LABEL_NO_LEG || own != NULL;
+    return seen->medium->overlay == NULL &&
+           (seen->medium->label.flags & DISK_LABEL_NO_LEG || own != NULL);
   FOR_EACH_SLOT (i, roster) {
     if (!identity_is_same (&roster->legs[i].identity, &seen->identity))
       continue;

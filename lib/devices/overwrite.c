@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "block-device/file/open-file.h"
+#include "config/record.h"
 #include "dm-log/log-format.h"
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
@@ -199,6 +200,31 @@ overwrite_may_add_leg (const struct device *t, const struct device *volume, stru
 }
 
 /* Unlike a leg, a place for the log is expected to be blank: data of any kind needs consent. */
+/* True if the copy of the log at PLACE has legs that are not those of LOG, though its id is. */
+static bool
+is_log_of_copy (const struct spec *place, struct dm_log *log)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autoptr (Roster) ours = roster_of_log (log);
+  const struct roster *theirs = inspect (all, place)->log;
+
+  if (theirs == NULL)
+    return false;
+  if (record_hardware_differs (theirs->log.record, ours->log.record))
+    return true;
+  FOR_EACH_SLOT (i, theirs) {
+    const struct roster_leg *leg = &theirs->legs[i];
+
+    if (leg->identity.kind == IDENTITY_FILE && i < ours->log.num_legs &&
+        ours->log.legs[i].state != DM_LOG_VACANT &&
+        ours->log.legs[i].number == theirs->log.legs[i].number &&
+        roster_slots_of (ours, &leg->identity) == 0 &&
+        identity_is_same (&leg->identity, &inspect (all, leg->place)->identity))
+      return true;
+  }
+  return false;
+}
+
 bool
 overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialogue *dialogue,
                         char **lost, char **error)
@@ -207,6 +233,10 @@ overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialo
   const enum dm_log_content content = dm_log_look_at (log, &t->region, &whose);
   g_auto (findings) f = { 0 };
 
+  if (content == DM_LOG_OLDER && !dialogue->overwrite && is_log_of_copy (t->spec, log))
+    return spec_refuse (error, t->spec,
+                        "is the log of a copy of this mirror, or of the one that this is a copy "
+                        "of; name another place, or say --overwrite if it may be lost");
   if (content == DM_LOG_OLDER)
     return overwrite_is_unused (t, dm_log_uuid (log), error);
   if (!look (t, dm_log_uuid (log), &f, error))

@@ -343,7 +343,8 @@ refuse_all (struct dm_mirror *m, const struct findings *f, const char *copies, c
   if (changed == 0)
     return REFUSE (error,
                    "no region that is in sync is there: in sync is %s, but these are there: %s; "
-                   "name one that is in sync",
+                   "name one that is in sync; if all are lost, 'dmioctl create --from LEG' rescues "
+                   "what another has",
                    names, *there != '\0' ? there : "none");
   FOR_EACH_LEG (i, changed)
     if (f->verdicts[i].is_twin)

@@ -275,7 +275,8 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     .on_server = bdev != NULL && bdev_is_on_server (bdev),
     .old_server = m->log != NULL && bdev != NULL && bdev_is_on_old_server (bdev),
     .by_user = l->by_user,
-    .stuck = l->stuck || (l->state == DM_MIRROR_MISSING && !l->given),
+    .stuck = l->stuck ||
+             (l->state == DM_MIRROR_MISSING && !l->given && !(m->options.labelled & 1UL << leg)),
     .out_of_sync = m->log != NULL ? mirror_chunk_bytes (m, dm_log_out_of_sync (m->log, leg)) : 0,
   };
   s->reason = g_strdup (bdev != NULL && bdev_is_pulled (bdev) && !l->by_user ? MEMBERS_PULLED :

@@ -620,7 +620,8 @@ inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
 
   return own != NULL && seen->identity.kind == IDENTITY_LABEL &&
          record_hardware (own->log.record, seen->identity.text, hardware) == HARDWARE_SAME &&
-         record_hardware (log->log.record, seen->identity.text, hardware) != HARDWARE_SAME &&
+         (record_hardware (log->log.record, seen->identity.text, hardware) != HARDWARE_SAME ||
+          roster_slots_of (log, &seen->identity) == 0) &&
          record_hardware_differs (own->log.record, log->log.record);
 }
 

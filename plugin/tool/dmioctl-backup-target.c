@@ -135,7 +135,7 @@ why_foreign (const struct target *t)
 
   if (strcmp (h->uuid, t->o.uuid) != 0)
     return g_strdup_printf ("holds a backup of another mirror, %s", h->uuid);
-  if (!t->o.is_recorded && t->o.name != NULL && h->name[0] != '\0' &&
+  if (!t->o.has_made (t->o.context, h->instant) && t->o.name != NULL && h->name[0] != '\0' &&
       strcmp (h->name, t->o.name) != 0)
     return g_strdup_printf ("holds a backup of '%s', of which this mirror may be a copy", h->name);
   if (h->pieces.volume > t->o.pieces.volume ||

@@ -19,7 +19,8 @@ struct target_options {
   struct pieces pieces;    /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool full, overwrite;
-  bool is_recorded; /* the mirror knows of its whole backup there */
+  /* True if the mirror has recorded a backup of that INSTANT. */
+  bool (*has_made) (void *context, uint64_t instant);
   /* Called before the last whole image is given up, or when there turns out to be none. */
   void (*broken) (void *context);
   /* Called before anything is taken that may not be the last backup; exits to refuse it. */

@@ -25,6 +25,7 @@
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
+#include "control/message.h"
 #include "inspect/identity.h"
 #include "inspect/mounted.h"
 #include "cluster/machine.h"
@@ -185,13 +186,14 @@ on_broken (void *run)
 }
 
 static bool
-is_recorded (const struct run *r)
+has_made (void *run, uint64_t instant)
 {
-  g_autoptr (GPtrArray) backups = value_get_list (r->status, "backups");
+  g_autoptr (GPtrArray) backups = value_get_list (((const struct run *)run)->status, "backups");
+  g_autoptr (GVariant) time = g_variant_ref_sink (message_time (instant));
 
   for (guint i = 0; i < backups->len; i++)
-    if (g_strcmp0 (value_get_string (backups->pdata[i], "target"), r->name) == 0 &&
-        value_get_bool (backups->pdata[i], "whole"))
+    if (g_strcmp0 (value_get_string (backups->pdata[i], "instant"),
+                   g_variant_get_string (time, NULL)) == 0)
       return true;
   return false;
 }
@@ -208,7 +210,7 @@ open_target (struct run *r, const char *text)
     .timeout = r->timeout,
     .full = options.full,
     .overwrite = options.overwrite,
-    .is_recorded = is_recorded (r),
+    .has_made = has_made,
     .broken = on_broken,
     .check_place = check_no_alias,
     .context = r,

@@ -293,6 +293,8 @@ print_text (const struct examination *e, JsonObject *all)
           size);
   if (known != NULL)
     printf ("         known here as '%s'\n", known);
+  if (record_has (e->newest->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    printf ("         INCOMPLETE: 'dmioctl create' was interrupted; run that command again\n");
   if (e->member.leg != NULL)
     print_leg (json_object_get_object_member (all, "leg"));
   printf ("%-8s %s, written %s\n", e->member.leg != NULL ? "label:" : "log:", log, written);

@@ -86,6 +86,15 @@ check_raw (const struct image *image)
     die ("--from %s: is a %s image, not a raw one; make a raw copy with 'qemu-img convert -O raw', "
          "or serve it with 'qemu-nbd -r -f %s' and name that NBD URI",
          image->spec->text, format, format);
+
+  g_autoptr (Inspections) all = inspections_new ();
+  const char *overlay = inspect (all, image->spec)->medium->overlay;
+
+  if (!image->spec->has_sector && overlay != NULL && contents_are_of_mirror (&image->region))
+    die ("--from %s: was a leg, and has got %s since; to copy the whole disk as it is, add "
+         ",sector=0; for the "
+         "leg, first use 'dmioctl label repair --overwrite'",
+         image->spec->text, overlay);
   if (!image->spec->has_sector && contents_are_of_mirror (&image->region))
     die ("--from %s: begins with the label or the log of a mirror, and not with its data; if it is "
          "the image of a disk, "

@@ -245,6 +245,10 @@ check_not_known (const struct member *seed, const struct spec *member, const str
     g_autofree char *path = spec_quote (paths[i], "");
     g_autoptr (Mirror) known = register_find (seed->roster->log.uuid, path, seen);
 
+    if (known != NULL && member->sector == DISK_LABEL_LOG_SECTOR && seed->leg != NULL)
+      die ("%s: would use the log of mirror '%s' at %s; for a copy, take that away; if the legs "
+           "have moved, first use 'dmioctl destroy %s'",
+           seed->given->text, known->name, member->absolute, known->name);
     if (known != NULL)
       die ("%s: belongs to mirror '%s', which is known here already; 'dmioctl start %s' starts it",
            seed->given->text, known->name, known->name);
@@ -257,7 +261,7 @@ check_is_copy (const struct member *seed, const struct mirror *mirror, const str
 {
   g_autoptr (GPtrArray) parameters = parameters_of (mirror, r);
   g_autoptr (Mirror) original = register_find (r->uuid, NULL, NULL);
-  g_autoptr (GPtrArray) legs = original != NULL ? plan_list_legs (parameters) : NULL;
+  g_autoptr (GPtrArray) legs = original != NULL ? plan_list_members (parameters) : NULL;
 
   for (guint i = 0; legs != NULL && i < legs->len; i++) {
     AUTO_SPEC *leg = spec_parse_region (legs->pdata[i], NULL);

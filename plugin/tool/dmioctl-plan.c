@@ -97,7 +97,7 @@ plan_print (const char *name, GPtrArray *parameters)
 }
 
 GPtrArray *
-plan_list_legs (GPtrArray *parameters)
+plan_list_members (GPtrArray *parameters)
 {
   struct own_volume own = { .least = G_LOG_LEVEL_ERROR };
   GPtrArray *legs = g_ptr_array_new_with_free_func (g_free);
@@ -107,10 +107,14 @@ plan_list_legs (GPtrArray *parameters)
     struct dm_mirror *mirror = volume_mirror (own.volume);
     const unsigned long missing = dm_mirror_get_slots (mirror).missing;
     struct dm_log_leg leg;
+    struct dm_log_copy_status copy;
 
     for (unsigned int slot = 0; dm_log_next_leg (volume_log (own.volume), &slot, &leg); slot++)
       if (!(missing & 1UL << slot))
         g_ptr_array_add (legs, g_strdup (leg.id));
+    for (unsigned int i = 0; dm_log_get_copy (volume_log (own.volume), i, &copy); i++)
+      if (copy.leg == NULL && !copy.on_server && copy.place != NULL)
+        g_ptr_array_add (legs, g_strdup (copy.place));
   }
   own_volume_clear (&own);
   return legs;

@@ -14,7 +14,8 @@
 /* Of the mirror NAME with these PARAMETERS, to which more are added.  Sets the exit status. */
 extern void plan_print (const char *name, GPtrArray *parameters);
 
-/* The SPECs of the legs that such a start would open, in an array that frees them. */
-extern GPtrArray *plan_list_legs (GPtrArray *parameters);
+/* The SPECs of the legs and copies of the log that such a start would open, in an array that frees
+ * them. */
+extern GPtrArray *plan_list_members (GPtrArray *parameters);
 
 #endif /* DMIOCTL_PLAN_H */

@@ -19,6 +19,7 @@
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-source-leg.h"
 
+#define PIECE_SECTORS UINT64_C (2048)
 #define SALVAGE "say --salvage to copy it as it is"
 
 static struct spec *
@@ -123,20 +124,56 @@ text_of_date (uint64_t nsec)
                         g_strdup ("a time that is not recorded");
 }
 
-/* Not if one of them is among the PLACES.  Nor without checksums, if they would be read in its
- * place. */
+/* True if a leg of LOG is among the PLACES, and so will be overwritten. */
 static bool
-may_use_others (const struct roster *log, int slot, char *const *places)
+loses_leg (const struct spec *source, const struct roster *log, char *const *places, bool salvage)
 {
   g_autoptr (Inspections) all = inspections_new ();
+  bool any = false;
 
   for (; *places != NULL; places++) {
     AUTO_SPEC *place = spec_parse_region (*places, NULL);
     AUTO_SPEC *leg = place != NULL ? inspection_expand (inspect (all, place), place) : NULL;
+    const struct inspection *seen = inspect (all, leg != NULL ? leg : place);
+    const struct roster *own = inspect (all, seen->own_log)->log;
 
-    if (roster_slots_of (log, &inspect (all, leg != NULL ? leg : place)->identity) != 0)
-      return false;
+    if (roster_slots_of (log, &seen->identity) == 0)
+      continue;
+    if (own != NULL && !salvage && strcmp (own->log.uuid, log->log.uuid) == 0 &&
+        !log_description_knows_no_more (&own->log, &log->log))
+      die ("--from %s: %s may have later writes, and would be overwritten; copy from that, "
+           "or " SALVAGE,
+           source->text, *places);
+    any = true;
   }
+  return any;
+}
+
+/* The leg that is about to be overwritten may have the only right copy of a block. */
+static void
+check_whole (struct volume *volume, const struct spec *source)
+{
+  const sector_t size = dm_mirror_sectors (volume_mirror (volume));
+  g_autofree char *buffer = g_malloc (PIECE_SECTORS * DM_IO_SECTOR_SIZE);
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  struct volume_outcome outcome;
+  bool ok = true;
+
+  for (sector_t at = 0; ok && at < size; at += PIECE_SECTORS)
+    ok = volume_io_read (volume, buffer, at, MIN (PIECE_SECTORS, size - at), &outcome);
+  dm_mirror_get_status (volume_mirror (volume), status);
+  ok = ok && status->unverified == 0;
+  dm_mirror_status_clear (status);
+  if (!ok)
+    die ("--from %s: is damaged, and the leg that could stand in would be overwritten; name other "
+         "places, or " SALVAGE,
+         source->text);
+}
+
+/* Without checksums the other legs would be read in the place of one that is write-mostly. */
+static bool
+may_use_others (const struct roster *log, int slot)
+{
   return slot < 0 || log->log.super.sums != 0 || log->log.legs[slot].names.options == NULL ||
          strstr (log->log.legs[slot].names.options, "write-mostly") == NULL;
 }
@@ -161,12 +198,16 @@ source_leg_open (struct own_volume *own, const struct spec *leg, const struct sp
   if (flaw == NULL && slot >= 0 && member_was_changed (leg, &roster->log.legs[slot]))
     flaw = "its size or time has changed since a server had it";
 
-  if (flaw == NULL && roster != NULL && may_use_others (roster, slot, places) &&
+  const bool is_last = roster != NULL && loses_leg (leg, roster, places, salvage);
+
+  if (flaw == NULL && roster != NULL && !is_last && may_use_others (roster, slot) &&
       assemble (own, leg, log, roster, false) && is_in_sync (own->volume, leg) &&
       volume_start_jobs (own->volume, &own->error))
     return true;
   if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, true) &&
       volume_start_jobs (own->volume, &own->error)) {
+    if (is_last && !salvage)
+      check_whole (own->volume, leg);
     note ("--from %s: it last took part in its mirror at %s, and it was in sync then: all that was "
           "written later is given up",
           leg->text, date);

@@ -96,7 +96,16 @@ dmioctl import legs/second/1 copy
 write_new trial-data copy
 exits 1 "backup of 'm'.*--overwrite" -m copy backup legs/backup
 cmp -n "$(stat -c %s data)" data legs/backup
+dmioctl -m copy backup --overwrite legs/backup
+exits 1 "backup of 'copy'.*--overwrite" -m m backup legs/backup
+
+# Nor its copies of the log.
+dmioctl -m m log add legs/log
+dmioctl stop m
+exits 1 'log of a copy of this mirror.*--overwrite' -m copy log add legs/log
 dmioctl stop copy
+dmioctl start m
+is_whole
 dmioctl stop m
 
 # A copy of the log alone does not lead to the legs of its original.

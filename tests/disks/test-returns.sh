@@ -283,3 +283,46 @@ write_new trial-data trial
 exits 1 'copy of this mirror.*--overwrite' -m trial add "${dev[b]}"
 dmioctl stop trial
 are_untouched a b
+
+# A damaged leg is not copied onto the one that is right.
+dmioctl destroy m
+dd if=/dev/urandom "of=${dev[a]}" bs=4k count=1 oflag=direct,seek_bytes status=none \
+  seek="$(dmioctl examine --json "${dev[a]}" | jq .leg.data_offset)"
+seal b
+exits 1 'is damaged.*would be overwritten' create n --overwrite --from "${dev[a]}" "${dev[b]}" legs/n
+are_untouched b
+
+# Clones of the legs do not get the log of a mirror that is known.
+start_over
+new_disks a b l
+dmioctl create m --log "${dev[l]}" "${dev[a]}" "${dev[b]}"
+is_whole
+dmioctl stop
+copy_disk a c
+unplug a b
+plug c
+seal l
+exits 1 "would use the log of mirror 'm'" import "${dev[c]}" trial
+are_untouched l
+
+# A former log disk that has got a file system is a stranger.
+plug a
+plug b
+unplug c
+dmioctl start m
+dmioctl -m m log remove "${dev[l]}"
+mkfs.ext4 -qF -E nodiscard "${dev[l]}"
+seal l
+exits 1 'file system.*--overwrite' -m m log add "${dev[l]}"
+are_untouched l
+dmioctl stop m
+
+# A disk that is late, and whose name another leg has got, is not called stuck.
+name=${dev[a]}
+unplug a b
+plug b "$name"
+dmioctl start m
+shows .health.level warning
+plug a
+is_whole
+dmioctl stop m
