@@ -316,7 +316,7 @@ remark_on_disks (struct planner *p)
   bool has_any = false; /* else the start is refused before the legs are told of */
 
   FOR_EACH_SLOT (i, p->plan->log)
-    has_any |= is_there (p, i, false);
+    has_any |= is_there (p, i, false) && p->plan->log->log.legs[i].state == DM_LOG_IN_SYNC;
   if (!has_any)
     history_disks (p);
   for (guint i = 0; p->disks != NULL && !p->are_clones && i < p->disks->len; i++) {

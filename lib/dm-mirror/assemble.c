@@ -306,6 +306,8 @@ take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **er
   FOR_EACH_LEG (i, legs)
     if (f->verdicts[i].is_no_source)
       legs &= ~(1UL << i);
+    else if (f->verdicts[i].is_suspect)
+      continue;
     else if (f->verdicts[i].is_twin      ? has_own_stamp (m, f, i) :
              f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i :
                                            !(f->changed & 1UL << i))

@@ -280,21 +280,6 @@ keep_sector_size (const struct adoption *a)
     }
 }
 
-/* A disk that another program has written must not overrule a leg in sync that is only late. */
-static void
-distrust_suspects (const struct adoption *a)
-{
-  unsigned long late = 0;
-
-  FOR_EACH_SLOT (i, a->log)
-    late |= a->log->log.legs[i].state == DM_LOG_IN_SYNC ? 1UL << i : 0;
-  for (guint i = 0; i < a->plan->legs->len; i++)
-    if (PLANNED_LEG (a->plan, i)->slot >= 0 && row_at (a->legs, i)->dev.region.bdev != NULL)
-      late &= ~(1UL << PLANNED_LEG (a->plan, i)->slot);
-  FOR_EACH (row, a->legs)
-    row->verdict.is_no_source |= late != 0 && inspect (a->seen, row->dev.spec)->medium->is_suspect;
-}
-
 static void
 judge_rows (const struct adoption *a)
 {
@@ -307,7 +292,8 @@ judge_rows (const struct adoption *a)
   for (guint i = 0; i < a->plan->legs->len && source != NULL; i++)
     if (row_at (a->legs, i)->verdict.kind == DM_MIRROR_UNVERIFIED)
       judge_row (a, i, source);
-  distrust_suspects (a);
+  FOR_EACH (row, a->legs)
+    row->verdict.is_suspect = inspect (a->seen, row->dev.spec)->medium->is_suspect;
 }
 
 /* Of spec_recorded_options; 0 if there is none. */

@@ -392,6 +392,13 @@ returns_stop (struct returns *r)
   job_stop (r->disks);
   job_stop (r->reopen);
   job_stop (r->remove);
+
+  /* A disk that has just been resynchronised must not stay marked as suspect. */
+  const unsigned long in_sync = dm_mirror_get_slots (r->options.mirror).in_sync;
+
+  if (r->verify_at != 0 && (in_sync & ~r->in_sync) != 0)
+    labels_verify (r->options.labels, false);
+  r->in_sync = in_sync;
 }
 
 void

@@ -48,8 +48,13 @@ if [ -z "$DMIO_SHORT" ]; then
   plug b
 fi
 dmioctl start
-is_whole
+dmioctl wait --timeout "$patience"
+dmioctl stop
 disks_hold data a b
+unplug b
+dmioctl start
+plug b
+is_whole
 
 # The last disk in sync, which has the only log, is taken back at the user's word.
 pull a
@@ -326,3 +331,17 @@ shows .health.level warning
 plug a
 is_whole
 dmioctl stop m
+
+# The only current disk has got a file system: the refusal names the way out.
+dmioctl start m
+pull b
+write_new data
+dmioctl stop m
+plug b
+mkfs.ext4 -qF -E nodiscard "${dev[a]}"
+exits 1 "label repair --overwrite ${dev[a]}" start m
+
+# Without its checksums nothing shows what that has overwritten, so the stale disk is kept.
+zero_sectors a 81920 71680
+dmioctl label repair --overwrite "${dev[a]}"
+exits 1 'changed while the mirror was not served.*create --from' start m
