@@ -11,7 +11,7 @@
 packages_build=(autoconf automake gcc libblkid-dev libc6-dev libglib2.0-dev
                 libjson-glib-dev libjsonrpc-glib-1.0-dev libmicrohttpd-dev libnbd-dev
                 libudev-dev liburing-dev libxxhash-dev libtool make nbdkit
-                nbdkit-plugin-dev perl pkg-config)
+                nbdkit-plugin-dev perl pkg-config zlib1g-dev)
 
 # Also needed by quickstart.sh.
 # shellcheck disable=SC2034

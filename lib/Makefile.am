@@ -4,7 +4,7 @@
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) \
 	$(GLIB_CFLAGS) $(LIBNBD_CFLAGS) $(LIBURING_CFLAGS) $(LIBXXHASH_CFLAGS) \
-	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS)
+	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS) $(ZLIB_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
@@ -439,7 +439,7 @@ libdmio_volume_la_SOURCES = \
 	volume/volume-private.h \
 	volume/volume.c \
 	volume/volume.h
-libdmio_volume_la_LIBADD = libdmio-util.la $(LIBBLKID_LIBS) $(LIBUDEV_LIBS)
+libdmio_volume_la_LIBADD = libdmio-util.la $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) $(ZLIB_LIBS)
 
 # What of libdmio-core.la other programs can use.
 lib_LTLIBRARIES = libdmio.la

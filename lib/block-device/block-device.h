@@ -769,7 +769,9 @@ extern struct mempool bdev_bounce_pages;
  * - BDEV_REMAKE: if the file was deleted, bdev_revive creates it again, with the same size,
  *   owner and permissions, and all zero.
  * - BDEV_GUARDED: a file or disk gets a guard (file/guard.h); with BDEV_OWN_TIMEOUT, for the timeout of the options.
+ * - BDEV_SIDECAR: the file is no leg of any server, so nobody takes an open for an edit (S6).
  */
+#define BDEV_SIDECAR (1U << 25)
 #define BDEV_NO_LOCK (1U << 31)
 #define BDEV_IN_PARTS (1U << 30)
 #define BDEV_REMAKE (1U << 29)

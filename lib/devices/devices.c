@@ -586,7 +586,7 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
   const unsigned int to_write = d->spec->is_log ? BDEV_REMAKE : 0;
   const struct dm_bdev_options options = {
     .flags = d->direct | BDEV_IN_PARTS | (all->read_only ? DM_BDEV_READ_ONLY : to_write) |
-             (all->are_guarded ? BDEV_GUARDED : 0) | (d->spec->timeout != 0 ? BDEV_OWN_TIMEOUT : 0),
+             (d->is_sidecar ? BDEV_SIDECAR : 0) | (all->are_guarded ? BDEV_GUARDED : 0) | (d->spec->timeout != 0 ? BDEV_OWN_TIMEOUT : 0),
     .timeout = d->spec->timeout != 0 ? d->spec->timeout : all->timeout,
   };
 

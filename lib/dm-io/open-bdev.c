@@ -27,7 +27,7 @@ valid_flags (unsigned int flags)
   const unsigned int both = DM_BDEV_DIRECT | DM_BDEV_BUFFERED;
 
   return (flags & ~(DM_BDEV_READ_ONLY | BDEV_NO_LOCK | BDEV_IN_PARTS |
-                    BDEV_REMAKE | BDEV_GUARDED | BDEV_OWN_TIMEOUT |
+                    BDEV_REMAKE | BDEV_GUARDED | BDEV_OWN_TIMEOUT | BDEV_SIDECAR |
                     both)) == 0 && (flags & both) != both;
 }
 

@@ -6,6 +6,7 @@
 #include <config.h>
 
 #include <glib.h>
+#include <zlib.h>
 #include <string.h>
 
 #include "inspect/partition-table.h"
@@ -39,19 +40,6 @@ put_guid (unsigned char *at, const char *text)
   for (size_t i = 0; i < GUID_BYTES; i++)
     at[i] = (unsigned char)(g_ascii_xdigit_value (text[digits[i]]) * 16 +
                             g_ascii_xdigit_value (text[digits[i] + 1]));
-}
-
-static uint32_t
-crc32_of (const unsigned char *data, size_t bytes)
-{
-  uint32_t crc = UINT32_MAX;
-
-  for (size_t i = 0; i < bytes; i++) {
-    crc ^= data[i];
-    for (unsigned int bit = 0; bit < 8; bit++)
-      crc = crc >> 1 ^ (crc & 1 ? UINT32_C (0xedb88320) : 0);
-  }
-  return ~crc;
 }
 
 static void
@@ -101,8 +89,8 @@ put_header (const struct partition_table *t, unsigned char *header, const unsign
   put (header + 72, 8, is_first ? 2 : last_usable (t) + 1);
   put (header + 80, 4, GPT_ENTRIES);
   put (header + 84, 4, GPT_ENTRY_BYTES);
-  put (header + 88, 4, crc32_of (array, GPT_ARRAY_BYTES));
-  put (header + 16, 4, crc32_of (header, GPT_HEADER_BYTES));
+  put (header + 88, 4, crc32 (0, array, GPT_ARRAY_BYTES));
+  put (header + 16, 4, crc32 (0, header, GPT_HEADER_BYTES));
 }
 
 void

@@ -6,7 +6,7 @@
 
 CC = clang-19
 packages = glib-2.0 json-glib-1.0 jsonrpc-glib-1.0 libmicrohttpd blkid libnbd libudev liburing \
-	libxxhash
+	libxxhash zlib
 CPPFLAGS := -DG_LOG_DOMAIN='"dmio"' -Iconfigured -I$(top)/lib -I$(top)/plugin -I$(top)/tests/lib \
 	$(shell pkg-config --cflags $(packages))
 CFLAGS = -std=gnu11 -pthread -g -O1 -fno-omit-frame-pointer \

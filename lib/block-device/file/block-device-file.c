@@ -9,9 +9,6 @@
  * With direct I/O (O_DIRECT), reads and writes are of whole blocks of block_size, in memory
  * aligned to mem_align, and go through io_uring together with those of other devices.
  *
- * Each device has a descriptor of its own, even if several have the same file open.  So the
- * kernel reports to each of them what it could not write back.
- *
  * Threads: system calls on one descriptor need no lock.
  */
 
@@ -79,8 +76,8 @@ open_fd (struct file_bdev *f, const char *path, const struct stat *st,
     open_file_no_direct (path, error);
     return -1;
   }
-  f->fd = open_file_open (path, st, f->direct ? O_DIRECT : 0, flags,
-                          read_only, error);
+  f->fd = f->file != NULL ? open_file_descriptor (f->file, path, st, flags, read_only, error) :
+    open_file_open (path, st, 0, flags, read_only, error);
   return f->fd == -1 ? -1 : 0;
 }
 

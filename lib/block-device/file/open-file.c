@@ -17,6 +17,7 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -191,28 +192,16 @@ unlist (struct open_file *file)
   *p = file->next;
 }
 
-/* False if another open file has bytes in the same place.  This is done before a block device
- * is claimed: the claim would fail, too, but the kernel does not say who has the disk.
- */
+/* False if another open file has bytes in the same place as F, which is open as FD. */
 static bool
-check_storage (struct open_file *f, char **error)
+check_storage (struct open_file *f, int fd, char **error)
 {
   const struct open_file *other;
   struct storage storage;
-  bool read_only, found;
-  int fd = -1;
 
   pthread_mutex_unlock (&open_files_lock);
-  if (S_ISBLK (f->st.st_mode))
-    fd = open_file_open (f->name, &f->st, 0, DM_BDEV_READ_ONLY, &read_only, error);
-  found = fd != -1 || !S_ISBLK (f->st.st_mode);
-  if (found)
-    storage_find (fd, &f->st, &storage);
-  if (fd != -1)
-    close (fd);
+  storage_find (fd, &f->st, &storage);
   pthread_mutex_lock (&open_files_lock);
-  if (!found)
-    return false;
   for (other = open_files; other != NULL; other = other->next)
     if (other->users > 0 && storage_overlaps (&storage, &other->storage)) {
       bdev_open_failed (EBUSY, error, "%s: shares its storage with "
@@ -224,25 +213,51 @@ check_storage (struct open_file *f, char **error)
   return true;
 }
 
+/* The kernel does not say who has a disk that cannot be claimed.  It may be this process. */
+static void
+explain_claim (struct open_file *f, char **error)
+{
+  char *overlap = NULL;
+  int fd;
+
+  pthread_mutex_unlock (&open_files_lock);
+  fd = open_bounded (f->name, O_RDONLY);
+  pthread_mutex_lock (&open_files_lock);
+  if (fd != -1 && !check_storage (f, fd, &overlap) && error != NULL) {
+    free (*error);
+    *error = g_steal_pointer (&overlap);
+  }
+  free (overlap);
+  pthread_mutex_unlock (&open_files_lock);
+  if (fd != -1)
+    close (fd);
+  pthread_mutex_lock (&open_files_lock);
+}
+
 /* Put F, which is new and busy, on the list, and open and lock it.  Returns 0; or an errno, and then
  * it is closed.
  */
 static int
 open_and_lock (struct open_file *f, unsigned int flags, char **error)
 {
-  bool read_only;
-  int err = 0;
+  const bool is_disk = S_ISBLK (f->st.st_mode);
+  int err;
 
   f->next = open_files;
   open_files = f;
-  if (!check_storage (f, error))
-    return errno;
   pthread_mutex_unlock (&open_files_lock);
-  f->fd = open_file_open (f->name, &f->st, S_ISBLK (f->st.st_mode) ? O_EXCL : 0, flags, &read_only,
-                          error);
-  if (f->fd == -1 || file_lock (f->fd, f->name, read_only, error) == -1)
+  f->fd = open_file_open (f->name, &f->st, is_disk ? O_EXCL : 0, flags, &f->read_only, error);
+  err = f->fd == -1 ? errno : 0;
+  pthread_mutex_lock (&open_files_lock);
+  if (err == EBUSY && is_disk)
+    explain_claim (f, error);
+  if (err != 0)
+    return err;
+  err = check_storage (f, f->fd, error) ? 0 : EBUSY;
+  pthread_mutex_unlock (&open_files_lock);
+  if (err == 0 && file_lock (f->fd, f->name, f->read_only, error) == -1)
     err = errno;
-  if (err != 0 && f->fd != -1)
+  if (err != 0)
     close (f->fd);
   pthread_mutex_lock (&open_files_lock);
   return err;
@@ -266,6 +281,7 @@ open_new (const char *path, const struct stat *st, unsigned int flags,
   f->name = g_strdup (path);
   f->st = *st;
   f->in_parts = flags & BDEV_IN_PARTS;
+  f->direct_fd = -1;
   f->users = 1;
   f->busy = true;
   f->direct = flags & DM_BDEV_DIRECT ||
@@ -305,13 +321,9 @@ open_file_get (const char *path, const struct stat *st, unsigned int flags,
                char **error)
 {
   struct open_file *f;
-  bool read_only;
-  int err, fd = -1;
+  int err;
 
-  if (S_ISREG (st->st_mode) && is_locked_by_other (path, st, error))
-    return NULL;
-  /* Wait for the end of a lease without the lock.  While FD is open nobody gets a new one. */
-  if (S_ISREG (st->st_mode) && (fd = open_file_open (path, st, 0, flags, &read_only, error)) == -1)
+  if (S_ISREG (st->st_mode) && !(flags & BDEV_SIDECAR) && is_locked_by_other (path, st, error))
     return NULL;
   pthread_mutex_lock (&open_files_lock);
   f = find_same (st, NULL);
@@ -326,10 +338,36 @@ open_file_get (const char *path, const struct stat *st, unsigned int flags,
   }
   err = errno;
   pthread_mutex_unlock (&open_files_lock);
-  if (fd != -1)
-    close (fd);
   errno = err;
   return f;
+}
+
+/* Only direct transfers use io_uring.  Buffered parts of one file must not share a descriptor, as
+ * the kernel reports a failed writeback once to each.
+ */
+int
+open_file_descriptor (struct open_file *file, const char *path, const struct stat *st,
+                      unsigned int flags, bool *read_only, char **error)
+{
+  int fd = -1;
+
+  pthread_mutex_lock (&open_files_lock);
+  *read_only = file->read_only;
+  if (*read_only == ((flags & DM_BDEV_READ_ONLY) != 0))
+    fd = file->direct ? file->direct_fd :
+      S_ISREG (st->st_mode) && file->users + file->released == 1 ? file->fd : -1;
+  if (fd != -1)
+    fd = fcntl (fd, F_DUPFD_CLOEXEC, 0);
+  pthread_mutex_unlock (&open_files_lock);
+  if (fd != -1)
+    return fd;
+  fd = open_file_open (path, st, file->direct ? O_DIRECT : 0, flags, read_only, error);
+  pthread_mutex_lock (&open_files_lock);
+  if (fd != -1 && file->direct && file->direct_fd == -1 && *read_only == file->read_only &&
+      S_ISBLK (st->st_mode))
+    file->direct_fd = fcntl (fd, F_DUPFD_CLOEXEC, 0);
+  pthread_mutex_unlock (&open_files_lock);
+  return fd;
 }
 
 /* Called with open_files_lock held, which it releases for I/O.  Open and lock PATH, and let FILE,
@@ -358,6 +396,7 @@ open_another (struct open_file *file, const char *path, const struct stat *st,
   }
   if (err == 0) {
     file->st = new.st;
+    file->read_only = new.read_only;
     file->storage = new.storage;
   }
   unlist (&new);
@@ -395,9 +434,13 @@ static void
 close_fd (struct open_file *file, int nothing)
 {
   const bool for_good = file->released == 0;
+  const int direct_fd = file->direct_fd;
 
+  file->direct_fd = -1;
   file->busy = true;
   pthread_mutex_unlock (&open_files_lock);
+  if (direct_fd != -1)
+    close (direct_fd);
   file_unlock (file->fd);
   if (for_good)
     close (file->fd);

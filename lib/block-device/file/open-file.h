@@ -25,6 +25,8 @@ struct open_file {
    * never changes, since other threads may be using it.
    */
   int fd;
+  bool read_only;               /* that descriptor */
+  int direct_fd;                /* owned by open_files_lock: of which all parts have copies; or -1 */
   bool direct;                  /* all transfers bypass the page cache */
   bool in_parts;                /* opened with BDEV_IN_PARTS, so several devices may use it */
   char *name;
@@ -49,6 +51,11 @@ struct open_file {
 extern struct open_file *open_file_get (const char *path,
                                         const struct stat *st,
                                         unsigned int flags, char **error);
+/* A descriptor for the transfers of a device that has just got FILE, as by open_file_open.  Where
+ * that is safe, it is a copy of one that is open already.
+ */
+extern int open_file_descriptor (struct open_file *file, const char *path, const struct stat *st,
+                                 unsigned int flags, bool *read_only, char **error);
 /* RELEASED: this device has called open_file_release, and not open_file_reopen since. */
 extern void open_file_put (struct open_file *file, bool released);
 

@@ -208,7 +208,9 @@ probe_path_hangs (const char *path)
 
   if (patience == 0 || strstr (path, "://") != NULL)
     return false;
-  g_autofree char *stem = g_strndup (path, probe_stem_length (path));
+  g_autofree char *given = g_strndup (path, probe_stem_length (path));
+  g_autofree char *here = g_path_is_absolute (given) ? NULL : g_get_current_dir ();
+  g_autofree char *stem = g_build_filename (here != NULL ? here : "/", given, NULL);
 
   return is_overdue (&(struct probe){ ask_path, .path = stem }, patience);
 }
