@@ -32,22 +32,49 @@ is_planned (const struct planner *p, const struct spec *place)
   return false;
 }
 
-static void
-append (struct planner *p, struct spec *place, enum planned_copy_kind kind, struct spec *leg,
-        char *left)
+/* It is at PLACE, and the log knows it by RECORDED, which may be NULL. */
+static struct planned_copy *
+append (struct planner *p, struct spec *place, const struct spec *recorded,
+        enum planned_copy_kind kind, struct spec *leg)
 {
-  const struct planned_copy copy = { spec_ref (place), kind, leg != NULL ? spec_ref (leg) : NULL,
-                                     left };
+  const struct inspection *seen = plan_see (p, place);
+  struct planned_copy copy = { spec_ref (place), kind, .leg = leg != NULL ? spec_ref (leg) : NULL };
 
+  if (recorded != NULL && p->plan->log != NULL && !p->is_copied && !p->are_clones)
+    copy.known = judge_recorded_copy (p->plan->log, recorded);
+  if (kind != COPY_OWN && p->plan->log != NULL && seen->identity.kind == IDENTITY_LABEL &&
+      strcmp (seen->uuid, p->uuid) == 0 && history_is_foreign (p, seen->log, kind == COPY_NAMED))
+    spec_refuse (&copy.left, place,
+                 "has another history of this mirror (split brain), and is left as it is; if that "
+                 "may be lost, use 'dmioctl log remove' and 'dmioctl log add --overwrite'");
   g_array_append_val (p->plan->copies, copy);
-  p->plan->is_provisional |= place->is_uri && !plan_see (p, place)->export.is_tried;
+  p->plan->is_provisional |= place->is_uri && !seen->export.is_tried;
+  return PLANNED_COPY (p->plan, p->plan->copies->len - 1);
+}
+
+/* The same, but it is left alone unless it is the disk that was RECORDED (L7). */
+static void
+append_judged (struct planner *p, struct spec *place, const struct spec *recorded,
+               enum planned_copy_kind kind)
+{
+  const bool is_clone = p->plan->log != NULL && history_is_wrong_disk (p, place);
+  struct planned_copy *copy = append (p, place, recorded, kind, NULL);
+  char *why = p->plan->log == NULL || p->is_copied ?
+                NULL :
+                judge_copy (p->plan->log, recorded, &copy->known, plan_see (p, place), is_clone,
+                            kind == COPY_NAMED && p->seeds->state.uuid == NULL);
+
+  if (why != NULL) {
+    g_free (copy->left);
+    copy->left = why;
+  }
 }
 
 static void
 add (struct planner *p, struct spec *place, enum planned_copy_kind kind, struct spec *leg)
 {
   if (place != NULL && !is_planned (p, place) && p->plan->copies->len < DM_IO_MAX_REGIONS)
-    append (p, place, kind, leg, NULL);
+    append (p, place, place, kind, leg);
 }
 
 /* An export may have one until it has been asked. */
@@ -148,7 +175,7 @@ add_own (struct planner *p, const struct planned_leg *leg)
       !inspection_is (seen, LOCATION_OTHER) &&
       (inspection_exists (seen) || (kind != IDENTITY_LABEL && kind != IDENTITY_DEVICE)) &&
       !is_planned (p, seen->own_log))
-    append (p, seen->own_log, COPY_OWN, leg->spec, NULL);
+    append (p, seen->own_log, NULL, COPY_OWN, leg->spec);
 }
 
 /* Is the leg in SLOT planned at another place? */
@@ -223,9 +250,6 @@ add_named (struct planner *p, struct spec *named)
 {
   const struct roster *log = p->is_copied ? NULL : p->plan->log;
   struct spec *place = log != NULL ? follow_disk (p, named) : named;
-  const struct identity known =
-    log != NULL ? judge_recorded_copy (log, named) : identity_parse (NULL);
-
   g_autofree char *removed = log != NULL && p->seeds->state.uuid != NULL ?
                                record_identity (log->log.record, RECORD_REMOVED, named->absolute) :
                                NULL;
@@ -233,11 +257,7 @@ add_named (struct planner *p, struct spec *named)
   if (removed != NULL || (log != NULL && is_on_disk_of_leg (p, place)))
     return;
   if (place == named || !is_planned (p, place))
-    append (p, place, COPY_NAMED, NULL,
-            log != NULL ?
-              judge_copy (log, named, &known, plan_see (p, place), history_is_wrong_disk (p, place),
-                          p->seeds->state.uuid == NULL) :
-              NULL);
+    append_judged (p, place, named, COPY_NAMED);
 }
 
 /* Copies that 'dmioctl log add' has made count like those of log=. */
@@ -341,13 +361,9 @@ follow_voters (struct planner *p)
 static bool
 awaits_disk (const struct planner *p, const struct identity *disk)
 {
-  for (guint i = 0; i < p->plan->copies->len; i++) {
-    const struct identity known =
-      judge_recorded_copy (p->plan->log, PLANNED_COPY (p->plan, i)->spec);
-
-    if (identity_is_same (&known, disk))
+  for (guint i = 0; i < p->plan->copies->len; i++)
+    if (identity_is_same (&PLANNED_COPY (p->plan, i)->known, disk))
       return true;
-  }
   return false;
 }
 
@@ -363,15 +379,20 @@ add_log_disks (struct planner *p)
     struct spec *recorded = plan_keep (p, spec_parse_log (*text, NULL));
     struct spec *place = recorded != NULL ? follow_disk (p, recorded) : NULL;
 
-    if (place == NULL || is_planned (p, place) || p->plan->copies->len >= DM_IO_MAX_REGIONS)
+    if (place == NULL || p->plan->copies->len >= DM_IO_MAX_REGIONS)
       continue;
 
     const struct identity known = judge_recorded_copy (log, recorded);
 
-    if (!awaits_disk (p, &known))
-      append (p, place, COPY_RECORDED, NULL,
-              judge_copy (log, recorded, &known, plan_see (p, place),
-                          history_is_wrong_disk (p, place), false));
+    if (awaits_disk (p, &known) ||
+        (is_planned (p, place) && identity_is_same (&known, &plan_see (p, place)->identity)))
+      continue;
+    if (is_planned (p, place) || is_on_disk_of_leg (p, place)) { /* another member has its name */
+      g_autofree char *nowhere = g_strconcat (place->absolute, " (not found)", NULL);
+
+      place = plan_keep (p, spec_moved_to (place, nowhere));
+    }
+    append_judged (p, place, recorded, COPY_RECORDED);
   }
 }
 

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "assemble/judge.h"
 #include "assemble/plan-private.h"
 #include "base/value.h"
 
@@ -249,7 +250,8 @@ is_of_clone (struct planner *p, const struct find *f, const struct roster *own)
         d->legs[i].number == own->log.legs[i].number && d->legs[i].names.identity == NULL)
       return true;
   if (roster_own_identity (f->log)->kind != IDENTITY_LABEL ||
-      history_hardware (p, f->leg) == HARDWARE_SAME)
+      history_hardware (p, f->leg) == HARDWARE_SAME ||
+      (f->leg != NULL && judge_is_clone (d->record, f->leg))) /* it has not served there */
     return false;
   history_disks (p);
   return holds_in_epoch (p, is_original, own, f->log);
@@ -276,7 +278,8 @@ is_other_side (struct planner *p, const struct find *f)
 {
   const struct roster *log = f->log, *side = p->side;
 
-  if (log != side && is_wrong_disk (p, f->leg))
+  if ((log != side && is_wrong_disk (p, f->leg)) ||
+      (p->own != NULL && record_is_of_other_copy (log->log.record, p->own->log.record)))
     return true;
   if (log->log.epoch == side->log.epoch)
     return has_forked (p, f);
@@ -293,6 +296,17 @@ history_is_other_side (struct planner *p, const struct roster *log)
     if (f.log == log)
       return is_other_side (p, &f);
   return false;
+}
+
+/* If nothing says which side of a split brain is wanted, the log refuses the start. */
+bool
+history_is_foreign (struct planner *p, const struct roster *log, bool is_named)
+{
+  if (log == NULL || !is_of (log, p->uuid))
+    return log != NULL;
+  if (log_descriptions_conflict (&log->log, &p->side->log))
+    return p->own != NULL || (!is_named && p->seeds->state.uuid == NULL);
+  return history_is_other_side (p, log);
 }
 
 /* The index of the newest of the mirror UUID, and of the side if there is one; or -1. */

@@ -99,6 +99,9 @@ extern const GPtrArray *history_disks (struct planner *p);
  */
 extern bool history_is_other_side (struct planner *p, const struct roster *log);
 
+/* True if the member with this LOG, which may be NULL, is left to another mirror or history. */
+extern bool history_is_foreign (struct planner *p, const struct roster *log, bool is_named);
+
 /* True if REGION is a labelled disk, but by its hardware not the one that is meant (L8). */
 extern bool history_is_wrong_disk (struct planner *p, const struct spec *region);
 

@@ -241,19 +241,6 @@ find_members (struct planner *p)
  * What is left as it is (L8)
  */
 
-/* If nothing says which side of a split brain is wanted, the log refuses the start. */
-static bool
-has_foreign_log (struct planner *p, const struct planned_leg *leg)
-{
-  const struct roster *own = history_own_log (p, leg->spec);
-
-  if (own == NULL || strcmp (own->log.uuid, p->uuid) != 0)
-    return own != NULL;
-  if (log_descriptions_conflict (&own->log, &p->side->log))
-    return p->own != NULL || (!leg->is_named && p->seeds->state.uuid == NULL);
-  return history_is_other_side (p, own);
-}
-
 /* The gate opens no other disk than the recorded one, unless the user has just named it. */
 static bool
 is_other_disk (const struct planner *p, const struct planned_leg *leg)
@@ -274,11 +261,12 @@ settle_legs (struct planner *p)
     g_array_set_size (p->plan->legs, DM_IO_MAX_REGIONS);
   FOR_EACH_PLANNED (leg, p)
     if (leg->slot >= 0) {
+      const struct roster *own = history_own_log (p, leg->spec);
+      const bool is_foreign = history_is_foreign (p, own, leg->is_named);
+
       leg->has_returned = is_at_old_place (p, leg->spec);
-      leg->is_left =
-        has_foreign_log (p, leg) || is_other_disk (p, leg) || locate_is_spoilt (p, leg->spec);
-      if (has_foreign_log (p, leg) &&
-          strcmp (history_own_log (p, leg->spec)->log.uuid, p->uuid) == 0 &&
+      leg->is_left = is_foreign || is_other_disk (p, leg) || locate_is_spoilt (p, leg->spec);
+      if (is_foreign && strcmp (own->log.uuid, p->uuid) == 0 &&
           plan_see (p, leg->spec)->identity.kind != IDENTITY_LABEL)
         plan_remark (
           p, "region '%s': has another history of this mirror (split brain), and is left as it is",
@@ -446,12 +434,14 @@ check_state_is_ours (struct planner *p)
   }
 }
 
+/* What this host has served may be there, and have no writes that the newest log lacks (S2). */
 static void
 check_not_outdated (struct planner *p)
 {
   const struct params *params = p->seeds->params;
 
-  if (params->degraded_auto && !state_file_is_reached (&p->seeds->state, &p->plan->log->log))
+  if (params->degraded_auto && p->own == NULL &&
+      !state_file_is_reached (&p->seeds->state, &p->plan->log->log))
     refuse (
       &p->plan->refusal,
       "the members that are there are outdated: state=%s shows that the mirror went on without "

@@ -43,8 +43,9 @@ enum planned_copy_kind {
 struct planned_copy {
   struct spec *spec;
   enum planned_copy_kind kind;
-  struct spec *leg; /* whose own copy or link it is; or NULL */
-  char *left;       /* NULL, or why it is not opened */
+  struct spec *leg;      /* whose own copy or link it is; or NULL */
+  char *left;            /* NULL, or why it is not opened */
+  struct identity known; /* what the log has recorded of it, unless it is a leg's own */
 };
 
 struct plan {

@@ -28,7 +28,9 @@ struct volume_owner {
    * need, to wait for a moment.  If it returns false the request fails.  NULL: none waits. */
   bool (*pause) (void *context);
   void *context;
-  bool fills; /* a new volume cannot be started again before volume_filled */
+  bool fills;      /* a new volume cannot be started again before volume_filled */
+  bool is_reader;  /* with readonly=yes: the program has said that, and not the user */
+  bool is_dry_run; /* with readonly=yes: a member counts only if it could be written */
 };
 
 /* The dialogue with a user who changes a running volume. */

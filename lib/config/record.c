@@ -14,6 +14,7 @@
 #include "config/record.h"
 
 #define PLACE "at"
+#define COPIED "copied"
 /* So many places are remembered.  The first ones stay for good, as old command lines name them. */
 #define MAX_PLACES 128
 #define FIRST_PLACES 64
@@ -145,14 +146,30 @@ record_remove_place (char **record, const char *id)
 }
 
 void
-record_disinherit (char **record)
+record_disinherit (char **record, const char *name)
 {
+  g_autofree char *mark = g_uuid_string_random ();
+
+  record_remove (record, COPIED, NULL);
+  record_add (record, COPIED, mark);
+  if (name != NULL) {
+    record_remove (record, "name", NULL);
+    record_add (record, "name", name);
+  }
   record_remove (record, PLACE, NULL);
   record_remove (record, RECORD_SPARE, NULL);
   record_remove (record, RECORD_BACKUP, NULL);
   record_remove (record, RECORD_COPY, NULL);
   record_forget_identities (record, RECORD_COPY);
   record_forget_identities (record, RECORD_DISK);
+}
+
+bool
+record_is_of_other_copy (const char *record, const char *ours)
+{
+  g_autofree char *mark = record_get (record, COPIED);
+
+  return mark != NULL && !record_has (ours, COPIED, mark);
 }
 
 char *
@@ -187,6 +204,15 @@ record_set_identity (char **record, const char *kind, const char *place, const c
   record_remove (record, key, NULL);
   if (identity != NULL)
     record_add (record, key, identity);
+}
+
+bool
+record_has_identities (const char *record, const char *kind)
+{
+  g_autofree char *prefix = g_strconcat ("\n", kind, "-", NULL);
+
+  return record != NULL &&
+         (g_str_has_prefix (record, prefix + 1) || strstr (record, prefix) != NULL);
 }
 
 void

@@ -58,6 +58,8 @@ extern char *record_identity (const char *record, const char *kind, const char *
 extern void record_set_identity (char **record, const char *kind, const char *place,
                                  const char *identity);
 
+/* True if any of that KIND is recorded. */
+extern bool record_has_identities (const char *record, const char *kind);
 /* Forget all of that KIND, which can also be RECORD_DISK. */
 extern void record_forget_identities (char **record, const char *kind);
 
@@ -76,7 +78,12 @@ extern bool record_hardware_differs (const char *a, const char *b);
 /* Only the lines about hardware, which begin with RECORD_DISK. */
 extern char *record_all_hardware (const char *record);
 
-/* Forget all places, spares and backups: they are those of a mirror of which this one is a copy. */
-extern void record_disinherit (char **record);
+/* This is a copy of a mirror: forget the places, spares and backups of that, and mark it as a copy
+ * called NAME, which may be NULL.
+ */
+extern void record_disinherit (char **record, const char *name);
+
+/* True if RECORD is marked as a copy, and OURS is not, or as another. */
+extern bool record_is_of_other_copy (const char *record, const char *ours);
 
 #endif /* DMIO_VOLUME_RECORD_H */

@@ -7,9 +7,11 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -27,7 +29,7 @@
 
 struct devices {
   unsigned int timeout;
-  bool read_only, are_guarded;
+  bool read_only, are_guarded, is_dry_run;
   pthread_mutex_t lock; /* owns the list, and what its devices have of sectors; a leaf */
   pthread_cond_t let_go;
   GPtrArray *list;
@@ -83,6 +85,12 @@ void
 devices_guard (struct devices *all)
 {
   all->are_guarded = true;
+}
+
+void
+devices_dry_run (struct devices *all)
+{
+  all->is_dry_run = true;
 }
 
 bool
@@ -390,9 +398,21 @@ device_is_raw (const struct device *d, char **error)
                       format, format);
 }
 
+/* Of a file or disk that is open only to be read.  An NBD server is taken to allow it. */
+static bool
+could_be_written (const struct device *d)
+{
+  const struct open_file *file = d->region.bdev->file;
+  int is_read_only = 0;
+
+  if (file != NULL && S_ISBLK (file->st.st_mode))
+    ioctl (file->fd, BLKROGET, &is_read_only);
+  return file == NULL || (!is_read_only && access (d->spec->absolute, W_OK) == 0);
+}
+
 /* The region of D is its whole device.  Returns 0 or an errno. */
 static int
-check (struct device *d, unsigned int flags, char **error)
+check (const struct devices *all, struct device *d, unsigned int flags, char **error)
 {
   const uint64_t size = bdev_size (d->region.bdev);
 
@@ -408,7 +428,8 @@ check (struct device *d, unsigned int flags, char **error)
     d->remains = device_remains (d);
     return d->remains != REMAINS_NONE ? ENOENT : EINVAL;
   }
-  if (flags & OPEN_READ_ONLY || bdev_can_be_written (d->region.bdev))
+  if (flags & OPEN_READ_ONLY ||
+      (all->is_dry_run ? could_be_written (d) : bdev_can_be_written (d->region.bdev)))
     return 0;
   spec_refuse (error, d->spec,
                "cannot be written; make it%s writable for the user of this process%s",
@@ -586,7 +607,8 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
   const unsigned int to_write = d->spec->is_log ? BDEV_REMAKE : 0;
   const struct dm_bdev_options options = {
     .flags = d->direct | BDEV_IN_PARTS | (all->read_only ? DM_BDEV_READ_ONLY : to_write) |
-             (d->is_sidecar ? BDEV_SIDECAR : 0) | (all->are_guarded ? BDEV_GUARDED : 0) | (d->spec->timeout != 0 ? BDEV_OWN_TIMEOUT : 0),
+             (d->is_sidecar ? BDEV_SIDECAR : 0) | (all->are_guarded ? BDEV_GUARDED : 0) |
+             (d->spec->timeout != 0 ? BDEV_OWN_TIMEOUT : 0),
     .timeout = d->spec->timeout != 0 ? d->spec->timeout : all->timeout,
   };
 
@@ -614,7 +636,7 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   }
 
   new.region = (struct io_region){ .bdev = bdev, .count = dm_bdev_sectors (bdev) };
-  err = hold_file (all, &new, error) ? check (&new, flags, error) : EBUSY;
+  err = hold_file (all, &new, error) ? check (all, &new, flags, error) : EBUSY;
   d->remains = new.remains;
   if (err == 0 && (d->alias = find_alias (all, &new, instead, error)) != NULL)
     err = EADDRINUSE;

@@ -28,8 +28,10 @@ enum device_remains { REMAINS_NONE, REMAINS_BLANK, REMAINS_OF_LOG };
 /* The module that adds it can keep more behind it, and sets the fields up to the empty line. */
 struct device {
   struct warrant warrant;
-  unsigned int direct; /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
-  bool is_sidecar;     /* a copy of the log that nobody has named */
+  unsigned int direct;   /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
+  bool is_own;           /* a leg's own copy of the log (L1) */
+  bool is_sidecar;       /* one of those in a file, which nobody has named */
+  struct identity known; /* what another copy has to be, if the start could not open it */
 
   enum device_role role;
   struct spec *spec; /* atomic, as is the next: see device_relocate */
@@ -58,6 +60,8 @@ struct device {
 extern struct devices *devices_new (unsigned int timeout, bool read_only);
 /* Before any is opened: requests to files and disks can be left behind (P2). */
 extern void devices_guard (struct devices *all);
+/* Likewise: those that could not be opened for writing are refused, though none is. */
+extern void devices_dry_run (struct devices *all);
 extern bool devices_are_read_only (const struct devices *all);
 extern void devices_free (struct devices *all);
 

@@ -199,7 +199,6 @@ overwrite_may_add_leg (const struct device *t, const struct device *volume, stru
   return true;
 }
 
-/* Unlike a leg, a place for the log is expected to be blank: data of any kind needs consent. */
 /* True if the copy of the log at PLACE has legs that are not those of LOG, though its id is. */
 static bool
 is_log_of_copy (const struct spec *place, struct dm_log *log)
@@ -210,7 +209,8 @@ is_log_of_copy (const struct spec *place, struct dm_log *log)
 
   if (theirs == NULL)
     return false;
-  if (record_hardware_differs (theirs->log.record, ours->log.record))
+  if (record_is_of_other_copy (theirs->log.record, ours->log.record) ||
+      record_hardware_differs (theirs->log.record, ours->log.record))
     return true;
   FOR_EACH_SLOT (i, theirs) {
     const struct roster_leg *leg = &theirs->legs[i];
@@ -225,6 +225,7 @@ is_log_of_copy (const struct spec *place, struct dm_log *log)
   return false;
 }
 
+/* Unlike a leg, a place for the log is expected to be blank: data of any kind needs consent. */
 bool
 overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialogue *dialogue,
                         char **lost, char **error)
@@ -263,9 +264,9 @@ overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialo
   return true;
 }
 
-enum log_start { START_BLANK, START_OF_LOG, START_OF_OTHER };
+enum log_start { START_BLANK, START_OF_LOG, START_OF_OTHER, START_UNREADABLE };
 
-/* What cannot be read is left to the log, too.  A log that is damaged has the magic somewhere. */
+/* A log that is damaged has the magic somewhere. */
 static enum log_start
 read_start (const struct io_region *region)
 {
@@ -279,7 +280,7 @@ read_start (const struct io_region *region)
   for (i = 0; i < G_N_ELEMENTS (counts); i++) {
     read = contents_read (region, 0, counts[i], buffer);
     if (read == CONTENTS_UNREADABLE)
-      return START_OF_LOG;
+      return START_UNREADABLE;
     for (at = 0; read == CONTENTS_DATA && at < MIN (counts[i], LOG_DIRTY_AT * LOG_BLOCK_SECTORS);
          at += LOG_BLOCK_SECTORS)
       if (log_has_magic (buffer + at * DM_IO_SECTOR_SIZE))
@@ -305,7 +306,9 @@ overwrite_may_start_copy (const struct device *t, bool is_other, char **lost, ch
   const enum log_start start = read_start (&t->region);
   g_auto (findings) f = { 0 };
 
-  if (start == START_OF_LOG)
+  if (start == START_UNREADABLE && is_other)
+    return spec_refuse (error, t->spec, "is another file than it was, and cannot be read");
+  if (start == START_OF_LOG || start == START_UNREADABLE) /* the log judges that */
     return true;
   if (!look (t, NULL, &f, error))
     return false;

@@ -320,7 +320,8 @@ struct dm_mirror_leg_status {
 };
 
 /* What the owner of a mirror has found wrong with a part that the mirror does not know (H4). */
-enum dm_mirror_concern { DM_MIRROR_LABEL_DAMAGED, DM_MIRROR_SPARE_UNUSABLE, DM_MIRROR_CONCERNS };
+enum dm_mirror_concern { DM_MIRROR_LABEL_DAMAGED, DM_MIRROR_SPARE_UNUSABLE, DM_MIRROR_COPIES_UNOPENED,
+                         DM_MIRROR_CONCERNS };
 
 struct dm_mirror_status {
   unsigned int num_legs, in_sync, quorum;

@@ -227,10 +227,14 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
         health, HEALTH_NO_FLUSH, about,
         "is on a server that offers neither flush nor FUA, so a power cut there can set it back");
   }
+
+  const char *names = status->concerns[DM_MIRROR_COPIES_UNOPENED];
+
   if (status->log_copies_unopened > 0)
     add (health, HEALTH_LOG_COPY_UNUSED, the_volume,
-         "%u of %u copies of the log could not be opened since the start",
-         status->log_copies_unopened, status->log_copies_all + status->log_copies_unopened);
+         "%u of %u copies of the log could not be opened since the start%s%s",
+         status->log_copies_unopened, status->log_copies_all + status->log_copies_unopened,
+         names != NULL ? ": " : "", names != NULL ? names : "");
 }
 
 static void

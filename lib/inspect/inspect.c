@@ -618,6 +618,9 @@ inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
 {
   const char *hardware = identity_text (&seen->medium->hardware);
 
+  if (own != NULL && strcmp (own->log.uuid, log->log.uuid) == 0 &&
+      record_is_of_other_copy (own->log.record, log->log.record))
+    return true;
   return own != NULL && seen->identity.kind == IDENTITY_LABEL &&
          record_hardware (own->log.record, seen->identity.text, hardware) == HARDWARE_SAME &&
          (record_hardware (log->log.record, seen->identity.text, hardware) != HARDWARE_SAME ||

@@ -137,8 +137,8 @@ extern struct spec *inspection_expand (const struct inspection *seen, const stru
 
 #define OF_COPY "is a leg of a copy of this mirror, or of the one that this is a copy of"
 
-/* True if the labelled disk SEEN, with its OWN log, has served as a leg among other disks than
- * those that LOG knows: so it is of a copy of that mirror, or of its original.
+/* True if the region SEEN, with its OWN log, is of a copy of the mirror of LOG, or of its original.
+ * A copy is marked; a labelled disk of the original has served among other disks than LOG knows.
  */
 extern bool inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
                                    const struct roster *log);

@@ -171,6 +171,8 @@ apply_open (struct application *a, struct volume *v, char **error)
     params_inherit (p, a->plan->log->log.record, NULL);
   a->patrol = guard_patrol_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
   v->devices = devices_new (p->timeout, p->readonly);
+  if (v->owner.is_dry_run)
+    devices_dry_run (v->devices);
   v->legs = legs_new (p, &v->owner, v->devices, v->claim);
   if (!p->log_none) {
     devices_guard (v->devices);

@@ -271,6 +271,8 @@ make_log (struct volume *v, struct findings *found, char **error)
   sector_t sectors = 0, chunk;
   unsigned int n;
 
+  if (v->owner.is_dry_run && !check_first_start (v, error))
+    return false;
   if (v->params.readonly)
     return refuse (error, "readonly=yes: no copy of a log was found; name one with log=, or say "
                           "log=none to read regions that are known to be alike");
@@ -358,7 +360,10 @@ static bool
 lacks_newest_copy (struct volume *v, const struct application *a)
 {
   const struct dm_log_progress now = dm_log_progress (v->log), *last = &a->seeds.state.progress;
+  const struct roster *planned = a->plan->log;
 
+  if (planned != NULL && now.epoch == planned->log.epoch && now.sequence >= planned->log.sequence)
+    return false;
   return now.sequence + 1 < last->sequence ||
          (last->sequence != 0 && now.epoch != last->epoch &&
           (a->plan->log == NULL || now.epoch != a->plan->log->log.epoch) &&
@@ -638,11 +643,11 @@ finish (struct volume *v, const struct findings *found)
 {
   if (v->log != NULL) {
     v->labels = labels_new (v->mirror, v->log, v->devices, &v->owner);
-    dm_mirror_set_unopened_copies (v->mirror, log_files_unopened (v->files, false));
+    log_files_unopened (v->files, v->mirror, false);
   }
   if (!v->params.readonly)
     change_files (v, found);
-  else if (v->log != NULL)
+  else if (v->log != NULL && !v->owner.is_reader)
     owner_message (&v->owner,
                    "readonly=yes: nothing is written; upgrades and repairs are made only "
                    "in memory, and no region is recovered");
@@ -691,7 +696,7 @@ may_start_later (struct volume *v)
     is_held_up = true;
   }
   return is_held_up || d.num_legs < legs_count (v->legs) ||
-         log_files_unopened (v->files, false) > 0;
+         log_files_unopened (v->files, NULL, false) > 0;
 }
 
 bool

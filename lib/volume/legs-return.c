@@ -113,6 +113,15 @@ legs_is_unclaimed (struct legs *legs, const char *id, char **error)
 }
 
 bool
+legs_is_free (struct legs *legs, const struct spec *spec, char **error)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  AUTO_JUDGEMENT j = legs_judge (legs, all, (struct candidate){ spec, .slot = -1 }, NULL, "add");
+
+  return !j.is_claimed || refuse (error, "%s", j.foreign);
+}
+
+bool
 legs_has_own_history (struct legs *legs, unsigned int slot)
 {
   g_autoptr (Inspections) all = inspections_new ();

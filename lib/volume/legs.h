@@ -71,6 +71,9 @@ extern void legs_before_recovery (struct legs *legs, const char *id, const struc
 /* Try to open the legs that are missing, and give them to the mirror.  True if any is left. */
 extern bool legs_reopen (struct legs *legs);
 
+/* False if a label shows that SPEC, which is no leg, belongs to another mirror or history. */
+extern bool legs_is_free (struct legs *legs, const struct spec *spec, char **error);
+
 /* True if the leg in SLOT is there, and has writes that this mirror has not. */
 extern bool legs_has_own_history (struct legs *legs, unsigned int slot);
 

@@ -37,6 +37,7 @@ copies_append (struct log_files *f, struct spec *spec, const char *leg)
   struct copy *c = devices_add (f->devices, DEVICE_COPY, spec, sizeof *c, clear_copy);
 
   if (c != NULL) {
+    c->dev.is_own = leg != NULL;
     c->dev.is_sidecar = leg != NULL && !spec->has_sector;
     c->leg = g_strdup (leg);
     c->kind = leg != NULL ? COPY_OWN : f->in_sidecars ? COPY_RECORDED : COPY_NAMED;
@@ -257,9 +258,9 @@ find_warrant (struct log_files *f, struct copy *c, char **error)
   g_autoptr (Roster) log = roster_of_log (f->log);
 
   c->dev.warrant = warrant_of_log (&seen->identity, seen);
-  c->is_other = identity_differs (&c->known, &seen->identity);
-  *error = judge_copy (log, c->dev.spec, &c->known, seen, judge_is_clone (log->log.record, seen),
-                       f->params->state == NULL);
+  c->is_other = identity_differs (&c->dev.known, &seen->identity);
+  *error = judge_copy (log, c->dev.spec, &c->dev.known, seen,
+                       judge_is_clone (log->log.record, seen), f->params->state == NULL);
   return *error == NULL;
 }
 
@@ -301,6 +302,12 @@ retry_named (struct log_files *f, struct copy *c)
     owner_debug (f->owner, "%s", why);
 }
 
+static bool
+is_missed (const struct log_files *f, const struct copy *c)
+{
+  return !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
+}
+
 /* Called with the lock. */
 static unsigned int
 count_unopened (struct log_files *f, bool retry)
@@ -311,7 +318,7 @@ count_unopened (struct log_files *f, bool retry)
   FOR_EACH_COPY (c, f) {
     if (retry && !IS_OPEN (c) && c->leg == NULL && !f->in_sidecars)
       retry_named (f, c);
-    n += !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
+    n += is_missed (f, c);
   }
   if (retry && n > 0)
     f->not_before = clock_now () + RETRY_NSEC;
@@ -319,13 +326,22 @@ count_unopened (struct log_files *f, bool retry)
 }
 
 unsigned int
-log_files_unopened (struct log_files *f, bool retry)
+log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
 {
-  unsigned int n;
+  g_autoptr (GString) names = g_string_new (NULL);
 
   copies_lock (f, NULL);
-  n = count_unopened (f, retry);
+
+  const unsigned int n = count_unopened (f, retry);
+
+  FOR_EACH_COPY (c, f)
+    if (is_missed (f, c))
+      g_string_append_printf (names, "%s%s", names->len > 0 ? "; " : "", c->dev.spec->text);
   copies_unlock (f);
+  if (mirror != NULL) {
+    dm_mirror_set_concern (mirror, DM_MIRROR_COPIES_UNOPENED, n > 0 ? names->str : NULL);
+    dm_mirror_set_unopened_copies (mirror, n);
+  }
   return n;
 }
 
@@ -557,7 +573,7 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
 
   g_autofree char *record = dm_log_record (f->log);
   const struct identity known =
-    IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->known;
+    IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->dev.known;
 
   if (known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
     return false;

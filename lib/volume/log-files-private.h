@@ -23,16 +23,15 @@
 struct copy {
   struct device dev; /* first; its id is its place */
   enum planned_copy_kind kind;
-  bool is_tried;         /* by log_files_open */
-  bool is_closed_here;   /* by log_files_follow_leg, and not by the log */
-  bool is_other;         /* it is not the file that the log has recorded there */
-  struct identity known; /* what it has to be, if the start could not open it */
-  char *leg;             /* id of the leg whose sidecar it is, or NULL */
-  mode_t mode;           /* permissions to create it with; 0: do not */
-  bool created;          /* by the start, or by the change that is under way */
-  unsigned int told;     /* a hash of the last reason that was told why it cannot be made; or 0 */
-  struct stat made;      /* that file */
-  off_t cut_at;          /* if it was created from remains: their size; else -1 */
+  bool is_tried;       /* by log_files_open */
+  bool is_closed_here; /* by log_files_follow_leg, and not by the log */
+  bool is_other;       /* it is not the file that the log has recorded there */
+  char *leg;           /* id of the leg whose sidecar it is, or NULL */
+  mode_t mode;         /* permissions to create it with; 0: do not */
+  bool created;        /* by the start, or by the change that is under way */
+  unsigned int told;   /* a hash of the last reason that was told why it cannot be made; or 0 */
+  struct stat made;    /* that file */
+  off_t cut_at;        /* if it was created from remains: their size; else -1 */
   enum { GAP_NOT_KNOWN, IN_GAP, IN_NO_GAP } gap; /* see is_in_gap */
   char *lost;                                    /* what the start overwrites there, or NULL */
 };
@@ -124,7 +123,7 @@ extern void copy_report_no_sums (struct log_files *f, struct copy *c);
 static inline bool
 is_log_disk (const struct copy *c)
 {
-  return c->leg == NULL && c->known.kind == IDENTITY_LABEL;
+  return c->leg == NULL && c->dev.known.kind == IDENTITY_LABEL;
 }
 
 #endif /* DMIO_VOLUME_LOG_FILES_PRIVATE_H */

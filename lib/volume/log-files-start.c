@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "config/record.h"
 #include "assemble/judge.h"
 #include "devices/overwrite.h"
 #include "inspect/contents.h"
@@ -83,13 +84,15 @@ begin (struct log_files *f, const struct plan *plan, const struct planned_copy *
        struct copy *c, struct inspections *all)
 {
   const struct inspection *seen = inspect (all, planned->spec);
-  const struct identity known = plan->log != NULL && !plan->is_copy ?
-                                  judge_recorded_copy (plan->log, planned->spec) :
-                                  identity_parse (NULL);
+  const struct identity known = planned->known;
 
   c->dev.warrant = warrant_of_log (&seen->identity, seen);
-  c->known = known.kind == IDENTITY_NONE && seen->log != NULL ? seen->identity : known;
-  c->is_other = identity_differs (&known, &seen->identity);
+  c->dev.known = known.kind == IDENTITY_NONE && seen->log != NULL ? seen->identity : known;
+  /* A file at a place that the log has never had is no copy that was destroyed. */
+  c->is_other = identity_differs (&known, &seen->identity) ||
+                (known.kind == IDENTITY_NONE && planned->kind == COPY_NAMED &&
+                 inspection_is (seen, LOCATION_FILE) && plan->log != NULL &&
+                 record_has_identities (plan->log->log.record, RECORD_COPY));
   if (planned->left != NULL || (planned->kind != COPY_NAMED && !planned->spec->is_uri))
     return;
   if (!copy_begin (f, c, OPEN_AS_GIVEN) && planned->kind == COPY_NAMED && !planned->spec->is_uri &&

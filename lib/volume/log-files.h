@@ -74,8 +74,10 @@ extern void log_files_free (struct log_files *f);
  * to the log.  Returns what struct dm_mirror_admission has as copies.
  */
 extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
-/* How many copies that log= names are not open; with RETRY, after another attempt to open them. */
-extern unsigned int log_files_unopened (struct log_files *f, bool retry);
+/* How many copies that log= names are not open; with RETRY, after another attempt to open them.
+ * MIRROR gets that for its status, unless it is NULL.
+ */
+extern unsigned int log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry);
 /* For legs_follow_disk, with F as CONTEXT: the copy on that disk follows, too. */
 extern legs_follower log_files_follow_leg;
 

@@ -180,17 +180,15 @@ add_log_disks (const struct registry *r, char **record, const char *old)
   record_remove (record, RECORD_COPY, NULL);
   FOR_EACH_DEVICE (struct device, d, r->devices, DEVICE_COPY) {
     g_autofree char *id = spec_id (d->spec);
-    g_autofree char *text =
-      record_identity (*record, RECORD_COPY, id) ?: record_identity (old, RECORD_COPY, id);
-    g_autofree char *hardware = text != NULL ? record_identity (old, RECORD_DISK, text) : NULL;
-    const struct identity known = identity_parse (text);
+    const struct identity known =
+      d->region.bdev != NULL ? write_gate_admitted (d->region.bdev).identity : d->known;
 
-    if (known.kind != IDENTITY_LABEL || d->is_sidecar || d->spec->sector != DISK_LABEL_LOG_SECTOR)
+    if (known.kind != IDENTITY_LABEL || d->is_own || d->spec->sector != DISK_LABEL_LOG_SECTOR)
       continue;
     record_add (record, RECORD_COPY, d->id);
     if (d->region.bdev == NULL) {
-      record_set_identity (record, RECORD_COPY, id, text);
-      record_set_identity (record, RECORD_DISK, text, hardware);
+      record_set_identity (record, RECORD_COPY, id, known.text);
+      keep_hardware (record, old, known.text);
     }
   }
 }
@@ -352,7 +350,7 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
   if (plan->log != NULL)
     record_remove (&record, RECORD_CREATE, NULL);
   if (plan->is_copy)
-    record_disinherit (&record);
+    record_disinherit (&record, p->state != NULL ? p->name : NULL);
   else
     add_places (r, &record, roster);
   for (guint i = 0; i < plan->legs->len; i++) {

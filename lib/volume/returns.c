@@ -39,19 +39,31 @@ struct returns {
   GHashTable *told;
 };
 
+static bool
+has_open_disk (const struct returns_options *o)
+{
+  GPtrArray *disks = devices_hold_disks (o->devices);
+  const bool any = disks->len > 0;
+
+  devices_let_go_all (o->devices, disks);
+  return any;
+}
+
 static uint64_t
 reopen_job (void *context)
 {
-  const struct returns_options *o = context;
-  const bool lacks_legs = legs_reopen (o->legs);
+  const struct returns *r = context;
+  const struct returns_options *o = &r->options;
+  const bool had_disk = has_open_disk (o), lacks_legs = legs_reopen (o->legs);
 
   if (dm_log_voters (o->log) != 0)
     log_files_remove_retired (o->files);
 
-  const unsigned int unopened = log_files_unopened (o->files, true);
+  const unsigned int unopened = log_files_unopened (o->files, o->mirror, true);
   unsigned int all;
 
-  dm_mirror_set_unopened_copies (o->mirror, unopened);
+  if (!had_disk && has_open_disk (o))
+    job_schedule (r->disks, JOB_NOW);
   dm_log_copies (o->log, &all);
   return lacks_legs || unopened > 0 ||
              (dm_log_voters (o->log) != 0 && all > dm_log_voters (o->log)) ?
@@ -357,7 +369,7 @@ returns_new (const struct returns_options *options, struct scheduler *scheduler)
 
   r->options = *options;
   r->told = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
-  r->reopen = job_new (scheduler, reopen_job, &r->options);
+  r->reopen = job_new (scheduler, reopen_job, r);
   r->remove = job_new (scheduler, remove_job, r);
   r->disks = job_new (scheduler, disks_job, r);
   returns_review (r);
@@ -374,12 +386,8 @@ returns_wake (struct returns *r)
 void
 returns_review (struct returns *r)
 {
-  GPtrArray *disks = devices_hold_disks (r->options.devices);
-  const bool any =
-    disks->len > 0 || find_away (r) != 0 || log_files_follow_disks (r->options.files, NULL);
-
-  devices_let_go_all (r->options.devices, disks);
-  if (any)
+  if (has_open_disk (&r->options) || find_away (r) != 0 ||
+      log_files_follow_disks (r->options.files, NULL))
     job_schedule (r->disks, JOB_NOW);
   returns_wake (r);
 }
@@ -389,8 +397,8 @@ returns_stop (struct returns *r)
 {
   if (r == NULL)
     return;
-  job_stop (r->disks);
   job_stop (r->reopen);
+  job_stop (r->disks);
   job_stop (r->remove);
 
   /* A disk that has just been resynchronised must not stay marked as suspect. */

@@ -72,7 +72,8 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
  * Commands
  */
 
-/* The recorded spare that is at the place of SPEC, or was; to be freed with g_free. */
+/* The recorded spare that is or was at the place of SPEC, or on its hardware; to be freed with
+ * g_free. */
 static char *
 find (const char *record, const struct spec *spec)
 {
@@ -88,8 +89,11 @@ find (const char *record, const struct spec *spec)
   for (char **spare = spares; *spare != NULL; spare++) {
     AUTO_SPEC *was = spec_parse_region (*spare, NULL);
     AUTO_SPEC *is = locate (all, record, *spare, NULL);
+    const struct identity known = recorded_identity (record, *spare);
+    const char *hardware = identity_text (&inspect (all, spec)->medium->hardware);
 
-    if ((is != NULL && spec_is_same_path (is, spec)) ||
+    if ((is != NULL ? spec_is_same_path (is, spec) :
+                      record_hardware (record, known.text, hardware) == HARDWARE_SAME) ||
         (was != NULL && spec_is_same_path (was, spec)))
       return g_strdup (*spare);
   }
@@ -127,7 +131,7 @@ is_fit (const struct spares *s, struct spec *spec, struct warrant warrant, char 
     refuse (error, "%s, and a spare is overwritten unasked; empty it first, or name another",
             *error);
   devices_drop (s->options.devices, d);
-  return *error == NULL;
+  return *error == NULL && legs_is_free (s->options.legs, spec, error);
 }
 
 static bool
@@ -138,13 +142,19 @@ is_leg (const struct spares *s, const struct spec *spec)
   return dm_mirror_find_leg (s->options.mirror, id) >= 0;
 }
 
+static void
+remove_from (char **record, const char *spare)
+{
+  record_remove (record, RECORD_SPARE, spare);
+  record_set_identity (record, RECORD_SPARE, spare, NULL);
+}
+
 static bool
 forget (struct spares *s, const char *spare, char **error)
 {
   char *record = registry_begin (s->options.registry);
 
-  record_remove (&record, RECORD_SPARE, spare);
-  record_set_identity (&record, RECORD_SPARE, spare, NULL);
+  remove_from (&record, spare);
   job_schedule (s->check, clock_now () + ROUND_NSEC);
   return registry_end (s->options.registry, record, error);
 }
@@ -224,10 +234,8 @@ spares_add (struct spares *s, struct spec *spec, char **error)
 
   record = registry_begin (s->options.registry);
   same = find (record, spec);
-  if (same != NULL) {
-    record_remove (&record, RECORD_SPARE, same);
-    record_set_identity (&record, RECORD_SPARE, same, NULL);
-  }
+  if (same != NULL)
+    remove_from (&record, same);
   record_add (&record, RECORD_SPARE, text);
   record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
   if (seen->identity.kind == IDENTITY_LABEL)

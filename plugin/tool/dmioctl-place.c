@@ -17,14 +17,17 @@
 #include "base/memory.h"
 #include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
+#include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-place.h"
+#include "tool/dmioctl-register.h"
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
 #include "inspect/disk-label.h"
 #include "inspect/foreign.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
+#include "inspect/stack.h"
 
 #define MIB ((sector_t)2048)
 
@@ -229,6 +232,24 @@ check_sidecar_unused (const struct place *place)
   dm_bdev_close (bdev);
 }
 
+/* The export of a mirror of this host is in use while its device is. */
+static void
+check_device_unused (const struct place *place)
+{
+  g_autoptr (GString) uuids = g_string_new (NULL);
+
+  if (place->dev.spec->is_uri)
+    stack_append (uuids, place->dev.spec, place->dev.region.bdev, 0);
+
+  const char *uuid = uuids->len > 0 ? g_strchug (uuids->str) : NULL;
+  g_autoptr (Mirror) mirror = uuid != NULL ? register_find (uuid, NULL, NULL) : NULL;
+  g_autofree char *device = mirror != NULL ? attach_find_device (mirror) : NULL;
+
+  if (device != NULL)
+    die_of (place, "is mirror '%s', which is attached as %s; detach that first, or name another",
+            mirror->name, device);
+}
+
 static void
 check_usable (const struct place *place)
 {
@@ -244,6 +265,7 @@ check_usable (const struct place *place)
             term_host (&bdev->leg_server->term));
   if (!overwrite_is_unused (&place->dev, NULL, &error))
     die ("%s", error);
+  check_device_unused (place);
 }
 
 void

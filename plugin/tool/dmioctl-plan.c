@@ -62,7 +62,7 @@ tell_legs (JsonArray *legs, struct volume *volume)
 void
 plan_print (const char *name, GPtrArray *parameters)
 {
-  struct own_volume own = { .least = G_LOG_LEVEL_MESSAGE };
+  struct own_volume own = { .least = G_LOG_LEVEL_MESSAGE, .is_dry_run = true };
   g_autoptr (JsonObject) all = json_object_new ();
   g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), all);
   JsonArray *legs = json_array_new (), *remarks = json_array_new ();

@@ -101,6 +101,21 @@ is_in_sync (struct volume *volume, const struct spec *leg)
   return slot >= 0 && dm_mirror_get_slots (volume_mirror (volume)).in_sync & 1UL << slot;
 }
 
+/* True if the leg in SLOT of its own LOG has missed nothing that another copy of that knows. */
+static bool
+is_current (const struct roster *log, int slot)
+{
+  bool is = slot >= 0 && log->log.legs[slot].state == DM_LOG_IN_SYNC;
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && is; i++) {
+    const bool is_other = log->log.copies >> i & 1 && log->copies[i] != NULL;
+    g_autoptr (Roster) other = is_other ? member_read_roster (log->copies[i]) : NULL;
+
+    is = other == NULL || log_description_knows_no_more (&other->log, &log->log);
+  }
+  return is;
+}
+
 /* The slot of LEG in its own LOG, or -1. */
 static int
 find_slot (const struct roster *log, const struct spec *leg)
@@ -200,8 +215,11 @@ source_leg_open (struct own_volume *own, const struct spec *leg, const struct sp
 
   const bool is_last = roster != NULL && loses_leg (leg, roster, places, salvage);
 
+  /* A current leg on a machine is taken out if a sample of it has rotted: the others stand in. */
+  const bool may_have_rot = roster != NULL && leg->is_uri && is_current (roster, slot);
+
   if (flaw == NULL && roster != NULL && !is_last && may_use_others (roster, slot) &&
-      assemble (own, leg, log, roster, false) && is_in_sync (own->volume, leg) &&
+      assemble (own, leg, log, roster, false) && (may_have_rot || is_in_sync (own->volume, leg)) &&
       volume_start_jobs (own->volume, &own->error))
     return true;
   if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, true) &&

@@ -45,6 +45,8 @@ own_volume_open (struct own_volume *own, const GPtrArray *parameters, bool fills
     .taken_over = on_takeover,
     .context = own,
     .fills = fills,
+    .is_reader = true,
+    .is_dry_run = own->is_dry_run,
   };
   g_autofree const char **args = g_new0 (const char *, parameters->len + 1);
 

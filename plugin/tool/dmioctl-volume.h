@@ -15,10 +15,11 @@ struct own_volume {
   char *error;           /* then: why */
   GPtrArray *said;       /* its warnings and messages, until own_volume_clear */
   GLogLevelFlags least;  /* the least level of those */
+  bool is_dry_run;       /* see struct volume_owner */
 };
 
 /* Assemble the volume with these PARAMETERS.  FILLS is that of struct volume_owner.  *OWN is all
- * zero but for least, and is to be cleared in any case.
+ * zero but for the last two fields, and is to be cleared in any case.
  */
 extern bool own_volume_open (struct own_volume *own, const GPtrArray *parameters, bool fills);
 extern void own_volume_clear (struct own_volume *own);

@@ -43,7 +43,9 @@ random_file data 4096
 device=$(dmioctl attach vol)
 failed=0
 bounded dd if=data "of=$device" conv=fsync,notrunc || failed=1
+refusal=$(dmioctl create other --overwrite "$(dmioctl uri vol)" 2>&1) && failed=1
 dmioctl detach vol
+[[ $refusal == *"is attached as $device"* ]]
 [ $failed -eq 0 ]
 ask vol "flush EIO" flush
 dmioctl wait

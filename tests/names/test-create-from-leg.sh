@@ -116,6 +116,19 @@ rot_quietly n/vol/leg.img 5000
 dmioctl create n --from "nbds+unix:///vol/leg?socket=$tmp/n.sock" legs/n1
 serves n image
 forget_copy
+
+# The same if the start finds the rot in a sample.
+cp n/vol/leg.img kept
+touch -r n/vol/leg.img kept
+for (( at = 4096; at < $(stat -c %s image); at += 65536 )); do
+  rot_quietly n/vol/leg.img $at
+done
+rot_quietly n/vol/leg.img 0
+exits 0 'sample of it' create n --from "nbds+unix:///vol/leg?socket=$tmp/n.sock" legs/n1
+serves n image
+forget_copy
+dd if=kept of=n/vol/leg.img conv=notrunc status=none
+touch -r kept n/vol/leg.img
 stop_named s
 stop_named w
 exits 0 '4096 bytes do not match their checksums' create n --from "nbds+unix:///vol/leg?socket=$tmp/n.sock" legs/n1

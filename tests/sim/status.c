@@ -250,6 +250,8 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
 
   for (unsigned int i = 0; i < status->num_legs; i++) {
     owners[i] = find_member (s, status->legs[i].name);
+    if (owners[i] != NULL && !owners[i]->has_leg && status->legs[i].state == DM_MIRROR_MISSING)
+      owners[i] = NULL; /* the disk of a log has got its name */
     has_one |= status->legs[i].state == DM_MIRROR_IN_SYNC;
   }
   if (!has_one)

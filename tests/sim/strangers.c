@@ -386,8 +386,13 @@ may_pass_for_mirror (const struct stranger *s, const struct server *server)
         (member_has_label (m, false) || member_has_label (m, true)) &&
         m->troubled_until <= server->begun_at)
       return false;
-  return server->serving == 0 && s->kind == STRANGER_CLONE &&
-         (s->sequence + 1 >= strangers.last_sequence || !world.is_named);
+
+  bool has_current = !world.is_named; /* that of a stale leg comes with it */
+
+  FOR_EACH_STRANGER (other)
+  has_current |= other->kind == STRANGER_CLONE && other->sequence + 1 >= strangers.last_sequence &&
+                 (other == s || sim_has_locked (server->process, other->drive));
+  return server->serving == 0 && s->kind == STRANGER_CLONE && has_current;
 }
 
 /* It has become a member, which the oracle cannot follow.  So the history ends. */
