@@ -256,7 +256,7 @@ add_named (struct planner *p, struct spec *named)
 
   if (removed != NULL || (log != NULL && is_on_disk_of_leg (p, place)))
     return;
-  if (place == named || !is_planned (p, place))
+  if (place != NULL && (place == named || !is_planned (p, place)))
     append_judged (p, place, named, COPY_NAMED);
 }
 
@@ -387,11 +387,8 @@ add_log_disks (struct planner *p)
     if (awaits_disk (p, &known) ||
         (is_planned (p, place) && identity_is_same (&known, &plan_see (p, place)->identity)))
       continue;
-    if (is_planned (p, place) || is_on_disk_of_leg (p, place)) { /* another member has its name */
-      g_autofree char *nowhere = g_strconcat (place->absolute, " (not found)", NULL);
-
-      place = plan_keep (p, spec_moved_to (place, nowhere));
-    }
+    if (is_planned (p, place) || is_on_disk_of_leg (p, place)) /* another member has its name */
+      place = plan_keep (p, spec_nowhere (place));
     append_judged (p, place, recorded, COPY_RECORDED);
   }
 }

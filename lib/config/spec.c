@@ -336,6 +336,14 @@ spec_moved_to (const struct spec *spec, const char *path)
 }
 
 struct spec *
+spec_nowhere (const struct spec *spec)
+{
+  g_autofree char *path = g_strconcat (spec->absolute, SPEC_NOWHERE, NULL);
+
+  return spec_moved_to (spec, path);
+}
+
+struct spec *
 spec_region_from (const struct spec *spec, sector_t sector)
 {
   g_autofree char *options = g_strdup_printf (",sector=%" PRIu64 "%s", sector, spec->options);

@@ -85,6 +85,10 @@ extern struct spec *spec_moved_to (const struct spec *spec, const char *path);
 extern struct spec *spec_region_from (const struct spec *spec, sector_t sector);
 extern struct spec *spec_log_on (const struct spec *spec, sector_t sector, sector_t count);
 
+/* For a member that is away, while another has its name: SPEC on a path that leads nowhere. */
+#define SPEC_NOWHERE " (not found)"
+extern struct spec *spec_nowhere (const struct spec *spec);
+
 /* An array that releases its specs. */
 extern GPtrArray *spec_array_new (void);
 

@@ -265,7 +265,7 @@ is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool 
 {
   struct disk_label_part *parts =
     disk_label_encode (label, is_complete, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
-  g_autofree unsigned char *found = g_malloc (DISK_LABEL_PART_BYTES);
+  unsigned char *found = g_malloc (DISK_LABEL_PART_BYTES);
   bool is = true;
 
   for (unsigned int i = 0; i < DISK_LABEL_PARTS && is; i++) {
@@ -274,6 +274,7 @@ is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool 
     is = where.count == 0 || (dm_io_sync_vm (1, &where, READ, found, NULL) == 0 &&
                               memcmp (found, parts[i].data, where.count * DM_IO_SECTOR_SIZE) == 0);
   }
+  g_free (found);
   g_free (parts);
   return is;
 }

@@ -164,7 +164,7 @@ add (struct log_files *f, struct spec *spec, char **error)
 
 struct removal {
   struct log_files *files;
-  const struct copy *copy;
+  struct copy *copy;
   const struct copy *heir; /* to which links are to lead; NULL: any */
   bool leg_goes;           /* it is the sidecar of a leg that is removed, too */
   char **error;
@@ -298,7 +298,7 @@ remove_from_log (struct removal *r)
   int err;
 
   if (!r->may_erase && !status_of (r->files, r->copy).in_use)
-    bdev_release (bdev);
+    r->copy->is_closed_here |= !bdev_is_released (bdev) && bdev_release (bdev) >= 0;
   else if (r->may_erase && bdev_is_released (bdev) && bdev_reopen (bdev, &why) < 0)
     shortfall (r->files,
                "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "

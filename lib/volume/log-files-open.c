@@ -345,6 +345,47 @@ log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
   return n;
 }
 
+/* C is closed, or was never open.  It is at SPEC now, and its leg has this ID, or none. */
+static void
+relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *id)
+{
+  g_autofree char *place = strcmp (spec->absolute, c->dev.spec->absolute) != 0 ?
+                             spec_absolute_text (spec) :
+                             g_strdup (c->dev.id);
+  char *leg = g_strdup (id);
+
+  if (IS_OPEN (c))
+    dm_log_move_copy (f->log, &(struct dm_log_copy){ c->dev.region, spec->text, place, id });
+  device_relocate (f->devices, &c->dev, spec, place);
+  g_free (c->leg);
+  c->leg = leg;
+}
+
+/* Its disk has gone, or it has never been found. */
+static bool
+is_away (const struct copy *c)
+{
+  return !IS_OPEN (c) || bdev_is_pulled (c->dev.region.bdev) || c->is_closed_here;
+}
+
+/* The labelled disk that is SEEN has got the name of another, with a copy at PLACE. */
+static void
+vacate (struct log_files *f, const struct spec *place, const struct inspection *seen)
+{
+  FOR_EACH_COPY (c, f) {
+    const struct identity known =
+      IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->dev.known;
+
+    if (is_away (c) && seen->identity.kind == IDENTITY_LABEL &&
+        identity_differs (&known, &seen->identity) && c->dev.spec->sector == place->sector &&
+        strcmp (c->dev.spec->absolute, place->absolute) == 0) {
+      AUTO_SPEC *nowhere = spec_nowhere (c->dev.spec);
+
+      relocate (f, c, nowhere, c->leg);
+    }
+  }
+}
+
 /* Is a leg that is SEEN meant to have a copy of its own? */
 static bool
 has_own_copy (const struct log_files *f, const struct inspection *seen)
@@ -367,6 +408,10 @@ find_sidecar (struct log_files *f, const char *id)
   AUTO_OWN_PLACE o = own_place_of (f, id);
   struct spec *link = f->in_sidecars ? o.seen->link : NULL;
   struct spec *place = link != NULL ? link : has_own_copy (f, o.seen) ? o.seen->own_log : NULL;
+
+  if (place != NULL)
+    vacate (f, place, o.seen);
+
   struct copy *c = place != NULL ? copies_find (f, place) : NULL;
 
   /* The start may have found it by its recorded place, while a link did not lead there. */
@@ -492,20 +537,6 @@ log_files_heal_sidecar (struct log_files *f, const char *id)
  * Copies on disks that have been away
  */
 
-/* C is closed, or was never open.  Its disk is that of SEEN now, and its leg has this ID, or none.
- */
-static void
-relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *place, const char *id)
-{
-  const struct dm_log_copy copy = { c->dev.region, spec->text, place, id };
-
-  if (IS_OPEN (c))
-    dm_log_move_copy (f->log, &copy);
-  device_relocate (f->devices, &c->dev, spec, place);
-  g_free (c->leg);
-  c->leg = g_strdup (id);
-}
-
 static void
 reopen (struct log_files *f, struct copy *c, const struct inspection *seen)
 {
@@ -533,11 +564,11 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
         (seen == NULL || c->dev.region.bdev->file->st.st_rdev != seen->medium->st.st_rdev))
       c->is_closed_here = bdev_release (c->dev.region.bdev) >= 0;
 
-    g_autofree char *place = seen != NULL ? spec_absolute_text (seen->own_log) :
-                                            g_strconcat (c->dev.id, ROSTER_NOWHERE, NULL);
+    AUTO_SPEC *spec = seen != NULL ? spec_ref (seen->own_log) : spec_nowhere (c->dev.spec);
 
-    relocate (f, c, seen != NULL ? seen->own_log : c->dev.spec,
-              strcmp (old_id, id) != 0 ? place : c->dev.id, id);
+    if (seen != NULL)
+      vacate (f, spec, seen);
+    relocate (f, c, spec, id);
   }
   copies_unlock (f);
 }
@@ -567,8 +598,7 @@ log_files_reopen_own (struct log_files *f, const char *id)
 static bool
 follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
 {
-  if (c->leg != NULL || c->dev.spec->is_uri ||
-      (IS_OPEN (c) && !bdev_is_pulled (c->dev.region.bdev)))
+  if (c->leg != NULL || c->dev.spec->is_uri || !is_away (c))
     return false;
 
   g_autofree char *record = dm_log_record (f->log);
@@ -581,19 +611,19 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
   AUTO_SPEC *spec =
     all != NULL ? judge_find_disk (inspect, all, inspect_disks (all), c->dev.spec, &known, record) :
                   NULL;
-  g_autofree char *place = spec != NULL ? spec_absolute_text (spec) : NULL, *why = NULL;
-
+  g_autofree char *why = NULL;
   g_autoptr (Roster) log = spec != NULL && IS_OPEN (c) ? roster_of_log (f->log) : NULL;
 
   if (spec == NULL || (log != NULL && judge_was_served_since (log, inspect (all, spec)->log)))
     return true;
-  relocate (f, c, spec, place, NULL);
+  vacate (f, spec, inspect (all, spec));
+  relocate (f, c, spec, NULL);
   if (IS_OPEN (c))
     reopen (f, c, inspect (all, spec));
   else if (open_late (f, c, &why) != 0)
     owner_debug (f->owner, "%s", why);
   dm_log_restore (f->log);
-  return !IS_OPEN (c) || bdev_is_pulled (c->dev.region.bdev);
+  return is_away (c);
 }
 
 bool

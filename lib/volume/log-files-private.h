@@ -24,7 +24,7 @@ struct copy {
   struct device dev; /* first; its id is its place */
   enum planned_copy_kind kind;
   bool is_tried;       /* by log_files_open */
-  bool is_closed_here; /* by log_files_follow_leg, and not by the log */
+  bool is_closed_here; /* and not by the log, which would open it again */
   bool is_other;       /* it is not the file that the log has recorded there */
   char *leg;           /* id of the leg whose sidecar it is, or NULL */
   mode_t mode;         /* permissions to create it with; 0: do not */

@@ -169,13 +169,14 @@ static void
 check_whole (struct volume *volume, const struct spec *source)
 {
   const sector_t size = dm_mirror_sectors (volume_mirror (volume));
-  g_autofree char *buffer = g_malloc (PIECE_SECTORS * DM_IO_SECTOR_SIZE);
+  char *buffer = g_malloc (PIECE_SECTORS * DM_IO_SECTOR_SIZE);
   g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
   struct volume_outcome outcome;
   bool ok = true;
 
   for (sector_t at = 0; ok && at < size; at += PIECE_SECTORS)
     ok = volume_io_read (volume, buffer, at, MIN (PIECE_SECTORS, size - at), &outcome);
+  g_free (buffer);
   dm_mirror_get_status (volume_mirror (volume), status);
   ok = ok && status->unverified == 0;
   dm_mirror_status_clear (status);

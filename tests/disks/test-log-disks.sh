@@ -38,6 +38,17 @@ plug l "$second"
 is_whole
 shows .log.copies 3
 
+# It is pulled, and a new leg gets its name.  Both have their copies in the end.
+pull l
+make_regions "$disk_size" c.disk
+plug c "$second"
+dmioctl add "${dev[c]}"
+plug l
+is_whole
+shows .log.copies 4
+dmioctl remove 2
+unplug c
+
 # It went with one half of a split brain, and the user chooses the other.
 pull a
 write_new other-data

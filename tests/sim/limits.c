@@ -439,7 +439,8 @@ renew (uint32_t b)
   block->is_undecided = block->has_old_sum = block->has_wrong_rest = block->was_lost_at_crash =
     false;
   block->rewritten = block->set_back = 0;
-  block->is_bare &= limits.sums_since == 0 || block->garbled != 0;
+  block->is_bare &= limits.sums_since == 0 || block->garbled != 0 ||
+                    (block->is_destroyed && usable_sums () == 0); /* none has been made anew */
   block->is_destroyed &= block->is_bare;
   if (is_right_everywhere (b))
     block->is_lied = block->is_bad = block->is_edited = false;
