@@ -128,8 +128,12 @@ add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *gi
   bool changed;
 
   /* The watch job may not have seen yet that it was pulled, and has lost its cache. */
-  if (members_written (m) & 1UL << leg && bdev_is_pulled (members_bdev (m, leg)))
-    dm_mirror_reopen (m, leg, NULL);
+  if (members_written (m) & 1UL << leg && bdev_is_pulled (members_bdev (m, leg))) {
+    char *why = NULL; /* release_reopen tells that */
+
+    dm_mirror_reopen (m, leg, &why);
+    free (why);
+  }
   if (!release_reopen (m, leg, &changed, error) || !check_region (m, leg, &how, error))
     return false;
   if (changed)

@@ -518,8 +518,7 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
 static void
 find_recent (struct dm_mirror *m, struct findings *f)
 {
-  if (dm_log_is_dirty (m->log) && !m->options.read_only &&
-      !dm_log_is_unproven (m->log, 0, mirror_sectors (m)))
+  if (dm_log_is_dirty (m->log) && !dm_log_is_unproven (m->log, 0, mirror_sectors (m)))
     f->know_recent = recent_load (m, f->recorded & f->kept_cache & ~f->lost);
 }
 

@@ -399,8 +399,8 @@ read_link (const char *link)
   return path != NULL ? spec_of_path (path, true) : NULL;
 }
 
-static struct spec *
-log_on_disk (const struct spec *spec, const struct disk_label *label)
+struct spec *
+inspect_log_on_disk (const struct spec *spec, const struct disk_label *label)
 {
   return spec_log_on (spec, DISK_LABEL_LOG_SECTOR, label->data_sector - DISK_LABEL_LOG_SECTOR);
 }
@@ -426,7 +426,7 @@ look_at_location (const struct inspections *all, struct known_medium *known,
   if (spec->is_log && is_local)
     look_at_log (known, seen);
   else if (!spec->is_log && is_labelled)
-    seen->own_log = log_on_disk (spec, &m->label);
+    seen->own_log = inspect_log_on_disk (spec, &m->label);
   else if (!spec->is_log && !spec->is_uri && m->kind != LOCATION_DISK) {
     g_autofree char *sidecar = g_strconcat (m->path, SIDECAR_LOG, NULL);
 
@@ -609,7 +609,7 @@ inspection_expand (const struct inspection *seen, const struct spec *spec)
   if (label->id[0] == '\0' || spec->has_sector)
     return NULL;
   if (spec->is_log)
-    return spec->has_count ? NULL : log_on_disk (spec, label);
+    return spec->has_count ? NULL : inspect_log_on_disk (spec, label);
   return label->flags & DISK_LABEL_NO_LEG ? NULL : spec_region_from (spec, label->data_sector);
 }
 

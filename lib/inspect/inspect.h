@@ -135,6 +135,9 @@ extern bool inspections_share_medium (const struct inspection *a, const struct i
  */
 extern struct spec *inspection_expand (const struct inspection *seen, const struct spec *spec);
 
+/* The copy of the log on the disk of SPEC, which has this LABEL; to be released. */
+extern struct spec *inspect_log_on_disk (const struct spec *spec, const struct disk_label *label);
+
 #define OF_COPY "is a leg of a copy of this mirror, or of the one that this is a copy of"
 
 /* True if the region SEEN, with its OWN log, is of a copy of the mirror of LOG, or of its original.

@@ -237,19 +237,28 @@ copy_is_left_behind (struct log_files *f, const struct copy *c)
  * Copies that were not open when the mirror started
  */
 
+/* What the gate has admitted as the leg with this ID, which may be NULL. */
+static struct admitted
+admitted_leg (const struct log_files *f, const char *id)
+{
+  struct device *leg = id != NULL ? devices_hold_id (f->devices, DEVICE_LEG, id) : NULL;
+  const struct admitted disk = write_gate_admitted (leg != NULL ? leg->region.bdev : NULL);
+
+  if (leg != NULL)
+    devices_let_go (f->devices, leg);
+  return disk;
+}
+
 /* The copy of a leg has to be on the disk that is open as that leg; any other on the recorded one.
  */
 static bool
 find_warrant (struct log_files *f, struct copy *c, char **error)
 {
-  struct device *leg = c->leg != NULL ? devices_hold_id (f->devices, DEVICE_LEG, c->leg) : NULL;
-  const struct admitted disk = write_gate_admitted (leg != NULL ? leg->region.bdev : NULL);
+  const struct admitted disk = admitted_leg (f, c->leg);
 
   c->dev.warrant = (struct warrant){ .recorded = disk.identity,
                                      .hardware = disk.hardware,
                                      .is_no_disk = disk.identity.kind == IDENTITY_NONE };
-  if (leg != NULL)
-    devices_let_go (f->devices, leg);
   if (c->leg != NULL || c->dev.spec->is_uri)
     return true;
 
@@ -368,31 +377,22 @@ is_away (const struct copy *c)
   return !IS_OPEN (c) || bdev_is_pulled (c->dev.region.bdev) || c->is_closed_here;
 }
 
-/* The labelled disk that is SEEN has got the name of another, with a copy at PLACE. */
+/* The labelled DISK has got the name of another, with a copy at PLACE. */
 static void
-vacate (struct log_files *f, const struct spec *place, const struct inspection *seen)
+vacate (struct log_files *f, const struct spec *place, const struct identity *disk)
 {
   FOR_EACH_COPY (c, f) {
     const struct identity known =
       IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->dev.known;
 
-    if (is_away (c) && seen->identity.kind == IDENTITY_LABEL &&
-        identity_differs (&known, &seen->identity) && c->dev.spec->sector == place->sector &&
+    if (is_away (c) && disk->kind == IDENTITY_LABEL && identity_differs (&known, disk) &&
+        c->dev.spec->sector == place->sector &&
         strcmp (c->dev.spec->absolute, place->absolute) == 0) {
       AUTO_SPEC *nowhere = spec_nowhere (c->dev.spec);
 
       relocate (f, c, nowhere, c->leg);
     }
   }
-}
-
-/* Is a leg that is SEEN meant to have a copy of its own? */
-static bool
-has_own_copy (const struct log_files *f, const struct inspection *seen)
-{
-  if (inspection_is (seen, LOCATION_FILE))
-    return f->in_sidecars;
-  return seen->identity.kind == IDENTITY_LABEL && (f->in_sidecars || f->params->label_disks);
 }
 
 /* The own copy of the leg with this id, or the copy to which a link there leads; NULL if there
@@ -405,12 +405,21 @@ find_sidecar (struct log_files *f, const char *id)
     if (g_strcmp0 (c->leg, id) == 0 && !copy_is_left_behind (f, c))
       return c;
 
+  /* A disk is asked for its label only if it is not open: it may be unreadable for a moment. */
   AUTO_OWN_PLACE o = own_place_of (f, id);
+  const struct admitted disk = admitted_leg (f, id);
+  const bool is_open = disk.identity.kind == IDENTITY_LABEL;
+  const struct identity *identity = is_open ? &disk.identity : &o.seen->identity;
+  const bool has_own = identity->kind == IDENTITY_LABEL ?
+                         f->in_sidecars || f->params->label_disks :
+                         f->in_sidecars && inspection_is (o.seen, LOCATION_FILE);
+  AUTO_SPEC *on_disk =
+    is_open && o.region != NULL ? inspect_log_on_disk (o.region, &disk.label) : NULL;
   struct spec *link = f->in_sidecars ? o.seen->link : NULL;
-  struct spec *place = link != NULL ? link : has_own_copy (f, o.seen) ? o.seen->own_log : NULL;
+  struct spec *place = link != NULL ? link : !has_own ? NULL : is_open ? on_disk : o.seen->own_log;
 
   if (place != NULL)
-    vacate (f, place, o.seen);
+    vacate (f, place, identity);
 
   struct copy *c = place != NULL ? copies_find (f, place) : NULL;
 
@@ -567,7 +576,7 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
     AUTO_SPEC *spec = seen != NULL ? spec_ref (seen->own_log) : spec_nowhere (c->dev.spec);
 
     if (seen != NULL)
-      vacate (f, spec, seen);
+      vacate (f, spec, &seen->identity);
     relocate (f, c, spec, id);
   }
   copies_unlock (f);
@@ -576,11 +585,8 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
 void
 log_files_reopen_own (struct log_files *f, const char *id)
 {
-  struct device *d = devices_hold_id (f->devices, DEVICE_LEG, id);
-  const struct admitted leg = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
+  const struct admitted leg = admitted_leg (f, id);
 
-  if (d != NULL)
-    devices_let_go (f->devices, d);
   copies_lock (f, NULL);
   FOR_EACH_COPY (c, f)
     if (g_strcmp0 (c->leg, id) == 0 && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)) {
@@ -616,7 +622,7 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
 
   if (spec == NULL || (log != NULL && judge_was_served_since (log, inspect (all, spec)->log)))
     return true;
-  vacate (f, spec, inspect (all, spec));
+  vacate (f, spec, &inspect (all, spec)->identity);
   relocate (f, c, spec, NULL);
   if (IS_OPEN (c))
     reopen (f, c, inspect (all, spec));

@@ -66,7 +66,7 @@ class Files:
 class Disks(Files):
     """Their names are links, so that they can change as those of real disks do."""
 
-    first_start = ("label-disks=yes",)
+    first_start = ("label-disks=yes", f"size={SIZE}")
 
     def __init__(self, disks: Sequence[str]) -> None:
         super().__init__()

@@ -32,7 +32,7 @@ operate "$rounds"
 # shellcheck source=lib/loops.sh
 . "$srcdir/lib/loops.sh"
 for i in 0 1 2 3; do
-  truncate -s 80M "disk$i"
+  truncate -s 84M "disk$i"
   attach "disk$i"
 done
 operate $((rounds / 4 + 1)) "${loops[@]}"
