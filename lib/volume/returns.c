@@ -190,6 +190,7 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
 {
   const GPtrArray *disks = inspect_disks (all);
   AUTO_SPEC *found = NULL;
+  g_autofree char *left = NULL;
 
   for (guint i = 0; i < disks->len; i++) {
     AUTO_SPEC *region = region_on (all, log, slot, disks->pdata[i]);
@@ -217,13 +218,14 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
       found = g_steal_pointer (&region);
     }
     else if (tells) {
-      g_autofree char *why = judge_why_left (log, (int)slot, seen, own, is_clone);
-
-      dm_mirror_note_left (r->options.mirror, slot, why);
+      g_free (left);
+      left = judge_why_left (log, (int)slot, seen, own, is_clone);
       if (!inspections_meet (inspect (all, log->legs[slot].place), seen))
-        tell_once (r, log->log.legs[slot].number, region, g_steal_pointer (&why));
+        tell_once (r, log->log.legs[slot].number, region, g_strdup (left));
     }
   }
+  if (found == NULL && left != NULL)
+    dm_mirror_note_left (r->options.mirror, slot, left);
   return g_steal_pointer (&found);
 }
 

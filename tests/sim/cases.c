@@ -1017,6 +1017,22 @@ quick_replug_is_noticed (void)
   history_finish ();
 }
 
+/* The same while the other is gone, and the user is quicker than the search. */
+static void
+added_last_disk_tells_its_loss (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .has_aliases = true });
+  MEMBER (1)->drive->write_back = 0;
+  write_and_flush (NEIGHBOUR);
+  order ((struct client_order){ OLD, .count = 1 });
+  member_pull (MEMBER (1));
+  member_plug (MEMBER (1));
+  member_pull (MEMBER (0));
+  server_call (server, run_add, MEMBER (1));
+  read_all ();
+  history_finish ();
+}
+
 /* It leaves while no server runs, or while the mirror rests, and misses one block. */
 static void
 replugged_disk_gets_what_it_missed (void)
@@ -1193,6 +1209,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (former_twin_is_left_alone),
   CASE (last_disk_returns_under_a_new_name),
   CASE (quick_replug_is_noticed),
+  CASE (added_last_disk_tells_its_loss),
   CASE (replugged_disk_gets_what_it_missed),
   CASE (source_is_read_as_a_volume),
   CASE (damaged_label_is_mended),
