@@ -107,7 +107,9 @@ do_remove ()
   [ -z "$is_removed" ] || return 0
   case $role in
     leg) dmioctl remove "$number" ;;
-    log) dmioctl log remove "$number" ;;
+    log) # After a start without it, it has no number.
+      shows "[.log.places[].number] | index($number) != null" true || number=$name
+      dmioctl log remove "$number" ;;
     spare) return 0 ;;
   esac
   is_removed=yes
