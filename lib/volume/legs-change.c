@@ -595,20 +595,6 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
   return slot;
 }
 
-/* Hold ROW.  The job that opens missing legs mostly has it for a moment only. */
-static bool
-await_row (struct legs *legs, struct leg_row *row)
-{
-  const uint64_t until = clock_now () + 2 * NSEC_PER_SEC;
-
-  while (legs_set (legs, &row->held, true)) {
-    if (clock_now () >= until)
-      return false;
-    g_usleep (G_USEC_PER_SEC / 100);
-  }
-  return true;
-}
-
 int
 legs_add (struct legs *legs, const struct legs_addition *a, char **error)
 {
@@ -618,7 +604,7 @@ legs_add (struct legs *legs, const struct legs_addition *a, char **error)
 
   begin_change (legs);
   row = find_or_append (legs, a->text, &is_new, error);
-  if (row != NULL && !await_row (legs, row))
+  if (row != NULL && !legs_await_row (legs, row))
     spec_refuse (error, row->dev.spec, "is just being opened; try again");
   else if (row != NULL) {
     const bool was_open = row->dev.region.bdev != NULL;

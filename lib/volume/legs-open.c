@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "volume/legs-private.h"
 
 struct leg_row *
@@ -80,6 +81,19 @@ legs_set (struct legs *legs, bool *flag, bool value)
   *flag = value;
   pthread_mutex_unlock (&legs->lock);
   return was;
+}
+
+bool
+legs_await_row (struct legs *legs, struct leg_row *row)
+{
+  const uint64_t until = clock_now () + 2 * NSEC_PER_SEC;
+
+  while (legs_set (legs, &row->held, true)) {
+    if (clock_now () >= until)
+      return false;
+    g_usleep (G_USEC_PER_SEC / 100);
+  }
+  return true;
 }
 
 struct dm_mirror_leg

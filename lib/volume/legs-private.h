@@ -72,6 +72,9 @@ extern void legs_forget (struct legs *legs, struct leg_row *row);
 /* Set a FLAG of a row under the lock.  Returns what it was. */
 extern bool legs_set (struct legs *legs, bool *flag, bool value);
 
+/* Hold ROW.  The job that opens missing legs mostly has it for a moment only. */
+extern bool legs_await_row (struct legs *legs, struct leg_row *row);
+
 /* For a row that is held: open it, as device_end does, unless it is open; and then claim it, which
  * closes it if it fails.  In between it can be read, and a leg server has not heard our term.
  */

@@ -302,17 +302,49 @@ vacate (const struct following *f, const char *id)
 
   if (slot < 0 || strcmp (dm_mirror_leg_id (mirror, slot), id) != 0)
     return row == NULL;
-  if (row != NULL && !hold (f->legs, row))
+  if (row != NULL && !legs_await_row (f->legs, row))
     return false;
 
   g_autofree char *nowhere = legs_id_nowhere (id, dm_mirror_leg_number (mirror, slot));
   const bool ok = change_id (f, slot, row, nowhere, nowhere);
 
+  AUTO_SPEC *spec = ok && row != NULL ? spec_nowhere (row->dev.spec) : NULL;
+
+  if (spec != NULL)
+    device_relocate (f->legs->devices, &row->dev, spec, NULL);
   if (ok)
     f->follow (f->context, id, nowhere, NULL);
   if (row != NULL)
     legs_set (f->legs, &row->held, false);
   return ok;
+}
+
+int
+legs_find_displaced (struct legs *legs, const struct spec *spec)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autofree char *id = spec_id (spec);
+  const int slot = dm_mirror_find_leg (legs->mirror, id);
+  struct dm_log_leg leg;
+
+  if (slot < 0 || dm_mirror_get_slots (legs->mirror).used & 1UL << slot)
+    return -1;
+  dm_log_get_leg (legs->log, slot, &leg);
+
+  const struct identity known = identity_parse (leg.identity), *is = &inspect (all, spec)->identity;
+
+  return is->kind == IDENTITY_LABEL && identity_differs (&known, is) ? slot : -1;
+}
+
+void
+legs_vacate (struct legs *legs, const struct spec *spec, legs_follower *follow, void *context)
+{
+  g_autofree char *id = spec_id (spec);
+
+  pthread_mutex_lock (&legs->change_lock);
+  if (legs_find_displaced (legs, spec) >= 0)
+    vacate (&(struct following){ legs, follow, .context = context }, id);
+  pthread_mutex_unlock (&legs->change_lock);
 }
 
 /* ROW is held, and closed. */

@@ -124,6 +124,14 @@ extern bool legs_follow_disk (struct legs *legs, unsigned int slot, struct spec 
                               const struct inspection *seen, bool is_command, legs_follower *follow,
                               void *context);
 
+/* The slot of the leg that is not used, and whose name another labelled disk has got; or -1.  SPEC
+ * is the region on that disk.  The second makes that leg give its place up, calling FOLLOW as
+ * above.
+ */
+extern int legs_find_displaced (struct legs *legs, const struct spec *spec);
+extern void legs_vacate (struct legs *legs, const struct spec *spec, legs_follower *follow,
+                         void *context);
+
 /* Before a leg is added or moves: see dm_mirror_free_slot. */
 extern int legs_free_slot (struct legs *legs);
 /* Forget a leg, and close it: see dm_mirror_remove. */

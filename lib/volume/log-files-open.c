@@ -300,6 +300,8 @@ retry_named (struct log_files *f, struct copy *c)
   sector_t least, whole;
 
   dm_log_copy_sizes (f->log, &least, &whole);
+  if (c->is_other && c->dev.known.kind == IDENTITY_FILE) /* when that has gone, and none is back */
+    c->mode = S_IRUSR | S_IWUSR;
   if (c->mode != 0 && !guard_path_hangs (c->dev.spec->absolute, NULL) &&
       (c->dev.remains != REMAINS_NONE || access (c->dev.spec->absolute, F_OK) == -1) &&
       copy_create (c, whole, &why))

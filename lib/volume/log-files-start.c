@@ -189,7 +189,8 @@ open_one (struct log_files *f, const struct planned_copy *planned, struct copy *
     return true;
   if (c->kind == COPY_NAMED)
     return may_lack_named (f, c, err, why, error);
-  if (c->kind == COPY_OWN && c->dev.spec->has_sector && device_may_return (&c->dev, err))
+  if (c->kind == COPY_OWN && !lacks_leg &&
+      (c->dev.spec->has_sector ? device_may_return (&c->dev, err) : err == EXDEV))
     device_close (f->devices, find_open_leg (f, c->leg)); /* its disk has just gone */
   else if (c->kind == COPY_OWN)
     return err == ENOENT || (lacks_leg && device_may_return (&c->dev, err)) ||

@@ -179,7 +179,10 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
                                           prepare_return,
                                           v };
   const int slot = legs_find_slot (v->legs, text);
+  AUTO_SPEC *successor = slot >= 0 && replaces != NULL ? spec_parse_region (text, NULL) : NULL;
 
+  if (successor != NULL)
+    legs_vacate (v->legs, successor, log_files_follow_leg, v->files);
   free_slots (v);
   if (slot >= 0 && replaces == NULL)
     log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->dialogue);

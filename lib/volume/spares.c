@@ -139,7 +139,8 @@ is_leg (const struct spares *s, const struct spec *spec)
 {
   g_autofree char *id = spec_id (spec);
 
-  return dm_mirror_find_leg (s->options.mirror, id) >= 0;
+  return dm_mirror_find_leg (s->options.mirror, id) >= 0 &&
+         legs_find_displaced (s->options.legs, spec) < 0;
 }
 
 static void

@@ -118,7 +118,7 @@ adopt (const char *text, struct mirror *mirror)
 {
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
-  struct registration r = { .legs = legs, .logs = logs };
+  struct registration r = { .legs = legs, .logs = logs, .is_new = true };
   struct adoption a = { devices_new (0, false), .image = place_new (text, false) };
 
   open_whole (&a);

@@ -310,6 +310,8 @@ parameters_of (const struct creation *c)
   own_volume_add (all, "name", c->mirror->name);
   if (r->is_shared)
     own_volume_add (all, "log-quorum", "majority");
+  else /* without that file, a start takes the names in the configuration for the user's word */
+    own_volume_add (all, "state", c->mirror->state);
   if (r->logs->len == 0 || has_disk (c))
     own_volume_add (all, "label-disks", "yes");
   if (has_disk (c))
@@ -378,14 +380,17 @@ make_mirror (const struct creation *c)
   const bool fills = c->places != NULL;
   char *uuid = NULL;
 
+  register_remove_state (c->mirror);
   if (own_volume_open (&own, parameters, fills) &&
       (!fills || (fill (c, own.volume, &own.error) && volume_filled (own.volume, &own.error))))
     uuid = g_strdup (dm_log_uuid (volume_log (own.volume)));
   g_clear_pointer (&own.volume, volume_free);
   for (unsigned int i = 0; i < own.said->len && uuid == NULL; i++)
     note ("%s", (const char *)own.said->pdata[i]);
-  if (uuid == NULL)
+  if (uuid == NULL) {
+    register_remove_state (c->mirror);
     die ("%s", own.error);
+  }
   own_volume_clear (&own);
   return uuid;
 }
@@ -502,7 +507,7 @@ command_create (char **arguments)
   g_autoptr (Mirror) mirror = register_reserve (arguments[0]);
   struct creation c = { .mirror = mirror,
                         .places = places,
-                        .registration = { .legs = legs, .logs = logs } };
+                        .registration = { .legs = legs, .logs = logs, .is_new = true } };
   g_autofree char *uuid = NULL;
 
   if (options.salvage && options.from == NULL)

@@ -144,6 +144,12 @@ remove_file (const char *path)
     die ("%s: cannot be removed: %m", path);
 }
 
+void
+register_remove_state (const struct mirror *mirror)
+{
+  remove_file (mirror->state);
+}
+
 /* The state goes last: without it the configuration could start legs that are outdated. */
 void
 register_forget (const struct mirror *mirror)
@@ -170,7 +176,8 @@ void
 register_start (const struct mirror *mirror, const struct registration *what)
 {
   die_if_interrupted ();
-  remove_file (mirror->state); /* of one whose configuration was removed by hand */
+  if (!what->is_new)
+    register_remove_state (mirror);
   die_add_undo (undo_start, (void *)mirror);
   register_write (mirror, what);
   service_start (mirror, false);

@@ -21,6 +21,7 @@ struct registration {
   const char *uuid;
   GPtrArray *legs, *logs; /* SPECs with absolute paths */
   bool is_shared;         /* it is on machines, and other hosts can serve it, too */
+  bool is_new;            /* it has just been made, with its state file */
 };
 
 /* Check that its name is free and that a server could be started for it. */
@@ -28,6 +29,9 @@ extern void register_check_free (const struct mirror *mirror);
 
 /* Lock NAME, and do that. */
 extern struct mirror *register_reserve (const char *name);
+
+/* Remove a state file that is left of one whose configuration was removed by hand. */
+extern void register_remove_state (const struct mirror *mirror);
 
 /* Exit if the server could not see the file at PATH, which is absolute. */
 extern void register_check_path (const char *path);

@@ -103,3 +103,29 @@ shows '[.in_sync, .log.copies, .written, all(.legs[]; .labelled)] | @csv' "2,$co
 serves m data
 disks_hold data a b
 dmioctl stop
+
+# A label that cannot be written again is a warning, until it can.
+[ -z "$DMIO_SHORT" ] || exit 0
+start_over
+mkdir full
+mount -t tmpfs -o size=100M dmio-test full
+at_exit "umount -l $tmp/full"
+fallocate -l "$disk_size" full/a.disk
+ln -s full/a.disk a.disk
+plug a
+new_disks b
+create_on a b
+dmioctl stop
+fallocate -l "$disk_size" a.disk
+fallocate --punch-hole -l 4096 a.disk
+blockdev --flushbufs "${dev[a]}"
+! cat /dev/zero > full/rest || die "the file system is not full"
+dmioctl start
+wait_for has_causes label-damaged
+wait_for has_warned label-damaged
+dmioctl -m m metrics | grep '^dmio_problem{cause="label-damaged",severity="warning"'
+serves m data
+rm full/rest
+dmioctl scrub start --wait
+is_whole
+dmioctl stop

@@ -87,7 +87,36 @@ is_whole
 dmioctl stop
 disks_hold data a b
 
+# A leg has died, and after a reboot the spare has its name.
+new_disks spare
+dmioctl start
+dmioctl set spare-after=1s
+dmioctl spare add "${dev[spare]}"
+dmioctl stop
+name=${dev[b]}
+unplug b spare
+plug spare "$name"
+dmioctl start
+wait_for has_told spare-used
+is_whole
+disks_hold data a spare
+
+# A new disk with the name of a leg that is missing replaces another, and that leg still returns.
+dmioctl stop
+unplug spare
+dmioctl start
+make_regions "$disk_size" c.disk
+plug c "$name"
+dmioctl replace 0 "$name"
+plug spare
+is_whole
+disks_hold data spare c
+
 # A dry run foresees that a disk cannot be written.
+start_over
+new_disks a b
+create_on a b
+dmioctl stop
 unplug b
 blockdev --setro "${dev[a]}"
 exits 1 'cannot be written' start --dry-run m

@@ -47,6 +47,7 @@ damage-repairable     warning   no   damage-listed
 damage-undecided      critical  no   damage-listed
 damage-unreadable     critical  no   damage-listed
 damage-lost           critical  no   damage-listed
+spare-unusable        warning   no   spare-unusable
 TABLE
 levels=(ok warning critical)
 moments=()
@@ -421,7 +422,16 @@ for make in 'truncate -s 3G' mkfifo mkdir; do
   [ "$(stat -c '%F %s' c.img.log.dmscrub)" = "$before" ]
 done
 
-# The table has every cause, and each was seen.
+truncate -s 1M spare.img
+new_mirror a.img b.img
+dmioctl spare add "$tmp/spare.img"
+rm spare.img
+restart
+shows spare-unusable
+stop_server
+
+# The table has every cause, and each was seen; disks/test-labels.sh has the one that needs a disk.
+seen[label-damaged]=yes
 sed -n 's/^  \[HEALTH_[A-Z_]*\] = { "\([a-z-]*\)",.*/\1/p' "$srcdir/../lib/dm-mirror/health.c" |
   sort | diff - <(printf '%s\n' "${!seen[@]}" | sort)
 

@@ -805,13 +805,15 @@ is_ahead (const struct member *m, const struct member *other)
 
 /* The members that were away during a start from an older state have the only newer data. */
 static void
-protect_newest_copies (void)
+protect_newest_copies (const struct server *s)
 {
   FOR_EACH_MEMBER (m)
     if (m->belongs && m->kind == MEMBER_LOG)
       return; /* that may return alone, and tell which leg is right */
   FOR_EACH_MEMBER (m)
-    for (uint32_t b = 0; !member_is_present (m) && m->has_log && b < world.blocks; b++) {
+    for (uint32_t b = 0;
+         !member_is_present (m) && m->has_log && m->pulled_at <= s->begun_at && b < world.blocks;
+         b++) {
       bool is_only = leg_has_right (m, b) && versions_is_flushed (b);
 
       FOR_EACH_MEMBER (other)
@@ -852,7 +854,7 @@ oracle_started (struct server *s, const char *error)
       versions_abandon (other);
     }
   if (limits_rollback () != LIMIT_NONE && !s->start.readonly)
-    protect_newest_copies ();
+    protect_newest_copies (s);
 }
 
 void

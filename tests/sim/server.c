@@ -453,6 +453,8 @@ create (struct server *s, void *arg)
     SAY (line, "label-disks=yes");
   if (world.has_labels && world.setup == SETUP_DISKS)
     SAY (line, "size=%u", world.blocks * BLOCK);
+  if (world.is_named && world.setup != SETUP_MACHINES)
+    SAY (line, "state=/sim/state/v");
   if (world.quorum > 1)
     SAY (line, "quorum=%u", world.quorum);
   SAY (line, "init=%s", plan->is_unusual && chance (30) ? "sync" : "clean");
