@@ -187,6 +187,9 @@ add_legs (struct planner *p, struct spec *(*find) (struct planner *p, unsigned i
 
     if (region != NULL && !is_left_behind (p, region))
       append (p, region, (int)i, false);
+    else if (region != NULL && find == locate_place && !p->said_degraded &&
+             p->plan->log->legs[i].identity.kind == IDENTITY_LABEL) /* so that it is waited for */
+      append (p, plan_keep (p, spec_nowhere (region)), (int)i, false);
   }
 }
 

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/record.h"
 #include "assemble/judge.h"
 #include "base/clock.h"
 #include "block-device/file/guard.h"
@@ -610,11 +611,13 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
     return false;
 
   g_autofree char *record = dm_log_record (f->log);
-  const struct identity known =
-    IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->dev.known;
+  const struct admitted disk = write_gate_admitted (c->dev.region.bdev);
+  const struct identity known = IS_OPEN (c) ? disk.identity : c->dev.known;
 
   if (known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
     return false;
+  if (disk.identity.kind == IDENTITY_LABEL) /* the log may have been unable to record that */
+    record_set_hardware (&record, known.text, identity_text (&disk.hardware));
 
   AUTO_SPEC *spec =
     all != NULL ? judge_find_disk (inspect, all, inspect_disks (all), c->dev.spec, &known, record) :

@@ -118,6 +118,23 @@ is_pulled (const struct returns *r, const char *id)
   return is;
 }
 
+/* True if the disk that is SEEN is not on the hardware of the leg in SLOT.  The log may have been
+ * unable to record that.
+ */
+static bool
+is_clone_of (const struct returns *r, const struct roster *log, unsigned int slot,
+             const struct inspection *seen)
+{
+  struct device *d = devices_hold_id (r->options.devices, DEVICE_LEG, log->log.legs[slot].names.id);
+  const struct admitted disk = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
+
+  if (d != NULL)
+    devices_let_go (r->options.devices, d);
+  return disk.identity.kind == IDENTITY_LABEL ?
+           identity_differs (&disk.hardware, &seen->medium->hardware) :
+           judge_is_clone (log->log.record, seen);
+}
+
 /* The slots of legs on disks that have left.  The last one stays in sync.  One that the user has
  * failed is needed if no copy of the log can be written.
  */
@@ -196,7 +213,7 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
     AUTO_SPEC *region = region_on (all, log, slot, disks->pdata[i]);
     const struct inspection *seen = inspect (all, region);
     const struct roster *own = inspect (all, seen->own_log)->log;
-    const bool is_clone = judge_is_clone (log->log.record, seen);
+    const bool is_clone = is_clone_of (r, log, slot, seen);
 
     if (region == NULL || is_of_twin (log, slot, own))
       continue;

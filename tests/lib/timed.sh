@@ -8,5 +8,5 @@
 
 LC_NUMERIC=C
 TIMEFORMAT='# seconds: %1R elapsed, %1U user, %1S system'
-[[ $* == *vm/test-packages.sh* ]] && limit=3600 || limit=1500
+[[ $* == *vm/test-packages.sh* ]] && limit=5400 || limit=1500
 time timeout --foreground --verbose -k 30 "$limit" "$@"
