@@ -177,6 +177,15 @@ drop_retired (struct planner *p)
   }
 }
 
+static bool
+is_other_label (const struct planner *p, unsigned int slot, const struct spec *region)
+{
+  const struct identity *is = &plan_see (p, region)->identity;
+
+  return !p->said_degraded && is->kind == IDENTITY_LABEL &&
+         identity_differs (is, &p->plan->log->legs[slot].identity);
+}
+
 static void
 add_legs (struct planner *p, struct spec *(*find) (struct planner *p, unsigned int slot))
 {
@@ -185,11 +194,9 @@ add_legs (struct planner *p, struct spec *(*find) (struct planner *p, unsigned i
   FOR_EACH_SLOT (i, p->plan->log) {
     struct spec *region = taken_slots (p) & 1UL << i ? NULL : find (p, i);
 
-    if (region != NULL && !is_left_behind (p, region))
+    /* Another disk is left as it is, and the leg is waited for. */
+    if (region != NULL && (!is_left_behind (p, region) || is_other_label (p, i, region)))
       append (p, region, (int)i, false);
-    else if (region != NULL && find == locate_place && !p->said_degraded &&
-             p->plan->log->legs[i].identity.kind == IDENTITY_LABEL) /* so that it is waited for */
-      append (p, plan_keep (p, spec_nowhere (region)), (int)i, false);
   }
 }
 

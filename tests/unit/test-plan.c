@@ -53,7 +53,7 @@ static const struct row disks[] = {
   { "clone-beside-its-disk", "a:0 b:1 d:1c g:2", "a b state", "0=a 1=b | a b g" },
   { "clone-has-the-name", "a:0 b:1c g:2", "a b state", "0=a (1=b) | a g" },
   { "clone-has-the-name-of-a-moved-one", "a:0 b:1c d:1 g:2", "a b state", "0=a 1=d | a d g" },
-  { "clone-of-the-other-has-the-name", "a:0 b:0co g:2", "a b state", "0=a 1=b | a g" },
+  { "clone-of-the-other-has-the-name", "a:0 b:0co g:2", "a b state", "0=a (1=b) | a g" },
   { "clone-is-not-searched", "a:0 d:1c g:2", "a b state", "0=a 1=b | a g" },
   { "clones-have-all-names", "a:0c b:1c d:0 e:1 g:2", "a b state", "0=d 1=e | d e g" },
   { "clones-and-only-the-log-disk", "a:0c b:1c g:2", "a b state", "(0=a) (1=b) | g" },
