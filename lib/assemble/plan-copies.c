@@ -171,6 +171,10 @@ add_own (struct planner *p, const struct planned_leg *leg)
   const enum identity_kind kind =
     leg->slot >= 0 ? p->plan->log->legs[leg->slot].identity.kind : IDENTITY_NONE;
 
+  /* Beside another file than the leg, one that cannot be read may be anybody's (L7). */
+  if (kind == IDENTITY_FILE && plan_see (p, seen->own_log)->is_unreadable &&
+      identity_differs (&seen->identity, &p->plan->log->legs[leg->slot].identity))
+    return;
   if (seen->own_log != NULL && seen->link == NULL && history_has_own_log (p, seen) &&
       !inspection_is (seen, LOCATION_OTHER) &&
       (inspection_exists (seen) || (kind != IDENTITY_LABEL && kind != IDENTITY_DEVICE)) &&

@@ -223,10 +223,12 @@ holds_in_epoch (struct planner *p, relation *holds, const struct roster *a, cons
   return false;
 }
 
+/* What a clone has been written says nothing of the disks of the mirror. */
 static bool
 is_ahead (struct planner *p, const struct find *own, const struct roster *log)
 {
-  return roster_is_ahead (own->log, own->leg != NULL ? inspection_mtime (own->leg) : 0, log);
+  return roster_is_ahead (own->log, own->leg != NULL ? inspection_mtime (own->leg) : 0, log) &&
+         !is_wrong_disk (p, own->leg);
 }
 
 static bool

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
 #include "inspect/contents.h"
@@ -316,6 +317,8 @@ keeps_label (struct inspections *all, struct dm_log *log, const struct spec *par
 
     /* Else it is a clone of a leg that is there. */
     return roster->log.legs[i].state != DM_LOG_IN_SYNC || inspections_share_medium (leg, seen) ||
+           record_hardware (roster->log.record, seen->identity.text,
+                            identity_text (&seen->medium->hardware)) == HARDWARE_SAME ||
            !identity_is_same (&leg->identity, &seen->identity);
   }
   return (own == NULL && seen->medium->overlay == NULL &&

@@ -47,7 +47,8 @@ warrant_of_user (const struct inspection *seen)
   struct warrant w = warrant_for (seen);
 
   w.is_named = true;
-  w.is_no_disk = seen != NULL && inspection_is (seen, LOCATION_ABSENT);
+  w.is_no_disk =
+    seen != NULL && (inspection_is (seen, LOCATION_ABSENT) || seen->medium->is_unreadable);
   return w;
 }
 

@@ -110,7 +110,9 @@ roster_is_ahead (const struct roster *own, uint64_t mtime, const struct roster *
   const struct bdev_stamp *stamp = &own->log.legs[slot].stamp;
 
   if (!known->stamp.valid)
-    return known->label != 0 && own->log.sequence > known->label + MOST_AHEAD;
+    return known->label != 0 && own->log.sequence > known->label + MOST_AHEAD &&
+           (own->log.term.number == 0 || /* else one server has written both */
+            strcmp (own->log.term.owner, log->log.term.owner) != 0);
   /* Not by its label alone: the time of a file that has lost its cache goes back. */
   return stamp->valid && MIN (stamp->mtime, mtime) > MAX (known->stamp.mtime, known->until);
 }

@@ -99,7 +99,8 @@ labels_verify (struct labels *l, bool is_expected)
 
     const bool is_whole = labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong);
 
-    if (bdev_is_released (bdev_whole (d->region.bdev)))
+    if (bdev_is_released (bdev_whole (d->region.bdev)) ||
+        bdev_place (d->region.bdev) == BDEV_PULLED)
       continue; /* it has been failed by the user, or pulled */
     if (!is_whole)
       g_string_append_printf (

@@ -287,6 +287,8 @@ search (struct returns *r, unsigned long away)
 bool
 returns_find_last (struct returns *r, const struct spec *disk)
 {
+  devices_release_pulled (r->options.devices);
+
   g_autoptr (Inspections) all = inspections_new ();
   g_autoptr (Roster) log = roster_of_log (r->options.log);
   const unsigned long last = find_away (r) & dm_mirror_get_slots (r->options.mirror).in_sync;

@@ -1033,6 +1033,27 @@ added_last_disk_tells_its_loss (void)
   history_finish ();
 }
 
+static void
+run_add_past_clone (struct server *s, void *member)
+{
+  strangers_make (STRANGER_CLONE, member);
+  member_pull (member);
+  strangers_take_name (member, true); /* when the server has closed it */
+  member_plug (member);
+  user_add_by_path (s, member);
+}
+
+/* It is not taken for a clone of what has got its name, and so labelled anew. */
+static void
+added_disk_keeps_its_label (void)
+{
+  begin_on_disks (2, false);
+  member_pull (MEMBER (1));
+  write_and_flush (OLD);
+  server_call (server, run_add_past_clone, MEMBER (0));
+  history_finish ();
+}
+
 /* It leaves while no server runs, or while the mirror rests, and misses one block. */
 static void
 replugged_disk_gets_what_it_missed (void)
@@ -1209,6 +1230,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (former_twin_is_left_alone),
   CASE (last_disk_returns_under_a_new_name),
   CASE (quick_replug_is_noticed),
+  CASE (added_disk_keeps_its_label),
   CASE (added_last_disk_tells_its_loss),
   CASE (replugged_disk_gets_what_it_missed),
   CASE (source_is_read_as_a_volume),
