@@ -39,6 +39,7 @@ struct device {
   struct io_region region;     /* bdev NULL: it is not open */
   bool behind_leg;             /* a leg has the first sector of the same device */
   enum device_remains remains; /* device_end has found these, and has returned ENOENT */
+  bool has_changed;            /* it could not be opened, since the gate found something else */
   struct block_device *alias;  /* it could not be opened, since that is the same export; or NULL */
 
   unsigned int windows; /* atomic, for sum-store.c: its checksums are open */

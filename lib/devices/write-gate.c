@@ -30,7 +30,9 @@ static struct warrant
 warrant_for (const struct inspection *seen)
 {
   if (seen == NULL || !(inspection_is (seen, LOCATION_FILE) || inspection_is (seen, LOCATION_DISK)))
-    return (struct warrant){ .kind = LOCATION_ABSENT };
+    return (struct warrant){ .was_missing =
+                               seen != NULL && (inspection_is (seen, LOCATION_ABSENT) ||
+                                                inspection_is (seen, LOCATION_SILENT)) };
 
   const struct stat *st = &seen->medium->st;
 
@@ -47,8 +49,7 @@ warrant_of_user (const struct inspection *seen)
   struct warrant w = warrant_for (seen);
 
   w.is_named = true;
-  w.is_no_disk =
-    seen != NULL && (inspection_is (seen, LOCATION_ABSENT) || seen->medium->is_unreadable);
+  w.is_no_disk = seen != NULL && seen->medium->is_unreadable;
   return w;
 }
 
@@ -172,7 +173,7 @@ static bool
 is_as_seen (const struct warrant *w, const struct stat *st)
 {
   if (w->kind == LOCATION_ABSENT)
-    return true;
+    return !w->was_missing;
   if (S_ISBLK (st->st_mode))
     return w->kind == LOCATION_DISK && w->device == st->st_rdev;
   return w->kind == LOCATION_FILE && w->device == st->st_dev && w->inode == st->st_ino;

@@ -28,6 +28,7 @@ struct warrant {
   dev_t device;
   ino_t inode;
   struct identity seen, hardware;
+  bool was_missing; /* then nothing may be there now */
   bool is_overlaid; /* see struct medium */
   bool is_no_disk;  /* at least none whose label could be read; then none may be there now */
 };

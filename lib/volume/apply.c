@@ -82,12 +82,17 @@ ask_exports (const struct application *a, struct volume *v)
   return is_news;
 }
 
-/* Was a copy of the log written between the look at it and the lock, or has the newest gone? */
+/* Is a member not what was seen; was a copy of the log written between the look at it and the lock;
+ * or has the newest gone?
+ */
 static bool
 has_changed (const struct application *a, struct volume *v)
 {
   bool has_newest = a->plan->log == NULL;
 
+  FOR_EACH_MEMBER (d, v)
+    if (d->has_changed)
+      return true;
   FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY) {
     g_autoptr (Roster) now =
       d->region.bdev != NULL && !d->spec->is_uri ? roster_read (&d->region) : NULL;

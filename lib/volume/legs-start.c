@@ -62,7 +62,8 @@ find_row (const GPtrArray *rows, const struct planned_leg *leg)
   for (guint i = 0; i < rows->len && !leg->is_left; i++) {
     struct leg_row *row = rows->pdata[i];
 
-    if (!row->held && row->is_tried && strcmp (row->dev.spec->text, leg->spec->text) == 0)
+    if (!row->held && row->is_tried && !row->dev.has_changed &&
+        strcmp (row->dev.spec->text, leg->spec->text) == 0)
       return row;
   }
   return NULL;

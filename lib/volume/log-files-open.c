@@ -163,7 +163,8 @@ copy_create (struct copy *c, sector_t sectors, char **error)
   const int r = c->dev.remains != REMAINS_NONE ? extend_remains (c, size) :
                                                  write_gate_create (spec->absolute, size, &like);
   c->created = r == 0 && stat (spec->absolute, &c->made) == 0;
-  c->dev.warrant.kind = LOCATION_ABSENT;
+  c->dev.warrant =
+    (struct warrant){ .kind = LOCATION_FILE, .device = c->made.st_dev, .inode = c->made.st_ino };
   return r == 0 || spec_refuse (error, spec,
                                 "%s: cannot be created: %s; make that possible, or name another "
                                 "place",
@@ -603,6 +604,19 @@ log_files_reopen_own (struct log_files *f, const char *id)
   copies_unlock (f);
 }
 
+/* A start that could not find a disk may have expected it under two of its names. */
+static bool
+is_open_as_other (struct log_files *f, const struct identity *disk)
+{
+  FOR_EACH_COPY (c, f) {
+    const struct admitted other = write_gate_admitted (c->dev.region.bdev);
+
+    if (disk->kind == IDENTITY_LABEL && identity_is_same (&other.identity, disk))
+      return true;
+  }
+  return false;
+}
+
 /* Returns true if it is still away. */
 static bool
 follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
@@ -616,6 +630,10 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
 
   if (known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
     return false;
+  if (!IS_OPEN (c) && is_open_as_other (f, &known)) {
+    copies_drop (f, c);
+    return false;
+  }
   if (disk.identity.kind == IDENTITY_LABEL) /* the log may have been unable to record that */
     record_set_hardware (&record, known.text, identity_text (&disk.hardware));
 

@@ -71,7 +71,8 @@ find_copy (const GPtrArray *copies, const struct planned_copy *planned)
   for (guint i = 0; i < copies->len; i++) {
     struct copy *c = copies->pdata[i];
 
-    if (c->is_tried && !c->created && (c->kind == COPY_OWN) == (planned->kind == COPY_OWN) &&
+    if (c->is_tried && !c->created && !c->dev.has_changed &&
+        (c->kind == COPY_OWN) == (planned->kind == COPY_OWN) &&
         strcmp (c->dev.spec->text, planned->spec->text) == 0 && planned->left == NULL)
       return c;
   }
@@ -190,8 +191,13 @@ open_one (struct log_files *f, const struct planned_copy *planned, struct copy *
   if (c->kind == COPY_NAMED)
     return may_lack_named (f, c, err, why, error);
   if (c->kind == COPY_OWN && !lacks_leg &&
-      (c->dev.spec->has_sector ? device_may_return (&c->dev, err) : err == EXDEV))
-    device_close (f->devices, find_open_leg (f, c->leg)); /* its disk has just gone */
+      (c->dev.spec->has_sector ? device_may_return (&c->dev, err) : err == EXDEV)) {
+    struct device *leg = find_open_leg (f, c->leg); /* its disk has just gone */
+
+    device_close (f->devices, leg);
+    leg->has_changed = c->dev.has_changed;
+    c->mode = 0;
+  }
   else if (c->kind == COPY_OWN)
     return err == ENOENT || (lacks_leg && device_may_return (&c->dev, err)) ||
            refuse (error, "%s", why);
