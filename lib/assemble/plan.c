@@ -139,6 +139,9 @@ take_named (struct planner *p)
 
     if (is_left_behind (p, region))
       ignore (p, region);
+    else if (locate_is_spoilt (p,
+                               region)) /* the leg may be elsewhere; else remark_on_disks tells */
+      history_disks (p);
     else if (original >= 0)
       spec_refuse (
         &p->plan->refusal, region,
@@ -284,8 +287,6 @@ settle_legs (struct planner *p)
       plan_keep (p, spec_ref (leg->spec));
       spec_inherit (&leg->spec, p->plan->log->log.legs[leg->slot].names.options, !leg->is_named);
     }
-    else
-      leg->is_left = history_is_wrong_disk (p, leg->spec);
 }
 
 /* Returns true if the leg in SLOT is used, or may be when its server is asked. */
