@@ -220,32 +220,42 @@ inspect_has_text (struct block_device *bdev, const char *text)
 
 /* The log on a disk records the id and the first sector of its leg. */
 static bool
-find_label_in_log (struct block_device *bdev, struct disk_label *label)
+find_label_in_log (struct block_device *bdev, struct medium *m)
 {
   const sector_t size = dm_bdev_sectors (bdev), at = MIN (DISK_LABEL_LOG_SECTOR, size);
-  g_autoptr (Roster) log = roster_read (&(struct io_region){ bdev, at, size - at });
+  struct log_description d = { .is_unreadable = false };
+  g_autofree char *why = NULL;
+  g_autoptr (Roster) log =
+    log_describe_members (&(struct io_region){ bdev, at, size - at }, &d, &why) ? roster_new (&d) :
+                                                                                  NULL;
   const char *id = log != NULL ? identity_label (roster_own_identity (log)) : NULL;
   const struct spec *leg = id != NULL ? log->legs[log->log.leg].place : NULL;
 
+  m->is_unreadable = log == NULL && d.is_unreadable;
   if (leg == NULL || leg->sector <= DISK_LABEL_LOG_SECTOR || !g_uuid_string_is_valid (id))
     return false;
-  *label = (struct disk_label){ .data_sector = leg->sector };
-  g_strlcpy (label->id, id, sizeof label->id);
+  m->label = (struct disk_label){ .data_sector = leg->sector };
+  g_strlcpy (m->label.id, id, sizeof m->label.id);
   return true;
 }
 
+/* One bad sector does not hide whether a disk has a label: its other traces can be read. */
 static bool
 read_label (struct block_device *bdev, struct medium *m)
 {
   unsigned char block[DISK_LABEL_BYTES];
-  const bool is_read = read_block (bdev, 0, block);
+  const bool has_first = read_block (bdev, 0, block);
 
-  if (is_read && disk_label_decode (block, false, &m->label))
+  if (has_first && disk_label_decode (block, false, &m->label))
     return true;
-  m->is_label_damaged = (read_block (bdev, DISK_LABEL_SECOND_SECTOR, block) &&
-                         disk_label_decode (block, true, &m->label)) ||
-                        find_label_in_log (bdev, &m->label);
-  m->is_unreadable = !is_read && !m->is_label_damaged;
+
+  const bool has_second = read_block (bdev, DISK_LABEL_SECOND_SECTOR, block);
+  const bool has_room = dm_bdev_sectors (bdev) > DISK_LABEL_LOG_SECTOR;
+
+  m->is_label_damaged =
+    (has_second && disk_label_decode (block, true, &m->label)) || find_label_in_log (bdev, m);
+  m->is_unreadable =
+    has_room && !has_first && !m->is_label_damaged && (!has_second || m->is_unreadable);
   return m->is_label_damaged;
 }
 
