@@ -107,8 +107,12 @@ labelling_repair (struct block_device *bdev, const struct disk_label *label, boo
   for (unsigned int i = DISK_LABEL_PARTS; i-- > 0;) {
     const struct io_region where = { bdev, parts[i].sector, parts[i].count };
 
-    if (where.count == 0 || (transfer (where, READ, found) &&
-                             memcmp (found, parts[i].data, where.count * DM_IO_SECTOR_SIZE) == 0))
+    if (where.count == 0)
+      continue;
+    /* The cache may still have a repair whose flush has failed. */
+    bdev_uncache (bdev, where.sector * DM_IO_SECTOR_SIZE, where.count * DM_IO_SECTOR_SIZE);
+    if (transfer (where, READ, found) &&
+        memcmp (found, parts[i].data, where.count * DM_IO_SECTOR_SIZE) == 0)
       continue;
     *wrong = parts[i].name;
     ok = transfer (where, WRITE, parts[i].data) && flush (bdev) && ok;
