@@ -54,6 +54,7 @@ struct findings {
   unsigned long in_sync;    /* of these, those that can be believed */
   unsigned long lost;       /* changed while they were not served (S4), or perhaps */
   unsigned long changed;    /* of these: its stamp shows that */
+  unsigned long questioned; /* of these: only as the last server has not finished comparing (S6) */
   unsigned long set_back;   /* of these: the leg's copy of the log is older than it can be */
   unsigned long foreign;    /* of these: written after the copies of the log that are there */
   unsigned long unchanged;  /* stamps show that nobody has written them */
@@ -187,6 +188,7 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
       continue;
     }
     f->changed |= change == LEG_CHANGED ? 1UL << i : 0;
+    f->questioned |= examine_was_only_questioned (m, &known, &f->now[i]) ? 1UL << i : 0;
     if ((f->changed | f->set_back) & 1UL << i || f->verdicts[i].kind != DM_MIRROR_VOUCHED)
       f->lost |= 1UL << i;
     if (change == LEG_UNCHANGED && !(f->set_back & 1UL << i))
@@ -219,15 +221,18 @@ has_own_sums (struct dm_mirror *m, const struct findings *f, unsigned int leg)
 static void
 trust_one (struct dm_mirror *m, struct findings *f)
 {
-  const unsigned long source = 1UL << members_given_first (m, f->in_sync);
+  unsigned long with_copies = 0;
 
-  f->distrusted = members_all (m) & ~source;
+  FOR_EACH_LEG (i, f->in_sync)
+    with_copies |= has_own_sums (m, f, i) ? 1UL << i : 0;
+
+  const unsigned long source =
+    1UL << members_given_first (m, with_copies != 0 ? with_copies : f->in_sync);
+
+  f->distrusted = members_all (m) & ~source & ~with_copies;
   if (m->options.log_is_last && dm_log_ended_in_order (m->log))
     f->distrusted &= f->there | ~m->options.labelled;
-  FOR_EACH_LEG (i, has_own_sums (m, f, FIRST (source)) ? f->in_sync : 0)
-    if (has_own_sums (m, f, i))
-      f->distrusted &= ~(1UL << i);
-  f->sums_lapsed = !(f->unchanged & source) && !has_own_sums (m, f, FIRST (source));
+  f->sums_lapsed = !((f->unchanged | with_copies) & source);
   if (f->stamped & source)
     f->distrusted &= ~f->unchanged;
   else /* nothing shows whether the source has changed */
@@ -295,8 +300,9 @@ has_own_stamp (struct dm_mirror *m, const struct findings *f, unsigned int leg)
 }
 
 /* No leg in sync is vouched (L4).  Those are taken whose stamps tell them from the others, as in a
- * copy that has kept its times; else all, if they are peers, or if checksums decide.  IS_WHOLE: no
- * copy of the log is missing.  False if the checksums cannot be loaded.
+ * copy that has kept its times; else those that the last server would have gone on with; else all,
+ * if they are peers, or if checksums decide.  IS_WHOLE: no copy of the log is missing.  False if
+ * the checksums cannot be loaded.
  */
 static bool
 take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **error)
@@ -312,6 +318,8 @@ take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **er
              f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i :
                                            !(f->changed & 1UL << i))
       told |= 1UL << i;
+  FOR_EACH_LEG (i, told == 0 ? legs & f->questioned : 0)
+    told |= f->verdicts[i].kind == DM_MIRROR_VOUCHED ? 1UL << i : 0;
   if (told == 0 && legs != 0 && is_whole && (f->recorded & ~f->there) == 0 &&
       (are_peers (m, f, legs) || sums_decide (m, f, error)))
     told = legs;

@@ -70,7 +70,9 @@ checkpoint_stamp (struct dm_mirror *m)
   edits_look (m, before.written, begun);
   const unsigned long unstamped = edits_unstamped (m);
   FOR_EACH_LEG (i, unstamped)
-    stamps[i] = (struct bdev_stamp){ true, EDITED_SIZE, stamps[i].mtime };
+    stamps[i] =
+      (struct bdev_stamp){ true, edits_certain (m) & 1UL << i ? EDITED_SIZE : QUESTIONED_SIZE,
+                           stamps[i].mtime };
   if (!members_record_stamps (m, &before, stamps))
     return false;
   m->checkpoint->edits = edits;

@@ -16,9 +16,11 @@
 #include "dm-mirror/parts.h"
 
 /* No file of a leg has this size.  In the log, a stamp with it makes a start take the leg for
- * changed.
+ * changed.  So it does with the second, which says that no write is certain: that leg is still a
+ * source if no other is left.
  */
 #define EDITED_SIZE ((uint64_t)INT64_MAX)
+#define QUESTIONED_SIZE (EDITED_SIZE - 1)
 
 extern struct edits *edits_new (void);
 extern void edits_free (struct edits *e);

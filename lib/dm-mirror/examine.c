@@ -65,6 +65,16 @@ compare_stamps (struct dm_mirror *m, const struct dm_log_leg *known, const struc
 }
 
 bool
+examine_was_only_questioned (struct dm_mirror *m, const struct dm_log_leg *known,
+                             const struct bdev_stamp *now)
+{
+  return known->stamp.size == QUESTIONED_SIZE &&
+         compare_stamps (m, known,
+                         &(struct bdev_stamp){ now->valid, QUESTIONED_SIZE, now->mtime }) !=
+           LEG_CHANGED;
+}
+
+bool
 examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
              const struct io_region *region, bool resumes, enum leg_change *change,
              struct bdev_stamp *stamp, char **error)
