@@ -427,10 +427,11 @@ find_rescuers (struct dm_mirror *m)
 }
 
 /* Read the block from LEG, with the help of OTHERS, to DATA.  True if it has this checksum.  A
- * target that does not answer must not be overwritten, so it is dropped.
+ * target that does not answer must not be overwritten, so it is dropped.  One that cannot be read
+ * there may have the block, and does not get data that is known to be wrong.
  */
 static bool
-has_block (const struct survey *s, const struct finding *f, unsigned int leg, unsigned long others,
+has_block (const struct survey *s, struct finding *f, unsigned int leg, unsigned long others,
            uint64_t sum, unsigned char *data)
 {
   struct dm_mirror *m = s->mirror;
@@ -450,6 +451,8 @@ has_block (const struct survey *s, const struct finding *f, unsigned int leg, un
     leg_failure_add (&failure, leg, error);
     members_drop (m, &failure);
   }
+  if (error != 0 && f->verdict == VERDICT_LOST)
+    f->stale &= ~(1UL << leg);
   return error == 0 && dm_sum_of (data, f->count) == sum;
 }
 
