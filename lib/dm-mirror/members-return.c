@@ -210,7 +210,15 @@ members_end_copy (struct dm_mirror *m, uint64_t version, unsigned long sources,
   members_end_admit (m);
 }
 
-/* Only then does the log hear of the new cache of a leg that has lost its old one. */
+static bool
+is_reconciled (const struct dm_mirror *m)
+{
+  return dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) == mirror_chunks (m);
+}
+
+/* Only then does the log hear of the new cache of a leg that has lost its old one.  The mirror is
+ * not whole before that is durable, since the next crash would leave all dirty chunks in doubt.
+ */
 void
 members_end_reconcile (struct dm_mirror *m)
 {
@@ -219,16 +227,25 @@ members_end_reconcile (struct dm_mirror *m)
 
   FOR_EACH_LEG (i, lost)
     caches[i] = bdev_cache_id (members_bdev (m, i));
+  members_lock (m);
+  const bool has_ended = is_reconciled (m);
+  FOR_EACH_LEG (i, has_ended ? lost : 0)
+    if (!bdev_is_away (members_bdev (m, i))) /* it may have lost that one, too */
+      dm_log_set_cache (m->log, i, caches[i]);
+  members_unlock (m);
+  if (has_ended && lost != 0)
+    dm_log_commit (m->log);
+
   struct members *ms = members_lock (m);
-  if (dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) == mirror_chunks (m)) {
+
+  if (has_ended && is_reconciled (m)) {
     STORE (ms->may_differ, false);
-    FOR_EACH_LEG (i, lost)
-      if (!bdev_is_away (members_bdev (m, i))) /* it may have lost that one, too */
-        dm_log_set_cache (m->log, i, caches[i]);
     STORE (ms->lost_cache, 0);
     STORE (ms->kept_cache, ms->in_sync == ms->all ? 0 : ms->kept_cache);
   }
   members_unlock (m);
+  if (has_ended && lost != 0) /* a leg server has no recent set before its first one (E7) */
+    jobs_wake (m, JOB_CHECKPOINT);
 }
 
 /*----------------------------------------------------------------------
