@@ -194,11 +194,14 @@ merge_copy (const struct dm_sum *s, struct merge *m, struct sum_page *page, unsi
 static bool
 conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
 {
-  for (unsigned int i = 0; i < SUM_RECORDS; i++)
+  for (unsigned int i = 0; i < SUM_RECORDS; i++) {
+    const uint64_t first = page->index * SUM_PER_PAGE + (uint64_t)i * SUM_PER_RECORD;
+
     if (m->sequence[i] == 0 && m->unread != 0)
       return false;
-    else if (m->sequence[i] == 0)
-      sum_tell_lost (s, page->index * SUM_PER_PAGE);
+    if (m->sequence[i] == 0 && first < s->blocks)
+      sum_tell_lost (s, first);
+  }
   FOR_EACH_COPY (i, (m->damaged | m->unread) & sum_usable (s))
     sum_tell_damage (s, i);
   page->stored = hash_page (page);
