@@ -429,8 +429,10 @@ extern void dm_mirror_reopen (struct dm_mirror *mirror, unsigned int leg, char *
 /* The disk of a leg has got another name.  Its ID has to be recorded in the log first. */
 extern void dm_mirror_set_place (struct dm_mirror *mirror, unsigned int leg, const char *name, const char *id);
 
-/* For the status of a leg that is not used: WHY a disk with its label is left as it is (L8). */
-extern void dm_mirror_note_left (struct dm_mirror *mirror, unsigned int leg, const char *why);
+/* For the status of a leg that is not used: WHY a disk with its label is left as it is (L8).  IS_STUCK: that is
+ * the disk of the leg, so only the user can bring the leg back.
+ */
+extern void dm_mirror_note_left (struct dm_mirror *mirror, unsigned int leg, const char *why, bool is_stuck);
 
 /* The legs whose successors are in sync, and which are to be removed; and WHY one cannot be, or NULL. */
 extern unsigned long dm_mirror_replaced (struct dm_mirror *mirror);

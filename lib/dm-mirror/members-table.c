@@ -563,13 +563,14 @@ members_replaced (struct dm_mirror *m)
 }
 
 void
-dm_mirror_note_left (struct dm_mirror *m, unsigned int leg, const char *why)
+dm_mirror_note_left (struct dm_mirror *m, unsigned int leg, const char *why, bool is_stuck)
 {
   struct leg *l = &members_lock (m)->legs[leg];
 
   if ((l->state == DM_MIRROR_FAILED || l->state == DM_MIRROR_MISSING) && !l->by_user) {
     g_free (l->reason);
     l->reason = g_strdup (why);
+    l->stuck |= is_stuck && l->state == DM_MIRROR_MISSING;
   }
   members_unlock (m);
 }

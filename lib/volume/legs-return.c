@@ -183,7 +183,7 @@ is_foreign (struct legs *legs, struct leg_row *row, unsigned int slot, struct in
   if (j.foreign != NULL)
     legs_report_foreign (legs, row, dm_mirror_leg_number (legs->mirror, slot), j.foreign);
   if (j.is_ahead && inspect (all, row->dev.spec)->identity.kind == IDENTITY_LABEL)
-    dm_mirror_note_left (legs->mirror, slot, j.foreign);
+    dm_mirror_note_left (legs->mirror, slot, j.foreign, true);
   return j.verdict.kind == DM_MIRROR_FOREIGN;
 }
 

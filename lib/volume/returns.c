@@ -242,7 +242,7 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
     }
   }
   if (found == NULL && left != NULL)
-    dm_mirror_note_left (r->options.mirror, slot, left);
+    dm_mirror_note_left (r->options.mirror, slot, left, false);
   return g_steal_pointer (&found);
 }
 
