@@ -931,6 +931,98 @@ start_leaves_a_clone_alone (void)
   history_finish ();
 }
 
+/* Neither is the leg, and they have the names of the configuration. */
+static void
+two_clones_refuse_no_start (void)
+{
+  begin_on_disks (2, false);
+  stop ();
+  FOR_EACH_MEMBER (m) {
+    strangers_make (STRANGER_CLONE, MEMBER (1));
+    member_pull (m);
+    strangers_take_name (m, true);
+  }
+  faults_end ();
+  start ();
+  stop ();
+  member_pull (MEMBER (1));
+  start ();
+  history_finish ();
+}
+
+/* The disk whose log cannot be read is not the one that all others are to be copied from. */
+static void
+disk_that_goes_during_a_start_is_no_source (void)
+{
+  begin_on_disks (3, false);
+  for (unsigned int i = 0; i < 6; i++) {
+    stop ();
+    server = server_start ((struct start){ .host = world.host });
+    sim_await_steps (pick (100, 500), sim_now + SECOND);
+    member_pull (MEMBER (0));
+    server_await_start (server);
+    server_kill (server);
+    start ();
+    member_plug (MEMBER (0));
+    wait_until_whole ();
+  }
+  history_finish ();
+}
+
+/* In some of these the log is elsewhere, and the disks have no labels. */
+static void
+bad_first_sector_hides_no_disk (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .is_unusual = true });
+  stop ();
+  if (!world.has_labels && MEMBER (0)->kind == MEMBER_DISK) {
+    medium_set_bad (MEMBER (0)->drive->disk, 0);
+    oracle_bad_block (0);
+  }
+  start ();
+  history_finish ();
+}
+
+static void
+unreadable_leg_gets_no_rot (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  write_and_flush (OLD);
+  rot (MEMBER (0), OLD);
+  fail_requests (MEMBER (1), member_leg (MEMBER (1)), SIM_READS, 20);
+  member_leg (MEMBER (1))->fault.percent = 70;
+  read_all ();
+  sim_sleep (25 * SECOND);
+  history_finish ();
+}
+
+static void
+run_pause (struct server *s, void *unused)
+{
+  g_autofree char *error = NULL;
+
+  if (!volume_resync_pause (s->volume, true, &error))
+    sim_fail ("it cannot be paused: %s", error);
+}
+
+/* The files are enlarged, and have not been compared when the server ends. */
+static void
+questioned_leg_is_the_last_source (void)
+{
+  begin (SETUP_FILES, 2, 0);
+  server_call (server, run_pause, NULL);
+  FOR_EACH_MEMBER (m) {
+    member_leg (m)->size += BLOCK;
+    medium_touch (member_leg (m));
+  }
+  sim_sleep (25 * SECOND);
+  stop ();
+  member_pull (MEMBER (0));
+  start ();
+  read_all ();
+  history_finish ();
+}
+
 static void
 search_leaves_a_clone_alone (void)
 {
@@ -1224,6 +1316,11 @@ const struct scripted_case scripted_cases[] = {
   CASE (stranger_is_not_taken_back),
   CASE (stranger_comes_during_a_start),
   CASE (start_leaves_a_clone_alone),
+  CASE (two_clones_refuse_no_start),
+  CASE (disk_that_goes_during_a_start_is_no_source),
+  CASE (bad_first_sector_hides_no_disk),
+  CASE (unreadable_leg_gets_no_rot),
+  CASE (questioned_leg_is_the_last_source),
   CASE (search_leaves_a_clone_alone),
   CASE (stranger_for_log_disk_is_left_alone),
   CASE (clone_of_spare_is_left_alone),

@@ -183,7 +183,7 @@ rest (void)
     if (blocks[b].written > since || blocks[b].is_lied || blocks[b].is_bad)
       return;
   if (was_whole && server_current () == s && status_suffices (s, since) && status_is_whole () &&
-      s->losses == 0 && !s->start.readonly && !(world.is_paused && world.grown_from != 0))
+      s->losses == 0 && !s->start.readonly && !(world.is_paused && world.is_reconciling))
     oracle_rested ();
 }
 

@@ -328,7 +328,10 @@ void
 oracle_set_back (const struct member *m, uint32_t since)
 {
   for (uint32_t b = 0; b < world.blocks; b++)
-    blocks[b].set_back |= (blocks[b].written > since) << (m - world.members);
+    if (blocks[b].written > since) {
+      blocks[b].set_back |= 1U << (m - world.members);
+      blocks[b].rewritten = 0; /* a later flush does not bring its checksum back */
+    }
 }
 
 /* The cache may drop what the flush has failed to write. */

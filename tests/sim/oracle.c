@@ -301,6 +301,10 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
   const bool is_new = memcmp (old + offset % BLOCK, data, length) != 0;
   unsigned char block[BLOCK];
 
+  /* A write comes sector by sector: the block is not right because its bad one has come first. */
+  const bool was_bad = medium_is_bad (leg, offset / BLOCK) || leg->leg->mends == b + 1;
+
+  leg->leg->mends = was_bad && (offset + length) % BLOCK != 0 ? b + 1 : 0;
   blocks[b].written = tick ();
   blocks[b].written_at = sim_now;
   if (m == NULL || !m->belongs || world.uuid[0] == '\0')
@@ -312,7 +316,8 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
   memcpy (block, old, BLOCK);
   memcpy (block + offset % BLOCK, data, length);
   check_intent (m, b);
-  if (length == BLOCK || !blocks[b].was_lost) /* half of a wrong block can mend another */
+  if (!was_bad &&
+      (length == BLOCK || !blocks[b].was_lost)) /* half of a wrong block can mend another */
     check_overwrite (m, b, block);
   return leg->leg->loses != b + 1 || lose_write (leg, b);
 }

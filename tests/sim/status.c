@@ -265,6 +265,7 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
       learn_copies (s, status, m, is_complete);
   }
   world.quorum = status->quorum;
+  world.is_reconciling = status->reconciling;
   voters = status->log_voters;
 
   const bool is_whole = is_complete && status_is_whole ();

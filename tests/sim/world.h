@@ -45,6 +45,7 @@ struct leg {
   uint64_t offset;  /* bytes before the volume */
   uint32_t loses;   /* 0, or 1 + the block whose next write it loses */
   uint32_t misread; /* likewise, that it returns wrong once */
+  uint32_t mends;   /* likewise, whose bad sector a write has covered that has not ended yet */
 };
 
 enum member_kind {
@@ -142,6 +143,7 @@ struct world {
   bool has_labels;      /* no log= */
   bool says_log;        /* the configuration names disks that have only a log, as with --log */
   bool is_paused;       /* the user has last asked for that */
+  bool is_reconciling;  /* as the status has last said; a pause stops that, too */
   uint32_t grown_from;  /* blocks before the legs were enlarged, or 0 */
   bool has_twins;       /* the file systems of the first legs are clones */
   bool has_aliases;     /* disks are named by links; else their names change */
