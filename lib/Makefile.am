@@ -277,8 +277,6 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/recent.h \
 	dm-mirror/reconcile.c \
 	dm-mirror/reconcile.h \
-	dm-mirror/release.c \
-	dm-mirror/release.h \
 	dm-mirror/repair.c \
 	dm-mirror/repair.h \
 	dm-mirror/resync.c \
@@ -289,6 +287,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/shed.h \
 	dm-mirror/sieve.c \
 	dm-mirror/sieve.h \
+	dm-mirror/slots.c \
+	dm-mirror/slots.h \
 	dm-mirror/space.c \
 	dm-mirror/space.h \
 	dm-mirror/status.c \
@@ -391,6 +391,8 @@ libdmio_volume_la_SOURCES = \
 	volume/assemble.c \
 	volume/backups.c \
 	volume/backups.h \
+	volume/closing.c \
+	volume/closing.h \
 	volume/cluster.c \
 	volume/cluster.h \
 	volume/delta.c \

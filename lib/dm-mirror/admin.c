@@ -16,30 +16,21 @@
 #include "dm-mirror/leg-io.h"
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/pace.h"
-#include "dm-mirror/release.h"
+#include "dm-mirror/slots.h"
 #include "dm-mirror/space.h"
-
-static int
-fail (struct dm_mirror *m, unsigned int leg, bool lasting)
-{
-  edits_glance (m);
-  const int r = members_fail (m, leg, lasting);
-
-  if (r == 0)
-    release_soon (m, leg);
-  return r;
-}
 
 int
 dm_mirror_fail (struct dm_mirror *m, unsigned int leg)
 {
-  return fail (m, leg, true);
+  edits_glance (m);
+  return members_fail (m, leg, true);
 }
 
 int
 dm_mirror_set_aside (struct dm_mirror *m, unsigned int leg)
 {
-  return fail (m, leg, false);
+  edits_glance (m);
+  return members_fail (m, leg, false);
 }
 
 bool
@@ -54,25 +45,21 @@ int
 dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
 {
   edits_glance (m);
-  if (!members_remove (m, leg, error))
-    return -1;
-  release_soon (m, leg);
-  return 0;
+  return members_remove (m, leg, error) ? 0 : -1;
 }
 
 int
 dm_mirror_free_slot (struct dm_mirror *m, unsigned long kept)
 {
-  release_suspend (m);
-  const int slot = release_next_slot (m, kept);
+  const int slot = slots_find_unused (m, kept);
+
   if (slot >= 0) {
     edits_clear (m, 1UL << slot, UINT64_MAX);
     leg_io_forget (m, slot);
     pace_forget (m, slot);
     space_forget (m, slot);
-    release_free_slot (m);
+    slots_recycle (m);
   }
-  release_resume (m);
   return slot;
 }
 
@@ -107,37 +94,32 @@ dm_mirror_attach (struct dm_mirror *m, unsigned int leg, const struct io_region 
   return check_region (m, leg, &how, error) && members_readmit (m, leg, &how, error);
 }
 
-void
-dm_mirror_reopen (struct dm_mirror *m, unsigned int leg, char **error)
+bool
+dm_mirror_begin_return (struct dm_mirror *m, unsigned int leg)
 {
   JOBS_VISIT (m);
-  if (members_displace (m, leg, BDEV_PULLED))
-    bdev_reopen (members_bdev (m, leg), error);
-  else
-    members_resume_alone (m, leg, error);
+  return !members_displace (m, leg, BDEV_PULLED) && members_begin_resume (m, leg);
+}
+
+void
+dm_mirror_end_return (struct dm_mirror *m, unsigned int leg)
+{
+  JOBS_VISIT (m);
+  members_end_resume (m, leg);
 }
 
 /* If a copy of the log cannot be read now there is no message: the retry of the leg waits for it.
- * If a leg that was closed is refused, a job closes it again.
  */
 static bool
 add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *given, char **error)
 {
   struct readmission how = { given->region, .add = given->add,
                              .replaces = given->replaces != NULL };
-  bool changed;
 
-  /* The watch job may not have seen yet that it was pulled, and has lost its cache. */
-  if (members_written (m) & 1UL << leg && bdev_is_pulled (members_bdev (m, leg))) {
-    char *why = NULL; /* release_reopen tells that */
-
-    dm_mirror_reopen (m, leg, &why);
-    free (why);
-  }
-  if (!release_reopen (m, leg, &changed, error) || !check_region (m, leg, &how, error))
-    return false;
-  if (changed)
+  if (given->was_closed && examine_was_edited (m, leg))
     how.add = MAX (how.add, DM_MIRROR_ADD_FULL);
+  if (!check_region (m, leg, &how, error))
+    return false;
   const struct block_device *bdev =
     members_get (m, leg).is_open ? members_bdev (m, leg) : given->region.bdev;
   if (bdev != NULL && how.add != DM_MIRROR_ADD_OVERWRITE)
@@ -169,8 +151,8 @@ dm_mirror_may_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **
   return may_be_new (m, leg, &replaced, error) && members_may_add (m, leg, replaced, error);
 }
 
-static int
-add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
+int
+dm_mirror_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
 {
   const int known = dm_mirror_find_leg (m, members_id_of (leg));
   int replaced;
@@ -178,15 +160,6 @@ add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
   if (known >= 0)
     return add_again (m, known, leg, error) ? known : -1;
   return may_be_new (m, leg, &replaced, error) ? members_add (m, leg, replaced, error) : -1;
-}
-
-int
-dm_mirror_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **error)
-{
-  release_suspend (m);
-  const int slot = add (m, leg, error);
-  release_resume (m);
-  return slot;
 }
 
 /*----------------------------------------------------------------------
@@ -273,14 +246,9 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
 {
   struct leg_move how = { to, .date = clock_date () };
 
-  release_suspend (m);
   how.vouched = is_vouched (m, leg, to);
   how.busy = leg_io_is_busy (m, leg);
-  const int slot = members_move (m, leg, &how, error);
-  release_resume (m);
-  if (slot >= 0)
-    release_soon (m, leg);
-  return slot;
+  return members_move (m, leg, &how, error);
 }
 
 /*----------------------------------------------------------------------
@@ -311,7 +279,6 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
 {
   struct range_lock range;
 
-  release_suspend (m);
   const sector_t before = mirror_sectors (m), last = before - before % DM_SUM_SECTORS;
   const bool extends_block = m->sums != NULL && last < before && volume > before;
 
@@ -329,7 +296,6 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
     range_unlock (m->ranges, &range);
   if (r == 0)
     touch_after_growth (m);
-  release_resume (m);
   return r;
 }
 

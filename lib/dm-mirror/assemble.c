@@ -221,15 +221,19 @@ has_own_sums (struct dm_mirror *m, const struct findings *f, unsigned int leg)
 static void
 trust_one (struct dm_mirror *m, struct findings *f)
 {
-  unsigned long with_copies = 0;
+  unsigned long with_copies = 0, sources = f->in_sync;
 
-  FOR_EACH_LEG (i, f->in_sync)
+  FOR_EACH_LEG (i, f->in_sync) {
     with_copies |= has_own_sums (m, f, i) ? 1UL << i : 0;
+    if (bdev_place (members_bdev (m, i)) == BDEV_PULLED) /* just now, and so is its copy */
+      sources = preferably_not (sources, 1UL << i);
+  }
+  if (m->options.log_is_last) /* then the others have no writes of their own */
+    sources = preferably_not (sources, ~with_copies);
 
-  const unsigned long source =
-    1UL << members_given_first (m, with_copies != 0 ? with_copies : f->in_sync);
+  const unsigned long source = 1UL << members_given_first (m, sources);
 
-  f->distrusted = members_all (m) & ~source & ~with_copies;
+  f->distrusted = members_all (m) & ~source & ~(source & with_copies ? with_copies : 0);
   if (m->options.log_is_last && dm_log_ended_in_order (m->log))
     f->distrusted &= f->there | ~m->options.labelled;
   f->sums_lapsed = !((f->unchanged | with_copies) & source);

@@ -91,6 +91,7 @@ struct dm_mirror_leg {
   bool write_mostly;            /* read only if no other leg can be */
   bool is_new;                  /* for dm_mirror_new: it has never been in sync */
   enum dm_mirror_add add;       /* for dm_mirror_add */
+  bool was_closed;              /* likewise: its owner has just opened it again */
   const char *replaces;         /* for dm_mirror_add: number or name of the leg whose place a new one
                                  * takes when it is in sync; or NULL */
 };
@@ -391,7 +392,7 @@ extern const char *dm_mirror_leg_id (struct dm_mirror *mirror, unsigned int leg)
 /* The leg with this number, label, name or id, or -1. */
 extern int dm_mirror_find_leg (struct dm_mirror *mirror, const char *text);
 
-/* Stop using a leg until dm_mirror_add, and release its device; both are only for a mirror with a log.
+/* Stop using a leg until dm_mirror_add; both are only for a mirror with a log.
  * Waits until that is recorded.  Returns 0; -EBUSY if the leg is in sync and no other such leg can be
  * reached; -EDOM if a majority log needs it for the quorum; -ENODEV if it is missing; -ENOENT if it was removed; -EIO if the log cannot be written.  If
  * somebody else changes the leg after this, all of it is compared when it is added.
@@ -421,10 +422,27 @@ extern int dm_mirror_add (struct dm_mirror *mirror,
  */
 extern bool dm_mirror_attach (struct dm_mirror *mirror, unsigned int leg, const struct io_region *region, char **error);
 
-/* The disk of a leg was pulled and closed, and is back: open it again.  What it had in its cache counts as lost, also
- * if no request has met its absence.  *ERROR may be set, as by bdev_reopen.  Waits for I/O.
+/* The disk of a leg was pulled and closed, and is back.  The owner calls the first before it opens that again; if that
+ * returns true, it was the last in sync, and requests wait until the second.  What it had in its cache counts as lost,
+ * also if no request has met its absence.  They wait for I/O.
  */
-extern void dm_mirror_reopen (struct dm_mirror *mirror, unsigned int leg, char **error);
+extern bool dm_mirror_begin_return (struct dm_mirror *mirror, unsigned int leg);
+extern void dm_mirror_end_return (struct dm_mirror *mirror, unsigned int leg);
+
+/* The mirror opens and closes no leg.  Its owner closes one that is unused (bdev_release) when it is not busy, after
+ * dm_mirror_before_close; but not during dm_mirror_add, dm_mirror_move, dm_mirror_grow or dm_mirror_free_slot, of which
+ * it calls one at a time.  dm_mirror_note_open: for the status, why the leg stays open; a constant, or NULL.
+ */
+struct dm_mirror_use {
+  struct block_device *bdev;    /* NULL: the slot has none, and the rest is zero */
+  const char *name;
+  bool is_removed;
+  bool is_unused;               /* removed, or FAILED until dm_mirror_add */
+  bool is_busy, hangs;          /* requests are under way; they have been given up (P2) */
+};
+extern struct dm_mirror_use dm_mirror_get_use (struct dm_mirror *mirror, unsigned int leg);
+extern void dm_mirror_before_close (struct dm_mirror *mirror, unsigned int leg);
+extern void dm_mirror_note_open (struct dm_mirror *mirror, unsigned int leg, const char *why);
 
 /* The disk of a leg has got another name.  Its ID has to be recorded in the log first. */
 extern void dm_mirror_set_place (struct dm_mirror *mirror, unsigned int leg, const char *name, const char *id);
@@ -442,7 +460,7 @@ extern void dm_mirror_note_not_replaced (struct dm_mirror *mirror, unsigned int 
 extern bool dm_mirror_may_add (struct dm_mirror *mirror, const struct dm_mirror_leg *leg, char **error);
 
 /* Forget a leg: it is no longer written, and not known after this.  If another leg was to replace it,
- * that one has its number from now on.  Waits until that is recorded, and its device released.
+ * that one has its number from now on.  Waits until that is recorded.
  * Returns 0, or -1 with a message in *ERROR, to be freed with g_free: the leg is the last in sync, or
  * is being replaced by one that is not in sync yet; or the log cannot be written.
  */

@@ -135,12 +135,6 @@ jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m))
 }
 
 bool
-jobs_are_started (const struct dm_mirror *m)
-{
-  return LOAD (m->jobs->n) > 0;
-}
-
-bool
 jobs_are_stopping (const struct dm_mirror *m)
 {
   return LOAD (m->jobs->stopping) || mirror_is_superseded (m);

@@ -24,11 +24,10 @@ enum job_kind {
   JOB_LEASE = 1 << 4,
   JOB_FILL_SUMS = 1 << 5,
   JOB_RESYNC = 1 << 6,
-  JOB_RELEASE = 1 << 7,
-  JOB_CHECK_EDITS = 1 << 8,
-  JOB_WATCHDOG = 1 << 9, /* goes on after jobs_stop, since the last steps may hang, too */
-  JOB_COMMIT = 1 << 10,
-  JOB_PROOF = 1 << 11,
+  JOB_CHECK_EDITS = 1 << 7,
+  JOB_WATCHDOG = 1 << 8, /* goes on after jobs_stop, since the last steps may hang, too */
+  JOB_COMMIT = 1 << 9,
+  JOB_PROOF = 1 << 10,
 };
 
 struct mirror_job {
@@ -43,7 +42,6 @@ extern void jobs_free (struct jobs *jobs);
 extern int jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsigned int n);
 /* Set the flag for jobs_are_stopping, call INTERRUPT, and wait until no job runs. */
 extern void jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m));
-extern bool jobs_are_started (const struct dm_mirror *m);
 /* Also after a takeover. */
 extern bool jobs_are_stopping (const struct dm_mirror *m);
 

@@ -20,10 +20,10 @@
 #include "dm-mirror/proof.h"
 #include "dm-mirror/recent.h"
 #include "dm-mirror/reconcile.h"
-#include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
 #include "dm-mirror/sieve.h"
+#include "dm-mirror/slots.h"
 #include "dm-mirror/space.h"
 #include "dm-mirror/unverified.h"
 #include "dm-mirror/watchdog.h"
@@ -35,7 +35,6 @@ static const struct mirror_job jobs[] = {
   { JOB_WATCHDOG, watchdog_job, 0 },
   { JOB_COMMIT, watchdog_commit_job, JOB_NEVER },
   { JOB_PROOF, proof_job, JOB_NEVER },
-  { JOB_RELEASE, release_job, 0 },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
   { JOB_SPACE, space_job, 0 },
@@ -71,7 +70,7 @@ free_parts (struct dm_mirror *m)
   space_free (m->space);
   watchdog_free (m->watchdog);
   proofs_free (m->proofs);
-  release_free (m->release);
+  slots_free (m->slots);
   edits_check_free (m->edits_check);
   audit_fill_free (m->sum_fill);
   resync_free (m->resync);
@@ -126,7 +125,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   m->reconcile = reconcile_new ();
   m->resync = resync_new ();
   m->edits_check = edits_check_new ();
-  m->release = release_new ();
+  m->slots = slots_new ();
   m->proofs = proofs_new ();
   m->watchdog = watchdog_new ();
   m->monitor = monitor_new ();

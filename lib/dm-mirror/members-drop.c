@@ -472,34 +472,33 @@ set_unverified (struct members *ms, unsigned int leg, unsigned long in_sync)
  * which need the lock wait for the result: a flush that has just succeeded on this leg then finds
  * the loss (F1).  The status and members_fail do not wait.
  */
-void
-members_resume_alone (struct dm_mirror *m, unsigned int leg, char **reopen_error)
+bool
+members_begin_resume (struct dm_mirror *m, unsigned int leg)
 {
-  const bool reopens = reopen_error != NULL;
-
-  /* A file that has replaced that of the leg has none of its data. */
-  if (!reopens && bdev_place (members_bdev (m, leg)) != BDEV_IN_PLACE)
-    return;
   struct members *ms = members_lock (m);
-  const unsigned long in_sync = ms->in_sync, partial = ms->partial;
+  const bool resumes = members_is_outage (m) && ms->in_sync & 1UL << leg;
 
-  if (!members_is_outage (m) || !(in_sync & 1UL << leg)) {
-    members_unlock (m);
-    return;
+  if (resumes) {
+    ms->resuming = true;
+    ms->in_sync_before = ms->in_sync;
+    ms->partial_before = ms->partial;
+    STORE (ms->in_sync, 1UL << leg);
+    members_set_partial (ms, 0);
   }
-  ms->resuming = true;
-  STORE (ms->in_sync, 1UL << leg);
-  members_set_partial (ms, 0);
   members_unlock (m);
+  return resumes;
+}
 
-  if (reopens)
-    bdev_reopen (members_bdev (m, leg), reopen_error);
+void
+members_end_resume (struct dm_mirror *m, unsigned int leg)
+{
   STORE (members_bdev (m, leg)->has_old_changes, dm_log_is_dirty (m->log));
   const bool revived = bdev_revive (members_bdev (m, leg)) == 0;
 
-  const bool is_whole = revived && !reopens && members_has_same_cache (m, leg);
+  const bool is_whole = revived && members_has_same_cache (m, leg);
 
-  members_lock_now (m);
+  struct members *ms = members_lock_now (m);
+  const unsigned long in_sync = ms->in_sync_before;
   const unsigned long others = (in_sync | ms->recovering) & ~(1UL << leg);
   if (is_whole) {
     members_mark_changed (ms, leg);
@@ -514,7 +513,7 @@ members_resume_alone (struct dm_mirror *m, unsigned int leg, char **reopen_error
   }
   else {
     STORE (ms->in_sync, in_sync);
-    members_set_partial (ms, partial & ms->recovering);
+    members_set_partial (ms, ms->partial_before & ms->recovering);
   }
   ms->resuming = false;
   pthread_cond_broadcast (&ms->changed);

@@ -34,6 +34,7 @@ struct leg {
   char *label;         /* a name that the user gave it, or NULL */
   int replaces;        /* the leg whose place it takes when it is in sync, or -1 */
   char *why_not_replaced;
+  const char *why_open; /* see dm_mirror_note_open */
 
   enum dm_mirror_state state;  /* REMOVED also for a slot that has no leg yet */
   char *reason;                /* why it is not in sync, or NULL */
@@ -76,7 +77,8 @@ struct members {
   uint64_t join_barrier;        /* a leg that was stamped before this version must not join */
   const char *concerns[DM_MIRROR_CONCERNS]; /* see dm_mirror_set_concern; among the strings */
   unsigned int unopened_copies;
-  bool resuming; /* see members_resume_alone */
+  bool resuming;                                /* see members_resume_alone */
+  unsigned long in_sync_before, partial_before; /* while that is set */
   /* The leg that went on after an outage, which may be another disk, and those copied from it; and
    * its peers that were in sync, too, and still away.  A peer that differs is not overwritten
    * without the user's word.

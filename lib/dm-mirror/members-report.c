@@ -281,6 +281,11 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
   };
   s->reason = g_strdup (bdev != NULL && bdev_is_pulled (bdev) && !l->by_user ? MEMBERS_PULLED :
                                                                                reason_of (ms, s));
+  if (l->by_user && l->why_open != NULL && s->reason != NULL) {
+    g_autofree char *reason = s->reason;
+
+    s->reason = g_strdup_printf ("%s; %s", reason, l->why_open);
+  }
   if (next >= 0 && ms->legs[next].state == DM_MIRROR_IN_SYNC)
     s->why_not_replaced = g_strdup (l->why_not_replaced);
   if (l->state == DM_MIRROR_RECOVERING)

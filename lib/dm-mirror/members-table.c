@@ -576,6 +576,13 @@ dm_mirror_note_left (struct dm_mirror *m, unsigned int leg, const char *why, boo
 }
 
 void
+dm_mirror_note_open (struct dm_mirror *m, unsigned int leg, const char *why)
+{
+  members_lock_now (m)->legs[leg].why_open = why;
+  members_unlock (m);
+}
+
+void
 dm_mirror_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *why)
 {
   struct leg *l = &members_lock (m)->legs[leg];

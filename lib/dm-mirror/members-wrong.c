@@ -91,5 +91,4 @@ members_fail_wrong (struct dm_mirror *m)
                     "has failed, as it has returned wrong data in %d places within 24 hours "
                     "('dmioctl replace' it; or 'dmioctl add' compares all of it and uses it again)",
                     WRONG_PLACES_LIMIT);
-  jobs_wake (m, JOB_RELEASE);
 }

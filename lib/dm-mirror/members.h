@@ -215,10 +215,11 @@ extern bool members_write_off (struct dm_mirror *m, unsigned int leg);
 extern void members_stop_recovering (struct dm_mirror *m);
 
 /* In an outage (W4): revive a leg in sync whose device has failed, and drop all others.  Or use one
- * that is back and has lost nothing.  Neither can be compared with anything.  With REOPEN_ERROR its
- * disk was closed, and is opened as by bdev_reopen.
+ * that is back and has lost nothing.  Neither can be compared with anything.  If the first
+ * returns true, the second has to follow; in between, the device can be opened again.
  */
-extern void members_resume_alone (struct dm_mirror *m, unsigned int leg, char **reopen_error);
+extern bool members_begin_resume (struct dm_mirror *m, unsigned int leg);
+extern void members_end_resume (struct dm_mirror *m, unsigned int leg);
 extern void members_resume_unverified (struct dm_mirror *m, unsigned int leg);
 
 /* Or go on with one that was dropped, but is kept (Q2), and can be reached.  False if it is not. */

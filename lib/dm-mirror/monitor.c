@@ -94,8 +94,10 @@ watch_legs (struct dm_mirror *m)
       members_displace (m, i, BDEV_PULLED);
     else if (members_recovering (m) & 1UL << i || !members_is_outage (m))
       members_drop_unflushed (m, i, ENOTCONN);
-    else if (may_resume (m))
-      members_resume_alone (m, i, NULL);
+    /* A file that has replaced that of the leg has none of its data. */
+    else if (may_resume (m) && bdev_place (members_bdev (m, i)) == BDEV_IN_PLACE &&
+             members_begin_resume (m, i))
+      members_end_resume (m, i);
   FOR_EACH_LEG (i, members_recovering (m))
     if (may_reinstate (m, i))
       members_resume_kept (m, i);

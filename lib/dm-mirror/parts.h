@@ -44,7 +44,7 @@ struct dm_mirror {
   struct resync *resync;
   struct sum_fill *sum_fill;
   struct edits_check *edits_check;
-  struct release *release;
+  struct slots *slots;
   struct proofs *proofs;
   struct watchdog *watchdog;
   struct monitor *monitor;

@@ -18,7 +18,6 @@
 #include "dm-mirror/mirror-damage.h"
 #include "dm-mirror/monitor.h"
 #include "dm-mirror/pace.h"
-#include "dm-mirror/release.h"
 #include "dm-mirror/resync.h"
 #include "dm-mirror/scan.h"
 #include "dm-mirror/space.h"
@@ -90,13 +89,8 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   if (m->sums != NULL) /* after the legs, as one that joins leaves checksums to be taken */
     get_sums_status (m, s);
   for (struct dm_mirror_leg_status *l = s->legs; l < s->legs + s->num_legs; l++) {
-    const char *why_open = l->by_user ? release_why_open (m, l->slot) : NULL;
-    g_autofree char *reason = why_open != NULL ? l->reason : NULL;
-
     space_get_status (m, l);
     l->slow = pace_slow (m) & 1UL << l->slot;
-    if (reason != NULL)
-      l->reason = g_strdup_printf ("%s; %s", reason, why_open);
     if (l->reason == NULL && members_questioned (m) & 1UL << l->slot)
       l->reason =
         g_strdup (edits_certain (m) & 1UL << l->slot ? "another program has written to it" :

@@ -9,7 +9,7 @@
 #include "dm-mirror/edits.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/pace.h"
-#include "dm-mirror/release.h"
+#include "dm-mirror/slots.h"
 #include "dm-mirror/watchdog.h"
 
 /* Between two rounds; and while a device is silent. */
@@ -47,7 +47,7 @@ watch_legs (struct dm_mirror *m, struct hang_watch *watch)
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
     const struct member_state leg = members_get (m, i);
 
-    legs.bdevs[i] = leg.is_open && !release_is_retired (m, i) ? members_bdev (m, i) : NULL;
+    legs.bdevs[i] = leg.is_open && !slots_is_retired (m, i) ? members_bdev (m, i) : NULL;
     legs.unwanted |= leg.by_user || leg.state == DM_MIRROR_REMOVED ? 1UL << i : 0;
   }
   const struct hang_verdict verdict = hangs_find (watch, &legs);

@@ -518,7 +518,9 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
     legs[i].is_new = is_copied_to (v, i);
   }
   v->mirror = dm_mirror_new (legs_count (v->legs), legs, &options, error);
-  legs_attach (v->legs, v->log, v->mirror);
+  if (v->mirror != NULL && v->log != NULL)
+    v->closing = closing_new (v->mirror, v->log, v->sums, &v->owner);
+  legs_attach (v->legs, v->log, v->mirror, v->closing);
   return v->mirror != NULL;
 }
 
@@ -575,6 +577,7 @@ log_has_changed (void *context)
   registry_wake (v->registry);
   spares_wake (v->spares);
   returns_wake (v->returns);
+  closing_wake (v->closing);
 }
 
 static void

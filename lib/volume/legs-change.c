@@ -55,7 +55,9 @@ legs_free_slot (struct legs *legs)
   begin_change (legs);
   FOR_EACH (row, legs)
     kept |= row->removed ? 1UL << row->slot : 0;
+  closing_suspend (legs->closing);
   const int slot = dm_mirror_free_slot (legs->mirror, kept);
+  closing_resume (legs->closing);
   if (slot >= 0 && legs->retired[slot] != NULL)
     devices_let_go (legs->devices, g_steal_pointer (&legs->retired[slot]));
   end_change (legs);
@@ -82,6 +84,7 @@ row_of (struct legs *legs, unsigned int slot)
 static void
 set_removed (struct legs *legs, struct leg_row *row, unsigned int slot)
 {
+  closing_await (legs->closing, slot);
   if (row == NULL)
     return;
   row->slot = slot;
@@ -123,10 +126,12 @@ legs_find_slot (struct legs *legs, const char *text)
 
 /* R is what dm_mirror_fail or dm_mirror_set_aside has returned. */
 static bool
-check_failed (struct legs *legs, unsigned int slot, int r, char **error)
+close_failed (struct legs *legs, unsigned int slot, int r, char **error)
 {
   const char *id = dm_mirror_leg_id (legs->mirror, slot);
 
+  if (r == 0)
+    closing_await (legs->closing, slot);
   if (r == -EBUSY)
     return refuse (error,
                    "region '%s' is the last in sync: it holds what no other does; add another "
@@ -149,7 +154,7 @@ check_failed (struct legs *legs, unsigned int slot, int r, char **error)
 bool
 legs_fail (struct legs *legs, unsigned int slot, char **error)
 {
-  return check_failed (legs, slot, dm_mirror_fail (legs->mirror, slot), error);
+  return close_failed (legs, slot, dm_mirror_fail (legs->mirror, slot), error);
 }
 
 bool
@@ -309,21 +314,23 @@ move_to (struct legs *legs, struct inspections *all, struct leg_row *row, unsign
     device_close (legs->devices, &row->dev);
   else if (!legs_claim_row (legs, row, false, error))
     return -1;
-  if (!was_closed && !check_failed (legs, slot, dm_mirror_set_aside (legs->mirror, slot), error))
+  if (!was_closed && !close_failed (legs, slot, dm_mirror_set_aside (legs->mirror, slot), error))
     return -1;
   if (!reopens ||
       (legs_open_row (legs, row, bdev, error) && legs_claim_row (legs, row, false, error))) {
     legs_identify (legs, row, all);
     leg = legs_describe (row);
     announce (legs, row, bdev_replica (row->dev.region.bdev));
+    closing_suspend (legs->closing);
     new = dm_mirror_move (legs->mirror, slot, &leg, error);
+    closing_resume (legs->closing);
   }
   if (new >= 0)
     set_removed (legs, old, slot);
   else if (bdev != NULL && !was_closed) { /* something has failed since the checks */
     device_close (legs->devices, &row->dev);
     leg = legs_describe (old);
-    if (dm_mirror_add (legs->mirror, &leg, &why) < 0)
+    if (closing_add (legs->closing, &leg, &why) < 0)
       owner_error (legs->owner, "%s", why);
   }
   return new;
@@ -481,7 +488,7 @@ give_to_mirror (const struct adding *s, const struct dm_mirror_leg *leg, bool is
   legs_set (legs, &row->discarding, forced && (s->slot < 0 || is_claimed));
   announce (legs, row, replica);
   if (s->slot < 0 || s->a->prepare (s->a->context, row->dev.id, error))
-    slot = dm_mirror_add (legs->mirror, leg, error);
+    slot = closing_add (legs->closing, leg, error);
   if (slot < 0)
     legs_set (legs, &row->announced, false);
   else if (bdev_replica (row->dev.region.bdev) == replica)
@@ -675,7 +682,9 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
   volume = MAX (legs_usable_sectors (smallest) / unit * unit, before);
   if (volume > before)
     volume = make_room (context, volume, dialogue, &limit);
+  closing_suspend (legs->closing);
   r = dm_mirror_grow (legs->mirror, volume, sectors);
+  closing_resume (legs->closing);
   if (r < 0)
     return refuse (error, "the volume cannot grow: %s: %s",
                    r == -EIO ? "the log cannot be written" :

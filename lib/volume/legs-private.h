@@ -51,6 +51,7 @@ struct legs {
   struct claim *claim;
   struct dm_log *log;
   struct dm_mirror *mirror;
+  struct closing *closing;
   bool in_sidecars;
 
   pthread_mutex_t change_lock, lock;

@@ -374,7 +374,7 @@ relocate (const struct following *f, unsigned int slot, struct leg_row *row, str
   if (row->dev.region.bdev == NULL || f->stays_closed)
     return true;
   write_gate_redirect (row->dev.region.bdev, spec, seen);
-  dm_mirror_reopen (legs->mirror, slot, &why);
+  closing_reopen_pulled (legs->closing, slot, &why);
   if (why != NULL)
     legs_report_foreign (legs, row, dm_mirror_leg_number (legs->mirror, slot), why);
   free (why);

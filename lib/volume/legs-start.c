@@ -415,7 +415,8 @@ legs_adopt (struct legs *legs, struct plan *plan, struct inspections *seen, stru
 }
 
 void
-legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror)
+legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror,
+             struct closing *closing)
 {
   const bool has_log = mirror != NULL && log != NULL;
   const struct dm_mirror_slots slots =
@@ -423,6 +424,7 @@ legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror)
 
   legs->log = log;
   legs->mirror = mirror;
+  legs->closing = closing;
   FOR_EACH (row, legs) {
     const int slot = has_log ? dm_mirror_find_leg (mirror, row->dev.id) : -1;
 

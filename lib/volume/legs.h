@@ -14,6 +14,7 @@
 #include "cluster/claim.h"
 #include "devices/devices.h"
 #include "dm-mirror/dm-mirror.h"
+#include "volume/closing.h"
 
 struct legs;
 
@@ -42,7 +43,8 @@ extern bool legs_adopt (struct legs *legs, struct plan *plan, struct inspections
                         struct dm_log *log, char **error);
 
 /* The mirror has been made of them, unless it is NULL. */
-extern void legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror);
+extern void legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror,
+                         struct closing *closing);
 
 /* Until the mirror is started: how many regions there are, and one of them. */
 extern unsigned int legs_count (const struct legs *legs);

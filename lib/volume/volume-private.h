@@ -29,7 +29,8 @@ struct volume {
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
-  struct log_files *files; /* NULL with log=none, as are the next seven */
+  struct log_files *files; /* NULL with log=none, as are the next eight */
+  struct closing *closing;
   struct registry *registry;
   struct spares *spares;
   struct returns *returns;

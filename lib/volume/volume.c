@@ -94,6 +94,8 @@ volume_start_jobs (struct volume *v, char **error)
     claim_defend (v->claim, v->log, timeout, v->scheduler);
   if (!v->params.readonly && v->log != NULL && volume_name (v) != NULL)
     scrub_reserve (v->scrub);
+  if (!v->params.readonly && v->log != NULL)
+    closing_start (v->closing, v->scheduler);
   r = scheduler_start (v->scheduler);
   if (r == 0)
     r = dm_mirror_start (v->mirror);
@@ -146,11 +148,13 @@ volume_free (struct volume *v)
   spares_stop (v->spares);
   returns_stop (v->returns);
   cluster_stop (v->cluster);
+  closing_stop (v->closing);
   claim_stop (v->claim);
   dm_mirror_free (v->mirror);
   dm_sum_free (v->sums);
   registry_stop (v->registry);
   dm_log_free (v->log);
+  closing_free (v->closing);
   spares_free (v->spares);
   returns_free (v->returns);
   cluster_free (v->cluster);

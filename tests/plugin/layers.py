@@ -39,9 +39,11 @@ ONE_MODULE = ["lib/block-device"]
 EXITS = r"_?exit|_Exit|quick_exit|v?errx?"
 PRINTS = (r"(__)?(v?[fd]?printf|v?syslog)(_chk)?|f?puts|putchar|perror|v?warnx?|stdout|stderr"
           r"|g_print|g_printerr|g_v?f?printf")
-# The layers without global state, and what they must not use.  A volume logs through its owner.
+OPENS_OR_CLOSES = r"(bdev|dm_log)_(release|reopen)|dm_bdev_open|bdev_open_begin|dm_sum_close_unused"
+# The layers without global state, and what they must not use.  A volume logs through its owner,
+# and opens and closes the members for its mirror.
 FORBIDDEN = {
-    "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}"),
+    "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}|{OPENS_OR_CLOSES}"),
     **{f"lib/{layer}": re.compile(f"{EXITS}|{PRINTS}|g_logv?|g_log_structured.*")
        for layer in ["config", "inspect", "cluster", "devices", "assemble", "volume"]},
 }

@@ -99,7 +99,7 @@ test_move (struct volume *v, unsigned int restart)
   volume_await_in_sync (v);
   g_assert_cmpuint (mock_changed (v->legs[new]), ==, CHUNK * DM_IO_SECTOR_SIZE);
   volume_assert_alike (v, BIT (0) | BIT (2) | BIT (new));
-  g_assert_true (dm_mirror_is_closed (v->mirror, 1));
+  g_assert_true (restart ? dm_mirror_is_closed (v->mirror, 1) : dm_mirror_get_use (v->mirror, 1).is_unused);
 }
 
 /* What is at the new place is not what the leg had. */

@@ -108,6 +108,7 @@ test_remove_late (struct volume *v, unsigned int unused)
   v->legs[1]->late = 5 * NSEC_PER_SEC;
   leg_set_late_until (v, 1, clock_now () + 5 * NSEC_PER_SEC);
   remove_leg (v, "leg1");
+  bdev_release (v->legs[1]);
   g_assert_false (dm_mirror_is_closed (v->mirror, 1));
   volume_stop (v);
   v->given = BIT (0) | BIT (2);

@@ -652,8 +652,10 @@ test_tick (struct volume *v, unsigned int ended)
     before = clock_date ();
     if (ended)
       volume_stop (v);
-    else
+    else {
       g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, 0);
+      dm_mirror_before_close (v->mirror, 1);
+    }
     g_assert_cmpuint (clock_read (CLOCK_REALTIME_COARSE), >, before);
     volume_stop (v);
   }
