@@ -76,11 +76,28 @@ lock_to_write (int fd)
   return fcntl (fd, F_OFD_SETLK, &lock);
 }
 
+bool
+file_is_abandoned (int fd, const char *path, char **error)
+{
+  struct flock lock = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_len = 1 };
+  const int err = errno;
+
+  if (fcntl (fd, F_OFD_GETLK, &lock) == -1 || lock.l_type != F_WRLCK || lock.l_len != FILE_LOCK_ABANDONED) {
+    errno = err;
+    return false;
+  }
+  bdev_open_failed (ETIMEDOUT, error, "%s: has not answered the last requests of a server that has ended; it "
+                    "can be used when it has", path);
+  return true;
+}
+
 int
 file_lock (int fd, const char *path, bool read_only, char **error)
 {
   if ((read_only ? lock_to_read (fd, F_OFD_SETLK) : lock_to_write (fd)) == 0)
     return 0;
+  if (file_is_abandoned (fd, path, error))
+    return -1;
   if (errno == EAGAIN || errno == EACCES)
     bdev_open_failed (EBUSY, error, "%s: is locked: another server serves it "
                       "or a program such as qemu has it open; stop that one "

@@ -17,6 +17,12 @@
  */
 extern int file_lock (int fd, const char *path, bool read_only, char **error);
 
+/* A lock for writing that is cut to so many bytes is that of a server which has died, and whose last
+ * requests to the file are still under way.  If FD has one, this sets errno and *ERROR, too.
+ */
+#define FILE_LOCK_ABANDONED 4095
+extern bool file_is_abandoned (int fd, const char *path, char **error);
+
 /* True if another program has the file locked for writing.  Takes no lock. */
 extern bool file_is_written (int fd);
 

@@ -10,6 +10,7 @@
  * - guard-catch.c: writes that stay in the client's thread.
  * - guard-calls.c: the other operations of a device; attaching a guard, and closing.
  * - guard-patrol.c: who gives them up during a start.
+ * - guard-closer.c: who closes the others if this process is killed while one hangs.
  *
  * guard_lock owns all guards, and is never held over I/O.  Only leaves are taken below it.
  */
@@ -50,6 +51,7 @@ struct guard {
   struct file_bdev *file;
   char *stem, *real_stem; /* its path without the suffix of a sidecar: as given, and canonical */
   dev_t medium;           /* its disk or file system */
+  int fds[2];             /* that of the device, and the one with its lock or else -1 */
   bool is_disk;
   bool is_local; /* fstat never waits, and a write is a copy in memory */
 
@@ -59,7 +61,8 @@ struct guard {
   GQueue running, queued;
   struct errand *closing; /* waits for all others */
   bool is_closed;
-  bool hangs; /* it has been silent for all of its timeout, and still is */
+  bool hangs;     /* it has been silent for all of its timeout, and still is */
+  bool is_silent; /* the same, for a second */
 
   /* These belong to the one thread that watches it. */
   uint64_t excused_at; /* silence before that does not count; */
@@ -108,6 +111,8 @@ extern bool guard_neighbour_hangs (const struct guard *g);
 extern struct guard *guard_find (const char *path, bool *is_stuck, char **real);
 extern bool guard_are_all_closed (void);
 extern bool guard_is_any_stuck (void);
+/* Put the descriptors of the guards whose medium is silent into FDS.  Returns how many. */
+extern unsigned int guard_list_silent (int *fds, unsigned int most);
 
 /* See struct bdev_ops. */
 extern struct bdev_silence guard_silence (struct block_device *bdev, uint64_t timeout);
@@ -137,6 +142,9 @@ extern void guard_ring_quiesce (void);
 /* Without the lock: a guard is new, or about to be closed. */
 extern void guard_patrol_add (struct guard *g);
 extern void guard_patrol_remove (struct guard *g);
+
+/* With the lock: a guard is silent. */
+extern void guard_closer_start (void);
 
 extern bool guard_has_deputy (void);
 /* As bdev_run, in a thread that has one. */

@@ -37,6 +37,8 @@ guard_enlist (struct guard *g)
   g->stem = g_strndup (path, probe_stem_length (path));
   g->real_stem = real != NULL ? g_strndup (real, probe_stem_length (real)) : g_strdup (g->stem);
   free (real);
+  g->fds[0] = g->file->fd;
+  g->fds[1] = g->file->file != NULL ? g->file->file->fd : -1;
   pthread_mutex_lock (&guard_lock);
   FOR_EACH_GUARD (l) {
     struct guard *other = l->data;
@@ -103,6 +105,32 @@ guard_is_any_stuck (void)
     if (has_left_behind (l->data))
       return true;
   return false;
+}
+
+static bool
+is_medium_silent (dev_t medium)
+{
+  FOR_EACH_GUARD (l) {
+    const struct guard *g = l->data;
+
+    if (g->medium == medium && g->is_silent && is_busy (g))
+      return true;
+  }
+  return false;
+}
+
+unsigned int
+guard_list_silent (int *fds, unsigned int most)
+{
+  unsigned int n = 0;
+
+  FOR_EACH_GUARD (l) {
+    const struct guard *g = l->data;
+
+    for (size_t i = 0; i < G_N_ELEMENTS (g->fds) && n < most && is_medium_silent (g->medium); i++)
+      fds[n++] = g->fds[i];
+  }
+  return n;
 }
 
 struct guard *
@@ -290,6 +318,9 @@ guard_silence (struct block_device *bdev, uint64_t timeout)
                             .is_busy = is_busy (g) };
 
   g->hangs = s.unexcused >= s.timeout;
+  g->is_silent = s.age >= NSEC_PER_SEC;
+  if (g->is_silent)
+    guard_closer_start ();
   s.neighbour_hangs = guard_neighbour_hangs (g);
   FOR_EACH_GUARD (l)
     if (((const struct guard *)l->data)->medium == g->medium)

@@ -60,6 +60,11 @@ struct guard_task {
 extern bool guard_use_path (const char *path, const struct guard_task *task);
 extern bool guard_use_device (struct block_device *bdev, const struct guard_task *task);
 
+/* For a server.  A process that is killed keeps all its files and sockets for as long as one thread
+ * waits in the kernel.  After this call it keeps only the files and disks that hang.
+ */
+extern void guard_let_go_at_death (void);
+
 /* During a start no watchdog runs.  So a *patrol* gives up devices that get their guards meanwhile,
  * if they are silent for TIMEOUT seconds while another answers.  NULL if there cannot be one.
  */

@@ -213,17 +213,21 @@ check_storage (struct open_file *f, int fd, char **error)
   return true;
 }
 
-/* The kernel does not say who has a disk that cannot be claimed.  It may be this process. */
-static void
+/* The kernel does not say who has a disk that cannot be claimed.  It may be this process, or a dead
+ * server.  Returns the errno.
+ */
+static int
 explain_claim (struct open_file *f, char **error)
 {
   char *overlap = NULL;
-  int fd;
+  int fd, err = EBUSY;
 
   pthread_mutex_unlock (&open_files_lock);
   fd = open_bounded (f->name, O_RDONLY);
   pthread_mutex_lock (&open_files_lock);
-  if (fd != -1 && !check_storage (f, fd, &overlap) && error != NULL) {
+  if (fd != -1 && file_is_abandoned (fd, f->name, &overlap))
+    err = errno;
+  if (fd != -1 && (err != EBUSY || !check_storage (f, fd, &overlap)) && error != NULL) {
     free (*error);
     *error = g_steal_pointer (&overlap);
   }
@@ -232,6 +236,7 @@ explain_claim (struct open_file *f, char **error)
   if (fd != -1)
     close (fd);
   pthread_mutex_lock (&open_files_lock);
+  return err;
 }
 
 /* Put F, which is new and busy, on the list, and open and lock it.  Returns 0; or an errno, and then
@@ -250,7 +255,7 @@ open_and_lock (struct open_file *f, unsigned int flags, char **error)
   err = f->fd == -1 ? errno : 0;
   pthread_mutex_lock (&open_files_lock);
   if (err == EBUSY && is_disk)
-    explain_claim (f, error);
+    err = explain_claim (f, error);
   if (err != 0)
     return err;
   err = check_storage (f, f->fd, error) ? 0 : EBUSY;

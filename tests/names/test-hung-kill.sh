@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# A server that is killed while a thread waits for one leg does not keep the next from the other (P2).  The leg that
+# hangs is not used before the last request of the dead server has ended.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=lib/hangs.sh
+. "$srcdir/lib/hangs.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+requires_python_nbd
+set -x
+
+has_closer ()
+{
+  grep -qs "(dmio-closer) . $1 " /proc/[0-9]*/stat
+}
+
+make_frozen_leg 4M
+truncate -s 96M disk frozen/disk
+attach disk
+healthy_disk=$loop
+attach frozen/disk
+hanging_disk=$loop
+
+for legs in "legs/a.img $leg" "$healthy_disk $hanging_disk"; do
+  # shellcheck disable=SC2086
+  dmioctl create m --size 4M $legs
+  restart_with m timeout=3
+  uri=$(dmioctl uri m)
+  client "write 0 4096 1" flush
+  dmioctl wait
+  server=$(< "$DMIO_ROOT/run/dmio/m/pid")
+  hang
+  client "write 4096 4096 2" flush 2> /dev/null &
+  wait_for has_closer "$server"
+  kill -KILL "$server"
+  wait_for dmioctl start m
+  client "read 0 4096 1" "write 4096 4096 3" flush
+  [ "$(status m '.legs[1].state')" != 'in sync' ]
+  go_on
+  dmioctl wait
+  dmioctl scrub m --wait | grep 'no difference'
+  client "read 4096 4096 3"
+  dmioctl destroy m
+done
