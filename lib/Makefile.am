@@ -75,6 +75,7 @@ libdmio_core_la_SOURCES = \
 	block-device/file/file-watch.c \
 	block-device/file/guard-calls.c \
 	block-device/file/guard-catch.c \
+	block-device/file/guard-closer.c \
 	block-device/file/guard-io.c \
 	block-device/file/guard-patrol.c \
 	block-device/file/guard-private.h \
@@ -319,6 +320,8 @@ libdmio_util_la_LIBADD = $(LIBUDEV_LIBS)
 
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
+	config/account.c \
+	config/account.h \
 	config/config-file.c \
 	config/config-file.h \
 	config/disk-list.c \
@@ -331,6 +334,8 @@ libdmio_volume_la_SOURCES = \
 	config/params.h \
 	config/record.c \
 	config/record.h \
+	config/sandbox.c \
+	config/sandbox.h \
 	config/spec.c \
 	config/spec.h \
 	config/tag.c \
@@ -424,6 +429,8 @@ libdmio_volume_la_SOURCES = \
 	volume/registry.h \
 	volume/returns.c \
 	volume/returns.h \
+	volume/run.c \
+	volume/run.h \
 	volume/scrub-file.c \
 	volume/scrub-file.h \
 	volume/scrub-record.c \

@@ -16,7 +16,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,9 +30,13 @@
 
 #include "base/failure-log.h"
 #include "text/log.h"
+#include "block-device/file/guard.h"
 #include "block-device/file/ring.h"
+#include "control/clients.h"
 #include "control/control-socket.h"
 #include "control/control.h"
+#include "control/device.h"
+#include "control/socket-owner.h"
 #include "farewell.h"
 #include "peer.h"
 #include "request/listener.h"
@@ -103,6 +106,8 @@
   "integrity-cache=SIZE\n"                                              \
   "               Memory for checksums (default 64M to 256M).\n"        \
   "control=SOCKET Unix socket for dmioctl(1).\n"                        \
+  "owner=USER[:GROUP]\n"                                                \
+  "               Who gets the Unix socket for NBD clients.\n"          \
   "read=balance   Read from the region that can be expected to answer\n" \
   "               first (default), or\n"                                \
   "read=first     from the first that can be read.\n"                   \
@@ -117,13 +122,7 @@ static struct {
   struct volume *volume;
   struct dm_mirror *mirror;     /* belongs to volume */
   struct control *control;
-
-  /* One struct dm_mirror_client for each connection.  .unload frees those whose
-   * connections were still open when nbdkit ended: it does not call .close for them.
-   */
-  pthread_mutex_t lock;         /* owns the set; a leaf */
-  GHashTable *clients;
-} dmio = { .lock = PTHREAD_MUTEX_INITIALIZER };
+} dmio;
 
 static void
 on_message (void *unused, GLogLevelFlags level, const char *text)
@@ -155,7 +154,7 @@ dmio_load (void)
   log_route ();
   dmio.volume = volume_new (&owner);
   unaligned_begin ();
-  dmio.clients = g_hash_table_new_full (NULL, NULL, free, NULL);
+  request_serve_writeback ();
   request_ignore_file_size_signal ();
 }
 
@@ -183,7 +182,7 @@ static void
 dmio_unload (void)
 {
   volume_free (dmio.volume);
-  g_hash_table_destroy (dmio.clients);
+  clients_remove_all ();        /* nbdkit does not call .close for connections that are left */
   unaligned_end ();
   log_unroute ();
 }
@@ -258,17 +257,10 @@ dmio_get_ready (void)
     return -1;
   }
   dmio.mirror = volume_mirror (dmio.volume);
+  g_autofree char *place = device_place (dmio.volume);
+  volume_begin_run (dmio.volume, place);
   volume_quiesce (dmio.volume);
   return 0;
-}
-
-static bool
-has_clients (void)
-{
-  pthread_mutex_lock (&dmio.lock);
-  const bool has = g_hash_table_size (dmio.clients) > 0;
-  pthread_mutex_unlock (&dmio.lock);
-  return has;
 }
 
 static int
@@ -278,12 +270,14 @@ dmio_after_fork (void)
   char *error = NULL;
   int r = 0;
 
+  guard_let_go_at_death ();
   if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
     return -1;
+  check (socket_owner_apply (dmio.volume, false, &error), &error); /* its own user can still connect */
   if (dmio.socket != NULL)
     r = control_start (dmio.socket, dmio.volume, &dmio.control);
   if (r == 0 && log != NULL && dm_log_voters (log) != 0)
-    r = -farewell_prepare (has_clients, end_volume);
+    r = -farewell_prepare (clients_exist, end_volume);
   if (r < 0)
     report_error ("cannot start a thread: %s", strerror (-r));
   return r < 0 ? -1 : 0;
@@ -339,9 +333,8 @@ dmio_open (int readonly)
   farewell_enter ();
   dm_mirror_client_init_born (dmio.mirror, client, dm_mirror_asks_birth (dmio.mirror) ? peer_birth () : 0);
   farewell_leave (true);
-  pthread_mutex_lock (&dmio.lock);
-  g_hash_table_add (dmio.clients, client);
-  pthread_mutex_unlock (&dmio.lock);
+  const struct client who = peer_describe ();
+  clients_add (client, &who);
   return client;
 }
 
@@ -351,9 +344,7 @@ dmio_close (void *handle)
   farewell_enter ();
   dm_mirror_client_end (dmio.mirror, handle);
   farewell_leave (true);
-  pthread_mutex_lock (&dmio.lock);
-  g_hash_table_remove (dmio.clients, handle);
-  pthread_mutex_unlock (&dmio.lock);
+  clients_remove (handle);
 }
 
 static int64_t

@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <netdb.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -51,4 +52,27 @@ peer_birth (void)
     return 0;
   return g_ascii_strtoull (fields[START_FIELD], NULL, 10) *
          (NSEC_PER_SEC / (uint64_t)sysconf (_SC_CLK_TCK));
+}
+
+struct client
+peer_describe (void)
+{
+  struct client client = { .uid = -1 };
+  struct sockaddr_storage address;
+  socklen_t length = sizeof address;
+
+  if (is_on_unix_socket ()) {
+    client.pid = (pid_t)MAX (nbdkit_peer_pid (), 0);
+    client.uid = nbdkit_peer_uid ();
+  }
+  else if (nbdkit_peer_name ((struct sockaddr *)&address, &length) == -1 ||
+           getnameinfo ((struct sockaddr *)&address, length, client.address, sizeof client.address,
+                        NULL, 0, NI_NUMERICHOST) != 0)
+    client.address[0] = '\0';
+
+  g_autofree char *path = g_strdup_printf ("/proc/%d/comm", (int)client.pid), *name = NULL;
+
+  if (g_file_get_contents (path, &name, NULL, NULL))
+    g_strlcpy (client.program, g_strchomp (name), sizeof client.program);
+  return client;
 }

@@ -122,6 +122,16 @@ static const struct {
     "1b0a7d1c632648d0bbf9f288972eb342" },
   [NOTICE_SPARE_USABLE] = { "spare-usable", G_LOG_LEVEL_MESSAGE,
     "b3212b69e48341fc9e4821b9fd328fde" },
+  [NOTICE_STATE_UNWRITABLE] = { "state-unwritable", G_LOG_LEVEL_WARNING,
+    "193c4285963f4e11a33bfec379c25fa2" },
+  [NOTICE_STATE_WRITTEN] = { "state-written", G_LOG_LEVEL_MESSAGE,
+    "6725939438714ee3a1fec6bc93973920" },
+  [NOTICE_DEVICE_FAILED] = { "device-failed", G_LOG_LEVEL_WARNING,
+    "45c56a51494b4e8680368cf517ee57e8" },
+  [NOTICE_DEVICE_MISUSED] = { "device-misused", G_LOG_LEVEL_WARNING,
+    "50878bf2e97a44638b811bbc26b6a1d5" },
+  [NOTICE_DEVICE_OK] = { "device-ok", G_LOG_LEVEL_MESSAGE,
+    "759dddc55238471c8162d1ecc853539c" },
 };
 
 const char *

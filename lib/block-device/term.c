@@ -152,7 +152,7 @@ term_parse_description (const char *text, struct term_report *report)
   report->replica = label.replica;
   report->mark = number_after (text, MARK);
   report->cache = number_after (text, CACHE);
-  report->space = (struct bdev_space) { number_after (text, SIZE), number_after (text, FREE), number_after (text, WANTED) };
+  report->space = (struct bdev_space) { number_after (text, SIZE), number_after (text, FREE), number_after (text, WANTED), 0 };
   report->in_use = g_str_has_suffix (text, IN_USE);
   return words[0] != NULL && term_parse (words[0], &report->term);
 }

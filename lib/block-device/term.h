@@ -55,6 +55,7 @@ struct bdev_space {
   uint64_t size;                /* what is used, and what is free */
   uint64_t free;                /* for this process */
   uint64_t wanted;              /* what writes to the file may still need */
+  uint64_t used;                /* by the file, if that is not all that is not wanted; else 0 */
 };
 
 /* What a leg server says of itself. */

@@ -13,6 +13,7 @@
 
 #include "base/path.h"
 #include "base/value.h"
+#include "config/account.h"
 #include "config/params.h"
 #include "config/record.h"
 #include "config/tag.h"
@@ -295,6 +296,14 @@ set_reconnect_window (struct params *p, const char *value, char **error)
   return parse_time (value, &p->reconnect_window, error);
 }
 
+static bool
+set_owner (struct params *p, const char *value, char **error)
+{
+  struct account account;
+
+  return account_parse (value, &account, error);
+}
+
 static const struct {
   const char *key;
   bool (*set) (struct params *p, const char *value, char **error);
@@ -327,6 +336,7 @@ static const struct {
   { "reconnect-window", set_reconnect_window, .of_log = true, .is_setting = true },
   { "readonly", set_readonly, .of_log = false },
   { "size", set_size, .of_log = true },
+  { "owner", set_owner, .is_setting = true },
 };
 
 bool
@@ -346,7 +356,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
       "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, retry=yes, "
       "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
-      "reconnect-window=TIME, slow=auto|drop|keep, "
+      "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
       "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
       "timeout=SECONDS (a file with '=' in its "
@@ -434,11 +444,15 @@ params_setting (unsigned int i)
 }
 
 char *
-params_first_record (const struct params *p)
+params_first_record (const struct params *p, bool is_upgrade)
 {
+  /* Where a log had no record, these held for one start, and command lines rely on that. */
+  static const char *const passing[] = { "quorum", "read", "timeout", "integrity-cache" };
   char *record = g_strdup (p->settings != NULL ? p->settings : "");
 
   record_remove (&record, "resync-rate", NULL); /* mostly meant for the resync at hand */
+  for (size_t i = 0; is_upgrade && i < G_N_ELEMENTS (passing); i++)
+    record_remove (&record, passing[i], NULL);
   return record;
 }
 

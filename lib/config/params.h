@@ -57,11 +57,11 @@ extern bool params_check (const struct params *params, char **error);
 extern bool params_check_members (const struct params *params, unsigned int regions, char **error);
 
 /* Settings are the parameters that the log records (M1).  params_first_record has those that were
- * given; params_inherit takes the others from it, and tells OWNER, unless that is NULL, of those
- * that are wrong.  params_change_record checks the SETTING, which is KEY=VALUE, or KEY= for none,
- * and puts it into *RECORD.
+ * given, for a new log or one that IS_UPGRADE of an older format; params_inherit takes the others
+ * from it, and tells OWNER, unless that is NULL, of those that are wrong.  params_change_record
+ * checks the SETTING, which is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
  */
-extern char *params_first_record (const struct params *params);
+extern char *params_first_record (const struct params *params, bool is_upgrade);
 extern void params_inherit (struct params *params, const char *record,
                             const struct volume_owner *owner);
 extern bool params_change_record (char **record, const char *setting, char **error);

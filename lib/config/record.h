@@ -17,6 +17,7 @@
 #define RECORD_BACKUP "backup"
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
+#define RECORD_RUN "run"
 /* A place of log= whose copy the user has removed.  That counts with state= (M2). */
 #define RECORD_REMOVED "removed"
 /* For record_place_with: the file there has had the identity of another leg. */

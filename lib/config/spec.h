@@ -14,6 +14,7 @@
 
 #include "dm-io.h"
 #include "config/owner.h"
+#include "config/sandbox.h"
 
 /* Does not change after it was parsed.  Freed with the last reference. */
 struct spec {
@@ -55,7 +56,8 @@ spec_release (struct spec **spec)
 
 /* refuse, with a message that begins with what SPEC is, and its text. */
 #define spec_refuse(error, spec, fmt, ...)                                                         \
-  refuse (error, "%s '%s': " fmt, (spec)->what, (spec)->text, ##__VA_ARGS__)
+  refuse (error, "%s '%s': " fmt "%s", (spec)->what, (spec)->text, ##__VA_ARGS__,                  \
+          sandbox_hint ((spec)->absolute))
 
 /* The value of timeout=, of a region or of a volume. */
 extern bool spec_parse_timeout (const char *text, unsigned int *seconds, char **error);

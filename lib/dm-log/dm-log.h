@@ -660,6 +660,8 @@ extern void dm_log_copied (struct dm_log *log, unsigned int leg,
                            uint64_t first, uint64_t end);
 /* Make everything durable that has changed in the log.  -EIO: no copy can be written. */
 extern int dm_log_sync (struct dm_log *log);
+/* The same, but the copies are written even if nothing has changed. */
+extern int dm_log_confirm (struct dm_log *log);
 
 /* The leg is in sync, for dm_log_commit; if that fails, take it back with dm_log_set_failed.  STAMP is
  * its stamp now, or NULL.  False: it is absent, or a chunk is out of sync on it.

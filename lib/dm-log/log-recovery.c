@@ -211,6 +211,15 @@ dm_log_copied (struct dm_log *log, unsigned int leg, uint64_t first,
 }
 
 int
+dm_log_confirm (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  log->super_wanted++;
+  pthread_mutex_unlock (&log->lock);
+  return dm_log_sync (log);
+}
+
+int
 dm_log_sync (struct dm_log *log)
 {
   int r;

@@ -90,6 +90,7 @@ struct dm_mirror_leg {
   struct dm_mirror_verdict verdict; /* for dm_mirror_new and dm_mirror_move; not FOREIGN */
   bool write_mostly;            /* read only if no other leg can be */
   bool is_new;                  /* for dm_mirror_new: it has never been in sync */
+  bool is_left_out;             /* likewise: by the user, so dm_mirror_add replaces it while it is missing */
   enum dm_mirror_add add;       /* for dm_mirror_add */
   bool was_closed;              /* likewise: its owner has just opened it again */
   const char *replaces;         /* for dm_mirror_add: number or name of the leg whose place a new one
@@ -322,6 +323,7 @@ struct dm_mirror_leg_status {
 
 /* What the owner of a mirror has found wrong with a part that the mirror does not know (H4). */
 enum dm_mirror_concern { DM_MIRROR_LABEL_DAMAGED, DM_MIRROR_SPARE_UNUSABLE, DM_MIRROR_COPIES_UNOPENED,
+                         DM_MIRROR_STATE_UNWRITABLE, DM_MIRROR_DEVICE_FAILED, DM_MIRROR_DEVICE_MISUSED,
                          DM_MIRROR_CONCERNS };
 
 struct dm_mirror_status {

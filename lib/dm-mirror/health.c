@@ -41,6 +41,9 @@ static const struct {
   [HEALTH_DAMAGE_LOST] = { "damage-lost", HEALTH_CRITICAL, false },
   [HEALTH_LABEL_DAMAGED] = { "label-damaged", HEALTH_WARNING, false },
   [HEALTH_SPARE_UNUSABLE] = { "spare-unusable", HEALTH_WARNING, false },
+  [HEALTH_STATE_UNWRITABLE] = { "state-unwritable", HEALTH_WARNING, false },
+  [HEALTH_DEVICE_FAILED] = { "device-failed", HEALTH_CRITICAL, false },
+  [HEALTH_DEVICE_MISUSED] = { "device-misused", HEALTH_WARNING, false },
 };
 
 const char *
@@ -65,6 +68,12 @@ enum health_level
 health_cause_level (enum health_cause cause)
 {
   return causes[cause].level;
+}
+
+bool
+health_cause_holds_wait (enum health_cause cause)
+{
+  return causes[cause].incomplete;
 }
 
 /* What a problem is about. */
@@ -104,8 +113,21 @@ static void G_GNUC_PRINTF (4, 5)
  * Legs
  */
 
+/* While a leg in sync is being replaced, the volume has all the copies that it had. */
+static bool
+is_planned_replacement (const struct dm_mirror_status *status,
+                        const struct dm_mirror_leg_status *leg)
+{
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if ((int)status->legs[i].number == leg->replaces)
+      return status->legs[i].state == DM_MIRROR_IN_SYNC && !leg->by_user &&
+             leg->state != DM_MIRROR_FAILED && leg->state != DM_MIRROR_MISSING;
+  return false;
+}
+
 static void
-assess_state (struct health *health, const struct dm_mirror_leg_status *leg, struct subject about)
+assess_state (struct health *health, const struct dm_mirror_status *status,
+              const struct dm_mirror_leg_status *leg, struct subject about)
 {
   const char *const state = dm_mirror_state_name (leg->state);
   const char *const colon = leg->reason != NULL ? ": " : "";
@@ -114,7 +136,7 @@ assess_state (struct health *health, const struct dm_mirror_leg_status *leg, str
   if (leg->stuck)
     add (health, HEALTH_LEG_STUCK, about, "is %s, and does not come back by itself%s%s", state,
          colon, reason);
-  else if (leg->state != DM_MIRROR_IN_SYNC)
+  else if (leg->state != DM_MIRROR_IN_SYNC && !is_planned_replacement (status, leg))
     add (health, HEALTH_LEG_NOT_IN_SYNC, about, "is %s%s%s", state, colon, reason);
   if (leg->unreachable)
     add (health, HEALTH_LEG_UNREACHABLE, about, "cannot be reached%s",
@@ -189,7 +211,7 @@ assess_legs (struct health *health, const struct dm_mirror_status *status)
     const struct dm_mirror_leg_status *const leg = &status->legs[i];
     const struct subject about = { (int)leg->number, -1, leg->name };
 
-    assess_state (health, leg, about);
+    assess_state (health, status, leg, about);
     assess_device (health, leg, about, status->timeout);
     assess_space (health, leg, about, status->refusing != NULL);
     if (leg->replaces >= 0)
@@ -240,6 +262,11 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
 static void
 assess_checksums (struct health *health, const struct dm_mirror_status *status)
 {
+  unsigned int planned = 0; /* such a leg gets its copy while it is recovered */
+
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    planned += status->legs[i].state != DM_MIRROR_IN_SYNC &&
+               is_planned_replacement (status, &status->legs[i]);
   if (status->sum_copies == 0 && status->log_voters != 0 && status->log_copies == 0)
     add (health, HEALTH_CHECKSUM_COPY_UNUSED, the_volume,
          "the checksums wait for a majority, too: bring a machine back");
@@ -250,7 +277,7 @@ assess_checksums (struct health *health, const struct dm_mirror_status *status)
          status->sums_refusing ?
            "can be written, so writes and flushes fail (reads are verified while one can be read)" :
            "could be made yet, so nothing is verified, and writes go on without them");
-  else if (status->sum_copies < status->sum_copies_all)
+  else if (status->sum_copies + planned < status->sum_copies_all)
     add (health, HEALTH_CHECKSUM_COPY_UNUSED, the_volume,
          "%u of %u copies of the checksums are up to date", status->sum_copies,
          status->sum_copies_all);
@@ -292,6 +319,25 @@ assess_damage (struct health *health, const struct dm_mirror_status *status)
 }
 
 static void
+assess_concerns (struct health *health, const struct dm_mirror_status *status)
+{
+  static const struct {
+    enum dm_mirror_concern concern;
+    enum health_cause cause;
+  } rows[] = {
+    { DM_MIRROR_LABEL_DAMAGED, HEALTH_LABEL_DAMAGED },
+    { DM_MIRROR_SPARE_UNUSABLE, HEALTH_SPARE_UNUSABLE },
+    { DM_MIRROR_STATE_UNWRITABLE, HEALTH_STATE_UNWRITABLE },
+    { DM_MIRROR_DEVICE_FAILED, HEALTH_DEVICE_FAILED },
+    { DM_MIRROR_DEVICE_MISUSED, HEALTH_DEVICE_MISUSED },
+  };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (rows); i++)
+    if (status->concerns[rows[i].concern] != NULL)
+      add (health, rows[i].cause, the_volume, "%s", status->concerns[rows[i].concern]);
+}
+
+static void
 clear_problem (void *element)
 {
   struct health_problem *const problem = element;
@@ -317,11 +363,7 @@ health_assess (const struct dm_mirror_status *status, struct health *health)
   if (status->integrity)
     assess_checksums (health, status);
   assess_damage (health, status);
-  if (status->concerns[DM_MIRROR_LABEL_DAMAGED] != NULL)
-    add (health, HEALTH_LABEL_DAMAGED, the_volume, "%s", status->concerns[DM_MIRROR_LABEL_DAMAGED]);
-  if (status->concerns[DM_MIRROR_SPARE_UNUSABLE] != NULL)
-    add (health, HEALTH_SPARE_UNUSABLE, the_volume, "%s",
-         status->concerns[DM_MIRROR_SPARE_UNUSABLE]);
+  assess_concerns (health, status);
 }
 
 void

@@ -45,6 +45,9 @@ enum health_cause {
   HEALTH_DAMAGE_LOST,
   HEALTH_LABEL_DAMAGED,
   HEALTH_SPARE_UNUSABLE,
+  HEALTH_STATE_UNWRITABLE,
+  HEALTH_DEVICE_FAILED,
+  HEALTH_DEVICE_MISUSED,
   HEALTH_CAUSES
 };
 
@@ -90,5 +93,6 @@ extern char *health_describe (const struct health *health, bool only_incomplete)
 extern const char *health_level_name (enum health_level level);
 extern const char *health_cause_name (enum health_cause cause);
 extern enum health_level health_cause_level (enum health_cause cause);
+extern bool health_cause_holds_wait (enum health_cause cause);
 
 #endif /* DMIO_HEALTH_H */

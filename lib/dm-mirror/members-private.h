@@ -31,6 +31,7 @@ struct leg {
   unsigned int number; /* atomic: by which the user knows it; it changes if it replaces another */
   unsigned int rank;   /* in the order in which legs were given */
   bool given;          /* the user named it, so a MISSING leg may be reopened */
+  bool is_left_out;    /* see struct dm_mirror_leg */
   char *label;         /* a name that the user gave it, or NULL */
   int replaces;        /* the leg whose place it takes when it is in sync, or -1 */
   char *why_not_replaced;

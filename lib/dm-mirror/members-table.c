@@ -67,6 +67,7 @@ members_give (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg 
 
   member->name = keep (ms, given->name);
   member->region = given->region;
+  ms->legs[leg].is_left_out = given->is_left_out;
   rank_last (ms, leg);
   if (given->write_mostly)
     STORE (ms->write_mostly, ms->write_mostly | 1UL << leg);
@@ -309,8 +310,8 @@ may_add (const struct dm_mirror *m, const struct dm_mirror_leg *leg, int *replac
                    "end it with 'dmioctl replace --cancel'",
                    NAMED (&ms->legs[*replaced]));
   FOR_EACH_LEG (i, ms->all)
-    if (*replaced < 0 && ms->legs[i].state == DM_MIRROR_MISSING && !ms->legs[i].given &&
-        members_successor (ms, i) < 0)
+    if (*replaced < 0 && ms->legs[i].state == DM_MIRROR_MISSING &&
+        (!ms->legs[i].given || ms->legs[i].is_left_out) && members_successor (ms, i) < 0)
       *replaced = i;
   return true;
 }

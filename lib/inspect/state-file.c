@@ -16,6 +16,8 @@
 #define SEQUENCE "sequence "
 #define OWNER "owner "
 #define LOG "log "
+/* Far more than the places of all members take. */
+#define MAX_BYTES (2 << 20)
 
 static void
 add_spec (GPtrArray *specs, struct spec *spec)
@@ -52,6 +54,7 @@ state_file_read (const char *path, struct state_file *state, char **error)
   g_autoptr (GError) why = NULL;
   g_autofree char *text = NULL;
   g_auto (GStrv) lines = NULL;
+  struct stat st;
   size_t length;
 
   *state = (struct state_file){
@@ -63,6 +66,8 @@ state_file_read (const char *path, struct state_file *state, char **error)
     return true;
   if (!g_file_test (path, G_FILE_TEST_IS_REGULAR))
     return refuse (error, "state=%s: is no regular file; name another", path);
+  if (stat (path, &st) == 0 && st.st_size > MAX_BYTES)
+    return refuse (error, "state=%s: holds something else; move it away, or name another", path);
   if (!g_file_get_contents (path, &text, &length, &why))
     return refuse (error, "state=%s: %s", path, why->message);
   if (length == 0)

@@ -30,6 +30,7 @@
 #include "volume/reader.h"
 #include "volume/registry.h"
 #include "volume/returns.h"
+#include "volume/run.h"
 #include "volume/spares.h"
 #include "volume/tracker.h"
 #include "volume/volume-private.h"
@@ -92,6 +93,17 @@ take_term (struct volume *v, const struct findings *found, char **error)
   return true;
 }
 
+/* Only the user's word stands for these members being the newest. */
+static bool
+may_be_older (const struct volume *v, const struct findings *found)
+{
+  const struct params *p = &v->params;
+  g_autofree char *missing = dm_log_missing_copies (v->log);
+
+  return (p->state != NULL && found->members.seeds.state.uuid == NULL) ||
+         (p->degraded && !p->degraded_auto && missing != NULL);
+}
+
 /* The log has just been loaded or made. */
 static bool
 adopt_log (struct volume *v, const struct findings *found, char **error)
@@ -103,6 +115,12 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
     return false;
   v->registry = registry_new (v->log, &found->members.seeds, found->members.plan,
                               found->members.seen, v->devices, v->scheduler, &v->owner);
+
+  const struct roster *last = found->members.plan->log;
+
+  if (!v->params.readonly)
+    v->run = run_new (v->log, v->registry, &v->owner,
+                      last != NULL ? term_host (&last->log.term) : "", may_be_older (v, found));
   return true;
 }
 
@@ -288,7 +306,7 @@ make_log (struct volume *v, struct findings *found, char **error)
   n = log_files_get (v->files, false, copies);
   n += log_files_get (v->files, true, copies + n);
 
-  g_autofree char *record = params_first_record (&v->params);
+  g_autofree char *record = params_first_record (&v->params, false);
 
   if (v->owner.fills)
     record_add (&record, RECORD_CREATE, RECORD_CREATE_BEGUN);
@@ -539,10 +557,10 @@ report_region (const struct volume *v, unsigned int i)
 
   if (leg.region.count > size && !leg.region.bdev->endless &&
       legs_usable_sectors (legs_device (v->legs, i)) == leg.region.count)
-    owner_error (&v->owner,
-                 "region %u (%s) is larger than the volume, which has %" PRIu64 " bytes in whole "
-                 "blocks of %u; the rest of the region is not used",
-                 number, leg.name, size * DM_IO_SECTOR_SIZE, dm_mirror_block_size (v->mirror));
+    owner_message (&v->owner,
+                   "region %u (%s) is larger than the volume, which has %" PRIu64 " bytes in whole "
+                   "blocks of %u; the rest of the region is not used",
+                   number, leg.name, size * DM_IO_SECTOR_SIZE, dm_mirror_block_size (v->mirror));
   if (leg.region.bdev->read_only && !dm_mirror_read_only (v->mirror))
     owner_error (&v->owner, "region %u (%s) is read-only: every write to the volume will fail",
                  number, leg.name);
@@ -597,6 +615,7 @@ follow_log (struct volume *v)
     &(struct cluster_options){ v->mirror, v->log, v->files, &v->owner, v->params.timeout },
     v->scheduler);
   dm_log_listen (v->log, log_has_changed, v);
+  registry_report_to (v->registry, v->mirror);
   registry_update (v->registry);
 }
 

@@ -47,6 +47,9 @@ static const struct {
   [HEALTH_DAMAGE_LOST] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
   [HEALTH_LABEL_DAMAGED] = { NOTICE_LABEL_DAMAGED, NO_EVENT, HERE },
   [HEALTH_SPARE_UNUSABLE] = { NOTICE_SPARE_UNUSABLE, NOTICE_SPARE_USABLE, HERE },
+  [HEALTH_STATE_UNWRITABLE] = { NOTICE_STATE_UNWRITABLE, NOTICE_STATE_WRITTEN, HERE_UNLOGGED },
+  [HEALTH_DEVICE_FAILED] = { NOTICE_DEVICE_FAILED, NOTICE_DEVICE_OK, HERE },
+  [HEALTH_DEVICE_MISUSED] = { NOTICE_DEVICE_MISUSED, NOTICE_DEVICE_OK, HERE },
 };
 
 struct health_events {
@@ -135,6 +138,12 @@ describe_end (const struct dm_mirror_status *status, const struct health_problem
                             problem->name);
   if (problem->cause == HEALTH_SPARE_UNUSABLE)
     return g_strdup ("no spare is unusable any more");
+  if (problem->cause == HEALTH_STATE_UNWRITABLE)
+    return g_strdup ("the state file has been written again");
+  if (problem->cause == HEALTH_DEVICE_FAILED)
+    return g_strdup ("the device that had failed is gone");
+  if (problem->cause == HEALTH_DEVICE_MISUSED)
+    return g_strdup ("the device holds nothing that its server needs any more");
   if (!is_back (status, problem))
     return NULL;
   return g_strdup_printf ("%s %d (%s) can be reached again",

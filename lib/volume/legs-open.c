@@ -107,6 +107,7 @@ legs_describe (const struct leg_row *row)
     .identity = identity_text (&row->identity),
     .options = row->options,
     .verdict = row->verdict,
+    .is_left_out = row->is_left_out,
     .write_mostly = row->dev.spec->write_mostly,
   };
 }

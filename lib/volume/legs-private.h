@@ -25,6 +25,7 @@ struct leg_row {
   char *first_path;  /* spec_canonical_path when it was named */
   char *options;     /* spec_recorded_options */
   bool named;        /* at the start */
+  bool is_left_out;  /* of a command line that lists the legs */
   bool is_tried;     /* by legs_open */
 
   /* Owned by who holds the row. */

@@ -88,6 +88,8 @@ legs_begin (struct legs *legs, const struct plan *plan, struct inspections *seen
 
     devices_put_last (legs->devices, &row->dev);
     row->named = true;
+    row->is_left_out =
+      !leg->is_named && legs->params->state == NULL && legs->params->volume == NULL;
     if (kept[i] == NULL && !leg->is_left) {
       row->dev.warrant = warrant_for (plan, leg, inspect (seen, leg->spec));
       device_begin (legs->devices, &row->dev, OPEN_AS_GIVEN);

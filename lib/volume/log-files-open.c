@@ -167,8 +167,9 @@ copy_create (struct copy *c, sector_t sectors, char **error)
     (struct warrant){ .kind = LOCATION_FILE, .device = c->made.st_dev, .inode = c->made.st_ino };
   return r == 0 || spec_refuse (error, spec,
                                 "%s: cannot be created: %s; make that possible, or name another "
-                                "place",
-                                spec->device, strerror (r));
+                                "place%s",
+                                spec->device, strerror (r),
+                                c->kind == COPY_OWN ? " for the log with log=FILE" : "");
 }
 
 void

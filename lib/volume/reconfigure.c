@@ -628,10 +628,10 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
     return false;
   g_autofree char *key = g_ascii_strdown (c->what, (gssize)strcspn (c->what, "="));
   g_autofree char *given = record_get (v->params.settings, key);
-  if (given == NULL)
+  if (given == NULL && strcmp (key, "owner") != 0) /* that holds at once */
     remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE, "%s holds from the next start on",
             c->what);
-  else
+  else if (given != NULL)
     remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE,
             "%s is recorded, but %s=%s in this server's configuration or command line overrides "
             "it: remove that before the next start",

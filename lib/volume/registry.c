@@ -34,6 +34,7 @@ struct registry {
   char *written;                  /* its text, or NULL */
   uint64_t sequence, sequence_at; /* in it; and when that may change next */
   bool failing;
+  struct dm_mirror *mirror; /* whose health shows that, or NULL */
 };
 
 static void
@@ -307,11 +308,17 @@ write_file (struct registry *r, bool exactly)
     g_free (r->written);
     r->written = g_steal_pointer (&text);
   }
-  if (why != NULL && !r->failing)
-    owner_error (r->owner,
-                 "state=%s: cannot be written: %s; until it can, a start may miss new members, or "
-                 "take outdated ones",
-                 r->path, why);
+
+  g_autofree char *problem =
+    why == NULL ? NULL :
+                  g_strdup_printf ("state=%s: cannot be written: %s; until it can, a start may "
+                                   "miss new members, or take outdated ones",
+                                   r->path, why);
+
+  if (problem != NULL && !r->failing)
+    owner_error (r->owner, "%s", problem);
+  if (r->mirror != NULL && (problem != NULL) != r->failing)
+    dm_mirror_set_concern (r->mirror, DM_MIRROR_STATE_UNWRITABLE, problem);
   r->failing = why != NULL;
   pthread_mutex_unlock (&r->file_lock);
   return why == NULL ? next : clock_now () + RETRY_NSEC;
@@ -346,7 +353,7 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
     r->job = job_new (scheduler, file_job, r);
   record = registry_begin (r);
   if (record == NULL)
-    record = params_first_record (p);
+    record = params_first_record (p, plan->log != NULL);
   if (plan->log != NULL)
     record_remove (&record, RECORD_CREATE, NULL);
   if (plan->is_copy)
@@ -414,6 +421,16 @@ registry_retire_copies (struct registry *r, uint64_t before)
                            now >> i & 1 ? NULL : "yes");
   if (!registry_end (r, record, &why))
     owner_error (r->owner, "the next start may use a removed copy of the log again: %s", why);
+}
+
+void
+registry_report_to (struct registry *r, struct dm_mirror *mirror)
+{
+  if (r == NULL)
+    return;
+  pthread_mutex_lock (&r->file_lock);
+  r->mirror = mirror;
+  pthread_mutex_unlock (&r->file_lock);
 }
 
 void

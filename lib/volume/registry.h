@@ -25,6 +25,10 @@ extern struct registry *registry_new (struct dm_log *log, const struct seeds *se
                                       struct devices *devices, struct scheduler *scheduler,
                                       const struct volume_owner *owner);
 
+/* A state file that cannot be written is a concern of MIRROR, or with NULL of none.  R may be NULL.
+ */
+extern void registry_report_to (struct registry *r, struct dm_mirror *mirror);
+
 /* The members may have changed: record that now, and report if that fails; or soon, without
  * waiting.
  */

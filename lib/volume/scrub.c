@@ -47,6 +47,7 @@ struct scrub {
   bool log_verified;          /* in this scrub, since the server started */
   unsigned int generation;    /* grows when a scrub begins or ends */
   uint64_t compare_at, save_at;
+  uint64_t running_since, compared; /* without a break; and the bytes since then */
   uint64_t saves_begun, saves_done;
 };
 
@@ -173,8 +174,12 @@ count_piece (struct scrub *s, int r, uint64_t bytes, const GArray *found)
   s->waiting = r == -EAGAIN;
   if (s->waiting) {
     s->compare_at = now + RETRY;
+    s->running_since = 0;
     return;
   }
+  s->compared = s->running_since != 0 ? s->compared + bytes : 0;
+  if (s->running_since == 0)
+    s->running_since = now;
   for (guint i = 0; i < found->len; i++)
     add_difference (s, &g_array_index (found, struct scrub_difference, i));
   s->record.now.done += bytes;
@@ -277,6 +282,7 @@ await_saved (struct scrub *s)
   const uint64_t turn = s->saves_begun + 1;
 
   s->enabled = true;
+  s->running_since = 0;
   s->save_at = JOB_NOW;
   job_schedule (s->job, JOB_NOW);
   while (s->saves_done < turn)
@@ -356,6 +362,17 @@ scrub_get_record (struct scrub *s, bool *waiting)
   *waiting = s->waiting;
   pthread_mutex_unlock (&s->lock);
   return copy;
+}
+
+uint64_t
+scrub_rate (struct scrub *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const uint64_t nsec = MAX (clock_now (), s->running_since + 1) - s->running_since;
+  const bool is_known = s->running_since != 0 && s->record.state == SCRUB_RUNNING;
+  const double rate = is_known ? (double)s->compared * NSEC_PER_SEC / (double)nsec : 0;
+  pthread_mutex_unlock (&s->lock);
+  return (uint64_t)rate;
 }
 
 /*----------------------------------------------------------------------

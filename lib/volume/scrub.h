@@ -39,11 +39,13 @@ extern bool scrub_start (struct scrub *s, uint64_t rate, bool repair, int from, 
 /* TO is SCRUB_PAUSED to pause, SCRUB_RUNNING to resume, or SCRUB_NONE to stop. */
 extern bool scrub_set_state (struct scrub *s, enum scrub_state to, char **error);
 
-/* The next two never wait for I/O.  The mirror's list of damage has changed: save it soon, if it is
+/* The rest never waits for I/O.  The mirror's list of damage has changed: save it soon, if it is
  * too long for the log.
  */
 extern void scrub_damage_changed (struct scrub *s);
 /* A copy, to be freed with g_free.  *WAITING: the last try found nothing that can be compared. */
 extern struct scrub_record *scrub_get_record (struct scrub *s, bool *waiting);
+/* In bytes of the volume per second; 0 if it is not running, or that is not known yet. */
+extern uint64_t scrub_rate (struct scrub *s);
 
 #endif /* DMIO_VOLUME_SCRUB_H */

@@ -29,12 +29,13 @@ struct volume {
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
-  struct log_files *files; /* NULL with log=none, as are the next eight */
+  struct log_files *files; /* NULL with log=none, as are the next nine */
   struct closing *closing;
   struct registry *registry;
   struct spares *spares;
   struct returns *returns;
   struct labels *labels;
+  struct run *run;         /* NULL with readonly=yes, too */
   struct cluster *cluster; /* NULL unless it is on machines */
   struct dm_log *log;
   struct dm_sum *sums;

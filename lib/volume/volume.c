@@ -20,6 +20,7 @@
 #include "volume/reader.h"
 #include "volume/registry.h"
 #include "volume/returns.h"
+#include "volume/run.h"
 #include "volume/spares.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
@@ -70,6 +71,13 @@ volume_from_args (const char *const *args, const struct volume_owner *owner, cha
     return v;
   volume_free (v);
   return NULL;
+}
+
+void
+volume_begin_run (struct volume *v, const char *place)
+{
+  if (v->run != NULL)
+    run_begin (v->run, place, term_host (claim_term (v->claim)));
 }
 
 void
@@ -149,7 +157,9 @@ volume_free (struct volume *v)
   returns_stop (v->returns);
   cluster_stop (v->cluster);
   closing_stop (v->closing);
+  run_end (v->run);
   claim_stop (v->claim);
+  registry_report_to (v->registry, NULL);
   dm_mirror_free (v->mirror);
   dm_sum_free (v->sums);
   registry_stop (v->registry);
@@ -197,6 +207,21 @@ const char *
 volume_name (const struct volume *v)
 {
   return v->params.name;
+}
+
+struct run *
+volume_run (const struct volume *v)
+{
+  return v->run;
+}
+
+char *
+volume_socket_owner (const struct volume *v)
+{
+  g_autofree char *record = v->log != NULL ? dm_log_record (v->log) : NULL;
+  char *given = record_get (v->params.settings, "owner");
+
+  return given != NULL ? given : record_get (record, "owner");
 }
 
 char *
@@ -309,6 +334,8 @@ bool
 volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags, const void *data,
                  sector_t sector, sector_t count, struct volume_outcome *outcome)
 {
+  run_note_use (v->run);
+
   const bool ok = begin (v, outcome) &&
                   dm_mirror_write (v->mirror, op, flags, data, sector, count, outcome->results);
 
@@ -336,6 +363,17 @@ int
 volume_io_prefetch (struct volume *v, sector_t sector, sector_t count)
 {
   return claim_is_lost (v->claim) ? -EIO : dm_mirror_prefetch (v->mirror, sector, count);
+}
+
+/* An idle server hears of a takeover only when it asks. */
+bool
+volume_confirm (struct volume *v, struct volume_change *change, char **error)
+{
+  if (v->log == NULL || v->params.readonly || dm_log_voters (v->log) == 0 ||
+      dm_log_confirm (v->log) == 0)
+    return true;
+  claim_review (v->claim);
+  return refuse (error, "it has no majority, and another host may have taken over");
 }
 
 /*----------------------------------------------------------------------

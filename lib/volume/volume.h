@@ -44,6 +44,9 @@ extern bool volume_may_start_later (const struct volume *v);
 extern struct volume *volume_from_args (const char *const *args, const struct volume_owner *owner,
                                         char **error);
 
+/* For an owner that has clients: see run_begin. */
+extern void volume_begin_run (struct volume *v, const char *place);
+
 /* End all threads that the devices have started, so that the process can fork. */
 extern void volume_quiesce (struct volume *v);
 
@@ -71,6 +74,12 @@ extern bool volume_takes_over (const struct volume *v);
  */
 extern const char *volume_name (const struct volume *v);
 extern bool volume_is_labelled (const struct volume *v, unsigned int slot);
+
+/* For run.h; it may be NULL. */
+extern struct run *volume_run (const struct volume *v);
+
+/* The value that owner= has now, to be freed with g_free; or NULL. */
+extern char *volume_socket_owner (const struct volume *v);
 
 /* The UUIDs of this volume and of those that it is stacked on, at most DEPTH deep, with blanks
  * between them; to be freed with g_free.  Waits for their servers.
@@ -137,6 +146,7 @@ extern volume_command volume_leg_rename;    /* what, to */
 extern volume_command volume_spare_add;     /* what, dialogue */
 extern volume_command volume_spare_remove;  /* what */
 extern volume_command volume_set;           /* what: KEY=VALUE, for later starts */
+extern volume_command volume_confirm;       /* no arguments: a majority still obeys this server */
 extern volume_command volume_grow;          /* no arguments */
 extern volume_command volume_upgrade;       /* no arguments */
 extern volume_command volume_log_add;       /* what, dialogue */

@@ -25,6 +25,7 @@ struct control_socket {
   char *path;
   dev_t dev;
   ino_t ino;
+  struct control_socket *status; /* or NULL */
 };
 
 static struct sockaddr_un
@@ -107,8 +108,8 @@ report (const char *path, int err)
                   path);
 }
 
-struct control_socket *
-control_socket_new (const char *path)
+static struct control_socket *
+listen_at (const char *path)
 {
   struct control_socket *s;
   struct stat st;
@@ -129,6 +130,23 @@ control_socket_new (const char *path)
   return s;
 }
 
+struct control_socket *
+control_socket_new (const char *path)
+{
+  g_autofree char *status = geteuid () == 0 ? control_socket_status_path (path) : NULL;
+  struct control_socket *s = listen_at (path);
+
+  if (s != NULL && status != NULL && (s->status = listen_at (status)) != NULL && chmod (status, 0666) == -1)
+    report_error ("%s: other users cannot read the status: %s", status, strerror (errno));
+  return s;
+}
+
+int
+control_socket_status_fd (const struct control_socket *s)
+{
+  return s->status != NULL ? s->status->fd : -1;
+}
+
 int
 control_socket_fd (const struct control_socket *s)
 {
@@ -142,6 +160,7 @@ control_socket_free (struct control_socket *s)
 
   if (s == NULL)
     return;
+  control_socket_free (s->status);
   if (lstat (s->path, &st) == 0 && st.st_dev == s->dev && st.st_ino == s->ino)
     unlink (s->path);
   close (s->fd);

@@ -8,6 +8,8 @@
 #ifndef DMIO_CONTROL_SOCKET_H
 #define DMIO_CONTROL_SOCKET_H
 
+#include <glib.h>
+
 struct control_socket;
 
 /* Make a socket at PATH and listen on it.  One that is left over from a server that
@@ -16,6 +18,20 @@ struct control_socket;
 extern struct control_socket *control_socket_new (const char *path);
 
 extern int control_socket_fd (const struct control_socket *socket);
+
+/* Beside the control socket of a mirror that has a name, root's server has one on which all users can
+ * read the status.  These return its descriptor, or -1; and its path, to be freed with g_free, or NULL.
+ */
+extern int control_socket_status_fd (const struct control_socket *socket);
+
+static inline char *
+control_socket_status_path (const char *control)
+{
+  g_autofree char *directory = g_path_get_dirname (control), *above = g_path_get_dirname (directory);
+
+  return g_str_has_suffix (control, "/control") && g_str_has_suffix (above, "/dmio") ?
+    g_build_filename (directory, "status", NULL) : NULL;
+}
 
 /* Close the socket, and remove its file unless that has been replaced.  NULL is
  * ignored.

@@ -30,17 +30,21 @@
 #include "base/worker.h"
 #include "control/backup-stream.h"
 #include "control/control.h"
+#include "control/device.h"
 #include "control/message.h"
 #include "control/metrics.h"
 #include "control/rpc.h"
+#include "control/socket-owner.h"
 #include "control/status.h"
 #include "control/wait.h"
 #include "volume/events.h"
 
+#define MOST_READERS 16
+
 struct control {
   pthread_t thread;
   struct volume *volume;
-  int fd;
+  int fd, status_fd;
   int wake_fd;                  /* an eventfd */
 
   pthread_mutex_t lock;         /* owns the next two */
@@ -49,6 +53,7 @@ struct control {
 
   GMainContext *context;
   struct rpc *rpc;
+  struct rpc *readers;          /* on status_fd, or NULL */
   bool stopping;
   struct waits *waits;          /* calls of wait and events without an answer */
   struct backup_streams *backups;
@@ -125,6 +130,7 @@ static const struct change_method {
   { "spare_add", "spec", CHANGE_NO_TO, volume_spare_add },
   { "spare_remove", "spec", CHANGE_NO_TO, volume_spare_remove },
   { "set", "setting", CHANGE_NO_TO, volume_set },
+  { "confirm", NULL, CHANGE_NO_TO, volume_confirm },
   { "grow", NULL, CHANGE_NO_TO, volume_grow },
   { "upgrade", NULL, CHANGE_NO_TO, volume_upgrade },
   { "log_add", "copy", CHANGE_NO_TO, volume_log_add },
@@ -167,6 +173,9 @@ job_thread (void *arg)
   struct control *control = job->control;
 
   job->ok = job->method->run (control->volume, &job->change, &job->error);
+  if (job->ok && job->method->run == volume_set && g_ascii_strncasecmp (job->change.what, "owner=", 6) == 0 &&
+      !socket_owner_apply (control->volume, true, &job->error))
+    g_ptr_array_add (job->change.dialogue.remarks, g_steal_pointer (&job->error));
   pthread_mutex_lock (&control->lock);
   job->next = control->ended;
   control->ended = job;
@@ -399,6 +408,7 @@ on_call (void *arg, struct rpc_call *call, const char *method,
   method_fn run = NULL;
   size_t i;
 
+  device_review (((struct control *) arg)->volume);
   for (i = 0; i < G_N_ELEMENTS (methods); i++)
     if (strcmp (method, methods[i].name) == 0)
       run = methods[i].run;
@@ -415,12 +425,23 @@ on_call (void *arg, struct rpc_call *call, const char *method,
     start_job (arg, call, object, change);
 }
 
+static void
+on_reader (void *arg, struct rpc_call *call, const char *method, GVariant *params)
+{
+  if (strcmp (method, "status") == 0)
+    on_call (arg, call, method, params);
+  else
+    rpc_error (call, RPC_FAILED, "this mirror is root's, and other users can only see its status; use sudo");
+}
+
 /* Calls of wait and events end without an answer, since rpc_close closes their connections. */
 static void
 begin_to_stop (struct control *control)
 {
   control->stopping = true;
   rpc_close (control->rpc);
+  if (control->readers != NULL)
+    rpc_close (control->readers);
   waits_poll (control->waits);
 }
 
@@ -462,13 +483,19 @@ control_thread (void *arg)
   control->waits = waits_new (control->volume);
   control->backups = backup_streams_new (control->volume);
   events_listen (volume_events (control->volume), wake, control);
-  control->rpc = rpc_new (control->fd, on_call, control);
-  while (!control->stopping || rpc_is_busy (control->rpc))
+  device_review (control->volume);
+  control->rpc = rpc_new (control->fd, G_MAXUINT, on_call, control);
+  if (control->status_fd != -1)
+    control->readers = rpc_new (control->status_fd, MOST_READERS, on_reader, control);
+  while (!control->stopping || rpc_is_busy (control->rpc) ||
+         (control->readers != NULL && rpc_is_busy (control->readers)))
     g_main_context_iteration (control->context, TRUE);
 
   events_listen (volume_events (control->volume), NULL, NULL);
   backup_streams_free (control->backups);
   rpc_free (control->rpc);
+  g_clear_pointer (&control->readers, rpc_free);
+  device_review (control->volume);
   waits_free (control->waits);
   g_source_destroy (woken);
   g_source_unref (woken);
@@ -497,6 +524,7 @@ control_start (struct control_socket *socket, struct volume *volume,
   control = g_new0 (struct control, 1);
   control->volume = volume;
   control->fd = control_socket_fd (socket);
+  control->status_fd = control_socket_status_fd (socket);
   control->wake_fd = wake_fd;
   pthread_mutex_init (&control->lock, NULL);
   err = create_thread (&control->thread, control_thread, control);

@@ -48,6 +48,7 @@ static const char *const queries[] = { "events", "metrics", "scrub", "status", "
 static const char *const waiting_methods[] = { "events", "wait", NULL };
 
 struct rpc {
+  unsigned int most;            /* connections, if the limit of open files allows */
   rpc_handler handler;
   void *context;
   int fd;
@@ -472,11 +473,11 @@ close_idle (struct rpc *rpc, gint64 since)
 }
 
 static void
-refuse_client (int fd)
+refuse_client (int fd, unsigned int most)
 {
   g_autoptr (GString) answer = g_string_new (NULL);
   g_autofree char *text = g_strdup_printf ("too many clients: the limit is %u, and all wait for "
-                                           "an answer; try again later", max_connections ());
+                                           "an answer; try again later", most);
 
   exchange_refuse (answer, RPC_FAILED, text);
   send (fd, answer->str, answer->len, MSG_NOSIGNAL);
@@ -491,10 +492,10 @@ accept_one (struct rpc *rpc)
 
   if (fd == -1)
     return false;
-  if (rpc->counted.length < max_connections () || close_idle (rpc, G_MAXINT64))
+  if (rpc->counted.length < MIN (max_connections (), rpc->most) || close_idle (rpc, G_MAXINT64))
     open_connection (rpc, fd);
   else
-    refuse_client (fd);
+    refuse_client (fd, MIN (max_connections (), rpc->most));
   keep_spare (rpc);
   return true;
 }
@@ -531,13 +532,14 @@ on_client (gint listening, GIOCondition condition, gpointer arg)
  */
 
 struct rpc *
-rpc_new (int fd, rpc_handler handler, void *context)
+rpc_new (int fd, unsigned int most, rpc_handler handler, void *context)
 {
   struct rpc *rpc = g_new0 (struct rpc, 1);
 
   rpc->handler = handler;
   rpc->context = context;
   rpc->fd = fd;
+  rpc->most = most;
   rpc->source = g_unix_fd_source_new (fd, G_IO_IN);
   g_source_set_callback (rpc->source, G_SOURCE_FUNC (on_client), rpc, NULL);
   g_source_attach (rpc->source, g_main_context_get_thread_default ());

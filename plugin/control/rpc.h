@@ -31,8 +31,8 @@ struct rpc_call;
 typedef void (*rpc_handler) (void *context, struct rpc_call *call,
                              const char *method, GVariant *params);
 
-/* Accept connections on FD, a listening socket, which has to stay open until rpc_close. */
-extern struct rpc *rpc_new (int fd, rpc_handler handler, void *context);
+/* Accept at MOST so many connections on FD, a listening socket, which has to stay open until rpc_close. */
+extern struct rpc *rpc_new (int fd, unsigned int most, rpc_handler handler, void *context);
 
 /* Accept no more connections, and close all.  Calls under way still have to be
  * answered, and the main context to be iterated until rpc_is_busy returns false.

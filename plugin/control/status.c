@@ -12,12 +12,15 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "control/clients.h"
+#include "control/device.h"
 #include "control/message.h"
 #include "control/status.h"
 #include "dm-mirror/health.h"
 #include "volume/backups.h"
 #include "config/params.h"
 #include "config/record.h"
+#include "volume/run.h"
 #include "volume/scrub.h"
 #include "volume/stats.h"
 
@@ -62,7 +65,20 @@ status_is_reachable (const struct dm_mirror_leg_status *leg)
 }
 
 static GVariant *
-leg_as_variant (struct volume *volume, const struct dm_mirror_leg_status *leg)
+room_as_variant (const struct bdev_space *space, uint64_t size)
+{
+  GVariantBuilder object;
+
+  if (space->size == 0)
+    return message_null ();
+  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  message_put (&object, "used", g_variant_new_uint64 (space->used ?: size - MIN (space->wanted, size)));
+  message_put (&object, "free", g_variant_new_uint64 (space->free));
+  return g_variant_builder_end (&object);
+}
+
+static GVariant *
+leg_as_variant (struct volume *volume, const struct dm_mirror_leg_status *leg, uint64_t size)
 {
   struct stats *stats = volume_stats (volume);
   GVariantBuilder object;
@@ -90,6 +106,7 @@ leg_as_variant (struct volume *volume, const struct dm_mirror_leg_status *leg)
   message_put (&object, "reads", work_as_variant (stats, leg->slot, STATS_READS));
   message_put (&object, "writes", work_as_variant (stats, leg->slot, STATS_WRITES));
   message_put (&object, "flushes", work_as_variant (stats, leg->slot, STATS_FLUSHES));
+  message_put (&object, "room", room_as_variant (&leg->space, size));
   return g_variant_builder_end (&object);
 }
 
@@ -101,7 +118,7 @@ legs_as_variant (struct volume *volume, const struct dm_mirror_status *status)
 
   g_variant_builder_init (&array, G_VARIANT_TYPE ("aa{sv}"));
   for (i = 0; i < status->num_legs; i++)
-    g_variant_builder_add_value (&array, leg_as_variant (volume, &status->legs[i]));
+    g_variant_builder_add_value (&array, leg_as_variant (volume, &status->legs[i], status->size));
   return g_variant_builder_end (&array);
 }
 
@@ -176,6 +193,7 @@ health_as_variant (const struct dm_mirror_status *status)
     message_put (&object, "leg", number_or_null (problem->leg));
     message_put (&object, "copy", number_or_null (problem->copy));
     message_put (&object, "text", message_string (problem->text));
+    message_put (&object, "holds_wait", g_variant_new_boolean (health_cause_holds_wait (problem->cause)));
     g_variant_builder_add_value (&problems, g_variant_builder_end (&object));
   }
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
@@ -274,6 +292,7 @@ status_scrub_as_variant (struct volume *volume, bool findings)
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "state", g_variant_new_string (state));
   message_put (&object, "rate_limit", g_variant_new_uint64 (r->rate));
+  message_put (&object, "rate", g_variant_new_uint64 (scrub_rate (volume_scrub (volume))));
   message_put (&object, "repair", g_variant_new_boolean (r->repair));
   message_put (&object, "repair_from", number_or_null (r->from));
   message_put (&object, "now", scrub_result_as_variant (&r->now, size));
@@ -361,6 +380,7 @@ status_as_variant (struct volume *volume)
   struct dm_mirror *mirror = volume_mirror (volume);
   struct dm_mirror_status status;
   GVariantBuilder object;
+  pid_t relay;
 
   dm_mirror_get_status (mirror, &status);
   g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
@@ -391,6 +411,9 @@ status_as_variant (struct volume *volume)
   message_put (&object, "damage", damage_as_variant (mirror));
   put_record (&object, volume);
   message_put (&object, "backups", backups_as_variant (volume));
+  message_put (&object, "run_id", string_or_null (run_id (volume_run (volume))));
+  message_put (&object, "device", device_as_variant (volume, &relay));
+  message_put (&object, "clients", clients_as_variant (relay));
   dm_mirror_status_clear (&status);
   return g_variant_builder_end (&object);
 }

@@ -30,9 +30,9 @@ struct waits {
 
 struct wait {
   struct rpc_call *call;
-  gint64 until; /* g_get_monotonic_time; G_MAXINT64: for ever */
-  bool for_events;
-  uint64_t since; /* the number of an event */
+  gint64 until;              /* g_get_monotonic_time; G_MAXINT64: for ever */
+  bool for_events, for_legs; /* else for all members */
+  uint64_t since;            /* the number of an event */
 };
 
 static void
@@ -108,7 +108,7 @@ try_to_answer (const struct waits *waits, const struct wait *wait, char **why)
       return false;
     reply_events (waits, wait->call, wait->since);
   }
-  else if (**why == '\0')
+  else if (**why == '\0' || (wait->for_legs && dm_mirror_is_in_sync (mirror)))
     rpc_reply (wait->call, status_as_variant (waits->volume));
   else if (timed_out || (dm_mirror_is_paused (mirror) && !dm_mirror_is_in_sync (mirror)))
     rpc_error (wait->call, RPC_FAILED, "%s", *why);
@@ -152,7 +152,13 @@ add_wait (struct waits *waits, struct wait wait, GVariant *params)
 void
 waits_add_in_sync (struct waits *waits, struct rpc_call *call, GVariant *params)
 {
-  add_wait (waits, (struct wait){ .call = call }, params);
+  gboolean legs = FALSE;
+
+  if (g_variant_lookup (params, "legs", "*", NULL) &&
+      !g_variant_lookup (params, "legs", "b", &legs))
+    rpc_error (call, RPC_INVALID_PARAMS, "legs must be true or false");
+  else
+    add_wait (waits, (struct wait){ .call = call, .for_legs = legs }, params);
 }
 
 void

@@ -83,6 +83,7 @@ leg_load (void)
   log_route ();
   unaligned_begin ();
   request_ignore_file_size_signal ();
+  request_serve_writeback ();
   leg.clients = g_hash_table_new_full (NULL, NULL, free_client, NULL);
 }
 

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <sys/prctl.h>
 
 #define NBDKIT_API_VERSION 2
 #include <nbdkit-plugin.h>
@@ -70,6 +71,15 @@ request_add_extents (struct nbdkit_extents *extents, uint64_t offset, const stru
                            (extent->hole ? NBDKIT_EXTENT_HOLE : 0) | (extent->zero ? NBDKIT_EXTENT_ZERO : 0)) == -1)
       return -1;
   return 0;
+}
+
+/* For .load: the kernel's writeback may wait for this process, which then must not wait for that when memory is
+ * short.  Only root can ask for it, and only root can attach a device.  Threads inherit it.
+ */
+static inline void
+request_serve_writeback (void)
+{
+  prctl (PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 }
 
 #endif /* DMIO_REQUEST_H */

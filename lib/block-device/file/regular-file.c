@@ -282,6 +282,7 @@ file_space (struct block_device *bdev)
   return (struct bdev_space) {
     .size = (fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize,
     .free = fs.f_bavail * fs.f_frsize,
+    .used = copies ? stx.stx_blocks * 512 : 0,
     .wanted = bdev_size (bdev) - (copies ? 0 : MIN (stx.stx_blocks * 512, bdev_size (bdev))),
   };
 }

@@ -1,0 +1,50 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What is known of the device of 'dmioctl attach'.  Its processes write that to a file, which
+ * outlives them, and which the server and dmioctl read.  For the control socket DIR/control it is
+ * DIR@attach/state.  It has lines KEY=VALUE, of which the last counts, and a record lock of the
+ * relay.
+ */
+
+#ifndef DMIO_CONTROL_ATTACHMENT_H
+#define DMIO_CONTROL_ATTACHMENT_H
+
+#include <glib.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#define ATTACHMENT_DEVICE "device"
+#define ATTACHMENT_RUN "run"
+#define ATTACHMENT_FAILURE "failure"
+#define ATTACHMENT_ENDING "ending"
+
+/* The failure of a device whose run has ended (D1). */
+#define ATTACHMENT_STALE                                                                           \
+  "another server has had the volume since it was attached, or the volume was set back, so what "  \
+  "is cached of it is outdated"
+
+struct attachment {
+  char *device;  /* such as /dev/nbd0, or a user's file; NULL: there is none */
+  char *run_id;  /* see volume/run.h; NULL: not known */
+  char *failure; /* why it gives errors for good, or NULL */
+  pid_t relay;   /* 0 if it has ended, or is in another PID namespace */
+};
+
+/* Returns the path of the file, to be freed with g_free; NULL if CONTROL has another name. */
+extern char *attachment_path (const char *control);
+
+/* Not for the relay, which would lose its lock. */
+extern void attachment_read (const char *control, struct attachment *a);
+extern void attachment_clear (struct attachment *a);
+#define AUTO_ATTACHMENT __attribute__ ((cleanup (attachment_clear))) struct attachment
+
+/* Where DEVICE is mounted, also by way of partitions, LVM or LUKS, in an array that frees them.
+ * Swap is listed as ATTACHMENT_SWAP.  This touches no file system that could hang.
+ */
+#define ATTACHMENT_SWAP "[SWAP]"
+extern GPtrArray *attachment_list_mounts (const char *device);
+
+#endif /* DMIO_CONTROL_ATTACHMENT_H */

@@ -1,0 +1,107 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+#include <sys/stat.h>
+
+#include "control/attachment.h"
+#include "control/device.h"
+#include "control/message.h"
+#include "volume/run.h"
+
+/* Two hosts can have one name, and containers share a boot; but these have each their own /run. */
+char *
+device_place (const struct volume *volume)
+{
+  const char *control = volume_control_path (volume);
+  g_autofree char *directory = NULL, *boot = NULL, *text = NULL, *digest = NULL;
+  struct stat st = { .st_dev = 0 };
+
+  if (control == NULL)
+    return g_strdup ("-");
+  directory = g_path_get_dirname (control);
+  stat (directory, &st);
+  g_file_get_contents ("/proc/sys/kernel/random/boot_id", &boot, NULL, NULL);
+  text = g_strdup_printf ("%s %ju %s", boot != NULL ? boot : "", (uintmax_t)st.st_dev, control);
+  digest = g_compute_checksum_for_string (G_CHECKSUM_SHA256, text, -1);
+  return g_strndup (digest, 12);
+}
+
+/* An idle device does not know yet that its run has ended. */
+static void
+read_attachment (const struct volume *volume, struct attachment *a)
+{
+  const char *control = volume_control_path (volume), *run = run_id (volume_run (volume));
+
+  attachment_read (control != NULL ? control : "", a);
+  if (a->device != NULL && a->failure == NULL && a->run_id != NULL && run != NULL &&
+      strcmp (a->run_id, run) != 0)
+    a->failure = g_strdup (ATTACHMENT_STALE);
+}
+
+static char *
+describe_failure (const struct volume *volume, const struct attachment *a)
+{
+  g_autofree char *directory = g_path_get_dirname (volume_control_path (volume));
+  g_autofree char *name = g_path_get_basename (directory);
+
+  return g_strdup_printf ("the device %s gives only errors: %s; unmount it, and get a new one with "
+                          "'dmioctl attach %s'",
+                          a->device, a->failure, name);
+}
+
+static char *
+describe_misuse (const char *device)
+{
+  static const char *const needed[] = { "/var", "/var/lib", "/var/lib/dmio", NULL };
+  g_autoptr (GPtrArray) mounts = attachment_list_mounts (device);
+
+  for (guint i = 0; i < mounts->len; i++)
+    if (strcmp (mounts->pdata[i], ATTACHMENT_SWAP) == 0)
+      return g_strdup_printf ("the device %s holds swap, so the machine can hang when the server "
+                              "needs memory; use swapoff(8), and put swap elsewhere",
+                              device);
+    else if (g_strv_contains (needed, mounts->pdata[i]))
+      return g_strdup_printf ("the device %s is mounted on %s, which its server needs in order to "
+                              "start; mount it further down, such as on /var/lib/postgresql",
+                              device, (const char *)mounts->pdata[i]);
+  return NULL;
+}
+
+void
+device_review (struct volume *volume)
+{
+  AUTO_ATTACHMENT a;
+
+  read_attachment (volume, &a);
+
+  const bool works = a.device != NULL && a.failure == NULL;
+  g_autofree char *failure = a.failure != NULL ? describe_failure (volume, &a) : NULL;
+  g_autofree char *misuse = works ? describe_misuse (a.device) : NULL;
+
+  if (works)
+    run_note_use (volume_run (volume));
+  dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_FAILED, failure);
+  dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_MISUSED, misuse);
+}
+
+GVariant *
+device_as_variant (const struct volume *volume, pid_t *relay)
+{
+  GVariantBuilder object;
+  AUTO_ATTACHMENT a;
+
+  read_attachment (volume, &a);
+  *relay = a.relay;
+  if (a.device == NULL)
+    return message_null ();
+  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  message_put (&object, "path", message_name (a.device));
+  message_put (&object, "failure",
+               a.failure != NULL ? message_string (a.failure) : message_null ());
+  return g_variant_builder_end (&object);
+}

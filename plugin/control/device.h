@@ -1,0 +1,27 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The attached device as its server sees it: a part of the health (H4) and of the status.  Any
+ * thread can call these functions.
+ */
+
+#ifndef DMIO_CONTROL_DEVICE_H
+#define DMIO_CONTROL_DEVICE_H
+
+#include <glib.h>
+#include <sys/types.h>
+
+#include "volume/volume.h"
+
+/* The PLACE for volume_begin_run, to be freed with g_free. */
+extern char *device_place (const struct volume *volume);
+
+/* Look at the device, and bring the health of VOLUME up to date. */
+extern void device_review (struct volume *volume);
+
+/* For the status: an object or null, floating.  *RELAY is set to the process that is its client. */
+extern GVariant *device_as_variant (const struct volume *volume, pid_t *relay);
+
+#endif /* DMIO_CONTROL_DEVICE_H */
