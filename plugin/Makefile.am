@@ -32,14 +32,20 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	peer.c \
 	peer.h \
 	$(in_both_plugins) \
+	control/attachment.c \
+	control/attachment.h \
 	control/backup-stream.c \
 	control/backup-stream.h \
 	control/backup-wire.c \
 	control/backup-wire.h \
+	control/clients.c \
+	control/clients.h \
 	control/control-socket.c \
 	control/control-socket.h \
 	control/control.c \
 	control/control.h \
+	control/device.c \
+	control/device.h \
 	control/frame.c \
 	control/frame.h \
 	control/exchange.c \
@@ -50,6 +56,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/message.h \
 	control/rpc.c \
 	control/rpc.h \
+	control/socket-owner.c \
+	control/socket-owner.h \
 	control/span.c \
 	control/span.h \
 	control/status.c \
@@ -92,6 +100,7 @@ uninstall-hook:
 
 bin_PROGRAMS = dmioctl
 dmioctl_SOURCES = \
+	control/attachment.c \
 	control/backup-wire.c \
 	control/message.c \
 	tool/dmioctl-attach-fuse.c \
@@ -102,10 +111,14 @@ dmioctl_SOURCES = \
 	tool/dmioctl-attach-kernel.h \
 	tool/dmioctl-attach-relay.c \
 	tool/dmioctl-attach-relay.h \
+	tool/dmioctl-attach-state.c \
+	tool/dmioctl-attach-state.h \
 	tool/dmioctl-attach-upstream.c \
 	tool/dmioctl-attach-upstream.h \
 	tool/dmioctl-attach.c \
 	tool/dmioctl-attach.h \
+	tool/dmioctl-advice.c \
+	tool/dmioctl-advice.h \
 	tool/dmioctl-backup-clone.c \
 	tool/dmioctl-backup-clone.h \
 	tool/dmioctl-backup-hook.c \
@@ -134,6 +147,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-check.h \
 	tool/dmioctl-classic.c \
 	tool/dmioctl-classic.h \
+	tool/dmioctl-clients.c \
+	tool/dmioctl-clients.h \
 	tool/dmioctl-commands.c \
 	tool/dmioctl-commands.h \
 	tool/dmioctl-confirm.c \
@@ -158,12 +173,16 @@ dmioctl_SOURCES = \
 	tool/dmioctl-plan.h \
 	tool/dmioctl-relabel.c \
 	tool/dmioctl-relabel.h \
+	tool/dmioctl-report.c \
+	tool/dmioctl-report.h \
 	tool/dmioctl-source-leg.c \
 	tool/dmioctl-source-leg.h \
 	tool/dmioctl-unfinished.c \
 	tool/dmioctl-unfinished.h \
 	tool/dmioctl-volume.c \
 	tool/dmioctl-volume.h \
+	tool/dmioctl-wait.c \
+	tool/dmioctl-wait.h \
 	tool/dmioctl-list.c \
 	tool/dmioctl-list.h \
 	tool/dmioctl-log.c \
@@ -178,10 +197,16 @@ dmioctl_SOURCES = \
 	tool/dmioctl-mirrors.h \
 	tool/dmioctl-names.c \
 	tool/dmioctl-names.h \
+	tool/dmioctl-new-file.c \
+	tool/dmioctl-new-file.h \
+	tool/dmioctl-owner.c \
+	tool/dmioctl-owner.h \
 	tool/dmioctl-place.c \
 	tool/dmioctl-place.h \
 	tool/dmioctl-probe.c \
 	tool/dmioctl-probe.h \
+	tool/dmioctl-progress.c \
+	tool/dmioctl-progress.h \
 	tool/dmioctl-register.c \
 	tool/dmioctl-register.h \
 	tool/dmioctl-scrub.c \
@@ -190,8 +215,12 @@ dmioctl_SOURCES = \
 	tool/dmioctl-server.h \
 	tool/dmioctl-service.c \
 	tool/dmioctl-service.h \
+	tool/dmioctl-short-names.c \
+	tool/dmioctl-short-names.h \
 	tool/dmioctl-survey.c \
 	tool/dmioctl-survey.h \
+	tool/dmioctl-terminal.c \
+	tool/dmioctl-terminal.h \
 	tool/dmioctl-text.c \
 	tool/dmioctl-text.h \
 	tool/dmioctl-upgrade.c \

@@ -169,6 +169,11 @@ plugin_tests = \
 	names/test-cluster-pace.sh \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \
+	names/test-hung-kill.sh \
+	names/test-owner.sh \
+	names/test-terminal.sh \
+	names/test-device-takeover.sh \
+	names/test-device.sh \
 	names/test-hung-sidecars.sh \
 	names/test-hung-start.sh \
 	nbd/test-far-compare.sh \
@@ -739,6 +744,7 @@ EXTRA_DIST = \
 	lib/mirror.sh \
 	names/cluster.sh \
 	names/distant.py \
+	names/device.sh \
 	names/named.sh \
 	lib/own-mounts.sh \
 	lib/preload.c \

@@ -24,6 +24,9 @@
 
 #define MOUNT_SECONDS 60
 #define LOOP_ATTEMPTS 64
+/* The file of nbdfuse cannot grow.  So that of a loop device has this size, and the device a limit.
+ */
+#define LOOP_FILE_BYTES (UINT64_C (1) << 62)
 
 void
 fuse_require (void)
@@ -45,7 +48,7 @@ fuse_require (void)
 
 /* That of the old style needs no answer. */
 GBytes *
-fuse_greeting (const struct export_shape *shape)
+fuse_greeting (const struct export_shape *shape, bool for_loop)
 {
   const struct {
     uint64_t magic, version, size;
@@ -53,7 +56,7 @@ fuse_greeting (const struct export_shape *shape)
     char zeroes[124];
   } greeting = { .magic = GUINT64_TO_BE (0x4e42444d41474943),
                  .version = GUINT64_TO_BE (0x00420281861253),
-                 .size = GUINT64_TO_BE (shape->size),
+                 .size = GUINT64_TO_BE (for_loop ? LOOP_FILE_BYTES : shape->size),
                  .flags = GUINT32_TO_BE (shape->flags) };
 
   return g_bytes_new (&greeting, sizeof greeting);
@@ -138,6 +141,7 @@ loop_open_device (const char *file, const struct export_shape *shape, char **pat
   const struct loop_config config = {
     .fd = backing,
     .block_size = shape->sector_size,
+    .info.lo_sizelimit = shape->size,
     .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_PARTSCAN | LO_FLAGS_DIRECT_IO,
   };
   int fd = -1;
@@ -149,4 +153,28 @@ loop_open_device (const char *file, const struct export_shape *shape, char **pat
       break;
   close_quietly (backing);
   return fd;
+}
+
+bool
+loop_is_device (const char *name, const char *path)
+{
+  g_autofree char *device = g_path_get_basename (path), *text = NULL;
+  g_autofree char *file = g_strdup_printf ("/sys/block/%s/loop/backing_file", device);
+  g_autofree char *own = g_strconcat ("/", name, ".dmio-device\n", NULL);
+
+  return g_file_get_contents (file, &text, NULL, NULL) && g_str_has_suffix (text, own);
+}
+
+int
+loop_resize (const char *path, uint64_t size)
+{
+  const int fd = open (path, O_RDONLY | O_CLOEXEC);
+  struct loop_info64 info;
+  int r = fd != -1 ? ioctl (fd, LOOP_GET_STATUS64, &info) : -1;
+
+  info.lo_sizelimit = size;
+  if (r == 0)
+    r = ioctl (fd, LOOP_SET_STATUS64, &info);
+  close_quietly (fd);
+  return r == 0 ? 0 : errno;
 }

@@ -14,7 +14,7 @@
 extern void fuse_require (void);
 
 /* Returns NBD's greeting for a volume, which nbdfuse has to read from its socket first. */
-extern GBytes *fuse_greeting (const struct export_shape *shape);
+extern GBytes *fuse_greeting (const struct export_shape *shape, bool for_loop);
 
 /* Starts nbdfuse on SOCKET, and mounts it on DIRECTORY, which is made.  Returns the path of the one
  * file there, by which udev can tell the mirror's NAME; to be freed with g_free.
@@ -28,5 +28,11 @@ extern void fuse_unmount_volume (const char *directory);
  * The device lets go of FILE when its last user closes it.  Returns -1 with errno if that fails.
  */
 extern int loop_open_device (const char *file, const struct export_shape *shape, char **path);
+
+/* True if the device at PATH is one of these, for the mirror NAME. */
+extern bool loop_is_device (const char *name, const char *path);
+
+/* Returns 0 or an error number. */
+extern int loop_resize (const char *path, uint64_t size);
 
 #endif /* DMIOCTL_ATTACH_FUSE_H */

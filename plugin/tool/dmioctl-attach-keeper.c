@@ -27,13 +27,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "control/attachment.h"
 #include "tool/dmioctl-attach-fuse.h"
 #include "tool/dmioctl-attach-keeper.h"
 #include "tool/dmioctl-attach-kernel.h"
 #include "tool/dmioctl-attach-relay.h"
+#include "tool/dmioctl-attach-state.h"
+#include "tool/dmioctl-daemon.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-survey.h"
 
 #define LOCK_ATTEMPTS 50
+#define GLANCE_SECONDS 1
 
 enum way { BY_KERNEL, BY_LOOP, BY_FILE };
 
@@ -125,6 +130,26 @@ remove_link (const struct mirror *mirror)
     die ("%s: %m", link);
 }
 
+/* The link of a mirror whose processes were killed still has the number that its device had, and
+ * the kernel may give that to this one.
+ */
+static void
+remove_dead_links (const struct mirror *own)
+{
+  g_autoptr (GPtrArray) mirrors = mirrors_list ();
+
+  for (guint i = 0; i < mirrors->len; i++) {
+    const struct mirror *other = mirrors->pdata[i];
+    /* To close its own lock file would end the keeper's record lock. */
+    const int fd = strcmp (other->name, own->name) != 0 ? open_lock (other, O_RDONLY) : -1;
+
+    if (fd != -1 && flock (fd, LOCK_SH | LOCK_NB) == 0)
+      remove_link (other);
+    if (fd != -1)
+      close (fd);
+  }
+}
+
 /* Where there is udev, its rule makes the same link, and may be first. */
 static void
 make_link (const struct mirror *mirror, const char *target)
@@ -154,17 +179,55 @@ keeper_clean_up (const struct mirror *mirror)
   if (fd == -1)
     return;
   /* A file goes only when it is unmounted, which its keeper would have done. */
-  if (flock (fd, LOCK_SH | LOCK_NB) == 0 || (geteuid () != 0 && keeper_pid (mirror) == 0))
+  if (flock (fd, LOCK_SH | LOCK_NB) == 0 || (geteuid () != 0 && keeper_pid (mirror) == 0)) {
+    AUTO_ATTACHMENT a;
+
+    attachment_read (mirror->control, &a);
+    if (a.failure != NULL)
+      kernel_disconnect (mirror->name, a.device);
     remove_files (mirror);
+  }
   close (fd);
+}
+
+bool
+keeper_is_claimed (const char *device)
+{
+  const int fd = open (device, O_RDONLY | O_EXCL | O_CLOEXEC);
+
+  if (fd == -1)
+    return errno == EBUSY;
+  close (fd);
+  return false;
+}
+
+void
+keeper_refuse_if_failed_in_use (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  if (a.failure != NULL &&
+      (kernel_is_device (mirror->name, a.device) || loop_is_device (mirror->name, a.device)) &&
+      keeper_is_claimed (a.device))
+    die ("the device %s of %s has failed, and is still in use: unmount it first; 'lsblk %s' shows "
+         "what is on it, and 'dmioctl detach --force %s' forgets it",
+         a.device, mirror->name, a.device, mirror->name);
 }
 
 /*----------------------------------------------------------------------
  * Telling others.  Neither udev nor systemd need be there.
  */
 
+/* The server looks at the device whenever it is asked something, and tells of a change. */
 static void
-tell_udev (const char *device)
+tell_server (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS);
+}
+
+static void
+tell_udev (const char *device, const char *action)
 {
   g_autofree char *path = g_strconcat ("/sys/block", strrchr (device, '/'), "/uevent", NULL);
   const int fd = open (path, O_WRONLY | O_CLOEXEC);
@@ -172,7 +235,7 @@ tell_udev (const char *device)
 
   if (fd == -1)
     return;
-  written = write (fd, "change", strlen ("change"));
+  written = write (fd, action, strlen (action));
   close (fd);
 }
 
@@ -211,9 +274,11 @@ send_all (int socket, const void *buffer, size_t count)
 static bool
 serve (const struct mirror *mirror, enum way way, int socket)
 {
+  attach_state_begin (mirror);
+
   struct upstream *upstream = upstream_new (mirror);
   const struct export_shape *shape = upstream_shape (upstream);
-  g_autoptr (GBytes) greeting = fuse_greeting (shape);
+  g_autoptr (GBytes) greeting = fuse_greeting (shape, way == BY_LOOP);
   bool is_flushed;
 
   send_all (socket, shape, sizeof *shape);
@@ -284,17 +349,60 @@ make_device (const struct mirror *mirror, enum way way, int socket, char **path)
   return fd;
 }
 
-/* Returns true after a signal to end; false if the relay has ended. */
+/* Returns true after a signal to end; false if the relay has ended.  That is not reaped. */
 static bool
 await_signal (const sigset_t *signals, pid_t relay)
 {
-  while (waitpid (relay, NULL, WNOHANG) == 0) {
-    const int number = sigwaitinfo (signals, NULL);
+  for (;;) {
+    siginfo_t ended = { .si_pid = 0 };
+    const int number = sigwaitinfo (signals, NULL); /* the lowest first */
 
     if (number == SIGTERM || number == SIGINT)
       return true;
+    if (waitid (P_PID, relay, &ended, WEXITED | WNOHANG | WNOWAIT) == -1 || ended.si_pid != 0)
+      return false;
   }
-  return false;
+}
+
+static void *
+close_device (void *device)
+{
+  if (GPOINTER_TO_INT (device) != -1)
+    close (GPOINTER_TO_INT (device));
+  return NULL;
+}
+
+/* Returns the status of the relay.  A close waits for requests, which may have to be ended. */
+static int
+let_go (const struct mirror *mirror, int device, const char *path, pid_t relay)
+{
+  GThread *closer = g_thread_new ("close", close_device, GINT_TO_POINTER (device));
+  int status = 0;
+
+  waitpid (relay, &status, 0);
+  if (status != 0)
+    kernel_disconnect (mirror->name, path);
+  g_thread_join (closer);
+  if (device != -1)
+    tell_udev (path, "change");
+  return status;
+}
+
+/* Children inherit all this.  They must neither wait for the writeback that they serve, nor be
+ * killed for want of memory; only root can ask for that.  And a signal to all of them is for the
+ * keeper alone.
+ */
+static void
+shield (sigset_t *signals)
+{
+  prctl (PR_SET_IO_FLUSHER, 1, 0, 0, 0);
+  daemon_adjust_oom_score ("-1000");
+  sigemptyset (signals);
+  sigaddset (signals, SIGTERM);
+  sigaddset (signals, SIGINT);
+  sigaddset (signals, SIGHUP);
+  sigaddset (signals, SIGCHLD);
+  sigprocmask (SIG_BLOCK, signals, NULL);
 }
 
 void
@@ -302,42 +410,44 @@ keeper_run (const struct mirror *mirror)
 {
   const enum way way = choose_way ();
   g_autofree char *path = NULL;
-  int socket, device, status = 0;
   sigset_t signals;
-  bool is_asked;
-  pid_t relay;
+  int socket;
 
   take_lock (mirror);
+  keeper_refuse_if_failed_in_use (mirror);
   remove_files (mirror);
-  /* Children inherit both.  They must not wait for the writeback that they serve; only root can
-   * ask for that.  And a signal to all of them is for the keeper alone.
-   */
-  prctl (PR_SET_IO_FLUSHER, 1, 0, 0, 0);
-  sigemptyset (&signals);
-  sigaddset (&signals, SIGTERM);
-  sigaddset (&signals, SIGINT);
-  sigaddset (&signals, SIGHUP);
-  sigaddset (&signals, SIGCHLD);
-  sigprocmask (SIG_BLOCK, &signals, NULL);
+  remove_dead_links (mirror);
+  shield (&signals);
 
-  relay = start_relay (mirror, way, &socket);
-  device = make_device (mirror, way, socket, &path);
+  const pid_t relay = start_relay (mirror, way, &socket);
+  const int device = make_device (mirror, way, socket, &path);
+
   close (socket);
+  remove_dead_links (mirror);
+  attach_state_add (mirror, ATTACHMENT_DEVICE, path);
   make_link (mirror, path);
-  if (device != -1)
-    tell_udev (path);
+  if (device != -1) {
+    tell_udev (path, "change");
+    tell_udev (path, "add"); /* LVM looks at an NBD device only then */
+  }
   tell_systemd ("READY=1");
+  tell_server (mirror);
 
-  is_asked = await_signal (&signals, relay);
-  remove_files (mirror);
-  if (device != -1)
-    close (device);
+  const bool is_asked = await_signal (&signals, relay);
+
   if (is_asked)
-    waitpid (relay, &status, 0);
-  if (device != -1)
-    tell_udev (path);
+    attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
+  else
+    tell_server (mirror);
+  remove_files (mirror);
+
+  const int status = let_go (mirror, device, path, relay);
+
   if (!is_asked)
-    die ("the device of %s has ended by itself; unmount it, and attach it again", mirror->name);
-  if (status != 0)
+    die ("the device of %s has failed; unmount it, and attach it again", mirror->name);
+  attach_state_remove (mirror);
+  if (WIFSIGNALED (status) && WTERMSIG (status) == SIGKILL)
+    note ("the device of %s was ended by force; what it had not flushed may be lost", mirror->name);
+  else if (status != 0)
     die ("the device of %s has not ended in order", mirror->name);
 }

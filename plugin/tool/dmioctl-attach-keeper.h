@@ -33,4 +33,10 @@ extern pid_t keeper_pid (const struct mirror *mirror);
 /* Removes what processes that were killed have left. */
 extern void keeper_clean_up (const struct mirror *mirror);
 
+/* True if a file system, swap or another device has the block device at this path. */
+extern bool keeper_is_claimed (const char *device);
+
+/* Exits with a message while that is so of a device that has failed: a new one would hide it. */
+extern void keeper_refuse_if_failed_in_use (const struct mirror *mirror);
+
 #endif /* DMIOCTL_ATTACH_KEEPER_H */

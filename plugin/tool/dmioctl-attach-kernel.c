@@ -204,3 +204,52 @@ kernel_open_device (const char *name, int socket, const struct export_shape *sha
   }
   return fd;
 }
+
+/* Returns false unless the device at PATH is an NBD device with this BACKEND. */
+static bool
+find_index (const char *path, const char *backend, uint32_t *index)
+{
+  g_autofree char *name = g_path_get_basename (path), *text = NULL;
+  g_autofree char *file = g_strdup_printf ("/sys/block/%s/backend", name);
+
+  if (!g_str_has_prefix (path, "/dev/nbd") || !g_file_get_contents (file, &text, NULL, NULL))
+    return false;
+  *index = g_ascii_strtoull (name + strlen ("nbd"), NULL, 10);
+  return strcmp (g_strchomp (text), backend) == 0;
+}
+
+bool
+kernel_is_device (const char *name, const char *path)
+{
+  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
+  uint32_t index;
+
+  return find_index (path, backend, &index);
+}
+
+void
+kernel_disconnect (const char *name, const char *path)
+{
+  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
+  uint32_t index;
+
+  /* It fails if the device is disconnected already. */
+  if (find_index (path, backend, &index))
+    send_to_device (find_family (), NBD_CMD_DISCONNECT, index, backend);
+}
+
+int
+kernel_resize (const char *name, const char *path, uint64_t size)
+{
+  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
+  struct message message;
+  uint32_t index;
+
+  if (!find_index (path, backend, &index))
+    return ENODEV;
+  begin (&message, find_family (), NBD_CMD_RECONFIGURE);
+  put (&message, NBD_ATTR_INDEX, &index, sizeof index);
+  put_string (&message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
+  put_u64 (&message, NBD_ATTR_SIZE_BYTES, size);
+  return exchange (&message);
+}

@@ -22,4 +22,13 @@ extern bool kernel_has_nbd (void);
 extern int kernel_open_device (const char *name, int socket, const struct export_shape *shape,
                                char **path);
 
+/* True if the device at PATH is one of these, for the mirror NAME.  The rest acts only on those. */
+extern bool kernel_is_device (const char *name, const char *path);
+
+/* Let all its requests fail.  Those that a dead relay has not answered would wait for ever. */
+extern void kernel_disconnect (const char *name, const char *path);
+
+/* Returns 0 or an error number. */
+extern int kernel_resize (const char *name, const char *path, uint64_t size);
+
 #endif /* DMIOCTL_ATTACH_KERNEL_H */

@@ -40,8 +40,10 @@ struct request {
   uint64_t offset;
   uint32_t count;
   void *data;
-  int64_t cookie;      /* libnbd's, while it is in flight */
-  unsigned int covers; /* a flush in flight: this many at the head of unflushed */
+  uint32_t skip, asked; /* a read is of whole sectors; the client gets these bytes of them */
+  bool has_waited;      /* for a new connection, which knows the present size of the volume */
+  int64_t cookie;       /* libnbd's, while it is in flight */
+  unsigned int covers;  /* a flush in flight: this many at the head of unflushed */
   int64_t acknowledged_at;
 };
 
@@ -115,7 +117,22 @@ answer (struct relay *relay, const struct request *request, int error)
   memcpy (reply.handle, request->handle, sizeof reply.handle);
   transmit (relay, &reply, sizeof reply);
   if (request->type == NBD_CMD_READ && error == 0)
-    transmit (relay, request->data, request->count);
+    transmit (relay, (const char *)request->data + request->skip, request->asked);
+}
+
+static uint32_t
+sector_size (const struct relay *relay)
+{
+  return upstream_shape (relay->upstream)->sector_size;
+}
+
+static void
+widen_read (struct request *read, uint32_t sector)
+{
+  read->skip = read->offset % sector;
+  read->asked = read->count;
+  read->offset -= read->skip;
+  read->count = (read->skip + read->count + sector - 1) / sector * sector;
 }
 
 static void
@@ -135,6 +152,8 @@ take_request (struct relay *relay)
   if (GUINT32_FROM_BE (header.magic) != NBD_REQUEST_MAGIC ||
       (request->type <= NBD_CMD_WRITE && request->count > MAX_PAYLOAD))
     die ("the device has sent something that is no NBD request");
+  if (request->type == NBD_CMD_READ)
+    widen_read (request, sector_size (relay));
   if (request->type <= NBD_CMD_WRITE)
     request->data = g_malloc (request->count);
   if (request->type == NBD_CMD_TRIM && relay->trim_zeroes)
@@ -202,6 +221,14 @@ is_server_gone (const struct relay *relay, int error)
 }
 
 static void
+keep_unflushed (struct relay *relay, struct request *write)
+{
+  write->acknowledged_at = g_get_monotonic_time ();
+  relay->unflushed_bytes += weight (write);
+  g_queue_push_tail (&relay->unflushed, write);
+}
+
+static void
 end_request (struct relay *relay, struct request *request, int error)
 {
   const bool is_flush = request->type == NBD_CMD_FLUSH;
@@ -219,14 +246,12 @@ end_request (struct relay *relay, struct request *request, int error)
     return;
   }
   answer (relay, request, error);
-  if (error != 0 || request->type == NBD_CMD_READ) {
+  if (error != 0 || request->type == NBD_CMD_READ || request->count == 0) {
     request_free (request);
     return;
   }
   /* Also with FUA, or else an older write to its place would be sent again without it. */
-  request->acknowledged_at = relay->answered_at;
-  relay->unflushed_bytes += weight (request);
-  g_queue_push_tail (&relay->unflushed, request);
+  keep_unflushed (relay, request);
 }
 
 /*----------------------------------------------------------------------
@@ -292,6 +317,78 @@ send_request (struct relay *relay, struct request *request)
     end_request (relay, request, last_error ());
   else
     g_hash_table_insert (relay->in_flight, &request->cookie, request);
+}
+
+/* Carries out the COUNT bytes of a change that begin at OFFSET and lie in one sector, by reading
+ * and writing that.  Returns 0 or an error number.
+ */
+static int
+change_part (struct relay *relay, const struct request *change, uint64_t offset, uint32_t count)
+{
+  const uint32_t size = sector_size (relay);
+  struct request *sector = g_new (struct request, 1);
+  char *data = g_malloc (size);
+
+  *sector = (struct request){
+    .type = NBD_CMD_READ, .offset = offset - offset % size, .count = size, .data = data
+  };
+
+  int error = send_and_wait (relay->nbd, sector);
+
+  if (change->data != NULL)
+    memcpy (data + offset % size, (const char *)change->data + (offset - change->offset), count);
+  else
+    memset (data + offset % size, 0, count);
+  sector->type = NBD_CMD_WRITE;
+  sector->flags = change->flags & LIBNBD_CMD_FLAG_FUA;
+  if (error == 0 && (error = send_and_wait (relay->nbd, sector)) == 0)
+    keep_unflushed (relay, sector);
+  else
+    request_free (sector);
+  return error;
+}
+
+/* A file takes any write.  Nothing else may be in flight. */
+static void
+send_unaligned (struct relay *relay, struct request *change)
+{
+  const uint32_t size = sector_size (relay);
+  const uint32_t head = MIN ((size - change->offset % size) % size, change->count);
+  const uint32_t tail = (change->count - head) % size;
+  int error = 0;
+
+  prepare_to_write (relay);
+  if (head > 0)
+    error = change_part (relay, change, change->offset, head);
+  if (tail > 0 && error == 0)
+    error = change_part (relay, change, change->offset + change->count - tail, tail);
+  if (error == 0) {
+    change->offset += head;
+    change->count -= head + tail;
+    if (change->data != NULL)
+      memmove (change->data, (const char *)change->data + head, change->count);
+  }
+  if (error != 0 || change->count == 0)
+    end_request (relay, change, error);
+  else
+    send_request (relay, change);
+}
+
+/* False if the next request has to wait. */
+static bool
+send_next (struct relay *relay)
+{
+  struct request *next = g_queue_peek_head (&relay->waiting);
+  const bool is_aligned = (next->offset | next->count) % sector_size (relay) == 0;
+
+  if (next->offset + next->count > upstream_shape (relay->upstream)->size && !next->has_waited) {
+    next->has_waited = relay->is_ending = true;
+    return false;
+  }
+  if (!is_aligned && g_hash_table_size (relay->in_flight) > 0)
+    return false;
+  (is_aligned ? send_request : send_unaligned) (relay, g_queue_pop_head (&relay->waiting));
+  return true;
 }
 
 static void
@@ -461,8 +558,8 @@ step (struct relay *relay)
   meet_deadline (relay);
   if (relay->nbd == NULL && (relay->waiting.length > 0 || relay->unflushed.length > 0))
     connect_and_rewrite (relay);
-  while (is_usable (relay) && relay->waiting.length > 0)
-    send_request (relay, g_queue_pop_head (&relay->waiting));
+  while (is_usable (relay) && relay->waiting.length > 0 && send_next (relay))
+    continue;
   send_flushes (relay);
 }
 

@@ -13,11 +13,13 @@
 
 #include <linux/nbd.h>
 
+#include "control/attachment.h"
+#include "tool/dmioctl-attach-state.h"
 #include "tool/dmioctl-attach-upstream.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
 
 #define RETRY_USEC (G_USEC_PER_SEC / 5)
-#define STATUS_SECONDS 30
 #define FLAG_SEND_WRITE_ZEROES (1 << 6) /* only in the headers of Linux 6.12 and later */
 
 struct upstream {
@@ -25,6 +27,8 @@ struct upstream {
   struct export_shape shape;
   bool is_shared;
   char *uuid;          /* empty with log=none */
+  char *run_id;        /* NULL if no server has had one */
+  uint64_t term;       /* of the last server */
   struct stat checked; /* the control socket of the last server that had this UUID */
   char *problem;       /* the last one that was told; NULL while the server answers */
 };
@@ -35,21 +39,16 @@ upstream_say (const struct upstream *upstream, const char *message)
   fprintf (stderr, "dmioctl: device of %s: %s\n", upstream->mirror->name, message);
 }
 
-static char *
-ask_uuid (const struct mirror *mirror, char **error)
+static void
+follow_server (struct upstream *upstream, GVariant *status)
 {
-  g_autoptr (GIOStream) stream = NULL;
-  g_autoptr (GVariant) status = NULL;
-  const char *uuid = "";
+  const char *run_id = value_get_string (status, "run_id");
 
-  socket_path = mirror->control;
-  stream = try_to_connect (STATUS_SECONDS, error);
-  if (stream != NULL)
-    status = try_to_call (stream, "status", no_params (), error);
-  if (status == NULL)
-    return NULL;
-  g_variant_lookup (status, "uuid", "&s", &uuid);
-  return g_strdup (uuid);
+  upstream->term = value_get_number (status, "term");
+  if (upstream->run_id == NULL && run_id != NULL) {
+    upstream->run_id = g_strdup (run_id);
+    attach_state_add (upstream->mirror, ATTACHMENT_RUN, run_id);
+  }
 }
 
 static struct nbd_handle *
@@ -79,16 +78,19 @@ struct upstream *
 upstream_new (const struct mirror *mirror)
 {
   struct upstream *upstream = g_new0 (struct upstream, 1);
+  g_autoptr (GVariant) status = NULL;
   g_autofree char *error = NULL;
   struct nbd_handle *nbd;
 
   upstream->mirror = mirror;
-  upstream->is_shared = mirror_is_shared (mirror);
   /* This comes first, as a connection to the other socket makes systemd try a refused start again.
    */
-  upstream->uuid = ask_uuid (mirror, &error);
-  if (upstream->uuid == NULL)
+  status = try_to_call_mirror (mirror, "status", no_params (), &error);
+  if (status == NULL)
     die ("%s does not run; see 'dmioctl start %s' (%s)", mirror->name, mirror->name, error);
+  upstream->is_shared = mirror_is_shared (mirror);
+  upstream->uuid = g_strdup (value_get_string (status, "uuid") ?: "");
+  follow_server (upstream, status);
   nbd = open_export (mirror, &upstream->shape, &error);
   if (nbd == NULL)
     die ("%s", error);
@@ -101,6 +103,7 @@ void
 upstream_free (struct upstream *upstream)
 {
   g_free (upstream->uuid);
+  g_free (upstream->run_id);
   g_free (upstream->problem);
   g_free (upstream);
 }
@@ -124,23 +127,45 @@ is_same_file (const struct stat *a, const struct stat *b)
          a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
-/* Each server is asked once. */
+/* D1.  A server of an earlier release has no id for the run; then its term has to tell. */
 static bool
-has_same_uuid (struct upstream *upstream, char **error)
+is_same_run (const struct upstream *upstream, GVariant *status)
 {
-  g_autofree char *uuid = NULL;
+  const char *run_id = value_get_string (status, "run_id");
+  const uint64_t term = value_get_number (status, "term");
+
+  if (term < upstream->term)
+    return false;
+  if (run_id != NULL && upstream->run_id != NULL)
+    return strcmp (run_id, upstream->run_id) == 0;
+  return !upstream->is_shared || term <= upstream->term + 1;
+}
+
+/* Each server is asked once.  The process ends here if the device must not go on. */
+static bool
+has_same_volume (struct upstream *upstream, char **error)
+{
+  g_autoptr (GVariant) status = NULL;
   struct stat st = { 0 };
 
   if (stat (upstream->mirror->control, &st) == 0 && is_same_file (&st, &upstream->checked))
     return true;
-  uuid = ask_uuid (upstream->mirror, error);
-  if (uuid == NULL)
+  status = try_to_call_mirror (upstream->mirror, "status", no_params (), error);
+  if (status == NULL)
     return false;
+
+  const char *uuid = value_get_string (status, "uuid") ?: "";
+
   if (strcmp (uuid, upstream->uuid) != 0) {
     *error =
       g_strdup_printf ("the server has another volume, %s instead of %s", uuid, upstream->uuid);
     return false;
   }
+  if (!is_same_run (upstream, status)) {
+    attach_state_add (upstream->mirror, ATTACHMENT_FAILURE, ATTACHMENT_STALE);
+    die ("device of %s: gives only errors from now on: " ATTACHMENT_STALE, upstream->mirror->name);
+  }
+  follow_server (upstream, status);
   upstream->checked = st;
   return true;
 }
@@ -177,10 +202,12 @@ upstream_connect (struct upstream *upstream)
   struct nbd_handle *nbd = open_export (upstream->mirror, &shape, &error);
 
   if (nbd != NULL &&
-      !(has_same_uuid (upstream, &error) && can_serve (&shape, &upstream->shape, &error))) {
+      !(has_same_volume (upstream, &error) && can_serve (&shape, &upstream->shape, &error))) {
     nbd_shutdown (nbd, 0);
     g_clear_pointer (&nbd, nbd_close);
   }
+  if (nbd != NULL)
+    upstream->shape.size = shape.size; /* the device may follow at any moment */
   tell_problem (upstream, error);
   if (nbd == NULL)
     g_usleep (RETRY_USEC);

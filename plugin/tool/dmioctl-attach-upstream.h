@@ -16,7 +16,7 @@
 
 /* What the device has to know of the volume. */
 struct export_shape {
-  uint64_t size;
+  uint64_t size; /* at the last connection */
   uint32_t sector_size;
   uint16_t flags; /* NBD's transmission flags */
 };
@@ -30,7 +30,8 @@ extern void upstream_free (struct upstream *upstream);
 extern const struct export_shape *upstream_shape (const struct upstream *upstream);
 extern bool upstream_is_shared (const struct upstream *upstream);
 
-/* Returns a new connection; or, after a pause, NULL.  It tells when the server goes and comes. */
+/* Returns a new connection; or, after a pause, NULL.  It tells when the server goes and comes, and
+ * ends the process if the run of the volume has ended (D1). */
 extern struct nbd_handle *upstream_connect (struct upstream *upstream);
 
 /* Prints a line about the mirror on stderr. */

@@ -11,19 +11,30 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <linux/fs.h>
 #include <mntent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "control/attachment.h"
+#include "tool/dmioctl-attach-fuse.h"
 #include "tool/dmioctl-attach-keeper.h"
+#include "tool/dmioctl-attach-kernel.h"
+#include "tool/dmioctl-attach-state.h"
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-confirm.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-service.h"
+#include "tool/dmioctl-survey.h"
+#include "tool/dmioctl-value.h"
 
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
 #define KEEPER_SECONDS 120
@@ -111,6 +122,60 @@ is_in_fstab (const struct mirror *mirror)
 }
 
 /*----------------------------------------------------------------------
+ * A larger volume
+ */
+
+/* Returns 0 or an error number. */
+static int
+resize (const char *name, const char *device, uint64_t size)
+{
+  const int fd = open (device, O_RDONLY | O_CLOEXEC);
+  uint64_t now = 0;
+  int sector = 0;
+
+  if (fd == -1)
+    return errno;
+
+  const bool is_known = ioctl (fd, BLKGETSIZE64, &now) == 0 && ioctl (fd, BLKSSZGET, &sector) == 0;
+
+  close (fd);
+  if (!is_known)
+    return ENOTBLK;
+  size -= size % sector;
+  if (size <= now)
+    return 0;
+  return loop_is_device (name, device) ? loop_resize (device, size) :
+                                         kernel_resize (name, device, size);
+}
+
+bool
+attach_follow_size (const char *control, GVariant *status)
+{
+  g_autofree char *directory = g_path_get_dirname (control);
+  g_autofree char *name = g_path_get_basename (directory);
+  const uint64_t size = value_get_number (status, "size");
+  struct stat st;
+  AUTO_ATTACHMENT a;
+
+  attachment_read (control, &a);
+  if (a.device == NULL || a.failure != NULL || stat (a.device, &st) == -1)
+    return false;
+  if (!S_ISBLK (st.st_mode)) {
+    if ((uint64_t)st.st_size < size)
+      note ("a file cannot grow while it is attached; use 'dmioctl detach %s' and 'attach'", name);
+    return false;
+  }
+
+  const int error = resize (name, a.device, size);
+
+  if (error != 0)
+    die ("the volume has %" PRIu64 " bytes, but its device %s cannot grow: %s; try 'dmioctl attach "
+         "%s' again, or detach it first",
+         size, a.device, g_strerror (error), name);
+  return true;
+}
+
+/*----------------------------------------------------------------------
  * attach
  */
 
@@ -181,6 +246,7 @@ start_keeper (const struct mirror *mirror)
     die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
          mirror->name);
   keeper_clean_up (mirror);
+  keeper_refuse_if_failed_in_use (mirror);
   service_start (mirror, false);
   if (mirrors_use_systemd ()) {
     g_free (try_systemctl ("reset-failed", mirror)); /* fails unless it is loaded */
@@ -188,6 +254,31 @@ start_keeper (const struct mirror *mirror)
   }
   else
     start_in_background (mirror);
+}
+
+/* The server knows that before an idle device does. */
+static bool
+has_failed (GVariant *status)
+{
+  g_autoptr (GVariant) device = g_variant_lookup_value (status, "device", G_VARIANT_TYPE_VARDICT);
+
+  return device != NULL && value_get_string (device, "failure") != NULL;
+}
+
+/* Gives a device that exists the size of the volume; or takes it away if it has failed. */
+static void
+review_device (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+
+  if (status == NULL) {
+    service_start (mirror, false);
+    status = survey_status (mirror, SURVEY_PATIENCE);
+  }
+  if (status != NULL && has_failed (status))
+    attach_suspend (mirror);
+  else if (status != NULL)
+    attach_follow_size (mirror->control, status);
 }
 
 void
@@ -200,6 +291,8 @@ command_attach (char **arguments)
     keeper_run (mirror);
     return;
   }
+  if (is_attached (mirror))
+    review_device (mirror);
   if (!is_attached (mirror))
     start_keeper (mirror);
   if (mirrors_use_systemd ())
@@ -256,17 +349,6 @@ find_opener (const char *device, pid_t keeper)
   return 0;
 }
 
-static bool
-is_claimed (const char *device)
-{
-  const int fd = open (device, O_RDONLY | O_EXCL | O_CLOEXEC);
-
-  if (fd == -1)
-    return errno == EBUSY;
-  close (fd);
-  return false;
-}
-
 static void
 refuse_if_in_use (const struct mirror *mirror, const char *link)
 {
@@ -276,48 +358,86 @@ refuse_if_in_use (const struct mirror *mirror, const char *link)
 
   if (device == NULL)
     return;
-  if (is_claimed (device))
-    die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it", link, link);
+  if (keeper_is_claimed (device))
+    die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server will not "
+         "return, use 'dmioctl detach --force %s'",
+         link, link, mirror->name);
   while ((pid = find_opener (device, keeper_pid (mirror))) != 0)
     if (!pause_until (end))
       die ("%s is in use: process %d has it open", link, (int)pid);
 }
 
 static void
-stop_keeper (const struct mirror *mirror)
+send_signal (pid_t pid, int signal)
 {
+  if (pid != 0 && kill (pid, signal) == -1 && errno != ESRCH)
+    die ("cannot end process %d: %m", (int)pid);
+}
+
+/* A keeper of an earlier release names no relay, but has it in its process group. */
+static void
+kill_relay (const struct mirror *mirror, pid_t keeper, const char *device)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
+  send_signal (a.device == NULL && keeper != 0 && getpgid (keeper) == keeper ? -keeper : a.relay,
+               SIGKILL);
+  if (a.device != NULL || device != NULL)
+    kernel_disconnect (mirror->name, a.device ?: device);
+}
+
+static bool
+is_unit_active (const struct mirror *mirror)
+{
+  g_autofree char *error = try_systemctl ("is-active", mirror);
+
+  return error == NULL;
+}
+
+static void
+stop_keeper (const struct mirror *mirror, bool by_force)
+{
+  g_autofree char *link = keeper_link (mirror), *device = realpath (link, NULL);
   const int64_t end = in_seconds (KEEPER_SECONDS);
   const pid_t pid = keeper_pid (mirror);
 
-  /* Not by 'systemctl stop', which would kill it while its last writes wait for the server. */
-  if (pid != 0 && kill (pid, SIGTERM) == -1 && errno != ESRCH)
-    die ("cannot end process %d: %m", (int)pid);
+  send_signal (pid, SIGTERM);
+  if (by_force)
+    kill_relay (mirror, pid, device);
   keeper_clean_up (mirror);
   while (keeper_is_there (mirror))
     if (!pause_until (end))
       die ("the device of %s is still in use, or its last writes wait for 'dmioctl start %s'; it "
-           "goes away after that",
-           mirror->name, mirror->name);
+           "goes away after that, or with 'dmioctl detach --force %s'",
+           mirror->name, mirror->name, mirror->name);
   keeper_clean_up (mirror);
+  attach_state_remove (mirror);
   /* A start that follows must not find the unit active. */
-  if (pid != 0 && mirrors_use_systemd ())
-    systemctl ("stop", mirror);
+  while (pid != 0 && mirrors_use_systemd () && is_unit_active (mirror) && pause_until (end))
+    continue;
 }
 
 void
 attach_suspend (const struct mirror *mirror)
 {
+  attach_refuse_if_in_use (mirror);
+  stop_keeper (mirror, false);
+}
+
+void
+attach_refuse_if_in_use (const struct mirror *mirror)
+{
   g_autofree char *link = attach_find_device (mirror);
 
   if (link != NULL)
     refuse_if_in_use (mirror, link);
-  stop_keeper (mirror);
 }
 
-void
-attach_detach (const struct mirror *mirror)
+static void
+forget (const struct mirror *mirror)
 {
-  attach_suspend (mirror);
   if (!mirrors_use_systemd () || !is_remembered (mirror))
     return;
   systemctl ("disable", mirror);
@@ -328,9 +448,23 @@ attach_detach (const struct mirror *mirror)
 }
 
 void
+attach_detach (const struct mirror *mirror)
+{
+  attach_suspend (mirror);
+  forget (mirror);
+}
+
+void
 command_detach (char **arguments)
 {
   g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
 
-  attach_detach (mirror);
+  if (!options.force)
+    attach_refuse_if_in_use (mirror);
+  else if (keeper_is_there (mirror) && !options.yes)
+    confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
+             "End it?");
+  stop_keeper (mirror, options.force);
+  g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS); /* so that it looks */
+  forget (mirror);
 }

@@ -21,5 +21,11 @@ extern char *attach_find_device (const struct mirror *mirror);
  */
 extern void attach_suspend (const struct mirror *mirror);
 extern void attach_detach (const struct mirror *mirror);
+extern void attach_refuse_if_in_use (const struct mirror *mirror);
+
+/* Give the block device the size that is in STATUS, which the server at CONTROL has given.  False
+ * if there is none.
+ */
+extern bool attach_follow_size (const char *control, GVariant *status);
 
 #endif /* DMIOCTL_ATTACH_H */

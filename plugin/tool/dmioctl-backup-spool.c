@@ -100,3 +100,9 @@ spool_get (struct spool *s)
   read_next (s, piece->data, piece->bytes);
   return piece;
 }
+
+void
+spool_show (const struct spool *s, struct progress *bar)
+{
+  progress_show (bar, s->read, s->written, 0);
+}

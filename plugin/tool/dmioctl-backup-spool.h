@@ -11,6 +11,7 @@
 #define DMIOCTL_BACKUP_SPOOL_H
 
 #include "dm-mirror/pieces.h"
+#include "tool/dmioctl-progress.h"
 
 struct spool;
 
@@ -24,5 +25,8 @@ extern uint64_t spool_room (const struct spool *s);
 extern void spool_put (void *spool, struct piece *piece);
 /* After the last of those: each piece, to be freed with g_free; then NULL. */
 extern struct piece *spool_get (struct spool *s);
+
+/* Show how much of it has been got. */
+extern void spool_show (const struct spool *s, struct progress *bar);
 
 #endif /* DMIOCTL_BACKUP_SPOOL_H */

@@ -14,6 +14,10 @@
 
 #include "base/escape.h"
 #include "block-device/nbd/nbd-uri.h"
+#include "cluster/machine.h"
+#include "control/message.h"
+#include "inspect/identity.h"
+#include "inspect/mounted.h"
 #include "tool/dmioctl-backup-hook.h"
 #include "tool/dmioctl-backup-show.h"
 #include "tool/dmioctl-backup-source.h"
@@ -22,13 +26,10 @@
 #include "tool/dmioctl-backup.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-probe.h"
+#include "tool/dmioctl-progress.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
-#include "control/message.h"
-#include "inspect/identity.h"
-#include "inspect/mounted.h"
-#include "cluster/machine.h"
 
 /* More than this is copied ahead of the instant, as long as that gains on the clients. */
 #define SPOOL_BYTES (UINT64_C (1) << 30)
@@ -220,13 +221,34 @@ open_target (struct run *r, const char *text)
   return target_open (spec, &o);
 }
 
-static uint64_t
-copy_once (const struct run *r)
+struct transfer {
+  struct target *target;
+  struct progress bar;
+  uint64_t done, all;
+};
+
+static void
+put_piece (void *context, struct piece *piece)
 {
+  struct transfer *t = context;
+
+  t->done +=
+    pieces_sectors (target_label (t->target)->header.pieces, piece->index) * DM_IO_SECTOR_SIZE;
+  target_put (t->target, piece);
+  progress_show (&t->bar, t->done, t->all, 0);
+}
+
+/* The target LACKS so many bytes.  Returns how many it does afterwards. */
+static uint64_t
+copy_once (const struct run *r, uint64_t lacks)
+{
+  struct transfer t = { r->target, { stderr, .what = "backup" }, .all = lacks };
+
   target_begin (r->target);
 
-  const uint64_t left = source_copy (r->source, target_put, r->target);
+  const uint64_t left = source_copy (r->source, put_piece, &t);
   target_flush (r->target);
+  progress_clear (&t.bar);
   return left;
 }
 
@@ -240,8 +262,9 @@ copy_ahead (const struct run *r)
   uint64_t left = source_compare (r->source, label->header.pieces, label->digests, is_whole);
 
   if (!is_whole)
-    left = copy_once (r);
-  for (uint64_t before = UINT64_MAX; left > little && left < before / 4 * 3; left = copy_once (r))
+    left = copy_once (r, left);
+  for (uint64_t before = UINT64_MAX; left > little && left < before / 4 * 3;
+       left = copy_once (r, left))
     before = left;
 }
 
@@ -260,10 +283,14 @@ spool_instant (struct run *r)
 static void
 send_spool (const struct run *r)
 {
+  struct progress bar = { stderr, .what = "backup" };
+
   for (struct piece *piece; (piece = spool_get (r->spool)) != NULL;) {
     target_begin (r->target);
     target_put (r->target, piece);
+    spool_show (r->spool, &bar);
   }
+  progress_clear (&bar);
 }
 
 void

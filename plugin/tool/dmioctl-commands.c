@@ -16,24 +16,27 @@
 
 #include "base/escape.h"
 #include "base/value.h"
+#include "cluster/machine.h"
+#include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-check.h"
+#include "tool/dmioctl-clients.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-confirm.h"
 #include "tool/dmioctl-events.h"
 #include "tool/dmioctl-health.h"
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-metrics.h"
+#include "tool/dmioctl-new-file.h"
+#include "tool/dmioctl-report.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-survey.h"
+#include "tool/dmioctl-terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "cluster/machine.h"
 
 /* Of scrub start --wait: the list of damage is not empty. */
 #define EXIT_DAMAGE 2
-
-#define BAR_INTERVAL (G_USEC_PER_SEC / 4)
 
 struct dmioctl_options options = { .timeout = FOREVER, .since = -1 };
 
@@ -99,10 +102,29 @@ print_scrub (GVariant *status)
 static void
 print_status (GVariant *status)
 {
+  g_autoptr (GVariant) device = g_variant_lookup_value (status, "device", G_VARIANT_TYPE_VARDICT);
+  g_autofree char *path = device != NULL ? value_get_line (device, "path") : NULL;
+  g_autofree char *clients = clients_describe (status);
+
   text_print_status (status);
   scrub_print_integrity (status, false);
   print_scrub (status);
+  if (path != NULL)
+    printf ("device: %s\n", path);
+  if (clients != NULL)
+    printf ("clients: %s\n", clients);
   status_print_health (status);
+}
+
+/* NAME is NULL for a server that was named by its socket. */
+static void
+print_for_people (const char *name, GVariant *status)
+{
+  report_status (name, status);
+  if (options.verbose) {
+    printf ("\n");
+    print_status (status);
+  }
 }
 
 /* The status that -m would show, under the name by which dmioctl knows the mirror. */
@@ -128,7 +150,11 @@ print_answer (const struct answer *answer)
   const char *name = answer->mirror->name;
   g_autofree char *error = answer->error != NULL ? escape_line (answer->error) : NULL;
 
-  if (answer->is_stopped)
+  if (terminal_is_there () && answer->result != NULL)
+    print_for_people (name, answer->result);
+  else if (terminal_is_there ())
+    report_silence (answer);
+  else if (answer->is_stopped)
     printf ("mirror %s %s; 'dmioctl start %s' starts it, or says why not\n", name, error, name);
   else if (answer->result == NULL)
     printf ("mirror %s %s\n", name, error);
@@ -142,8 +168,13 @@ static void
 print_all_mirrors (void)
 {
   g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
-  g_autoptr (GPtrArray) answers = survey (mirrors, "status", SURVEY_PATIENCE);
   unsigned int silent = 0;
+
+  if (mirror_option != NULL) {
+    g_ptr_array_set_size (mirrors, 0);
+    g_ptr_array_add (mirrors, mirror_find (mirror_option));
+  }
+  g_autoptr (GPtrArray) answers = survey (mirrors, "status", SURVEY_PATIENCE);
 
   for (guint i = 0; i < answers->len; i++) {
     const struct answer *answer = answers->pdata[i];
@@ -153,7 +184,9 @@ print_all_mirrors (void)
     (options.as_json ? print_answer_as_json : print_answer) (answer);
     silent += answer->result == NULL;
   }
-  if (silent > 0)
+  if (silent > 0 && terminal_is_there () && !options.as_json)
+    options.exit_status = EXIT_FAILURE;
+  else if (silent > 0)
     die ("no status of %u of %u mirrors", silent, answers->len);
 }
 
@@ -162,6 +195,10 @@ print_named_status (GVariant *status)
 {
   g_autofree char *name = value_get_line (status, "name");
 
+  if (terminal_is_there ()) {
+    print_for_people (NULL, status);
+    return;
+  }
   if (*name != '\0')
     printf ("mirror %s\n", name);
   print_status (status);
@@ -170,11 +207,12 @@ print_named_status (GVariant *status)
 void
 command_status (char **unused)
 {
+  mirrors_show_roots ();
   if (options.check)
     options.exit_status = check_status ();
   else if (options.watch)
     watch_status ();
-  else if (server_is_named ())
+  else if (server_is_named () && !(mirror_option != NULL && terminal_is_there () && !options.as_json))
     call_alone ("status", print_named_status);
   else
     print_all_mirrors ();
@@ -183,7 +221,7 @@ command_status (char **unused)
 void
 command_events (char **unused)
 {
-  follow_events (options.exec, options.since, options.timeout);
+  follow_events (options.exec, options.since, options.timeout, terminal_is_there () && !options.as_json);
 }
 
 void
@@ -192,54 +230,6 @@ command_metrics (char **unused)
   if (options.listen != NULL)
     serve_metrics (options.listen);
   print_metrics (options.classic);
-}
-
-/* Wait for SECONDS at most.  If the mirror is not in sync then, the server says why. */
-static void
-wait_for (GIOStream *stream, double seconds)
-{
-  g_autoptr (GVariant) status = NULL;
-  GVariantDict params;
-
-  g_variant_dict_init (&params, NULL);
-  if (seconds != FOREVER)
-    g_variant_dict_insert (&params, "timeout", "d", seconds);
-  status = call (stream, "wait", g_variant_dict_end (&params));
-}
-
-static void
-wait_with_bar (GIOStream *stream)
-{
-  double begun = g_get_monotonic_time ();
-  struct text_bar bar = { .all = 0 };
-  double left = options.timeout;
-
-  for (;;) {
-    g_autoptr (GVariant) status = call (stream, "status", no_params ());
-
-    text_draw_bar (&bar, status);
-    if (options.timeout != FOREVER)
-      left = MAX (options.timeout -
-                  (g_get_monotonic_time () - begun) / G_USEC_PER_SEC, 0);
-    if (status_is_complete (status) || text_is_paused (status) || left == 0) {
-      printf ("\n");
-      if (!status_is_complete (status))
-        wait_for (stream, left);
-      return;
-    }
-    g_usleep (BAR_INTERVAL);
-  }
-}
-
-void
-command_wait (char **unused)
-{
-  g_autoptr (GIOStream) stream = connect_to_server (0);
-
-  if (isatty (STDOUT_FILENO))
-    wait_with_bar (stream);
-  else
-    wait_for (stream, options.timeout);
 }
 
 /* Returns the server's name for the leg that the command status shows as TEXT, or NULL. */
@@ -338,10 +328,12 @@ static void
 change_place (const char *method, const char *text, const char *spec)
 {
   g_autoptr (GIOStream) stream = connect_to_server (0);
+  new_file_make (stream, spec != NULL ? spec : text);
   g_autofree char *leg = name_leg (stream, text);
   g_autofree char *to = spec != NULL ? name_leg (stream, spec) : NULL;
   g_autoptr (GVariant) status = change_leg (stream, method, leg, to);
 
+  die_forget_undo ();
   if (strcmp (method, "add") == 0)
     status = await_return (stream, leg, status);
   if (options.as_json)
@@ -418,11 +410,14 @@ command_grow (char **unused)
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_auto (GVariantDict) params = G_VARIANT_DICT_INIT (NULL);
   g_autoptr (GVariant) status = call_confirmed (stream, "grow", &params, NULL);
+  const bool has_device = attach_follow_size (socket_path, status);
 
   if (options.as_json)
     print_json (status);
   else
     print_grown (status);
+  if (has_device && !options.as_json)
+    printf ("the device has it now; enlarge what is on it, as with resize2fs or xfs_growfs\n");
 }
 
 /* Returns what TEXT says, in bytes per second; 0: no limit.  PARAMETER is what stands before it. */
@@ -563,6 +558,7 @@ static void
 change_spare (const char *method, const char *text)
 {
   g_autoptr (GIOStream) stream = connect_to_server (0);
+  new_file_make (stream, text);
   g_autofree char *spec = name_spare (stream, text);
   g_autoptr (GVariant) status = NULL;
   GVariantDict params;
@@ -572,6 +568,7 @@ change_spare (const char *method, const char *text)
   if (options.overwrite)
     g_variant_dict_insert (&params, "overwrite", "b", TRUE);
   status = call_confirmed (stream, method, &params, "overwrite");
+  die_forget_undo ();
   if (options.as_json)
     print_json (status);
   else
@@ -662,6 +659,16 @@ command_scrub_start (char **unused)
     call_and_print (stream, "scrub_start", g_variant_dict_end (&params), print_scrub);
 }
 
+/* As with zpool, the mirror has to be named. */
+void
+command_scrub (char **arguments)
+{
+  if (!server_is_named ())
+    die ("scrub: name a mirror to scrub and repair it, or say start, pause, resume, stop or status");
+  options.repair = TRUE;
+  command_scrub_start (arguments);
+}
+
 void
 command_scrub_pause (char **unused)
 {
@@ -683,5 +690,10 @@ command_scrub_stop (char **unused)
 void
 command_scrub_status (char **unused)
 {
-  call_alone ("scrub", scrub_print_all);
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (GVariant) status = options.as_json ? NULL : call (stream, "status", no_params ());
+
+  call_and_print (stream, "scrub", no_params (), scrub_print_all);
+  if (status != NULL)
+    scrub_print_pace (status);
 }

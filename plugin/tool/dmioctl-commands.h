@@ -16,17 +16,17 @@
 struct dmioctl_options {
   gboolean as_json, takeover, full, overwrite, cancel, repair;
   gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
+  gboolean verbose, legs, force, create;
   double timeout;               /* seconds */
   gint64 since;                 /* number of an event */
   char *exec, *listen, *rate, *repair_from;
-  char *size, *from, **logs;
+  char *size, *from, *owner, **logs;
   int exit_status;              /* set by a command that has succeeded, in its way */
 };
 extern struct dmioctl_options options;
 
 /* ARGUMENTS ends with NULL. */
 extern void command_status (char **arguments);
-extern void command_wait (char **arguments);
 extern void command_events (char **arguments);
 extern void command_metrics (char **arguments);
 extern void command_fail (char **arguments);
@@ -49,6 +49,7 @@ extern void command_spare_remove (char **arguments);
 extern void command_set (char **arguments);
 extern void command_integrity_on (char **arguments);
 extern void command_integrity_off (char **arguments);
+extern void command_scrub (char **arguments);
 extern void command_scrub_start (char **arguments);
 extern void command_scrub_pause (char **arguments);
 extern void command_scrub_resume (char **arguments);

@@ -15,21 +15,23 @@
 #include <sys/stat.h>
 
 #include "base/value.h"
+#include "config/params.h"
+#include "config/tag.h"
 #include "dm-io/samples.h"
+#include "inspect/disk-label.h"
+#include "inspect/sidecar.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-create.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
 #include "tool/dmioctl-machines.h"
+#include "tool/dmioctl-owner.h"
 #include "tool/dmioctl-place.h"
 #include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-unfinished.h"
 #include "tool/dmioctl-volume.h"
-#include "inspect/disk-label.h"
-#include "config/params.h"
-#include "inspect/sidecar.h"
 
 /* Bytes at both ends of a volume in which an old file system would be recognised. */
 #define SIGNATURES ((uint64_t)2 << 20)
@@ -141,11 +143,40 @@ has_leg (const struct creation *c, enum place_kind kind)
   return false;
 }
 
+static bool
+is_zpool_word (const char *text)
+{
+  static const char *const words[] = { "mirror", "raidz", "raidz1", "raidz2",  "raidz3",
+                                       "spare",  "log",   "cache",  "special", NULL };
+
+  return g_strv_contains (words, text) && !g_file_test (text, G_FILE_TEST_EXISTS);
+}
+
+/* Among disks, these are habits from zpool, and no files that are to be made. */
+static char **
+skip_zpool_words (char **legs)
+{
+  bool has_disk = false;
+
+  for (char **leg = legs; *leg != NULL; leg++)
+    has_disk = has_disk || g_str_has_prefix (*leg, "/dev/") || tag_is_tag (*leg);
+  if (has_disk && strcmp (legs[0], "mirror") == 0 && is_zpool_word (legs[0]))
+    legs++;
+  for (char **leg = legs; *leg != NULL && has_disk; leg++)
+    if (is_zpool_word (*leg))
+      die (
+        "'%s' is a word of zpool: here all disks become one mirror, and 'dmioctl spare add' adds "
+        "a spare; for a file of that name, write ./%s",
+        *leg, *leg);
+  return legs;
+}
+
 static void
 name_places (struct creation *c, char **legs)
 {
   g_autofree char *own_log = spec_quote (c->mirror->log, "");
 
+  legs = skip_zpool_words (legs);
   c->num_legs = g_strv_length (legs);
   if (c->num_legs > DM_IO_MAX_REGIONS ||
       (options.logs != NULL && g_strv_length (options.logs) > DM_IO_MAX_REGIONS))
@@ -308,6 +339,8 @@ parameters_of (const struct creation *c)
   GPtrArray *all = register_members (r);
 
   own_volume_add (all, "name", c->mirror->name);
+  if (options.owner != NULL)
+    own_volume_add (all, "owner", options.owner);
   if (r->is_shared)
     own_volume_add (all, "log-quorum", "majority");
   else /* without that file, a start takes the names in the configuration for the user's word */
@@ -510,6 +543,8 @@ command_create (char **arguments)
                         .registration = { .legs = legs, .logs = logs, .is_new = true } };
   g_autofree char *uuid = NULL;
 
+  if (options.owner != NULL)
+    owner_check (options.owner);
   if (options.salvage && options.from == NULL)
     die ("--salvage needs --from BACKUP");
   if (options.from != NULL) {

@@ -21,8 +21,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "control/control-socket.h"
 #include "tool/dmioctl-daemon.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-survey.h"
 
 #define PLUGIN_FILE "nbdkit-dmio-plugin.so"
 
@@ -192,10 +194,27 @@ send_signal (pid_t pid, int signal)
 static void
 remove_runtime_files (const struct mirror *mirror)
 {
+  g_autofree char *status = control_socket_status_path (mirror->control);
+
+  if (status != NULL)
+    unlink (status);
   unlink (mirror->socket);
   unlink (mirror->pid);
   unlink (mirror->control);
   rmdir (mirror->runtime);
+}
+
+/* False if a thread waits for a disk, but the server has let go of all else. */
+static bool
+await_killed (const struct mirror *mirror, pid_t pid)
+{
+  for (int64_t left = KILL_PATIENCE; !await (has_ended, pid, EXIT_PATIENCE); left -= EXIT_PATIENCE)
+    if (survey_is_stopped (mirror))
+      return await (has_ended, pid, EXIT_PATIENCE);
+    else if (left <= 0)
+      die ("mirror '%s': process %d does not end; it probably waits for a disk", mirror->name,
+           (int)pid);
+  return true;
 }
 
 bool
@@ -206,16 +225,16 @@ daemon_stop (const struct mirror *mirror)
   if (pid == 0)
     return false;
   send_signal (pid, SIGTERM);
-  if (!await (has_exited, pid, TERM_PATIENCE)) {
+
+  const bool is_killed = !await (has_exited, pid, TERM_PATIENCE);
+
+  if (is_killed) {
     note ("mirror '%s' still has clients, or hangs: its server is killed, which loses nothing that "
           "it has acknowledged",
           mirror->name);
     send_signal (pid, SIGKILL);
-    if (!await (has_ended, pid, KILL_PATIENCE))
-      die ("mirror '%s': process %d does not end; it probably waits for a disk", mirror->name,
-           (int)pid);
   }
-  else if (!await (has_ended, pid, EXIT_PATIENCE))
+  if (!(is_killed ? await_killed (mirror, pid) : await (has_ended, pid, EXIT_PATIENCE)))
     note (
       "mirror '%s': process %d has done its work, but remains until a disk that hangs has answered",
       mirror->name, (int)pid);
@@ -258,6 +277,18 @@ read_messages (const struct mirror *mirror, off_t from)
   return g_strdup (from >= 0 && (size_t)from < length ? text + from : "");
 }
 
+void
+daemon_adjust_oom_score (const char *score)
+{
+  const int fd = open ("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+  G_GNUC_UNUSED ssize_t written;
+
+  if (fd == -1)
+    return;
+  written = write (fd, score, strlen (score));
+  close (fd);
+}
+
 /* In the new process, which leaves the terminal and its parent before it becomes the server: nbdkit
  * 1.32 in the foreground ends with the parent that it had at its start.  SERVER is shared memory.
  */
@@ -268,6 +299,7 @@ become_orphan (void *server)
   pid_t child;
 
   setsid ();
+  daemon_adjust_oom_score ("-900"); /* as in dmio@.service */
   child = fork ();
   if (child != 0) {
     *(pid_t *)server = child;

@@ -17,6 +17,9 @@
 /* Exit if it is plain that the server could not be started. */
 extern void daemon_check (const struct mirror *mirror);
 
+/* For this process, if it may: see oom_score_adj in proc(5).  Safe between fork and exec. */
+extern void daemon_adjust_oom_score (const char *score);
+
 /* The nbdkit of this user that serves the mirror, or 0. */
 extern pid_t daemon_find (const struct mirror *mirror);
 

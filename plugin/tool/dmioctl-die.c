@@ -16,7 +16,7 @@
 
 #define EXIT_UNKNOWN 3
 
-bool is_check;
+bool is_check, has_bar;
 
 struct undo {
   void (*fn) (void *context);
@@ -114,7 +114,7 @@ static void G_GNUC_PRINTF (2, 0) print_line (bool for_check, const char *fmt, va
   }
   else {
     fflush (stdout);
-    fprintf (stderr, "dmioctl: %s\n", text->str);
+    fprintf (stderr, "%sdmioctl: %s\n", has_bar ? "\r\033[K" : "", text->str);
   }
 }
 

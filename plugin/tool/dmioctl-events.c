@@ -20,6 +20,8 @@
 #include "base/escape.h"
 #include "tool/dmioctl-events.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-short-names.h"
+#include "tool/dmioctl-terminal.h"
 #include "tool/dmioctl-value.h"
 
 /* Between two attempts to reach a server that has gone, in microseconds. */
@@ -41,10 +43,27 @@ struct place {
 };
 
 static gint64 end_at;           /* g_get_monotonic_time: follow events until then */
+static bool as_table;
 
 /*----------------------------------------------------------------------
  * Telling an event
  */
+
+#define HEADING "TIME            EVENT                 MESSAGE"
+
+static void
+print_row (GVariant *event)
+{
+  g_autoptr (GDateTime) utc = g_date_time_new_from_iso8601 (value_get_string (event, "time") ?: "", NULL);
+  g_autoptr (GDateTime) local = utc != NULL ? g_date_time_to_local (utc) : NULL;
+  g_autofree char *time = local != NULL ? g_date_time_format (local, "%m-%d %T") : NULL;
+  g_autofree char *name = value_get_line (event, "event"), *padded = g_strdup_printf ("%-20s  ", name);
+  g_autofree char *message = short_names_tidy (value_get_string (event, "message") ?: "");
+
+  printf ("%-14s  ", time ?: "");
+  terminal_put (value_get_bool (event, "warning") ? COLOUR_WARNING : COLOUR_NONE, padded);
+  terminal_wrap (strlen (HEADING) - strlen ("MESSAGE"), COLOUR_NONE, message);
+}
 
 static void
 print_event (GVariant *event)
@@ -52,7 +71,10 @@ print_event (GVariant *event)
   g_autoptr (JsonNode) node = json_gvariant_serialize (event);
   g_autofree char *text = json_to_string (node, FALSE);
 
-  printf ("%s\n", text);
+  if (as_table)
+    print_row (event);
+  else
+    printf ("%s\n", text);
   if (fflush (stdout) != 0)
     die ("stdout: %s", g_strerror (errno));
 }
@@ -237,7 +259,7 @@ follow (char *program, GIOStream *stream, struct place *place)
 }
 
 void
-follow_events (char *program, gint64 since, double seconds)
+follow_events (char *program, gint64 since, double seconds, bool for_people)
 {
   GIOStream *stream = connect_to_server (PATIENCE);
   struct place place = { .run = NULL };
@@ -246,6 +268,9 @@ follow_events (char *program, gint64 since, double seconds)
 
   if (first == NULL)
     die ("%s", error);
+  as_table = for_people && program == NULL;
+  if (as_table)
+    terminal_put (COLOUR_BOLD, HEADING "\n");
   end_at = G_MAXINT64;
   take (program, first, &place);
   if (seconds < INT32_MAX)

@@ -17,17 +17,18 @@
 
 #include "base/memory.h"
 #include "block-device/block-device.h"
-#include "block-device/nbd/nbd-uri.h"
 #include "block-device/file/open-file.h"
-#include "tool/dmioctl-backup-verify.h"
-#include "tool/dmioctl-die.h"
-#include "tool/dmioctl-label.h"
-#include "tool/dmioctl-source-leg.h"
-#include "tool/dmioctl-image.h"
+#include "block-device/nbd/nbd-uri.h"
+#include "cluster/machine.h"
 #include "inspect/contents.h"
 #include "inspect/inspect.h"
-#include "cluster/machine.h"
 #include "inspect/mounted.h"
+#include "tool/dmioctl-backup-verify.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-image.h"
+#include "tool/dmioctl-label.h"
+#include "tool/dmioctl-progress.h"
+#include "tool/dmioctl-source-leg.h"
 
 /* In bytes: the smallest hole, what is read at a time, and the most zeroes of one request. */
 #define BLOCK ((uint64_t)4096)
@@ -285,16 +286,6 @@ hole_at (const struct copy *c, uint64_t offset)
   return MIN (extent.length, most) / BLOCK * BLOCK;
 }
 
-static void
-show_progress (const struct copy *c, uint64_t offset, int *shown)
-{
-  const int percent = (int)(100.0 * (double)offset / (double)c->end);
-
-  if (percent != *shown && isatty (STDERR_FILENO))
-    fprintf (stderr, offset < c->end ? "copying the image: %d %%\r" : "\033[K", percent);
-  *shown = percent;
-}
-
 /* Without checksums the copy cannot remember what is lost. */
 static bool
 pass_on_damage (const struct copy *c)
@@ -336,7 +327,7 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
   bool ok = size >= image->size ||
             refuse (error, "--from %s: has %" PRIu64 " bytes, and the volume only %" PRIu64,
                     image->spec->text, image->size, size);
-  int shown = -1;
+  struct progress bar = { stderr, .what = "copy" };
 
   for (uint64_t offset = 0, length; ok && offset < c.end; offset += length) {
     const uint64_t hole = hole_at (&c, offset);
@@ -346,8 +337,9 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
       ok = refuse (error, "interrupted");
     else
       ok = hole > 0 ? put (&c, NULL, offset, length) : copy_piece (&c, buffer, offset, length);
-    show_progress (&c, offset + length, &shown);
+    progress_show (&bar, offset + length, c.end, 0);
   }
+  progress_clear (&bar);
   g_aligned_free (buffer);
   if (ok && image->source.volume != NULL)
     source_leg_tell (&image->source, image->spec);

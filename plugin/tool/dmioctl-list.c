@@ -121,6 +121,7 @@ list_mirrors (void)
 void
 command_list (char **arguments)
 {
+  mirrors_show_roots ();
   if (arguments[0] != NULL)
     machines_list (arguments[0]);
   else

@@ -11,8 +11,11 @@
 #include <string.h>
 
 #include "base/escape.h"
+#include "config/record.h"
+#include "inspect/sidecar.h"
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-backup-import.h"
+#include "tool/dmioctl-clients.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-label.h"
@@ -26,8 +29,6 @@
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/dmioctl-volume.h"
-#include "config/record.h"
-#include "inspect/sidecar.h"
 
 /* Another dmioctl may have destroyed it while this one waited. */
 static struct mirror *
@@ -75,6 +76,11 @@ command_start (char **arguments)
     note ("mirror '%s' is running already", mirror->name);
   if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
     service_enable (mirror);
+
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+
+  if (status != NULL)
+    attach_follow_size (mirror->control, status);
   register_print_uri (mirror);
 }
 
@@ -83,6 +89,8 @@ command_stop (char **arguments)
 {
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
 
+  attach_refuse_if_in_use (mirror);
+  clients_confirm_cut (mirror);
   attach_suspend (mirror);
   if (mirror_is_shared (mirror))
     service_disable (mirror);
@@ -98,6 +106,8 @@ command_destroy (char **arguments)
     die ("destroy: say which mirror is to be forgotten, also if there is only one");
   mirror = choose_and_lock (arguments[0]);
   const bool is_shared = mirror_is_shared (mirror);
+  attach_refuse_if_in_use (mirror);
+  clients_confirm_cut (mirror);
   attach_detach (mirror);
   register_forget (mirror);
   if (g_file_test (mirror->log, G_FILE_TEST_EXISTS))

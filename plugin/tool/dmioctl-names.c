@@ -15,6 +15,8 @@
 #include <unistd.h>
 
 #include "base/path.h"
+#include "base/value.h"
+#include "config/config-file.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-names.h"
 
@@ -23,7 +25,8 @@
 
 char *mirror_option;
 
-static char *lock_path; /* of mirror_lock */
+static char *lock_path;  /* of mirror_lock */
+static bool shows_roots; /* see mirrors_show_roots */
 
 const char *
 mirror_check_name (const char *name)
@@ -130,11 +133,13 @@ file_of (const char *directory, const char *name, const char *suffix)
   return g_strconcat (directory, "/", name, suffix, NULL);
 }
 
-struct mirror *
-mirror_new (const char *name)
+static struct mirror *
+new_mirror (const char *name, bool is_roots)
 {
-  g_autofree char *config = mirrors_directory (), *state = state_directory ();
-  g_autofree char *runtime = runtime_directory (), *devices = system_directory ("dev");
+  g_autofree char *config = is_roots ? system_directory ("etc") : mirrors_directory ();
+  g_autofree char *state = is_roots ? system_directory ("var/lib") : state_directory ();
+  g_autofree char *runtime = is_roots ? system_directory ("run") : runtime_directory ();
+  g_autofree char *devices = system_directory ("dev");
   const char *why = mirror_check_name (name);
   struct mirror *mirror;
 
@@ -157,15 +162,34 @@ mirror_new (const char *name)
 }
 
 struct mirror *
+mirror_new (const char *name)
+{
+  return new_mirror (name, false);
+}
+
+void
+mirrors_show_roots (void)
+{
+  shows_roots = !has_system_directories ();
+}
+
+struct mirror *
 mirror_find (const char *name)
 {
-  struct mirror *mirror = mirror_new (name);
+  g_autoptr (Mirror) own = mirror_new (name), roots = new_mirror (name, true);
   struct stat st;
 
-  if (lstat (mirror->config, &st) == -1)
-    die ("there is no mirror '%s' (%s: %m); 'dmioctl list' shows those that there are", name,
-         mirror->config);
-  return mirror;
+  if (lstat (own->config, &st) == 0)
+    return g_steal_pointer (&own);
+
+  const int error = errno;
+
+  if (lstat (roots->config, &st) == -1)
+    die ("there is no mirror '%s' (%s: %s); 'dmioctl list' shows those that there are", name,
+         own->config, g_strerror (error));
+  if (!shows_roots)
+    die ("there is no mirror '%s' of this user; for that of root, use sudo", name);
+  return g_steal_pointer (&roots);
 }
 
 void
@@ -194,11 +218,11 @@ compare_names (const void *a, const void *b)
   return strcmp ((*first)->name, (*second)->name);
 }
 
-GPtrArray *
-mirrors_try_to_list (char **error)
+static GPtrArray *
+list_directory (bool is_roots, char **error)
 {
   g_autoptr (GPtrArray) mirrors = g_ptr_array_new_with_free_func ((GDestroyNotify)mirror_free);
-  g_autofree char *path = mirrors_directory ();
+  g_autofree char *path = is_roots ? system_directory ("etc") : mirrors_directory ();
   g_autoptr (GError) problem = NULL;
   g_autoptr (GDir) directory = g_dir_open (path, 0, &problem);
   const char *file;
@@ -214,10 +238,26 @@ mirrors_try_to_list (char **error)
       continue;
     name = g_strndup (file, strlen (file) - strlen (CONFIG_SUFFIX));
     if (mirror_check_name (name) == NULL)
-      g_ptr_array_add (mirrors, mirror_new (name));
+      g_ptr_array_add (mirrors, new_mirror (name, is_roots));
   }
   g_ptr_array_sort (mirrors, compare_names);
   return g_steal_pointer (&mirrors);
+}
+
+/* A script of a user who has mirrors goes on seeing only those. */
+GPtrArray *
+mirrors_try_to_list (char **error)
+{
+  GPtrArray *own = list_directory (false, error);
+  g_autofree char *unreadable = NULL;
+
+  if (own != NULL && shows_roots && (own->len == 0 || isatty (STDOUT_FILENO))) {
+    GPtrArray *roots = list_directory (true, &unreadable);
+
+    if (roots != NULL)
+      g_ptr_array_extend_and_steal (own, roots);
+  }
+  return own;
 }
 
 GPtrArray *
@@ -311,11 +351,16 @@ mirror_lock (const struct mirror *mirror)
 bool
 mirror_is_shared (const struct mirror *mirror)
 {
-  g_autofree char *text = NULL;
+  g_autofree char *error = NULL;
+  g_autoptr (GPtrArray) entries = config_file_read (mirror->config, &error);
 
-  return g_file_get_contents (mirror->config, &text, NULL, NULL) &&
-         /* NOLINTNEXTLINE(*EnumCastOutOfRange): these are flags */
-         g_regex_match_simple ("^" MIRROR_SHARED "$", text, G_REGEX_MULTILINE | G_REGEX_RAW, 0);
+  for (guint i = 0; entries != NULL && i < entries->len; i++) {
+    const struct config_entry *entry = entries->pdata[i];
+
+    if (strcmp (entry->key, "log-quorum") == 0)
+      return value_is (entry->value, "majority");
+  }
+  return false;
 }
 
 char *

@@ -49,6 +49,9 @@ extern void mirror_free (struct mirror *mirror);
 typedef struct mirror Mirror;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Mirror, mirror_free)
 
+/* For commands that only look: from now on another user also finds the mirrors of root. */
+extern void mirrors_show_roots (void);
+
 /* The argument of -m, or NULL. */
 extern char *mirror_option;
 
@@ -73,8 +76,7 @@ extern void mirror_make_directory_of (const char *path);
  */
 extern void mirror_lock (const struct mirror *mirror);
 
-/* True if its configuration has this line: other hosts can serve it, too. */
-#define MIRROR_SHARED "retry=yes"
+/* True if its configuration has log-quorum=majority: other hosts can serve it, too. */
 extern bool mirror_is_shared (const struct mirror *mirror);
 
 /* Returns the URI for NBD clients, to be freed with g_free. */

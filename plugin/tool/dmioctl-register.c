@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -85,6 +86,20 @@ append_values (GString *text, const char *key, char *const *values, unsigned int
   }
 }
 
+/* A link may lie on a file system that is not mounted yet when dmio-generator runs. */
+static void
+append_real_places (GString *text, const GPtrArray *specs)
+{
+  for (guint i = 0; i < specs->len; i++) {
+    AUTO_SPEC *spec = spec_parse_region (specs->pdata[i], NULL);
+    g_autofree char *real = spec != NULL && !spec->is_uri ? realpath (spec->absolute, NULL) : NULL;
+
+    if (real != NULL && strcmp (real, spec->absolute) != 0 && !g_str_has_prefix (real, "/dev/") &&
+        strchr (real, '\n') == NULL)
+      g_string_append_printf (text, "# A link leads to %s\n", real);
+  }
+}
+
 static void
 sync_directory_of (const char *path)
 {
@@ -121,7 +136,7 @@ register_write (const struct mirror *mirror, const struct registration *what)
                                      "server keeps the present ones in the file of state=",
                    mirror->name, what->uuid);
   if (what->is_shared)
-    g_string_append_printf (text, "log-quorum=majority\n" MIRROR_SHARED "\ntimeout=%d\n",
+    g_string_append_printf (text, "log-quorum=majority\nretry=yes\ntimeout=%d\n",
                             REGISTER_SHARED_TIMEOUT);
   else {
     g_string_append (text, "degraded=auto\n");
@@ -129,6 +144,8 @@ register_write (const struct mirror *mirror, const struct registration *what)
   }
   append_values (text, "region", (char **)what->legs->pdata, what->legs->len);
   append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
+  append_real_places (text, what->legs);
+  append_real_places (text, what->logs);
   if (!g_file_set_contents_full (mirror->config, text->str, -1,
                                  /* NOLINTNEXTLINE(*EnumCastOutOfRange): these are flags */
                                  G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tool/dmioctl-progress.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
@@ -163,24 +164,52 @@ is_in_state (GVariant *status, const char *state)
   return scrub != NULL && g_strcmp0 (value_get_string (scrub, "state"), state) == 0;
 }
 
+/* Returns the rate, and sets *DONE to the bytes that the scrub in progress has compared. */
+static uint64_t
+get_pace (GVariant *status, uint64_t *done)
+{
+  g_autoptr (GVariant) scrub = g_variant_lookup_value (status, "scrub", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) now = get_result (status, "now");
+
+  *done = now != NULL ? value_get_double (now, "progress") / 100 * value_get_number (status, "size") : 0;
+  return now != NULL ? value_get_number (scrub, "rate") : 0;
+}
+
+void
+scrub_print_pace (GVariant *status)
+{
+  uint64_t done;
+  const uint64_t rate = get_pace (status, &done);
+  g_autofree char *pace = progress_describe (value_get_number (status, "size") - done, rate);
+
+  if (rate > 0)
+    printf ("comparing %s\n", pace);
+}
+
 GVariant *
 scrub_await_end (GIOStream *stream, GVariant *status, double seconds)
 {
   const gint64 begun = g_get_monotonic_time ();
   g_autoptr (GVariant) last = NULL;
+  struct progress bar = { stderr, .what = "scrub" };
   bool told = false;
 
   while (is_in_state (status, "running") || is_in_state (status, "waiting")) {
+    uint64_t done;
+    const uint64_t rate = get_pace (status, &done);
+
     if ((double) (g_get_monotonic_time () - begun) / G_USEC_PER_SEC >= seconds)
       die ("the scrub has not ended in that time, and goes on; see 'dmioctl scrub status'");
     if (!told && is_in_state (status, "waiting")) {
-      fprintf (stderr, "dmioctl: the scrub waits until two legs are in sync and all can be compared\n");
+      note ("the scrub waits until two legs are in sync and all can be compared");
       told = true;
     }
+    progress_show (&bar, done, value_get_number (status, "size"), rate);
     g_variant_unref (status);
     g_usleep (ASK_INTERVAL);
     status = call (stream, "status", no_params ());
   }
+  progress_clear (&bar);
   if (is_in_state (status, "paused"))
     die ("the scrub is paused until 'dmioctl scrub resume'");
   last = get_result (status, "last");

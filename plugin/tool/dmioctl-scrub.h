@@ -18,6 +18,9 @@ extern void scrub_print (GVariant *scrub);
 /* Both, and where legs differ. */
 extern void scrub_print_all (GVariant *scrub);
 
+/* A line with its rate and the time that is left, if STATUS has a scrub that runs. */
+extern void scrub_print_pace (GVariant *status);
+
 /* A line about the checksums in STATUS, if they are on or ALSO_OFF is true. */
 extern void scrub_print_integrity (GVariant *status, bool also_off);
 

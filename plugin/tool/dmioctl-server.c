@@ -14,8 +14,11 @@
 #include <gio/gunixsocketaddress.h>
 #include <jsonrpc-glib.h>
 
+#include "control/control-socket.h"
 #include "tool/dmioctl-names.h"
 #include "tool/dmioctl-server.h"
+
+#define MIRROR_SECONDS 30
 
 char *socket_path;
 
@@ -46,11 +49,20 @@ try_to_connect (unsigned int seconds, char **error)
   GSocketConnection *connection;
 
   choose_server ();
+  g_autofree char *status = control_socket_status_path (socket_path);
   g_socket_client_set_timeout (client, seconds);
   address = g_unix_socket_address_new (socket_path);
   connection = g_socket_client_connect (client, G_SOCKET_CONNECTABLE (address),
                                         NULL, &problem);
-  if (connection == NULL && chosen != NULL)
+  if (g_error_matches (problem, G_IO_ERROR, G_IO_ERROR_PERMISSION_DENIED) && status != NULL) {
+    g_autoptr (GSocketAddress) other = g_unix_socket_address_new (status);
+
+    connection = g_socket_client_connect (client, G_SOCKET_CONNECTABLE (other), NULL, NULL);
+  }
+  if (connection == NULL && g_error_matches (problem, G_IO_ERROR, G_IO_ERROR_PERMISSION_DENIED))
+    *error = g_strdup_printf ("%s: no server answers: %s; it is another user's, so use sudo", socket_path,
+                              problem->message);
+  else if (connection == NULL && chosen != NULL)
     *error = g_strdup_printf ("mirror '%s' is not running (%s: %s); 'dmioctl start %s' starts it, or "
                               "says why not", chosen->name, socket_path, problem->message, chosen->name);
   else if (connection == NULL)
@@ -126,6 +138,19 @@ try_to_call (GIOStream *stream, const char *method, GVariant *params, char **err
   else if (result == NULL)
     *error = g_strdup_printf ("%s: the server has answered something else than an object",
                               socket_path);
+  return result;
+}
+
+GVariant *
+try_to_call_mirror (const struct mirror *mirror, const char *method, GVariant *params, char **error)
+{
+  g_autoptr (GVariant) owned = g_variant_ref_sink (params);
+  char *const before = socket_path;
+
+  socket_path = mirror->control;
+  g_autoptr (GIOStream) stream = try_to_connect (MIRROR_SECONDS, error);
+  GVariant *result = stream != NULL ? try_to_call (stream, method, owned, error) : NULL;
+  socket_path = before;
   return result;
 }
 

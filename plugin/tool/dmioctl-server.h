@@ -31,7 +31,11 @@ extern void choose_server (void);
 extern GIOStream *try_to_connect (unsigned int seconds, char **error);
 extern GVariant *try_to_call (GIOStream *stream, const char *method, GVariant *params, char **error);
 
-/* The same, but these exit with the message instead. */
+/* Both, for the server of MIRROR, which has 30 seconds. */
+struct mirror;
+extern GVariant *try_to_call_mirror (const struct mirror *mirror, const char *method, GVariant *params, char **error);
+
+/* The same as the first two, but these exit with the message instead. */
 extern GIOStream *connect_to_server (unsigned int seconds);
 extern GVariant *call (GIOStream *stream, const char *method, GVariant *params);
 

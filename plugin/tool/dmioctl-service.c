@@ -13,11 +13,15 @@
 
 #include "tool/dmioctl-daemon.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-owner.h"
+#include "tool/dmioctl-server.h"
 #include "tool/dmioctl-service.h"
 #include "tool/dmioctl-survey.h"
 
 /* Seconds for the first answer of a server that has assembled its mirror. */
 #define PATIENCE 60
+/* For a server that has just heard of a takeover. */
+#define END_USEC G_USEC_PER_SEC
 
 enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3 };
 
@@ -176,14 +180,38 @@ check_no_server (const struct mirror *mirror)
          mirror->name, mirror->name);
 }
 
+/* A server that was taken over ends when it is asked to confirm that it was not. */
+static bool
+serves (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE), result = NULL;
+  g_autofree char *error = NULL;
+
+  /* Earlier releases have neither that method nor that field. */
+  if (status == NULL || !mirror_is_shared (mirror) ||
+      !g_variant_lookup (status, "run_id", "*", NULL))
+    return status != NULL;
+  result = try_to_call_mirror (mirror, "confirm", no_params (), &error);
+  if (result != NULL)
+    return true;
+  g_usleep (END_USEC);
+  if (answers (mirror, SURVEY_PATIENCE))
+    die ("mirror '%s' has a server here, but %s; 'dmioctl -m %s status' shows which machines it "
+         "lacks",
+         mirror->name, error, mirror->name);
+  note ("the server of mirror '%s' has just ended, as another host may have taken over",
+        mirror->name);
+  return false;
+}
+
 bool
 service_start (const struct mirror *mirror, bool takeover)
 {
   const bool systemd = mirrors_use_systemd ();
-  g_autofree char *said = NULL;
+  g_autofree char *said = NULL, *owner = systemd ? NULL : owner_of_socket (mirror);
   bool started;
 
-  if (answers (mirror, SURVEY_PATIENCE))
+  if (serves (mirror))
     return false;
   if (!systemd)
     check_no_server (mirror);
@@ -194,6 +222,7 @@ service_start (const struct mirror *mirror, bool takeover)
   if (!answers (mirror, PATIENCE))
     die ("mirror '%s' does not answer after its start; see %s", mirror->name,
          systemd ? "the journal" : mirror->messages);
+  owner_keep (mirror, owner);
   return true;
 }
 
@@ -206,6 +235,11 @@ service_stop (const struct mirror *mirror)
   if (mirrors_use_systemd ()) {
     systemctl ("stop", mirror, TIMER, NULL); /* older units have none */
     must_systemctl ("stop", mirror, SOCKET | SERVICE);
+  }
+  else {
+    g_autofree char *owner = owner_of_socket (mirror);
+
+    owner_keep (mirror, owner);
   }
   was_running |= daemon_stop (mirror);
   if (!survey_is_stopped (mirror))

@@ -20,6 +20,7 @@
 
 #include <json-glib/json-glib.h>
 
+#include "control/control-socket.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-value.h"
 
@@ -37,9 +38,8 @@ answer_free (void *data)
   g_free (answer);
 }
 
-/* Returns a socket, or -1 with errno. */
 static int
-send_request (const char *path, const char *request)
+send_to (const char *path, const char *request)
 {
   struct sockaddr_un address = { .sun_family = AF_UNIX };
   int fd, err;
@@ -59,6 +59,19 @@ send_request (const char *path, const char *request)
   close (fd);
   errno = err;
   return -1;
+}
+
+/* Returns a socket, or -1 with errno.  Another user's server may have one for its status. */
+static int
+send_request (const char *control, const char *request)
+{
+  g_autofree char *status = control_socket_status_path (control);
+  int fd = send_to (control, request);
+
+  if (fd == -1 && errno == EACCES && status != NULL && (fd = send_to (status, request)) == -1 &&
+      errno == ENOENT)
+    errno = EACCES;
+  return fd;
 }
 
 static bool

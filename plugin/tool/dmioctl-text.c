@@ -89,8 +89,8 @@ text_time (GVariant *dict, const char *key)
 }
 
 /* Returns how long it takes to compare BYTES at RATE bytes per second; empty if that is 0. */
-static char *
-get_time_left (uint64_t bytes, uint64_t rate)
+char *
+text_time_left (uint64_t bytes, uint64_t rate)
 {
   uint64_t seconds = rate == 0 ? 0 : bytes / rate, minutes = (seconds + 59) / 60;
 
@@ -108,7 +108,7 @@ explain_state (GVariant *leg, uint64_t rate)
   g_autofree char *size = text_size (lacks);
   const char *state = value_get_string (leg, "state");
   g_autofree char *reason = value_get_line (leg, "reason");
-  g_autofree char *since = text_time (leg, "since"), *left = get_time_left (lacks, rate);
+  g_autofree char *since = text_time (leg, "since"), *left = text_time_left (lacks, rate);
 
   if (g_strcmp0 (state, "recovering") == 0)
     return g_strdup_printf ("%3.0f %%  %s to compare%s", value_get_double (leg, "progress"), size, left);
@@ -433,8 +433,8 @@ text_print_settings (GVariant *status)
   printf ("\n");
 }
 
-static char *
-get_age (uint64_t seconds)
+char *
+text_age (uint64_t seconds)
 {
   return seconds < 120 ? g_strdup_printf ("%" PRIu64 " s", seconds) :
     seconds < 2 * 3600 ? g_strdup_printf ("%" PRIu64 " minutes", seconds / 60) :
@@ -450,7 +450,7 @@ print_backups (GVariant *status)
   for (guint i = 0; i < backups->len; i++) {
     GVariant *backup = backups->pdata[i];
     g_autofree char *target = value_get_line (backup, "target"), *failure = value_get_line (backup, "failure");
-    g_autofree char *age = get_age (value_get_number (backup, "age"));
+    g_autofree char *age = text_age (value_get_number (backup, "age"));
 
     if (value_get_bool (backup, "whole"))
       printf ("backup %s: whole, %s old", target, age);
@@ -593,33 +593,16 @@ text_is_paused (GVariant *status)
   return value_get_bool (status, "paused");
 }
 
-static uint64_t
-left_to_do (GVariant *status)
+uint64_t
+text_left_to_do (GVariant *status)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status);
   uint64_t left = value_get_number (status, "to_reconcile");
   guint i;
 
   for (i = 0; i < legs->len; i++)
-    left += value_get_number (legs->pdata[i], "out_of_sync");
+    if (g_strcmp0 (value_get_string (legs->pdata[i], "state"), "failed") != 0 &&
+        g_strcmp0 (value_get_string (legs->pdata[i], "state"), "missing") != 0)
+      left += value_get_number (legs->pdata[i], "out_of_sync");
   return left;
-}
-
-void
-text_draw_bar (struct text_bar *bar, GVariant *status)
-{
-  uint64_t left = left_to_do (status);
-  g_autofree char *size = text_size (left);
-  double done;
-  int width;
-
-  bar->all = MAX (bar->all, left);
-  done = text_is_in_sync (status) ? 1 :
-    bar->all == 0 ? 0 : 1.0 * (bar->all - left) / bar->all;
-  bar->done = MAX (bar->done, done);
-  width = bar->done * BAR_WIDTH;
-  printf ("\r[%.*s%*s] %3d %%  %s to compare \033[K", width,
-          "########################################", BAR_WIDTH - width, "",
-          (int) (bar->done * 100), size);
-  fflush (stdout);
 }

@@ -55,13 +55,11 @@ extern bool text_is_paused (GVariant *status);
 /* The status again and again, until the process is ended. */
 extern void text_draw_status (GVariant *status);
 
-/* A progress bar on one line of the terminal.  Each call draws it again; it never goes
- * back.  All fields are zero before the first call.
- */
-struct text_bar {
-  uint64_t all;                 /* the most bytes that were left to copy */
-  double done;                  /* 0 to 1 */
-};
-extern void text_draw_bar (struct text_bar *bar, GVariant *status);
+/* The bytes that are still to be compared. */
+extern uint64_t text_left_to_do (GVariant *status);
+
+/* Return ", about 3 minutes", or nothing if RATE is 0; and "3 minutes".  To be freed with g_free. */
+extern char *text_time_left (uint64_t bytes, uint64_t rate);
+extern char *text_age (uint64_t seconds);
 
 #endif /* DMIOCTL_TEXT_H */

@@ -34,22 +34,9 @@ print_features (const GPtrArray *features)
   fflush (stdout);
 }
 
-static void
-name_mirror (const char *name)
-{
-  if (socket_path != NULL)
-    die ("say either MIRROR or -s SOCKET");
-  mirror_free (mirror_choose (name));
-  g_free (mirror_option);
-  mirror_option = g_strdup (name);
-}
-
 void
 command_upgrade (char **arguments)
 {
-  if (arguments[0] != NULL)
-    name_mirror (arguments[0]);
-
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autoptr (GVariant) before = call (stream, "status", no_params ());
   g_autoptr (GPtrArray) features = value_get_list (before, "missing_features");

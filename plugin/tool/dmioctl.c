@@ -30,7 +30,9 @@
 #include "tool/dmioctl-names.h"
 #include "tool/dmioctl-relabel.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-terminal.h"
 #include "tool/dmioctl-upgrade.h"
+#include "tool/dmioctl-wait.h"
 
 /* The streams of jsonrpc-glib use threads of GLib.  GLib is not built with
  * ThreadSanitizer, which therefore reports races where GLib passes data between
@@ -118,6 +120,8 @@ static const GOptionEntry create_options[] = {
     "Keep no checksums", NULL },
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Take legs that are not empty; what they hold is lost", NULL },
+  { "owner", 0, 0, G_OPTION_ARG_STRING, &options.owner,
+    "Give the socket to this user, such as that of qemu", "USER[:GROUP]" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -148,6 +152,8 @@ static const GOptionEntry status_options[] = {
     "Print one line; the exit status says how bad it is", NULL },
   { "watch", 0, 0, G_OPTION_ARG_NONE, &options.watch,
     "Show it again every second", NULL },
+  { "verbose", 'v', 0, G_OPTION_ARG_NONE, &options.verbose,
+    "On a terminal, also show all that a pipe gets", NULL },
   G_OPTION_ENTRY_NULL
 };
 
@@ -172,6 +178,8 @@ static const GOptionEntry metrics_options[] = {
 static const GOptionEntry wait_options[] = {
   { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
     "Wait no longer than that", "SECONDS" },
+  { "legs", 0, 0, G_OPTION_ARG_NONE, &options.legs,
+    "Only until the legs are in sync", NULL },
   G_OPTION_ENTRY_NULL
 };
 
@@ -180,6 +188,10 @@ static const GOptionEntry add_options[] = {
     "Copy everything, not only what the log says that it lacks", NULL },
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "The same, also if it has changes that the mirror has not", NULL },
+  { "create", 0, 0, G_OPTION_ARG_NONE, &options.create,
+    "Make the file if it is missing, as large as the volume", NULL },
+  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
+    "The same, with this size", "SIZE" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -188,6 +200,10 @@ static const GOptionEntry replace_options[] = {
     "Give up the new region, and keep the old one", NULL },
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Take the new region although it may be part of another mirror", NULL },
+  { "create", 0, 0, G_OPTION_ARG_NONE, &options.create,
+    "Make the file if it is missing, as large as the volume", NULL },
+  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
+    "The same, with this size", "SIZE" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -237,6 +253,36 @@ static const GOptionEntry attach_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry list_options[] = {
+  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
+    "Wait no longer than that", "SECONDS" },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry spare_options[] = {
+  { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
+    "Take the place although it holds data, even of another mirror", NULL },
+  { "create", 0, 0, G_OPTION_ARG_NONE, &options.create,
+    "Make the file if it is missing, as large as the volume", NULL },
+  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
+    "The same, with this size", "SIZE" },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry stop_options[] = {
+  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
+    "Do not ask", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry detach_options[] = {
+  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force,
+    "Also if it is in use: all its requests fail from now on", NULL },
+  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
+    "Do not ask", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const struct command {
   const char *name;
   const char *arguments;        /* a word for each; [WORD]: it can be left out; WORD...: and more */
@@ -246,7 +292,7 @@ static const struct command {
   const char *help;
 } commands[] = {
   { "create", "NAME SPEC...", command_create, create_options,
-    "make a mirror of files, disks or NBD exports, and start it",
+    "make a mirror of files, disks or servers",
     "Make a mirror with a leg on each SPEC: a file, which is made if it is missing; a whole disk;\n"
     "or an NBD export.  All must be empty.  Start it, enable it for the next boot, and print its URI.\n"
     "Or name three or more machines, each by the address of its 'nbdkit dmio-leg dir=', such as nbds://HOST;\n"
@@ -254,14 +300,14 @@ static const struct command {
   { "keygen", "[FILE]", command_keygen, NULL,
     "make the key for nbds:// and leg servers",
     "Make a key for TLS.  Without FILE it is put where nbds:// and dmio-leg.service look for it." },
-  { "list", "[ADDRESS]", command_list, wait_options,
+  { "list", "[ADDRESS]", command_list, list_options,
     "the mirrors that have a name",
     "Print a line for each mirror that has a name, whether it runs or not; or for each volume that\n"
     "the machine at ADDRESS has." },
   { "start", "[MIRROR]", command_start, start_options,
     "start the server of a mirror",
     "Start the server of a mirror and print its URI, or say why the start is refused." },
-  { "stop", "[MIRROR]", command_stop, NULL,
+  { "stop", "[MIRROR]", command_stop, stop_options,
     "stop it",
     "Stop the server of a mirror, until 'start' or the next boot.  Clients that are still connected\n"
     "after 10 seconds are cut off." },
@@ -272,10 +318,10 @@ static const struct command {
     "make the block device /dev/dmio/NAME",
     "Make the block device /dev/dmio/NAME, with systemd also at each boot.  While the server is\n"
     "away its requests wait.  A user who is not root gets a file instead." },
-  { "detach", "[MIRROR]", command_detach, NULL,
+  { "detach", "[MIRROR]", command_detach, detach_options,
     "take that device away",
     "Take the device of a mirror away, and make it no more at boot.  It must not be in use." },
-  { "destroy", "[MIRROR]", command_destroy, NULL,
+  { "destroy", "[MIRROR]", command_destroy, stop_options,
     "stop a mirror and forget it; the data stays",
     "Stop a mirror, and remove its configuration.  The legs stay as they are, and 'import' takes them\n"
     "again.  The mirror has to be named, here or with -m." },
@@ -297,20 +343,21 @@ static const struct command {
     "make a disk no member of any mirror",
     "Erase the label, the partition table and the log of a disk.  It is no leg any more, and what it\n"
     "holds cannot be imported.  This asks, or wants --yes." },
-  { "status", "", command_status, status_options,
+  { "status", "[MIRROR]", command_status, status_options,
     "what state the mirror and its legs are in",
     "Show the state of the mirror and of each of its legs, how fast they are, and where the\n"
     "copies of the log are.  --check exits with 0 if all is well, 1 for a warning, 2 if writes\n"
     "are refused, data is damaged or a leg needs you, 3 without an answer.\n"
     "Without -m and -s it covers all mirrors that have a name; one that does not run is critical." },
-  { "events", "", command_events, events_options,
+  { "events", "[MIRROR]", command_events, events_options,
     "what happens, as it happens",
-    "Print a line of JSON for everything that happens to the mirror, or run a program." },
-  { "metrics", "", command_metrics, metrics_options,
+    "Print a line of JSON for everything that happens to the mirror, or run a program.  A terminal\n"
+    "gets a table." },
+  { "metrics", "[MIRROR]", command_metrics, metrics_options,
     "numbers for Prometheus",
     "Print the metrics of the mirror in the text format of OpenMetrics, or serve them.\n"
     "Without -m and -s they cover all mirrors that have a name, with the label \"mirror\"." },
-  { "wait", "", command_wait, wait_options,
+  { "wait", "[MIRROR]", command_wait, wait_options,
     "until all legs are in sync",
     "Wait until every leg, and every copy of the log and of the checksums, is complete and in\n"
     "use, and a replace has ended.  Damage and other warnings do not hold it." },
@@ -336,7 +383,7 @@ static const struct command {
     "a leg is at another place now",
     "The data of a leg is at another place now: its file was moved, or its disk copied.  That is\n"
     "checked, and only what the leg has missed is resynced." },
-  { "spare add", "SPEC", command_spare_add, log_options,
+  { "spare add", "SPEC", command_spare_add, spare_options,
     "keep a region ready to replace a leg that fails",
     "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten." },
   { "spare remove", "SPARE", command_spare_remove, NULL,
@@ -350,30 +397,30 @@ static const struct command {
     "give a leg a name",
     "Give a leg a name, by which commands know it.  At the start ,name=NAME after a region\n"
     "does the same." },
-  { "grow", "", command_grow, NULL,
+  { "grow", "[MIRROR]", command_grow, NULL,
     "make the volume as large as the legs are now",
-    "Make the volume as large as the smallest leg is now.  Clients see the new size when they\n"
-    "connect again." },
+    "Make the volume as large as the smallest leg is now.  Its device grows with it; NBD clients\n"
+    "see the new size when they connect again." },
   { "upgrade", "[MIRROR]", command_upgrade, upgrade_options,
-    "give a volume of an earlier release the new features",
+    "give an older volume the new features",
     "Give the volume of a running mirror the features that it lacks, and say what they bring.  There is\n"
     "no way back: earlier releases cannot start it afterwards.  This can be repeated." },
   { "rate", "SIZE|none", command_rate, NULL,
-    "how many bytes per second recovery compares at most",
+    "limit the speed of recovery",
     "Change how many bytes per second are compared at most between legs, from now on until\n"
     "the server ends.  SIZE is such as 50M, 50MiB/s or 50MB/s.  'none' or 0 is no limit." },
-  { "pause", "", command_pause, NULL,
+  { "pause", "[MIRROR]", command_pause, NULL,
     "stop recovery for now",
     "Compare and copy nothing for recovery until 'resume', or until the server ends, except\n"
     "what requests of clients need." },
-  { "resume", "", command_resume, NULL,
+  { "resume", "[MIRROR]", command_resume, NULL,
     "go on after 'pause'",
     "Let recovery go on after 'pause'." },
   { "log", "FILE", command_log, NULL,
     "what is in a copy of the log (needs no server)",
     "Show the contents of a copy of the log, or of the one that belongs to a leg, and whether it is\n"
     "damaged.  This needs no server." },
-  { "log list", "", command_log_list, NULL,
+  { "log list", "[MIRROR]", command_log_list, NULL,
     "where the copies of the log are",
     "List the copies of the log, with their numbers and places." },
   { "log add", "SPEC", command_log_add, log_options,
@@ -386,28 +433,31 @@ static const struct command {
   { "log move", "COPY SPEC", command_log_move, log_options,
     "keep a copy of the log there instead",
     "Make a copy of the log at another place, and then remove the one that is named." },
-  { "integrity on", "", command_integrity_on, NULL,
+  { "integrity on", "[MIRROR]", command_integrity_on, NULL,
     "keep checksums, and verify all that is read",
     "Keep a checksum of each block of 4 KiB, also after a restart.  They are taken from the legs\n"
     "in the background.  A leg that returns wrong data is repaired from another." },
-  { "integrity off", "", command_integrity_off, NULL,
+  { "integrity off", "[MIRROR]", command_integrity_off, NULL,
     "keep checksums no more",
     "Verify nothing any more, and remove the checksums." },
-  { "scrub start", "", command_scrub_start, scrub_options,
+  { "scrub", "[MIRROR]", command_scrub, scrub_options,
+    "read all legs of the named mirror, and repair them",
+    "The same as 'scrub start --repair', for a mirror that is named, here or with -m." },
+  { "scrub start", "[MIRROR]", command_scrub_start, scrub_options,
     "read and compare all legs",
     "Read all legs in sync, and compare them with each other and with the checksums, to find\n"
     "what a disk has changed by itself.  Without --repair nothing is written where they differ.\n"
     "This goes on after a restart." },
-  { "scrub pause", "", command_scrub_pause, NULL,
+  { "scrub pause", "[MIRROR]", command_scrub_pause, NULL,
     "compare nothing until 'scrub resume'",
     "Compare nothing until 'scrub resume', also after a restart." },
-  { "scrub resume", "", command_scrub_resume, NULL,
+  { "scrub resume", "[MIRROR]", command_scrub_resume, NULL,
     "go on after 'scrub pause'",
     "Let the scrub go on after 'scrub pause'." },
-  { "scrub stop", "", command_scrub_stop, NULL,
+  { "scrub stop", "[MIRROR]", command_scrub_stop, NULL,
     "end the scrub",
     "End the scrub.  What it has found is kept." },
-  { "scrub status", "", command_scrub_status, NULL,
+  { "scrub status", "[MIRROR]", command_scrub_status, NULL,
     "how far the scrub is, and what it has found",
     "Show how far the scrub is, what the last one has found, and where legs differ." },
   { "backup", "SPEC", command_backup, backup_options,
@@ -475,12 +525,21 @@ find_command (char **words)
 static char *
 describe_commands (void)
 {
+  static const struct {
+    const char *first, *title;
+  } groups[] = {
+    { "create", "Mirrors" }, { "examine", "Disks" }, { "status", "Watching" }, { "fail", "Legs and settings" },
+    { "rate", "Recovery" }, { "log", "Copies of the log" }, { "integrity on", "Checksums and scrubs" },
+    { "backup", "Backups" }, { "help", "Help" },
+  };
   GString *text = g_string_new ("Commands:\n");
-  size_t i;
+  size_t i, group = 0;
 
   for (i = 0; i < G_N_ELEMENTS (commands); i++) {
     g_autofree char *usage = g_strjoin (" ", commands[i].name, commands[i].arguments, NULL);
 
+    if (group < G_N_ELEMENTS (groups) && strcmp (groups[group].first, commands[i].name) == 0)
+      g_string_append_printf (text, "%s\n", groups[group++].title);
     g_string_append_printf (text, "  %-22s  %s\n", usage, commands[i].summary);
   }
   g_string_append (text, "\n'dmioctl help COMMAND' says more about each.  See dmioctl(1).");
@@ -585,9 +644,23 @@ expand_home (char **path)
 static bool
 is_about_name (const struct command *command)
 {
-  return (strstr (command->arguments, "MIRROR") != NULL && command->run != command_upgrade) ||
-    command->run == command_create ||
-    command->run == command_import || command->run == command_list;
+  static const char *const names[] = {
+    "create", "list", "start", "stop", "uri", "attach", "detach", "destroy", "import", NULL,
+  };
+
+  return g_strv_contains (names, command->name);
+}
+
+/* The name of a mirror after a command for its server stands for -m. */
+static void
+take_mirror (const struct command *command, const char *name)
+{
+  if (socket_path != NULL)
+    die ("%s: use it with no argument, or without -s: say either MIRROR or -s SOCKET", command->name);
+  if (mirror_option != NULL && strcmp (name, mirror_option) != 0)
+    die ("'%s' or -m %s?  Name one mirror", name, mirror_option);
+  g_free (mirror_option);
+  mirror_option = g_strdup (name);
 }
 
 static void
@@ -596,6 +669,13 @@ run_command (int argc, char **argv)
   g_autofree char *names = list_names ();
   const struct command *command;
 
+  if (argc < 1 && terminal_is_there ()) {
+    g_autofree char *groups = describe_commands ();
+
+    printf ("Usage: dmioctl [-m MIRROR] COMMAND\n\n%s\n", groups);
+    options.exit_status = EXIT_FAILURE;
+    return;
+  }
   if (argc < 1)
     die ("say what to do: %s; see --help", names);
   command = find_command (argv);
@@ -609,6 +689,8 @@ run_command (int argc, char **argv)
     die ("say either -m NAME or -s SOCKET");
   if (socket_path != NULL && is_about_name (command))
     die ("%s: this is for mirrors that have a name, and takes no -s SOCKET", command->name);
+  if (strcmp (command->arguments, "[MIRROR]") == 0 && !is_about_name (command) && argv[0] != NULL)
+    take_mirror (command, argv[0]);
   expand_home (&socket_path);
   expand_home (&options.exec);
   command->run (argv);

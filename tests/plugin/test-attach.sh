@@ -177,6 +177,16 @@ refused "only root gets a block device" attach x
 chmod 666 mnt/fuse
 device=$(ctl attach x)
 bounded "${as[@]}" dd if=new of="$device" bs=64k conv=notrunc status=none
+# It takes any write, as a file does.
+for change in 3:6 509:7 4000:70000 8192:100; do
+  for file in "$device" new; do
+    bounded "${as[@]}" dd if=old "of=$file" "seek=${change%:*}" "bs=${change#*:}" count=1 oflag=seek_bytes \
+      conv=notrunc,fsync status=none
+  done
+done
+for file in "$device" new; do
+  bounded "${as[@]}" fallocate --punch-hole --offset 100001 --length 3000 "$file"
+done
 ctl detach x
 is_gone
 cmp -n 1048576 new a.img

@@ -58,6 +58,7 @@ generate ()
   echo "${parameter:-}" >> etc/dmio/$name.conf
   echo "$1" > var/lib/dmio/$name.state
   printf '/dev/sdx /srv/one ext4 defaults\n/dev/dmio/%s /srv/my\\040data ext4 %s\n' $name "$2" > etc/fstab
+  printf %b "${more_lines:-}" >> etc/fstab
   rm -rf generated
   mkdir generated
   SYSTEMD_FSTAB=$tmp/etc/fstab SYSTEMD_PROC_CMDLINE='' SYSTEMD_LOG_TARGET=console \
@@ -95,6 +96,22 @@ parameter=retry=yes starts late nbds://north/leg _netdev
 grep -x 'After=.* dmio-leg.service' $drop_in
 grep -x TimeoutStartSec=infinity generated/dmio-attach@$name.service.d/10-dmio.conf
 grep -x JobRunningTimeoutSec=infinity generated/dev-dmio-*.device.d/10-dmio.conf
+
+# Legs behind a link, and with a comma.
+mkdir -p mnt/three
+ln -s mnt/three link
+parameter="$tmp/link/c.img,name=c" starts early /srv/two,,old/b.img,sector=8 defaults
+grep -Fx "After=$(systemd-escape --path --suffix=mount "$tmp/mnt/three")" $drop_in
+grep -Fx 'After=srv-two\x2cold.mount' $drop_in
+
+# A device that is named otherwise may be the mirror's, unless the mirror needs it (D2).
+more_lines='UUID=1 /data ext4 defaults\nUUID=2 /srv/two ext4 defaults\nUUID=3 /var ext4 defaults\n'
+more_lines+='/dev/mapper/vg-home /home ext4 defaults\n'
+starts early /srv/two/b.img defaults
+grep -x "After= *dmio-attach@$name.service" generated/{data,home}.mount.d/10-dmio.conf
+[ ! -e generated/srv-two.mount.d ]
+[ ! -e generated/var.mount.d ]
+more_lines='UUID=1 /data ext4 defaults\n/data/two /srv/two none bind\n' starts early /srv/two/b.img defaults
 
 #-----------------------------------------------------------------------
 # The command of the unit, with other directories, and with the plugin that is tested

@@ -1,0 +1,75 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#include "base/value.h"
+#include "config/spec.h"
+#include "devices/write-gate.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/dmioctl-die.h"
+#include "tool/dmioctl-new-file.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
+
+static struct {
+  char *path;
+  struct stat st;
+} made;
+
+static void
+remove_file (void *unused)
+{
+  if (write_gate_remove (made.path, &made.st) != 0)
+    note ("%s is left behind", made.path);
+}
+
+static uint64_t
+choose_size (GIOStream *stream)
+{
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  const uint64_t least = value_get_number (status, "size");
+  uint64_t size = least;
+  const char *why = options.size != NULL ? value_parse_size (options.size, &size) : NULL;
+
+  if (why != NULL)
+    die ("--size %s: %s; give a size such as 10G", options.size, why);
+  if (size < least)
+    die ("--size %s is less than the volume, which has %" PRIu64 " bytes; --create takes that size",
+         options.size, least);
+  return (size + DM_IO_SECTOR_SIZE - 1) / DM_IO_SECTOR_SIZE * DM_IO_SECTOR_SIZE;
+}
+
+void
+new_file_make (GIOStream *stream, const char *text)
+{
+  const struct stat like = { .st_mode = S_IRUSR | S_IWUSR, .st_uid = -1, .st_gid = -1 };
+  g_autofree char *error = NULL;
+
+  if (!options.create && options.size == NULL)
+    return;
+
+  const uint64_t size = choose_size (stream);
+  AUTO_SPEC *spec = spec_parse_region (text, &error);
+
+  if (spec == NULL)
+    die ("%s", error);
+  if (lstat (spec->absolute, &made.st) == 0)
+    return;
+  if (spec->is_uri || spec->has_sector || spec->has_count ||
+      g_str_has_prefix (spec->absolute, "/dev/") || text[strspn (text, "0123456789")] == '\0')
+    die ("'%s': --create and --size make only whole files; name one, or leave them out", text);
+
+  const int r = write_gate_create (spec->absolute, size, &like);
+
+  if (r != 0 || lstat (spec->absolute, &made.st) == -1)
+    die ("%s: cannot be made: %s; name another place", spec->absolute, g_strerror (r ?: errno));
+  made.path = g_strdup (spec->absolute);
+  die_add_undo (remove_file, NULL);
+}

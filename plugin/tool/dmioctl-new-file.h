@@ -1,0 +1,18 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* --create and --size of 'add', 'replace' and 'spare add'. */
+
+#ifndef DMIOCTL_NEW_FILE_H
+#define DMIOCTL_NEW_FILE_H
+
+#include <gio/gio.h>
+
+/* If one of these options is given and the file of the SPEC TEXT is missing, make it, for the
+ * mirror at STREAM.  Until die_forget_undo, die removes it again.  Exits if that fails.
+ */
+extern void new_file_make (GIOStream *stream, const char *text);
+
+#endif /* DMIOCTL_NEW_FILE_H */

@@ -1,0 +1,24 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Short names for the legs of a status, and texts that use them. */
+
+#ifndef DMIOCTL_SHORT_NAMES_H
+#define DMIOCTL_SHORT_NAMES_H
+
+#include <glib.h>
+
+/* Returns a name for each leg, in their order, in an array that frees them: the one that the user
+ * has given, or else the host or the least of the path that tells it from the others.
+ */
+extern GPtrArray *short_names_new (GVariant *status);
+
+/* Return a text of the server with "leg" for "region", sizes with units and no sectors; the second
+ * also with these NAMES.  To be freed with g_free.
+ */
+extern char *short_names_tidy (const char *text);
+extern char *short_names_apply (GVariant *status, const GPtrArray *names, const char *text);
+
+#endif /* DMIOCTL_SHORT_NAMES_H */

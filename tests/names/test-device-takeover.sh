@@ -1,0 +1,82 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# D1: a device outlives its server, and maintenance from another host; but not the writes of that host's clients, and it
+# repeats nothing then.  'start' does not take a server for running that was taken over.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=names/device.sh
+. "$srcdir/names/device.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+requires_python_nbd
+set -x
+
+for m in n s w; do
+  boot $m
+done
+on one
+dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w)"
+device=$(dmioctl attach vol)
+on two
+dmioctl import "$(at n)"
+
+# crash_with BLOCK BYTE: the device on the first host has that write still to repeat.
+crash_with ()
+{
+  local server
+  on one
+  server=$(< "$DMIO_ROOT/run/dmio/vol/pid")
+  put "$device" "$1" "$2"
+  kill -KILL "$server"
+  wait_for has_ended "$server"
+  on two
+  dmioctl start vol --takeover
+}
+
+crash_with 0 1
+ask vol "read 0 4096 1"
+dmioctl stop vol
+on one
+dmioctl start vol
+put "$device" 1 2
+bounded sync "$device"
+[ "$(status vol .device.failure)" = null ]
+
+crash_with 0 3
+put "$device" 1 4 &
+waiter=$!
+ask vol "write 0 8192 5" flush
+dmioctl stop vol
+on one
+dmioctl start vol
+! wait $waiter || die "a request that has waited is carried out"
+ask vol "read 0 8192 5"
+exits 2 'another server has had the volume' status vol --check
+
+# The new device is idle, and so is its server, which does not hear of the takeover.
+wait_for dmioctl attach vol
+on two
+dmioctl start vol --takeover
+ask vol "write 0 4096 6" flush
+on one
+exits 1 'has not started' start vol
+on two
+dmioctl stop vol
+on one
+dmioctl start vol
+exits 2 'another server has had the volume' status vol --check
+dmioctl attach vol
+bounded dd "if=$device" of=seen bs=4096 count=1 iflag=direct
+holds seen 0 4096 6
+dmioctl stop vol
+stop_named n s w

@@ -1,0 +1,92 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# The attached device is a part of the health (H4), grows with its volume, and can always be ended.  Its link leads to no
+# other volume.  The state file is a part of the health, too.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=names/device.sh
+. "$srcdir/names/device.sh"
+set -x
+
+dmioctl create m --size 32M legs/a legs/b
+dmioctl create n --size 8M legs/c legs/d
+dmioctl wait m
+device=$(dmioctl attach m)
+[ "$(status m .device.path)" = "$(realpath "$device")" ]
+[ "$(status m '.clients | length')" -eq 0 ]
+bounded mkfs.ext4 -q "$device"
+mount "$device" mnt
+
+# The relay has a connection that knows the old size.
+put mnt/first 0 1
+truncate -s 48M legs/a legs/b
+dmioctl grow m
+[ "$(blockdev --getsize64 "$device")" -eq $(( 48 << 20 )) ]
+bounded umount mnt
+put "$device" 12287 7
+bounded sync "$device"
+holds legs/b $(( (48 << 20) - 4096 )) 4096 7
+dmioctl wait m
+
+mount "$device" mnt
+kill -KILL "$(relay m)"
+wait_for told m device-failed 1
+exits 2 'gives only errors' status m --check
+exits 1 'still in use: unmount it first' attach m
+bounded umount mnt
+wait_for dmioctl attach m
+wait_for told m device-ok 1
+told m device-failed 1
+causes m ''
+
+# Requests wait for a server that will not return.
+mount "$device" mnt
+signal_server STOP m
+put mnt/waits 0 2 &
+writer=$!
+exits 1 "detach --force m" detach m
+dmioctl detach --force m
+! wait $writer || die "a write succeeds without a server"
+bounded umount mnt
+signal_server CONT m
+causes m ''
+
+# Both processes are killed, and the number of the device is free for another.
+dmioctl attach m
+mapfile -t both < <(holders "$DMIO_ROOT/run/dmio/m@attach/lock")
+kill -STOP "${both[@]}"
+kill -KILL "${both[@]}"
+wait_for causes m device-failed
+dmioctl attach n
+[ ! -L "$device" ]
+dmioctl detach m
+causes m ''
+
+# The server needs what is mounted there.
+bounded mkfs.ext4 -q "$DMIO_ROOT/dev/dmio/n"
+mount "$DMIO_ROOT/dev/dmio/n" mnt
+dmioctl wait n
+mount --bind mnt /var/lib
+misuse=$(dmioctl status n --check) || true
+umount /var/lib
+[[ $misuse == *WARNING*"is mounted on /var/lib"* ]]
+causes n ''
+bounded umount mnt
+dmioctl stop n
+
+mount --bind -o ro "$DMIO_ROOT/var/lib/dmio"{,}
+dmioctl -m m fail 1
+wait_for causes m 'leg-not-in-sync log-copy-unused state-unwritable'
+wait_for told m state-unwritable 1
+umount -l "$DMIO_ROOT/var/lib/dmio"
+dmioctl -m m add 1
+wait_for told m state-written 1
+dmioctl stop m
