@@ -59,11 +59,13 @@ EXTRA_DIST = \
 	systemd/dmio-generator \
 	systemd/dmio-leg.service \
 	systemd/dmio-notify \
+	systemd/dmio-release \
 	systemd/dmio-scrub@.service \
 	systemd/dmio-scrub@.timer \
 	systemd/dmio@.service \
 	systemd/dmio@.socket \
 	systemd/dmio-monitor@.service \
 	systemd/example.conf \
+	systemd/needrestart.conf \
 	three-machines.sh \
 	tls-psk.sh

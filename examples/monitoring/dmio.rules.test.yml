@@ -97,3 +97,35 @@ tests:
           - exp_labels: {severity: info, instance: b, leg: "1", region: b.img, operation: write}
             exp_annotations:
               summary: Region 1 (b.img) makes all writes slow.
+
+  # One exporter has a quick mirror, a slow one whose device has failed, and one that is down.
+  - interval: 1m
+    input_series:
+      - series: dmio_up{instance="c", mirror="gone"}
+        values: 0x60
+      - series: dmio_problem{instance="c", mirror="slow", cause="device-failed", severity="critical"}
+        values: 1x60
+      - series: dmio_leg_request_seconds_sum{instance="c", mirror="quick", leg="0", operation="write"}
+        values: 0+0.06x60
+      - series: dmio_leg_request_seconds_count{instance="c", mirror="quick", leg="0", operation="write"}
+        values: 0+60x60
+      - series: dmio_leg_request_seconds_sum{instance="c", mirror="slow", leg="0", operation="write"}
+        values: 0+3x60
+      - series: dmio_leg_request_seconds_count{instance="c", mirror="slow", leg="0", operation="write"}
+        values: 0+60x60
+    alert_rule_test:
+      - {eval_time: 40m, alertname: DmioSlowLeg}
+      - eval_time: 5m
+        alertname: DmioMirrorDown
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: c, mirror: gone}
+            exp_annotations:
+              summary: The server of the mirror gone on c does not run, or hangs.
+              description: "'dmioctl start gone' starts it, or says why not."
+      - eval_time: 5m
+        alertname: DmioDeviceFailed
+        exp_alerts:
+          - exp_labels: {cause: device-failed, severity: critical, instance: c, mirror: slow}
+            exp_annotations:
+              summary: The device of the mirror slow gives only errors.
+              description: "'dmioctl status' says what to do."

@@ -8,14 +8,23 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The mirror {{ $labels.instance }} does not answer.
+          summary: The mirror {{ or $labels.mirror $labels.instance }} does not answer.
+
+      # An exporter for all mirrors still answers then.
+      - alert: DmioMirrorDown
+        expr: dmio_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The server of the mirror {{ $labels.mirror }} on {{ $labels.instance }} does not run, or hangs.
+          description: "'dmioctl start {{ $labels.mirror }}' starts it, or says why not."
 
       # One for each cause of ill health, see dmio(7).  The server says how severe it is.
       - alert: DmioWritesRefused
         expr: dmio_problem{cause="writes-refused"}
         for: 1m
         annotations:
-          summary: Writes to the mirror {{ $labels.instance }} fail.
+          summary: Writes to the mirror {{ or $labels.mirror $labels.instance }} fail.
           description: "'dmioctl status' says why."
 
       - alert: DmioLegStuck
@@ -63,19 +72,19 @@ groups:
       - alert: DmioNoFlush
         expr: dmio_problem{cause="no-flush"}
         annotations:
-          summary: A server of the mirror {{ $labels.instance }} offers neither flush nor FUA.
+          summary: A server of the mirror {{ or $labels.mirror $labels.instance }} offers neither flush nor FUA.
 
       - alert: DmioSpaceLow
         expr: dmio_problem{cause="space-low"}
         annotations:
-          summary: A file system of the mirror {{ $labels.instance }} is nearly full.
+          summary: A file system of the mirror {{ or $labels.mirror $labels.instance }} is nearly full.
           description: "'dmioctl status' says which.  Free space there, or trim the volume."
 
       - alert: DmioReconciling
         expr: dmio_problem{cause="reconciling"}
         for: 10m
         annotations:
-          summary: The regions of the mirror {{ $labels.instance }} are still being reconciled.
+          summary: The regions of the mirror {{ or $labels.mirror $labels.instance }} are still being reconciled.
 
       - alert: DmioReplaceStuck
         expr: dmio_problem{cause="replace-stuck"}
@@ -88,56 +97,74 @@ groups:
         expr: dmio_problem{cause="log-copy-unused"}
         for: 5m
         annotations:
-          summary: A copy of the log of the mirror {{ $labels.instance }} is not in use.
+          summary: A copy of the log of the mirror {{ or $labels.mirror $labels.instance }} is not in use.
 
       - alert: DmioLogCopyUnreachable
         expr: dmio_problem{cause="log-copy-unreachable"}
         for: 1m
         annotations:
-          summary: A copy of the log of the mirror {{ $labels.instance }} cannot be reached.
+          summary: A copy of the log of the mirror {{ or $labels.mirror $labels.instance }} cannot be reached.
 
       - alert: DmioChecksumCopyLost
         expr: dmio_problem{cause="checksum-copy-unused"}
         for: 5m
         annotations:
-          summary: A copy of the checksums of the mirror {{ $labels.instance }} is not in use.
+          summary: A copy of the checksums of the mirror {{ or $labels.mirror $labels.instance }} is not in use.
 
       - alert: DmioDamageRepairable
         expr: dmio_problem{cause="damage-repairable"}
         annotations:
-          summary: A region of the mirror {{ $labels.instance }} has wrong blocks.
+          summary: A region of the mirror {{ or $labels.mirror $labels.instance }} has wrong blocks.
           description: "'dmioctl status' lists the places, and says what to do."
 
       - alert: DmioLegsDiffer
         expr: dmio_problem{cause="damage-undecided"}
         annotations:
-          summary: The regions of the mirror {{ $labels.instance }} differ.
+          summary: The regions of the mirror {{ or $labels.mirror $labels.instance }} differ.
           description: "'dmioctl status' lists the places, and says what to do."
 
       - alert: DmioDataUnreadable
         expr: dmio_problem{cause="damage-unreadable"}
         annotations:
-          summary: A block of the mirror {{ $labels.instance }} cannot be read from any region.
+          summary: A block of the mirror {{ or $labels.mirror $labels.instance }} cannot be read from any region.
           description: "'dmioctl status' lists the places, and says what to do."
 
       - alert: DmioDataLost
         expr: dmio_problem{cause="damage-lost"}
         annotations:
-          summary: A block of the mirror {{ $labels.instance }} is wrong on all regions.
+          summary: A block of the mirror {{ or $labels.mirror $labels.instance }} is wrong on all regions.
           description: "'dmioctl status' lists the places, and says what to do."
 
       - alert: DmioLabelDamaged
         expr: dmio_problem{cause="label-damaged"}
         annotations:
-          summary: The label of a disk of the mirror {{ $labels.instance }} is damaged, and cannot be written.
+          summary: The label of a disk of the mirror {{ or $labels.mirror $labels.instance }} is damaged, and cannot be written.
           description: "'dmioctl status' says which.  Replace that disk."
 
       - alert: DmioSpareUnusable
         expr: dmio_problem{cause="spare-unusable"}
         for: 5m
         annotations:
-          summary: A spare of the mirror {{ $labels.instance }} cannot be used.
+          summary: A spare of the mirror {{ or $labels.mirror $labels.instance }} cannot be used.
           description: "'dmioctl status' says why."
+
+      - alert: DmioStateUnwritable
+        expr: dmio_problem{cause="state-unwritable"}
+        annotations:
+          summary: The state file of the mirror {{ or $labels.mirror $labels.instance }} cannot be written.
+          description: "'dmioctl status' says what to do."
+
+      - alert: DmioDeviceFailed
+        expr: dmio_problem{cause="device-failed"}
+        annotations:
+          summary: The device of the mirror {{ or $labels.mirror $labels.instance }} gives only errors.
+          description: "'dmioctl status' says what to do."
+
+      - alert: DmioDeviceMisused
+        expr: dmio_problem{cause="device-misused"}
+        annotations:
+          summary: The device of the mirror {{ or $labels.mirror $labels.instance }} holds swap or /var.
+          description: "'dmioctl status' says what to do."
 
   # Early signs, in a mirror that may be healthy.
   - name: dmio-trends
@@ -160,11 +187,11 @@ groups:
         expr: |
           rate(dmio_leg_request_seconds_sum{operation="write"}[10m])
             / rate(dmio_leg_request_seconds_count{operation="write"}[10m]) > 0.01
-          and on (instance, leg)
+          and on (instance, mirror, leg)
             rate(dmio_leg_request_seconds_sum{operation="write"}[10m])
               / rate(dmio_leg_request_seconds_count{operation="write"}[10m])
-            > on (instance) group_left 10 *
-              min by (instance) (rate(dmio_leg_request_seconds_sum{operation="write"}[10m])
+            > on (instance, mirror) group_left 10 *
+              min by (instance, mirror) (rate(dmio_leg_request_seconds_sum{operation="write"}[10m])
                 / rate(dmio_leg_request_seconds_count{operation="write"}[10m]))
         for: 10m
         labels: {severity: info}
