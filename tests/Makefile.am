@@ -774,4 +774,6 @@ EXTRA_DIST = \
 	vm/machines-guest.sh \
 	vm/reboots-guest.sh \
 	vm/reboots.sh \
+	vm/stack-guest.sh \
+	vm/stack.sh \
 	vm/systemd.sh

@@ -227,6 +227,8 @@ step_destroy ()
 . /root/machines-guest.sh
 # shellcheck source=vm/hotplug-guest.sh
 . /root/hotplug-guest.sh
+# shellcheck source=vm/stack-guest.sh
+. /root/stack-guest.sh
 
 step=$(sed 's/.*dmio\.step=\([a-z_]*\).*/\1/' /proc/cmdline)
 "step_$step"

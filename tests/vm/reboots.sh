@@ -36,7 +36,7 @@ prepare_reboots ()
   # shellcheck disable=SC2154
   cp -r --parents "/lib/modules/$version" "$1/usr"
   # shellcheck disable=SC2154
-  cp "$srcdir"/vm/{reboots,machines,hotplug}-guest.sh "$1/root"
+  cp "$srcdir"/vm/{reboots,machines,hotplug,stack}-guest.sh "$1/root"
   # It also runs if the boot fails.
   cat > "$1/etc/systemd/system/reboots.service" <<'UNIT'
 [Unit]

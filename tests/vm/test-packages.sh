@@ -8,7 +8,8 @@
 #
 # That system also boots in a virtual machine, where systemd serves a mirror with the units of the packages: see
 # vm/systemd.sh.  Then fstab mounts one there while its disks change, and a volume on leg servers outlives a power
-# cut: see vm/reboots.sh.  Disks are pulled and plugged in while it runs: see vm/hotplug.sh.
+# cut: see vm/reboots.sh.  Disks are pulled and plugged in while it runs: see vm/hotplug.sh.  The packages are
+# upgraded under ext4, LVM and LUKS, which then live through reboots: see vm/stack.sh.
 # DMIO_WITHOUT_VM=yes leaves all that out.
 
 # shellcheck source=lib/functions.sh
@@ -28,6 +29,8 @@ if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
   . "$srcdir/vm/reboots.sh"
   # shellcheck source=vm/hotplug.sh
   . "$srcdir/vm/hotplug.sh"
+  # shellcheck source=vm/stack.sh
+  . "$srcdir/vm/stack.sh"
 fi
 set -x
 
@@ -117,12 +120,15 @@ UNIT
   cp -a system second
   system=second inside sh -e -c "
     systemctl disable ${units[*]:0:3}
-    apt-get install -y --no-install-recommends dma e2fsprogs kmod xfsprogs" > second.log 2>&1
+    apt-get install -y --no-install-recommends cryptsetup dma e2fsprogs kmod lvm2 xfsprogs
+    apt-get install -y systemd-cryptsetup || :" > second.log 2>&1       # Debian 12 has that in systemd
+  build_old_packages 43df8f5 second/old-packages
   prepare_reboots second
   rm -r second
   run_reboots
   run_machines
   run_hotplug
+  run_stack
 fi
 
 inside dpkg -L nbdkit-plugin-dmio dmioctl libdmio0 libdmio-dev | sort -u > files
