@@ -159,6 +159,9 @@ open_all (struct application *a, struct volume *v, char **error)
       continue;
     if (renewals++ == MOST_RENEWALS || !has_changed (a, v))
       return true;
+    /* How a copy was opened depends on its leg, so the next plan keeps only the connections. */
+    FOR_EACH_MEMBER (d, v)
+      d->has_changed = d->has_changed || !d->spec->is_uri;
     inspections_renew (a->seen);
   }
 }

@@ -587,14 +587,15 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
   copies_unlock (f);
 }
 
-void
-log_files_reopen_own (struct log_files *f, const char *id)
+static void
+reopen_own (struct log_files *f, const char *id, bool only_if_away)
 {
   const struct admitted leg = admitted_leg (f, id);
 
   copies_lock (f, NULL);
   FOR_EACH_COPY (c, f)
-    if (g_strcmp0 (c->leg, id) == 0 && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)) {
+    if (g_strcmp0 (c->leg, id) == 0 && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev) &&
+        (is_away (c) || !only_if_away)) {
       g_autoptr (Inspections) all = inspections_new ();
       const struct inspection *seen = inspect (all, c->dev.spec);
 
@@ -603,6 +604,18 @@ log_files_reopen_own (struct log_files *f, const char *id)
         reopen (f, c, seen);
     }
   copies_unlock (f);
+}
+
+void
+log_files_reopen_own (struct log_files *f, const char *id)
+{
+  reopen_own (f, id, false);
+}
+
+void
+log_files_retry_own (struct log_files *f, const char *id)
+{
+  reopen_own (f, id, true);
 }
 
 /* A start that could not find a disk may have expected it under two of its names. */

@@ -84,6 +84,9 @@ extern legs_follower log_files_follow_leg;
 /* Open the copy on the disk of this leg again, if it is closed, on the disk that the leg is now. */
 extern void log_files_reopen_own (struct log_files *f, const char *id);
 
+/* The same, if that copy has stayed away although its leg is back: opening it may have failed. */
+extern void log_files_retry_own (struct log_files *f, const char *id);
+
 /* The same for those on other disks that were missing or pulled, wherever these are among the disks
  * that ALL finds.  Without ALL it only returns whether there are any.
  */

@@ -357,6 +357,16 @@ is_time_to_search (struct returns *r, unsigned long away, bool copies_away)
   return true;
 }
 
+static void
+retry_own_logs (const struct returns_options *o, unsigned long slots)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int slot = 0; dm_log_next_leg (o->log, &slot, &leg); slot++)
+    if (slots & 1UL << slot)
+      log_files_retry_own (o->files, leg.id);
+}
+
 /* Labels are verified at the start, when a disk is back, and once a day. */
 static uint64_t
 disks_job (void *context)
@@ -369,6 +379,7 @@ disks_job (void *context)
     dm_mirror_rouse (o->mirror);
   if (is_time_to_search (r, find_away (r), log_files_follow_disks (o->files, NULL)))
     search (r, r->away);
+  retry_own_logs (o, in_sync & ~r->away);
   if ((in_sync & ~r->in_sync) != 0 || clock_now () >= r->verify_at) {
     labels_verify (o->labels, false);
     r->verify_at = clock_now () + LABELS_NSEC;
