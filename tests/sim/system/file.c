@@ -624,6 +624,10 @@ take (struct file *f, struct sim_medium *m)
     f->lock->file.users++;
     f->bdev.file = &f->lock->file;
     f->bdev.shared_flush = f->lock->file.in_parts ? &f->lock->file.flushes : NULL;
+    /* A real open_file is the same after a reopen, and so counts on. */
+    f->lock->file.flushes.error = -EIO;
+    f->lock->file.flushes.failures =
+      MAX (f->lock->file.flushes.failures, f->bdev.flush.shared_failures);
   }
   f->medium = m;
   f->node = m->name;
