@@ -199,6 +199,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-names.h \
 	tool/dmioctl-new-file.c \
 	tool/dmioctl-new-file.h \
+	tool/dmioctl-options.c \
+	tool/dmioctl-options.h \
 	tool/dmioctl-owner.c \
 	tool/dmioctl-owner.h \
 	tool/dmioctl-place.c \

@@ -9,9 +9,9 @@
 #include <pwd.h>
 
 #include "tool/dmioctl-clients.h"
-#include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-confirm.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-options.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-value.h"
 

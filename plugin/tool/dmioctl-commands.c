@@ -38,8 +38,6 @@
 /* Of scrub start --wait: the list of damage is not empty. */
 #define EXIT_DAMAGE 2
 
-struct dmioctl_options options = { .timeout = FOREVER, .since = -1 };
-
 static void
 print_json (GVariant *value)
 {

@@ -8,22 +8,7 @@
 #ifndef DMIO_DMIOCTL_COMMANDS_H
 #define DMIO_DMIOCTL_COMMANDS_H
 
-#include <glib.h>
-
-#define FOREVER G_MAXDOUBLE
-
-/* The options of the command line. */
-struct dmioctl_options {
-  gboolean as_json, takeover, full, overwrite, cancel, repair;
-  gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
-  gboolean verbose, legs, force, create;
-  double timeout;               /* seconds */
-  gint64 since;                 /* number of an event */
-  char *exec, *listen, *rate, *repair_from;
-  char *size, *from, *owner, **logs;
-  int exit_status;              /* set by a command that has succeeded, in its way */
-};
-extern struct dmioctl_options options;
+#include "tool/dmioctl-options.h"
 
 /* ARGUMENTS ends with NULL. */
 extern void command_status (char **arguments);

@@ -12,9 +12,9 @@
 #include "base/value.h"
 #include "config/spec.h"
 #include "devices/write-gate.h"
-#include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-new-file.h"
+#include "tool/dmioctl-options.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 

@@ -450,6 +450,35 @@ check_new_log ()
   echo "$release: it refuses today's logs"
 }
 
+#-----------------------------------------------------------------------
+# The disk of a leg has died, in a mirror that the release has made.
+
+# after_loss RELEASE: what that one does with it.
+after_loss ()
+{
+  new_files 8M
+  use_release "$release"
+  start_mirror v/a v/b init=clean quorum=2 >&2
+  stop_server >&2
+  use_release "$1"
+  start_mirror v/a v/b quorum=2 >&2
+  stop_server >&2
+  rm v/b v/b.*
+  start_mirror v/a degraded=yes >&2
+  status '"quorum \(.quorum)"'
+  dmioctl add v/c >&2
+  wait_for eval '[ "$(status .in_sync)" -eq 2 ]'
+  status '"\(.legs | length) legs, \(.in_sync) in sync"'
+  stop_server >&2
+}
+
+check_after_loss ()
+{
+  after_loss "$release" > old.facts
+  after_loss today > new.facts
+  still_hold "a start without the dead leg, and its replacement"
+}
+
 for release in "${releases[@]}"; do
   build_release "$release"
   check_library
@@ -458,4 +487,5 @@ for release in "${releases[@]}"; do
   check_rpc
   [ "$release" = 157d0a5 ] || check_leg_servers
   [ "$release" = 157d0a5 ] || check_new_log
+  [ "$release" != 15858a9 ] || check_after_loss
 done

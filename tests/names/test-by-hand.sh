@@ -28,5 +28,6 @@ dmioctl destroy bad
 dmioctl wait --timeout 120
 dmioctl stop
 exits 0 '^good +stopped' list
-dmioctl destroy good
+echo retry=yes >> "$DMIO_ROOT/etc/dmio/good.conf"
+exits 0 'stays on the legs' destroy good
 [ -z "$(find "$DMIO_ROOT" ! -type d)" ]

@@ -42,7 +42,7 @@ offers 'dmioctl log ' add list move remove
 offers 'dmioctl log m' move
 offers 'dmioctl scrub s' start status stop
 offers 'dmioctl scrub start --r' --rate --repair --repair-from
-offers 'dmioctl replace --' --cancel --help --json --mirror --overwrite --socket
+offers 'dmioctl replace --' --cancel --create --help --json --mirror --overwrite --size --socket
 offers 'dmioctl log add --j' --json
 offers 'dmioctl wait --t' --timeout
 offers 'dmioctl -s ' ''

@@ -70,3 +70,8 @@ wrong 'a.img' 'config= is given twice' config=m.conf
 refused_mirror '/dev/zero: this is no configuration: it is larger' config=/dev/zero
 refused_mirror 'none.conf: cannot read the configuration: No such file' config=none.conf
 refused_mirror 'cannot read the configuration: Is a directory' config=.
+
+# It is not read, though it begins like a state file.
+echo "volume $(cat /proc/sys/kernel/random/uuid)" > large
+truncate -s 100M large
+refused_mirror 'holds something else' a.img b.img init=clean state=large

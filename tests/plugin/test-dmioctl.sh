@@ -31,7 +31,7 @@ all='create, keygen, list, start, stop, uri, attach, detach, destroy, import, ex
 all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add, spare remove, set, '
 all+='rename, grow, upgrade, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
-all+='integrity on, integrity off, scrub start, scrub pause, scrub resume, scrub stop, scrub status, '
+all+='integrity on, integrity off, scrub, scrub start, scrub pause, scrub resume, scrub stop, scrub status, '
 all+='backup, backup forget, help'
 fails "what to do: $all"
 fails "unknown command .x.; there are $all" x

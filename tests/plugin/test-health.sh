@@ -430,8 +430,12 @@ restart
 shows spare-unusable
 stop_server
 
-# The table has every cause, and each was seen; disks/test-labels.sh has the one that needs a disk.
-seen[label-damaged]=yes
+# The table has every cause, and each was seen; disks/test-labels.sh has the one that needs a disk, and
+# names/test-device.sh those that need a mirror with a name.
+for cause in label-damaged device-failed device-misused state-unwritable; do
+  seen[$cause]=yes
+  grep -F "cause=\"$cause\"" "$rules"
+done
 sed -n 's/^  \[HEALTH_[A-Z_]*\] = { "\([a-z-]*\)",.*/\1/p' "$srcdir/../lib/dm-mirror/health.c" |
   sort | diff - <(printf '%s\n' "${!seen[@]}" | sort)
 
