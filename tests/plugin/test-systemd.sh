@@ -51,13 +51,14 @@ drop_in=generated/dmio@$name.service.d/10-dmio.conf
 printf '[Unit]\nWants=multi-user.target local-fs.target remote-fs.target dmio-leg.service dmio@%s.service\n' $name > \
   units/boot.target
 
-# generate LEG OPTIONS: a mirror with that leg and one in /srv/one, and a line of fstab.
+# generate LEG OPTIONS: a mirror with that leg and one in /srv/one, and a line of fstab unless OPTIONS is empty.
 generate ()
 {
   printf '# /srv/comment/a.img\r\nregion = "/srv/one/a.img"\r\n' > etc/dmio/$name.conf
   echo "${parameter:-}" >> etc/dmio/$name.conf
   echo "$1" > var/lib/dmio/$name.state
-  printf '/dev/sdx /srv/one ext4 defaults\n/dev/dmio/%s /srv/my\\040data ext4 %s\n' $name "$2" > etc/fstab
+  echo '/dev/sdx /srv/one ext4 defaults' > etc/fstab
+  [ -z "$2" ] || echo "/dev/dmio/$name /srv/my\\040data ext4 $2" >> etc/fstab
   printf %b "${more_lines:-}" >> etc/fstab
   rm -rf generated
   mkdir generated
@@ -107,11 +108,32 @@ grep -Fx 'After=srv-two\x2cold.mount' $drop_in
 # A device that is named otherwise may be the mirror's, unless the mirror needs it (D2).
 more_lines='UUID=1 /data ext4 defaults\nUUID=2 /srv/two ext4 defaults\nUUID=3 /var ext4 defaults\n'
 more_lines+='/dev/mapper/vg-home /home ext4 defaults\n'
-starts early /srv/two/b.img defaults
+more_lines+='UUID=4 /there ext4 defaults\nnas:/pub /mnt/nas nfs x-systemd.after=network-online.target\n'
+more_lines+='UUID=5 /swap ext4 defaults\n/swap/file none swap defaults\n'
+mkdir -p dev/disk/by-uuid
+touch dev/disk/by-uuid/4
+starts early /srv/two/b.img ''
 grep -x "After= *dmio-attach@$name.service" generated/{data,home}.mount.d/10-dmio.conf
-[ ! -e generated/srv-two.mount.d ]
-[ ! -e generated/var.mount.d ]
-more_lines='UUID=1 /data ext4 defaults\n/data/two /srv/two none bind\n' starts early /srv/two/b.img defaults
+grep -x JobRunningTimeoutSec=5min generated/dev-disk-by*-1.device.d/10-dmio.conf
+for mount in srv-two var there swap; do
+  [ ! -e generated/$mount.mount.d ]
+done
+starts early /srv/two/b.img nofail
+[ ! -e generated/home.mount.d ]
+more_lines='UUID=1 /data ext4 defaults\n/data/two /srv/two none bind\n' starts early /srv/two/b.img ''
+
+# Legs that come late.
+starts late nbd://north/leg noauto
+starts late /mnt/nas/b.img ''
+grep -x After=mnt-nas.mount $drop_in
+starts early /mnt/nas/b.img defaults
+more_lines+='UUID=6 /mnt/san ext4 _netdev\n' starts late /mnt/san/b.img nofail
+
+# Those that only NAME.places has, and another mirror.
+printf '/srv/two/b.img\n/dev/dmio/low\n' > etc/dmio/$name.places
+starts late '' _netdev
+grep -x After=srv-two.mount $drop_in
+grep 'After=.* dmio-attach@low.service' $drop_in
 
 #-----------------------------------------------------------------------
 # The command of the unit, with other directories, and with the plugin that is tested
