@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "block-device/file/guard.h"
 #include "config/record.h"
 #include "inspect/state-file.h"
 #include "volume/registry.h"
@@ -22,19 +23,23 @@
 struct registry {
   struct dm_log *log;
   const struct volume_owner *owner;
-  const char *path; /* of the state file, or NULL */
-  struct job *job;  /* if there is one */
+  const char *path;           /* of the state file, or NULL */
+  struct job *job, *watchdog; /* if there is one */
+  uint64_t patience;          /* for a write of it */
   bool is_log_elsewhere;
   struct devices *devices;
   GPtrArray *named_logs; /* struct spec, as they were given */
 
   /* Either comes before the lock of the log; nobody holds both. */
   pthread_mutex_t record_lock;    /* from registry_begin to registry_end */
-  pthread_mutex_t file_lock;      /* owns the rest; held while the file is written */
+  pthread_mutex_t file_lock;      /* owns the next; held while the file is written */
   char *written;                  /* its text, or NULL */
   uint64_t sequence, sequence_at; /* in it; and when that may change next */
-  bool failing;
-  struct dm_mirror *mirror; /* whose health shows that, or NULL */
+
+  pthread_mutex_t watch_lock; /* after file_lock; owns the rest */
+  struct dm_mirror *mirror;   /* whose health shows that; or NULL */
+  uint64_t overdue_at;        /* of the write that is under way, or 0 */
+  bool is_stuck, failing;
 };
 
 static void
@@ -284,6 +289,63 @@ registry_end (struct registry *r, char *record, char **error)
   return err == 0 || refuse (error, "that cannot be recorded, as the log cannot be written");
 }
 
+/* With watch_lock.  WHY is NULL if the file is written. */
+static void
+report (struct registry *r, const char *why)
+{
+  g_autofree char *problem =
+    why == NULL ? NULL :
+                  g_strdup_printf ("state=%s: cannot be written: %s; until it can, a start may "
+                                   "miss new members, or take outdated ones",
+                                   r->path, why);
+
+  if (problem != NULL && !r->failing)
+    owner_error (r->owner, "%s", problem);
+  if (r->mirror != NULL && (problem != NULL) != r->failing)
+    dm_mirror_set_concern (r->mirror, DM_MIRROR_STATE_UNWRITABLE, problem);
+  r->failing = why != NULL;
+}
+
+static uint64_t
+watchdog_job (void *context)
+{
+  struct registry *r = context;
+
+  pthread_mutex_lock (&r->watch_lock);
+  if (r->overdue_at != 0 && clock_now () >= r->overdue_at) {
+    r->overdue_at = 0;
+    r->is_stuck = true;
+    guard_note_stuck_thread (true);
+    report (r, "its file system does not answer");
+  }
+
+  const uint64_t next = r->overdue_at != 0 ? r->overdue_at : JOB_NEVER;
+
+  pthread_mutex_unlock (&r->watch_lock);
+  return next;
+}
+
+static void
+begin_write (struct registry *r)
+{
+  pthread_mutex_lock (&r->watch_lock);
+  r->overdue_at = clock_now () + r->patience;
+  job_schedule (r->watchdog, r->overdue_at);
+  pthread_mutex_unlock (&r->watch_lock);
+}
+
+static void
+end_write (struct registry *r, const char *why)
+{
+  pthread_mutex_lock (&r->watch_lock);
+  if (r->is_stuck)
+    guard_note_stuck_thread (false);
+  r->is_stuck = false;
+  r->overdue_at = 0;
+  report (r, why);
+  pthread_mutex_unlock (&r->watch_lock);
+}
+
 /* Returns when it is due again.  A failure is reported once.  EXACTLY: with the latest sequence. */
 static uint64_t
 write_file (struct registry *r, bool exactly)
@@ -304,22 +366,14 @@ write_file (struct registry *r, bool exactly)
 
   g_autofree char *mark = g_strconcat (STATE_FILE_VOLUME, dm_log_uuid (r->log), NULL);
 
-  if (g_strcmp0 (text, r->written) != 0 && write_gate_replace (r->path, mark, text, &why)) {
-    g_free (r->written);
-    r->written = g_steal_pointer (&text);
+  if (g_strcmp0 (text, r->written) != 0) {
+    begin_write (r);
+    if (write_gate_replace (r->path, mark, text, &why)) {
+      g_free (r->written);
+      r->written = g_steal_pointer (&text);
+    }
   }
-
-  g_autofree char *problem =
-    why == NULL ? NULL :
-                  g_strdup_printf ("state=%s: cannot be written: %s; until it can, a start may "
-                                   "miss new members, or take outdated ones",
-                                   r->path, why);
-
-  if (problem != NULL && !r->failing)
-    owner_error (r->owner, "%s", problem);
-  if (r->mirror != NULL && (problem != NULL) != r->failing)
-    dm_mirror_set_concern (r->mirror, DM_MIRROR_STATE_UNWRITABLE, problem);
-  r->failing = why != NULL;
+  end_write (r, why);
   pthread_mutex_unlock (&r->file_lock);
   return why == NULL ? next : clock_now () + RETRY_NSEC;
 }
@@ -344,13 +398,17 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
   *r = (struct registry){ log,
                           owner,
                           p->state,
+                          .patience = (uint64_t)(p->timeout ?: DM_BDEV_TIMEOUT) * NSEC_PER_SEC,
                           .is_log_elsewhere = !plan->in_sidecars,
                           .devices = devices,
                           .named_logs = g_ptr_array_ref (seeds->logs) };
   pthread_mutex_init (&r->record_lock, NULL);
   pthread_mutex_init (&r->file_lock, NULL);
-  if (r->path != NULL)
+  pthread_mutex_init (&r->watch_lock, NULL);
+  if (r->path != NULL) {
     r->job = job_new (scheduler, file_job, r);
+    r->watchdog = job_new (scheduler, watchdog_job, r);
+  }
   record = registry_begin (r);
   if (record == NULL)
     record = params_first_record (p, plan->log != NULL);
@@ -428,9 +486,9 @@ registry_report_to (struct registry *r, struct dm_mirror *mirror)
 {
   if (r == NULL)
     return;
-  pthread_mutex_lock (&r->file_lock);
+  pthread_mutex_lock (&r->watch_lock);
   r->mirror = mirror;
-  pthread_mutex_unlock (&r->file_lock);
+  pthread_mutex_unlock (&r->watch_lock);
 }
 
 void
@@ -456,6 +514,8 @@ registry_free (struct registry *r)
   if (r == NULL)
     return;
   job_free (r->job);
+  job_free (r->watchdog);
+  pthread_mutex_destroy (&r->watch_lock);
   pthread_mutex_destroy (&r->file_lock);
   pthread_mutex_destroy (&r->record_lock);
   g_ptr_array_unref (r->named_logs);

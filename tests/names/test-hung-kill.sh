@@ -42,6 +42,11 @@ for legs in "legs/a.img $leg" "$healthy_disk $hanging_disk"; do
   wait_for has_closer "$server"
   kill -KILL "$server"
   wait_for dmioctl start m
+
+  # This one has met the hang at its start.
+  server=$(< "$DMIO_ROOT/run/dmio/m/pid")
+  kill -KILL "$server"
+  wait_for dmioctl restart m
   client "read 0 4096 1" "write 4096 4096 3" flush
   [ "$(status m '.legs[1].state')" != 'in sync' ]
   go_on
@@ -50,3 +55,16 @@ for legs in "legs/a.img $leg" "$healthy_disk $hanging_disk"; do
   client "read 4096 4096 3"
   dmioctl destroy m
 done
+
+dmioctl create m --size 4M legs/c legs/d legs/e
+dmioctl wait
+sed -i "s,^state=.*,state=$tmp/frozen/m.state\ntimeout=1," "$DMIO_ROOT/etc/dmio/m.conf"
+dmioctl restart m
+server=$(< "$DMIO_ROOT/run/dmio/m/pid")
+hang
+dmioctl fail 2 &
+wait_for has_closer "$server"
+exits 1 'its file system does not answer' status m --check
+go_on
+wait $!
+dmioctl stop m

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* While a medium is silent, a second process, the closer, shares the memory and the descriptors of
- * this one.  It waits for the death of the thread that has started it.  Then it closes the
- * descriptors for this process, which ends their locks and claims.
+/* While a medium is silent or a thread is stuck, a second process, the closer, shares the memory
+ * and the descriptors of this one.  It waits for the death of the thread that has started it.  Then
+ * it closes the descriptors for this process, which ends their locks and claims.
  *
  * Those of the silent medium stay, since a request to it may still land.  Their locks are marked,
  * so that the next server takes them for hanging, and not for another server's.
@@ -25,6 +25,7 @@
 #include "base/worker.h"
 #include "block-device/file/file-lock.h"
 #include "block-device/file/guard-private.h"
+#include "block-device/file/probe.h"
 
 #define ROUND_USEC (G_USEC_PER_SEC / 5)
 #define STACK_BYTES (64 << 10)
@@ -39,6 +40,7 @@ extern int __clone (int (*run) (void *), void *stack, int flags, void *argument,
 /* guard_lock owns it.  The closer reads it when no thread is left to write. */
 static struct {
   bool is_wanted, is_started;
+  unsigned int stuck_threads; /* but for probes */
   pid_t server;
   int descriptors; /* all are below that */
   unsigned int num_kept;
@@ -88,14 +90,20 @@ run_closer (void *unused)
  * Its parent
  */
 
-/* False if no medium is silent any more. */
+static bool
+is_held (void)
+{
+  return closer.stuck_threads > 0 || probe_is_under_way ();
+}
+
+/* False if nothing hangs any more. */
 static bool
 update_kept (void)
 {
   pthread_mutex_lock (&guard_lock);
   closer.num_kept = guard_list_silent (closer.kept, MOST_KEPT);
 
-  const bool is_needed = closer.is_started = closer.num_kept > 0;
+  const bool is_needed = closer.is_started = closer.num_kept > 0 || is_held ();
 
   pthread_mutex_unlock (&guard_lock);
   return is_needed;
@@ -135,10 +143,30 @@ guard_closer_start (void)
     pthread_detach (thread);
 }
 
+static void
+start_if_held (void)
+{
+  pthread_mutex_lock (&guard_lock);
+  if (is_held ())
+    guard_closer_start ();
+  pthread_mutex_unlock (&guard_lock);
+}
+
 void
 guard_let_go_at_death (void)
 {
   pthread_mutex_lock (&guard_lock);
   closer.is_wanted = true;
   pthread_mutex_unlock (&guard_lock);
+  probe_tell_hangs (start_if_held);
+  start_if_held ();
+}
+
+void
+guard_note_stuck_thread (bool is_stuck)
+{
+  pthread_mutex_lock (&guard_lock);
+  closer.stuck_threads += is_stuck ? 1 : -1;
+  pthread_mutex_unlock (&guard_lock);
+  start_if_held ();
 }

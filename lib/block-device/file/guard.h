@@ -64,6 +64,8 @@ extern bool guard_use_device (struct block_device *bdev, const struct guard_task
  * waits in the kernel.  After this call it keeps only the files and disks that hang.
  */
 extern void guard_let_go_at_death (void);
+/* The same for a call that has no guard: once when it is overdue, and once when it has returned. */
+extern void guard_note_stuck_thread (bool is_stuck);
 
 /* During a start no watchdog runs.  So a *patrol* gives up devices that get their guards meanwhile,
  * if they are silent for TIMEOUT seconds while another answers.  NULL if there cannot be one.

@@ -40,6 +40,7 @@ static GSList *probes;
 /* Atomic. */
 static unsigned int path_patience, hangs;
 static bool writes;
+static void (*on_hang) (void);
 
 size_t
 probe_stem_length (const char *path)
@@ -166,8 +167,13 @@ run (const struct probe *like, uint64_t patience)
 
   if (create_thread (&thread, probe_main, p) != 0)
     __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
-  else if (pthread_timedjoin_np (thread, NULL, &until) != 0)
+  else if (pthread_timedjoin_np (thread, NULL, &until) != 0) {
+    void (*const tell) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
+
     pthread_detach (thread);
+    if (tell != NULL)
+      tell ();
+  }
   pthread_mutex_lock (&lock);
 }
 
@@ -219,6 +225,27 @@ bool
 probe_loop_hangs (const char *device, const char *file)
 {
   return is_overdue (&(struct probe){ ask_loop, (char *)device, .file = (char *)file }, LOOP_NSEC);
+}
+
+void
+probe_tell_hangs (void (*tell) (void))
+{
+  __atomic_store_n (&on_hang, tell, __ATOMIC_RELAXED);
+}
+
+bool
+probe_is_under_way (void)
+{
+  bool any = false;
+
+  pthread_mutex_lock (&lock);
+  for (const GSList *l = probes; l != NULL; l = l->next) {
+    const struct probe *p = l->data;
+
+    any = any || (p->process == getpid () && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0);
+  }
+  pthread_mutex_unlock (&lock);
+  return any;
 }
 
 unsigned int

@@ -24,6 +24,10 @@ extern bool probe_loop_hangs (const char *device, const char *file);
 /* How often these have been true. */
 extern unsigned int probe_count_hangs (void);
 
+/* TELL is called whenever a thread is left behind; it is under way until its path has answered. */
+extern void probe_tell_hangs (void (*tell) (void));
+extern bool probe_is_under_way (void);
+
 /* Sidecars are named like their leg, the stem, with a suffix such as ".dmlog". */
 extern size_t probe_stem_length (const char *path);
 

@@ -194,6 +194,11 @@ probe_set_patience (unsigned int seconds, bool will_write)
 {
 }
 
+void
+guard_note_stuck_thread (bool is_stuck)
+{
+}
+
 unsigned int
 probe_count_hangs (void)
 {
