@@ -111,6 +111,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-attach-kernel.h \
 	tool/dmioctl-attach-relay.c \
 	tool/dmioctl-attach-relay.h \
+	tool/dmioctl-attach-samples.c \
+	tool/dmioctl-attach-samples.h \
 	tool/dmioctl-attach-state.c \
 	tool/dmioctl-attach-state.h \
 	tool/dmioctl-attach-upstream.c \
@@ -147,6 +149,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-check.h \
 	tool/dmioctl-classic.c \
 	tool/dmioctl-classic.h \
+	tool/dmioctl-boot-places.c \
+	tool/dmioctl-boot-places.h \
 	tool/dmioctl-clients.c \
 	tool/dmioctl-clients.h \
 	tool/dmioctl-commands.c \

@@ -32,6 +32,20 @@ term_init (struct term *term, uint64_t highest, uint64_t id, const char *host)
   g_strcanon (term->owner, OWNER_CHARACTERS, '-');
 }
 
+uint64_t
+term_make_id (uint64_t random)
+{
+  return random << 16 | (uint16_t) (random ^ random >> 16 ^ random >> 32 ^ 0xd1d1);
+}
+
+bool
+term_keeps_run (const struct term *term)
+{
+  const uint64_t id = g_ascii_strtoull (term->owner, NULL, 16);
+
+  return id == term_make_id (id >> 16);
+}
+
 const char *
 term_host (const struct term *term)
 {

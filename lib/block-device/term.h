@@ -29,6 +29,11 @@ struct term {
 
 /* The term after HIGHEST, which is below TERM_MAX, for an owner with this random ID on HOST.  Its count is 0. */
 extern void term_init (struct term *term, uint64_t highest, uint64_t id, const char *host);
+/* An ID for term_init, made of RANDOM.  It has 16 check bits, by which term_keeps_run knows that its
+ * owner keeps the record of the run (D1), as releases before 0.4.0 do not.
+ */
+extern uint64_t term_make_id (uint64_t random);
+extern bool term_keeps_run (const struct term *term);
 /* The host name of its owner: a part of TERM. */
 extern const char *term_host (const struct term *term);
 

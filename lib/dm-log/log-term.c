@@ -238,7 +238,7 @@ dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_l
     return false;
 
   const struct dm_log_rules followed = follow_appointed (said, g.appointed, g.voters), *rules = &followed;
-  term_init (&o->term, g.highest, log_random (), host);
+  term_init (&o->term, g.highest, term_make_id (log_random ()), host);
   o->may_omit = g.votes > 0 && (rules->degraded || (rules->voters != 0 && rules->voters == g.voters));
   if (o->copy == NULL && rules->is_new && o->has_leg_servers) {
     log_random_uuid (o->uuid);

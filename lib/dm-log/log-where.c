@@ -165,7 +165,11 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
   found = slot < log->num_copies;
   if (found) {
     copy = &log->copies[slot];
+
+    const int leg = log_leg_of (log, copy);
+
     *status = (struct dm_log_copy_status) {
+      .leg_number = leg >= 0 ? (int) log->legs[leg].info.number : -1,
       .number = copy->number, .place = copy->place, .first_place = copy->first_place,
       .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open, .is_slow = copy->pace.rests,
       .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced &&

@@ -120,7 +120,7 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
 
   if (!v->params.readonly)
     v->run = run_new (v->log, v->registry, &v->owner,
-                      last != NULL ? term_host (&last->log.term) : "", may_be_older (v, found));
+                      last != NULL && !may_be_older (v, found) ? &last->log.term : NULL);
   return true;
 }
 

@@ -3,18 +3,19 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The record says "ID PLACE HOST".  HOST is that of the last term: if the log has a term of another
- * host, a server has run that did not keep the record, such as one of an earlier release.
+/* The record says "ID PLACE FIRST HOST".  HOST is that of the last term.  A server of an earlier
+ * release does not keep the record: its term shows that, and so does the host of the next.
  */
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "config/record.h"
 #include "volume/run.h"
 
-enum { ID, PLACE, HOST, WORDS };
+enum { ID, PLACE, FIRST, HOST, WORDS };
 
 struct run {
   struct dm_log *log;
@@ -22,58 +23,64 @@ struct run {
   const struct volume_owner *owner;
   char **found; /* the words of a run that is unbroken so far, or NULL */
   char *id;
-  char *former; /* what the record gets back if this run stays unused, or NULL */
-  bool is_used; /* atomic */
+  uint64_t first_term;
+  char *text;      /* for the record */
+  bool is_pending; /* atomic: the record still has the run of another place */
 };
 
 struct run *
 run_new (struct dm_log *log, struct registry *registry, const struct volume_owner *owner,
-         const char *host, bool may_be_older)
+         const struct term *last)
 {
   g_autofree char *record = dm_log_record (log), *text = record_get (record, RECORD_RUN);
   g_auto (GStrv) words = g_strsplit (text != NULL ? text : "", " ", WORDS);
   struct run *run = g_new (struct run, 1);
 
   *run = (struct run){ log, registry, .owner = owner };
-  if (!may_be_older && g_strv_length (words) == WORDS && strcmp (words[HOST], host) == 0)
+  if (last != NULL && term_keeps_run (last) && g_strv_length (words) == WORDS &&
+      strcmp (words[HOST], term_host (last)) == 0)
     run->found = g_steal_pointer (&words);
   return run;
 }
 
-static void
-store (const struct run *run, const char *text)
+static bool
+store (const struct run *run, const char *text, char **why)
 {
-  g_autofree char *why = NULL;
   char *record = registry_begin (run->registry);
 
   if (!record_has (record, RECORD_RUN, text)) {
     record_remove (&record, RECORD_RUN, NULL);
     record_add (&record, RECORD_RUN, text);
   }
-  if (!registry_end (run->registry, record, &why))
-    owner_message (run->owner, "an attached device may not outlive the next restart, as %s", why);
+  return registry_end (run->registry, record, why);
+}
+
+static char *
+new_id (void)
+{
+  g_autofree char *random = g_uuid_string_random ();
+
+  return g_strndup (random, strlen ("01234567-89ab"));
 }
 
 void
-run_begin (struct run *run, const char *place, const char *host)
+run_begin (struct run *run, const char *place, const struct term *term)
 {
   char *const *found = run->found;
+  const char *host = term_host (term);
+  const bool goes_on = found != NULL && strcmp (found[PLACE], place) == 0;
+  g_autofree char *former = NULL, *why = NULL;
 
   if (dm_log_num_legs (run->log) > DM_LOG_RECORD_LEGS)
     return;
-  if (found != NULL && strcmp (found[PLACE], place) == 0)
-    run->id = g_strdup (found[ID]);
-  else {
-    g_autofree char *random = g_uuid_string_random ();
-
-    run->id = g_strndup (random, strlen ("01234567-89ab"));
-    if (found != NULL)
-      run->former = g_strjoin (" ", found[ID], found[PLACE], host, NULL);
-  }
-
-  g_autofree char *text = g_strjoin (" ", run->id, place, host, NULL);
-
-  store (run, text);
+  run->id = goes_on ? g_strdup (found[ID]) : new_id ();
+  run->first_term = goes_on ? g_ascii_strtoull (found[FIRST], NULL, 10) : term->number;
+  run->text = g_strdup_printf ("%s %s %" PRIu64 " %s", run->id, place, run->first_term, host);
+  run->is_pending = found != NULL && !goes_on;
+  if (run->is_pending)
+    former = g_strjoin (" ", found[ID], found[PLACE], found[FIRST], host, NULL);
+  if (!store (run, former != NULL ? former : run->text, &why))
+    owner_message (run->owner, "an attached device may not outlive the next restart, as %s", why);
 }
 
 const char *
@@ -82,23 +89,34 @@ run_id (const struct run *run)
   return run != NULL ? run->id : NULL;
 }
 
-void
-run_note_use (struct run *run)
+uint64_t
+run_first_term (const struct run *run)
 {
-  if (run != NULL && !__atomic_load_n (&run->is_used, __ATOMIC_RELAXED))
-    __atomic_store_n (&run->is_used, true, __ATOMIC_RELAXED);
+  return run != NULL ? run->first_term : 0;
+}
+
+bool
+run_use (struct run *run)
+{
+  g_autofree char *why = NULL;
+
+  if (run == NULL || !__atomic_load_n (&run->is_pending, __ATOMIC_ACQUIRE))
+    return true;
+  if (!store (run, run->text, &why)) {
+    owner_debug (run->owner, "the run: %s", why);
+    return false;
+  }
+  __atomic_store_n (&run->is_pending, false, __ATOMIC_RELEASE);
+  return true;
 }
 
 void
-run_end (struct run *run)
+run_free (struct run *run)
 {
   if (run == NULL)
     return;
-  if (run->former != NULL && !__atomic_load_n (&run->is_used, __ATOMIC_RELAXED) &&
-      !dm_log_is_cut_off (run->log))
-    store (run, run->former);
   g_strfreev (run->found);
   g_free (run->id);
-  g_free (run->former);
+  g_free (run->text);
   g_free (run);
 }

@@ -15,22 +15,25 @@
 
 struct run;
 
-/* What the start has found.  HOST is that of the last server; MAY_BE_OLDER: nothing shows that
- * these members have all that it has written.  The other arguments have to outlive the result.
+/* LAST is the term of the last server; NULL if there was none, or nothing shows that these members
+ * have all that it has written.  The other arguments have to outlive the result.
  */
 extern struct run *run_new (struct dm_log *log, struct registry *registry,
-                            const struct volume_owner *owner, const char *host, bool may_be_older);
+                            const struct volume_owner *owner, const struct term *last);
+extern void run_free (struct run *run);
 
 /* Before clients come.  PLACE is a word that is the same for all servers of one device, and for no
- * others.  HOST is that of this server's term.
+ * others.  TERM is this server's.
  */
-extern void run_begin (struct run *run, const char *place, const char *host);
+extern void run_begin (struct run *run, const char *place, const struct term *term);
 
-/* Any thread can call these two.  RUN may be NULL.  The id is NULL if there is none. */
+/* Any thread can call the rest.  RUN may be NULL.  These are NULL and 0 if there is no id. */
 extern const char *run_id (const struct run *run);
-extern void run_note_use (struct run *run);
+extern uint64_t run_first_term (const struct run *run);
 
-/* While the log can be written.  If nobody has used this run, the one before it goes on. */
-extern void run_end (struct run *run);
+/* Before a write, and for a device: only this ends the run of another place.  False if that cannot
+ * be recorded, so that nothing may be written.
+ */
+extern bool run_use (struct run *run);
 
 #endif /* DMIO_VOLUME_RUN_H */

@@ -77,7 +77,7 @@ void
 volume_begin_run (struct volume *v, const char *place)
 {
   if (v->run != NULL)
-    run_begin (v->run, place, term_host (claim_term (v->claim)));
+    run_begin (v->run, place, claim_term (v->claim));
 }
 
 void
@@ -157,7 +157,7 @@ volume_free (struct volume *v)
   returns_stop (v->returns);
   cluster_stop (v->cluster);
   closing_stop (v->closing);
-  run_end (v->run);
+  run_free (v->run);
   claim_stop (v->claim);
   registry_report_to (v->registry, NULL);
   dm_mirror_free (v->mirror);
@@ -334,9 +334,9 @@ bool
 volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags, const void *data,
                  sector_t sector, sector_t count, struct volume_outcome *outcome)
 {
-  run_note_use (v->run);
+  outcome->num_legs = 0;
 
-  const bool ok = begin (v, outcome) &&
+  const bool ok = run_use (v->run) && begin (v, outcome) &&
                   dm_mirror_write (v->mirror, op, flags, data, sector, count, outcome->results);
 
   return end (v, ok, op, count, outcome);

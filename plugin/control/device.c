@@ -13,7 +13,9 @@
 #include "control/message.h"
 #include "volume/run.h"
 
-/* Two hosts can have one name, and containers share a boot; but these have each their own /run. */
+/* Two hosts can have one name, and containers share a boot; but each has its own /run/dmio.  The
+ * directory of the socket is new for each server.
+ */
 char *
 device_place (const struct volume *volume)
 {
@@ -24,9 +26,13 @@ device_place (const struct volume *volume)
   if (control == NULL)
     return g_strdup ("-");
   directory = g_path_get_dirname (control);
-  stat (directory, &st);
+
+  g_autofree char *parent = g_path_get_dirname (directory);
+
+  stat (parent, &st);
   g_file_get_contents ("/proc/sys/kernel/random/boot_id", &boot, NULL, NULL);
-  text = g_strdup_printf ("%s %ju %s", boot != NULL ? boot : "", (uintmax_t)st.st_dev, control);
+  text = g_strdup_printf ("%s %ju %ju %s", boot != NULL ? boot : "", (uintmax_t)st.st_dev,
+                          (uintmax_t)st.st_ino, control);
   digest = g_compute_checksum_for_string (G_CHECKSUM_SHA256, text, -1);
   return g_strndup (digest, 12);
 }
@@ -84,7 +90,7 @@ device_review (struct volume *volume)
   g_autofree char *misuse = works ? describe_misuse (a.device) : NULL;
 
   if (works)
-    run_note_use (volume_run (volume));
+    run_use (volume_run (volume));
   dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_FAILED, failure);
   dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_MISUSED, misuse);
 }

@@ -123,6 +123,12 @@ legs_as_variant (struct volume *volume, const struct dm_mirror_status *status)
 }
 
 static GVariant *
+number_or_null (int number)
+{
+  return number >= 0 ? g_variant_new_uint32 (number) : message_null ();
+}
+
+static GVariant *
 copy_as_variant (const struct dm_log_copy_status *copy)
 {
   GVariantBuilder object;
@@ -131,6 +137,7 @@ copy_as_variant (const struct dm_log_copy_status *copy)
   message_put (&object, "number", g_variant_new_uint32 (copy->number));
   message_put (&object, "place", copy->place != NULL ? message_name (copy->place) :
        message_null ());
+  message_put (&object, "leg", number_or_null (copy->leg_number));
   message_put (&object, "in_use", g_variant_new_boolean (copy->in_use));
   message_put (&object, "reachable", g_variant_new_boolean (copy->in_use && copy->reachable));
   return g_variant_builder_end (&object);
@@ -168,12 +175,6 @@ integrity_as_variant (const struct dm_mirror_status *status)
   message_put (&object, "lost", g_variant_new_uint64 (status->lost));
   message_put (&object, "unverified", g_variant_new_uint64 (status->unverified));
   return g_variant_builder_end (&object);
-}
-
-static GVariant *
-number_or_null (int number)
-{
-  return number >= 0 ? g_variant_new_uint32 (number) : message_null ();
 }
 
 static GVariant *
@@ -412,6 +413,7 @@ status_as_variant (struct volume *volume)
   put_record (&object, volume);
   message_put (&object, "backups", backups_as_variant (volume));
   message_put (&object, "run_id", string_or_null (run_id (volume_run (volume))));
+  message_put (&object, "run_term", g_variant_new_uint64 (run_first_term (volume_run (volume))));
   message_put (&object, "device", device_as_variant (volume, &relay));
   message_put (&object, "clients", clients_as_variant (relay));
   dm_mirror_status_clear (&status);

@@ -19,7 +19,7 @@ static const struct {
   { "writes-refused", { NULL, "Bring back the legs or machines that are away, then:", "wait" } },
   { "leg-stuck",
     { "The volume has one copy less.",
-      "Do as that says, or put another disk or file in its place:", REPLACE } },
+      "Mend that, or put another disk or file in its place:", REPLACE } },
   { "leg-not-in-sync",
     { "The volume has one copy less.",
       "If it returns, it gets what it has missed by itself.  Or replace it:", REPLACE } },
@@ -75,7 +75,17 @@ struct advice
 advice_for (GVariant *status, GVariant *problem, GVariant *leg)
 {
   const char *cause = value_get_string (problem, "cause") ?: "";
+  const bool is_paused = value_get_bool (status, "paused");
+  const struct advice resume = { "Recovery is paused.", "Let it go on:", "resume" };
 
+  if (is_paused && (strcmp (cause, "replacing") == 0 || strcmp (cause, "reconciling") == 0))
+    return resume;
+  if (leg != NULL && strcmp (cause, "leg-stuck") == 0 &&
+      strstr (value_get_string (leg, "reason") ?: "", "split brain") != NULL)
+    return (struct advice){ "It has writes that the volume lacks, and is left as it is.",
+                            "To save those, first make another mirror of it with 'dmioctl create "
+                            "NEW --from'.  To give them up:",
+                            "add --overwrite LEG" };
   if (leg != NULL && strcmp (cause, "leg-not-in-sync") == 0) {
     const char *state = value_get_string (leg, "state") ?: "";
     const bool is_coming = strcmp (state, "recovering") == 0 || strcmp (state, "out of sync") == 0;
@@ -84,8 +94,8 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
       return (struct advice){ "The volume has one copy less until it is replaced.", NULL, NULL };
     if (value_get_bool (leg, "by_user"))
       return (struct advice){ "The volume has one copy less.", "To use it again:", "add LEG" };
-    if (is_coming && value_get_bool (status, "paused"))
-      return (struct advice){ "Recovery is paused.", "Let it go on:", "resume" };
+    if (is_coming && is_paused)
+      return resume;
     if (is_coming)
       return (struct advice){ "It is not a whole copy yet.",
                               "None is needed.  To follow it:", "wait" };

@@ -133,15 +133,17 @@ remove_link (const struct mirror *mirror)
 /* The link of a mirror whose processes were killed still has the number that its device had, and
  * the kernel may give that to this one.
  */
-static void
-remove_dead_links (const struct mirror *own)
+void
+keeper_remove_dead_links (const struct mirror *own)
 {
-  g_autoptr (GPtrArray) mirrors = mirrors_list ();
+  g_autofree char *error = NULL;
+  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
 
-  for (guint i = 0; i < mirrors->len; i++) {
+  for (guint i = 0; mirrors != NULL && i < mirrors->len; i++) {
     const struct mirror *other = mirrors->pdata[i];
     /* To close its own lock file would end the keeper's record lock. */
-    const int fd = strcmp (other->name, own->name) != 0 ? open_lock (other, O_RDONLY) : -1;
+    const int fd =
+      own == NULL || strcmp (other->name, own->name) != 0 ? open_lock (other, O_RDONLY) : -1;
 
     if (fd != -1 && flock (fd, LOCK_SH | LOCK_NB) == 0)
       remove_link (other);
@@ -193,6 +195,9 @@ keeper_clean_up (const struct mirror *mirror)
 bool
 keeper_is_claimed (const char *device)
 {
+  if (g_str_has_suffix (device, ".dmio-device"))
+    return false; /* to open a file of FUSE waits for its writes */
+
   const int fd = open (device, O_RDONLY | O_EXCL | O_CLOEXEC);
 
   if (fd == -1)
@@ -416,14 +421,14 @@ keeper_run (const struct mirror *mirror)
   take_lock (mirror);
   keeper_refuse_if_failed_in_use (mirror);
   remove_files (mirror);
-  remove_dead_links (mirror);
+  keeper_remove_dead_links (mirror);
   shield (&signals);
 
   const pid_t relay = start_relay (mirror, way, &socket);
   const int device = make_device (mirror, way, socket, &path);
 
   close (socket);
-  remove_dead_links (mirror);
+  keeper_remove_dead_links (mirror);
   attach_state_add (mirror, ATTACHMENT_DEVICE, path);
   make_link (mirror, path);
   if (device != -1) {

@@ -24,6 +24,9 @@ extern void keeper_run (const struct mirror *mirror);
  */
 extern char *keeper_link (const struct mirror *mirror);
 
+/* Remove the links of devices whose processes were killed.  OWN is NULL but in a keeper. */
+extern void keeper_remove_dead_links (const struct mirror *own);
+
 /* Whether the device exists, or is being made or ended. */
 extern bool keeper_is_there (const struct mirror *mirror);
 

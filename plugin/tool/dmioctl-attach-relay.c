@@ -60,6 +60,8 @@ struct relay {
   bool has_written; /* on this connection */
   GQueue unflushed; /* acknowledged writes, oldest first */
   uint64_t unflushed_bytes;
+  unsigned int unsure; /* this many at its head came before a write that has failed */
+  struct samples samples;
   bool has_lost; /* writes may be lost, and the client has not been told */
   int64_t answered_at;
 };
@@ -195,8 +197,14 @@ end_flush (struct relay *relay, struct request *flush, int error)
 {
   for (unsigned int i = 0; i < flush->covers; i++) {
     struct request *write = g_queue_pop_head (&relay->unflushed);
+    const bool is_sure = relay->unsure == 0;
 
+    relay->unsure -= !is_sure;
     relay->unflushed_bytes -= weight (write);
+    samples_forget (&relay->samples, write->offset, write->count);
+    if (error == 0 && is_sure && !relay->has_lost && write->data != NULL &&
+        flush->covers - i <= SAMPLES)
+      samples_add (&relay->samples, write->offset, write->count, write->data);
     request_free (write);
   }
   if (!flush->is_own && !relay->client_has_gone) {
@@ -229,6 +237,16 @@ keep_unflushed (struct relay *relay, struct request *write)
 }
 
 static void
+forget_samples_of (void *request, void *context)
+{
+  const struct request *change = request;
+  struct relay *relay = context;
+
+  if (change->type != NBD_CMD_READ)
+    samples_forget (&relay->samples, change->offset, change->count);
+}
+
+static void
 end_request (struct relay *relay, struct request *request, int error)
 {
   const bool is_flush = request->type == NBD_CMD_FLUSH;
@@ -246,6 +264,10 @@ end_request (struct relay *relay, struct request *request, int error)
     return;
   }
   answer (relay, request, error);
+  if (error != 0 && request->type != NBD_CMD_READ) {
+    forget_samples_of (request, relay);
+    relay->unsure = relay->unflushed.length;
+  }
   if (error != 0 || request->type == NBD_CMD_READ || request->count == 0) {
     request_free (request);
     return;
@@ -394,7 +416,9 @@ send_next (struct relay *relay)
 static void
 connect_and_rewrite (struct relay *relay)
 {
-  relay->nbd = upstream_connect (relay->upstream);
+  g_queue_foreach (&relay->unflushed, forget_samples_of, relay);
+  g_queue_foreach (&relay->waiting, forget_samples_of, relay);
+  relay->nbd = upstream_connect (relay->upstream, &relay->samples);
   if (relay->nbd == NULL)
     return;
   for (const GList *l = relay->unflushed.head; l != NULL && !relay->is_ending; l = l->next) {

@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -30,6 +31,7 @@ struct upstream {
   char *run_id;        /* NULL if no server has had one */
   uint64_t term;       /* of the last server */
   struct stat checked; /* the control socket of the last server that had this UUID */
+  bool is_new;         /* that server has not shown yet that it has the samples */
   char *problem;       /* the last one that was told; NULL while the server answers */
 };
 
@@ -85,6 +87,7 @@ upstream_new (const struct mirror *mirror)
   upstream->mirror = mirror;
   /* This comes first, as a connection to the other socket makes systemd try a refused start again.
    */
+  stat (mirror->control, &upstream->checked);
   status = try_to_call_mirror (mirror, "status", no_params (), &error);
   if (status == NULL)
     die ("%s does not run; see 'dmioctl start %s' (%s)", mirror->name, mirror->name, error);
@@ -138,7 +141,15 @@ is_same_run (const struct upstream *upstream, GVariant *status)
     return false;
   if (run_id != NULL && upstream->run_id != NULL)
     return strcmp (run_id, upstream->run_id) == 0;
-  return !upstream->is_shared || term <= upstream->term + 1;
+  return !upstream->is_shared ||
+         (value_get_number (status, "run_term") ?: term) <= upstream->term + 1;
+}
+
+static void
+fail_for_good (const struct upstream *upstream)
+{
+  attach_state_add (upstream->mirror, ATTACHMENT_FAILURE, ATTACHMENT_STALE);
+  die ("device of %s: gives only errors from now on: " ATTACHMENT_STALE, upstream->mirror->name);
 }
 
 /* Each server is asked once.  The process ends here if the device must not go on. */
@@ -161,12 +172,43 @@ has_same_volume (struct upstream *upstream, char **error)
       g_strdup_printf ("the server has another volume, %s instead of %s", uuid, upstream->uuid);
     return false;
   }
-  if (!is_same_run (upstream, status)) {
-    attach_state_add (upstream->mirror, ATTACHMENT_FAILURE, ATTACHMENT_STALE);
-    die ("device of %s: gives only errors from now on: " ATTACHMENT_STALE, upstream->mirror->name);
-  }
+  if (!is_same_run (upstream, status))
+    fail_for_good (upstream);
   follow_server (upstream, status);
+  upstream->is_new = true;
   upstream->checked = st;
+  return true;
+}
+
+/* After a read that has failed: it has met data that no leg has as it was written. */
+static bool
+has_lost_data (const struct upstream *upstream)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GVariant) status =
+    try_to_call_mirror (upstream->mirror, "status", no_params (), &error);
+  g_autoptr (GPtrArray) places = status != NULL ? value_get_list (status, "damage") : NULL;
+
+  for (guint i = 0; places != NULL && i < places->len; i++)
+    if (g_strcmp0 (value_get_string (places->pdata[i], "kind"), "lost") == 0)
+      return true;
+  return false;
+}
+
+/* Legs and logs that were set back together leave no other trace. */
+static bool
+has_samples (struct upstream *upstream, struct nbd_handle *nbd, const struct samples *samples,
+             char **error)
+{
+  const int r = upstream->is_new ? samples_verify (samples, nbd) : 0;
+
+  if (r == ESHUTDOWN || nbd_aio_is_dead (nbd) || nbd_aio_is_closed (nbd)) {
+    *error = g_strdup ("the server has ended");
+    return false;
+  }
+  if (r == ESTALE || (r != 0 && has_lost_data (upstream)))
+    fail_for_good (upstream);
+  upstream->is_new = false;
   return true;
 }
 
@@ -195,14 +237,15 @@ tell_problem (struct upstream *upstream, const char *problem)
 }
 
 struct nbd_handle *
-upstream_connect (struct upstream *upstream)
+upstream_connect (struct upstream *upstream, const struct samples *samples)
 {
   g_autofree char *error = NULL;
   struct export_shape shape;
   struct nbd_handle *nbd = open_export (upstream->mirror, &shape, &error);
 
   if (nbd != NULL &&
-      !(has_same_volume (upstream, &error) && can_serve (&shape, &upstream->shape, &error))) {
+      !(has_same_volume (upstream, &error) && can_serve (&shape, &upstream->shape, &error) &&
+        has_samples (upstream, nbd, samples, &error))) {
     nbd_shutdown (nbd, 0);
     g_clear_pointer (&nbd, nbd_close);
   }

@@ -12,6 +12,7 @@
 
 #include <libnbd.h>
 
+#include "tool/dmioctl-attach-samples.h"
 #include "tool/dmioctl-names.h"
 
 /* What the device has to know of the volume. */
@@ -31,8 +32,9 @@ extern const struct export_shape *upstream_shape (const struct upstream *upstrea
 extern bool upstream_is_shared (const struct upstream *upstream);
 
 /* Returns a new connection; or, after a pause, NULL.  It tells when the server goes and comes, and
- * ends the process if the run of the volume has ended (D1). */
-extern struct nbd_handle *upstream_connect (struct upstream *upstream);
+ * ends the process if the run of the volume has ended, or a new server lacks the SAMPLES (D1). */
+extern struct nbd_handle *upstream_connect (struct upstream *upstream,
+                                            const struct samples *samples);
 
 /* Prints a line about the mirror on stderr. */
 extern void upstream_say (const struct upstream *upstream, const char *message);

@@ -29,9 +29,9 @@
 #include "tool/dmioctl-attach-kernel.h"
 #include "tool/dmioctl-attach-state.h"
 #include "tool/dmioctl-attach.h"
-#include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-confirm.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-options.h"
 #include "tool/dmioctl-service.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-value.h"
@@ -359,12 +359,14 @@ refuse_if_in_use (const struct mirror *mirror, const char *link)
   if (device == NULL)
     return;
   if (keeper_is_claimed (device))
-    die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server will not "
-         "return, use 'dmioctl detach --force %s'",
-         link, link, mirror->name);
+    die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server hangs, "
+         "use 'dmioctl restart %s'; if that will not return, 'dmioctl detach --force %s'",
+         link, link, mirror->name, mirror->name);
   while ((pid = find_opener (device, keeper_pid (mirror))) != 0)
     if (!pause_until (end))
-      die ("%s is in use: process %d has it open", link, (int)pid);
+      die ("%s is in use: process %d has it open; if that waits for a server that will not return, "
+           "use 'dmioctl detach --force %s'",
+           link, (int)pid, mirror->name);
 }
 
 static void
@@ -407,6 +409,12 @@ stop_keeper (const struct mirror *mirror, bool by_force)
   if (by_force)
     kill_relay (mirror, pid, device);
   keeper_clean_up (mirror);
+  for (const int64_t soon = in_seconds (3); keeper_is_there (mirror) && pause_until (soon);)
+    continue;
+  if (keeper_is_there (mirror) && !by_force)
+    note ("waiting for the last writes to the device of %s; if its server will not return, use "
+          "'dmioctl detach --force %s'",
+          mirror->name, mirror->name);
   while (keeper_is_there (mirror))
     if (!pause_until (end))
       die ("the device of %s is still in use, or its last writes wait for 'dmioctl start %s'; it "

@@ -13,6 +13,7 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-options.h"
 #include "tool/dmioctl-survey.h"
+#include "tool/dmioctl-terminal.h"
 #include "tool/dmioctl-value.h"
 
 /* For a server that hangs, which is a reason to stop it. */
@@ -59,6 +60,6 @@ clients_confirm_cut (const struct mirror *mirror)
   g_autofree char *warning =
     g_strdup_printf ("mirror '%s' has clients, which are cut off: %s", mirror->name, clients);
 
-  if (options.yes || !confirm (warning, "Stop it?"))
+  if (options.yes || options.as_json || !terminal_is_there () || !confirm (warning, "Stop it?"))
     note ("%s", warning);
 }

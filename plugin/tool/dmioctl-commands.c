@@ -17,8 +17,10 @@
 #include "base/escape.h"
 #include "base/value.h"
 #include "cluster/machine.h"
+#include "tool/dmioctl-attach-keeper.h"
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-check.h"
+#include "tool/dmioctl-boot-places.h"
 #include "tool/dmioctl-clients.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-confirm.h"
@@ -30,6 +32,7 @@
 #include "tool/dmioctl-report.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-short-names.h"
 #include "tool/dmioctl-survey.h"
 #include "tool/dmioctl-terminal.h"
 #include "tool/dmioctl-text.h"
@@ -119,7 +122,7 @@ static void
 print_for_people (const char *name, GVariant *status)
 {
   report_status (name, status);
-  if (options.verbose) {
+  if (options.verbose || !g_variant_lookup (status, "health", "*", NULL)) { /* 0.1.0 names no problems */
     printf ("\n");
     print_status (status);
   }
@@ -160,6 +163,8 @@ print_answer (const struct answer *answer)
     printf ("mirror %s\n", name);
     print_status (answer->result);
   }
+  if (!terminal_is_there () && answer->result == NULL && keeper_is_there (answer->mirror))
+    printf ("requests to its device wait; 'dmioctl detach --force %s' lets them fail\n", name);
 }
 
 static void
@@ -205,6 +210,8 @@ print_named_status (GVariant *status)
 void
 command_status (char **unused)
 {
+  if (socket_path == NULL && geteuid () == 0)
+    keeper_remove_dead_links (NULL);
   mirrors_show_roots ();
   if (options.check)
     options.exit_status = check_status ();
@@ -253,10 +260,10 @@ find_shown (GVariant *status, const char *text)
 }
 
 /* Returns TEXT, the number, name or SPEC of a leg, as the server expects it: with absolute paths, since
- * it may run in another directory.
+ * it may run in another directory.  A file is made if the options say so and MAY_MAKE is true.
  */
 static char *
-name_leg (GIOStream *stream, const char *text)
+name_place (GIOStream *stream, const char *text, bool may_make)
 {
   g_autoptr (GVariant) status = NULL;
   g_autofree char *error = NULL, *absolute = NULL;
@@ -267,9 +274,12 @@ name_leg (GIOStream *stream, const char *text)
   if (text[strspn (text, "0123456789")] == '\0')
     return g_strdup (text);
   status = call (stream, "status", no_params ());
-  shown = find_shown (status, text);
+  shown = find_shown (status, text) ?:
+    short_names_find (status, text, may_make && new_file_is_wanted ());
   if (shown != NULL)
     return shown;
+  if (may_make)
+    new_file_make (stream, text);
   if (machine_parse (&machine, text) && machine.is_witness) {
     g_autofree char *address = spec_quote (machine.address, "");
 
@@ -282,6 +292,12 @@ name_leg (GIOStream *stream, const char *text)
   absolute = spec_absolute_text (spec);
   spec_unref (spec);
   return escape_name (absolute);
+}
+
+static char *
+name_leg (GIOStream *stream, const char *text)
+{
+  return name_place (stream, text, false);
 }
 
 /* LEG and TO are the method's parameters of that name, as the server expects them; TO may be NULL.
@@ -326,12 +342,12 @@ static void
 change_place (const char *method, const char *text, const char *spec)
 {
   g_autoptr (GIOStream) stream = connect_to_server (0);
-  new_file_make (stream, spec != NULL ? spec : text);
-  g_autofree char *leg = name_leg (stream, text);
-  g_autofree char *to = spec != NULL ? name_leg (stream, spec) : NULL;
+  g_autofree char *leg = name_place (stream, text, spec == NULL);
+  g_autofree char *to = spec != NULL ? name_place (stream, spec, true) : NULL;
   g_autoptr (GVariant) status = change_leg (stream, method, leg, to);
 
   die_forget_undo ();
+  boot_places_record (server_mirror (), status);
   if (strcmp (method, "add") == 0)
     status = await_return (stream, leg, status);
   if (options.as_json)
@@ -501,6 +517,8 @@ change_log (const char *method, const char *copy, const char *to,
   if (options.overwrite)
     g_variant_dict_insert (&params, "overwrite", "b", TRUE);
   status = call_confirmed (stream, method, &params, "overwrite");
+  if (name != NULL)
+    boot_places_record (server_mirror (), status);
   log = g_variant_lookup_value (status, "log", NULL);
   if (options.as_json && log != NULL)
     print_json (log);
@@ -567,6 +585,7 @@ change_spare (const char *method, const char *text)
     g_variant_dict_insert (&params, "overwrite", "b", TRUE);
   status = call_confirmed (stream, method, &params, "overwrite");
   die_forget_undo ();
+  boot_places_record (server_mirror (), status);
   if (options.as_json)
     print_json (status);
   else

@@ -25,6 +25,7 @@
 #include "tool/dmioctl-die.h"
 #include "tool/dmioctl-image.h"
 #include "tool/dmioctl-machines.h"
+#include "tool/dmioctl-new-file.h"
 #include "tool/dmioctl-owner.h"
 #include "tool/dmioctl-place.h"
 #include "tool/dmioctl-probe.h"
@@ -93,22 +94,9 @@ is_sidecar (const struct spec *file, const struct spec *owner)
 }
 
 static void
-check_no_setting (const struct creation *c, const char *text)
-{
-  const char *key;
-
-  for (unsigned int i = 0; (key = params_setting (i)) != NULL; i++)
-    if (g_str_has_prefix (text, key) && text[strlen (key)] == '=' &&
-        !g_file_test (text, G_FILE_TEST_EXISTS))
-      die ("'%s' is a setting, not a place: run 'dmioctl -m %s set %s' afterwards, or write ./%s "
-           "for a file",
-           text, c->mirror->name, text, text);
-}
-
-static void
 add_place (struct creation *c, const char *text, bool is_log)
 {
-  check_no_setting (c, text);
+  new_file_refuse_setting (c->mirror->name, text);
   probe_or_die (text, 0);
 
   struct place *place = place_new (text, is_log);

@@ -13,8 +13,10 @@
 #include "base/escape.h"
 #include "config/record.h"
 #include "inspect/sidecar.h"
+#include "tool/dmioctl-attach-keeper.h"
 #include "tool/dmioctl-attach.h"
 #include "tool/dmioctl-backup-import.h"
+#include "tool/dmioctl-boot-places.h"
 #include "tool/dmioctl-clients.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-die.h"
@@ -63,15 +65,10 @@ plan_start (const struct mirror *mirror)
   plan_print (mirror->name, parameters);
 }
 
-void
-command_start (char **arguments)
+static void
+start (const struct mirror *mirror)
 {
-  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
-
-  if (options.dry_run) {
-    plan_start (mirror);
-    return;
-  }
+  keeper_remove_dead_links (NULL);
   if (!service_start (mirror, options.takeover))
     note ("mirror '%s' is running already", mirror->name);
   if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
@@ -79,9 +76,28 @@ command_start (char **arguments)
 
   g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
 
-  if (status != NULL)
+  if (status != NULL) {
     attach_follow_size (mirror->control, status);
+    boot_places_record (mirror, status);
+  }
   register_print_uri (mirror);
+}
+
+void
+command_start (char **arguments)
+{
+  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+
+  (options.dry_run ? plan_start : start) (mirror);
+}
+
+void
+command_restart (char **arguments)
+{
+  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+
+  service_stop (mirror);
+  start (mirror);
 }
 
 void

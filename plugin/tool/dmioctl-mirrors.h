@@ -12,6 +12,7 @@
 
 extern void command_start (char **arguments);
 extern void command_stop (char **arguments);
+extern void command_restart (char **arguments);
 extern void command_destroy (char **arguments);
 extern void command_import (char **arguments);
 extern void command_uri (char **arguments);

@@ -149,6 +149,7 @@ new_mirror (const char *name, bool is_roots)
   *mirror = (struct mirror){
     .name = g_strdup (name),
     .config = file_of (config, name, CONFIG_SUFFIX),
+    .places = file_of (config, name, ".places"),
     .state = file_of (state, name, ".state"),
     .log = file_of (state, name, ".dmlog"),
     .messages = file_of (state, name, ".messages"),
@@ -199,6 +200,7 @@ mirror_free (struct mirror *mirror)
     return;
   g_free (mirror->name);
   g_free (mirror->config);
+  g_free (mirror->places);
   g_free (mirror->state);
   g_free (mirror->log);
   g_free (mirror->messages);
@@ -304,9 +306,25 @@ void
 mirror_make_directory_of (const char *path)
 {
   g_autofree char *directory = g_path_get_dirname (path);
+  const mode_t mask = umask (S_IWGRP | S_IWOTH);
+  const int r = g_mkdir_with_parents (directory, geteuid () == 0 ? 0755 : 0700);
 
-  if (g_mkdir_with_parents (directory, geteuid () == 0 ? 0755 : 0700) == -1)
+  umask (mask);
+  if (r == -1)
     die ("%s: cannot make the directory: %m", directory);
+}
+
+bool
+mirror_write_file (const char *path, const char *text, GError **error)
+{
+  const mode_t mask = umask (S_IWGRP | S_IWOTH);
+  const bool ok = g_file_set_contents_full (
+    path, text, -1,
+    /* NOLINTNEXTLINE(*EnumCastOutOfRange): these are flags */
+    G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE, 0644, error);
+
+  umask (mask);
+  return ok;
 }
 
 static void

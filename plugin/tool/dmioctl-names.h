@@ -26,6 +26,7 @@
 struct mirror {
   char *name;
   char *config;   /* CONFIGURATION/NAME.conf: the mirror is known if this exists */
+  char *places;   /* CONFIGURATION/NAME.places: see dmioctl-boot-places.h */
   char *state;    /* STATE/NAME.state, which the server writes */
   char *log;      /* STATE/NAME.dmlog: the mirror's log, if no leg has a place for it */
   char *messages; /* STATE/NAME.messages: what the server says, without systemd */
@@ -68,8 +69,11 @@ extern GPtrArray *mirrors_try_to_list (char **error);
 extern GPtrArray *mirrors_list (void);
 extern GPtrArray *mirrors_list_some (void);
 
-/* Make the directory of PATH, one of the above, or exit with a message. */
+/* Make the directory of PATH, one of the above, or exit with a message; and replace that file,
+ * durably.  Any user can read what root makes, whatever the umask.
+ */
 extern void mirror_make_directory_of (const char *path);
+extern bool mirror_write_file (const char *path, const char *text, GError **error);
 
 /* Wait until no other dmioctl creates, starts or stops the mirror, and keep others from that until
  * this process ends.  For one mirror only.

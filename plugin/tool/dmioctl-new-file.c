@@ -10,9 +10,11 @@
 #include <sys/stat.h>
 
 #include "base/value.h"
+#include "config/params.h"
 #include "config/spec.h"
 #include "devices/write-gate.h"
 #include "tool/dmioctl-die.h"
+#include "tool/dmioctl-names.h"
 #include "tool/dmioctl-new-file.h"
 #include "tool/dmioctl-options.h"
 #include "tool/dmioctl-server.h"
@@ -46,14 +48,34 @@ choose_size (GIOStream *stream)
   return (size + DM_IO_SECTOR_SIZE - 1) / DM_IO_SECTOR_SIZE * DM_IO_SECTOR_SIZE;
 }
 
+bool
+new_file_is_wanted (void)
+{
+  return options.create || options.size != NULL;
+}
+
+void
+new_file_refuse_setting (const char *mirror, const char *text)
+{
+  const char *key;
+
+  for (unsigned int i = 0; (key = params_setting (i)) != NULL; i++)
+    if (g_str_has_prefix (text, key) && text[strlen (key)] == '=' &&
+        !g_file_test (text, G_FILE_TEST_EXISTS))
+      die ("'%s' is a setting, not a place: run 'dmioctl%s%s set %s' afterwards, or write ./%s for "
+           "a file",
+           text, mirror != NULL ? " -m " : "", mirror ?: "", text, text);
+}
+
 void
 new_file_make (GIOStream *stream, const char *text)
 {
   const struct stat like = { .st_mode = S_IRUSR | S_IWUSR, .st_uid = -1, .st_gid = -1 };
   g_autofree char *error = NULL;
 
-  if (!options.create && options.size == NULL)
+  if (!new_file_is_wanted ())
     return;
+  new_file_refuse_setting (mirror_option, text);
 
   const uint64_t size = choose_size (stream);
   AUTO_SPEC *spec = spec_parse_region (text, &error);

@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tool/dmioctl-boot-places.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/dmioctl-daemon.h"
 #include "tool/dmioctl-die.h"
@@ -86,20 +87,6 @@ append_values (GString *text, const char *key, char *const *values, unsigned int
   }
 }
 
-/* A link may lie on a file system that is not mounted yet when dmio-generator runs. */
-static void
-append_real_places (GString *text, const GPtrArray *specs)
-{
-  for (guint i = 0; i < specs->len; i++) {
-    AUTO_SPEC *spec = spec_parse_region (specs->pdata[i], NULL);
-    g_autofree char *real = spec != NULL && !spec->is_uri ? realpath (spec->absolute, NULL) : NULL;
-
-    if (real != NULL && strcmp (real, spec->absolute) != 0 && !g_str_has_prefix (real, "/dev/") &&
-        strchr (real, '\n') == NULL)
-      g_string_append_printf (text, "# A link leads to %s\n", real);
-  }
-}
-
 static void
 sync_directory_of (const char *path)
 {
@@ -144,12 +131,7 @@ register_write (const struct mirror *mirror, const struct registration *what)
   }
   append_values (text, "region", (char **)what->legs->pdata, what->legs->len);
   append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
-  append_real_places (text, what->legs);
-  append_real_places (text, what->logs);
-  if (!g_file_set_contents_full (mirror->config, text->str, -1,
-                                 /* NOLINTNEXTLINE(*EnumCastOutOfRange): these are flags */
-                                 G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
-                                 S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH, &error))
+  if (!mirror_write_file (mirror->config, text->str, &error))
     die ("%s", error->message);
   sync_directory_of (mirror->config);
 }
@@ -178,6 +160,7 @@ register_forget (const struct mirror *mirror)
   service_end_backups (mirror);
   remove_file (mirror->config);
   sync_directory_of (mirror->config);
+  remove_file (mirror->places);
   remove_file (mirror->state);
   remove_file (mirror->messages);
   remove_file (old_messages);
@@ -218,7 +201,11 @@ register_print_uri (const struct mirror *mirror)
 void
 register_finish (const struct mirror *mirror)
 {
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+
   die_if_interrupted ();
+  if (status != NULL)
+    boot_places_record (mirror, status);
   service_enable (mirror);
   die_forget_undo ();
   register_print_uri (mirror);

@@ -95,21 +95,37 @@ find_leg (const struct report *r, GVariant *object, const char *key)
   return NULL;
 }
 
-/* A disk or machine that is away takes a copy of the log and one of the checksums with it. */
+static uint64_t
+count_unused (GVariant *copies)
+{
+  return value_get_number (copies, "all") - value_get_number (copies, "copies");
+}
+
+/* A disk or machine that is away takes its copy of the log with it, and each copy of the log one of
+ * the checksums.
+ */
 static bool
-follows_from_legs (const struct report *r, GVariant *problem)
+follows_from_others (const struct report *r, GVariant *problem)
 {
   const char *cause = value_get_string (problem, "cause") ?: "";
-  const bool is_of_log = g_str_has_prefix (cause, "log-copy-");
-  g_autoptr (GVariant) copies = get_object (r->status, is_of_log ? "log" : "integrity");
-  uint64_t away = 0;
+  g_autoptr (GVariant) log = get_object (r->status, "log");
+  g_autoptr (GVariant) sums = get_object (r->status, "integrity");
+  g_autoptr (GPtrArray) copies = log != NULL ? value_get_list (log, "places") : NULL;
+  gint64 number = -1;
 
-  if (copies == NULL || !(is_of_log || strcmp (cause, "checksum-copy-unused") == 0))
+  if (log == NULL || value_get_number (log, "copies") == 0)
     return false;
-  for (guint i = 0; i < r->legs->len; i++)
-    away += !value_get_bool (r->legs->pdata[i], "reachable");
-  return away > 0 && value_get_number (copies, "copies") > 0 &&
-         value_get_number (copies, "all") - value_get_number (copies, "copies") <= away;
+  if (strcmp (cause, "checksum-copy-unused") == 0)
+    return sums != NULL && value_get_number (sums, "copies") > 0 &&
+           count_unused (sums) <= count_unused (log);
+  g_variant_lookup (problem, "copy", "x", &number);
+  for (guint i = 0; g_str_has_prefix (cause, "log-copy-") && i < copies->len; i++) {
+    GVariant *leg = find_leg (r, copies->pdata[i], "leg");
+
+    if ((gint64)value_get_number (copies->pdata[i], "number") == number)
+      return leg != NULL && !value_get_bool (leg, "reachable");
+  }
+  return false;
 }
 
 /* The problem "replacing" says that, too. */
@@ -155,7 +171,7 @@ print_health (const struct report *r)
 
   print_field ("health", colour_of (level), "%s", health_level_name (level));
   for (guint i = 0; problems != NULL && i < problems->len; i++)
-    if (!follows_from_legs (r, problems->pdata[i]) &&
+    if (!follows_from_others (r, problems->pdata[i]) &&
         !is_recovering_replacement (r, problems->pdata[i]))
       print_problem (r, problems->pdata[i]);
 }
@@ -412,8 +428,8 @@ report_silence (const struct answer *answer)
                a.device != NULL && a.failure == NULL ? " Requests to its device wait." : "");
   print_field ("action", COLOUR_NONE, "%s",
                answer->is_stopped ? "Start it, or see why that is refused:" :
-                                    "If that lasts, stop it, and start it again:");
-  print_command (name, answer->is_stopped ? "start" : "stop");
+                                    "If that lasts, start another:");
+  print_command (name, answer->is_stopped ? "start" : "restart");
   if (a.device != NULL && a.failure == NULL) {
     print_field ("", COLOUR_NONE, "If it will not return, end the device:");
     print_command (name, "detach --force");

@@ -14,6 +14,7 @@
 #include <gio/gunixsocketaddress.h>
 #include <jsonrpc-glib.h>
 
+#include "control/attachment.h"
 #include "control/control-socket.h"
 #include "tool/dmioctl-names.h"
 #include "tool/dmioctl-server.h"
@@ -40,6 +41,21 @@ choose_server (void)
   socket_path = chosen->control;
 }
 
+const struct mirror *
+server_mirror (void)
+{
+  return chosen;
+}
+
+static bool
+has_device (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  return a.device != NULL && a.failure == NULL;
+}
+
 GIOStream *
 try_to_connect (unsigned int seconds, char **error)
 {
@@ -64,7 +80,8 @@ try_to_connect (unsigned int seconds, char **error)
                               problem->message);
   else if (connection == NULL && chosen != NULL)
     *error = g_strdup_printf ("mirror '%s' is not running (%s: %s); 'dmioctl start %s' starts it, or "
-                              "says why not", chosen->name, socket_path, problem->message, chosen->name);
+                              "says why not%s", chosen->name, socket_path, problem->message, chosen->name,
+                              has_device (chosen) ? "; requests to its device wait for that, or for 'dmioctl detach --force'" : "");
   else if (connection == NULL)
     *error = g_strdup_printf ("%s: no server answers: %s; was nbdkit started with "
                               "control=%s, and does it run?", socket_path, problem->message,

@@ -23,6 +23,9 @@ extern bool server_is_named (void);
 /* Without -s: set socket_path to that of the mirror that is meant, or exit.  Connecting does it, too. */
 extern void choose_server (void);
 
+/* The mirror that was chosen; NULL with -s. */
+extern const struct mirror *server_mirror (void);
+
 /* The next two return NULL if there is no answer, or it is an error, with a message in *ERROR, to be
  * freed with g_free.  The server has SECONDS for each answer; 0: for ever.
  *

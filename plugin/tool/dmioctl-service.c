@@ -175,8 +175,8 @@ check_no_server (const struct mirror *mirror)
          "enable-linger' prevents that); use 'dmioctl stop %s' first",
          mirror->name, (int)pid, mirror->control, mirror->name);
   if (pid != 0 || !survey_is_stopped (mirror))
-    die ("mirror '%s' has a server that does not answer: it hangs, or is starting; 'dmioctl stop "
-         "%s' ends it",
+    die ("mirror '%s' has a server that does not answer: it hangs, or is starting; 'dmioctl "
+         "restart %s' ends it and starts another",
          mirror->name, mirror->name);
 }
 

@@ -5,10 +5,14 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/escape.h"
+#include "tool/dmioctl-die.h"
 #include "tool/dmioctl-short-names.h"
+#include "tool/dmioctl-terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
@@ -71,6 +75,38 @@ short_names_new (GVariant *status)
     g_ptr_array_add (names, g_strdup (*given != '\0' ? given : tail_of (places->pdata[i], depth)));
   }
   return names;
+}
+
+static bool
+is_file_of (GVariant *leg, const struct stat *st)
+{
+  g_autofree char *place = place_of (leg);
+  struct stat own;
+
+  return stat (place, &own) == 0 && own.st_dev == st->st_dev && own.st_ino == st->st_ino;
+}
+
+char *
+short_names_find (GVariant *status, const char *text, bool is_to_be_made)
+{
+  g_autoptr (GPtrArray) legs = text_get_legs (status), names = short_names_new (status);
+  struct stat st;
+  guint i;
+
+  if (g_path_is_absolute (text) || !g_ptr_array_find_with_equal_func (names, text, g_str_equal, &i))
+    return NULL;
+
+  const bool exists = stat (text, &st) == 0;
+  const uint64_t number = value_get_number (legs->pdata[i], "number");
+  g_autofree char *here = g_canonicalize_filename (text, NULL), *place = place_of (legs->pdata[i]);
+
+  if (!exists && !is_to_be_made)
+    return g_strdup (value_get_string (legs->pdata[i], "spec"));
+  if (terminal_is_there () && strcmp (here, place) != 0 &&
+      !(exists && is_file_of (legs->pdata[i], &st)))
+    die ("'%s' is the name of leg %" PRIu64 ", and of another file here; say %" PRIu64 " or ./%s",
+         text, number, number, text);
+  return NULL;
 }
 
 static gboolean

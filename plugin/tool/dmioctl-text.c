@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/escape.h"
+#include "tool/dmioctl-terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
@@ -371,10 +372,13 @@ text_volume (GVariant *status)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status);
   g_autofree char *size = text_size (value_get_number (status, "size"));
+  g_autoptr (GVariant) health = g_variant_lookup_value (status, "health", G_VARIANT_TYPE_VARDICT);
+  const bool is_planned = health != NULL && g_strcmp0 (value_get_string (health, "level"), "ok") == 0;
+  const bool is_degraded = value_get_bool (status, "degraded") && !(is_planned && terminal_is_there ());
 
   return g_strdup_printf ("volume %s, %" PRIu64 " of %u legs in sync%s", size,
                           value_get_number (status, "in_sync"), legs->len,
-                          value_get_bool (status, "degraded") ? ", degraded" : "");
+                          is_degraded ? ", degraded" : "");
 }
 
 static void

@@ -311,6 +311,10 @@ static const struct command {
     "stop it",
     "Stop the server of a mirror, until 'start' or the next boot.  Clients that are still connected\n"
     "after 10 seconds are cut off." },
+  { "restart", "[MIRROR]", command_restart, NULL,
+    "give it a new server; its device stays",
+    "End the server of a mirror, also one that hangs, and start another.  Requests to the device\n"
+    "wait meanwhile.  Other clients are cut off, and can connect again." },
   { "uri", "[MIRROR]", command_uri, NULL,
     "where NBD clients connect",
     "Print the URI of a mirror, for qemu, nbdcopy and other clients." },
@@ -645,7 +649,7 @@ static bool
 is_about_name (const struct command *command)
 {
   static const char *const names[] = {
-    "create", "list", "start", "stop", "uri", "attach", "detach", "destroy", "import", NULL,
+    "create", "list", "start", "stop", "restart", "uri", "attach", "detach", "destroy", "import", NULL,
   };
 
   return g_strv_contains (names, command->name);

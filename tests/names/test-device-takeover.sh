@@ -45,9 +45,8 @@ crash_with ()
 
 crash_with 0 1
 ask vol "read 0 4096 1"
-dmioctl stop vol
 on one
-dmioctl start vol
+dmioctl start vol --takeover
 put "$device" 1 2
 bounded sync "$device"
 [ "$(status vol .device.failure)" = null ]

@@ -47,6 +47,28 @@ wait_for told m device-ok 1
 told m device-failed 1
 causes m ''
 
+# A server hangs, and gets a successor.
+mount "$device" mnt
+put mnt/before 0 1
+signal_server KILL m
+exits 1 'requests to its device wait' status m
+dmioctl restart m
+bounded umount mnt
+
+# Legs and logs are set back together.
+dmioctl wait m
+mkdir snapshot
+signal_server STOP m
+cp -a legs/[ab]{,.*} snapshot
+signal_server CONT m
+put "$device" 12287 8
+bounded sync "$device"
+signal_server KILL m
+cp -a snapshot/* legs
+wait_for dmioctl start m
+! put "$device" 12286 9 || die "the device goes on with older data"
+wait_for dmioctl attach m
+
 # Requests wait for a server that will not return.
 mount "$device" mnt
 signal_server STOP m
@@ -65,8 +87,8 @@ mapfile -t both < <(holders "$DMIO_ROOT/run/dmio/m@attach/lock")
 kill -STOP "${both[@]}"
 kill -KILL "${both[@]}"
 wait_for causes m device-failed
-dmioctl attach n
 [ ! -L "$device" ]
+dmioctl attach n
 dmioctl detach m
 causes m ''
 

@@ -25,7 +25,7 @@ connects ()
 }
 
 refused "there is no user 'no-such-user'" create m --owner no-such-user --size 4M legs/a legs/b
-dmioctl create m --owner nobody --size 4M legs/a legs/b
+(umask 077; dmioctl create m --owner nobody --size 4M legs/a legs/b)
 connects
 dmioctl stop m
 dmioctl start m

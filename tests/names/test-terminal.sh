@@ -95,14 +95,36 @@ typed '' status m
 ! grep -i 'degraded\|problem' screen || die "a planned replace is a problem"
 grep -E '^ +1  a-nam.*\.\.\..*columns.img  in sync' screen
 [ "$(wc -L < screen)" -le 80 ]
+dmioctl -m m pause
+typed '' status m
+grep -x ' *dmioctl -m m resume' screen
+dmioctl -m m resume
 typed '' wait m
 grep -F 'waiting, as leg 2 (c) is to replace leg 0' screen
 grep -E 'resync \[#* *\] +[0-9]+ %  .*/s, about .* left' screen
 dmioctl wait m --legs --timeout 0
+
+# The names of the table.
+dmioctl -m m fail c
+grep -Fx "$tmp/legs/c" "$DMIO_ROOT/etc/dmio/m.places"
+typed '' status m
+[ "$(grep -c problem: screen)" -eq 1 ]
+! typed '' -m m add --create c || die "a name that means two things is taken"
+grep -F 'say 0 or ./c' screen
+refused 'is a setting' -m m add --create timeout=2
+dmioctl -m m add c
+dmioctl wait m
 typed '' -m m backup legs/backup
 grep -F 'backup [' screen
 typed '' create copy --from legs/backup legs/e legs/f
 grep -F 'copy [' screen
+mkdir legs/gone
+dmioctl -m copy log add legs/gone/own.log
+dmioctl -m copy fail 1
+rm -r legs/gone
+wait_for sh -c "'$DMIOCTL' status copy | grep 'own.log) is not in use'"
+typed '' status copy
+grep -F own.log screen
 dmioctl stop copy
 
 # Clients are named, and a person is asked.
@@ -118,8 +140,9 @@ for command in stop destroy; do
   grep -F "has clients, which are cut off: python3 (process $guest" screen
 done
 dmioctl status m --check
-dmioctl stop m < /dev/null 2> said &
-wait_for grep -F "cut off: python3 (process $guest" said
+rm raw
+typed '' --json stop m 2> /dev/null &
+wait_for grep -F "cut off: python3 (process $guest" raw
 touch enough
 wait $!
 wait $guest

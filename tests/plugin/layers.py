@@ -77,8 +77,8 @@ MAY_CALL = {
     "plugin/tool/dmioctl-backup-spool.c": "g_mkstemp unlink",
     "plugin/tool/dmioctl-daemon.c": "open rename unlink",
     "plugin/tool/dmioctl-machines.c": "open unlink",
-    "plugin/tool/dmioctl-names.c": "open unlink",
-    "plugin/tool/dmioctl-register.c": "g_file_set_contents open unlink",
+    "plugin/tool/dmioctl-names.c": "g_file_set_contents open unlink",
+    "plugin/tool/dmioctl-register.c": "open unlink",
     "plugin/tool/dmioctl-service.c": "g_file_set_contents unlink",
 }
 WRITABLE = re.compile(r"\.t?bss|\.t?data(?!\.rel\.ro)|\*COM\*")

@@ -35,9 +35,9 @@ offers ()
 }
 
 offers 'dmioctl ' add attach backup create destroy detach events examine fail grow help import integrity keygen label list log \
-       metrics move pause rate remove rename replace resume scrub set spare start status stop upgrade uri wait
-offers 'dmioctl re' remove rename replace resume
-offers 'dmioctl help r' rate remove rename replace resume
+       metrics move pause rate remove rename replace restart resume scrub set spare start status stop upgrade uri wait
+offers 'dmioctl re' remove rename replace restart resume
+offers 'dmioctl help r' rate remove rename replace restart resume
 offers 'dmioctl log ' add list move remove
 offers 'dmioctl log m' move
 offers 'dmioctl scrub s' start status stop

@@ -27,7 +27,7 @@ fails ()
 
 # Not understood, or nobody there.
 export DMIO_ROOT=$tmp/root
-all='create, keygen, list, start, stop, uri, attach, detach, destroy, import, examine, label repair, label clear, '
+all='create, keygen, list, start, stop, restart, uri, attach, detach, destroy, import, examine, label repair, label clear, '
 all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add, spare remove, set, '
 all+='rename, grow, upgrade, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
@@ -94,11 +94,11 @@ jq -e --arg tmp "$tmp" --argjson idle "$idle" '
   .compared == 0 and .written == 0 and
   .rate == 0 and .rate_limit == 0 and .paused == false and .term == 1 and
   .log == {"copies": 2, "all": 2, "majority": false, "places": [
-    {"number": 0, "place": "\($tmp)/a.img.dmlog", "in_use": true, "reachable": true},
-    {"number": 1, "place": "\($tmp)/b b.img.dmlog", "in_use": true, "reachable": true}]} and
-  (.legs | length) == 2 and
+    {"number": 0, "place": "\($tmp)/a.img.dmlog", "leg": 0, "in_use": true, "reachable": true},
+    {"number": 1, "place": "\($tmp)/b b.img.dmlog", "leg": 1, "in_use": true, "reachable": true}]} and
+  (.legs | length) == 2 and .legs[1].room.free > 0 and
   (.legs[1].since | test("^20[0-9]{2}-[0-9]{2}-[0-9]{2}T[0-9:]{8}[.][0-9]{3}Z$")) and
-  (.legs[1] | del(.since)) == {"number": 1, "spec": "b b.img", "state": "in sync", "labelled": true,
+  (.legs[1] | del(.since, .room)) == {"number": 1, "spec": "b b.img", "state": "in sync", "labelled": true,
     "out_of_sync": 0, "progress": 100, "reason": null, "by_user": false, "stuck": false,
     "name": null, "replaces": null, "repaired": 0, "wrong": 0, "reads": $idle, "writes": $idle,
     "flushes": $idle, "reachable": true, "oldest_request": 0, "faults": 0} and

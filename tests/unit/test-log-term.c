@@ -38,7 +38,9 @@ test_parse (void)
   g_assert_cmpint (term_judge (&back, &term), ==, TERM_SERVE);
   for (i = 0; i < G_N_ELEMENTS (wrong); i++)
     g_assert_false (term_parse (wrong[i], &back));
-  term_init (&term, 0, 1, long_name);
+  g_assert_false (term_keeps_run (&term));
+  term_init (&term, 0, term_make_id (UINT64_C (0xfedcba9876543210)), long_name);
+  g_assert_true (term_keeps_run (&term));
   g_assert_cmpuint (strlen (term.owner), ==, TERM_OWNER - 1);
 }
 
