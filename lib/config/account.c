@@ -16,6 +16,7 @@
 /* For the entry of a group, with all its members. */
 #define ENTRY_BYTES (1 << 20)
 
+/* The analyser does not know g_autofree.  NOLINTBEGIN(clang-analyzer-unix.Malloc) */
 static bool
 find_id (const char *name, bool is_group, id_t *id, char **error)
 {
@@ -37,6 +38,7 @@ find_id (const char *name, bool is_group, id_t *id, char **error)
                    is_group ? "group" : "user", name);
   return true;
 }
+/* NOLINTEND(clang-analyzer-unix.Malloc) */
 
 bool
 account_parse (const char *text, struct account *account, char **error)

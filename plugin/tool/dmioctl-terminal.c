@@ -140,7 +140,7 @@ void
 table_print (struct table *table, unsigned int indent)
 {
   const unsigned int room = terminal_columns (STDOUT_FILENO);
-  g_autofree unsigned int *widths = g_new0 (unsigned int, table->columns);
+  unsigned int *widths = g_new0 (unsigned int, table->columns);
   unsigned int all = indent + GAP * (table->columns - 1), *flexible = &widths[table->flexible];
 
   for (guint i = 0; i < table->cells->len; i++) {
@@ -164,6 +164,7 @@ table_print (struct table *table, unsigned int indent)
     printf ("%*s%s", is_left && !is_last ? spare : 0, "", is_last ? "\n" : "");
     g_free (cell->text);
   }
+  g_free (widths);
   g_array_unref (table->cells);
   g_free (table);
 }

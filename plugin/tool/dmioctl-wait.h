@@ -8,6 +8,6 @@
 #ifndef DMIOCTL_WAIT_H
 #define DMIOCTL_WAIT_H
 
-extern void command_wait (char **arguments);
+extern void command_wait (char **unused);
 
 #endif /* DMIOCTL_WAIT_H */

@@ -30,7 +30,10 @@ for word in one two three last; do
   put $word
 done
 SCRIPT
+  # That unit of LVM unmounts all idle logical volumes as soon as a shutdown begins, on any disk.
   cat > /etc/systemd/system/writer.service <<'UNIT'
+[Unit]
+After=blk-availability.service
 [Service]
 ExecStart=/bin/bash /root/writer
 KillMode=mixed
@@ -135,6 +138,7 @@ step_stack_reboot ()
   round=$(sed 's/.*dmio\.round=\([0-9]*\).*/\1/' /proc/cmdline)
   has_all_lines
   [[ $(realpath /dev/dmio/plain) == /dev/$( (( round % 2 )) && echo nbd || echo loop)* ]]
+  [ "$round" -ne 1 ] || systemctl mask blk-availability   # from the next boot on, dmio-release takes LVM down
   start_writer
   [ "$round" -gt 2 ] || outlives_memory_pressure
   sleep 1

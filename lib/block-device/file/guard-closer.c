@@ -113,7 +113,7 @@ update_kept (void)
 static void *
 keep_closer (void *unused)
 {
-  g_autofree char *stack = g_malloc (STACK_BYTES);
+  char *stack = g_malloc (STACK_BYTES);
   sigset_t all;
   pid_t pid = -1;
 
@@ -124,6 +124,7 @@ keep_closer (void *unused)
       pid = __clone (run_closer, stack + STACK_BYTES, CLONE_VM | CLONE_FILES, NULL);
   if (pid != -1 && kill (pid, SIGKILL) == 0)
     waitpid (pid, NULL, __WALL);
+  g_free (stack);
   return NULL;
 }
 
