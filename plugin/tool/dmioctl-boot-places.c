@@ -38,17 +38,18 @@ append_place (GString *text, const char *escaped, bool answers)
     append_line (text, real);
 }
 
+/* A spare is only a text, and no reason to wait for the network. */
 static void
 append_members (GString *text, GVariant *object, const char *list, const char *key)
 {
   g_autoptr (GPtrArray) members = object != NULL ? value_get_list (object, list) : NULL;
 
   for (guint i = 0; members != NULL && i < members->len; i++)
-    if (g_variant_is_of_type (members->pdata[i], G_VARIANT_TYPE_STRING))
-      append_place (text, g_variant_get_string (members->pdata[i], NULL), false);
-    else
+    if (!g_variant_is_of_type (members->pdata[i], G_VARIANT_TYPE_STRING))
       append_place (text, value_get_string (members->pdata[i], key),
                     value_get_bool (members->pdata[i], "reachable"));
+    else if (g_str_has_prefix (g_variant_get_string (members->pdata[i], NULL), "/"))
+      append_place (text, g_variant_get_string (members->pdata[i], NULL), false);
 }
 
 void

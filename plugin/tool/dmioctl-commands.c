@@ -259,11 +259,14 @@ find_shown (GVariant *status, const char *text)
   return NULL;
 }
 
+/* What an argument is meant to name. */
+enum meaning { OLD_LEG = 1, NEW_PLACE = 2 };
+
 /* Returns TEXT, the number, name or SPEC of a leg, as the server expects it: with absolute paths, since
- * it may run in another directory.  A file is made if the options say so and MAY_MAKE is true.
+ * it may run in another directory.  A new file is made if the options say so.
  */
 static char *
-name_place (GIOStream *stream, const char *text, bool may_make)
+name_place (GIOStream *stream, const char *text, unsigned int meanings)
 {
   g_autoptr (GVariant) status = NULL;
   g_autofree char *error = NULL, *absolute = NULL;
@@ -274,12 +277,13 @@ name_place (GIOStream *stream, const char *text, bool may_make)
   if (text[strspn (text, "0123456789")] == '\0')
     return g_strdup (text);
   status = call (stream, "status", no_params ());
-  shown = find_shown (status, text) ?:
-    short_names_find (status, text, may_make && new_file_is_wanted ());
+  shown = find_shown (status, text);
+  if (shown == NULL && meanings & OLD_LEG)
+    shown = short_names_find (status, text, meanings & NEW_PLACE && new_file_is_wanted ());
+  if (meanings & NEW_PLACE && (shown == NULL || g_path_is_absolute (text)))
+    new_file_make (stream, text);
   if (shown != NULL)
     return shown;
-  if (may_make)
-    new_file_make (stream, text);
   if (machine_parse (&machine, text) && machine.is_witness) {
     g_autofree char *address = spec_quote (machine.address, "");
 
@@ -297,7 +301,7 @@ name_place (GIOStream *stream, const char *text, bool may_make)
 static char *
 name_leg (GIOStream *stream, const char *text)
 {
-  return name_place (stream, text, false);
+  return name_place (stream, text, OLD_LEG);
 }
 
 /* LEG and TO are the method's parameters of that name, as the server expects them; TO may be NULL.
@@ -342,8 +346,8 @@ static void
 change_place (const char *method, const char *text, const char *spec)
 {
   g_autoptr (GIOStream) stream = connect_to_server (0);
-  g_autofree char *leg = name_place (stream, text, spec == NULL);
-  g_autofree char *to = spec != NULL ? name_place (stream, spec, true) : NULL;
+  g_autofree char *leg = name_place (stream, text, spec == NULL ? OLD_LEG | NEW_PLACE : OLD_LEG);
+  g_autofree char *to = spec != NULL ? name_place (stream, spec, NEW_PLACE) : NULL;
   g_autoptr (GVariant) status = change_leg (stream, method, leg, to);
 
   die_forget_undo ();
@@ -376,6 +380,7 @@ command_remove (char **arguments)
   g_autoptr (GVariant) status = change_leg (stream, "remove", leg, NULL);
   g_autofree char *volume = text_volume (status), *line = escape_line (leg);
 
+  boot_places_record (server_mirror (), status);
   if (options.as_json)
     print_json (status);
   else

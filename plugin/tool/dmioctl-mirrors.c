@@ -23,6 +23,7 @@
 #include "tool/dmioctl-label.h"
 #include "tool/dmioctl-machines.h"
 #include "tool/dmioctl-mirrors.h"
+#include "tool/dmioctl-owner.h"
 #include "tool/dmioctl-plan.h"
 #include "tool/dmioctl-probe.h"
 #include "tool/dmioctl-register.h"
@@ -95,9 +96,11 @@ void
 command_restart (char **arguments)
 {
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+  g_autofree char *owner = mirrors_use_systemd () ? NULL : owner_of_socket (mirror);
 
   service_stop (mirror);
   start (mirror);
+  owner_keep (mirror, owner); /* a server of an earlier release could not */
 }
 
 void

@@ -113,7 +113,13 @@ follows_from_others (const struct report *r, GVariant *problem)
   g_autoptr (GPtrArray) copies = log != NULL ? value_get_list (log, "places") : NULL;
   gint64 number = -1;
 
-  if (log == NULL || value_get_number (log, "copies") == 0)
+  if (log == NULL)
+    return false;
+
+  /* Without a majority no copy is in use, and only its leg shows whether a machine is away. */
+  const bool are_all_unused = value_get_number (log, "copies") == 0;
+
+  if (are_all_unused && !value_get_bool (log, "majority"))
     return false;
   if (strcmp (cause, "checksum-copy-unused") == 0)
     return sums != NULL && value_get_number (sums, "copies") > 0 &&
@@ -123,7 +129,7 @@ follows_from_others (const struct report *r, GVariant *problem)
     GVariant *leg = find_leg (r, copies->pdata[i], "leg");
 
     if ((gint64)value_get_number (copies->pdata[i], "number") == number)
-      return leg != NULL && !value_get_bool (leg, "reachable");
+      return leg != NULL && (!value_get_bool (leg, "reachable") || are_all_unused);
   }
   return false;
 }

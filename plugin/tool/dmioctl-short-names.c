@@ -96,6 +96,10 @@ short_names_find (GVariant *status, const char *text, bool is_to_be_made)
   if (g_path_is_absolute (text) || !g_ptr_array_find_with_equal_func (names, text, g_str_equal, &i))
     return NULL;
 
+  for (guint other = i + 1; other < names->len; other++)
+    if (strcmp (names->pdata[other], text) == 0 && stat (text, &st) == -1 && !is_to_be_made)
+      die ("'%s' is the name of several legs; say the number of one", text);
+
   const bool exists = stat (text, &st) == 0;
   const uint64_t number = value_get_number (legs->pdata[i], "number");
   g_autofree char *here = g_canonicalize_filename (text, NULL), *place = place_of (legs->pdata[i]);

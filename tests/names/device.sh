@@ -5,7 +5,7 @@
 #
 # For tests with attached devices, by nbdfuse and loop devices.  Sourced after named.sh.
 
-[ -n "${DMIO_OWN_MOUNTS:-}" ] && [ -w /dev/loop-control ] && [ -w /dev/fuse ] ||
+[[ -n ${DMIO_OWN_MOUNTS:-} && -w /dev/loop-control && -w /dev/fuse ]] ||
   skip "it needs root, a mount namespace, FUSE and loop devices"
 requires nbdfuse libnbd-bin
 requires mkfs.ext4 e2fsprogs

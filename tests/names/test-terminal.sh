@@ -112,7 +112,8 @@ typed '' status m
 ! typed '' -m m add --create c || die "a name that means two things is taken"
 grep -F 'say 0 or ./c' screen
 refused 'is a setting' -m m add --create timeout=2
-dmioctl -m m add c
+rm legs/c legs/c.*
+dmioctl -m m add --create "$tmp/legs/c"
 dmioctl wait m
 typed '' -m m backup legs/backup
 grep -F 'backup [' screen

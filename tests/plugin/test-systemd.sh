@@ -129,6 +129,17 @@ grep -x After=mnt-nas.mount $drop_in
 starts early /mnt/nas/b.img defaults
 more_lines+='UUID=6 /mnt/san ext4 _netdev\n' starts late /mnt/san/b.img nofail
 
+starts early nbd://north/leg ''
+rm var/lib/dmio/$name.state
+printf 'volume=1\nregion=nbd://north/former\n' > etc/dmio/$name.conf
+printf '/dev/disk/by-id/dm-name-a\n/dev/vg/b\n' > etc/dmio/$name.places
+rm -r generated
+"$units/dmio-generator" generated
+grep -x DefaultDependencies=no $drop_in
+grep '^ExecStartPre=.* /dev/disk/by-id/dm-name-a /dev/vg/b$' $drop_in
+[ ! -e generated/home.mount.d ]
+verify dmio@$name.service
+
 # Those that only NAME.places has, and another mirror.
 printf '/srv/two/b.img\n/dev/dmio/low\n' > etc/dmio/$name.places
 starts late '' _netdev

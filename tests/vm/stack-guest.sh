@@ -200,6 +200,7 @@ step_stack_kernel ()
   dd if=/dev/zero of=/mnt/waits bs=4k count=1 conv=fsync &
   writer=$!
   head -c 512 /dev/zero > /run/data
+  # shellcheck disable=SC2016
   nbdkit -U - dmio config=/etc/dmio/small.conf --run 'nbdcopy /run/data "$uri"'
   rm -f /var/mail/*
   ctl start small

@@ -20,6 +20,7 @@ build_old_packages ()
 
 run_stack ()
 {
+  # shellcheck disable=SC2034
   local round memory=448 cores=1
 
   cp --sparse=always fresh.img disk.img
