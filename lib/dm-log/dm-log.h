@@ -262,7 +262,7 @@ struct dm_log_copy_status {
   const char *first_place;      /* see dm_log_current_places */
   const struct block_device *bdev; /* on which it is */
   const char *leg;              /* id of the leg beside which it is, the log's own; or NULL */
-  int leg_number;               /* of that leg, or -1 */
+  int leg_number;               /* of that leg, or of one on its machine; or -1 */
   bool in_use;                  /* and not on a file that was deleted or replaced */
   bool is_slow;                 /* that is why it is not in use */
   bool on_server;               /* which can go away at any time */

@@ -166,7 +166,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
   if (found) {
     copy = &log->copies[slot];
 
-    const int leg = log_leg_of (log, copy);
+    const int leg = copy->pace.legs != 0 ? __builtin_ctzl (copy->pace.legs) : log_leg_of (log, copy);
 
     *status = (struct dm_log_copy_status) {
       .leg_number = leg >= 0 ? (int) log->legs[leg].info.number : -1,

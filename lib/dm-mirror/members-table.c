@@ -391,9 +391,12 @@ record_return (struct dm_mirror *m, unsigned int leg, const struct readmission *
     return false;
   if (l->state == DM_MIRROR_REMOVED)
     return REFUSE (error, "region '%s' has just been removed; try again", name);
-  if (how->replaces || (l->state != DM_MIRROR_FAILED && l->state != DM_MIRROR_MISSING))
-    return REFUSE (error, "region '%s' is a leg already, and %s", name,
-                   dm_mirror_state_name (l->state));
+  const bool is_away = l->state == DM_MIRROR_FAILED || l->state == DM_MIRROR_MISSING;
+
+  if (how->replaces || !is_away)
+    return REFUSE (
+      error, "region '%s' is a leg already, and %s%s", name, dm_mirror_state_name (l->state),
+      is_away ? "; a new disk or file there is taken by 'dmioctl add [--create] PATH'" : "");
   if (l->failing > 0)
     return REFUSE (error, "region '%s' is just being failed; try again", name);
   if (bdev == NULL)

@@ -35,8 +35,7 @@ static const struct {
   { "reconciling", { "Nothing is lost.", "None is needed.  To follow it:", "wait" } },
   { "replacing", { NULL, "None is needed.  To follow it:", "wait" } },
   { "replace-stuck", { NULL, "Mend the cause, or give that up.", NULL } },
-  { "log-copy-unused",
-    { NULL, "Bring it back, or keep that copy elsewhere:", "log list" } },
+  { "log-copy-unused", { NULL, "Bring it back, or keep that copy elsewhere:", "log list" } },
   { "log-copy-unreachable", { NULL, "Check its disk or server, then:", "wait" } },
   { "checksum-copy-unused", { NULL, "See why:", "events --since 0 --timeout 0" } },
   { "checksums-filling",
@@ -82,10 +81,11 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
     return resume;
   if (leg != NULL && strcmp (cause, "leg-stuck") == 0 &&
       strstr (value_get_string (leg, "reason") ?: "", "split brain") != NULL)
-    return (struct advice){ "It has writes that the volume lacks, and is left as it is.",
-                            "To save those, take it out with 'fail', and make another mirror of it with "
-                            "'create NEW --from'.  To give them up:",
-                            "add --overwrite LEG" };
+    return (
+      struct advice){ "It has writes that the volume lacks, and is left as it is.",
+                      "To save those, take it out with 'fail', and make another mirror of it with "
+                      "'create NEW --from'.  To give them up:",
+                      "add --overwrite LEG" };
   if (leg != NULL && strcmp (cause, "leg-not-in-sync") == 0) {
     const char *state = value_get_string (leg, "state") ?: "";
     const bool is_coming = strcmp (state, "recovering") == 0 || strcmp (state, "out of sync") == 0;
