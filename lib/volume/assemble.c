@@ -100,8 +100,8 @@ may_be_older (const struct volume *v, const struct findings *found)
   const struct params *p = &v->params;
   g_autofree char *missing = dm_log_missing_copies (v->log);
 
-  return (p->state != NULL && found->members.seeds.state.uuid == NULL) ||
-         (p->degraded && !p->degraded_auto && missing != NULL);
+  return missing != NULL && ((p->state != NULL && found->members.seeds.state.uuid == NULL) ||
+                             (p->degraded && !p->degraded_auto));
 }
 
 /* The log has just been loaded or made. */

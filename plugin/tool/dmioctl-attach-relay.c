@@ -202,9 +202,8 @@ end_flush (struct relay *relay, struct request *flush, int error)
     relay->unsure -= !is_sure;
     relay->unflushed_bytes -= weight (write);
     samples_forget (&relay->samples, write->offset, write->count);
-    if (error == 0 && is_sure && !relay->has_lost && write->data != NULL &&
-        flush->covers - i <= SAMPLES)
-      samples_add (&relay->samples, write->offset, write->count, write->data);
+    if (error == 0 && is_sure && !relay->has_lost && write->type != NBD_CMD_TRIM)
+      samples_add (&relay->samples, write->offset, write->count, g_steal_pointer (&write->data));
     request_free (write);
   }
   if (!flush->is_own && !relay->client_has_gone) {
@@ -396,6 +395,16 @@ send_unaligned (struct relay *relay, struct request *change)
     send_request (relay, change);
 }
 
+/* Changes of one place are sent one at a time, so that the order of the answers is theirs. */
+static gboolean
+conflicts (void *cookie, void *in_flight, void *next)
+{
+  const struct request *a = in_flight, *b = next;
+
+  return a->type != NBD_CMD_READ && a->offset < b->offset + b->count &&
+         b->offset < a->offset + a->count;
+}
+
 /* False if the next request has to wait. */
 static bool
 send_next (struct relay *relay)
@@ -409,8 +418,29 @@ send_next (struct relay *relay)
   }
   if (!is_aligned && g_hash_table_size (relay->in_flight) > 0)
     return false;
+  if (next->type != NBD_CMD_READ && g_hash_table_find (relay->in_flight, conflicts, next) != NULL)
+    return false;
   (is_aligned ? send_request : send_unaligned) (relay, g_queue_pop_head (&relay->waiting));
   return true;
+}
+
+/* Later changes replace all of this one, so that the room for it may be gone. */
+static bool
+is_superseded (const GList *link)
+{
+  const struct request *write = link->data;
+  uint64_t from = write->offset, before;
+
+  do {
+    before = from;
+    for (const GList *l = link->next; l != NULL; l = l->next) {
+      const struct request *later = l->data;
+
+      if (later->offset <= from)
+        from = MAX (from, later->offset + later->count);
+    }
+  } while (from > before && from < write->offset + write->count);
+  return from >= write->offset + write->count;
 }
 
 static void
@@ -427,7 +457,7 @@ connect_and_rewrite (struct relay *relay)
 
     if (is_server_gone (relay, error))
       relay->is_ending = true;
-    else if (error != 0)
+    else if (error != 0 && !is_superseded (l))
       note_loss (relay, "a repeated write", error);
   }
 }
@@ -599,6 +629,7 @@ relay_run (struct upstream *upstream, int client, bool trim_zeroes)
     step (&relay);
   if (relay.nbd != NULL)
     disconnect (&relay);
+  samples_clear (&relay.samples);
   g_hash_table_unref (relay.in_flight);
   return !relay.has_lost;
 }

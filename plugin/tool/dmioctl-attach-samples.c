@@ -5,21 +5,29 @@
 
 #include <config.h>
 
-#include <errno.h>
 #include <string.h>
 
 #include <glib.h>
 
 #include "tool/dmioctl-attach-samples.h"
 
-void
-samples_add (struct samples *samples, uint64_t offset, uint32_t count, const void *data)
-{
-  struct sample *sample = &samples->each[samples->next++ % SAMPLES];
+#define MOST_BYTES (4 << 20)
 
-  sample->offset = offset;
-  sample->count = MIN (count, SAMPLE_BYTES);
-  memcpy (sample->data, data, sample->count);
+void
+samples_add (struct samples *samples, uint64_t offset, uint32_t count, void *data)
+{
+  struct sample *sample = &samples->each[samples->added[data != NULL]++ * 2 % SAMPLES + (data != NULL)];
+
+  g_free (sample->data);
+  *sample = (struct sample){ offset, MIN (count, MOST_BYTES), data };
+}
+
+void
+samples_clear (struct samples *samples)
+{
+  for (unsigned int i = 0; i < SAMPLES; i++)
+    g_free (samples->each[i].data);
+  *samples = (struct samples){ .added = { 0 } };
 }
 
 void
@@ -30,19 +38,22 @@ samples_forget (struct samples *samples, uint64_t offset, uint64_t count)
       s->count = 0;
 }
 
-int
-samples_verify (const struct samples *samples, struct nbd_handle *nbd)
+bool
+samples_verify (const struct samples *samples, struct nbd_handle *nbd, unsigned int *unread)
 {
-  char data[SAMPLE_BYTES];
-  int error = 0;
+  char *data = g_malloc (MOST_BYTES), *zeroes = g_malloc0 (MOST_BYTES);
+  bool is_same = true;
 
-  for (const struct sample *s = samples->each; s < samples->each + SAMPLES; s++) {
+  *unread = 0;
+  for (const struct sample *s = samples->each; s < samples->each + SAMPLES && is_same; s++) {
     if (s->count == 0)
       continue;
     if (nbd_pread (nbd, data, s->count, s->offset, 0) == -1)
-      error = nbd_get_errno () ?: EIO;
-    else if (memcmp (data, s->data, s->count) != 0)
-      return ESTALE;
+      ++*unread;
+    else
+      is_same = memcmp (data, s->data != NULL ? s->data : zeroes, s->count) == 0;
   }
-  return error;
+  g_free (data);
+  g_free (zeroes);
+  return is_same;
 }

@@ -3,36 +3,39 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The beginnings of the last writes of a device that were flushed.  A volume that was set back has
+/* The last writes of a device that were flushed.  A volume that was set back has
  * lost the last one at least (D1).
  */
 
 #ifndef DMIOCTL_ATTACH_SAMPLES_H
 #define DMIOCTL_ATTACH_SAMPLES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include <libnbd.h>
 
-#define SAMPLES 4
-#define SAMPLE_BYTES 4096
+/* Half of them are of zeroes, which a discard may write where there were zeroes before. */
+#define SAMPLES 8
 
 /* All zero: there is none. */
 struct samples {
   struct sample {
     uint64_t offset;
     uint32_t count; /* 0: unused */
-    char data[SAMPLE_BYTES];
+    void *data;     /* NULL: zeroes */
   } each[SAMPLES];
-  unsigned int next;
+  unsigned int added[2]; /* of zeroes, and of data */
 };
 
-extern void samples_add (struct samples *samples, uint64_t offset, uint32_t count,
-                         const void *data);
+/* Takes DATA over, which is from g_malloc; NULL stands for zeroes. */
+extern void samples_add (struct samples *samples, uint64_t offset, uint32_t count, void *data);
+extern void samples_clear (struct samples *samples);
 /* These bytes may have been changed. */
 extern void samples_forget (struct samples *samples, uint64_t offset, uint64_t count);
 
-/* Returns 0, ESTALE if the export differs, or the error of a read. */
-extern int samples_verify (const struct samples *samples, struct nbd_handle *nbd);
+/* False if the export differs.  *UNREAD is the number of those that could not be read. */
+extern bool samples_verify (const struct samples *samples, struct nbd_handle *nbd,
+                            unsigned int *unread);
 
 #endif /* DMIOCTL_ATTACH_SAMPLES_H */

@@ -7,7 +7,6 @@
 
 #include <config.h>
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -195,21 +194,22 @@ has_lost_data (const struct upstream *upstream)
   return false;
 }
 
-/* Legs and logs that were set back together leave no other trace. */
+/* Legs and logs that were set back together leave no other trace.  If only the legs were, their
+ * checksums make the samples unreadable until a repair; but one such may be a bad block.
+ */
 static bool
 has_samples (struct upstream *upstream, struct nbd_handle *nbd, const struct samples *samples,
              char **error)
 {
-  const int r = upstream->is_new ? samples_verify (samples, nbd) : 0;
+  unsigned int unread = 0;
 
-  if (r == ESHUTDOWN || nbd_aio_is_dead (nbd) || nbd_aio_is_closed (nbd)) {
-    *error = g_strdup ("the server has ended");
-    return false;
-  }
-  if (r == ESTALE || (r != 0 && has_lost_data (upstream)))
+  if (upstream->is_new &&
+      (!samples_verify (samples, nbd, &unread) || (unread > 1 && has_lost_data (upstream))))
     fail_for_good (upstream);
-  upstream->is_new = false;
-  return true;
+  upstream->is_new = unread > 0;
+  if (nbd_aio_is_dead (nbd) || nbd_aio_is_closed (nbd))
+    *error = g_strdup ("the server has ended");
+  return *error == NULL;
 }
 
 static bool

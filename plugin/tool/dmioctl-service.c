@@ -22,6 +22,8 @@
 #define PATIENCE 60
 /* For a server that has just heard of a takeover. */
 #define END_USEC G_USEC_PER_SEC
+/* Tenths of a second for one that was killed during a hang to close its sockets. */
+#define CLOSE_TRIES 25
 
 enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3 };
 
@@ -242,6 +244,8 @@ service_stop (const struct mirror *mirror)
     owner_keep (mirror, owner);
   }
   was_running |= daemon_stop (mirror);
+  for (unsigned int i = 0; i < CLOSE_TRIES && !survey_is_stopped (mirror); i++)
+    g_usleep (G_USEC_PER_SEC / 10);
   if (!survey_is_stopped (mirror))
     die ("mirror '%s': the server at %s was not started by dmioctl; end it as it was started",
          mirror->name, mirror->control);

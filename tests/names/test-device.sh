@@ -55,6 +55,20 @@ exits 1 'requests to its device wait' status m
 dmioctl restart m
 bounded umount mnt
 
+# Neither writes to one place that race, nor the loss of the state file, end the device.
+for round in 1 2 3; do
+  for byte in 1 2 3 4 5 6; do
+    put "$device" 12280 $(( round * 8 + byte )) &
+    writers[byte]=$!
+  done
+  wait "${writers[@]}"
+  bounded sync "$device"
+  signal_server KILL m
+  rm "$DMIO_ROOT/var/lib/dmio/m.state"
+  dmioctl restart m
+  put "$device" 12279 1
+done
+
 # Legs and logs are set back together.
 dmioctl wait m
 mkdir snapshot
@@ -62,6 +76,9 @@ signal_server STOP m
 cp -a legs/[ab]{,.*} snapshot
 signal_server CONT m
 put "$device" 12287 8
+for block in 1 2 3 4; do
+  bounded blkdiscard -f -o $(( (12280 + block) * 4096 )) -l 4096 "$device"
+done
 bounded sync "$device"
 signal_server KILL m
 cp -a snapshot/* legs

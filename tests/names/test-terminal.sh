@@ -113,7 +113,7 @@ typed '' status m
 grep -F 'say 0 or ./c' screen
 refused 'is a setting' -m m add --create timeout=2
 rm legs/c legs/c.*
-refused "taken by .dmioctl add" -m m replace --create 0 legs/c
+exits 1 "taken by .dmioctl add" -m m replace --create 0 legs/c
 dmioctl -m m add --create "$tmp/legs/c"
 dmioctl wait m
 typed '' -m m backup legs/backup
