@@ -16,7 +16,8 @@
 void
 samples_add (struct samples *samples, uint64_t offset, uint32_t count, void *data)
 {
-  struct sample *sample = &samples->each[samples->added[data != NULL]++ * 2 % SAMPLES + (data != NULL)];
+  struct sample *sample =
+    &samples->each[samples->added[data != NULL]++ * 2 % SAMPLES + (data != NULL)];
 
   g_free (sample->data);
   *sample = (struct sample){ offset, MIN (count, MOST_BYTES), data };

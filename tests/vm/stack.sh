@@ -21,7 +21,7 @@ build_old_packages ()
 run_stack ()
 {
   # shellcheck disable=SC2034
-  local round memory=448 cores=1
+  local round memory=384 cores=1 patience=1800
 
   cp --sparse=always fresh.img disk.img
   rm -f ./*.disk
