@@ -70,8 +70,14 @@ look (struct dm_mirror *m, unsigned int leg)
   struct leg_space *l = &m->space->legs[leg];
   const uint64_t now = clock_now ();
 
-  if (bdev == NULL || !bdev->may_fill || bdev_is_away (bdev) || bdev_is_released (bdev) ||
-      bdev_is_given_up (bdev))
+  if (bdev != NULL && bdev_is_released (bdev)) { /* nothing would ever renew what is known */
+    pthread_mutex_lock (&m->space->lock);
+    l->known = (struct bdev_space){ 0 };
+    l->is_low = false;
+    pthread_mutex_unlock (&m->space->lock);
+    return;
+  }
+  if (bdev == NULL || !bdev->may_fill || bdev_is_away (bdev) || bdev_is_given_up (bdev))
     return;
   const bool is_idle = bdev_is_on_server (bdev) && !dm_log_is_dirty (m->log);
   pthread_mutex_lock (&m->space->lock);

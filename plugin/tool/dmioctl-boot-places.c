@@ -15,15 +15,15 @@
 #include "tool/dmioctl-value.h"
 
 static void
-append_line (GString *text, const char *place)
+append_line (GString *text, const char *kind, const char *place)
 {
   if (strchr (place, '\n') == NULL)
-    g_string_append_printf (text, "%s\n", place);
+    g_string_append_printf (text, "%s %s\n", kind, place);
 }
 
 /* A file system that has failed may hang, so only what answers is looked at. */
 static void
-append_place (GString *text, const char *escaped, bool answers)
+append_place (GString *text, const char *kind, const char *escaped, bool answers)
 {
   g_autofree char *given = escaped != NULL ? escape_undo (escaped) : NULL;
   AUTO_SPEC *spec = given != NULL ? spec_parse_region (given, NULL) : NULL;
@@ -33,23 +33,23 @@ append_place (GString *text, const char *escaped, bool answers)
 
   g_autofree char *real = answers && !spec->is_uri ? realpath (spec->absolute, NULL) : NULL;
 
-  append_line (text, spec->is_uri ? spec->device : spec->absolute);
+  append_line (text, kind, spec->is_uri ? spec->device : spec->absolute);
   if (real != NULL && strcmp (real, spec->absolute) != 0 && !g_str_has_prefix (real, "/dev/"))
-    append_line (text, real);
+    append_line (text, kind, real);
 }
 
 /* A spare is only a text, and no reason to wait for the network. */
 static void
-append_members (GString *text, GVariant *object, const char *list, const char *key)
+append_members (GString *text, const char *kind, GVariant *object, const char *list, const char *key)
 {
   g_autoptr (GPtrArray) members = object != NULL ? value_get_list (object, list) : NULL;
 
   for (guint i = 0; members != NULL && i < members->len; i++)
     if (!g_variant_is_of_type (members->pdata[i], G_VARIANT_TYPE_STRING))
-      append_place (text, value_get_string (members->pdata[i], key),
+      append_place (text, kind, value_get_string (members->pdata[i], key),
                     value_get_bool (members->pdata[i], "reachable"));
     else if (g_str_has_prefix (g_variant_get_string (members->pdata[i], NULL), "/"))
-      append_place (text, g_variant_get_string (members->pdata[i], NULL), false);
+      append_place (text, kind, g_variant_get_string (members->pdata[i], NULL), false);
 }
 
 void
@@ -61,9 +61,9 @@ boot_places_record (const struct mirror *mirror, GVariant *status)
 
   if (mirror == NULL)
     return;
-  append_members (text, status, "legs", "spec");
-  append_members (text, log, "places", "place");
-  append_members (text, status, "spares", NULL);
+  append_members (text, "region", status, "legs", "spec");
+  append_members (text, "log", log, "places", "place");
+  append_members (text, "spare", status, "spares", NULL);
   if (!mirror_write_file (mirror->places, text->str, &error))
     note ("%s; at a boot the mirror may start before its file systems", error->message);
 }

@@ -106,7 +106,7 @@ dmioctl wait m --legs --timeout 0
 
 # The names of the table.
 dmioctl -m m fail c
-grep -Fx "$tmp/legs/c" "$DMIO_ROOT/etc/dmio/m.places"
+grep -Fx "region $tmp/legs/c" "$DMIO_ROOT/etc/dmio/m.places"
 typed '' status m
 [ "$(grep -c problem: screen)" -eq 1 ]
 ! typed '' -m m add --create c || die "a name that means two things is taken"

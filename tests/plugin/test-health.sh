@@ -189,14 +189,16 @@ cp a.img b.img
 make_regions 16M 'c|.img'
 new_mirror a.img b.img chunk=64K resync-rate=1
 dmioctl replace 1 'c|.img'
-shows leg-not-in-sync replacing
-grep -F 'c\x7c.img' check.text # '|' would begin performance data
+shows replacing
 line=(a.img b.img 'c|.img' resync-rate=1)
 restart
-shows leg-not-in-sync replacing
+shows replacing
 dmioctl rate none
 wait_in_sync 120
 [ "$(status '.legs | length')" -eq 2 ]
+dmioctl fail 'c|.img'
+shows leg-not-in-sync log-copy-unused
+grep -F 'c\x7c.img' check.text # '|' would begin performance data
 stop_server
 
 fill

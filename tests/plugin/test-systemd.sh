@@ -114,7 +114,7 @@ mkdir -p dev/disk/by-uuid
 touch dev/disk/by-uuid/4
 starts early /srv/two/b.img ''
 grep -x "After= *dmio-attach@$name.service" generated/{data,home}.mount.d/10-dmio.conf
-grep -x JobRunningTimeoutSec=5min generated/dev-disk-by*-1.device.d/10-dmio.conf
+grep -x JobRunningTimeoutSec=10min generated/dev-disk-by*-1.device.d/10-dmio.conf
 for mount in srv-two var there swap; do
   [ ! -e generated/$mount.mount.d ]
 done
@@ -132,11 +132,14 @@ more_lines+='UUID=6 /mnt/san ext4 _netdev\n' starts late /mnt/san/b.img nofail
 starts early nbd://north/leg ''
 rm var/lib/dmio/$name.state
 printf 'volume=1\nregion=nbd://north/former\n' > etc/dmio/$name.conf
-printf '/dev/disk/by-id/dm-name-a\n/dev/vg/b\n' > etc/dmio/$name.places
+echo 'top UUID=7 none luks' > etc/crypttab
+printf 'region /dev/disk/by-id/dm-name-a\nregion /dev/vg/b\nlog /\n' > etc/dmio/$name.places
 rm -r generated
 "$units/dmio-generator" generated
 grep -x DefaultDependencies=no $drop_in
-grep '^ExecStartPre=.* /dev/disk/by-id/dm-name-a /dev/vg/b$' $drop_in
+grep ' - /dev/disk/by-id/dm-name-a /dev/vg/b$' $drop_in
+grep -x JobRunningTimeoutSec=10min generated/dev-disk-by*-1.device.d/10-dmio.conf
+grep -x JobRunningTimeoutSec=5min generated/dev-disk-by*-7.device.d/10-dmio.conf
 [ ! -e generated/home.mount.d ]
 verify dmio@$name.service
 
