@@ -52,7 +52,8 @@ static const struct {
       "Try again, or restore them from a backup:", "scrub start --repair" } },
   { "label-damaged", { NULL, "Replace that disk.", NULL } },
   { "spare-unusable",
-    { "It would not replace a leg.", "Bring it back, or else forget it, and add another:", "spare remove SPARE" } },
+    { "It would not replace a leg.",
+      "Bring it back, or else forget it, and add another:", "spare remove SPARE" } },
   { "state-unwritable", { NULL, "Make room in its file system, or make that writable.", NULL } },
   { "device-failed", { "The volume itself is unharmed.", "Unmount it, and then:", "attach" } },
 };

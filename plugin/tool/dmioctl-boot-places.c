@@ -40,7 +40,8 @@ append_place (GString *text, const char *kind, const char *escaped, bool answers
 
 /* A spare is only a text, and no reason to wait for the network. */
 static void
-append_members (GString *text, const char *kind, GVariant *object, const char *list, const char *key)
+append_members (GString *text, const char *kind, GVariant *object, const char *list,
+                const char *key)
 {
   g_autoptr (GPtrArray) members = object != NULL ? value_get_list (object, list) : NULL;
 

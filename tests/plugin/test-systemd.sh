@@ -142,6 +142,11 @@ grep -x JobRunningTimeoutSec=10min generated/dev-disk-by*-1.device.d/10-dmio.con
 grep -x JobRunningTimeoutSec=5min generated/dev-disk-by*-7.device.d/10-dmio.conf
 [ ! -e generated/home.mount.d ]
 verify dmio@$name.service
+printf '#!/bin/sh\n[ ! -e asked ] || touch late-leg; touch asked; echo starting\n' > bin/systemctl
+chmod +x bin/systemctl
+PATH=$tmp/bin:$PATH bounded sh -c "$(sed -n '/^ExecStartPre/,/ - /{ s/^ExecStartPre=-+//; s/\$\$/$/g; s,/dev/vg/b,late-leg,; p; }' $drop_in)"
+[ -e late-leg ]
+rm bin/systemctl
 
 # Those that only NAME.places has, and another mirror.
 printf '/srv/two/b.img\n/dev/dmio/low\n' > etc/dmio/$name.places
