@@ -8,7 +8,7 @@
  * A request that the server does not answer, or answers with ESHUTDOWN, is sent again on a new
  * connection.  A write stays here from its acknowledgement until a flush has covered it; a new
  * connection first gets all of these again, in their order.  The relay's own flushes keep them few
- * and young.  If one of those fails, so does the client's next.
+ * and young.  After a flush that fails they are sent again, too.  If it fails again, so does the client's next.
  *
  * An idle relay has no connection, since nbdkit does not end while it has one.
  */
@@ -42,6 +42,8 @@ struct request {
   void *data;
   uint32_t skip, asked; /* a read is of whole sectors; the client gets these bytes of them */
   bool has_waited;      /* for a new connection, which knows the present size of the volume */
+  bool has_failed;      /* a flush: it gets a second try, after the writes have been repeated */
+  bool was_sent;
   int64_t cookie;       /* libnbd's, while it is in flight */
   unsigned int covers;  /* a flush in flight: this many at the head of unflushed */
   int64_t acknowledged_at;
@@ -241,7 +243,7 @@ forget_samples_of (void *request, void *context)
   const struct request *change = request;
   struct relay *relay = context;
 
-  if (change->type != NBD_CMD_READ)
+  if (change->type != NBD_CMD_READ && change->was_sent)
     samples_forget (&relay->samples, change->offset, change->count);
 }
 
@@ -253,7 +255,11 @@ end_request (struct relay *relay, struct request *request, int error)
   relay->answered_at = g_get_monotonic_time ();
   if (is_flush)
     relay->is_flushing = false;
-  if (is_server_gone (relay, error)) {
+
+  const bool is_first_failure = is_flush && error != 0 && !is_server_gone (relay, error) && !request->has_failed;
+
+  request->has_failed |= is_first_failure;
+  if (is_server_gone (relay, error) || is_first_failure) {
     relay->is_ending = true;
     g_queue_push_head (is_flush ? &relay->flushes : &relay->waiting, request);
     return;
@@ -351,7 +357,7 @@ change_part (struct relay *relay, const struct request *change, uint64_t offset,
   char *data = g_malloc (size);
 
   *sector = (struct request){
-    .type = NBD_CMD_READ, .offset = offset - offset % size, .count = size, .data = data
+    .type = NBD_CMD_READ, .offset = offset - offset % size, .count = size, .data = data, .was_sent = true
   };
 
   int error = send_and_wait (relay->nbd, sector);
@@ -420,6 +426,7 @@ send_next (struct relay *relay)
     return false;
   if (next->type != NBD_CMD_READ && g_hash_table_find (relay->in_flight, conflicts, next) != NULL)
     return false;
+  next->was_sent = true;
   (is_aligned ? send_request : send_unaligned) (relay, g_queue_pop_head (&relay->waiting));
   return true;
 }

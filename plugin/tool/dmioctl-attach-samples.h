@@ -24,8 +24,9 @@ struct samples {
     uint64_t offset;
     uint32_t count; /* 0: unused */
     void *data;     /* NULL: zeroes */
+    uint64_t number;
   } each[SAMPLES];
-  unsigned int added[2]; /* of zeroes, and of data */
+  uint64_t added;
 };
 
 /* Takes DATA over, which is from g_malloc; NULL stands for zeroes. */
@@ -34,7 +35,7 @@ extern void samples_clear (struct samples *samples);
 /* These bytes may have been changed. */
 extern void samples_forget (struct samples *samples, uint64_t offset, uint64_t count);
 
-/* False if the export differs.  *UNREAD is the number of those that could not be read. */
+/* False if the export differs.  *UNREAD is the number of places that could not be read. */
 extern bool samples_verify (const struct samples *samples, struct nbd_handle *nbd,
                             unsigned int *unread);
 

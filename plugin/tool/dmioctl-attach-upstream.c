@@ -140,8 +140,9 @@ is_same_run (const struct upstream *upstream, GVariant *status)
     return false;
   if (run_id != NULL && upstream->run_id != NULL)
     return strcmp (run_id, upstream->run_id) == 0;
-  return !upstream->is_shared ||
-         (value_get_number (status, "run_term") ?: term) <= upstream->term + 1;
+  if (run_id != NULL)
+    return value_get_number (status, "run_term") <= upstream->term + 1;
+  return !upstream->is_shared || term <= upstream->term + 1;
 }
 
 static void

@@ -152,7 +152,7 @@ answers (const struct mirror *mirror, double seconds)
 static void
 pass_on (const char *said)
 {
-  static const char *const prefixes[] = { "nbdkit: ", "error: ", "notice: " };
+  static const char *const prefixes[] = { "dmioctl: ", "nbdkit: ", "error: ", "notice: " };
   g_auto (GStrv) lines = g_strsplit (said, "\n", 0);
 
   for (char *const *line = lines; *line != NULL; line++) {

@@ -51,6 +51,16 @@ put "$device" 1 2
 bounded sync "$device"
 [ "$(status vol .device.failure)" = null ]
 
+# All machines lose their caches at once, and the device has what they had.
+put "$device" 2 7
+stop_named n s w
+for m in n s w; do
+  boot $m
+done
+bounded sync "$device"
+ask vol "read 8192 4096 7"
+dmioctl wait vol
+
 crash_with 0 3
 put "$device" 1 4 &
 waiter=$!
