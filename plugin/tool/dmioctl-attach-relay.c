@@ -8,7 +8,8 @@
  * A request that the server does not answer, or answers with ESHUTDOWN, is sent again on a new
  * connection.  A write stays here from its acknowledgement until a flush has covered it; a new
  * connection first gets all of these again, in their order.  The relay's own flushes keep them few
- * and young.  After a flush that fails they are sent again, too.  If it fails again, so does the client's next.
+ * and young.  After a flush that fails they are sent again, too.  If it fails again, so does the
+ * client's next.
  *
  * An idle relay has no connection, since nbdkit does not end while it has one.
  */
@@ -44,8 +45,8 @@ struct request {
   bool has_waited;      /* for a new connection, which knows the present size of the volume */
   bool has_failed;      /* a flush: it gets a second try, after the writes have been repeated */
   bool was_sent;
-  int64_t cookie;       /* libnbd's, while it is in flight */
-  unsigned int covers;  /* a flush in flight: this many at the head of unflushed */
+  int64_t cookie;      /* libnbd's, while it is in flight */
+  unsigned int covers; /* a flush in flight: this many at the head of unflushed */
   int64_t acknowledged_at;
 };
 
@@ -256,7 +257,8 @@ end_request (struct relay *relay, struct request *request, int error)
   if (is_flush)
     relay->is_flushing = false;
 
-  const bool is_first_failure = is_flush && error != 0 && !is_server_gone (relay, error) && !request->has_failed;
+  const bool is_first_failure =
+    is_flush && error != 0 && !is_server_gone (relay, error) && !request->has_failed;
 
   request->has_failed |= is_first_failure;
   if (is_server_gone (relay, error) || is_first_failure) {
@@ -356,9 +358,11 @@ change_part (struct relay *relay, const struct request *change, uint64_t offset,
   struct request *sector = g_new (struct request, 1);
   char *data = g_malloc (size);
 
-  *sector = (struct request){
-    .type = NBD_CMD_READ, .offset = offset - offset % size, .count = size, .data = data, .was_sent = true
-  };
+  *sector = (struct request){ .type = NBD_CMD_READ,
+                              .offset = offset - offset % size,
+                              .count = size,
+                              .data = data,
+                              .was_sent = true };
 
   int error = send_and_wait (relay->nbd, sector);
 

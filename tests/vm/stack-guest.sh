@@ -162,7 +162,7 @@ step_stack_kernel ()
   ctl status --check
   runuser -u nobody dmioctl list | grep '^plain .* ok'
 
-  refused 'sandbox' ctl -m plain add --create /tmp/c.img --size 3G
+  refused 'sandbox' ctl -m plain add --create /usr/local/c.img
   refused 'sandbox' ctl create under-usr --size 8M /usr/local/a.img /usr/local/b.img
   ctl create small --owner nobody --size 32M /srv/a.img /srv/b.img
   ctl stop small
