@@ -16,6 +16,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -270,6 +271,8 @@ dmio_after_fork (void)
   char *error = NULL;
   int r = 0;
 
+  /* Once glibc has raised this by itself, aligned buffers fragment the heap of each thread. */
+  mallopt (M_MMAP_THRESHOLD, 128 << 10);
   guard_let_go_at_death ();
   if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
     return -1;

@@ -20,6 +20,7 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <linux/nbd.h>
 
@@ -29,8 +30,11 @@
 #define CMD_WRITE_ZEROES 6
 #define MAX_PAYLOAD (64 << 20)
 
-/* The relay flushes at this many unflushed bytes, and takes no requests at twice as many. */
+/* The relay flushes at this many unflushed bytes, and takes no requests at twice as many.  They
+ * cannot be reclaimed, so a small machine gets fewer.
+ */
 #define FLUSH_BYTES ((uint64_t)64 << 20)
+#define PARTS_OF_MEMORY 64
 /* It also does when a write is this old, and disconnects after so long without requests. */
 #define LINGER_USEC (2 * G_USEC_PER_SEC)
 
@@ -62,7 +66,7 @@ struct relay {
   bool is_flushing;
   bool has_written; /* on this connection */
   GQueue unflushed; /* acknowledged writes, oldest first */
-  uint64_t unflushed_bytes;
+  uint64_t unflushed_bytes, flush_bytes;
   unsigned int unsure; /* this many at its head came before a write that has failed */
   struct samples samples;
   bool has_lost; /* writes may be lost, and the client has not been told */
@@ -552,7 +556,7 @@ next_deadline (const struct relay *relay)
     return relay->nbd != NULL ? relay->answered_at + LINGER_USEC : G_MAXINT64;
   if (relay->unflushed.length == 0 || relay->is_flushing || relay->flushes.length > 0)
     return G_MAXINT64;
-  if (relay->unflushed_bytes >= FLUSH_BYTES || relay->client_has_gone)
+  if (relay->unflushed_bytes >= relay->flush_bytes || relay->client_has_gone)
     return 0;
   return ((const struct request *)relay->unflushed.head->data)->acknowledged_at + LINGER_USEC;
 }
@@ -590,7 +594,7 @@ time_to_sleep (const struct relay *relay)
 static void
 await_sockets (struct relay *relay)
 {
-  const bool has_room = !relay->client_has_gone && relay->unflushed_bytes < 2 * FLUSH_BYTES;
+  const bool has_room = !relay->client_has_gone && relay->unflushed_bytes < 2 * relay->flush_bytes;
   const unsigned int direction = relay->nbd != NULL ? nbd_aio_get_direction (relay->nbd) : 0;
   struct pollfd fds[] = {
     { .fd = has_room ? relay->client : -1, .events = POLLIN },
@@ -631,7 +635,9 @@ step (struct relay *relay)
 bool
 relay_run (struct upstream *upstream, int client, bool trim_zeroes)
 {
+  const uint64_t memory = (uint64_t)sysconf (_SC_PHYS_PAGES) * (uint64_t)sysconf (_SC_PAGESIZE);
   struct relay relay = { .upstream = upstream,
+                         .flush_bytes = MIN (FLUSH_BYTES, memory / PARTS_OF_MEMORY),
                          .client = client,
                          .trim_zeroes = trim_zeroes,
                          .in_flight = g_hash_table_new (g_int64_hash, g_int64_equal) };

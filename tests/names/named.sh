@@ -60,7 +60,8 @@ exits ()
 # What is in the directory "legs" and below $DMIO_ROOT, apart from directories.
 inventory ()
 {
-  find legs "$DMIO_ROOT" ! -type d -printf '%p %s\n' 2> /dev/null | grep -v '\.messages ' | sort
+  find legs "$DMIO_ROOT" ! -type d -printf '%p %s\n' 2> /dev/null | grep -v '\.messages ' |
+    sed 's/\.state [0-9]*$/.state/' | sort      # a server that runs notes its progress there
   find legs -type f ! -name '*.dm*' -exec cksum {} + | sort
 }
 
