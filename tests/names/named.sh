@@ -60,8 +60,11 @@ exits ()
 # What is in the directory "legs" and below $DMIO_ROOT, apart from directories.
 inventory ()
 {
-  find legs "$DMIO_ROOT" ! -type d -printf '%p %s\n' 2> /dev/null | grep -v '\.messages ' |
-    sed 's/\.state [0-9]*$/.state/' | sort      # a server that runs notes its progress there
+  find legs "$DMIO_ROOT" ! -type d -printf '%p %s\n' 2> /dev/null | grep -v '\.messages \|\.state ' | sort
+  # The size of a state file, but for the line in which a server that runs notes its progress.
+  find "$DMIO_ROOT" -name '*.state' ! -type d 2> /dev/null | sort | while read -r file; do
+    echo "$file $(sed '/^sequence /d' "$file" | wc -c)"
+  done
   find legs -type f ! -name '*.dm*' -exec cksum {} + | sort
 }
 
