@@ -392,20 +392,22 @@ survey_overrule (const struct survey *s, struct finding *f, unsigned int leg)
  * Blocks whose checksum no leg in sync has
  */
 
-/* Read the block from a leg.  What cannot be read there is taken from one of OTHERS.  Returns 0 or
- * an errno, positive.
+/* Read the block from a leg.  What cannot be read there is taken from one of OTHERS, and then
+ * *HAS_GAP is set.  Returns 0 or an errno, positive.
  */
 static int
 piece_together (struct dm_mirror *m, const struct finding *f, unsigned int leg,
-                unsigned long others, unsigned char *data)
+                unsigned long others, unsigned char *data, bool *has_gap)
 {
   const sector_t unit = m->block_size / DM_IO_SECTOR_SIZE;
   int error = leg_io_read (m, leg, data, f->sector, f->count, NULL);
 
+  *has_gap = false;
   if (error != EIO || unit >= f->count)
     return error;
   for (sector_t at = 0; at < f->count; at += unit) {
     error = leg_io_read (m, leg, data + BYTES (at), f->sector + at, unit, NULL);
+    *has_gap = *has_gap || error != 0;
     for (unsigned long left = others; error != 0 && left != 0; left &= left - 1)
       error = leg_io_read (m, FIRST (left), data + BYTES (at), f->sector + at, unit, NULL);
     if (error != 0)
@@ -441,17 +443,18 @@ has_block (const struct survey *s, struct finding *f, unsigned int leg, unsigned
     return true;
   }
 
-  int error = piece_together (m, f, leg, others, data);
+  bool has_gap;
+  int error = piece_together (m, f, leg, others, data, &has_gap);
 
   if (error == 0 && !(s->read & 1UL << leg) && dm_sum_of (data, f->count) != sum)
-    error = piece_together (m, f, leg, others, data);
+    error = piece_together (m, f, leg, others, data, &has_gap);
   if (error != 0 && error != EIO && s->targets & ~s->legs & 1UL << leg) {
     struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = s->legs };
 
     leg_failure_add (&failure, leg, error);
     members_drop (m, &failure);
   }
-  if (error != 0 && f->verdict == VERDICT_LOST)
+  if ((error != 0 || has_gap) && f->verdict == VERDICT_LOST)
     f->stale &= ~(1UL << leg);
   return error == 0 && dm_sum_of (data, f->count) == sum;
 }

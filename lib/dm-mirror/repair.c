@@ -198,9 +198,14 @@ deliver (const struct repair *r, const struct finding *f)
             BYTES (to - from));
 }
 
+/* A leg server takes a copy for a recent write.  So after a crash, only the list of damage shows
+ * that a lost block is no unflushed write (H3).
+ */
 static int
 write_stale (struct repair *r, const struct finding *f)
 {
+  if (f->verdict == VERDICT_LOST && f->stale != 0)
+    mirror_damage_record (r->mirror);
   if (r->kind != REPAIR_RESYNC || f->data == NULL)
     return mend_write (&r->survey, f, f->stale);
   return leg_io_burst_copy (r->mirror, &r->burst, f->stale, 1UL << f->source, f->data, f->sector,
