@@ -394,9 +394,8 @@ record_return (struct dm_mirror *m, unsigned int leg, const struct readmission *
   const bool is_away = l->state == DM_MIRROR_FAILED || l->state == DM_MIRROR_MISSING;
 
   if (how->replaces || !is_away)
-    return REFUSE (
-      error, "region '%s' is a leg already, and %s%s", name, dm_mirror_state_name (l->state),
-      is_away ? "; a new disk or file there is taken by 'dmioctl add [--create] PATH'" : "");
+    return REFUSE (error, "region '%s' is a leg already, and %s", name,
+                   dm_mirror_state_name (l->state));
   if (l->failing > 0)
     return REFUSE (error, "region '%s' is just being failed; try again", name);
   if (bdev == NULL)

@@ -571,6 +571,12 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
 
   if (moved >= 0)
     return move_to (legs, all, row, moved, error);
+  if (s.slot >= 0 && a->replaces != NULL) { /* before it is opened, as it may be a clone (L8) */
+    refuse (error, "region '%s' is a leg already%s", spec->text,
+            is_used (&s) ? "" :
+                           "; a new disk or file there is taken by 'dmioctl add [--create] PATH'");
+    return -1;
+  }
   if (!s.was_open)
     row->dev.warrant =
       a->recorded != NULL ? warrant_of_log (a->recorded, seen) : warrant_of_user (seen);

@@ -391,8 +391,7 @@ vacate (struct log_files *f, const struct spec *place, const struct identity *di
       IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->dev.known;
 
     if (is_away (c) && disk->kind == IDENTITY_LABEL && identity_differs (&known, disk) &&
-        c->dev.spec->sector == place->sector &&
-        strcmp (c->dev.spec->absolute, place->absolute) == 0) {
+        c->dev.spec->sector == place->sector && spec_is_same_path (c->dev.spec, place)) {
       AUTO_SPEC *nowhere = spec_nowhere (c->dev.spec);
 
       relocate (f, c, nowhere, c->leg);

@@ -250,7 +250,7 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
                          dm_mirror_leg_id (v->mirror, slot) :
                          text,
                        replaces, c, error);
-  returns_find (v->returns, -1, disk);
+  returns_find (v->returns, replaces != NULL ? dm_mirror_find_leg (v->mirror, replaces) : -1, disk);
   AUTO_SPEC *leg = labelling_add (&labels, v->devices, v->log, disk, &c->dialogue, error);
   g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : NULL;
   if (leg != NULL && replaces != NULL &&

@@ -317,7 +317,7 @@ returns_find (struct returns *r, int slot, const struct spec *spec)
   devices_release_pulled (r->options.devices);
   FOR_EACH_SLOT (i, log) {
     if (log->legs[i].identity.kind != IDENTITY_LABEL || used & 1UL << i ||
-        (spec == NULL && (int)i != slot))
+        (slot >= 0 && (int)i != slot))
       continue;
 
     AUTO_SPEC *region =

@@ -44,7 +44,8 @@ extern void returns_review (struct returns *r);
 extern void returns_wake (struct returns *r);
 
 /* For a command.  If the whole disk SPEC has the label of a leg that is not used, that leg is there
- * from now on.  With SPEC NULL, the disk of the leg in SLOT is looked for.
+ * from now on.  SLOT is the only leg that the command is for, or -1.  With SPEC NULL, the disk of
+ * that leg is looked for.
  */
 extern void returns_find (struct returns *r, int slot, const struct spec *spec);
 

@@ -997,6 +997,52 @@ unreadable_leg_gets_no_rot (void)
 }
 
 static void
+run_resume (struct server *s, void *unused)
+{
+  g_autofree char *error = NULL;
+
+  volume_resync_pause (s->volume, false, &error);
+}
+
+/* The leg that is resynchronised cannot be read, and may have the block. */
+static void
+unreadable_machine_gets_no_rot (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  write_and_flush (OLD);
+  fail_leg (MEMBER (1));
+  write_and_flush (NEIGHBOUR);
+  server_call (server, run_pause_and_add, MEMBER (1));
+  sim_sleep (SECOND);
+  rot (MEMBER (0), OLD);
+  fail_requests (MEMBER (1), member_leg (MEMBER (1)), SIM_READS, 5);
+  server_call (server, run_resume, NULL);
+  sim_sleep (10 * SECOND);
+  history_finish ();
+}
+
+/* The leg server that gets a copy of it takes that for a recent write. */
+static void
+lost_block_stays_lost_after_a_crash (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  write_and_flush (OLD);
+  sim_sleep (70 * SECOND);
+  fail_leg (MEMBER (1));
+  write_and_flush (NEIGHBOUR);
+  rot (MEMBER (0), OLD);
+  fault_rot (MEMBER (1), OLD, GARBAGE + 2);
+  server_call (server, run_add, MEMBER (1));
+  sim_sleep (20 * MSEC);
+  server_kill (server);
+  machine_cut_power (MEMBER (0)->machine);
+  machine_boot (MEMBER (0)->machine);
+  start ();
+  read_all ();
+  history_finish ();
+}
+
+static void
 run_pause (struct server *s, void *unused)
 {
   g_autofree char *error = NULL;
@@ -1033,6 +1079,51 @@ search_leaves_a_clone_alone (void)
   strangers_plug_all ();
   write_and_flush (OLD);
   sim_sleep (70 * SECOND);
+  history_finish ();
+}
+
+static void
+run_replace_by_name (struct server *s, void *path)
+{
+  user_replace_in_vain (s, MEMBER (0), path);
+}
+
+/* The user's word is for the replace, which is refused; it is not for the leg that is away. */
+static void
+refused_replace_leaves_a_clone_alone (void)
+{
+  begin_on_disks (3, false);
+
+  char *path = g_strdup (MEMBER (1)->drive->path);
+
+  displace (MEMBER (1), STRANGER_CLONE);
+  server_call (server, run_replace_by_name, path);
+  write_and_flush (OLD);
+  sim_sleep (20 * SECOND);
+  history_finish ();
+}
+
+static void
+run_replace_to_the_end (struct server *s, void *unused)
+{
+  user_replace (s, MEMBER (0), false);
+}
+
+/* It often gets the name that the disk of the log has had. */
+static void
+new_disk_gets_its_log_beside_a_pulled_one (void)
+{
+  begin_with (
+    (struct plan){ SETUP_DISKS, .faults = FAULTS_CHANGES, .legs = 2, .has_log_disk = true });
+  member_pull (MEMBER (2));
+  write_and_flush (OLD);
+  member_plug (MEMBER (2));
+  sim_sleep (10 * SECOND);
+  member_pull (MEMBER (2));
+  write_and_flush (FAR);
+  sim_sleep (3 * SECOND);
+  server_call (server, run_replace_to_the_end, NULL);
+  member_plug (MEMBER (2));
   history_finish ();
 }
 
@@ -1320,8 +1411,12 @@ const struct scripted_case scripted_cases[] = {
   CASE (disk_that_goes_during_a_start_is_no_source),
   CASE (bad_first_sector_hides_no_disk),
   CASE (unreadable_leg_gets_no_rot),
+  CASE (unreadable_machine_gets_no_rot),
+  CASE (lost_block_stays_lost_after_a_crash),
   CASE (questioned_leg_is_the_last_source),
   CASE (search_leaves_a_clone_alone),
+  CASE (refused_replace_leaves_a_clone_alone),
+  CASE (new_disk_gets_its_log_beside_a_pulled_one),
   CASE (stranger_for_log_disk_is_left_alone),
   CASE (clone_of_spare_is_left_alone),
   CASE (former_twin_is_left_alone),

@@ -126,6 +126,13 @@ user_add (struct server *s, struct member *m)
 }
 
 void
+user_replace_in_vain (struct server *s, const struct member *old, const char *path)
+{
+  if (COMMAND (s, volume_leg_replace, .what = number_of (old), .to = g_strdup (path)))
+    sim_fail ("%s replaces a leg", path);
+}
+
+void
 user_add_by_path (struct server *s, void *member)
 {
   struct member *m = member;

@@ -379,6 +379,7 @@ extern void user_add_by_path (struct server *s, void *member); /* a disk, and no
 extern void user_add_copy (struct server *s);
 extern void user_add_spare (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
+extern void user_replace_in_vain (struct server *s, const struct member *old, const char *path);
 
 /* 'dmioctl wait', for at most so many seconds. */
 extern bool user_wait (struct server *s, unsigned int seconds);
