@@ -13,9 +13,9 @@ noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-volume.la
 # All up to the mirror; the plugins and the tests are linked with it.
 libdmio_core_la_SOURCES = \
 	dm-io.h \
-	base/clock.h \
 	base/block-list.c \
 	base/block-list.h \
+	base/clock.h \
 	base/damage.c \
 	base/damage.h \
 	base/day-count.h \
@@ -23,6 +23,8 @@ libdmio_core_la_SOURCES = \
 	base/failure-log.h \
 	base/gate.c \
 	base/gate.h \
+	base/io-thread.c \
+	base/io-thread.h \
 	base/lag.c \
 	base/lag.h \
 	base/memory.c \
@@ -35,8 +37,6 @@ libdmio_core_la_SOURCES = \
 	base/path.h \
 	base/ratelimit.c \
 	base/ratelimit.h \
-	base/runner.c \
-	base/runner.h \
 	base/scheduler.c \
 	base/scheduler.h \
 	base/small-file.c \
@@ -51,13 +51,13 @@ libdmio_core_la_SOURCES = \
 	block-device/flush.c \
 	block-device/hangs.c \
 	block-device/hangs.h \
-	block-device/request-age.h \
-	block-device/shared-flush.h \
-	block-device/run.c \
-	block-device/sparse-zero.c \
-	block-device/sparse-zero.h \
 	block-device/replica.c \
 	block-device/replica.h \
+	block-device/request-age.h \
+	block-device/run.c \
+	block-device/shared-flush.h \
+	block-device/sparse-zero.c \
+	block-device/sparse-zero.h \
 	block-device/term.c \
 	block-device/term.h \
 	block-device/transfer.c \
@@ -73,30 +73,30 @@ libdmio_core_la_SOURCES = \
 	block-device/file/file-reopen.c \
 	block-device/file/file-state.c \
 	block-device/file/file-watch.c \
-	block-device/file/guard-calls.c \
-	block-device/file/guard-catch.c \
-	block-device/file/guard-closer.c \
-	block-device/file/guard-io.c \
-	block-device/file/guard-patrol.c \
-	block-device/file/guard-private.h \
-	block-device/file/guard-ring.c \
-	block-device/file/guard.c \
-	block-device/file/guard.h \
-	block-device/file/medium-work.c \
-	block-device/file/medium-work.h \
 	block-device/file/known-data.c \
 	block-device/file/known-data.h \
 	block-device/file/open-file.c \
 	block-device/file/open-file.h \
 	block-device/file/page-cache.c \
-	block-device/file/probe.c \
-	block-device/file/probe.h \
 	block-device/file/raw-device.c \
 	block-device/file/regular-file.c \
 	block-device/file/ring.c \
 	block-device/file/ring.h \
 	block-device/file/storage.c \
 	block-device/file/storage.h \
+	block-device/file/timeout/medium-work.c \
+	block-device/file/timeout/medium-work.h \
+	block-device/file/timeout/probe.c \
+	block-device/file/timeout/probe.h \
+	block-device/file/timeout/timeout-calls.c \
+	block-device/file/timeout/timeout-closer.c \
+	block-device/file/timeout/timeout-inline.c \
+	block-device/file/timeout/timeout-io.c \
+	block-device/file/timeout/timeout-private.h \
+	block-device/file/timeout/timeout-ring.c \
+	block-device/file/timeout/timeout-watchdog.c \
+	block-device/file/timeout/timeout.c \
+	block-device/file/timeout/timeout.h \
 	block-device/nbd/block-device-nbd.c \
 	block-device/nbd/block-device-nbd.h \
 	block-device/nbd/nbd-abilities.c \
@@ -121,6 +121,8 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/nbd-uri.h \
 	block-device/nbd/nbd-waited.c \
 	dm-io/check-request.h \
+	dm-io/digests.c \
+	dm-io/digests.h \
 	dm-io/dm-io.c \
 	dm-io/kernel-api.c \
 	dm-io/open-bdev.c \
@@ -129,13 +131,10 @@ libdmio_core_la_SOURCES = \
 	dm-io/overlay.h \
 	dm-io/reserve.c \
 	dm-io/reserve.h \
-	dm-io/digests.c \
-	dm-io/digests.h \
 	dm-io/samples.c \
 	dm-io/samples.h \
 	dm-io/window.c \
 	dm-io/window.h \
-	dm-log/log-dirty.c \
 	dm-log/dm-log.h \
 	dm-log/log-bits.c \
 	dm-log/log-choose.c \
@@ -145,12 +144,13 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-damage.c \
 	dm-log/log-describe.c \
 	dm-log/log-describe.h \
+	dm-log/log-dirty.c \
 	dm-log/log-epochs.c \
-	dm-log/log-forks.c \
-	dm-log/log-forks.h \
 	dm-log/log-exact.c \
 	dm-log/log-exact.h \
 	dm-log/log-features.c \
+	dm-log/log-forks.c \
+	dm-log/log-forks.h \
 	dm-log/log-format.c \
 	dm-log/log-format.h \
 	dm-log/log-geometry.c \
@@ -168,9 +168,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-merge.c \
 	dm-log/log-new.c \
 	dm-log/log-overruled.c \
-	dm-log/log-pace.c \
-	dm-log/log-proof.c \
 	dm-log/log-private.h \
+	dm-log/log-probation.c \
 	dm-log/log-quorum.c \
 	dm-log/log-read.c \
 	dm-log/log-read.h \
@@ -181,19 +180,109 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-rivals.c \
 	dm-log/log-rivals.h \
 	dm-log/log-room.c \
-	dm-log/log-seats.c \
 	dm-log/log-slots.c \
+	dm-log/log-slow.c \
 	dm-log/log-stamps.c \
 	dm-log/log-succession.c \
 	dm-log/log-sums.c \
 	dm-log/log-term.c \
 	dm-log/log-verify.c \
+	dm-log/log-voter-set.c \
 	dm-log/log-voters.c \
 	dm-log/log-where.c \
 	dm-log/log-wide.c \
 	dm-log/log-wide.h \
 	dm-log/log-words.c \
 	dm-log/log-write.c \
+	dm-mirror/admin.c \
+	dm-mirror/digest.c \
+	dm-mirror/digest.h \
+	dm-mirror/dm-mirror.h \
+	dm-mirror/jobs.c \
+	dm-mirror/jobs.h \
+	dm-mirror/lifecycle.c \
+	dm-mirror/mirror-private.h \
+	dm-mirror/range-lock.c \
+	dm-mirror/range-lock.h \
+	dm-mirror/read-balance.c \
+	dm-mirror/read-balance.h \
+	dm-mirror/start.c \
+	dm-mirror/start.h \
+	dm-mirror/status.c \
+	dm-mirror/io/hold.c \
+	dm-mirror/io/hold.h \
+	dm-mirror/io/leg-io-burst.c \
+	dm-mirror/io/leg-io-private.h \
+	dm-mirror/io/leg-io.c \
+	dm-mirror/io/leg-io.h \
+	dm-mirror/io/read.c \
+	dm-mirror/io/undo.c \
+	dm-mirror/io/undo.h \
+	dm-mirror/io/verify.c \
+	dm-mirror/io/verify.h \
+	dm-mirror/io/write.c \
+	dm-mirror/members/examine.c \
+	dm-mirror/members/examine.h \
+	dm-mirror/members/lapse.c \
+	dm-mirror/members/lapse.h \
+	dm-mirror/members/members-drop.c \
+	dm-mirror/members/members-loss.c \
+	dm-mirror/members/members-private.h \
+	dm-mirror/members/members-report.c \
+	dm-mirror/members/members-return.c \
+	dm-mirror/members/members-slow.c \
+	dm-mirror/members/members-table.c \
+	dm-mirror/members/members-wrong.c \
+	dm-mirror/members/members.c \
+	dm-mirror/members/members.h \
+	dm-mirror/members/slots.c \
+	dm-mirror/members/slots.h \
+	dm-mirror/members/wrong-ranges.c \
+	dm-mirror/members/wrong-ranges.h \
+	dm-mirror/monitor/checkpoint.c \
+	dm-mirror/monitor/checkpoint.h \
+	dm-mirror/monitor/free-space.c \
+	dm-mirror/monitor/free-space.h \
+	dm-mirror/monitor/health.c \
+	dm-mirror/monitor/health.h \
+	dm-mirror/monitor/monitor.c \
+	dm-mirror/monitor/monitor.h \
+	dm-mirror/monitor/outside-check.c \
+	dm-mirror/monitor/outside-check.h \
+	dm-mirror/monitor/outside-writes.c \
+	dm-mirror/monitor/outside-writes.h \
+	dm-mirror/monitor/probation.c \
+	dm-mirror/monitor/probation.h \
+	dm-mirror/monitor/slow-legs.c \
+	dm-mirror/monitor/slow-legs.h \
+	dm-mirror/monitor/watchdog.c \
+	dm-mirror/monitor/watchdog.h \
+	dm-mirror/repair/compare.c \
+	dm-mirror/repair/compare.h \
+	dm-mirror/repair/evidence.c \
+	dm-mirror/repair/evidence.h \
+	dm-mirror/repair/mirror-damage.c \
+	dm-mirror/repair/mirror-damage.h \
+	dm-mirror/repair/recent-set.c \
+	dm-mirror/repair/recent-set.h \
+	dm-mirror/repair/reclaim.c \
+	dm-mirror/repair/reclaim.h \
+	dm-mirror/repair/reconcile.c \
+	dm-mirror/repair/reconcile.h \
+	dm-mirror/repair/remote-compare.c \
+	dm-mirror/repair/remote-compare.h \
+	dm-mirror/repair/repair-io.c \
+	dm-mirror/repair/repair-io.h \
+	dm-mirror/repair/repair.c \
+	dm-mirror/repair/repair.h \
+	dm-mirror/repair/resync.c \
+	dm-mirror/repair/resync.h \
+	dm-mirror/repair/scan.c \
+	dm-mirror/repair/scan.h \
+	dm-mirror/repair/scrub.c \
+	dm-mirror/repair/scrub.h \
+	dm-mirror/repair/unverified.c \
+	dm-mirror/repair/unverified.h \
 	dm-sum/dm-sum.h \
 	dm-sum/sum-cache.c \
 	dm-sum/sum-copies.c \
@@ -212,98 +301,7 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-sync.c \
 	dm-sum/sum-upgrade.c \
 	dm-sum/sum-verify.c \
-	dm-sum/sum-write.c \
-	dm-mirror/admin.c \
-	dm-mirror/assemble.c \
-	dm-mirror/assemble.h \
-	dm-mirror/audit.c \
-	dm-mirror/audit.h \
-	dm-mirror/checkpoint.c \
-	dm-mirror/checkpoint.h \
-	dm-mirror/compare.c \
-	dm-mirror/compare.h \
-	dm-mirror/digest.c \
-	dm-mirror/digest.h \
-	dm-mirror/dm-mirror.h \
-	dm-mirror/edits-check.c \
-	dm-mirror/edits-check.h \
-	dm-mirror/edits.c \
-	dm-mirror/edits.h \
-	dm-mirror/evidence.c \
-	dm-mirror/evidence.h \
-	dm-mirror/examine.c \
-	dm-mirror/examine.h \
-	dm-mirror/health.c \
-	dm-mirror/health.h \
-	dm-mirror/hold.c \
-	dm-mirror/hold.h \
-	dm-mirror/jobs.c \
-	dm-mirror/jobs.h \
-	dm-mirror/lapse.c \
-	dm-mirror/lapse.h \
-	dm-mirror/leg-io-burst.c \
-	dm-mirror/leg-io-private.h \
-	dm-mirror/leg-io.c \
-	dm-mirror/leg-io.h \
-	dm-mirror/lifecycle.c \
-	dm-mirror/members-drop.c \
-	dm-mirror/members-loss.c \
-	dm-mirror/members-pace.c \
-	dm-mirror/members-private.h \
-	dm-mirror/members-report.c \
-	dm-mirror/members-return.c \
-	dm-mirror/members-table.c \
-	dm-mirror/members-wrong.c \
-	dm-mirror/members.c \
-	dm-mirror/members.h \
-	dm-mirror/mend.c \
-	dm-mirror/mend.h \
-	dm-mirror/mirror-damage.c \
-	dm-mirror/mirror-damage.h \
-	dm-mirror/monitor.c \
-	dm-mirror/monitor.h \
-	dm-mirror/pace.c \
-	dm-mirror/pace.h \
-	dm-mirror/proof.c \
-	dm-mirror/proof.h \
-	dm-mirror/parts.h \
-	dm-mirror/pieces.c \
-	dm-mirror/pieces.h \
-	dm-mirror/range-lock.c \
-	dm-mirror/range-lock.h \
-	dm-mirror/read-balance.c \
-	dm-mirror/read-balance.h \
-	dm-mirror/read.c \
-	dm-mirror/recent.c \
-	dm-mirror/recent.h \
-	dm-mirror/reconcile.c \
-	dm-mirror/reconcile.h \
-	dm-mirror/repair.c \
-	dm-mirror/repair.h \
-	dm-mirror/resync.c \
-	dm-mirror/resync.h \
-	dm-mirror/scan.c \
-	dm-mirror/scan.h \
-	dm-mirror/shed.c \
-	dm-mirror/shed.h \
-	dm-mirror/sieve.c \
-	dm-mirror/sieve.h \
-	dm-mirror/slots.c \
-	dm-mirror/slots.h \
-	dm-mirror/space.c \
-	dm-mirror/space.h \
-	dm-mirror/status.c \
-	dm-mirror/undo.c \
-	dm-mirror/undo.h \
-	dm-mirror/unverified.c \
-	dm-mirror/unverified.h \
-	dm-mirror/verify.c \
-	dm-mirror/verify.h \
-	dm-mirror/watchdog.c \
-	dm-mirror/watchdog.h \
-	dm-mirror/write.c \
-	dm-mirror/wrong-places.c \
-	dm-mirror/wrong-places.h
+	dm-sum/sum-write.c
 libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHASH_LIBS) -lpthread
 
 # What the leg server needs, too.  It can do without libblkid.
@@ -320,6 +318,29 @@ libdmio_util_la_LIBADD = $(LIBUDEV_LIBS)
 
 # Volumes.  To be linked before libdmio-core.la.
 libdmio_volume_la_SOURCES = \
+	assemble/judge.c \
+	assemble/judge.h \
+	assemble/plan-copies.c \
+	assemble/plan-history.c \
+	assemble/plan-locate.c \
+	assemble/plan-match.c \
+	assemble/plan-private.h \
+	assemble/plan.c \
+	assemble/plan.h \
+	assemble/recognise.c \
+	assemble/recognise.h \
+	assemble/scan.c \
+	assemble/scan.h \
+	backup/extents.c \
+	backup/extents.h \
+	backup/snapshot.c \
+	backup/snapshot.h \
+	backup/tracker.c \
+	backup/tracker.h \
+	cluster/claim.c \
+	cluster/claim.h \
+	cluster/machine.c \
+	cluster/machine.h \
 	config/account.c \
 	config/account.h \
 	config/config-file.c \
@@ -340,32 +361,6 @@ libdmio_volume_la_SOURCES = \
 	config/spec.h \
 	config/tag.c \
 	config/tag.h \
-	inspect/backup-header.c \
-	inspect/backup-header.h \
-	inspect/contents.c \
-	inspect/contents.h \
-	inspect/disk-label.c \
-	inspect/disk-label.h \
-	inspect/disks.c \
-	inspect/disks.h \
-	inspect/foreign.c \
-	inspect/foreign.h \
-	inspect/inspect.c \
-	inspect/inspect.h \
-	inspect/partition-table.c \
-	inspect/partition-table.h \
-	inspect/roster.c \
-	inspect/roster.h \
-	inspect/sidecar.c \
-	inspect/sidecar.h \
-	inspect/stack.c \
-	inspect/stack.h \
-	inspect/state-file.c \
-	inspect/state-file.h \
-	cluster/claim.c \
-	cluster/claim.h \
-	cluster/machine.c \
-	cluster/machine.h \
 	devices/devices.c \
 	devices/devices.h \
 	devices/labelling.c \
@@ -378,48 +373,38 @@ libdmio_volume_la_SOURCES = \
 	devices/sum-store.h \
 	devices/write-gate.c \
 	devices/write-gate.h \
-	assemble/judge.c \
-	assemble/judge.h \
-	assemble/plan-copies.c \
-	assemble/plan-history.c \
-	assemble/plan-locate.c \
-	assemble/plan-match.c \
-	assemble/plan-private.h \
-	assemble/plan.c \
-	assemble/plan.h \
-	assemble/recognise.c \
-	assemble/recognise.h \
-	assemble/scan.c \
-	assemble/scan.h \
+	inspect/backup-header.c \
+	inspect/backup-header.h \
+	inspect/contents.c \
+	inspect/contents.h \
+	inspect/disk-label.c \
+	inspect/disk-label.h \
+	inspect/disks.c \
+	inspect/disks.h \
+	inspect/foreign.c \
+	inspect/foreign.h \
+	inspect/inspect.c \
+	inspect/inspect.h \
+	inspect/membership.c \
+	inspect/membership.h \
+	inspect/partition-table.c \
+	inspect/partition-table.h \
+	inspect/sidecar.c \
+	inspect/sidecar.h \
+	inspect/stack.c \
+	inspect/stack.h \
+	inspect/state-file.c \
+	inspect/state-file.h \
 	volume/apply.c \
 	volume/apply.h \
-	volume/assemble.c \
-	volume/backups.c \
-	volume/backups.h \
-	volume/closing.c \
-	volume/closing.h \
-	volume/cluster.c \
-	volume/cluster.h \
-	volume/delta.c \
-	volume/delta.h \
+	volume/backup-delta.c \
+	volume/backup-delta.h \
+	volume/backup-targets.c \
+	volume/backup-targets.h \
 	volume/events.c \
 	volume/events.h \
 	volume/health-events.c \
 	volume/health-events.h \
-	volume/labels.c \
-	volume/labels.h \
-	volume/legs-change.c \
-	volume/legs-open.c \
-	volume/legs-private.h \
-	volume/legs-return.c \
-	volume/legs-start.c \
-	volume/legs.h \
-	volume/log-files-change.c \
-	volume/log-files-open.c \
-	volume/log-files-private.h \
-	volume/log-files-room.c \
-	volume/log-files-start.c \
-	volume/log-files.h \
 	volume/no-log.c \
 	volume/no-log.h \
 	volume/reader.c \
@@ -427,27 +412,42 @@ libdmio_volume_la_SOURCES = \
 	volume/reconfigure.c \
 	volume/registry.c \
 	volume/registry.h \
-	volume/returns.c \
-	volume/returns.h \
 	volume/run.c \
 	volume/run.h \
-	volume/scrub-file.c \
-	volume/scrub-file.h \
-	volume/scrub-record.c \
-	volume/scrub-record.h \
-	volume/scrub.c \
-	volume/scrub.h \
-	volume/snapshot.c \
-	volume/snapshot.h \
-	volume/spares.c \
-	volume/spares.h \
+	volume/start.c \
 	volume/stats.c \
 	volume/stats.h \
-	volume/tracker.c \
-	volume/tracker.h \
 	volume/volume-private.h \
 	volume/volume.c \
-	volume/volume.h
+	volume/volume.h \
+	volume/members/closing.c \
+	volume/members/closing.h \
+	volume/members/cluster.c \
+	volume/members/cluster.h \
+	volume/members/labels.c \
+	volume/members/labels.h \
+	volume/members/legs-change.c \
+	volume/members/legs-open.c \
+	volume/members/legs-private.h \
+	volume/members/legs-return.c \
+	volume/members/legs-start.c \
+	volume/members/legs.h \
+	volume/members/log-files-change.c \
+	volume/members/log-files-open.c \
+	volume/members/log-files-private.h \
+	volume/members/log-files-room.c \
+	volume/members/log-files-start.c \
+	volume/members/log-files.h \
+	volume/members/returns.c \
+	volume/members/returns.h \
+	volume/members/spares.c \
+	volume/members/spares.h \
+	volume/scrub/scrub-file.c \
+	volume/scrub/scrub-file.h \
+	volume/scrub/scrub-record.c \
+	volume/scrub/scrub-record.h \
+	volume/scrub/scrub.c \
+	volume/scrub/scrub.h
 libdmio_volume_la_LIBADD = libdmio-util.la $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) $(ZLIB_LIBS)
 
 # What of libdmio-core.la other programs can use.

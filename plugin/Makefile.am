@@ -26,12 +26,12 @@ plugin_ldflags = $(SANITIZER_CFLAGS) \
 	-Wl,--version-script=$(srcdir)/plugin.map
 
 nbdkit_dmio_plugin_la_SOURCES = \
+	$(in_both_plugins) \
 	dmio.c \
-	farewell.c \
-	farewell.h \
 	peer.c \
 	peer.h \
-	$(in_both_plugins) \
+	shutdown.c \
+	shutdown.h \
 	control/attachment.c \
 	control/attachment.h \
 	control/backup-stream.c \
@@ -46,14 +46,14 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/control.h \
 	control/device.c \
 	control/device.h \
-	control/frame.c \
-	control/frame.h \
 	control/exchange.c \
 	control/exchange.h \
-	control/metrics.c \
-	control/metrics.h \
+	control/frame.c \
+	control/frame.h \
 	control/message.c \
 	control/message.h \
+	control/metrics.c \
+	control/metrics.h \
 	control/rpc.c \
 	control/rpc.h \
 	control/socket-owner.c \
@@ -69,6 +69,7 @@ nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
 nbdkit_dmio_leg_plugin_la_SOURCES = \
+	$(in_both_plugins) \
 	leg/digests.c \
 	leg/digests.h \
 	leg/directory.c \
@@ -80,13 +81,12 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/label-file.c \
 	leg/label-file.h \
 	leg/leg.c \
+	leg/options.c \
+	leg/options.h \
 	leg/recent-writes.c \
 	leg/recent-writes.h \
 	leg/written-sums.c \
-	leg/written-sums.h \
-	leg/options.c \
-	leg/options.h \
-	$(in_both_plugins)
+	leg/written-sums.h
 nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS)
 nbdkit_dmio_leg_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_leg_plugin_la_DEPENDENCIES = plugin.map
@@ -103,137 +103,137 @@ dmioctl_SOURCES = \
 	control/attachment.c \
 	control/backup-wire.c \
 	control/message.c \
-	tool/dmioctl-attach-fuse.c \
-	tool/dmioctl-attach-fuse.h \
-	tool/dmioctl-attach-keeper.c \
-	tool/dmioctl-attach-keeper.h \
-	tool/dmioctl-attach-kernel.c \
-	tool/dmioctl-attach-kernel.h \
-	tool/dmioctl-attach-relay.c \
-	tool/dmioctl-attach-relay.h \
-	tool/dmioctl-attach-samples.c \
-	tool/dmioctl-attach-samples.h \
-	tool/dmioctl-attach-state.c \
-	tool/dmioctl-attach-state.h \
-	tool/dmioctl-attach-upstream.c \
-	tool/dmioctl-attach-upstream.h \
-	tool/dmioctl-attach.c \
-	tool/dmioctl-attach.h \
-	tool/dmioctl-advice.c \
-	tool/dmioctl-advice.h \
-	tool/dmioctl-backup-clone.c \
-	tool/dmioctl-backup-clone.h \
-	tool/dmioctl-backup-hook.c \
-	tool/dmioctl-backup-hook.h \
-	tool/dmioctl-backup-import.c \
-	tool/dmioctl-backup-import.h \
-	tool/dmioctl-backup-io.c \
-	tool/dmioctl-backup-io.h \
-	tool/dmioctl-backup-label.c \
-	tool/dmioctl-backup-label.h \
-	tool/dmioctl-backup-show.c \
-	tool/dmioctl-backup-show.h \
-	tool/dmioctl-backup-source.c \
-	tool/dmioctl-backup-source.h \
-	tool/dmioctl-backup-spool.c \
-	tool/dmioctl-backup-spool.h \
-	tool/dmioctl-backup-target.c \
-	tool/dmioctl-backup-target.h \
-	tool/dmioctl-backup-verify.c \
-	tool/dmioctl-backup-verify.h \
-	tool/dmioctl-backup-watch.c \
-	tool/dmioctl-backup-watch.h \
-	tool/dmioctl-backup.c \
-	tool/dmioctl-backup.h \
+	tool/confirm.c \
+	tool/confirm.h \
+	tool/die.c \
+	tool/die.h \
 	tool/dmioctl-check.c \
 	tool/dmioctl-check.h \
-	tool/dmioctl-classic.c \
-	tool/dmioctl-classic.h \
-	tool/dmioctl-boot-places.c \
-	tool/dmioctl-boot-places.h \
-	tool/dmioctl-clients.c \
-	tool/dmioctl-clients.h \
 	tool/dmioctl-commands.c \
 	tool/dmioctl-commands.h \
-	tool/dmioctl-confirm.c \
-	tool/dmioctl-confirm.h \
-	tool/dmioctl-create.c \
-	tool/dmioctl-create.h \
-	tool/dmioctl-daemon.c \
-	tool/dmioctl-daemon.h \
-	tool/dmioctl-die.c \
-	tool/dmioctl-die.h \
 	tool/dmioctl-events.c \
 	tool/dmioctl-events.h \
-	tool/dmioctl-examine.c \
-	tool/dmioctl-examine.h \
-	tool/dmioctl-health.c \
-	tool/dmioctl-health.h \
-	tool/dmioctl-image.c \
-	tool/dmioctl-image.h \
-	tool/dmioctl-label.c \
-	tool/dmioctl-label.h \
-	tool/dmioctl-plan.c \
-	tool/dmioctl-plan.h \
-	tool/dmioctl-relabel.c \
-	tool/dmioctl-relabel.h \
-	tool/dmioctl-report.c \
-	tool/dmioctl-report.h \
-	tool/dmioctl-source-leg.c \
-	tool/dmioctl-source-leg.h \
-	tool/dmioctl-unfinished.c \
-	tool/dmioctl-unfinished.h \
-	tool/dmioctl-volume.c \
-	tool/dmioctl-volume.h \
-	tool/dmioctl-wait.c \
-	tool/dmioctl-wait.h \
-	tool/dmioctl-list.c \
-	tool/dmioctl-list.h \
 	tool/dmioctl-log.c \
 	tool/dmioctl-log.h \
-	tool/dmioctl-machines.c \
-	tool/dmioctl-machines.h \
-	tool/dmioctl-merge.c \
-	tool/dmioctl-merge.h \
 	tool/dmioctl-metrics.c \
 	tool/dmioctl-metrics.h \
-	tool/dmioctl-mirrors.c \
-	tool/dmioctl-mirrors.h \
-	tool/dmioctl-names.c \
-	tool/dmioctl-names.h \
-	tool/dmioctl-new-file.c \
-	tool/dmioctl-new-file.h \
-	tool/dmioctl-options.c \
-	tool/dmioctl-options.h \
-	tool/dmioctl-owner.c \
-	tool/dmioctl-owner.h \
-	tool/dmioctl-place.c \
-	tool/dmioctl-place.h \
-	tool/dmioctl-probe.c \
-	tool/dmioctl-probe.h \
-	tool/dmioctl-progress.c \
-	tool/dmioctl-progress.h \
-	tool/dmioctl-register.c \
-	tool/dmioctl-register.h \
 	tool/dmioctl-scrub.c \
 	tool/dmioctl-scrub.h \
 	tool/dmioctl-server.c \
 	tool/dmioctl-server.h \
-	tool/dmioctl-service.c \
-	tool/dmioctl-service.h \
-	tool/dmioctl-short-names.c \
-	tool/dmioctl-short-names.h \
-	tool/dmioctl-survey.c \
-	tool/dmioctl-survey.h \
-	tool/dmioctl-terminal.c \
-	tool/dmioctl-terminal.h \
 	tool/dmioctl-text.c \
 	tool/dmioctl-text.h \
-	tool/dmioctl-upgrade.c \
-	tool/dmioctl-upgrade.h \
 	tool/dmioctl-value.c \
 	tool/dmioctl-value.h \
-	tool/dmioctl.c
+	tool/dmioctl.c \
+	tool/names.c \
+	tool/names.h \
+	tool/options.c \
+	tool/options.h \
+	tool/probe.c \
+	tool/probe.h \
+	tool/progress.c \
+	tool/progress.h \
+	tool/rpc-client.c \
+	tool/rpc-client.h \
+	tool/terminal.c \
+	tool/terminal.h \
+	tool/upgrade.c \
+	tool/upgrade.h \
+	tool/volume.c \
+	tool/volume.h \
+	tool/attach/attach.c \
+	tool/attach/attach.h \
+	tool/attach/fuse.c \
+	tool/attach/fuse.h \
+	tool/attach/kernel.c \
+	tool/attach/kernel.h \
+	tool/attach/relay.c \
+	tool/attach/relay.h \
+	tool/attach/samples.c \
+	tool/attach/samples.h \
+	tool/attach/state.c \
+	tool/attach/state.h \
+	tool/attach/supervisor.c \
+	tool/attach/supervisor.h \
+	tool/attach/upstream.c \
+	tool/attach/upstream.h \
+	tool/backup/backup.c \
+	tool/backup/backup.h \
+	tool/backup/clone.c \
+	tool/backup/clone.h \
+	tool/backup/header.c \
+	tool/backup/header.h \
+	tool/backup/hook.c \
+	tool/backup/hook.h \
+	tool/backup/import.c \
+	tool/backup/import.h \
+	tool/backup/io.c \
+	tool/backup/io.h \
+	tool/backup/show.c \
+	tool/backup/show.h \
+	tool/backup/source.c \
+	tool/backup/source.h \
+	tool/backup/spool.c \
+	tool/backup/spool.h \
+	tool/backup/target.c \
+	tool/backup/target.h \
+	tool/backup/verify.c \
+	tool/backup/verify.h \
+	tool/backup/watch.c \
+	tool/backup/watch.h \
+	tool/create/create.c \
+	tool/create/create.h \
+	tool/create/image.c \
+	tool/create/image.h \
+	tool/create/location.c \
+	tool/create/location.h \
+	tool/create/machines.c \
+	tool/create/machines.h \
+	tool/create/new-file.c \
+	tool/create/new-file.h \
+	tool/create/source-leg.c \
+	tool/create/source-leg.h \
+	tool/create/unfinished.c \
+	tool/create/unfinished.h \
+	tool/disks/examine.c \
+	tool/disks/examine.h \
+	tool/disks/label.c \
+	tool/disks/label.h \
+	tool/disks/relabel.c \
+	tool/disks/relabel.h \
+	tool/service/boot-mounts.c \
+	tool/service/boot-mounts.h \
+	tool/service/daemon.c \
+	tool/service/daemon.h \
+	tool/service/dry-run.c \
+	tool/service/dry-run.h \
+	tool/service/mirrors.c \
+	tool/service/mirrors.h \
+	tool/service/owner.c \
+	tool/service/owner.h \
+	tool/service/register.c \
+	tool/service/register.h \
+	tool/service/service.c \
+	tool/service/service.h \
+	tool/status/advice.c \
+	tool/status/advice.h \
+	tool/status/clients.c \
+	tool/status/clients.h \
+	tool/status/health.c \
+	tool/status/health.h \
+	tool/status/list.c \
+	tool/status/list.h \
+	tool/status/metrics-all.c \
+	tool/status/metrics-all.h \
+	tool/status/metrics-classic.c \
+	tool/status/metrics-classic.h \
+	tool/status/report.c \
+	tool/status/report.h \
+	tool/status/short-names.c \
+	tool/status/short-names.h \
+	tool/status/wait.c \
+	tool/status/wait.h
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
 dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBNBD_LIBS) \

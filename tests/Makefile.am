@@ -494,7 +494,7 @@ unit_test_spec_LDADD = $(spec_libs)
 unit_test_path_SOURCES = unit/test-path.c
 unit_test_path_LDADD = $(spec_libs)
 unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c \
-	../plugin/tool/dmioctl-terminal.c ../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
+	../plugin/tool/terminal.c ../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
 unit_test_value_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
 unit_test_value_LDADD = $(spec_libs) $(JSON_GLIB_LIBS)
 unit_test_plan_LDADD = $(spec_libs)
@@ -525,7 +525,7 @@ fuzz_test_fuzz_log_SOURCES = \
 	fuzz/test-fuzz-log.c \
 	fuzz/fuzz-log.c \
 	../plugin/tool/dmioctl-log.c \
-	../plugin/tool/dmioctl-terminal.c \
+	../plugin/tool/terminal.c \
 	../plugin/tool/dmioctl-text.c \
 	../plugin/tool/dmioctl-value.c \
 	$(mutate) \

@@ -9,7 +9,7 @@
 
 #include "assemble/scan.h"
 #include "base/clock.h"
-#include "block-device/file/probe.h"
+#include "block-device/file/timeout/probe.h"
 #include "config/record.h"
 
 /* degraded=auto waits so long for disks that are still appearing, as at boot. */

@@ -84,7 +84,7 @@ struct bdev_extent {
 /* How to run an operation so that it does not hold up those on other devices. */
 enum bdev_way {
   BDEV_COPY,                    /* bdev_run: only a copy in memory */
-  BDEV_SEATED,                  /* the same, but the thread may be caught: see file/guard.h */
+  BDEV_SEATED,                  /* the same, but the thread may be caught: see file/timeout/timeout.h */
   BDEV_WAIT,                    /* bdev_run: it may wait for the device */
   BDEV_RING,                    /* through ring.h; bdev_run can do it, too */
   BDEV_START,                   /* bdev_start */
@@ -768,7 +768,7 @@ extern struct mempool bdev_bounce_pages;
  *   not overlap.
  * - BDEV_REMAKE: if the file was deleted, bdev_revive creates it again, with the same size,
  *   owner and permissions, and all zero.
- * - BDEV_GUARDED: a file or disk gets a guard (file/guard.h); with BDEV_OWN_TIMEOUT, for the timeout of the options.
+ * - BDEV_GUARDED: a file or disk gets a guard (file/timeout/timeout.h); with BDEV_OWN_TIMEOUT, for the timeout of the options.
  * - BDEV_SIDECAR: the file is no leg of any server, so nobody takes an open for an edit (S6).
  */
 #define BDEV_SIDECAR (1U << 25)

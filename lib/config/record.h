@@ -38,7 +38,7 @@ extern char **record_spares (const char *record);
 /* The places of the labelled disks that have only a copy of the log, also of those that are away.
  */
 extern char **record_log_disks (const char *record);
-/* The values that backups.c keeps. */
+/* The values that backup-targets.c keeps. */
 extern char **record_backups (const char *record);
 /* True if a leg is or was at the place ID, a spec_id. */
 extern bool record_has_place (const char *record, const char *id);

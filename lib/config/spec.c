@@ -15,7 +15,7 @@
 #include "base/escape.h"
 #include "base/value.h"
 #include "block-device/block-device.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-log/dm-log.h"
 #include "config/spec.h"

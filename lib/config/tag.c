@@ -20,7 +20,7 @@
 #include <libudev.h>
 
 #include "base/value.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "config/disk-list.h"
 #include "config/tag.h"
 

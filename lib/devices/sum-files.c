@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
 #include "devices/sum-files.h"
 #include "devices/write-gate.h"

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "base/small-file.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
 #include "devices/write-gate.h"
 

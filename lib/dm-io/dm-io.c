@@ -15,7 +15,7 @@
  * A job lives on the stack of the thread that runs it, and needs no other memory.  That
  * thread makes the copies, runs one of the waiting parts, then those that no worker has taken
  * yet, and only then sleeps.  So it does not depend on a free worker, and can itself be a
- * worker or run a callback.  A guard (file/guard.h) ends the parts of its device when it leaves
+ * worker or run a callback.  A guard (file/timeout/timeout.h) ends the parts of its device when it leaves
  * them behind, so nothing of a job outlives it.
  *
  * A synchronous request is run by its caller, an asynchronous one by a worker, from a copy of
@@ -42,7 +42,7 @@
 #include "base/worker.h"
 #include "block-device/attend.h"
 #include "block-device/block-device.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/ring.h"
 #include "block-device/sparse-zero.h"
 #include "dm-io/check-request.h"

@@ -16,7 +16,7 @@
 
 #include "block-device/block-device.h"
 #include "block-device/file/block-device-file.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/nbd/block-device-nbd.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-io/open-bdev.h"

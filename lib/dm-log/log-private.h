@@ -9,8 +9,8 @@
  * log-bits.c       changes bitmaps in memory
  * log-lease.c      changes leases and stamps in memory
  * log-io.c         writes to copies and flushes them, but does not wait for one that hangs and is to go
- * log-pace.c       which votes are too slow to be waited for
- * log-proof.c      whether they are quick again
+ * log-slow.c       which votes are too slow to be waited for
+ * log-probation.c      whether they are quick again
  * log-quorum.c     which legs stay recorded as in sync
  * log-voters.c     which copies have a vote
  * log-write.c      writes blocks to copies
@@ -27,7 +27,7 @@
  * log-release.c    closes copies, and opens them again
  *
  * Above them are the functions that a running mirror calls: log-stamps.c, log-legs.c,
- * log-recovery.c, log-reconcile.c, log-sums.c, log-term.c, log-succession.c, log-seats.c
+ * log-recovery.c, log-reconcile.c, log-sums.c, log-term.c, log-succession.c, log-voter-set.c
  * and log-dirty.c (writes, cleaning, the start).
  *
  * log-new.c makes a new log.  log-load.c loads an old one: log-choose.c decides which copies can
@@ -693,7 +693,7 @@ extern void log_set_state (struct dm_log *log, unsigned int leg,
 extern void log_drop_legs (struct dm_log *log, unsigned long legs);
 
 /*----------------------------------------------------------------------
- * log-pace.c, log-proof.c
+ * log-slow.c, log-probation.c
  */
 
 /* Locked.  The copies on the machines of LEGS. */

@@ -8,16 +8,16 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "dm-mirror/members.h"
-#include "dm-mirror/audit.h"
-#include "dm-mirror/edits.h"
-#include "dm-mirror/examine.h"
+#include "dm-mirror/members/members.h"
+#include "dm-mirror/repair/scrub.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/members/examine.h"
 #include "dm-mirror/jobs.h"
-#include "dm-mirror/leg-io.h"
-#include "dm-mirror/mirror-damage.h"
-#include "dm-mirror/pace.h"
-#include "dm-mirror/slots.h"
-#include "dm-mirror/space.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/members/slots.h"
+#include "dm-mirror/monitor/free-space.h"
 
 int
 dm_mirror_fail (struct dm_mirror *m, unsigned int leg)

@@ -8,8 +8,8 @@
 #include <xxhash.h>
 
 #include "dm-mirror/digest.h"
-#include "dm-mirror/members.h"
-#include "dm-mirror/verify.h"
+#include "dm-mirror/members/members.h"
+#include "dm-mirror/io/verify.h"
 
 #define MAX_BLOCKS (DIGEST_MAX_SECTORS / DM_SUM_SECTORS)
 

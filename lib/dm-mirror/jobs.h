@@ -14,7 +14,7 @@
 #define DMIO_JOBS_H
 
 #include "base/scheduler.h"
-#include "dm-mirror/parts.h"
+#include "dm-mirror/mirror-private.h"
 
 enum job_kind {
   JOB_WATCH = 1 << 0,

@@ -10,18 +10,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dm-mirror/edits-check.h"
-#include "dm-mirror/edits.h"
-#include "dm-mirror/audit.h"
+#include "dm-mirror/monitor/outside-check.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/repair/scrub.h"
 #include "dm-mirror/jobs.h"
-#include "dm-mirror/leg-io.h"
-#include "dm-mirror/mirror-damage.h"
-#include "dm-mirror/monitor.h"
-#include "dm-mirror/pace.h"
-#include "dm-mirror/resync.h"
-#include "dm-mirror/scan.h"
-#include "dm-mirror/space.h"
-#include "dm-mirror/unverified.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/monitor/monitor.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/repair/resync.h"
+#include "dm-mirror/repair/scan.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/unverified.h"
 
 static void
 get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)

@@ -19,7 +19,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 

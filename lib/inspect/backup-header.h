@@ -11,7 +11,7 @@
 #ifndef DMIO_BACKUP_HEADER_H
 #define DMIO_BACKUP_HEADER_H
 
-#include "dm-mirror/pieces.h"
+#include "backup/extents.h"
 #include "config/spec.h"
 
 #define BACKUP_SIDECAR ".dmbackup"

@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/path.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
 #include "config/record.h"
 #include "inspect/contents.h"

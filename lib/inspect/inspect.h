@@ -14,7 +14,7 @@
 
 #include "block-device/block-device.h"
 #include "inspect/disk-label.h"
-#include "inspect/roster.h"
+#include "inspect/membership.h"
 
 enum location_kind {
   LOCATION_ABSENT,

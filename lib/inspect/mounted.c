@@ -20,7 +20,7 @@
 
 #include <glib.h>
 
-#include "block-device/file/probe.h"
+#include "block-device/file/timeout/probe.h"
 #include "block-device/file/storage.h"
 #include "inspect/mounted.h"
 

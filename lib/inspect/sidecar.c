@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "inspect/sidecar.h"
 
 mode_t

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "assemble/scan.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "volume/apply.h"
 
 /* A log that is still changing is another server's, and then the next steps refuse the start. */

@@ -8,7 +8,7 @@
 #include <config.h>
 
 #include "base/clock.h"
-#include "dm-mirror/health.h"
+#include "dm-mirror/monitor/health.h"
 #include "volume/health-events.h"
 
 #define NO_EVENT NOTICE_KINDS

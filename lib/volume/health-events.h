@@ -11,7 +11,7 @@
 #define DMIO_VOLUME_HEALTH_EVENTS_H
 
 #include "volume/events.h"
-#include "volume/scrub.h"
+#include "volume/scrub/scrub.h"
 
 struct health_events;
 

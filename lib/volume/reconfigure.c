@@ -13,15 +13,15 @@
 #include <errno.h>
 #include <string.h>
 
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
 #include "volume/events.h"
 #include "volume/registry.h"
-#include "volume/returns.h"
-#include "volume/spares.h"
+#include "volume/members/returns.h"
+#include "volume/members/spares.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "config/record.h"
 #include "inspect/state-file.h"
 #include "volume/registry.h"

@@ -12,7 +12,7 @@
 #define DMIO_VOLUME_PRIVATE_H
 
 #include "dm-mirror/dm-mirror.h"
-#include "volume/cluster.h"
+#include "volume/members/cluster.h"
 #include "config/owner.h"
 #include "config/params-source.h"
 

@@ -160,7 +160,7 @@ extern volume_command volume_scrub_resume;  /* no arguments */
 extern volume_command volume_scrub_stop;    /* no arguments */
 extern volume_command volume_backup_forget; /* what */
 
-/* For backups.h, after volume_start_jobs. */
+/* For backup-targets.h, after volume_start_jobs. */
 extern struct backups *volume_backups (const struct volume *v);
 extern struct backup *volume_backup_begin (struct volume *v, const char *target, char **error);
 

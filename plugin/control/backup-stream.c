@@ -15,7 +15,7 @@
 #include "base/worker.h"
 #include "control/backup-stream.h"
 #include "control/backup-wire.h"
-#include "volume/backups.h"
+#include "volume/backup-targets.h"
 
 #define MAX_STREAMS 8
 #define CUT_OFF "dmioctl or the server was ended"

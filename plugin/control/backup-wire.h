@@ -11,7 +11,7 @@
 #ifndef DMIO_BACKUP_WIRE_H
 #define DMIO_BACKUP_WIRE_H
 
-#include "dm-mirror/pieces.h"
+#include "backup/extents.h"
 
 #define WIRE_VERSION 1
 

@@ -12,9 +12,9 @@
 #include "base/clock.h"
 #include "control/metrics.h"
 #include "control/status.h"
-#include "dm-mirror/health.h"
+#include "dm-mirror/monitor/health.h"
 #include "base/escape.h"
-#include "volume/backups.h"
+#include "volume/backup-targets.h"
 #include "volume/events.h"
 #include "volume/stats.h"
 

@@ -16,12 +16,12 @@
 #include "control/device.h"
 #include "control/message.h"
 #include "control/status.h"
-#include "dm-mirror/health.h"
-#include "volume/backups.h"
+#include "dm-mirror/monitor/health.h"
+#include "volume/backup-targets.h"
 #include "config/params.h"
 #include "config/record.h"
 #include "volume/run.h"
-#include "volume/scrub.h"
+#include "volume/scrub/scrub.h"
 #include "volume/stats.h"
 
 static double

@@ -12,7 +12,7 @@
 #include "control/message.h"
 #include "control/status.h"
 #include "control/wait.h"
-#include "dm-mirror/health.h"
+#include "dm-mirror/monitor/health.h"
 #include "volume/events.h"
 
 /* How often the timer checks whether the mirror is in sync. */

@@ -13,9 +13,9 @@
 
 #include "base/escape.h"
 #include "tool/dmioctl-check.h"
-#include "tool/dmioctl-health.h"
+#include "tool/status/health.h"
 #include "tool/dmioctl-server.h"
-#include "tool/dmioctl-survey.h"
+#include "tool/rpc-client.h"
 #include "tool/dmioctl-text.h"
 
 /* How long the server may take, in seconds. */

@@ -8,7 +8,7 @@
 #ifndef DMIO_DMIOCTL_COMMANDS_H
 #define DMIO_DMIOCTL_COMMANDS_H
 
-#include "tool/dmioctl-options.h"
+#include "tool/options.h"
 
 /* ARGUMENTS ends with NULL. */
 extern void command_status (char **arguments);

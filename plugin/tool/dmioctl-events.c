@@ -20,8 +20,8 @@
 #include "base/escape.h"
 #include "tool/dmioctl-events.h"
 #include "tool/dmioctl-server.h"
-#include "tool/dmioctl-short-names.h"
-#include "tool/dmioctl-terminal.h"
+#include "tool/status/short-names.h"
+#include "tool/terminal.h"
 #include "tool/dmioctl-value.h"
 
 /* Between two attempts to reach a server that has gone, in microseconds. */

@@ -19,10 +19,10 @@
 
 #include <microhttpd.h>
 
-#include "tool/dmioctl-classic.h"
-#include "tool/dmioctl-merge.h"
+#include "tool/status/metrics-classic.h"
+#include "tool/status/metrics-all.h"
 #include "tool/dmioctl-metrics.h"
-#include "tool/dmioctl-names.h"
+#include "tool/names.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "tool/dmioctl-progress.h"
+#include "tool/progress.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"

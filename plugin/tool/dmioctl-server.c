@@ -16,7 +16,7 @@
 
 #include "control/attachment.h"
 #include "control/control-socket.h"
-#include "tool/dmioctl-names.h"
+#include "tool/names.h"
 #include "tool/dmioctl-server.h"
 
 #define MIRROR_SECONDS 30

@@ -12,7 +12,7 @@
 
 #include <gio/gio.h>
 
-#include "tool/dmioctl-die.h"
+#include "tool/die.h"
 
 /* From -s or choose_server, or NULL. */
 extern char *socket_path;

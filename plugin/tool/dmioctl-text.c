@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/escape.h"
-#include "tool/dmioctl-terminal.h"
+#include "tool/terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 

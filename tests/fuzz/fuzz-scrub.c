@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "volume/scrub-record.h"
+#include "volume/scrub/scrub-record.h"
 #include "fuzz.h"
 
 #define UUID "3f1c7a52-6f0e-4c1b-9d53-0a1b2c3d4e5f"

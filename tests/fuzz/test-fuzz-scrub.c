@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "volume/scrub-record.h"
+#include "volume/scrub/scrub-record.h"
 #include "fuzz.h"
 
 static void

@@ -5,7 +5,7 @@
 
 #include <config.h>
 
-#include "dm-mirror/repair.h"
+#include "dm-mirror/repair/repair.h"
 #include "volume.h"
 
 /*----------------------------------------------------------------------

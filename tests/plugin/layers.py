@@ -4,10 +4,11 @@
 
 """layers.py SOURCE BUILD: check the structure of lib/ and plugin/, by nm on the built objects.
 
-A layer is a directory.  A module is a header X.h with X.c and each X-*.c that has no header of its
+A layer is a directory, with its FOLDERS.  A module is a header X.h with X.c and each X-*.c that has no header of its
 own; any other .c file is a module by itself.  X-private.h is part of X.  These are faults:
 
 - a call or an #include of a layer above; modules that call, or files that include, in a circle;
+- a directory with more than MOST_FILES files;
 - a name of ours that begins with nbd_, as the next libnbd may have it; nbdkit's names in lib/;
 - writable global data, exit and printing in the layers of which a process can have many instances;
 - a call that can open a member for writing, or make, rename or delete a file, beside the gate (L7).
@@ -29,10 +30,17 @@ from pathlib import Path
 LAYERS = [
     "lib", "lib/base", "lib/block-device", "lib/block-device/file", "lib/block-device/nbd",
     "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror", "lib/config", "lib/inspect",
-    "lib/cluster", "lib/devices", "lib/assemble", "lib/volume",
+    "lib/cluster", "lib/devices", "lib/assemble", "lib/backup", "lib/volume",
     "plugin/text", "plugin/control", "plugin/tool", "plugin/request",
     "plugin/leg", "plugin",
 ]
+FOLDERS = {
+    "lib/block-device/file": "timeout",
+    "lib/dm-mirror": "members io repair monitor",
+    "lib/volume": "members scrub",
+    "plugin/tool": "attach backup create disks service status",
+}
+MOST_FILES = 30  # in a directory, beside those of tests/lint/exempt
 # These count as one module: sparse-zero.c makes requests of the layer that it serves.
 ONE_MODULE = ["lib/block-device"]
 
@@ -45,7 +53,7 @@ OPENS_OR_CLOSES = r"(bdev|dm_log)_(release|reopen)|dm_bdev_open|bdev_open_begin|
 FORBIDDEN = {
     "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}|{OPENS_OR_CLOSES}"),
     **{f"lib/{layer}": re.compile(f"{EXITS}|{PRINTS}|g_logv?|g_log_structured.*")
-       for layer in ["config", "inspect", "cluster", "devices", "assemble", "volume"]},
+       for layer in ["config", "inspect", "cluster", "devices", "assemble", "backup", "volume"]},
 }
 # From this layer up, only these files may make these calls.  None of those below the gate's own is
 # for a member of a volume.
@@ -63,23 +71,23 @@ MAY_CALL = {
     "lib/inspect/inspect.c": "dm_bdev_open",
     "lib/inspect/mounted.c": "open",
     "lib/cluster/machine.c": "dm_bdev_open",
-    "lib/volume/scrub-file.c": "open",
-    "plugin/tool/dmioctl-probe.c": "open",
+    "lib/volume/scrub/scrub-file.c": "open",
+    "plugin/tool/probe.c": "open",
     # Sockets, locks, keys, configuration, temporary files and the attached device.
     "plugin/control/attachment.c": "open",
     "plugin/control/control-socket.c": "unlink",
     "plugin/request/listener.c": "unlink",
-    "plugin/tool/dmioctl-attach.c": "open",
-    "plugin/tool/dmioctl-attach-fuse.c": "open",
-    "plugin/tool/dmioctl-attach-keeper.c": "open symlink unlink",
-    "plugin/tool/dmioctl-attach-kernel.c": "open",
-    "plugin/tool/dmioctl-attach-state.c": "open unlink",
-    "plugin/tool/dmioctl-backup-spool.c": "g_mkstemp unlink",
-    "plugin/tool/dmioctl-daemon.c": "open rename unlink",
-    "plugin/tool/dmioctl-machines.c": "open unlink",
-    "plugin/tool/dmioctl-names.c": "g_file_set_contents open unlink",
-    "plugin/tool/dmioctl-register.c": "open unlink",
-    "plugin/tool/dmioctl-service.c": "g_file_set_contents unlink",
+    "plugin/tool/attach/attach.c": "open",
+    "plugin/tool/attach/fuse.c": "open",
+    "plugin/tool/attach/supervisor.c": "open symlink unlink",
+    "plugin/tool/attach/kernel.c": "open",
+    "plugin/tool/attach/state.c": "open unlink",
+    "plugin/tool/backup/spool.c": "g_mkstemp unlink",
+    "plugin/tool/service/daemon.c": "open rename unlink",
+    "plugin/tool/create/machines.c": "open unlink",
+    "plugin/tool/names.c": "g_file_set_contents open unlink",
+    "plugin/tool/service/register.c": "open unlink",
+    "plugin/tool/service/service.c": "g_file_set_contents unlink",
 }
 WRITABLE = re.compile(r"\.t?bss|\.t?data(?!\.rel\.ro)|\*COM\*")
 OF_COMPILER = re.compile(r"__|\.L|anon\.")  # such as the data of sanitizers and coverage
@@ -91,7 +99,8 @@ Symbol = collections.namedtuple("Symbol", "name kind section")
 
 
 def layer_of(path):
-    return str(path.parent)
+    above = str(path.parent.parent)
+    return above if path.parent.name in FOLDERS.get(above, "").split() else str(path.parent)
 
 
 def is_above(path, other):
@@ -234,11 +243,20 @@ def check_objects(build, files):
     yield from circles(graph, "calls")
 
 
+def check_sizes(top, files):
+    exempt = top / "tests/lint/exempt"
+    old = set(map(Path, exempt.read_text(encoding="utf-8").split())) if exempt.exists() else set()
+    for directory, count in sorted(collections.Counter(p.parent for p in files - old).items()):
+        if count > MOST_FILES:
+            yield f"{directory}: has {count} files; split it by concept"
+
+
 def check(top, build):
     files = {p.relative_to(top) for part in ("lib", "plugin") for p in (top / part).rglob("*.[ch]")}
     strays = {p for p in files if layer_of(p) not in LAYERS}
     for path in sorted(strays):
         yield f"{path}: {layer_of(path)} is not one of the layers"
+    yield from check_sizes(top, files)
     yield from check_text(top, files - strays)
     yield from check_objects(build, files - strays)
 

@@ -438,7 +438,7 @@ for cause in label-damaged device-failed device-misused state-unwritable; do
   seen[$cause]=yes
   grep -F "cause=\"$cause\"" "$rules"
 done
-sed -n 's/^  \[HEALTH_[A-Z_]*\] = { "\([a-z-]*\)",.*/\1/p' "$srcdir/../lib/dm-mirror/health.c" |
+sed -n 's/^  \[HEALTH_[A-Z_]*\] = { "\([a-z-]*\)",.*/\1/p' "$srcdir/../lib/dm-mirror/monitor/health.c" |
   sort | diff - <(printf '%s\n' "${!seen[@]}" | sort)
 
 bounded "$python" "$srcdir/plugin/check-metrics.py" alerts "$rules" "${moments[@]}" > alerts.yml

@@ -89,3 +89,7 @@ refused lib/base/low.h '#include "base/none.h"' 'is not there'
 refused lib/volume/a-own.h '#include "volume/a.h"' 'a circle of includes'
 refused lib/volume/a.h '#include "volume/a-private.h"' 'a circle of includes'
 refused lib/new/new.h '' 'not one of the layers'
+refused lib/volume/new/new.h '' 'not one of the layers'
+refused lib/dm-mirror/io/m.h '#include "volume/a.h"' 'from a layer above'
+touch sound/lib/base/{1..28}.h
+refused lib/base/29.h '' 'has 31 files'

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "dm-log/log-private.h"
-#include "dm-mirror/members-private.h"
+#include "dm-mirror/members/members-private.h"
 #include "dm-sum/sum-private.h"
 #include "inside.h"
 #include "system/fiber.h"

@@ -11,9 +11,9 @@
 
 #include <string.h>
 
-#include "dm-mirror/health.h"
+#include "dm-mirror/monitor/health.h"
 #include "oracle.h"
-#include "inspect/roster.h"
+#include "inspect/membership.h"
 
 static unsigned int doubts, voters;
 

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "oracle.h"
-#include "volume/scrub.h"
+#include "volume/scrub/scrub.h"
 
 /* Seconds in which a mirror whose members work has to become whole. */
 #define PATIENCE 400

@@ -10,7 +10,7 @@
 #include <config.h>
 
 #include "dm-log/log-format.h"
-#include "dm-mirror/health.h"
+#include "dm-mirror/monitor/health.h"
 #include "volume.h"
 
 #define HUNG 1  /* the leg whose disk hangs */

@@ -7,7 +7,7 @@
 
 #include <config.h>
 
-#include "dm-mirror/members.h"
+#include "dm-mirror/members/members.h"
 #include "log-changes.h"
 #include "volume.h"
 

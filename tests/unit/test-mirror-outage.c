@@ -12,7 +12,7 @@
 #include <errno.h>
 
 #include "base/clock.h"
-#include "dm-mirror/reconcile.c" /* test_left sets its next try */
+#include "dm-mirror/repair/reconcile.c" /* test_left sets its next try */
 #include "volume.h"
 
 /*----------------------------------------------------------------------

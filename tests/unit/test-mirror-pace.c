@@ -8,9 +8,9 @@
 #include <config.h>
 
 #include "base/clock.h"
-#include "dm-mirror/leg-io.h"
-#include "dm-mirror/repair.h"
-#include "dm-mirror/resync.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/repair.h"
+#include "dm-mirror/repair/resync.h"
 #include "doubt.h"
 
 #define PIECES 16

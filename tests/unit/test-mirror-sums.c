@@ -9,9 +9,9 @@
 
 #include <config.h>
 
-#include "dm-mirror/checkpoint.h"
+#include "dm-mirror/monitor/checkpoint.h"
 #include "dm-mirror/jobs.h"
-#include "dm-mirror/audit.h"
+#include "dm-mirror/repair/scrub.h"
 #include "dm-sum/sum-format.h"
 #include "volume.h"
 

@@ -9,8 +9,8 @@
 
 #include <config.h>
 
-#include "dm-mirror/monitor.h"
-#include "dm-mirror/wrong-places.h"
+#include "dm-mirror/monitor/monitor.h"
+#include "dm-mirror/members/wrong-ranges.h"
 #include "volume.h"
 
 #define BLOCK ((sector_t)DM_SUM_SECTORS)

@@ -9,7 +9,7 @@
 
 #include <config.h>
 
-#include "dm-mirror/members.h"
+#include "dm-mirror/members/members.h"
 #include "volume.h"
 
 /* The leg misses a write that the others have. */

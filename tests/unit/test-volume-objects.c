@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "test-files.h"
 #include "volume/events.h"
-#include "volume/scrub.h"
+#include "volume/scrub/scrub.h"
 #include "volume/stats.h"
 #include "volume/volume.h"
 

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "block-device/file/block-device-file.h"
-#include "block-device/file/guard.h"
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
 #include "descriptors.h"
 

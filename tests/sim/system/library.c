@@ -20,8 +20,8 @@
 
 #include "base/mempool.h"
 #include "base/worker.h"
-#include "block-device/file/guard.h"
-#include "block-device/file/probe.h"
+#include "block-device/file/timeout/timeout.h"
+#include "block-device/file/timeout/probe.h"
 #include "block-device/file/ring.h"
 #include "block-device/file/storage.h"
 #include "storage.h"

@@ -1,0 +1,150 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Each write holds the gate shared.  So whoever holds it alone is between writes: each has either
+ * set its marks, or has not yet looked for a snapshot.
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "base/gate.h"
+#include "backup/tracker.h"
+
+struct trackers {
+  struct gate gate; /* owns the list, and the pointers in each tracker */
+  GSList *list;
+};
+
+struct tracker {
+  struct trackers *all;
+  struct pieces pieces;
+  uint8_t *marks;            /* atomic */
+  struct snapshot *snapshot; /* or NULL */
+};
+
+struct trackers *
+trackers_new (void)
+{
+  struct trackers *all = g_new0 (struct trackers, 1);
+
+  gate_init (&all->gate);
+  return all;
+}
+
+void
+trackers_free (struct trackers *all)
+{
+  gate_fini (&all->gate);
+  g_free (all);
+}
+
+/* The first piece behind the sectors before END.  The volume may have grown. */
+static uint64_t
+piece_after (const struct tracker *t, sector_t end)
+{
+  return pieces_count ((struct pieces){ MIN (end, t->pieces.volume), t->pieces.each });
+}
+
+void
+trackers_begin_write (struct trackers *all, sector_t sector, sector_t count)
+{
+  gate_enter (&all->gate);
+  for (const GSList *each = all->list; each != NULL; each = each->next) {
+    const struct tracker *t = each->data;
+
+    if (t->snapshot != NULL)
+      for (uint64_t i = sector / t->pieces.each, end = piece_after (t, sector + count); i < end;
+           i++)
+        snapshot_preserve (t->snapshot, i);
+  }
+}
+
+void
+trackers_end_write (struct trackers *all, sector_t sector, sector_t count)
+{
+  for (const GSList *each = all->list; each != NULL; each = each->next) {
+    struct tracker *t = each->data;
+
+    for (uint64_t i = sector / t->pieces.each, end = piece_after (t, sector + count); i < end; i++)
+      tracker_mark (t, i);
+  }
+  gate_leave (&all->gate);
+}
+
+struct tracker *
+tracker_new (struct trackers *all, struct pieces pieces)
+{
+  struct tracker *t = g_new (struct tracker, 1);
+
+  *t = (struct tracker){ all, pieces, .marks = g_malloc (pieces_count (pieces)) };
+  memset (t->marks, 1, pieces_count (pieces));
+  gate_shut (&all->gate);
+  all->list = g_slist_prepend (all->list, t);
+  gate_open (&all->gate);
+  return t;
+}
+
+void
+tracker_free (struct tracker *t)
+{
+  if (t == NULL)
+    return;
+  tracker_end_snapshot (t);
+  gate_shut (&t->all->gate);
+  t->all->list = g_slist_remove (t->all->list, t);
+  gate_open (&t->all->gate);
+  g_free (t->marks);
+  g_free (t);
+}
+
+struct snapshot *
+tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m)
+{
+  uint8_t *none = g_malloc0 (pieces_count (t->pieces));
+
+  gate_shut (&t->all->gate);
+  t->snapshot = snapshot_new (m, t->pieces, t->marks);
+  t->marks = none;
+  gate_open (&t->all->gate);
+  return t->snapshot;
+}
+
+void
+tracker_end_snapshot (struct tracker *t)
+{
+  struct snapshot *snapshot = t->snapshot;
+
+  if (snapshot == NULL)
+    return;
+  snapshot_abandon (snapshot); /* a write may be waiting for room */
+  gate_shut (&t->all->gate);
+  t->snapshot = NULL;
+  gate_open (&t->all->gate);
+  snapshot_free (snapshot);
+}
+
+void
+tracker_mark (struct tracker *t, uint64_t index)
+{
+  __atomic_store_n (&t->marks[index], 1, __ATOMIC_SEQ_CST);
+}
+
+bool
+tracker_unmark (struct tracker *t, uint64_t index)
+{
+  return __atomic_exchange_n (&t->marks[index], 0, __ATOMIC_SEQ_CST) != 0;
+}
+
+uint64_t
+tracker_count_marks (const struct tracker *t)
+{
+  uint64_t marks = 0;
+
+  for (uint64_t i = 0, n = pieces_count (t->pieces); i < n; i++)
+    marks += __atomic_load_n (&t->marks[i], __ATOMIC_RELAXED);
+  return marks;
+}

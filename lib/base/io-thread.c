@@ -1,0 +1,125 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Idle runners wait on a stack, so the one that has worked last is used next, and the rest end. */
+
+#include <config.h>
+
+#include <semaphore.h>
+
+#include <glib.h>
+
+#include "base/clock.h"
+#include "base/io-thread.h"
+
+#define LINGER (2 * NSEC_PER_SEC)
+
+struct runner {
+  GList link; /* in idle; data is NULL while it is not */
+  pthread_t thread;
+  sem_t woken;
+  struct work *work; /* atomic: set before woken is posted.  NULL: it is about to be joined */
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns idle; a leaf */
+static GQueue idle = G_QUEUE_INIT;
+static unsigned int runners; /* atomic */
+
+static struct runner *
+take_idle (void)
+{
+  pthread_mutex_lock (&lock);
+  GList *link = g_queue_pop_head_link (&idle);
+  struct runner *r = link != NULL ? g_steal_pointer (&link->data) : NULL;
+  pthread_mutex_unlock (&lock);
+  return r;
+}
+
+static void
+wake (struct runner *r, struct work *work)
+{
+  __atomic_store_n (&r->work, work, __ATOMIC_RELEASE);
+  sem_post (&r->woken);
+}
+
+/* False if nobody has wanted it for a while. */
+static bool
+await_work (struct runner *r)
+{
+  const struct timespec until = clock_timespec (clock_date () + LINGER);
+
+  pthread_mutex_lock (&lock);
+  r->link.data = r;
+  g_queue_push_head_link (&idle, &r->link);
+  pthread_mutex_unlock (&lock);
+  if (sem_timedwait (&r->woken, &until) == 0)
+    return true;
+
+  pthread_mutex_lock (&lock);
+  const bool is_taken = r->link.data == NULL;
+  if (!is_taken)
+    g_queue_unlink (&idle, &r->link);
+  pthread_mutex_unlock (&lock);
+  while (is_taken && sem_wait (&r->woken) == -1)
+    continue;
+  return is_taken;
+}
+
+static void *
+runner_main (void *first)
+{
+  struct runner self = { .thread = pthread_self () };
+
+  sem_init (&self.woken, 0, 0);
+  for (struct work *work = first; work != NULL;
+       work = __atomic_load_n (&self.work, __ATOMIC_ACQUIRE)) {
+    work->run (work);
+    if (!await_work (&self)) {
+      pthread_detach (self.thread);
+      break;
+    }
+  }
+  sem_destroy (&self.woken);
+  __atomic_sub_fetch (&runners, 1, __ATOMIC_RELEASE);
+  return NULL;
+}
+
+bool
+runner_start (struct work *work)
+{
+  struct runner *r = take_idle ();
+  pthread_t thread;
+
+  if (r != NULL) {
+    wake (r, work);
+    return true;
+  }
+  __atomic_add_fetch (&runners, 1, __ATOMIC_RELAXED);
+  if (create_thread (&thread, runner_main, work) == 0)
+    return true;
+  __atomic_sub_fetch (&runners, 1, __ATOMIC_RELAXED);
+  return false;
+}
+
+void
+runners_quiesce (uint64_t patience)
+{
+  const uint64_t end = clock_now () + patience;
+
+  while (__atomic_load_n (&runners, __ATOMIC_ACQUIRE) > 0) {
+    struct runner *r = take_idle ();
+
+    if (r != NULL) {
+      const pthread_t thread = r->thread;
+
+      wake (r, NULL);
+      pthread_join (thread, NULL);
+    }
+    else if (clock_now () < end)
+      g_usleep (100);
+    else
+      return;
+  }
+}

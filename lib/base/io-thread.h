@@ -1,0 +1,22 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Threads for work that may never end.  Unlike a worker, a runner is there at once for each piece
+ * of work, and nobody has to wait for it at the end.  So whoever starts them bounds their number.
+ */
+
+#ifndef DMIO_BASE_IO_THREAD_H
+#define DMIO_BASE_IO_THREAD_H
+
+#include <stdint.h>
+
+#include "base/worker.h"
+
+/* Call work->run in another thread.  False if none can be started. */
+extern bool runner_start (struct work *work);
+/* End all runners, as before a fork.  Those that still have work after PATIENCE nsec are left. */
+extern void runners_quiesce (uint64_t patience);
+
+#endif /* DMIO_BASE_IO_THREAD_H */

@@ -1,0 +1,255 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Each probe has a thread that is joined if it ends in time, so that the process can fork. */
+
+#include <config.h>
+
+#include <fcntl.h>
+#include <linux/loop.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <unistd.h>
+
+#include <glib.h>
+
+#include "base/clock.h"
+#include "base/worker.h"
+#include "block-device/file/timeout/probe.h"
+
+#define LOOP_NSEC (2 * NSEC_PER_SEC)
+/* How long an answer holds. */
+#define FRESH_NSEC (NSEC_PER_SEC / 2)
+#define LOOK_USEC 10000
+#define BLOCK 4096
+
+struct probe {
+  void (*ask) (const struct probe *p);
+  char *path, *file;
+  pid_t process; /* a child has not its thread */
+  uint64_t since;
+  uint64_t ended_at; /* atomic; or 0 */
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
+static GSList *probes;
+/* Atomic. */
+static unsigned int path_patience, hangs;
+static bool writes;
+static void (*on_hang) (void);
+
+size_t
+probe_stem_length (const char *path)
+{
+  const char *suffix = strrchr (path, '.');
+
+  return suffix != NULL && g_str_has_prefix (suffix, ".dm") && strchr (suffix, '/') == NULL ?
+           (size_t)(suffix - path) :
+           strlen (path);
+}
+
+/*----------------------------------------------------------------------
+ * Questions.  Only their return matters.
+ */
+
+static bool
+read_medium (const char *path)
+{
+  const int flags = O_RDONLY | O_DIRECT | O_NONBLOCK | O_CLOEXEC;
+  _Alignas (BLOCK) char block[BLOCK];
+  const int quiet = open (path, flags | O_NOATIME); /* only its owner may */
+  const int fd = quiet != -1 ? quiet : open (path, flags);
+  const bool ok = fd != -1 && read (fd, block, sizeof block) >= 0;
+
+  if (fd != -1)
+    close (fd);
+  return ok;
+}
+
+/* Removing a directory that is not there changes nothing, but waits for a thaw. */
+static void
+await_thaw (const char *path)
+{
+  g_autofree char *real = realpath (path, NULL);
+  g_autofree char *directory = g_path_get_dirname (real != NULL ? real : path);
+  g_autofree char *nothing = g_build_filename (directory, ".dmio-probe", NULL);
+
+  rmdir (nothing);
+}
+
+/* No cache answers statfs.  Unlike a leg, a copy of the log never begins with a hole. */
+static void
+ask_path (const struct probe *p)
+{
+  g_autofree char *log = g_strconcat (p->path, ".dmlog", NULL);
+  struct statfs fs;
+  struct stat st;
+
+  statfs (p->path, &fs);
+  if (stat (p->path, &st) == 0 && S_ISBLK (st.st_mode)) {
+    read_medium (p->path);
+    return;
+  }
+  if (stat (log, &st) == 0 && S_ISREG (st.st_mode))
+    read_medium (log);
+  if (__atomic_load_n (&writes, __ATOMIC_RELAXED))
+    await_thaw (p->path);
+}
+
+static void
+ask_loop (const struct probe *p)
+{
+  const int fd = open (p->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  struct loop_info64 info;
+  struct stat st;
+
+  if (fd == -1)
+    stat (p->file, &st);
+  else {
+    ioctl (fd, LOOP_GET_STATUS64, &info);
+    close (fd);
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Threads
+ */
+
+static void *
+probe_main (void *probe)
+{
+  struct probe *p = probe;
+
+  p->ask (p);
+  __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
+  return NULL;
+}
+
+/* With the lock.  Frees those that say nothing any more. */
+static const struct probe *
+find (const struct probe *like)
+{
+  const struct probe *found = NULL;
+
+  for (GSList *l = probes, *next; l != NULL; l = next) {
+    struct probe *p = l->data;
+    const uint64_t ended_at = __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE);
+
+    next = l->next;
+    if (p->process != getpid () || (ended_at != 0 && clock_now () >= ended_at + FRESH_NSEC)) {
+      probes = g_slist_delete_link (probes, l);
+      g_free (p->path);
+      g_free (p->file);
+      g_free (p);
+    }
+    else if (p->ask == like->ask && strcmp (p->path, like->path) == 0)
+      found = p;
+  }
+  return found;
+}
+
+/* With the lock, which it releases meanwhile.  Without a thread the path is taken to answer. */
+static void
+run (const struct probe *like, uint64_t patience)
+{
+  struct probe *p = g_new (struct probe, 1);
+  pthread_t thread;
+
+  *p = (struct probe){ like->ask, g_strdup (like->path), g_strdup (like->file), getpid (),
+                       .since = clock_now () };
+  probes = g_slist_prepend (probes, p);
+  pthread_mutex_unlock (&lock);
+  const struct timespec until = clock_timespec (clock_date () + patience);
+
+  if (create_thread (&thread, probe_main, p) != 0)
+    __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
+  else if (pthread_timedjoin_np (thread, NULL, &until) != 0) {
+    void (*const tell) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
+
+    pthread_detach (thread);
+    if (tell != NULL)
+      tell ();
+  }
+  pthread_mutex_lock (&lock);
+}
+
+static bool
+is_overdue (const struct probe *like, uint64_t patience)
+{
+  bool is_silent;
+
+  pthread_mutex_lock (&lock);
+  if (find (like) == NULL)
+    run (like, patience);
+  for (;;) {
+    const struct probe *p = find (like);
+
+    is_silent = p != NULL && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0;
+    if (!is_silent || clock_now () >= p->since + patience)
+      break;
+    pthread_mutex_unlock (&lock);
+    g_usleep (LOOK_USEC);
+    pthread_mutex_lock (&lock);
+  }
+  pthread_mutex_unlock (&lock);
+  __atomic_add_fetch (&hangs, is_silent, __ATOMIC_RELAXED);
+  return is_silent;
+}
+
+void
+probe_set_patience (unsigned int seconds, bool will_write)
+{
+  __atomic_store_n (&path_patience, seconds, __ATOMIC_RELAXED);
+  __atomic_store_n (&writes, will_write, __ATOMIC_RELAXED);
+}
+
+bool
+probe_path_hangs (const char *path)
+{
+  const uint64_t patience = __atomic_load_n (&path_patience, __ATOMIC_RELAXED) * NSEC_PER_SEC;
+
+  if (patience == 0 || strstr (path, "://") != NULL)
+    return false;
+  g_autofree char *given = g_strndup (path, probe_stem_length (path));
+  g_autofree char *here = g_path_is_absolute (given) ? NULL : g_get_current_dir ();
+  g_autofree char *stem = g_build_filename (here != NULL ? here : "/", given, NULL);
+
+  return is_overdue (&(struct probe){ ask_path, .path = stem }, patience);
+}
+
+bool
+probe_loop_hangs (const char *device, const char *file)
+{
+  return is_overdue (&(struct probe){ ask_loop, (char *)device, .file = (char *)file }, LOOP_NSEC);
+}
+
+void
+probe_tell_hangs (void (*tell) (void))
+{
+  __atomic_store_n (&on_hang, tell, __ATOMIC_RELAXED);
+}
+
+bool
+probe_is_under_way (void)
+{
+  bool any = false;
+
+  pthread_mutex_lock (&lock);
+  for (const GSList *l = probes; l != NULL; l = l->next) {
+    const struct probe *p = l->data;
+
+    any = any || (p->process == getpid () && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0);
+  }
+  pthread_mutex_unlock (&lock);
+  return any;
+}
+
+unsigned int
+probe_count_hangs (void)
+{
+  return __atomic_load_n (&hangs, __ATOMIC_RELAXED);
+}

@@ -1,0 +1,507 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A guard puts its own operations in the place of those of the device.  Each that may wait becomes
+ * an errand, whose arguments and results are copied.  If it is left behind, it says what it says of
+ * a device that cannot be asked.
+ */
+
+#include <config.h>
+
+#include <semaphore.h>
+#include <stdlib.h>
+#include <sys/statfs.h>
+
+#include "base/clock.h"
+#include "block-device/file/timeout/timeout-private.h"
+#include "block-device/file/timeout/probe.h"
+
+/* How long it is waited for what nobody depends on; and for a file to be closed. */
+#define BRIEF_NSEC NSEC_PER_SEC
+#define CLOSE_NSEC (10 * NSEC_PER_SEC)
+
+enum operation {
+  /* These wait only if a server or a daemon has the file. */
+  CACHE_ID,
+  GLANCE,
+  IS_THICK,
+  LOCKED_OUT,
+  LOOK,
+  PLACE,
+  PROBE,
+  SPACE,
+  TOUCHED,
+  /* These may wait for any medium. */
+  CLOSE,
+  EXTENTS,
+  GROWN,
+  PREFETCH,
+  RELEASE,
+  REOPEN,
+  REVIVE,
+  STAMP,
+  TOUCH,
+  TRY_PUNCH,
+  UNCACHE,
+  UNTRUNCATE,
+  TASK,
+};
+
+struct arguments {
+  enum operation operation;
+  int64_t result; /* at first, that of a call which is left behind */
+  uint64_t offset, length, date;
+  int max;
+  struct bdev_stamp stamp;
+  struct bdev_look look;
+  struct bdev_space space;
+  void (*use) (void *data), (*undo) (void *data);
+  void *output; /* extents, a message or the data of use; to be freed with free */
+};
+
+static int64_t
+find_extents (const struct guard *g, struct arguments *a)
+{
+  a->output = calloc (a->max, sizeof (struct bdev_extent));
+  return a->output == NULL ?
+           -ENOMEM :
+           g->inner->extents (&g->file->common, a->offset, a->length, a->output, a->max);
+}
+
+/* No cache answers that. */
+static void
+probe (const struct guard *g)
+{
+  struct statfs fs;
+
+  statfs (g->file->path, &fs);
+}
+
+static int64_t
+perform (const struct guard *g, struct arguments *a)
+{
+  struct block_device *bdev = &g->file->common;
+  const struct bdev_ops *ops = g->inner;
+  char *message = NULL;
+  int r = 0;
+
+  switch (a->operation) {
+  case CACHE_ID:
+    return (int64_t)ops->cache_id (bdev);
+  case EXTENTS:
+    return find_extents (g, a);
+  case IS_THICK:
+    return ops->is_thick (bdev);
+  case LOCKED_OUT:
+    return ops->locked_out (bdev);
+  case LOOK:
+    return ops->look (bdev, &a->look);
+  case PLACE:
+    return ops->place (bdev);
+  case PREFETCH:
+    return ops->prefetch (bdev, a->offset, a->length);
+  case RELEASE:
+    return ops->release (bdev);
+  case REVIVE:
+    return ops->revive (bdev);
+  case STAMP:
+    return ops->stamp (bdev, &a->stamp);
+  case TOUCH:
+    return ops->touch (bdev);
+  case TOUCHED:
+    return ops->touched (bdev, a->date);
+  case TRY_PUNCH:
+    return ops->try_punch (bdev);
+  case UNCACHE:
+    return ops->uncache (bdev, a->offset, a->length);
+  case UNTRUNCATE:
+    return ops->untruncate (bdev);
+  case CLOSE:
+    ops->close (bdev);
+    break;
+  case GLANCE:
+    ops->glance (bdev, &a->stamp);
+    break;
+  case GROWN:
+    ops->grown (bdev);
+    break;
+  case PROBE:
+    probe (g);
+    break;
+  case SPACE:
+    a->space = ops->space (bdev);
+    break;
+  case TASK:
+    a->use (a->output);
+    break;
+  case REOPEN:
+    r = ops->reopen (bdev, &message);
+    a->output = message;
+  }
+  return r;
+}
+
+/*----------------------------------------------------------------------
+ * Calls as errands
+ */
+
+struct call {
+  struct errand errand;
+  struct arguments arguments;
+};
+
+struct caller {
+  struct arguments *arguments;
+  sem_t answered;
+};
+
+static void
+run_call (struct errand *e)
+{
+  struct arguments *a = &((struct call *)e)->arguments;
+  struct request_age *age = &e->guard->file->common.age;
+  const unsigned int generation = request_age_begin (age);
+
+  a->result = perform (e->guard, a);
+  e->buffer = a->output;
+  if (a->operation != CLOSE)
+    request_age_end (age, generation);
+}
+
+static void
+answer_call (struct errand *e, bool is_done)
+{
+  struct caller *caller = e->waiter;
+
+  if (is_done) {
+    *caller->arguments = ((const struct call *)e)->arguments;
+    e->buffer = NULL;
+  }
+  sem_post (&caller->answered);
+}
+
+/* With the lock.  0: until it ends or is given up.  Nobody may be watching for the others. */
+static uint64_t
+patience_for (const struct guard *g, enum operation operation)
+{
+  if (operation != CLOSE && operation != LOCKED_OUT && operation != PROBE)
+    return 0;
+  return guard_neighbour_hangs (g) ? BRIEF_NSEC / 10 : operation == CLOSE ? CLOSE_NSEC : BRIEF_NSEC;
+}
+
+static void
+await_answer (struct caller *caller, uint64_t patience)
+{
+  if (patience != 0) {
+    const struct timespec until = clock_timespec (clock_date () + patience);
+
+    do
+      if (sem_timedwait (&caller->answered, &until) == 0)
+        return;
+    while (errno == EINTR);
+    pthread_mutex_lock (&guard_lock);
+    const bool is_left = guard_leave_behind (caller);
+    pthread_mutex_unlock (&guard_lock);
+    if (is_left)
+      return;
+  }
+  while (sem_wait (&caller->answered) == -1)
+    continue;
+}
+
+/* With the lock, which it releases. */
+static int64_t
+call_by_errand (struct guard *g, struct arguments *a)
+{
+  const uint64_t patience = patience_for (g, a->operation);
+  struct caller caller = { .arguments = a };
+  struct call *c = g_new (struct call, 1);
+
+  sem_init (&caller.answered, 0, 0);
+  *c = (struct call){ { .guard = g,
+                        .run = run_call,
+                        .answer = answer_call,
+                        .undo = a->undo,
+                        .waiter = &caller,
+                        .buffer = a->output,
+                        .takes_long = a->operation == STAMP || a->operation == RELEASE ||
+                                      a->operation == UNCACHE || a->operation == TASK },
+                      *a };
+  if (a->operation == CLOSE)
+    guard_close (&c->errand);
+  else if (guard_admit (&c->errand))
+    guard_dispatch (&c->errand);
+  await_answer (&caller, patience);
+  sem_destroy (&caller.answered);
+  return a->result;
+}
+
+static int64_t
+call (struct block_device *bdev, struct arguments *a)
+{
+  struct guard *g = guard_of (bdev);
+
+  if (guard_is_on_errand || (g->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
+    return perform (g, a);
+  pthread_mutex_lock (&guard_lock);
+  return call_by_errand (g, a);
+}
+
+#define CALL(bdev, what, otherwise, ...)                                                           \
+  call (bdev, &(struct arguments){ .operation = (what), .result = (otherwise), __VA_ARGS__ })
+
+bool
+guard_path_hangs (const char *path, char **real)
+{
+  g_autofree char *known = NULL;
+  bool hangs;
+
+  pthread_mutex_lock (&guard_lock);
+  struct guard *g = guard_find (path, &hangs, &known);
+  if (g != NULL && !hangs && !g->is_local)
+    hangs = call_by_errand (g, &(struct arguments){ PROBE, .result = -ETIMEDOUT }) < 0;
+  else
+    pthread_mutex_unlock (&guard_lock);
+  hangs = hangs || (g == NULL && probe_path_hangs (path));
+  if (hangs && real != NULL)
+    *real = g_strdup (known != NULL ? known : path);
+  return hangs;
+}
+
+/* With the lock, which it releases. */
+static bool
+run_task (struct guard *g, const struct guard_task *t)
+{
+  struct arguments a = { TASK, -ETIMEDOUT, .use = t->run, .undo = t->undo,
+                         .output = g_memdup2 (t->data, t->size) };
+
+  if (call_by_errand (g, &a) < 0)
+    return false;
+  memcpy (t->data, a.output, t->size);
+  free (a.output);
+  return true;
+}
+
+bool
+guard_use_path (const char *path, const struct guard_task *task)
+{
+  g_autofree char *known = NULL;
+  bool hangs;
+
+  pthread_mutex_lock (&guard_lock);
+  struct guard *g = guard_find (path, &hangs, &known);
+  if (g != NULL && !hangs)
+    return run_task (g, task);
+  pthread_mutex_unlock (&guard_lock);
+  if (hangs || probe_path_hangs (path))
+    return false;
+  task->run (task->data);
+  return true;
+}
+
+bool
+guard_use_device (struct block_device *bdev, const struct guard_task *task)
+{
+  if (bdev_is_guarded (bdev)) {
+    pthread_mutex_lock (&guard_lock);
+    return run_task (guard_of (bdev), task);
+  }
+  task->run (task->data);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * The operations
+ */
+
+#define PLAIN(type, name, what, otherwise)                                                         \
+  static type guarded_##name (struct block_device *bdev)                                           \
+  {                                                                                                \
+    return (type)CALL (bdev, what, otherwise);                                                     \
+  }
+
+PLAIN (uint64_t, cache_id, CACHE_ID, 0)
+PLAIN (bool, is_thick, IS_THICK, false)
+PLAIN (bool, locked_out, LOCKED_OUT, false)
+PLAIN (enum bdev_place, place, PLACE, BDEV_IN_PLACE)
+PLAIN (int, release, RELEASE, -ETIMEDOUT)
+PLAIN (int, revive, REVIVE, -EAGAIN)
+PLAIN (int, touch, TOUCH, -ETIMEDOUT)
+PLAIN (bool, try_punch, TRY_PUNCH, false)
+PLAIN (bool, untruncate, UNTRUNCATE, false)
+
+static void
+guarded_grown (struct block_device *bdev)
+{
+  CALL (bdev, GROWN, 0);
+}
+
+static bool
+guarded_touched (struct block_device *bdev, uint64_t date)
+{
+  return CALL (bdev, TOUCHED, true, .date = date);
+}
+
+static int
+guarded_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  return (int)CALL (bdev, PREFETCH, 0, .offset = offset, .length = length);
+}
+
+static bool
+guarded_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
+{
+  return CALL (bdev, UNCACHE, false, .offset = offset, .length = length);
+}
+
+static void
+guarded_glance (struct block_device *bdev, struct bdev_stamp *stamp)
+{
+  struct arguments a = { .operation = GLANCE };
+
+  call (bdev, &a);
+  *stamp = a.stamp;
+}
+
+static struct bdev_space
+guarded_space (struct block_device *bdev)
+{
+  struct arguments a = { .operation = SPACE };
+
+  call (bdev, &a);
+  return a.space;
+}
+
+static int
+guarded_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
+{
+  struct arguments a = { STAMP, .result = -ETIMEDOUT };
+  const int r = (int)call (bdev, &a);
+
+  *stamp = a.stamp;
+  return r;
+}
+
+static bool
+guarded_look (struct block_device *bdev, struct bdev_look *look)
+{
+  struct arguments a = { .operation = LOOK };
+  const bool ok = call (bdev, &a);
+
+  *look = a.look;
+  return ok;
+}
+
+static int
+guarded_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
+                 struct bdev_extent *extents, int max)
+{
+  struct arguments a = { EXTENTS, -ETIMEDOUT, offset, length, .max = max };
+  const int n = (int)call (bdev, &a);
+
+  if (n > 0 && a.output != NULL)
+    memcpy (extents, a.output, n * sizeof *extents);
+  free (a.output);
+  return n;
+}
+
+static int
+guarded_reopen (struct block_device *bdev, char **error)
+{
+  struct arguments a = { REOPEN, .result = -ETIMEDOUT };
+  const int r = (int)call (bdev, &a);
+
+  if (r < 0 && a.output != NULL)
+    bdev_open_failed (-r, error, "%s", (const char *)a.output);
+  else if (r < 0)
+    bdev_open_failed (-r, error, "%s: " BDEV_HANGS, bdev->name);
+  free (a.output);
+  return r;
+}
+
+static void
+guarded_quiesce (struct block_device *bdev)
+{
+  pthread_mutex_lock (&guard_lock);
+  const bool is_in_vain = guard_is_any_stuck ();
+  pthread_mutex_unlock (&guard_lock);
+  guard_ring_quiesce ();
+  runners_quiesce (is_in_vain ? BRIEF_NSEC / 10 : CLOSE_NSEC);
+}
+
+/* The library keeps no thread when it has no device. */
+static void
+guarded_close (struct block_device *bdev)
+{
+  guard_patrol_remove (guard_of (bdev));
+  CALL (bdev, CLOSE, 0);
+  pthread_mutex_lock (&guard_lock);
+  const bool was_last = guard_are_all_closed ();
+  pthread_mutex_unlock (&guard_lock);
+  if (was_last) {
+    guard_ring_quiesce ();
+    runners_quiesce (BRIEF_NSEC);
+  }
+}
+
+/* The operations from readv to zero are used only by errands, and from a seat. */
+static void
+replace_operations (struct bdev_ops *ops)
+{
+#define REPLACE(name) (ops->name = ops->name != NULL ? guarded_##name : NULL)
+  REPLACE (cache_id);
+  REPLACE (close);
+  REPLACE (extents);
+  REPLACE (glance);
+  REPLACE (grown);
+  REPLACE (is_thick);
+  REPLACE (locked_out);
+  REPLACE (look);
+  REPLACE (place);
+  REPLACE (prefetch);
+  REPLACE (release);
+  REPLACE (reopen);
+  REPLACE (revive);
+  REPLACE (space);
+  REPLACE (stamp);
+  REPLACE (touch);
+  REPLACE (touched);
+  REPLACE (try_punch);
+  REPLACE (uncache);
+  REPLACE (untruncate);
+  ops->quiesce = guarded_quiesce;
+  ops->way = guard_way;
+  ops->run = guard_run;
+  ops->start = guard_start;
+  ops->silence = guard_silence;
+  ops->excuse = guard_excuse;
+  ops->give_up = guard_give_up;
+}
+
+void
+guard_attach (struct block_device *bdev, unsigned int timeout)
+{
+  struct file_bdev *f = (struct file_bdev *)bdev;
+
+  if (f->file == NULL || fd_is_in_memory (f->fd))
+    return;
+  struct guard *g = g_new (struct guard, 1);
+  const struct stat *st = &f->file->st;
+
+  *g = (struct guard){ .ops = *bdev->ops,
+                       .inner = bdev->ops,
+                       .file = f,
+                       .medium = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
+                       .is_disk = S_ISBLK (st->st_mode),
+                       .is_local = fd_has_local_cache (f->fd),
+                       .timeout = timeout * NSEC_PER_SEC };
+  pthread_cond_init (&g->seat_is_free, NULL);
+  replace_operations (&g->ops);
+  f->must_not_seek = g->is_local;
+  bdev->always_waits |= !g->is_local;
+  bdev->ops = &g->ops;
+  guard_enlist (g);
+  guard_patrol_add (g);
+}

@@ -1,0 +1,191 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Errands of disks go through an io_uring of the thread that waits for them, so that one system
+ * call submits a write to all legs, and waits.  If only errands that were left behind remain, a
+ * runner inherits the ring.  So, unlike that of ring.c, it is not bound to its thread.
+ *
+ * An errand is one call.  If that does only a part, or cannot be submitted, a runner does it again.
+ */
+
+#include <config.h>
+
+#include <liburing.h>
+
+#include "base/clock.h"
+#include "block-device/file/timeout/timeout-private.h"
+#include "block-device/transfer.h"
+
+/* How soon it is noticed that errands were left behind. */
+#define NOTICE_NSEC (NSEC_PER_SEC / 10)
+/* How long a thread does without a ring when it could not have one. */
+#define RETRY_NSEC (10 * NSEC_PER_SEC)
+
+struct errand_ring {
+  struct work work;
+  struct io_uring uring;
+  GQueue errands; /* in the order of submission */
+};
+
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static pthread_key_t key; /* its destructor ends the ring */
+static bool has_key;
+/* Atomic; ThreadSanitizer does not see that a ring is mapped where another was. */
+static unsigned int order;
+
+static __thread struct errand_ring *own;
+static __thread uint64_t not_before;
+
+static void
+free_ring (void *ring)
+{
+  __atomic_add_fetch (&order, 1, __ATOMIC_RELEASE);
+  io_uring_queue_exit (&((struct errand_ring *)ring)->uring);
+  g_free (ring);
+}
+
+static void
+make_key (void)
+{
+  has_key = pthread_key_create (&key, free_ring) == 0;
+}
+
+/* IORING_SETUP_COOP_TASKRUN needs Linux 5.19. */
+static void
+make_own (void)
+{
+  struct errand_ring *r = g_new0 (struct errand_ring, 1);
+
+  pthread_once (&once, make_key);
+  not_before = clock_now () + RETRY_NSEC;
+  if (!has_key ||
+      io_uring_queue_init (DM_IO_MAX_REGIONS, &r->uring, IORING_SETUP_COOP_TASKRUN) < 0) {
+    g_free (r);
+    return;
+  }
+  __atomic_load_n (&order, __ATOMIC_ACQUIRE);
+  if (pthread_setspecific (key, r) == 0)
+    own = r;
+  else
+    free_ring (r);
+}
+
+static struct errand_ring *
+disown (void)
+{
+  pthread_setspecific (key, NULL);
+  return g_steal_pointer (&own);
+}
+
+void
+guard_ring_quiesce (void)
+{
+  if (own != NULL)
+    free_ring (disown ());
+  not_before = 0;
+}
+
+bool
+guard_ring_add (struct transfer_errand *t)
+{
+  if (own == NULL && clock_now () >= not_before)
+    make_own ();
+  struct io_uring_sqe *sqe =
+    own != NULL && t->io.length <= INT32_MAX ? io_uring_get_sqe (&own->uring) : NULL;
+
+  if (sqe == NULL)
+    return false;
+  io_uring_prep_rw (t->io.op == DM_IO_READ ? IORING_OP_READ : IORING_OP_WRITE, sqe,
+                    t->errand.guard->file->fd, t->errand.buffer, t->io.length, t->io.offset);
+  io_uring_sqe_set_data (sqe, t);
+  t->io.generation = request_age_begin (&t->io.bdev->age);
+  t->in_ring.data = t;
+  g_queue_push_tail_link (&own->errands, &t->in_ring);
+  return true;
+}
+
+static void
+take_result (struct errand_ring *r, struct transfer_errand *t, int32_t result)
+{
+  g_queue_unlink (&r->errands, &t->in_ring);
+  request_age_end (&t->io.bdev->age, t->io.generation);
+  if (result < 0 ? result == -EAGAIN || result == -EINTR || result == -ECANCELED :
+                   (uint64_t)result < t->io.length) {
+    guard_dispatch (&t->errand);
+    return;
+  }
+  t->error = result < 0 ? -transfer_error (result) : 0;
+  if (t->error != 0 && t->io.op == DM_IO_READ)
+    memory_clear (t->io.data, t->io.length);
+  guard_finish (&t->errand);
+}
+
+/* False if no result has arrived. */
+static bool
+reap (struct errand_ring *r)
+{
+  bool any = false;
+
+  for (struct io_uring_cqe *cqe; io_uring_peek_cqe (&r->uring, &cqe) == 0; any = true) {
+    take_result (r, io_uring_cqe_get_data (cqe), cqe->res);
+    io_uring_cqe_seen (&r->uring, cqe);
+  }
+  return any;
+}
+
+static void
+inherit (struct work *work)
+{
+  struct errand_ring *r = (struct errand_ring *)work;
+
+  for (struct io_uring_cqe *cqe; r->errands.length > 0; reap (r))
+    if (io_uring_wait_cqe (&r->uring, &cqe) < 0)
+      g_usleep (NOTICE_NSEC / 1000);
+  free_ring (r);
+}
+
+static void
+bequeath (void)
+{
+  struct errand_ring *r = disown ();
+
+  for (unsigned int n = io_uring_sq_ready (&r->uring); n > 0; n--)
+    take_result (r, r->errands.tail->data, -EAGAIN);
+  r->work.run = inherit;
+  if (!runner_start (&r->work))
+    inherit (&r->work);
+}
+
+static bool
+is_any_wanted (const struct errand_ring *r)
+{
+  bool any = false;
+
+  pthread_mutex_lock (&guard_lock);
+  for (const GList *l = r->errands.head; l != NULL; l = l->next)
+    any = any || ((const struct errand *)l->data)->waiter != NULL;
+  pthread_mutex_unlock (&guard_lock);
+  return any;
+}
+
+void
+guard_submit (void)
+{
+  if (own != NULL && io_uring_sq_ready (&own->uring) > 0)
+    io_uring_submit (&own->uring); /* guard_await notices if that has failed */
+}
+
+void
+guard_await (void)
+{
+  while (own != NULL && own->errands.length > 0) {
+    struct __kernel_timespec limit = { .tv_nsec = NOTICE_NSEC };
+    struct io_uring_cqe *cqe;
+    const int r = io_uring_submit_and_wait_timeout (&own->uring, &cqe, 1, &limit, NULL);
+
+    if (!reap (own) && ((r < 0 && r != -ETIME && r != -EINTR) || !is_any_wanted (own)))
+      bequeath ();
+  }
+}

@@ -1,0 +1,361 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "block-device/file/timeout/timeout-private.h"
+#include "block-device/file/timeout/probe.h"
+
+/* Requests that one device has under way (P1). */
+#define MOST_RUNNING 64
+/* Only an errand that is older makes it worth asking whether the medium works. */
+#define LONG_NSEC (NSEC_PER_SEC / 20)
+
+pthread_mutex_t guard_lock = PTHREAD_MUTEX_INITIALIZER;
+__thread bool guard_is_on_errand;
+
+static GSList *guards;
+
+#define FOR_EACH_GUARD(link)                                                                       \
+  for (const GSList *(link) = guards; (link) != NULL; (link) = (link)->next)
+
+/*----------------------------------------------------------------------
+ * The list
+ */
+
+void
+guard_enlist (struct guard *g)
+{
+  const char *path = g->file->path;
+  char *real = realpath (path, NULL);
+
+  g->stem = g_strndup (path, probe_stem_length (path));
+  g->real_stem = real != NULL ? g_strndup (real, probe_stem_length (real)) : g_strdup (g->stem);
+  free (real);
+  g->fds[0] = g->file->fd;
+  g->fds[1] = g->file->file != NULL ? g->file->file->fd : -1;
+  pthread_mutex_lock (&guard_lock);
+  FOR_EACH_GUARD (l) {
+    struct guard *other = l->data;
+
+    if (strcmp (other->real_stem, g->real_stem) == 0) {
+      g->timeout = g->timeout != 0 ? g->timeout : other->timeout;
+      __atomic_store_n (&other->timeout, g->timeout, __ATOMIC_RELAXED);
+    }
+  }
+  guards = g_slist_prepend (guards, g);
+  pthread_mutex_unlock (&guard_lock);
+}
+
+static void
+free_guard (struct guard *g)
+{
+  guards = g_slist_remove (guards, g);
+  pthread_cond_destroy (&g->seat_is_free);
+  g_free (g->stem);
+  g_free (g->real_stem);
+  g_free (g);
+}
+
+bool
+guard_are_all_closed (void)
+{
+  return guards == NULL;
+}
+
+static bool
+is_busy (const struct guard *g)
+{
+  for (unsigned int i = 0; i < GUARD_SEATS; i++)
+    if (__atomic_load_n (&g->seats[i].sitter, __ATOMIC_SEQ_CST) != NULL)
+      return true;
+  return g->running.length > 0;
+}
+
+bool
+guard_neighbour_hangs (const struct guard *g)
+{
+  FOR_EACH_GUARD (l) {
+    const struct guard *other = l->data;
+
+    if (other->medium == g->medium && other->hangs && is_busy (other))
+      return true;
+  }
+  return false;
+}
+
+static bool
+has_left_behind (const struct guard *g)
+{
+  for (const GList *l = g->running.head; l != NULL; l = l->next)
+    if (((const struct errand *)l->data)->waiter == NULL)
+      return true;
+  return !g->is_closed && (g->hangs || bdev_is_given_up (&g->file->common)) && is_busy (g);
+}
+
+bool
+guard_is_any_stuck (void)
+{
+  FOR_EACH_GUARD (l)
+    if (has_left_behind (l->data))
+      return true;
+  return false;
+}
+
+static bool
+is_medium_silent (dev_t medium)
+{
+  FOR_EACH_GUARD (l) {
+    const struct guard *g = l->data;
+
+    if (g->medium == medium && g->is_silent && is_busy (g))
+      return true;
+  }
+  return false;
+}
+
+unsigned int
+guard_list_silent (int *fds, unsigned int most)
+{
+  unsigned int n = 0;
+
+  FOR_EACH_GUARD (l) {
+    const struct guard *g = l->data;
+
+    for (size_t i = 0; i < G_N_ELEMENTS (g->fds) && n < most && is_medium_silent (g->medium); i++)
+      fds[n++] = g->fds[i];
+  }
+  return n;
+}
+
+struct guard *
+guard_find (const char *path, bool *is_stuck, char **real)
+{
+  g_autofree char *stem = g_strndup (path, probe_stem_length (path));
+  struct guard *found = NULL;
+
+  *is_stuck = false;
+  FOR_EACH_GUARD (l) {
+    struct guard *g = l->data;
+
+    if (*is_stuck || (strcmp (stem, g->stem) != 0 && strcmp (stem, g->real_stem) != 0))
+      continue;
+    *is_stuck = has_left_behind (g);
+    if (*is_stuck || (!g->is_closed && (found == NULL || strcmp (found->file->path, path) != 0)))
+      found = g;
+  }
+  *real = found != NULL ? g_strconcat (found->real_stem, path + strlen (stem), NULL) : NULL;
+  return found;
+}
+
+/*----------------------------------------------------------------------
+ * Errands
+ */
+
+static void
+free_errand (struct errand *e)
+{
+  free (e->buffer);
+  g_free (e);
+}
+
+static void
+begin (struct errand *e)
+{
+  e->link.data = e;
+  e->since = clock_now ();
+  g_queue_push_tail_link (&e->guard->running, &e->link);
+}
+
+/* Returns the errand that begins in its place, or NULL.  After the answer the guard may be gone. */
+static struct errand *
+end (struct errand *e)
+{
+  struct guard *g = e->guard;
+  struct errand *next = NULL;
+
+  pthread_mutex_lock (&guard_lock);
+  g_queue_unlink (&g->running, &e->link);
+  if (g->queued.length > 0 && g->running.length < MOST_RUNNING)
+    next = g_queue_pop_head_link (&g->queued)->data;
+  else if (g->running.length == 0)
+    next = g_steal_pointer (&g->closing);
+  if (next != NULL)
+    begin (next);
+  else if (g->is_closed && g->running.length == 0)
+    free_guard (g);
+  pthread_mutex_unlock (&guard_lock);
+  if (e->waiter != NULL)
+    e->answer (e, true);
+  else if (e->undo != NULL)
+    e->undo (e->buffer);
+  free_errand (e);
+  return next;
+}
+
+static void
+run_errands (struct work *work)
+{
+  for (struct errand *e = (struct errand *)work; e != NULL; e = end (e)) {
+    guard_is_on_errand = true;
+    e->run (e);
+    guard_is_on_errand = false;
+  }
+}
+
+/* Without a thread it cannot be left behind, but it is done. */
+void
+guard_dispatch (struct errand *e)
+{
+  e->work.run = run_errands;
+  if (!runner_start (&e->work))
+    run_errands (&e->work);
+}
+
+void
+guard_finish (struct errand *e)
+{
+  struct errand *next = end (e);
+
+  if (next != NULL)
+    guard_dispatch (next);
+}
+
+bool
+guard_admit (struct errand *e)
+{
+  struct guard *g = e->guard;
+  const bool is_refused = bdev_is_given_up (&g->file->common);
+  const bool runs = !is_refused && (!e->may_queue || g->running.length < MOST_RUNNING);
+
+  e->link.data = e;
+  if (runs)
+    begin (e);
+  else if (!is_refused)
+    g_queue_push_tail_link (&g->queued, &e->link);
+  pthread_mutex_unlock (&guard_lock);
+  if (is_refused) {
+    e->answer (e, false);
+    free_errand (e);
+  }
+  return runs;
+}
+
+void
+guard_close (struct errand *e)
+{
+  struct guard *g = e->guard;
+  const bool runs = g->running.length == 0;
+
+  g->is_closed = true;
+  if (runs)
+    begin (e);
+  else {
+    e->answer (e, false);
+    e->waiter = NULL;
+    g->closing = e;
+  }
+  pthread_mutex_unlock (&guard_lock);
+  if (runs)
+    guard_dispatch (e);
+}
+
+bool
+guard_leave_behind (const void *waiter)
+{
+  FOR_EACH_GUARD (l)
+    for (const GList *k = ((const struct guard *)l->data)->running.head; k != NULL; k = k->next)
+      if (((struct errand *)k->data)->waiter == waiter) {
+        ((struct errand *)k->data)->waiter = NULL;
+        return true;
+      }
+  return false;
+}
+
+/*----------------------------------------------------------------------
+ * Hangs
+ */
+
+/* Since when the oldest errand runs that TAKES_LONG, or that does not; at most NOW. */
+static uint64_t
+oldest (const struct guard *g, bool takes_long, uint64_t now)
+{
+  for (const GList *l = g->running.head; l != NULL; l = l->next)
+    if (((const struct errand *)l->data)->takes_long == takes_long)
+      now = MIN (now, ((const struct errand *)l->data)->since);
+  for (unsigned int i = 0; i < GUARD_SEATS && !takes_long; i++) {
+    const uint64_t since = __atomic_load_n (&g->seats[i].since, __ATOMIC_RELAXED);
+
+    now = since != 0 ? MIN (now, since) : now;
+  }
+  return now;
+}
+
+/* A flush of gigabytes is no silence while the medium takes data (P1). */
+struct bdev_silence
+guard_silence (struct block_device *bdev, uint64_t timeout)
+{
+  struct guard *g = guard_of (bdev);
+  const uint64_t now = clock_now ();
+
+  pthread_mutex_lock (&guard_lock);
+  if (now - oldest (g, true, now) >= LONG_NSEC) {
+    pthread_mutex_unlock (&guard_lock);
+    if (medium_has_worked (g->file->fd, g->medium, &g->work))
+      g->worked_at = now;
+    pthread_mutex_lock (&guard_lock);
+  }
+  const uint64_t of_short = oldest (g, false, now), of_long = oldest (g, true, now);
+  const uint64_t since = MIN (of_short, MAX (of_long, g->worked_at));
+  struct bdev_silence s = { .age = now - since,
+                            .unexcused = now - MAX (since, g->excused_at),
+                            .timeout = g->timeout != 0 ? g->timeout : timeout,
+                            .is_busy = is_busy (g) };
+
+  g->hangs = s.unexcused >= s.timeout;
+  g->is_silent = s.age >= NSEC_PER_SEC;
+  if (g->is_silent)
+    guard_closer_start ();
+  s.neighbour_hangs = guard_neighbour_hangs (g);
+  FOR_EACH_GUARD (l)
+    if (((const struct guard *)l->data)->medium == g->medium)
+      __atomic_store_n (&((struct guard *)l->data)->is_wary, s.neighbour_hangs, __ATOMIC_RELAXED);
+  pthread_mutex_unlock (&guard_lock);
+  return s;
+}
+
+void
+guard_excuse (struct block_device *bdev)
+{
+  guard_of (bdev)->excused_at = clock_now ();
+}
+
+void
+guard_give_up (struct block_device *bdev)
+{
+  struct guard *g = guard_of (bdev);
+
+  pthread_mutex_lock (&guard_lock);
+  __atomic_store_n (&bdev->given_up, true, __ATOMIC_SEQ_CST);
+  for (const GList *l = g->running.head; l != NULL; l = l->next) {
+    struct errand *e = l->data;
+
+    if (e->waiter != NULL)
+      e->answer (e, false);
+    e->waiter = NULL;
+  }
+  while (g->queued.length > 0) {
+    struct errand *e = g_queue_pop_head_link (&g->queued)->data;
+
+    e->answer (e, false);
+    free_errand (e);
+  }
+  guard_call_deputies (g);
+  pthread_mutex_unlock (&guard_lock);
+  bdev_wake_stampers (bdev);
+}

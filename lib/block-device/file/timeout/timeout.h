@@ -1,0 +1,76 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A guard on a file or disk lets its requests be left behind (P2).
+ *
+ * A system call cannot be taken back.  So whatever may wait for the medium is an *errand*: it has
+ * memory of its own, and a runner or an io_uring does it.  The guard never decides that a device
+ * hangs, since only its user knows whether another is left: see block-device/hangs.h.
+ */
+
+#ifndef DMIO_TIMEOUT_H
+#define DMIO_TIMEOUT_H
+
+#include "block-device/block-device.h"
+
+/* For a device that file_bdev_open has just returned.  What is in memory needs no guard, and gets
+ * none.  TIMEOUT is 0, or the seconds after which this one hangs, and its sidecars: then no write
+ * to them can be caught.
+ */
+extern void guard_attach (struct block_device *bdev, unsigned int timeout);
+
+/* After bdev_start this thread's io_uring may have errands: submit them; and wait until they have
+ * ended or are left behind.
+ */
+extern void guard_submit (void);
+extern void guard_await (void);
+/* As bdev_start, for a thread that will do neither. */
+extern void guard_start_unattended (struct bdev_io *io);
+
+/* A thread with a *deputy* writes to the page cache of a local file system itself.  If the device
+ * is given up meanwhile, the thread is *caught*: take_over is called in another, and may use all
+ * that the thread holds.  Its dm_io returns only after that, does no more, and fails.
+ */
+struct guard_deputy {
+  void (*take_over) (struct guard_deputy *deputy);
+  bool has_taken_over; /* for the thread itself, which has no deputy any more then */
+};
+/* Returns the former one.  Both may be NULL. */
+extern struct guard_deputy *guard_set_deputy (struct guard_deputy *deputy);
+
+/* True if PATH does not answer, or is a sidecar of what does not: a system call with it might never
+ * return.  Waits for up to a second for a guarded device; for others see probe.h.  Then *REAL,
+ * unless REAL is NULL, is set to where the path has led before, or else to the path, to be freed
+ * with g_free.
+ */
+extern bool guard_path_hangs (const char *path, char **real);
+
+/* System calls of one's own, as an errand. */
+struct guard_task {
+  void (*run) (void *data);
+  void *data; /* run gets a copy, which is copied back */
+  size_t size;
+  void (*undo) (void *data); /* NULL, or called after run if that was left behind */
+};
+/* Of the guarded device that PATH is, or is a sidecar of; or of BDEV, which stays open for it.  If
+ * there is no guard, this thread runs the task.  False if it is left behind, or not begun.
+ */
+extern bool guard_use_path (const char *path, const struct guard_task *task);
+extern bool guard_use_device (struct block_device *bdev, const struct guard_task *task);
+
+/* For a server.  A process that is killed keeps all its files and sockets for as long as one thread
+ * waits in the kernel.  After this call it keeps only the files and disks that hang.
+ */
+extern void guard_let_go_at_death (void);
+/* The same for a call that has no guard: once when it is overdue, and once when it has returned. */
+extern void guard_note_stuck_thread (bool is_stuck);
+
+/* During a start no watchdog runs.  So a *patrol* gives up devices that get their guards meanwhile,
+ * if they are silent for TIMEOUT seconds while another answers.  NULL if there cannot be one.
+ */
+extern struct patrol *guard_patrol_begin (unsigned int timeout);
+extern void guard_patrol_end (struct patrol *p);
+
+#endif /* DMIO_TIMEOUT_H */

@@ -1,0 +1,103 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Votes that hold commits and flushes up (P3).  A vote on the machine of a leg in use stays as long
+ * as that leg.  Any other *rests* while it is much slower than the rest, and these are a majority:
+ * it is out of use, and comes back when it has been quick (log-probation.c), or the log has died.
+ *
+ * log->lock owns the field pace of each copy.
+ */
+
+#include <config.h>
+
+#include <glib.h>
+
+#include "base/notice.h"
+#include "dm-log/log-private.h"
+
+#define FOR_EACH_COPY(copy, log)                                                                   \
+  for (struct log_copy * (copy) = (log)->copies; (copy) < (log)->copies + (log)->num_copies;       \
+       (copy)++)
+
+void
+dm_log_pair (struct dm_log *log, unsigned int leg, const char *place)
+{
+  pthread_mutex_lock (&log->lock);
+  FOR_EACH_COPY (copy, log)
+    if (place != NULL && g_strcmp0 (copy->place, place) == 0)
+      copy->pace.legs |= 1UL << leg;
+    else
+      copy->pace.legs &= ~(1UL << leg);
+  pthread_mutex_unlock (&log->lock);
+}
+
+unsigned long
+log_votes_of (const struct dm_log *log, unsigned long legs)
+{
+  unsigned long copies = 0;
+
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    copies |= log->copies[i].pace.legs & legs & log_all_legs (log) ? 1UL << i : 0;
+  return copies;
+}
+
+void
+dm_log_note_times (struct dm_log *log, unsigned long set, const char *const *places,
+                   const uint64_t *nsec)
+{
+  for (unsigned long left = log->voters != 0 ? set : 0; left != 0; left &= left - 1) {
+    const unsigned int i = __builtin_ctzl (left);
+    const uint64_t others = lag_median (set & ~(1UL << i), nsec);
+
+    if (places[i] == NULL || !lag_is_far (nsec[i], others))
+      continue;
+    pthread_mutex_lock (&log->lock);
+    FOR_EACH_COPY (copy, log)
+      if (copy->first_place == places[i] && lag_meter_note (&copy->pace.meter, nsec[i] - others)) {
+        copy->pace.lags = true;
+        copy->pace.limit = lag_limit (others);
+      }
+    pthread_mutex_unlock (&log->lock);
+  }
+}
+
+unsigned long
+log_choose_slow (struct dm_log *log)
+{
+  const unsigned long bound = log_votes_of (log, ~log->absent);
+  unsigned long chosen = 0;
+
+  FOR_EACH_COPY (copy, log) {
+    const unsigned long bit = 1UL << (copy - log->copies);
+    struct log_pace *pace = &copy->pace;
+
+    pace->rests = pace->rests && !((log->current | bound) & bit);
+    if (pace->lags && log->seats != 0 && log->current & ~bound & bit &&
+        log_can_do_without (log, chosen | bit)) {
+      chosen |= bit;
+      pace->rests = true;
+      pace->ban = lag_next_ban (pace->ban, pace->back_since, LAG_BAN_NSEC);
+      pace->not_before = clock_now () + pace->ban;
+      notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, copy->name,
+              "log copy %s: it is much slower than the others, and is not used until it is quick "
+              "again, or is needed (slow=keep keeps it)",
+              copy->name);
+    }
+    pace->lags = false;
+  }
+  return chosen;
+}
+
+bool
+log_can_do_without (const struct dm_log *log, unsigned long copies)
+{
+  unsigned long others =
+    log->current & ~copies & ~log->unwanted & ~__atomic_load_n (&log->stumbled, __ATOMIC_RELAXED);
+
+  for (unsigned long left = others; left != 0; left &= left - 1)
+    if (bdev_is_away (log->copies[__builtin_ctzl (left)].region.bdev))
+      others &= ~(left & -left);
+  return log_are_enough (log, others);
+}

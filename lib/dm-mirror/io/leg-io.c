@@ -1,0 +1,354 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/io/leg-io-private.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/read-balance.h"
+#include "dm-mirror/monitor/free-space.h"
+
+#define MAX_EXTENTS 16
+/* How much later than the others a part of a request may have begun. */
+#define SKEW_NSEC (NSEC_PER_SEC / 4)
+
+/* All fields are atomic. */
+struct leg_io {
+  unsigned int in_flight[DM_IO_MAX_REGIONS]; /* requests of leg_io_run */
+  struct read_balance balance;               /* has those of leg_io_read */
+  uint64_t copied;
+  unsigned long untouchable; /* legs whose time cannot be set, as a warning has said */
+};
+
+struct leg_io *
+leg_io_new (void)
+{
+  struct leg_io *io = g_new0 (struct leg_io, 1);
+
+  read_balance_init (&io->balance);
+  return io;
+}
+
+void
+leg_io_free (struct leg_io *io)
+{
+  g_free (io);
+}
+
+static struct io_region
+on_leg (const struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  const struct io_region *region = &members_leg (m, leg)->region;
+
+  return (struct io_region){ region->bdev, region->sector + sector, count };
+}
+
+inline unsigned int
+leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs, sector_t sector,
+              sector_t count, struct io_region *where)
+{
+  unsigned int n = 0;
+
+  FOR_EACH_LEG (i, legs) {
+    __atomic_add_fetch (&m->leg_io->in_flight[i], 1, __ATOMIC_ACQ_REL);
+    where[n++] = on_leg (m, i, sector, count);
+  }
+  g_assert (n > 0);
+  if (op != DM_IO_FLUSH) {
+    edits_glance (m);
+    edits_begin_own (m, legs);
+  }
+  return n;
+}
+
+/* A leg that has left may have answered long before one that hangs.  What has happened to its file
+ * since then is an edit (S4).  Only the watchdog sees the end of what was given up.
+ */
+static void
+note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result *some)
+{
+  uint64_t longest = 0;
+
+  for (int i = 0; i < __builtin_popcountl (legs); i++)
+    longest = MAX (longest, some[i].nsec);
+  FOR_EACH_LEG (i, legs) {
+    const bool was_given_up = some->error == ETIMEDOUT && bdev_is_guarded (members_bdev (m, i));
+    const uint64_t ended = some++->nsec + SKEW_NSEC;
+
+    if (!(members_written (m) & 1UL << i))
+      members_note_changed (m, i, was_given_up ? UINT64_MAX : longest - MIN (longest, ended));
+  }
+}
+
+inline unsigned long
+leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
+            const struct dm_io_result *some, struct dm_io_result *results)
+{
+  unsigned long failed = 0;
+
+  if (op != DM_IO_FLUSH) {
+    if (legs & ~members_written (m))
+      note_changed (m, legs, some);
+    edits_end_own (m, legs);
+  }
+  memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
+  FOR_EACH_LEG (i, legs) {
+    __atomic_sub_fetch (&m->leg_io->in_flight[i], 1, __ATOMIC_ACQ_REL);
+    results[i] = *some++;
+    if (results[i].error != 0)
+      failed |= 1UL << i;
+  }
+  pace_note_failures (m, failed, results);
+  return failed;
+}
+
+unsigned long
+leg_io_run (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
+            sector_t sector, sector_t count, struct dm_io_result *results)
+{
+  struct io_region where[DM_IO_MAX_REGIONS];
+  struct dm_io_result some[DM_IO_MAX_REGIONS];
+  struct dm_io_request req = *request;
+
+  req.results = some;
+  const int r = dm_io (&req, leg_io_begin (m, req.op, legs, sector, count, where), where, NULL);
+  g_assert (r == 0 || r == -EIO);
+  return leg_io_end (m, req.op, legs, some, results);
+}
+
+int
+leg_io_read (struct dm_mirror *m, unsigned int leg, void *data, sector_t sector, sector_t count,
+             struct dm_io_result *result)
+{
+  struct io_region where = on_leg (m, leg, sector, count);
+  struct dm_io_result own;
+  const struct dm_io_request req = {
+    .op = DM_IO_READ,
+    .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = data },
+    .results = result != NULL ? result : &own,
+  };
+
+  read_balance_begin (&m->leg_io->balance, leg);
+  dm_io (&req, 1, &where, NULL);
+  read_balance_end (&m->leg_io->balance, leg, req.results->error == 0, req.results->nsec);
+  return req.results->error;
+}
+
+unsigned int
+leg_io_balance (struct dm_mirror *m, unsigned long legs, int spare, sector_t sector, sector_t count)
+{
+  if (spare >= 0)
+    legs = read_balance_spare (&m->leg_io->balance, legs, spare);
+  return read_balance_choose (&m->leg_io->balance, legs, sector, count);
+}
+
+int
+leg_io_extents (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                struct bdev_extent *extents, int max)
+{
+  const struct io_region where = on_leg (m, leg, sector, count);
+
+  return bdev_extents (where.bdev, BYTES (where.sector), BYTES (count), extents, max);
+}
+
+static sector_t
+count_zero (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  const struct io_region where = on_leg (m, leg, sector, count);
+  struct bdev_extent extents[MAX_EXTENTS];
+  uint64_t done = 0;
+
+  for (int i = 0, n = 0; done < BYTES (count); done += extents[i++].length) {
+    if (i == n) {
+      n = bdev_extents (where.bdev, BYTES (where.sector) + done, BYTES (count) - done, extents,
+                        MAX_EXTENTS);
+      i = 0;
+    }
+    if (n <= 0 || !extents[i].zero)
+      break;
+  }
+  return MIN (done / DM_IO_SECTOR_SIZE, count);
+}
+
+sector_t
+leg_io_count_zero (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  FOR_EACH_LEG (i, legs)
+    count = count_zero (m, i, sector, count);
+  return count;
+}
+
+unsigned long
+leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  FOR_EACH_LEG (i, legs) {
+    const struct io_region where = on_leg (m, i, sector, count);
+
+    if (!bdev_uncache (where.bdev, BYTES (where.sector), BYTES (count)))
+      legs &= ~(1UL << i);
+  }
+  return legs;
+}
+
+bool
+leg_io_is_busy (const struct dm_mirror *m, unsigned int leg)
+{
+  return (members_bdev (m, leg) != NULL && bdev_is_given_up (members_bdev (m, leg))) ||
+         LOAD (m->leg_io->in_flight[leg]) != 0 || read_balance_is_busy (&m->leg_io->balance, leg);
+}
+
+void
+leg_io_forget (struct dm_mirror *m, unsigned int leg)
+{
+  STORE (m->leg_io->balance.legs[leg].latency, 0);
+  __atomic_and_fetch (&m->leg_io->untouchable, ~(1UL << leg), __ATOMIC_RELAXED);
+}
+
+uint64_t
+leg_io_copied (const struct dm_mirror *m)
+{
+  return LOAD (m->leg_io->copied);
+}
+
+/* Returns the legs that have FAILED. */
+static unsigned long
+drop (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
+      const struct dm_io_result *results)
+{
+  FOR_EACH_LEG (i, failed)
+    leg_failure_add (failure, i, results[i].error);
+  if (failure->legs != 0)
+    members_drop (m, failure);
+  return failure->legs;
+}
+
+int
+leg_io_flush (struct dm_mirror *m, unsigned long legs)
+{
+  const struct dm_io_request req = { .op = DM_IO_FLUSH };
+  struct leg_failure failure = { .op = DM_IO_FLUSH };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+
+  return legs == 0 || drop (m, &failure, leg_io_run (m, &req, legs, 0, 0, results), results) == 0 ?
+           0 :
+           -EIO;
+}
+
+int
+leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
+{
+  struct dm_sum_flush sums;
+
+  if (!dm_sum_is_on (m->sums))
+    return leg_io_flush (m, legs);
+  dm_sum_begin_flush (m->sums, &sums);
+  const int r = leg_io_flush (m, legs);
+  /* A leg that has left must be out of sync in the log, or the next start would blame it. */
+  const bool all = r == 0 && (members_in_sync (m) & ~legs) == 0 && members_await_drops (m) == 0 &&
+                   !dm_log_is_short (m->log);
+
+  dm_sum_end_flush (m->sums, &sums, all && members_unflushed (m) == 0);
+  return r;
+}
+
+bool
+leg_io_mark (struct dm_mirror *m, unsigned long legs)
+{
+  struct dm_log_leg known;
+  bool ok = true;
+
+  FOR_EACH_LEG (i, legs) {
+    struct block_device *bdev = members_bdev (m, i);
+
+    if (bdev_mark (bdev) == 0)
+      continue;
+    dm_log_get_leg (m->log, i, &known);
+
+    const uint64_t mark = MAX (bdev_mark (bdev), known.label) + 1;
+    const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, mark);
+    if (r == 0)
+      dm_log_set_label (m->log, i, mark);
+    else if (r == -ESTALE || members_recovering (m) & 1UL << i)
+      members_drop_unflushed (m, i, r == -ESTALE ? ENOTCONN : -r);
+    ok = ok && r == 0;
+  }
+  return ok;
+}
+
+/* Finding that out changes the times of a file for a moment. */
+bool
+leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+  const unsigned long tried = LOAD (bdev->can_punch) == NOT_TRIED ? 1UL << leg : 0;
+
+  edits_look ((struct dm_mirror *)m, tried, 0);
+  edits_begin_own (m, tried);
+  const bool can = bdev_can_punch (bdev);
+  edits_end_own (m, tried);
+  return can;
+}
+
+void
+leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
+{
+  struct bdev_stamp stamp;
+
+  FOR_EACH_LEG (i, legs) {
+    const struct member *leg = members_leg (m, i);
+
+    edits_look (m, 1UL << i, 0);
+    edits_begin_own (m, 1UL << i);
+    int r = bdev_touch (leg->region.bdev);
+    edits_end_own (m, 1UL << i);
+    if (bdev_is_released (leg->region.bdev) || bdev_is_given_up (leg->region.bdev))
+      continue;
+    if (r < 0 &&
+        !(__atomic_fetch_or (&m->leg_io->untouchable, 1UL << i, __ATOMIC_RELAXED) & 1UL << i))
+      g_warning ("region %u (%s): its time of modification cannot be set: %s; %s",
+                 dm_mirror_leg_number (m, i), leg->name, g_strerror (-r), advice);
+    r = bdev_stamp (leg->region.bdev, &stamp);
+    if (r < 0)
+      members_drop_unflushed (m, i, -r);
+  }
+}
+
+int
+leg_io_end_copy (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
+                 const struct dm_io_result *results)
+{
+  FOR_EACH_LEG (i, failed)
+    if (bdev_lacks_room (results[i].error))
+      space_note_unfit (m, 1UL << i);
+  failed = drop (m, failure, failed, results);
+  __atomic_add_fetch (&m->leg_io->copied, BYTES (failure->count), __ATOMIC_RELAXED);
+  return (failed & members_in_sync (m)) == 0 ? 0 : -EIO;
+}
+
+int
+leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
+                   unsigned int flags, const void *data, sector_t sector, sector_t count)
+{
+  const struct dm_io_request req = {
+    .op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
+    .flags = flags,
+    .mem = { .type = DM_IO_VM, .length = data != NULL ? BYTES (count) : 0, .ptr.vm = (void *)data },
+  };
+  struct leg_failure failure = { req.op, sector, count, .source = source };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+
+  targets &= members_written (m);
+  if (targets == 0)
+    return 0;
+  /* Reading may have taken longer than the lease, and no job renews that while the mirror ends. */
+  if (dm_log_keep_lease (m->log) < 0)
+    return -EIO;
+  return leg_io_end_copy (m, &failure, leg_io_run (m, &req, targets, sector, count, results),
+                          results);
+}

@@ -1,0 +1,127 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A start that finds only one leg believes the checksums that have the token of that leg's copy of
+ * the log.  While that copy is in use, it records when they lapse.  If it fails itself, the lapse
+ * needs another record.  For a file that is its time, once this is later than any lease that the
+ * copy has (S4).  A disk has no such record, so it fails with its label.
+ */
+
+#include <config.h>
+
+#include "base/clock.h"
+#include "block-device/file/timeout/timeout.h"
+#include "dm-mirror/members/lapse.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/members/members.h"
+
+#define LAPSED_LABEL "the copy of the log in its label cannot be written"
+
+/* The times of files come from a clock that may be a tick behind. */
+#define MARGIN_NSEC (NSEC_PER_SEC / 20)
+#define PAUSE_USEC (G_USEC_PER_SEC / 10)
+
+/* A lease that is further ahead than any can be is from before the clock was set back. */
+static bool
+is_over (uint64_t until)
+{
+  const uint64_t now = clock_date ();
+
+  return now > until + MARGIN_NSEC || until > now + DM_LOG_LEASE;
+}
+
+static unsigned long
+find_files (const struct dm_mirror *m, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs)
+    if (!bdev_shows_changes (members_bdev (m, i)))
+      legs &= ~(1UL << i);
+  return legs;
+}
+
+/* The checkpoint job goes on trying the copies meanwhile. */
+static void
+record_in_files (struct dm_mirror *m, unsigned long legs)
+{
+  uint64_t until;
+
+  while ((legs = dm_log_lapsed_legs (m->log, legs & members_written (m), &until)) != 0 &&
+         !is_over (until))
+    g_usleep (PAUSE_USEC);
+  if (legs == 0 || dm_log_keep_lease (m->log) < 0)
+    return;
+  leg_io_touch (m, legs, "do not start with its own copy of the log alone");
+  dm_log_note_lapse (m->log, legs & members_written (m), until);
+}
+
+/* All of a disk is likely to hang if its label does.  The watchdog has to find that out, so that
+ * nobody else waits for the disk.
+ */
+static void
+try_hung_disks (struct dm_mirror *m, unsigned long disks)
+{
+  struct dm_log_copy_status copy;
+
+  for (unsigned int n = 0; dm_log_get_copy (m->log, n, &copy); n++)
+    FOR_EACH_LEG (i, disks & members_written (m))
+      if (g_strcmp0 (copy.leg, members_leg (m, i)->id) == 0 && bdev_is_given_up (copy.bdev))
+        leg_io_flush (m, 1UL << i);
+}
+
+static enum lapse_verdict
+deal_with (struct dm_mirror *m, unsigned long legs)
+{
+  uint64_t until;
+
+  if (legs & members_written (m))
+    dm_log_restore (m->log);
+  legs = dm_log_lapsed_legs (m->log, legs & members_written (m), &until);
+
+  const unsigned long files = find_files (m, legs), disks = legs & ~files;
+
+  try_hung_disks (m, disks);
+  FOR_EACH_LEG (i, disks)
+    if (!members_drop_lapsed (m, i, ~disks, LAPSED_LABEL))
+      return LAPSE_REFUSED;
+  record_in_files (m, files);
+  return members_await_drops (m) == 0 && dm_log_keep_lease (m->log) == 0 ? LAPSE_CHANGED :
+                                                                           LAPSE_REFUSED;
+}
+
+enum lapse_verdict
+lapse_before_write (struct dm_mirror *m, unsigned long legs)
+{
+  uint64_t until;
+  const unsigned long lapsed = dm_log_lapsed_legs (m->log, legs, &until);
+
+  if (lapsed == 0)
+    return LAPSE_NONE;
+  if ((legs & members_written (m)) == 0)
+    return LAPSE_REFUSED;
+
+  struct guard_deputy *deputy = guard_set_deputy (NULL); /* it could not take over the locks */
+  const enum lapse_verdict verdict = deal_with (m, lapsed);
+
+  guard_set_deputy (deputy);
+  return verdict;
+}
+
+bool
+lapse_allows_recovery (struct dm_mirror *m, unsigned int leg)
+{
+  uint64_t until;
+
+  if (dm_log_lapsed_legs (m->log, 1UL << leg, &until) == 0)
+    return true;
+  dm_log_set_away (m->log, leg, false);
+  dm_log_restore (m->log);
+  if (dm_log_lapsed_legs (m->log, 1UL << leg, &until) == 0)
+    return true;
+  if (find_files (m, 1UL << leg) != 0)
+    return is_over (until);
+  if (members_hold (m, leg, LAPSED_LABEL))
+    members_report (m, leg, NOTICE_LEG_FAILED, "is not used, as " LAPSED_LABEL);
+  return false;
+}

@@ -1,0 +1,176 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Every loss is heard by everyone it concerns (F1), also across a takeover (Q3).
+ *
+ * NBD cannot tell a client that returns from a new one.  So with a majority the log has the last
+ * date at which a client may have been connected that has not heard of a loss, and the next server
+ * tells all that connect soon after that.  Only a process that is younger than that server's term
+ * and its last loss is known to be new.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "dm-mirror/members/members-private.h"
+
+/* While a client has not been told, the date in the log is kept up to so much ahead. */
+#define AHEAD_NSEC (6 * NSEC_PER_SEC)
+
+#define LOST "writes that were not flushed may be lost"
+
+/* Called with the lock. */
+static void
+record (struct dm_mirror *m)
+{
+  const uint64_t now = clock_date ();
+
+  if (m->members->untold > 0 && dm_log_loss (m->log) < now + AHEAD_NSEC / 3)
+    dm_log_set_loss (m->log, now + AHEAD_NSEC);
+}
+
+static bool
+knows_new_clients (const struct dm_mirror *m)
+{
+  return m->has_majority && m->options.new_clients_after != 0 &&
+         dm_log_features (m->log) & DM_LOG_NEW_CLIENTS;
+}
+
+/* One client that has heard of it must not keep it from another that returns. */
+void
+members_announce_loss (struct dm_mirror *m)
+{
+  const struct notice lost = { NOTICE_WRITES_LOST, .leg = -1,
+                               .unlogged = true, /* the cause is logged */
+                               .message = LOST ": the next flush of each client fails" };
+
+  STORE (m->members->losses, m->members->losses + 1);
+  if (m->has_majority) {
+    m->members->untold = m->members->clients;
+    dm_log_set_loss (m->log, clock_date ());
+    record (m);
+  }
+  if (knows_new_clients (m) || (m->has_majority && m->options.new_clients_after == 0)) {
+    m->members->lost_at = clock_read (CLOCK_BOOTTIME);
+    m->members->tell_until = clock_now () + m->options.reconnect_window;
+  }
+  notice_tell (&m->options.sink, &lost);
+}
+
+/* The checksums are invalidated before the count is published, so no reader trusts a stale one. */
+void
+members_note_loss (struct dm_mirror *m)
+{
+  if (m->sums != NULL)
+    dm_sum_doubt (m->sums);
+  members_announce_loss (m);
+}
+
+void
+members_inherit_loss (struct dm_mirror *m, bool is_new)
+{
+  if (!m->has_majority || m->options.read_only)
+    return;
+  if (is_new)
+    dm_log_set_loss (m->log, dm_log_last_sign (m->log));
+
+  const uint64_t date = dm_log_loss (m->log), now = clock_date ();
+  const uint64_t window = m->options.reconnect_window;
+  if (date == 0 || window == 0 || now >= date + window)
+    return;
+
+  const uint64_t left = MIN (date + window - now, window);
+  const bool is_told = members_lock_now (m)->tell_until != 0;
+  m->members->tell_until = clock_now () + left;
+  members_unlock (m);
+  if (!is_told)
+    notice (
+      &m->options.sink, NOTICE_WRITES_LOST, -1, NULL,
+      "before this start " LOST ": the first flush fails for each client that connects within "
+      "%" PRIu64 " s (reconnect-window=)%s",
+      left / NSEC_PER_SEC,
+      knows_new_clients (m) ? ", unless it is a program on this host that starts from now on" : "");
+}
+
+/* The log forgets it once all legs are in sync, and so do the members of kept caches. */
+bool
+members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync)
+{
+  if (members_kept_cache (m) == 0 || in_sync == members_all (m) || LOAD (m->members->has_adopted) ||
+      !dm_sum_is_on (m->sums) || dm_sum_was_kept (m->sums))
+    return true;
+  if (dm_log_overrule (m->log, 0, mirror_sectors (m)) < 0)
+    return false;
+  range_wait (m->ranges, 0, UINT64_MAX); /* a survey under way may yet overrule one, and says so */
+  STORE (m->members->has_adopted, true);
+  return true;
+}
+
+void
+members_record_loss (struct dm_mirror *m)
+{
+  members_lock_now (m);
+  record (m);
+  members_unlock (m);
+}
+
+bool
+dm_mirror_asks_birth (struct dm_mirror *m)
+{
+  const struct members *ms = members_lock_now (m);
+  const bool tells = clock_now () < ms->tell_until || ms->losses_told != ms->losses;
+
+  members_unlock (m);
+  return tells && knows_new_clients (m);
+}
+
+void
+dm_mirror_client_init (struct dm_mirror *m, struct dm_mirror_client *client)
+{
+  dm_mirror_client_init_born (m, client, 0);
+}
+
+void
+dm_mirror_client_init_born (struct dm_mirror *m, struct dm_mirror_client *client, uint64_t born)
+{
+  struct members *ms = members_lock_now (m);
+  const bool is_new =
+    knows_new_clients (m) && born > MAX (m->options.new_clients_after, ms->lost_at);
+
+  client->told = is_new                        ? ms->losses :
+                 clock_now () < ms->tell_until ? ms->losses - 1 :
+                                                 ms->losses_told;
+  ms->clients++;
+  ms->untold += m->has_majority && client->told != ms->losses;
+  record (m);
+  members_unlock (m);
+}
+
+void
+dm_mirror_client_end (struct dm_mirror *m, const struct dm_mirror_client *client)
+{
+  struct members *ms = members_lock_now (m);
+
+  ms->clients--;
+  ms->untold -= m->has_majority && client->told != ms->losses;
+  members_unlock (m);
+}
+
+bool
+members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *client)
+{
+  if (LOAD (client->told) == members_losses (m))
+    return false;
+
+  struct members *ms = members_lock_now (m);
+  const bool is_news = client->told != ms->losses;
+  STORE (client->told, ms->losses);
+  ms->losses_told = ms->losses;
+  ms->untold -= m->has_majority && is_news;
+  members_unlock (m);
+  return is_news;
+}

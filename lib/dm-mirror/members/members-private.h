@@ -1,0 +1,194 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The state behind members.h, for members*.c alone.
+ *
+ * lock owns all that changes, and is never held over I/O.  The sets are read without it.  A change
+ * is made in the log's memory under the same lock, so the two have one order; the commit is awaited
+ * after that.  A leg that fails first leaves the sets, so that it is not read, and is durably out
+ * of sync before a request that depends on it succeeds (W3); a leg that joins is recorded first,
+ * and then enters in_sync (S1).
+ *
+ * admission is taken before lock, by all that lets a leg in, changes the table or records stamps,
+ * and is held over their commits.  So only drops can come between such a commit and its result.
+ */
+
+#ifndef DMIO_MIRROR_MEMBERS_PRIVATE_H
+#define DMIO_MIRROR_MEMBERS_PRIVATE_H
+
+#include "base/day-count.h"
+#include "base/ratelimit.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/members/members.h"
+#include "dm-mirror/members/wrong-ranges.h"
+
+#define REASON_CONDEMNED "it has returned wrong data too often"
+
+struct leg {
+  struct member member;
+  unsigned int number; /* atomic: by which the user knows it; it changes if it replaces another */
+  unsigned int rank;   /* in the order in which legs were given */
+  bool given;          /* the user named it, so a MISSING leg may be reopened */
+  bool is_left_out;    /* see struct dm_mirror_leg */
+  char *label;         /* a name that the user gave it, or NULL */
+  int replaces;        /* the leg whose place it takes when it is in sync, or -1 */
+  char *why_not_replaced;
+  const char *why_open; /* see dm_mirror_note_open */
+
+  enum dm_mirror_state state;  /* REMOVED also for a slot that has no leg yet */
+  char *reason;                /* why it is not in sync, or NULL */
+  uint64_t since;              /* clock_date when the state began */
+  uint64_t changed_at;         /* see members_changed_since */
+  bool by_user, is_new;        /* see struct member_state */
+  unsigned int fails, failing; /* calls of members_fail: all, and those that wait for a commit */
+  bool stuck;                  /* it is not retried: the user has to do something */
+  uint64_t retry_at, delay;    /* the next try, JOB_NEVER during one; and the delay after that */
+  uint64_t doubt_until;        /* until when writes of the last server may land (S5) */
+  uint64_t left;               /* atomic: see struct member_state */
+  bool unstamped;              /* atomic: the log has no stamp of the leg since it left */
+
+  uint64_t to_copy;         /* chunks out of sync when this recovery began */
+  unsigned int tenths;      /* of these, copied: what was told last */
+  uint64_t repaired, wrong; /* see struct dm_mirror_leg_status */
+  struct day_count faults;
+  struct wrong_places *wrong_places; /* or NULL */
+};
+
+struct members {
+  /* Atomic to read. */
+  unsigned long all, in_sync, recovering, unflushed, in_doubt, write_mostly;
+  unsigned long questioned; /* not owned by lock */
+  unsigned long suspect, failed_flush, kept_cache, lost_cache;
+  unsigned long partial; /* recovering legs on which only chunks in doubt are out of sync */
+  unsigned int num_legs, partial_changes;
+  unsigned int losses, losses_told; /* the last, and the last that any client was told of */
+  unsigned int differences;
+  bool may_differ;
+  bool told_refusal; /* the last that was told is that writes are refused */
+
+  pthread_mutex_t admission, lock;
+  pthread_cond_t changed;       /* a state has changed, or a doubt or resuming has ended */
+  unsigned int clients, untold; /* all; with a majority, those still to be told of a loss */
+  bool has_adopted;             /* atomic: see members_adopt_cached_writes */
+  uint64_t lost_at;             /* CLOCK_BOOTTIME of the last loss of this server */
+  uint64_t tell_until;          /* clock_now: who connects earlier is told of an inherited one */
+  uint64_t version;             /* counts changes of legs */
+  uint64_t join_barrier;        /* a leg that was stamped before this version must not join */
+  const char *concerns[DM_MIRROR_CONCERNS]; /* see dm_mirror_set_concern; among the strings */
+  unsigned int unopened_copies;
+  bool resuming;                                /* see members_resume_alone */
+  unsigned long in_sync_before, partial_before; /* while that is set */
+  /* The leg that went on after an outage, which may be another disk, and those copied from it; and
+   * its peers that were in sync, too, and still away.  A peer that differs is not overwritten
+   * without the user's word.
+   */
+  unsigned long unverified, absent_peers;
+  unsigned long removed; /* slots that are not free yet */
+  GStringChunk *strings; /* names and ids of legs, each once */
+  unsigned int num_given;
+  uint64_t started, doubt_ended; /* clock_now */
+  struct ratelimit *failures, *lines;
+  struct leg legs[DM_IO_MAX_REGIONS];
+};
+
+/* Take the lock, when no leg is resuming; or, for what must never wait, at once. */
+extern struct members *members_lock (struct dm_mirror *m);
+
+static inline struct members *
+members_lock_now (struct dm_mirror *m)
+{
+  pthread_mutex_lock (&m->members->lock);
+  return m->members;
+}
+
+static inline void
+members_unlock (struct dm_mirror *m)
+{
+  pthread_mutex_unlock (&m->members->lock);
+}
+
+/* Take and release both locks. */
+static inline struct members *
+members_admit (struct dm_mirror *m)
+{
+  pthread_mutex_lock (&m->members->admission);
+  return members_lock (m);
+}
+
+static inline void
+members_end_admit (struct dm_mirror *m)
+{
+  members_unlock (m);
+  pthread_mutex_unlock (&m->members->admission);
+}
+
+/* The rest is called with the lock. */
+
+/* dm_log_commit.  The lock is released meanwhile, so legs may be dropped. */
+static inline int
+members_commit (struct dm_mirror *m)
+{
+  members_unlock (m);
+  const int r = dm_log_commit (m->log);
+  members_lock (m);
+  return r;
+}
+
+/* The one place where the state of a leg changes, and the sets with it.  REASON is copied. */
+extern void members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
+                               const char *reason);
+/* LEGS become FAILED, also in the log, and are retried after a delay that grows each time. */
+extern void members_set_failed (struct dm_mirror *m, unsigned long legs, const char *reason);
+extern void members_set_partial (struct members *ms, unsigned long legs);
+/* A leg that stays in sync may have lost writes that were not flushed.  Writes and flushes under
+ * way fail, and so does the next flush of each client (F1).
+ */
+extern void members_note_loss (struct dm_mirror *m);
+/* The same for a write of the last server: the legs have lost none of this one. */
+extern void members_announce_loss (struct dm_mirror *m);
+/* The source from which recovering legs were copied may have lost data since: all dirty chunks are
+ * out of sync on these legs again.
+ */
+extern void members_copy_again (struct dm_mirror *m);
+/* Until when old writes may land on the leg. */
+extern uint64_t members_late_until (const struct leg *l);
+/* True if the leg is in sync, and no other leg in sync can be reached; or only such as are
+ * questioned, while it is not. */
+extern bool members_is_last (const struct dm_mirror *m, unsigned int leg);
+/* The leg that takes the place of this one when it is in sync, or -1. */
+extern int members_successor (const struct members *ms, unsigned int leg);
+
+static inline void
+members_mark_changed (struct members *ms, unsigned int leg)
+{
+  ms->legs[leg].changed_at = ++ms->version;
+}
+
+static inline unsigned long
+members_changed (const struct members *ms, uint64_t since)
+{
+  unsigned long legs = 0;
+
+  for (unsigned int i = 0; i < ms->num_legs; i++)
+    legs |= ms->legs[i].changed_at > since ? 1UL << i : 0;
+  return legs;
+}
+
+/* Open but not written, and not left to the user. */
+static inline bool
+members_may_return (const struct leg *l)
+{
+  return (l->state == DM_MIRROR_FAILED || l->state == DM_MIRROR_OUT_OF_SYNC) && !l->by_user &&
+         l->failing == 0;
+}
+
+/* Called without the lock. */
+extern void members_log_failure (struct dm_mirror *m, const struct leg_failure *failure,
+                                 unsigned int leg, const char *consequence);
+extern void members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector,
+                                 sector_t count);
+extern void members_report_failed (struct dm_mirror *m, unsigned long legs);
+
+#endif /* DMIO_MIRROR_MEMBERS_PRIVATE_H */

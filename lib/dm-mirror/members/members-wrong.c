@@ -1,0 +1,94 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A leg that returns wrong data too often is failed, if the volume can do without it (I4).
+ *
+ * A repair only counts the place, as it holds a range lock.  The watch job fails the leg; it looks
+ * again and again, so a leg that had to stay is failed when the reason for that has gone.
+ */
+
+#include <config.h>
+
+#include "dm-mirror/members/members-private.h"
+
+/* A leg with so many places cannot stand in for another.  If all have, the fault is probably in
+ * what they share, and each has blocks that the others need.
+ */
+#define DOUBTFUL_PLACES (WRONG_PLACES_LIMIT / 16)
+
+void
+members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  struct leg *l = &members_lock_now (m)->legs[leg];
+
+  if (l->state == DM_MIRROR_IN_SYNC) {
+    if (l->wrong_places == NULL)
+      l->wrong_places = wrong_places_new ();
+    wrong_places_add (l->wrong_places, sector, count, clock_now ());
+    if (wrong_places_count (l->wrong_places, clock_now ()) == WRONG_PLACES_LIMIT)
+      jobs_wake (m, JOB_WATCH);
+  }
+  members_unlock (m);
+}
+
+/* Called with the lock. */
+static unsigned long
+find_with_places (const struct members *ms, unsigned int at_least)
+{
+  unsigned long legs = 0;
+
+  FOR_EACH_LEG (i, ms->in_sync)
+    if (wrong_places_count (ms->legs[i].wrong_places, clock_now ()) >= at_least)
+      legs |= 1UL << i;
+  return legs;
+}
+
+/* Called with the lock.  While legs are compared or copied, each may supply a block. */
+static bool
+is_needed (const struct dm_mirror *m, unsigned int leg)
+{
+  const struct members *ms = m->members;
+  const unsigned long others = ms->in_sync & ~(1UL << leg | ms->unflushed | members_offline (m));
+
+  return COUNT (others) < mirror_quorum (m) ||
+         (others & ~find_with_places (ms, DOUBTFUL_PLACES)) == 0 || ms->may_differ ||
+         ms->recovering != 0 || (ms->in_doubt & others) != 0;
+}
+
+/* Called with the lock.  What was found is only a sample, so all of the leg is compared if it
+ * returns; and then it begins with no places.
+ */
+static void
+condemn (struct dm_mirror *m, unsigned int leg)
+{
+  struct leg *l = &m->members->legs[leg];
+
+  members_set_failed (m, 1UL << leg, REASON_CONDEMNED);
+  l->stuck = l->by_user = true;
+  wrong_places_free (l->wrong_places);
+  l->wrong_places = NULL;
+  dm_log_condemn (m->log, leg);
+}
+
+void
+members_fail_wrong (struct dm_mirror *m)
+{
+  unsigned long failed = 0;
+
+  FOR_EACH_LEG (i, find_with_places (members_lock (m), WRONG_PLACES_LIMIT))
+    if (!is_needed (m, i)) {
+      condemn (m, i);
+      failed |= 1UL << i;
+    }
+  members_unlock (m);
+  if (failed == 0)
+    return;
+  dm_log_commit (m->log);
+  FOR_EACH_LEG (i, failed)
+    members_report (m, i, NOTICE_LEG_FAILED,
+                    "has failed, as it has returned wrong data in %d places within 24 hours "
+                    "('dmioctl replace' it; or 'dmioctl add' compares all of it and uses it again)",
+                    WRONG_PLACES_LIMIT);
+}

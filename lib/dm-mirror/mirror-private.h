@@ -1,0 +1,123 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What a mirror consists of: its settings, and the modules, each of which has a struct that only it
+ * sees.  docs/design.md has their order and their locks.
+ */
+
+#ifndef DMIO_MIRROR_PRIVATE_H
+#define DMIO_MIRROR_PRIVATE_H
+
+#include <glib.h>
+
+#include "base/clock.h"
+#include "dm-mirror/dm-mirror.h"
+#include "dm-mirror/range-lock.h"
+
+/* Nothing here changes after dm_mirror_start, except that members_grow sets sectors. */
+struct dm_mirror {
+  struct dm_mirror_options options;
+  struct dm_mirror_watcher watcher;
+  struct dm_log *log;  /* or NULL */
+  struct dm_sum *sums; /* or NULL */
+  bool has_majority;   /* the log has voters */
+  unsigned int quorum, block_size;
+  sector_t sectors, sectors_at_start;
+
+  struct range_locks ranges[1]; /* sectors that are being written or copied (W5, S1) */
+  struct range_locks held[1];   /* the same of clients' writes, while they wait: see hold.h */
+  struct jobs *jobs;
+  struct members *members;
+  struct edits *edits;
+  struct pace *pace;
+  struct leg_io *leg_io;
+  struct mirror_damage *damage;
+  struct repair_counts *repair_counts;
+  struct mend *mend;
+  struct unverified *unverified;
+  struct recent *recent;
+  struct sieve *sieve;
+  struct throttle *throttle;
+  struct reconcile *reconcile;
+  struct resync *resync;
+  struct sum_fill *sum_fill;
+  struct edits_check *edits_check;
+  struct slots *slots;
+  struct proofs *proofs;
+  struct watchdog *watchdog;
+  struct monitor *monitor;
+  struct space *space;
+  struct checkpoint *checkpoint;
+};
+
+/* The most that is compared at once. */
+#define SURVEY_SECTORS 2048
+#define SURVEY_BLOCKS (SURVEY_SECTORS / DM_SUM_SECTORS)
+
+#define BYTES(sectors) ((uint64_t)(sectors) * DM_IO_SECTOR_SIZE)
+#define LOAD(variable) __atomic_load_n (&(variable), __ATOMIC_ACQUIRE)
+#define STORE(variable, value) __atomic_store_n (&(variable), (value), __ATOMIC_RELEASE)
+
+/* In a set of legs, bit i is the leg in slot i. */
+#define FIRST(set) ((unsigned int)__builtin_ctzl (set))
+#define COUNT(set) ((unsigned int)__builtin_popcountl (set))
+/* NOLINTBEGIN(bugprone-macro-parentheses): I is declared here */
+#define FOR_EACH_LEG(i, set)                                                                       \
+  for (unsigned long i##_left = (set), i = 0; i##_left != 0 && ((i) = FIRST (i##_left), 1);        \
+       i##_left &= i##_left - 1)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
+/* The legs of A that are not in B; or A, if there are none. */
+static inline unsigned long
+preferably_not (unsigned long a, unsigned long b)
+{
+  return (a & ~b) != 0 ? a & ~b : a;
+}
+
+static inline sector_t
+mirror_sectors (const struct dm_mirror *m)
+{
+  return LOAD (m->sectors);
+}
+
+/* With a majority it follows the number of legs (Q2). */
+static inline unsigned int
+mirror_quorum (const struct dm_mirror *m)
+{
+  return m->has_majority ? dm_log_quorum (m->log) : m->quorum;
+}
+
+static inline uint64_t
+mirror_chunks (const struct dm_mirror *m)
+{
+  return (mirror_sectors (m) + dm_log_chunk (m->log) - 1) / dm_log_chunk (m->log);
+}
+
+/* The size of so many chunks, of which one may be the short last one. */
+static inline uint64_t
+mirror_chunk_bytes (const struct dm_mirror *m, uint64_t chunks)
+{
+  return BYTES (MIN (chunks * dm_log_chunk (m->log), mirror_sectors (m)));
+}
+
+/* About half of COUNT, in whole blocks; 0 if COUNT is not more than one block. */
+static inline sector_t
+mirror_half (const struct dm_mirror *m, sector_t count)
+{
+  const sector_t block = m->block_size / DM_IO_SECTOR_SIZE;
+
+  return count <= block ? 0 : (count / block + 1) / 2 * block;
+}
+
+static inline bool
+mirror_is_superseded (const struct dm_mirror *m)
+{
+  return m->options.is_superseded != NULL && m->options.is_superseded (m->options.context);
+}
+
+/* Sets *ERROR to a message for the user, to be freed with g_free, and is false. */
+#define REFUSE(error, ...) (*(error) = g_strdup_printf (__VA_ARGS__), false)
+
+#endif /* DMIO_MIRROR_PRIVATE_H */

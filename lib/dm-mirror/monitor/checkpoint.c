@@ -1,0 +1,274 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/repair/scrub.h"
+#include "dm-mirror/monitor/checkpoint.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/monitor/monitor.h"
+#include "dm-mirror/repair/recent-set.h"
+#include "dm-mirror/repair/reconcile.h"
+#include "dm-mirror/repair/resync.h"
+#include "dm-mirror/monitor/free-space.h"
+
+/* The delay between two rounds while the mirror is idle. */
+#define IDLE_NSEC (10 * NSEC_PER_SEC)
+/* In every how many rounds failed copies of the log are restored. */
+#define RESTORE_ROUNDS 5
+/* Under random writes a few chunks are idle by chance in each round.  Less than this part of the
+ * dirty ones is not worth a flush of all legs, except in every so many rounds; nor is any
+ * number while writes go all over the volume, and soon make as many dirty again.
+ */
+#define WORTHWHILE_PART 8
+#define THOROUGH_ROUNDS 15
+
+/* It belongs to the job. */
+struct checkpoint {
+  unsigned int round;
+  unsigned long displaced; /* legs of which it has warned that their files are not in place */
+  /* edits_version and edits_unstamped when stamps were recorded last. */
+  uint64_t edits;
+  unsigned long unstamped;
+};
+
+struct checkpoint *
+checkpoint_new (void)
+{
+  return g_new0 (struct checkpoint, 1);
+}
+
+void
+checkpoint_free (struct checkpoint *c)
+{
+  g_free (c);
+}
+
+/* The look comes after the stamps, so that these include no edit that it has not seen. */
+bool
+checkpoint_stamp (struct dm_mirror *m)
+{
+  struct bdev_stamp stamps[DM_IO_MAX_REGIONS] = { 0 };
+  const struct members_snapshot before = members_snapshot (m);
+  const uint64_t edits = edits_version (m), begun = clock_now ();
+  bool ok = true;
+
+  FOR_EACH_LEG (i, before.written) {
+    const int r = bdev_stamp (members_bdev (m, i), &stamps[i]);
+
+    if (r < 0)
+      members_drop_unflushed (m, i, -r);
+    ok = ok && r == 0;
+  }
+  if (!ok)
+    return false;
+  edits_look (m, before.written, begun);
+  const unsigned long unstamped = edits_unstamped (m);
+  FOR_EACH_LEG (i, unstamped)
+    stamps[i] =
+      (struct bdev_stamp){ true, edits_certain (m) & 1UL << i ? EDITED_SIZE : QUESTIONED_SIZE,
+                           stamps[i].mtime };
+  if (!members_record_stamps (m, &before, stamps))
+    return false;
+  m->checkpoint->edits = edits;
+  m->checkpoint->unstamped = unstamped;
+  return true;
+}
+
+/* The log has to follow what is noticed and cleared, also if no chunk becomes clean. */
+static void
+follow_edits (struct dm_mirror *m)
+{
+  edits_look (m, members_written (m), 0);
+  if (m->checkpoint->edits != edits_version (m) || m->checkpoint->unstamped != edits_unstamped (m))
+    checkpoint_stamp (m);
+}
+
+static bool
+is_worthwhile (struct dm_mirror *m, uint64_t chosen)
+{
+  return !dm_log_is_busy (m->log) && chosen >= dm_log_count_dirty (m->log) / WORTHWHILE_PART;
+}
+
+/* Stamps are recorded also if chunks stay dirty.  So if a file is older than its stamp after a
+ * crash, it is an old copy, which may miss writes to chunks that are clean.
+ *
+ * A flush that succeeds proves nothing for an unflushed leg: an earlier one has failed, or the leg
+ * was revived in an outage.  After members_record_stamps all such legs are known.
+ */
+static void
+clean (struct dm_mirror *m, bool thorough)
+{
+  if (reconcile_rewrite (m) < 0)
+    return;
+  const uint64_t chosen = dm_log_clean_begin (m->log);
+  if (dm_sum_is_on (m->sums))
+    audit_retake_sums (m);
+  if (chosen == 0 || (!thorough && !is_worthwhile (m, chosen)))
+    return;
+
+  const unsigned long legs = members_snapshot (m).written;
+  if (leg_io_flush_with_sums (m, legs) < 0 || !leg_io_mark (m, legs) || !checkpoint_stamp (m) ||
+      members_unflushed (m) != 0)
+    return;
+  if (m->sums == NULL)
+    dm_log_clean_end (m->log);
+  else
+    dm_sum_clean_end (m->sums);
+}
+
+void
+checkpoint_clean (struct dm_mirror *m)
+{
+  clean (m, true);
+}
+
+static void
+check_files (struct dm_mirror *m)
+{
+  const unsigned long warned = m->checkpoint->displaced;
+
+  m->checkpoint->displaced = 0;
+  FOR_EACH_LEG (i, members_written (m)) {
+    const enum bdev_place place = bdev_place (members_bdev (m, i));
+
+    if (place == BDEV_IN_PLACE || members_displace (m, i, place) || place == BDEV_PULLED)
+      continue;
+    m->checkpoint->displaced |= 1UL << i;
+    if (!(warned & 1UL << i))
+      members_tell (m, i, NOTICE_LEG_CHANGED, "%s",
+                    place == BDEV_MOVED ?
+                      ": its file was moved while it was in use, and no other is in sync, so it "
+                      "stays in use: name its new place when you start the server again" :
+                      ": its file was deleted or replaced while it was in use, and no other is in "
+                      "sync: it is lost when this server ends; add another with 'dmioctl add' now");
+  }
+  dm_log_look_after (m->log);
+}
+
+/* The server of a leg can go away at any time, and the watch job has to notice that. */
+static bool
+is_settled (struct dm_mirror *m, unsigned int leg)
+{
+  if (!(members_all (m) & 1UL << leg))
+    return dm_mirror_is_closed (m, leg);
+  if (!(members_in_sync (m) & 1UL << leg) || dm_mirror_find_replacement (m, leg) >= 0)
+    return false;
+  struct block_device *bdev = members_bdev (m, leg);
+  return !bdev_is_away (bdev) && !bdev_is_on_server (bdev) &&
+         request_age_sample (&bdev->age, clock_now ()) == 0;
+}
+
+/* True if no job has anything to do until somebody uses or changes the mirror. */
+static bool
+is_quiet (struct dm_mirror *m)
+{
+  struct dm_log_copy_status copy;
+  unsigned int all;
+
+  for (unsigned int i = 0; dm_log_get_copy (m->log, i, &copy); i++)
+    if (copy.on_server)
+      return false;
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++)
+    if (!is_settled (m, i))
+      return false;
+  return (members_unflushed (m) | members_in_doubt (m)) == 0 && !members_may_differ (m) &&
+         edits_to_compare (m) == 0 && !dm_log_is_dirty (m->log) && dm_log_voters (m->log) == 0 &&
+         dm_log_copies (m->log, &all) == all && audit_sectors_to_fill (m) == 0;
+}
+
+uint64_t
+checkpoint_job (struct dm_mirror *m)
+{
+  const unsigned int round = ++m->checkpoint->round;
+  unsigned int all;
+
+  if (jobs_are_idle (m)) /* this round may hang */
+    jobs_schedule (m, JOB_WATCHDOG, clock_now () + IDLE_NSEC);
+  if (jobs_are_idle (m) && m->sums != NULL && dm_sum_tend (m->sums))
+    dm_mirror_rouse (m); /* another job goes on with that */
+  resync_measure_rate (m, CHECKPOINT_NSEC);
+  members_report_progress (m);
+  check_files (m); /* first, as a server may have returned that the log needs */
+  follow_edits (m);
+  mirror_damage_record (m);
+  clean (m, round % THOROUGH_ROUNDS == 0);
+  recent_checkpoint (m, round % THOROUGH_ROUNDS == 0);
+  dm_log_narrow (m->log, round % THOROUGH_ROUNDS == 0);
+  /* With a majority, one more copy that fails stops the volume: so none is kept waiting. */
+  if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&
+      dm_log_copies (m->log, &all) < all)
+    dm_log_restore (m->log);
+  if (jobs_are_idle (m)) {
+    space_job (m);
+    monitor_report_health (m);
+  }
+  if (is_quiet (m))
+    jobs_mark_quiet (m);
+  else
+    dm_mirror_rouse (m);
+  return clock_now () + (jobs_are_idle (m) ? IDLE_NSEC : CHECKPOINT_NSEC);
+}
+
+uint64_t
+checkpoint_lease_job (struct dm_mirror *m)
+{
+  if (dm_log_is_dirty (m->log) || members_recovering (m) != 0)
+    dm_log_keep_lease (m->log);
+  if (m->has_majority) {
+    members_record_loss (m);
+    dm_log_commit (m->log);
+  }
+  return clock_now () + CHECKPOINT_NSEC;
+}
+
+/* Chunks stay dirty, so the stamps have to stay.  But the mirror has made no later time. */
+static void
+end_leases (struct dm_mirror *m)
+{
+  struct bdev_stamp now;
+
+  FOR_EACH_LEG (i, members_written (m)) {
+    const int r = bdev_stamp (members_bdev (m, i), &now);
+
+    if (r < 0)
+      members_drop_unflushed (m, i, -r);
+    else if (now.valid)
+      dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, now.mtime);
+  }
+}
+
+void
+checkpoint_final (struct dm_mirror *m)
+{
+  members_record_loss (m);
+  leg_io_flush_with_sums (m, members_written (m));
+  mirror_damage_record (m);
+  checkpoint_clean (m);
+  checkpoint_clean (m);
+  if (dm_sum_is_on (m->sums) && dm_sum_sync (m->sums)) /* those that were taken of clean chunks */
+    dm_sum_give_back (m->sums);
+  if (dm_log_is_dirty (m->log))
+    end_leases (m);
+  else
+    checkpoint_stamp (m);
+  follow_edits (m);
+  members_stop_recovering (m);
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
+    edits_stamp_left (m, i);
+    if (members_all (m) & 1UL << i && members_bdev (m, i) != NULL && members_awaits_stamp (m, i) &&
+        bdev_shows_changes (members_bdev (m, i))) /* it hangs: its lease would hide an edit */
+      dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, clock_date ());
+    if (!(members_all (m) & 1UL << i) && members_bdev (m, i) != NULL)
+      dm_log_note_late (m->log, members_bdev (m, i)->late_until);
+  }
+  dm_log_sync (m->log); /* so that the next one writes only the superblock */
+  dm_log_quiesce (m->log);
+  dm_log_sync (m->log);
+  clock_await_tick (); /* so that a later change of a file shows in its mtime */
+}

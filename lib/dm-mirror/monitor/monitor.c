@@ -1,0 +1,478 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/members/examine.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/members/lapse.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/monitor/monitor.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/monitor/probation.h"
+#include "dm-mirror/repair/unverified.h"
+#include "dm-mirror/io/verify.h"
+
+#define ROUND_NSEC NSEC_PER_SEC
+/* How long a leg that has only lost its connection gets to be the first back after an outage. */
+#define OUTAGE_NSEC (5 * NSEC_PER_SEC)
+/* How long the return of a leg waits for a copy of the log that cannot be reached. */
+#define UNREACHED_NSEC (30 * NSEC_PER_SEC)
+/* Between two looks at a leg that somebody else uses. */
+#define IN_USE_NSEC (3 * NSEC_PER_SEC)
+
+struct monitor {
+  uint64_t outage_since; /* the watch job's: when it saw an outage begin; or 0 */
+  /* The retry job's: legs that somebody else used; since when each waits for a copy of the log. */
+  unsigned long in_use_elsewhere;
+  uint64_t waiting_since[DM_IO_MAX_REGIONS];
+  unsigned int told[DM_IO_MAX_REGIONS]; /* a hash of why it does not return; or 0 */
+};
+
+struct monitor *
+monitor_new (void)
+{
+  return g_new0 (struct monitor, 1);
+}
+
+void
+monitor_free (struct monitor *monitor)
+{
+  g_free (monitor);
+}
+
+/*----------------------------------------------------------------------
+ * Legs in use
+ */
+
+/* In an outage: true if a leg may go on that may have lost writes.  One that has only lost its
+ * connection has all acknowledged writes, so it gets some time to come back first.
+ */
+static bool
+may_resume (const struct dm_mirror *m)
+{
+  const uint64_t since = m->monitor->outage_since;
+
+  FOR_EACH_LEG (i, members_in_sync (m))
+    if (!members_device_has_failed (m, i))
+      return since != 0 && clock_now () - since >= OUTAGE_NSEC;
+  return true;
+}
+
+/* The same for a leg that is kept (Q2). */
+static bool
+may_reinstate (const struct dm_mirror *m, unsigned int leg)
+{
+  const uint64_t since = LOAD (m->monitor->outage_since);
+
+  return since != 0 && dm_log_kept (m->log) & 1UL << leg &&
+         (members_has_same_cache (m, leg) || clock_now () - since >= OUTAGE_NSEC);
+}
+
+static void
+watch_legs (struct dm_mirror *m)
+{
+  members_end_doubts (m);
+  members_notice_pulls (m);
+  FOR_EACH_LEG (i, members_in_sync (m))
+    if (members_is_outage (m) && bdev_has_returned (members_bdev (m, i)))
+      members_resume_unverified (m, i);
+  if (!members_is_outage (m))
+    STORE (m->monitor->outage_since, 0);
+  else if (m->monitor->outage_since == 0)
+    STORE (m->monitor->outage_since, clock_now ());
+  FOR_EACH_LEG (i, members_written (m))
+    if (!(members_written (m) & 1UL << i) || !members_device_has_failed (m, i))
+      continue;
+    else if (bdev_is_pulled (members_bdev (m, i)) && !members_is_outage (m))
+      members_displace (m, i, BDEV_PULLED);
+    else if (members_recovering (m) & 1UL << i || !members_is_outage (m))
+      members_drop_unflushed (m, i, ENOTCONN);
+    /* A file that has replaced that of the leg has none of its data. */
+    else if (may_resume (m) && bdev_place (members_bdev (m, i)) == BDEV_IN_PLACE &&
+             members_begin_resume (m, i))
+      members_end_resume (m, i);
+  FOR_EACH_LEG (i, members_recovering (m))
+    if (may_reinstate (m, i))
+      members_resume_kept (m, i);
+}
+
+/* A leg server may have been restarted while it had nothing to lose. */
+static void
+watch_caches (struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, m->options.read_only ? 0 : members_in_sync (m) & ~members_offline (m))
+    if (members_has_other_cache (m, i)) {
+      members_accept_cache (m, i);
+      jobs_wake (m, JOB_LEASE);
+    }
+}
+
+/* A leg stays, however wrong or slow, while it may have a block that the others are known to lack.
+ */
+static void
+watch_quality (struct dm_mirror *m)
+{
+  struct damage_range found;
+  const bool may_drop =
+    !mirror_damage_find (m, 0, mirror_sectors (m), DAMAGE_ANY & ~(1U << DAMAGE_LOST), &found);
+
+  if (may_drop)
+    members_fail_wrong (m);
+  pace_review (m, may_drop);
+  if (m->has_majority && m->options.slow != DM_MIRROR_SLOW_KEEP)
+    dm_log_rest_slow (m->log);
+}
+
+void
+monitor_report_health (struct dm_mirror *m)
+{
+  members_report_refusal (m);
+  if (m->watcher.look != NULL)
+    m->watcher.look (m->watcher.context);
+}
+
+uint64_t
+monitor_watch_job (struct dm_mirror *m)
+{
+  if (m->log != NULL) {
+    watch_legs (m);
+    watch_caches (m);
+    watch_quality (m);
+    unverified_tell (m);
+  }
+  monitor_report_health (m);
+  return clock_now () + ROUND_NSEC;
+}
+
+/*----------------------------------------------------------------------
+ * Is a leg that returns what it was?
+ */
+
+/* H4: a leg is tried again and again, but why it stays out is told once. */
+static bool
+is_news (struct dm_mirror *m, unsigned int leg, const char *why)
+{
+  const unsigned int before = m->monitor->told[leg];
+
+  m->monitor->told[leg] = g_str_hash (why);
+  return m->monitor->told[leg] != before;
+}
+
+#define DIFFERS_FROM_PEER                                                                          \
+  "it differs from a leg that was away at the same time: see the log of the server"
+
+/* Compare samples of a leg that has no stamps with a leg in sync.  Returns 0 if they are equal; 1
+ * if not, or if a block cannot be read: then all of the leg is to be compared; or a negative errno:
+ * -ESTALE if neither checksums nor anybody else can tell which of the two is right.  IN_USE: bad
+ * sectors are no difference.
+ */
+static int
+find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
+{
+  const uint64_t version = members_snapshot (m).version;
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  sector_t at;
+
+  if (sources == 0)
+    return -ENOTCONN;
+  const unsigned int source = FIRST (sources), number = dm_mirror_leg_number (m, source);
+  const int r = examine_samples (m, source, leg, &members_leg (m, leg)->region, 0, &at);
+  /* What could not be read of a source that was lost meanwhile was skipped, as bad sectors are. */
+  if (bdev_is_away (members_bdev (m, source)) || members_changed_since (m, version) & 1UL << source)
+    return -ENOTCONN;
+  if (in_use && (r == -EIO || r == -ENXIO))
+    return 0;
+  if (r >= 0 && !members_trust_source (m, source, leg, r == 0) && !verify_decides_all (m)) {
+    members_tell (m, leg, NOTICE_LEG_CHANGED,
+                  " differs from region %u in the block at offset %" PRIu64 ", for one, and both "
+                  "were away at the same time, so nobody knows which is another disk or an old "
+                  "copy: 'dmioctl add --full' copies region %u to it; or, to keep what it has, end "
+                  "the server, remove the copies of the log, and start with init=sync and this "
+                  "region first",
+                  number, BYTES (at), number);
+    return -ESTALE;
+  }
+  if (r == -EIO)
+    members_tell (m, leg, NOTICE_LEG_CHANGED,
+                  " has blocks that cannot be read: all of it is compared");
+  else if (r > 0)
+    members_tell (m, leg, NOTICE_LEG_CHANGED,
+                  " is not what it was when it was used last: it differs in the block at offset "
+                  "%" PRIu64 ", for one; all of it is compared",
+                  BYTES (at));
+  return r == -EIO ? 1 : r;
+}
+
+/* If the server of a written leg was away and is back, use the leg again or drop it.  In an outage
+ * there is nothing to compare it with, and the watch job accepts it.
+ */
+static void
+check_reconnected (struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+
+  STORE (bdev_whole (bdev)->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
+  if (!bdev_has_returned (bdev) || members_is_outage (m))
+    return;
+  /* Its label says nothing of dirty chunks, nor do samples. */
+  if (m->has_majority && members_has_other_cache (m, leg) && dm_log_is_dirty (m->log)) {
+    if (members_reject (m, leg, REJECT_FOR_NOW, "its server was restarted"))
+      members_report (m, leg, NOTICE_LEG_FAILED, "is recovered, as its server was restarted");
+    bdev_revive (bdev);
+    return;
+  }
+
+  bdev_examining = true;
+  const int r = find_difference (m, leg, true);
+  bdev_examining = false;
+  if (r == -ENOTCONN) /* one of the two is away again */
+    return;
+  if (r == -ESTALE ? members_reject (m, leg, REJECT_UNTIL_ADDED, DIFFERS_FROM_PEER) :
+                     r != 0 && members_reject (m, leg, r > 0 ? REJECT_DATA : REJECT_FOR_NOW,
+                                               "it is not what it was when it was used last"))
+    members_report (m, leg, NOTICE_LEG_FAILED, "has failed");
+  bdev_revive (bdev);
+}
+
+/* If somebody else has written to a leg while it was not used, or it is another disk now, all
+ * chunks become out of sync on it.  False if the leg cannot be used now; or if it has changed since
+ * VERSION, as it may have been closed, and then nothing is proved.
+ */
+static bool
+check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
+{
+  if (dm_log_out_of_sync (m->log, leg) == mirror_chunks (m))
+    return true;
+  const int r = bdev_shows_changes (members_bdev (m, leg)) ? examine_was_edited (m, leg) :
+                                                             find_difference (m, leg, false);
+  if (r == -ENOTCONN || members_changed_since (m, version) & 1UL << leg)
+    return false;
+  if (r == -ESTALE)
+    members_reject (m, leg, REJECT_UNTIL_ADDED, DIFFERS_FROM_PEER);
+  else if (r < 0 &&
+           members_reject (m, leg, REJECT_FOR_NOW, "it cannot be compared with what it was") &&
+           is_news (m, leg, "unreadable"))
+    members_report (
+      m, leg, NOTICE_LEG_STUCK,
+      "cannot be compared with what it was (%s), so it is not used until it can; if its "
+      "disk is dead, use 'dmioctl replace'",
+      g_strerror (-r));
+  if (r > 0)
+    dm_log_set_all_out_of_sync (m->log, leg);
+  return r == 0 || (r > 0 && dm_log_commit (m->log) == 0);
+}
+
+/*----------------------------------------------------------------------
+ * Legs that are not used
+ */
+
+/* Returns 0 if the leg may be written, and lacks what its bitmap says now; else the delay. */
+static uint64_t
+follow_verdict (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_admission *a)
+{
+  const struct dm_mirror_verdict verdict = a->verdict;
+
+  if (verdict.kind == DM_MIRROR_FOREIGN) {
+    members_hold (m, leg, "something else is in its place: see the log of the server");
+    if (a->foreign != NULL && is_news (m, leg, a->foreign))
+      notice (&m->options.sink, NOTICE_LEG_STUCK, dm_mirror_leg_number (m, leg),
+              members_leg (m, leg)->name, "%s", a->foreign);
+    return IN_USE_NSEC;
+  }
+  if (verdict.kind == DM_MIRROR_VOUCHED)
+    return 0;
+  if (dm_log_out_of_sync (m->log, leg) < mirror_chunks (m))
+    members_tell (m, leg, NOTICE_LEG_CHANGED, " is unverified (%s): all of it is compared",
+                  verdict.why);
+  /* Also if all its bits are set: dirty chunks alone would leave it kept (Q2). */
+  dm_log_set_all_out_of_sync (m->log, leg);
+  return dm_log_commit (m->log) == 0 ? 0 : ROUND_NSEC;
+}
+
+/* The leg is examined before bdev_stamp, which forgets that bdev_revive has opened another file;
+ * and again after it, so that the stamp does not include a change by somebody else.
+ */
+static bool
+begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
+{
+  const struct member *l = members_leg (m, leg);
+  struct bdev_stamp stamp;
+
+  /* A proof would hide an edit from the file's time, but not from samples, which take long. */
+  if (!bdev_shows_changes (l->region.bdev) && proof_begin (m, leg, version))
+    return false;
+  if (!check_returning (m, leg, version) || proof_begin (m, leg, version))
+    return false;
+  if (bdev_stamp (l->region.bdev, &stamp) < 0) {
+    if (members_reject (m, leg, REJECT_FOR_NOW, "it cannot be flushed") &&
+        is_news (m, leg, "unflushed"))
+      members_report (m, leg, NOTICE_LEG_FAILED, "cannot be flushed, so it is not used");
+    return false;
+  }
+  edits_restart (m, leg, dm_log_out_of_sync (m->log, leg) == mirror_chunks (m));
+  if (stamp.valid && !check_returning (m, leg, version))
+    return false;
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  const bool all = sources != 0 && dm_log_out_of_sync (m->log, leg) == mirror_chunks (m);
+  if (m->options.before_recovery != NULL)
+    m->options.before_recovery (m->options.context, l->id, &l->region,
+                                all ? &members_leg (m, FIRST (sources))->region : NULL);
+  return lapse_allows_recovery (m, leg) &&
+         members_recover (m, leg, version, &stamp, dm_mirror_is_paused (m));
+}
+
+/* Then the leg is FAILED until a later try.  That is told once. */
+static bool
+is_used_elsewhere (struct dm_mirror *m, unsigned int leg, const char *how)
+{
+  unsigned long *in_use = &m->monitor->in_use_elsewhere;
+
+  if (how == NULL) {
+    if (*in_use & 1UL << leg)
+      members_hold (m, leg, "it was in use elsewhere");
+    *in_use &= ~(1UL << leg);
+    return false;
+  }
+  g_autofree char *reason = g_strconcat ("in use elsewhere: it ", how, NULL);
+  *in_use |= 1UL << leg;
+  if (members_hold (m, leg, reason))
+    members_report (m, leg, NOTICE_LEG_FAILED,
+                    "is not used while it %s (it is overwritten when that ends, unless 'dmioctl "
+                    "fail' or 'dmioctl remove' comes first)",
+                    how);
+  return true;
+}
+
+/* Returns 0 if the copies of the log that belong to the leg let it return; else the delay. */
+static uint64_t
+ask_log_copies (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_admission *a)
+{
+  uint64_t *since = &m->monitor->waiting_since[leg];
+  g_autofree char *error = g_strdup (a->no_copy);
+  enum leg_return verdict =
+    error == NULL ? examine_log_copies (m, leg, members_bdev (m, leg), &error) : RETURN_LATER;
+
+  if (verdict == RETURN_NOW && a->copies != 0)
+    verdict = RETURN_LATER;
+
+  const bool is_split = verdict == RETURN_SPLIT_BRAIN;
+
+  if (verdict == RETURN_LATER && error == NULL) {
+    *since = *since != 0 ? *since : clock_now ();
+    if (clock_now () - *since < UNREACHED_NSEC)
+      return ROUND_NSEC;
+  }
+  if (error == NULL || is_split)
+    *since = 0;
+  if (error == NULL)
+    return 0;
+  members_hold (m, leg, is_split ? "split brain" : "its copy of the log cannot be looked at");
+  if (is_split || is_news (m, leg, error))
+    notice (&m->options.sink, is_split ? NOTICE_SPLIT_BRAIN : NOTICE_LEG_STUCK,
+            dm_mirror_leg_number (m, leg), members_leg (m, leg)->name, "%s", error);
+  return is_split ? JOB_NEVER : RETRY_LAST_DELAY;
+}
+
+/* A file is short for a while when another is copied over it, and a leg server may be back with
+ * another disk: the judge sees both.  Returns what bdev_revive does.
+ */
+static int
+revive (struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+
+  bdev_untruncate (bdev);
+  if (bdev_has_met_other (bdev) && !bdev_is_released (bdev))
+    bdev_welcome (bdev, false);
+  const int r = bdev_revive (bdev);
+  if (r == 0 || !bdev_is_truncated (bdev))
+    return r;
+  members_hold (m, leg, "its file was truncated: it is compared in full when it has its size back");
+  return -EAGAIN;
+}
+
+/* Returns 0 if the owner and the copies of the log let the leg return; else the delay. */
+static uint64_t
+admit (struct dm_mirror *m, unsigned int leg)
+{
+  const struct member *l = members_leg (m, leg);
+  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  struct dm_mirror_admission a = { .in_use = NULL };
+
+  if (m->options.admit != NULL)
+    m->options.admit (m->options.context, l->id, &l->region,
+                      sources != 0 ? &members_leg (m, FIRST (sources))->region : NULL, &a);
+
+  uint64_t delay = is_used_elsewhere (m, leg, a.in_use) ? IN_USE_NSEC : ask_log_copies (m, leg, &a);
+
+  if (delay == 0)
+    delay = follow_verdict (m, leg, &a);
+  g_free (a.in_use);
+  g_free (a.no_copy);
+  g_free (a.foreign);
+  return delay;
+}
+
+static void
+retry (struct dm_mirror *m, unsigned int leg)
+{
+  const int r = revive (m, leg);
+  const uint64_t delay = r == 0 ? admit (m, leg) : r == -EAGAIN ? ROUND_NSEC : JOB_NEVER;
+  const uint64_t version = members_snapshot (m).version;
+  members_retry_later (m, leg, delay);
+  if (r < 0 && r != -EAGAIN)
+    members_report (
+      m, leg, NOTICE_LEG_STUCK,
+      "cannot be used (%s): repair it and use 'dmioctl add', or start the server again",
+      g_strerror (-r));
+  if (delay == 0 && may_reinstate (m, leg) && members_resume_kept (m, leg))
+    return;
+  if (delay == 0 && !members_get (m, leg).by_user && begin_recovery (m, leg, version))
+    dm_log_restore (m->log); /* the copy beside the leg may have been away with it */
+}
+
+/* No leg gives way to one whose file has just been deleted. */
+unsigned long
+dm_mirror_replaced (struct dm_mirror *m)
+{
+  JOBS_VISIT (m);
+  FOR_EACH_LEG (i, members_replaced (m) == 0 ? 0 : members_in_sync (m)) {
+    const enum bdev_place place = bdev_place (members_bdev (m, i));
+
+    if (place != BDEV_IN_PLACE && !(members_replaced (m) & 1UL << i))
+      members_displace (m, i, place);
+  }
+  return members_replaced (m);
+}
+
+uint64_t
+monitor_retry_job (struct dm_mirror *m)
+{
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
+    if (!(members_all (m) & 1UL << i)) { /* nothing is left for the next leg in this slot */
+      m->monitor->in_use_elsewhere &= ~(1UL << i);
+      m->monitor->waiting_since[i] = 0;
+    }
+    if ((members_in_sync (m) | ~members_all (m)) & 1UL << i)
+      m->monitor->told[i] = 0;
+    edits_stamp_left (m, i);
+    if (members_written (m) & 1UL << i)
+      check_reconnected (m, i);
+    else if (!m->options.read_only && !proof_is_awaited (m, i) && members_begin_retry (m, i))
+      retry (m, i);
+  }
+  FOR_EACH_LEG (i, m->options.read_only || m->options.keeps_replaced ? 0 : dm_mirror_replaced (m)) {
+    g_autofree char *error = NULL;
+
+    dm_mirror_remove (m, i, &error);
+    dm_mirror_note_not_replaced (m, i, error);
+  }
+  return clock_now () + ROUND_NSEC;
+}

@@ -1,0 +1,178 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "dm-mirror/monitor/outside-check.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/scan.h"
+
+/* It belongs to the job. */
+struct edits_check {
+  unsigned long told, told_last; /* legs of which it has told; and that they are the last */
+  unsigned long legs;            /* those that this pass compares, */
+  uint64_t version;              /* and edits_version when it began */
+  sector_t at;                   /* atomic to read */
+  sector_t singly_until;         /* there is a bad sector before this */
+};
+
+struct edits_check *
+edits_check_new (void)
+{
+  return g_new0 (struct edits_check, 1);
+}
+
+void
+edits_check_free (struct edits_check *c)
+{
+  g_free (c);
+}
+
+sector_t
+edits_check_left (const struct dm_mirror *m)
+{
+  const sector_t at = LOAD (m->edits_check->at), all = mirror_sectors (m);
+
+  return edits_to_compare (m) == 0 ? 0 : at < all ? all - at : DM_SUM_SECTORS;
+}
+
+static void
+tell_news (struct dm_mirror *m, struct edits_check *c)
+{
+  const unsigned long in_sync = members_in_sync (m), legs = members_questioned (m) & in_sync;
+  const unsigned long last = COUNT (in_sync) == 1 ? legs & edits_certain (m) : 0;
+
+  FOR_EACH_LEG (i, last & ~c->told_last)
+    members_tell (m, i, NOTICE_LEG_CHANGED,
+                  " WAS WRITTEN BY ANOTHER PROGRAM while it was in use, and no other region is in "
+                  "sync: CLIENTS MAY GET WRONG DATA; the next start takes it for changed; bring "
+                  "another region back, or check the volume and restore it from a backup");
+  FOR_EACH_LEG (i, legs & ~last & ~c->told)
+    members_tell (m, i, NOTICE_LEG_CHANGED, " %s by another program: %s",
+                  edits_certain (m) & 1UL << i ? "was written" : "may have been written",
+                  COUNT (in_sync) == 1 ?
+                    "no other region is in sync, so it is read all the same" :
+                    "all of it is compared, and it is not read meanwhile if another can be");
+  c->told = legs;
+  c->told_last = last;
+}
+
+/* The questioned legs that the survey proves wrong.  Sets *DIFFERS if legs differ in another way.
+ */
+static unsigned long
+find_edited (const struct survey *s, unsigned long questioned, bool *differs)
+{
+  unsigned long edited = 0;
+
+  for (const struct finding *f = s->findings; f < s->findings + s->n; f++) {
+    if (f->wrong == 0 || survey_may_differ (s, f)) /* it is made equal anyway */
+      continue;
+    if (f->listed == DAMAGE_NONE && f->right & s->legs &&
+        (f->verdict == VERDICT_PROVED || f->verdict == VERDICT_MAJORITY))
+      edited |= f->wrong & questioned;
+    *differs = true;
+  }
+  return edited;
+}
+
+static void
+fail_edited (struct dm_mirror *m, unsigned long legs, sector_t sector)
+{
+  FOR_EACH_LEG (i, legs)
+    if (members_reject (m, i, REJECT_DATA, "another program has written to it"))
+      members_report (m, i, NOTICE_LEG_FAILED,
+                      "has failed, as another program has written to it, behind offset %" PRIu64,
+                      BYTES (sector));
+}
+
+/* Compare these sectors.  What no edit explains is dealt with as by a scrub that repairs.  Returns
+ * 0; -EAGAIN; or -ENODATA if they have to be read block by block.
+ */
+static int
+compare (struct repair *r, unsigned long questioned, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  struct survey s = { .mirror = m };
+  struct range_lock range;
+  bool differs = false;
+
+  range_lock (m->ranges, &range, sector, count);
+  const bool done = survey_run (&s, sector, count) == 0 && s.away == 0 && COUNT (s.legs) > 1;
+  const int result = !done ? -EAGAIN : s.n == 0 ? -ENODATA : 0;
+  const unsigned long edited = result == 0 ? find_edited (&s, questioned, &differs) : 0;
+  range_unlock (m->ranges, &range);
+  survey_clear (&s);
+  fail_edited (m, edited, sector);
+  if (edited != 0 || (differs && repair_range (r, sector, count) == -EAGAIN))
+    return -EAGAIN;
+  return result;
+}
+
+/* False if it has to wait. */
+static bool
+step (struct dm_mirror *m, struct edits_check *c)
+{
+  const struct dm_mirror_scrub scrub = { .repair = true, .from = -1 };
+  struct repair r = { m, REPAIR_SCRUB, .scrub = &scrub };
+  const sector_t left = mirror_sectors (m) - c->at;
+  const uint64_t begun = clock_now ();
+  sector_t count = repair_skip_holes (&r, c->at, left);
+  int result = 0;
+
+  if (count == 0) {
+    count = MIN (left, c->at < c->singly_until ? DM_SUM_SECTORS : SURVEY_SECTORS);
+    result = compare (&r, c->legs, c->at, count);
+    scan_pace (m, begun, BYTES (count));
+  }
+  repair_clear (&r);
+  mirror_damage_record (m);
+  if (result == -ENODATA)
+    c->singly_until = c->at + count;
+  else if (result == 0)
+    STORE (c->at, c->at + count);
+  return result != -EAGAIN;
+}
+
+/* A last look, since whoever writes to a leg may still be at it.  The next pass takes such a leg.
+ */
+static void
+end_pass (struct dm_mirror *m, struct edits_check *c)
+{
+  edits_look (m, c->legs, 0);
+  const unsigned long cleared = edits_clear (m, c->legs, c->version);
+  FOR_EACH_LEG (i, cleared)
+    members_tell (m, i, NOTICE_LEG_USED, " has been compared in full, and is read again");
+  c->told &= ~cleared;
+  c->legs = 0;
+  jobs_wake (m, JOB_CHECKPOINT); /* for their stamps */
+}
+
+uint64_t
+edits_check_job (struct dm_mirror *m)
+{
+  struct edits_check *c = m->edits_check;
+  const uint64_t version = edits_version (m);
+  const unsigned long legs = edits_to_compare (m);
+
+  tell_news (m, c);
+  c->legs &= legs;
+  if (c->legs == 0) {
+    c->legs = legs;
+    c->version = version;
+    c->singly_until = 0;
+    STORE (c->at, 0);
+  }
+  if (legs == 0 || dm_mirror_is_paused (m) || !step (m, c))
+    return legs != 0 ? clock_now () + NSEC_PER_SEC : JOB_NEVER;
+  if (c->at >= mirror_sectors (m))
+    end_pass (m, c);
+  return JOB_NOW;
+}

@@ -1,0 +1,319 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Each look at a file is compared with the last.  If the mirror has not written in between, its
+ * times must be the same; else they must not be later than the end of the mirror's last write.  So
+ * a write of another program is hidden only if one of ours follows before the next look, or comes
+ * in the same tick.  That program has had the file open for writing, which shows when it closes it.
+ */
+
+#include <config.h>
+
+#include <stdlib.h>
+
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/members/members.h"
+
+/* The longest tick of the clock by which files get their times. */
+#define TICK_NSEC (NSEC_PER_SEC / 100)
+/* If the date and clock_now have moved apart by more than this, the date was set. */
+#define STEP_NSEC ((int64_t)NSEC_PER_SEC / 1000)
+
+enum sign { NO_SIGN, PERHAPS, CERTAIN };
+
+/* A look, and when it was taken. */
+struct sight {
+  bool valid;
+  struct bdev_look look;
+  uint64_t at;      /* clock_now before it */
+  uint64_t settled; /* own writes that had ended before this clock_now are in its times */
+  int64_t offset;   /* from clock_now to clock_date */
+};
+
+struct watched {
+  unsigned int writing; /* atomic: own changes under way, */
+  uint64_t written;     /* atomic: and clock_now when the last one ended */
+
+  pthread_mutex_t lock; /* owns the next three; held over a look, and above that of struct edits */
+  struct sight last;
+  uint64_t tick; /* clock_tick before it */
+  bool hidden;   /* a write of whoever has the file open may not have shown */
+};
+
+struct edits {
+  uint64_t tick;       /* atomic: all local files were looked at in this one */
+  unsigned long files; /* atomic: legs that can be looked at, */
+  unsigned long local; /* atomic: and for which that never waits */
+
+  pthread_mutex_t lock; /* owns members_questioned and the next three, atomic to read; a leaf */
+  unsigned long certain;
+  uint64_t version, noticed[DM_IO_MAX_REGIONS];
+
+  struct watched legs[DM_IO_MAX_REGIONS];
+};
+
+struct edits *
+edits_new (void)
+{
+  struct edits *e = g_new0 (struct edits, 1);
+
+  pthread_mutex_init (&e->lock, NULL);
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    pthread_mutex_init (&e->legs[i].lock, NULL);
+  return e;
+}
+
+void
+edits_free (struct edits *e)
+{
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    pthread_mutex_destroy (&e->legs[i].lock);
+  pthread_mutex_destroy (&e->lock);
+  g_free (e);
+}
+
+/*----------------------------------------------------------------------
+ * Legs that are questioned
+ */
+
+static void
+note (struct dm_mirror *m, unsigned int leg, enum sign sign)
+{
+  struct edits *e = m->edits;
+
+  pthread_mutex_lock (&e->lock);
+  members_set_questioned (m, members_questioned (m) | 1UL << leg);
+  STORE (e->certain, e->certain | (sign == CERTAIN ? 1UL << leg : 0));
+  e->noticed[leg] = e->version + 1;
+  STORE (e->version, e->noticed[leg]);
+  pthread_mutex_unlock (&e->lock);
+  jobs_wake (m, JOB_CHECK_EDITS);
+}
+
+void
+edits_question (struct dm_mirror *m, unsigned int leg)
+{
+  note (m, leg, PERHAPS);
+}
+
+unsigned long
+edits_clear (struct dm_mirror *m, unsigned long legs, uint64_t since)
+{
+  struct edits *e = m->edits;
+
+  pthread_mutex_lock (&e->lock);
+  legs &= members_questioned (m);
+  FOR_EACH_LEG (i, legs)
+    if (e->noticed[i] > since)
+      legs &= ~(1UL << i);
+  members_set_questioned (m, members_questioned (m) & ~legs);
+  STORE (e->certain, e->certain & ~legs);
+  STORE (e->version, e->version + (legs != 0));
+  pthread_mutex_unlock (&e->lock);
+  return legs;
+}
+
+uint64_t
+edits_version (const struct dm_mirror *m)
+{
+  return LOAD (m->edits->version);
+}
+
+unsigned long
+edits_certain (const struct dm_mirror *m)
+{
+  return LOAD (m->edits->certain);
+}
+
+inline unsigned long
+edits_prefer (const struct dm_mirror *m, unsigned long legs)
+{
+  const unsigned long questioned = members_questioned (m);
+
+  return questioned == 0 ? legs :
+                           preferably_not (preferably_not (legs, edits_certain (m)), questioned);
+}
+
+unsigned long
+edits_to_compare (const struct dm_mirror *m)
+{
+  const unsigned long in_sync = members_in_sync (m);
+
+  return COUNT (in_sync) > 1 ? in_sync & members_questioned (m) : 0;
+}
+
+/* A start needs one leg that it believes.  It is denied that only for a write to the last one. */
+unsigned long
+edits_unstamped (const struct dm_mirror *m)
+{
+  const unsigned long in_sync = members_in_sync (m), legs = members_written (m);
+  const unsigned long best = edits_prefer (m, in_sync);
+
+  if (best == 0 || (COUNT (in_sync) == 1 && edits_certain (m) & in_sync))
+    return legs & members_questioned (m);
+  return legs & members_questioned (m) & ~(1UL << members_given_first (m, best));
+}
+
+/*----------------------------------------------------------------------
+ * Looking
+ */
+
+/* touch(1) sets both times alike, and a file is made larger for grow. */
+static enum sign
+weigh (const struct bdev_look *then, const struct bdev_look *now)
+{
+  const bool is_touched = now->atime == now->mtime && now->atime != then->atime;
+
+  return is_touched || now->size > then->size ? PERHAPS : CERTAIN;
+}
+
+/* True if the file was written after WRITTEN, when the mirror did that last. */
+static bool
+is_later (const struct sight *then, const struct sight *now, uint64_t written)
+{
+  return now->look.is_local && llabs (now->offset - then->offset) < STEP_NSEC &&
+         now->look.mtime != then->look.mtime &&
+         now->look.mtime > written + now->offset + 2 * STEP_NSEC;
+}
+
+/* The ctime alone also changes with the name, mode or owner; but it is all that is left of a write
+ * whose time was set back.
+ */
+static enum sign
+judge (struct watched *w, const struct sight *now)
+{
+  const struct sight *then = &w->last;
+  const bool writing = LOAD (w->writing) != 0; /* before written, and both after the look */
+  const uint64_t written = LOAD (w->written);
+  const bool quiet = !writing && written < then->settled;
+  const bool has_ctime = now->look.ctime != then->look.ctime;
+
+  w->hidden =
+    (w->hidden && !now->look.opened) || !quiet || has_ctime || written + TICK_NSEC > then->settled;
+  if (quiet ? now->look.mtime != then->look.mtime : !writing && is_later (then, now, written))
+    return weigh (&then->look, &now->look);
+  if (now->look.size != then->look.size || (now->look.closed && w->hidden) ||
+      (quiet && has_ctime && !now->look.is_watched))
+    return PERHAPS;
+  return NO_SIGN;
+}
+
+static void
+set_bit (unsigned long *set, unsigned int leg, bool member) /* NOLINT(*-non-const-parameter) */
+{
+  if (member && !(LOAD (*set) & 1UL << leg))
+    __atomic_or_fetch (set, 1UL << leg, __ATOMIC_RELEASE);
+  else if (!member)
+    __atomic_and_fetch (set, ~(1UL << leg), __ATOMIC_RELEASE);
+}
+
+/* With the lock of the leg.  A file server may set the time of a write only when it is flushed. */
+static void
+look (struct dm_mirror *m, unsigned int leg, uint64_t flushed)
+{
+  struct watched *w = &m->edits->legs[leg];
+  struct sight now = { .at = clock_now () };
+
+  now.offset = clock_date () - now.at;
+  w->tick = clock_tick ();
+  now.valid = bdev_look (members_bdev (m, leg), &now.look);
+  now.settled = now.look.is_local || !w->last.valid ? now.at : MAX (flushed, w->last.settled);
+  const enum sign sign = now.valid && w->last.valid ? judge (w, &now) : NO_SIGN;
+
+  if (sign != NO_SIGN)
+    note (m, leg, sign);
+  if (now.valid) {
+    w->last = now;
+    set_bit (&m->edits->local, leg, now.look.is_local);
+  }
+}
+
+void
+edits_look (struct dm_mirror *m, unsigned long legs, uint64_t flushed)
+{
+  FOR_EACH_LEG (i, legs & LOAD (m->edits->files)) {
+    pthread_mutex_lock (&m->edits->legs[i].lock);
+    look (m, i, flushed);
+    pthread_mutex_unlock (&m->edits->legs[i].lock);
+  }
+}
+
+void
+edits_stamp_left (struct dm_mirror *m, unsigned int leg)
+{
+  if (LOAD (m->edits->files) & 1UL << leg && members_awaits_stamp (m, leg))
+    edits_look (m, 1UL << leg, 0);
+  members_stamp_left (m, leg);
+}
+
+/* Requests that come together after a pause all wait for the one look. */
+inline void
+edits_glance (struct dm_mirror *m)
+{
+  struct edits *e = m->edits;
+  const unsigned long local = LOAD (e->local);
+  const uint64_t tick = local != 0 ? clock_tick () : 0;
+
+  if (local == 0 || tick == LOAD (e->tick))
+    return;
+  FOR_EACH_LEG (i, local & members_written (m)) {
+    pthread_mutex_lock (&e->legs[i].lock);
+    if (e->legs[i].tick != tick)
+      look (m, i, 0);
+    pthread_mutex_unlock (&e->legs[i].lock);
+  }
+  STORE (e->tick, tick);
+}
+
+void
+edits_restart (struct dm_mirror *m, unsigned int leg, bool is_compared)
+{
+  struct watched *w = &m->edits->legs[leg];
+  const bool is_file = bdev_can_look (members_bdev (m, leg));
+
+  set_bit (&m->edits->local, leg, false);
+  set_bit (&m->edits->files, leg, is_file);
+  pthread_mutex_lock (&w->lock);
+  w->last.valid = w->hidden = false;
+  if (is_compared)
+    edits_clear (m, 1UL << leg, UINT64_MAX);
+  if (is_file)
+    look (m, leg, 0);
+  pthread_mutex_unlock (&w->lock);
+}
+
+/*----------------------------------------------------------------------
+ * The mirror's own changes
+ */
+
+inline void
+edits_begin_own (const struct dm_mirror *m, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs)
+    __atomic_add_fetch (&m->edits->legs[i].writing, 1, __ATOMIC_SEQ_CST);
+}
+
+inline void
+edits_end_own (const struct dm_mirror *m, unsigned long legs)
+{
+  const uint64_t now = legs & LOAD (m->edits->files) ? clock_now () : 0;
+
+  FOR_EACH_LEG (i, legs) {
+    struct watched *w = &m->edits->legs[i];
+    uint64_t last = LOAD (w->written);
+
+    while (last < now && !__atomic_compare_exchange_n (&w->written, &last, now, true,
+                                                       __ATOMIC_RELEASE, __ATOMIC_RELAXED))
+      continue;
+    __atomic_sub_fetch (&w->writing, 1, __ATOMIC_RELEASE);
+  }
+}
+
+bool
+edits_is_changing (const struct dm_mirror *m, unsigned int leg)
+{
+  return LOAD (m->edits->legs[leg].writing) != 0;
+}

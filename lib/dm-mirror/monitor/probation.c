@@ -1,0 +1,142 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The proof writes back what the leg has at the start of the volume.  For the log that is a write
+ * like any other: its chunk is dirty, out of sync on the leg, and in doubt if the write may land
+ * late (S5).  Nothing else touches the leg meanwhile, so no range is locked, and no client waits.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/monitor/probation.h"
+
+/* So many writes have to be in time before as many are not. */
+#define VOTES 3
+
+struct proofs {
+  unsigned long begun; /* atomic: set by the retry job, after the rest; cleared by this one */
+  uint64_t version[DM_IO_MAX_REGIONS];
+};
+
+struct proofs *
+proofs_new (void)
+{
+  return g_new0 (struct proofs, 1);
+}
+
+void
+proofs_free (struct proofs *p)
+{
+  g_free (p);
+}
+
+/* One at a time, so that no leg is written long after its checks. */
+bool
+proof_is_awaited (struct dm_mirror *m, unsigned int leg)
+{
+  const unsigned long begun = LOAD (m->proofs->begun);
+  struct pace_proof proof;
+
+  return begun & 1UL << leg ||
+         (pace_get_proof (m, leg, &proof) && (begun != 0 || clock_now () < proof.not_before));
+}
+
+bool
+proof_begin (struct dm_mirror *m, unsigned int leg, uint64_t version)
+{
+  struct pace_proof proof;
+
+  if (!pace_get_proof (m, leg, &proof))
+    return false;
+  m->proofs->version[leg] = version;
+  __atomic_or_fetch (&m->proofs->begun, 1UL << leg, __ATOMIC_RELEASE);
+  jobs_wake (m, JOB_PROOF);
+  return true;
+}
+
+/* False if it has failed, or the leg is not to be written any more; else it has taken *NSEC. */
+static bool
+run (struct dm_mirror *m, unsigned int leg, const struct dm_io_request *request, uint64_t *nsec)
+{
+  struct leg_failure failure = { request->op, .count = request->mem.length / DM_IO_SECTOR_SIZE };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+
+  if (jobs_are_stopping (m) || members_changed_since (m, m->proofs->version[leg]) & 1UL << leg)
+    return false;
+  if (leg_io_run (m, request, 1UL << leg, 0, failure.count, results) != 0) {
+    leg_failure_add (&failure, leg, results[leg].error);
+    members_drop (m, &failure);
+  }
+  *nsec = results[leg].nsec;
+  return failure.legs == 0;
+}
+
+/* The time of our write would hide that of an edit (S4). */
+static bool
+may_write (struct dm_mirror *m, unsigned int leg)
+{
+  return dm_log_lease_absent (m->log, leg) == 0 && !(dm_log_kept (m->log) & 1UL << leg) &&
+         (dm_log_out_of_sync (m->log, leg) == mirror_chunks (m) ||
+          !bdev_touched (members_bdev (m, leg), members_get (m, leg).left));
+}
+
+/* A bad sector is for the recovery to mend, so it fails no proof. */
+static bool
+time_writes (struct dm_mirror *m, unsigned int leg, const struct pace_proof *proof, void *data)
+{
+  const struct dm_io_request flush = { .op = DM_IO_FLUSH };
+  const struct dm_io_request write = {
+    .op = DM_IO_WRITE, .mem = { .type = DM_IO_VM, .length = BYTES (proof->count), .ptr.vm = data }
+  };
+  const int error = leg_io_read (m, leg, data, 0, proof->count, NULL);
+  unsigned int in_time = 0, late = 0;
+  uint64_t write_nsec, flush_nsec;
+
+  if (error != 0)
+    return error == EIO && !bdev_is_away (members_bdev (m, leg));
+  while (in_time < VOTES && late < VOTES && may_write (m, leg) &&
+         run (m, leg, &write, &write_nsec) && run (m, leg, &flush, &flush_nsec))
+    if (write_nsec <= proof->write_nsec && flush_nsec <= proof->flush_nsec)
+      in_time++;
+    else
+      late++;
+  return in_time == VOTES;
+}
+
+static bool
+passes (struct dm_mirror *m, unsigned int leg, struct pace_proof *proof)
+{
+  const sector_t block = m->block_size / DM_IO_SECTOR_SIZE;
+  unsigned long absent;
+
+  proof->count = MIN ((proof->count + block - 1) / block * block, mirror_sectors (m));
+  if (dm_log_begin_lone (m->log, 0, proof->count, &absent) < 0)
+    return false;
+  void *data = g_malloc (BYTES (proof->count));
+  const bool ok = absent & 1UL << leg && time_writes (m, leg, proof, data);
+
+  g_free (data);
+  dm_log_end (m->log, 0, proof->count);
+  return ok;
+}
+
+uint64_t
+proof_job (struct dm_mirror *m)
+{
+  struct pace_proof proof;
+
+  FOR_EACH_LEG (i, LOAD (m->proofs->begun)) {
+    if (members_all (m) & 1UL << i && pace_get_proof (m, i, &proof))
+      pace_end_proof (m, i, passes (m, i, &proof));
+    __atomic_and_fetch (&m->proofs->begun, ~(1UL << i), __ATOMIC_RELEASE);
+    jobs_wake (m, JOB_RETRY);
+  }
+  return JOB_NEVER;
+}

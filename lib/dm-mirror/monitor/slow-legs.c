@@ -1,0 +1,389 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* All legs get the same writes and flushes, so each request is a fair race.  A leg *lags* in one if
+ * it takes far longer than the others (base/lag.h).  It is suspected if it lags in most,
+ * for some rounds, and clients lose a good part of their time by that.
+ *
+ * But all of a deep queue gathers at the slowest leg, however little slower that is.  So writes
+ * convict a leg only if it also lags in a few that have all legs to themselves.  Flushes share
+ * their work, and form no such queue.  Nor does a queue explain a *stall*, in which nothing ends on
+ * a leg: stalls convict it although most requests are quick.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/lag.h"
+#include "dm-mirror/monitor/slow-legs.h"
+
+#define STALL_NSEC (NSEC_PER_SEC / 2)
+
+/* A round lasts at least so long, and has so many requests of its kind. */
+#define ROUND_NSEC (NSEC_PER_SEC * 9 / 10)
+#define ROUND_REQUESTS 3
+#define LOST_PART 4
+#define SUSPECT_ROUNDS 4
+#define LONE_WRITES 8
+/* After lone writes have cleared a leg, nobody is suspected for so long. */
+#define CLEARED_NSEC (15 * NSEC_PER_SEC)
+/* A leg that stays in sync is not slow any more after so many good rounds, or so long without a bad
+ * one. */
+#define GOOD_ROUNDS 10
+#define SLOW_NSEC (600 * NSEC_PER_SEC)
+
+/* The longest pause between two proofs. */
+#define PAUSE_NSEC (30 * NSEC_PER_SEC)
+#define MOST_PROOF_SECTORS 2048
+
+/* Sums over the requests of one kind in which a leg has lagged. */
+struct lag {
+  uint64_t requests, sectors, own_nsec, others_nsec;
+};
+
+struct paced_leg {
+  struct lag lags[PACE_REQUESTS];         /* in this round */
+  unsigned int bad_rounds[PACE_REQUESTS]; /* in a row */
+  unsigned int good_rounds;
+  uint64_t heard_at; /* when the last long request has ended */
+  struct lag_meter stalls;
+  uint64_t slow_until; /* atomic to read */
+  enum pace_request slow_in;
+  struct lag evidence; /* of that */
+
+  bool owes_proof, is_taken_out;
+  struct pace_proof proof;
+  uint64_t out_since, judged_at, ban, back_since;
+};
+
+struct pace {
+  uint64_t requests[PACE_REQUESTS]; /* atomic: in this round */
+  uint64_t reading;                 /* atomic: nsec of long reads for writes, in their round */
+  unsigned long suspects, slow;     /* atomic to read */
+
+  pthread_mutex_t lock;   /* owns the rest; a leaf */
+  unsigned long stalling; /* legs that stalls have convicted since the last review */
+  uint64_t round_since[PACE_REQUESTS], cleared_until;
+  struct paced_leg legs[DM_IO_MAX_REGIONS];
+};
+
+struct pace *
+pace_new (void)
+{
+  struct pace *p = g_new0 (struct pace, 1);
+
+  pthread_mutex_init (&p->lock, NULL);
+  return p;
+}
+
+void
+pace_free (struct pace *p)
+{
+  pthread_mutex_destroy (&p->lock);
+  g_free (p);
+}
+
+/*----------------------------------------------------------------------
+ * Requests
+ */
+
+inline bool
+pace_wants_lone_write (const struct dm_mirror *m)
+{
+  return LOAD (m->pace->suspects) != 0 && LOAD (m->pace->requests[PACE_LONE_WRITE]) < LONE_WRITES;
+}
+
+/* With the lock. */
+static void
+convict (struct pace *p, unsigned int leg, enum pace_request kind, const struct lag *evidence)
+{
+  p->legs[leg].slow_in = kind;
+  p->legs[leg].evidence = *evidence;
+  p->legs[leg].good_rounds = 0;
+  STORE (p->legs[leg].slow_until, clock_now () + SLOW_NSEC);
+}
+
+/* A request has taken long on this leg.  OTHERS have done it, too. */
+static void
+note_long (struct pace *p, unsigned int leg, enum pace_request kind, sector_t count,
+           unsigned long others, const struct dm_io_result *results)
+{
+  struct paced_leg *l = &p->legs[leg];
+  struct lag *lag = &l->lags[kind];
+  uint64_t nsec[DM_IO_MAX_REGIONS];
+
+  FOR_EACH_LEG (i, others)
+    nsec[i] = results[i].nsec;
+  const struct lag one = { 1, count, results[leg].nsec, lag_median (others, nsec) };
+
+  pthread_mutex_lock (&p->lock);
+  const uint64_t now = clock_now ();
+  const uint64_t silence = MIN (one.own_nsec, now - l->heard_at);
+
+  l->heard_at = now;
+  if (lag_is_far (one.own_nsec, one.others_nsec))
+    *lag = (struct lag){ lag->requests + 1, lag->sectors + count, lag->own_nsec + one.own_nsec,
+                         lag->others_nsec + one.others_nsec };
+  if (silence >= STALL_NSEC && lag_is_far (silence, one.others_nsec) &&
+      lag_meter_note (&l->stalls, silence - one.others_nsec)) {
+    convict (p, leg, kind, &one);
+    p->stalling |= 1UL << leg;
+  }
+  pthread_mutex_unlock (&p->lock);
+}
+
+inline void
+pace_note (struct dm_mirror *m, enum pace_request kind, sector_t count, unsigned long legs,
+           const struct dm_io_result *results)
+{
+  FOR_EACH_LEG (i, legs)
+    if (results[i].nsec >= LAG_FLOOR_NSEC)
+      note_long (m->pace, i, kind, count, legs & members_in_sync (m) & ~(1UL << i), results);
+  __atomic_add_fetch (&m->pace->requests[kind], 1, __ATOMIC_RELAXED);
+}
+
+void
+pace_note_reading (struct dm_mirror *m, uint64_t nsec)
+{
+  if (nsec >= LAG_FLOOR_NSEC)
+    __atomic_add_fetch (&m->pace->reading, nsec, __ATOMIC_RELAXED);
+}
+
+/* When a server is given up, not all of its requests get ETIMEDOUT. */
+inline void
+pace_note_failures (struct dm_mirror *m, unsigned long failed, const struct dm_io_result *results)
+{
+  FOR_EACH_LEG (i, m->watcher.timeout != 0 ? failed : 0)
+    if (results[i].nsec >= (results[i].error == ETIMEDOUT ? NSEC_PER_SEC : m->watcher.timeout) / 2)
+      pace_demand_proof (m, i);
+}
+
+/*----------------------------------------------------------------------
+ * Rounds.  Called with the lock.
+ */
+
+/* Returns true if the leg is slow, and holds clients up now. */
+static bool
+review_leg (struct pace *p, unsigned int leg, enum pace_request kind, uint64_t requests,
+            uint64_t now)
+{
+  struct paced_leg *l = &p->legs[leg];
+  const struct lag *lag = &l->lags[kind];
+  const bool lags = lag->requests > requests / 2;
+  const uint64_t lost =
+    lag->own_nsec - lag->others_nsec + (kind == PACE_WRITE ? LOAD (p->reading) : 0);
+  const bool is_bad = lags && lost >= (now - p->round_since[kind]) / LOST_PART;
+
+  l->bad_rounds[kind] = is_bad ? l->bad_rounds[kind] + 1 : 0;
+  if (lags) {
+    STORE (l->slow_until, now + SLOW_NSEC);
+    l->good_rounds = 0;
+  }
+  else if ((kind == PACE_FLUSH) == (l->slow_in == PACE_FLUSH) && ++l->good_rounds >= GOOD_ROUNDS)
+    STORE (p->slow, p->slow & ~(1UL << leg));
+
+  if (kind == PACE_LONE_WRITE ? !lags || !(p->suspects & 1UL << leg) :
+                                l->bad_rounds[kind] < SUSPECT_ROUNDS)
+    return false;
+  if (kind != PACE_WRITE)
+    convict (p, leg, kind, lag);
+  else if (!(p->slow & 1UL << leg) && now >= p->cleared_until)
+    STORE (p->suspects, p->suspects | 1UL << leg);
+  return kind != PACE_WRITE || p->slow & 1UL << leg;
+}
+
+/* Returns those of LEGS for which review_leg is true. */
+static unsigned long
+end_round (struct pace *p, enum pace_request kind, unsigned long legs, uint64_t now)
+{
+  unsigned long found = 0;
+
+  if (now < p->round_since[kind] + ROUND_NSEC ||
+      LOAD (p->requests[kind]) < (kind == PACE_LONE_WRITE ? LONE_WRITES : ROUND_REQUESTS))
+    return 0;
+  const uint64_t requests = __atomic_exchange_n (&p->requests[kind], 0, __ATOMIC_RELAXED);
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    if (!(legs & 1UL << i))
+      p->legs[i].bad_rounds[kind] = 0;
+    else if (review_leg (p, i, kind, requests, now))
+      found |= 1UL << i;
+    p->legs[i].lags[kind] = (struct lag){ 0 };
+  }
+  p->round_since[kind] = now;
+  if (kind == PACE_WRITE)
+    STORE (p->reading, 0);
+  if (kind == PACE_LONE_WRITE) {
+    STORE (p->suspects, 0);
+    p->cleared_until = found == 0 ? now + CLEARED_NSEC : 0;
+  }
+  return found;
+}
+
+/* A leg that passes its proof and still fails its clients stays out longer each time. */
+static void
+begin_ban (struct paced_leg *l, uint64_t first)
+{
+  const uint64_t now = clock_now ();
+
+  l->ban = lag_next_ban (l->ban, l->back_since, first);
+  l->owes_proof = true;
+  l->out_since = l->judged_at = now;
+  l->proof = (struct pace_proof){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->ban };
+}
+
+static void
+ban_slow (struct paced_leg *l)
+{
+  const struct lag *e = &l->evidence;
+  const uint64_t n = MAX (e->requests, 1);
+  const uint64_t limit = lag_limit (e->others_nsec / n);
+
+  begin_ban (l, LAG_BAN_NSEC);
+  l->is_taken_out = true;
+  l->proof.count = CLAMP (e->sectors / n, DM_SUM_SECTORS, MOST_PROOF_SECTORS);
+  *(l->slow_in == PACE_FLUSH ? &l->proof.flush_nsec : &l->proof.write_nsec) = limit;
+}
+
+/*----------------------------------------------------------------------
+ * Slow legs
+ */
+
+inline unsigned long
+pace_slow (const struct dm_mirror *m)
+{
+  unsigned long slow = LOAD (m->pace->slow);
+
+  FOR_EACH_LEG (i, slow)
+    if (clock_now () >= LOAD (m->pace->legs[i].slow_until) || !(members_in_sync (m) & 1UL << i))
+      slow &= ~(1UL << i);
+  return slow;
+}
+
+/* How many legs have to be in sync without a slow one. */
+static unsigned int
+count_needed (const struct dm_mirror *m)
+{
+  return MAX (mirror_quorum (m), m->options.slow == DM_MIRROR_SLOW_DROP ? 1 : 2);
+}
+
+/* The ban comes first, so that the leg is not back before it. */
+static void
+take_out (struct dm_mirror *m, unsigned int leg)
+{
+  struct pace *p = m->pace;
+  struct paced_leg *l = &p->legs[leg];
+
+  pthread_mutex_lock (&p->lock);
+  const uint64_t ban = l->ban;
+  ban_slow (l);
+  pthread_mutex_unlock (&p->lock);
+  if (members_drop_slow (m, leg, ~pace_slow (m), count_needed (m)))
+    return;
+  pthread_mutex_lock (&p->lock);
+  l->owes_proof = l->is_taken_out = false;
+  l->ban = ban;
+  pthread_mutex_unlock (&p->lock);
+}
+
+void
+pace_review (struct dm_mirror *m, bool may_drop)
+{
+  struct pace *p = m->pace;
+  const unsigned long legs = members_in_sync (m) & ~members_write_mostly (m);
+  const uint64_t now = clock_now ();
+  struct lag evidence[DM_IO_MAX_REGIONS];
+  unsigned long found = 0, in_flushes = 0;
+
+  pthread_mutex_lock (&p->lock);
+  const unsigned long before = pace_slow (m);
+  STORE (p->slow, before);
+  for (unsigned int kind = 0; kind < PACE_REQUESTS; kind++)
+    found |= end_round (p, kind, legs, now);
+  found |= p->stalling & legs;
+  p->stalling = 0;
+  STORE (p->slow, p->slow | found);
+  FOR_EACH_LEG (i, found) {
+    evidence[i] = p->legs[i].evidence;
+    in_flushes |= p->legs[i].slow_in == PACE_FLUSH ? 1UL << i : 0;
+  }
+  pthread_mutex_unlock (&p->lock);
+
+  FOR_EACH_LEG (i, found) {
+    const double scale = 1e6 * (double)evidence[i].requests;
+
+    if (!(before & 1UL << i))
+      members_tell (
+        m, i, NOTICE_LEG_SLOW,
+        " is much slower than the others: a %s takes %.1f ms there, and %.1f ms on them",
+        in_flushes & 1UL << i ? "flush" : "write", (double)evidence[i].own_nsec / scale,
+        (double)evidence[i].others_nsec / scale);
+    if (may_drop && m->options.slow != DM_MIRROR_SLOW_KEEP)
+      take_out (m, i);
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Proofs
+ */
+
+void
+pace_demand_proof (struct dm_mirror *m, unsigned int leg)
+{
+  struct paced_leg *l = &m->pace->legs[leg];
+
+  pthread_mutex_lock (&m->pace->lock);
+  if (!l->owes_proof)
+    begin_ban (l, 0);
+  pthread_mutex_unlock (&m->pace->lock);
+}
+
+bool
+pace_get_proof (struct dm_mirror *m, unsigned int leg, struct pace_proof *proof)
+{
+  const unsigned int left =
+    COUNT (members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m));
+  const bool has_quorum = left >= mirror_quorum (m) && !dm_log_is_short (m->log);
+  const bool has_enough = left >= count_needed (m);
+  struct paced_leg *l = &m->pace->legs[leg];
+
+  pthread_mutex_lock (&m->pace->lock);
+  if (!has_quorum || (l->is_taken_out && !has_enough))
+    l->owes_proof = l->is_taken_out = false;
+  const bool owes = l->owes_proof;
+  *proof = l->proof;
+  if (!has_enough) /* a second copy is worth more stalls */
+    proof->not_before = MIN (proof->not_before, l->judged_at + RETRY_LAST_DELAY);
+  pthread_mutex_unlock (&m->pace->lock);
+  return owes;
+}
+
+void
+pace_end_proof (struct dm_mirror *m, unsigned int leg, bool passed)
+{
+  struct paced_leg *l = &m->pace->legs[leg];
+  const uint64_t now = clock_now ();
+
+  pthread_mutex_lock (&m->pace->lock);
+  l->judged_at = now;
+  l->proof.not_before = now + CLAMP ((now - l->out_since) / 4, NSEC_PER_SEC, PAUSE_NSEC);
+  if (passed) {
+    l->owes_proof = l->is_taken_out = false;
+    l->back_since = now;
+  }
+  pthread_mutex_unlock (&m->pace->lock);
+}
+
+void
+pace_forget (struct dm_mirror *m, unsigned int leg)
+{
+  struct paced_leg *l = &m->pace->legs[leg];
+
+  pthread_mutex_lock (&m->pace->lock);
+  l->owes_proof = l->is_taken_out = false;
+  l->ban = l->back_since = 0;
+  pthread_mutex_unlock (&m->pace->lock);
+}

@@ -1,0 +1,51 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Which legs hold clients up (P3)?  Finds those that are much slower than the others, takes them
+ * out, and knows what a leg has to prove before clients wait for it again.
+ */
+
+#ifndef DMIO_MIRROR_MONITOR_SLOW_LEGS_H
+#define DMIO_MIRROR_MONITOR_SLOW_LEGS_H
+
+#include "dm-mirror/members/members.h"
+
+extern struct pace *pace_new (void);
+extern void pace_free (struct pace *p);
+
+/* True if the next write of a client is to be the only one, so that it meets no queue. */
+extern bool pace_wants_lone_write (const struct dm_mirror *m);
+
+/* A client's write of COUNT sectors, or its flush, has succeeded on LEGS. */
+enum pace_request { PACE_WRITE, PACE_LONE_WRITE, PACE_FLUSH, PACE_REQUESTS };
+extern void pace_note (struct dm_mirror *m, enum pace_request kind, sector_t count,
+                       unsigned long legs, const struct dm_io_result *results);
+/* A client's write has first had to read, which took NSEC. */
+extern void pace_note_reading (struct dm_mirror *m, uint64_t nsec);
+/* Any request has FAILED on these legs. */
+extern void pace_note_failures (struct dm_mirror *m, unsigned long failed,
+                                const struct dm_io_result *results);
+
+/* About once a second, by one job.  MAY_DROP is false while a leg may have what the others lack. */
+extern void pace_review (struct dm_mirror *m, bool may_drop);
+/* Legs that are slow, and stay in sync. */
+extern unsigned long pace_slow (const struct dm_mirror *m);
+
+/* What a leg has to do: writes of COUNT sectors, each with a flush. */
+struct pace_proof {
+  sector_t count;
+  uint64_t write_nsec, flush_nsec; /* that most of them may take */
+  uint64_t not_before;             /* clock_now */
+};
+/* The leg has let a request wait in vain. */
+extern void pace_demand_proof (struct dm_mirror *m, unsigned int leg);
+/* False if it need not prove anything, or the mirror cannot do without it. */
+extern bool pace_get_proof (struct dm_mirror *m, unsigned int leg, struct pace_proof *proof);
+/* It has PASSED, or not. */
+extern void pace_end_proof (struct dm_mirror *m, unsigned int leg, bool passed);
+/* The user wants it back, or the slot gets another leg. */
+extern void pace_forget (struct dm_mirror *m, unsigned int leg);
+
+#endif /* DMIO_MIRROR_MONITOR_SLOW_LEGS_H */

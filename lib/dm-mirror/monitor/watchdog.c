@@ -1,0 +1,95 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include "block-device/hangs.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/members/slots.h"
+#include "dm-mirror/monitor/watchdog.h"
+
+/* Between two rounds; and while a device is silent. */
+#define ROUND_NSEC (NSEC_PER_SEC / 2)
+#define ALERT_NSEC (NSEC_PER_SEC / 10)
+/* If a round is so late, the process or its machine was stopped, or the mirror was idle. */
+#define SLEPT_NSEC NSEC_PER_SEC
+
+/* It belongs to the job. */
+struct watchdog {
+  uint64_t due;
+  unsigned long hung; /* legs that it has given up itself, unlike the start */
+};
+
+struct watchdog *
+watchdog_new (void)
+{
+  return g_new0 (struct watchdog, 1);
+}
+
+void
+watchdog_free (struct watchdog *w)
+{
+  g_free (w);
+}
+
+/* What was left behind may change a file at any time until it has ended.  That is no edit (S4, S6).
+ */
+static void
+watch_legs (struct dm_mirror *m, struct hang_watch *watch)
+{
+  struct hang_group legs = { .in_use = members_written (m),
+                             .whole = members_in_sync (m) & ~members_unflushed (m) };
+
+  for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
+    const struct member_state leg = members_get (m, i);
+
+    legs.bdevs[i] = leg.is_open && !slots_is_retired (m, i) ? members_bdev (m, i) : NULL;
+    legs.unwanted |= leg.by_user || leg.state == DM_MIRROR_REMOVED ? 1UL << i : 0;
+  }
+  const struct hang_verdict verdict = hangs_find (watch, &legs);
+
+  edits_begin_own (m, verdict.hung);
+  FOR_EACH_LEG (i, verdict.hung)
+    if (members_drop_hung (m, i, verdict.answering)) {
+      m->watchdog->hung |= 1UL << i;
+      pace_demand_proof (m, i);
+      jobs_wake (m, JOB_COMMIT);
+    }
+    else
+      edits_end_own (m, 1UL << i);
+  edits_begin_own (m, verdict.drained & ~m->watchdog->hung);
+  m->watchdog->hung &= ~verdict.drained;
+  edits_end_own (m, verdict.drained);
+  FOR_EACH_LEG (i, verdict.drained)
+    if (edits_is_changing (m, i) || members_awaits_stamp (m, i)) /* else its stamp still holds */
+      members_note_changed (m, i, 0);
+  hangs_take_back (&legs, verdict.drained);
+}
+
+uint64_t
+watchdog_job (struct dm_mirror *m)
+{
+  struct hang_watch watch = { m->watcher.timeout,
+                              .has_slept = clock_now () > m->watchdog->due + SLEPT_NSEC };
+
+  watch_legs (m, &watch);
+  if (dm_log_watch_hangs (m->log, &watch))
+    jobs_wake (m, JOB_COMMIT);
+  if (m->sums != NULL)
+    dm_sum_watch_hangs (m->sums, &watch);
+  if (watch.is_alert)
+    dm_mirror_rouse (m);
+  m->watchdog->due = clock_now () + (watch.is_alert ? ALERT_NSEC : ROUND_NSEC);
+  return m->watchdog->due;
+}
+
+uint64_t
+watchdog_commit_job (struct dm_mirror *m)
+{
+  dm_log_commit (m->log);
+  return JOB_NEVER;
+}

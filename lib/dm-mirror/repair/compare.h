@@ -1,0 +1,86 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A survey reads a range from the legs, and judges each block: which data is right (E2).  Writes no
+ * data, and has no state.  Called with the range locked; also for a mirror without checksums.
+ */
+
+#ifndef DMIO_MIRROR_REPAIR_COMPARE_H
+#define DMIO_MIRROR_REPAIR_COMPARE_H
+
+#include "dm-mirror/mirror-private.h"
+
+enum verdict {
+  /* By the checksums: */
+  VERDICT_PROVED,   /* the data has them */
+  VERDICT_LOST,     /* they are sure, and no leg has them */
+  VERDICT_UNPROVED, /* they are sure, and no leg that can be read has them */
+  /* By the legs that have missed nothing: */
+  VERDICT_AGREED,    /* all that can be read have the data */
+  VERDICT_MAJORITY,  /* most of them have */
+  VERDICT_CHOSEN,    /* they differ, as a write may have been in flight: any of them will do */
+  VERDICT_UNDECIDED, /* they differ, and the data is that of the first */
+  VERDICT_UNREAD,    /* none can be read */
+};
+
+/* Consecutive blocks with the same result. */
+struct finding {
+  sector_t sector, count;
+  enum verdict verdict;
+  const unsigned char *data; /* in the memory of the survey; NULL: zeroes, or there is none */
+  unsigned int source;       /* the leg that it was read from, which may be recovering */
+  unsigned long right;       /* legs that have returned it */
+  unsigned long wrong;       /* legs that have missed nothing, and have returned something else */
+  unsigned long stale;       /* targets that lack it */
+  enum damage_kind listed;   /* what the list of damage said of exactly these blocks before */
+  enum dm_sum_trust trust;   /* of their checksums; */
+  bool matches;              /* and the data has these */
+  bool was_before;           /* or those from before a write that was not flushed */
+  bool keeps_sum;            /* or it lacks weak ones that a stale leg may yet show to be right */
+  bool unverified;           /* the checksums cannot be read now */
+  bool by_user;              /* see survey_overrule */
+};
+
+/* The caller sets the first five fields, and the others to zero. */
+struct survey {
+  struct dm_mirror *mirror;
+  unsigned long targets; /* recovering legs that are to get the data, */
+  unsigned long forced;  /* and those of them that are not compared, as that would prove nothing */
+  bool sparing;          /* one leg in sync is enough, unless something speaks against it */
+  bool in_part;          /* also read legs that are in sync for this range only */
+
+  sector_t sector, count;
+  uint64_t ticket;         /* see verify_ticket */
+  unsigned long legs;      /* those that have missed nothing here */
+  unsigned long read;      /* of these and the targets: those whose data is known, */
+  unsigned long empty;     /* some from their extents alone; */
+  unsigned long away, bad; /* those that cannot be reached, and others that cannot be read */
+  unsigned long unflushed; /* see members_unflushed */
+  bool bad_sector;         /* one of legs may be able to read a part */
+  unsigned int n;          /* 0 if there is a bad sector, and more than one block */
+  struct finding *findings;
+
+  unsigned char *data; /* COUNT sectors of each leg, one leg after another */
+  size_t size;
+};
+
+/* Survey COUNT sectors from the beginning of a block on, or a part of one block.  Returns 0;
+ * -EAGAIN if legs have changed their states or lost writes meanwhile; -ENOMEM.  survey_clear frees
+ * the memory.
+ */
+extern int survey_run (struct survey *s, sector_t sector, sector_t count);
+extern void survey_clear (struct survey *s);
+
+/* The user says that this leg, which was read, is right: that counts as a majority would. */
+extern void survey_overrule (const struct survey *s, struct finding *f, unsigned int leg);
+/* True if the legs may differ there without a fault: after a crash, or a write that has failed. */
+extern bool survey_may_differ (const struct survey *s, const struct finding *f);
+/* True if one of its chunks is dirty. */
+extern bool survey_is_dirty (const struct survey *s, const struct finding *f);
+
+/* The leg of LEGS, which are in sync, that is read if one is enough. */
+extern unsigned int survey_choose_source (const struct dm_mirror *m, unsigned long legs);
+
+#endif /* DMIO_MIRROR_REPAIR_COMPARE_H */

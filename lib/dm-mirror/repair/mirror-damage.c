@@ -1,0 +1,247 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See mirror-damage.h.
+ *
+ * Lock: damage->lock is a leaf, and is not held during I/O.
+ */
+
+#include <config.h>
+
+#include <glib.h>
+
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/mirror-damage.h"
+
+struct mirror_damage {
+  pthread_mutex_t lock; /* owns the rest */
+  bool any;             /* atomic to read: the list is not empty */
+  uint64_t version;     /* atomic to read: how often the list has changed since the start */
+  uint64_t recorded;    /* atomic to read: the version that the log has */
+  uint64_t shrunk;      /* the last version in which something has left the list */
+  uint64_t hits;        /* atomic: see mirror_damage_count_hit */
+  struct damage_list list;
+};
+
+void
+mirror_damage_init (struct dm_mirror *m)
+{
+  struct damage_summary summary;
+
+  if (m->log == NULL)
+    return;
+  m->damage = g_malloc0 (sizeof *m->damage);
+  pthread_mutex_init (&m->damage->lock, NULL);
+  dm_log_get_damage (m->log, &summary);
+  for (unsigned int i = 0; i < summary.n; i++)
+    damage_add (&m->damage->list, summary.ranges[i]);
+  m->damage->any = summary.n > 0;
+}
+
+void
+mirror_damage_fini (struct dm_mirror *m)
+{
+  if (m->damage != NULL)
+    pthread_mutex_destroy (&m->damage->lock);
+  g_free (m->damage);
+}
+
+static bool
+is_empty (const struct dm_mirror *m)
+{
+  return m->damage == NULL || !LOAD (m->damage->any);
+}
+
+/* Called with the lock.  Returns the new version. */
+static uint64_t
+note_change (struct mirror_damage *damage)
+{
+  STORE (damage->any, damage->list.n > 0);
+  return __atomic_add_fetch (&damage->version, 1, __ATOMIC_RELEASE);
+}
+
+void
+mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, sector_t sector, sector_t count)
+{
+  const struct damage_range range = { sector, count, kind, true };
+
+  if (m->damage == NULL)
+    return;
+  pthread_mutex_lock (&m->damage->lock);
+  if (damage_add (&m->damage->list, range))
+    note_change (m->damage);
+  pthread_mutex_unlock (&m->damage->lock);
+  dm_mirror_rouse (m);
+}
+
+void
+mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t count)
+{
+  if (is_empty (m))
+    return;
+  pthread_mutex_lock (&m->damage->lock);
+  if (damage_remove (&m->damage->list, sector, count, kinds))
+    m->damage->shrunk = note_change (m->damage);
+  pthread_mutex_unlock (&m->damage->lock);
+  dm_mirror_rouse (m);
+}
+
+void
+mirror_damage_count_hit (struct dm_mirror *m)
+{
+  __atomic_add_fetch (&m->damage->hits, 1, __ATOMIC_RELAXED);
+}
+
+bool
+mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int kinds,
+                    struct damage_range *found)
+{
+  bool any;
+
+  if (is_empty (m))
+    return false;
+  pthread_mutex_lock (&m->damage->lock);
+  any = damage_find (&m->damage->list, sector, count, kinds, found);
+  pthread_mutex_unlock (&m->damage->lock);
+  return any;
+}
+
+/* Like mirror_damage_find, but only for ranges that are exact. */
+static bool
+find_exact (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int kinds,
+            struct damage_range *found)
+{
+  const sector_t end = sector + count;
+
+  for (; mirror_damage_find (m, sector, end - sector, kinds, found);
+       sector = found->sector + found->count)
+    if (found->exact)
+      return true;
+  return false;
+}
+
+enum damage_kind
+mirror_damage_at (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  enum damage_kind kind = is_empty (m) ? DAMAGE_NONE : DAMAGE_KINDS - 1;
+  struct damage_range found;
+
+  while (kind > DAMAGE_NONE && !find_exact (m, sector, count, 1U << kind, &found))
+    kind--;
+  return kind;
+}
+
+sector_t
+mirror_damage_count_sound (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct damage_range lost;
+
+  if (!find_exact (m, sector, count, ~(1U << DAMAGE_UNREADABLE), &lost))
+    return count;
+  return MAX (lost.sector - lost.sector % DM_SUM_SECTORS, sector) - sector;
+}
+
+void
+mirror_damage_follow_sums (struct dm_mirror *m)
+{
+  struct mirror_damage *const damage = m->damage;
+
+  if (is_empty (m) || dm_sum_is_on (m->sums))
+    return;
+  pthread_mutex_lock (&damage->lock);
+  for (unsigned int i = 0; i < damage->list.n; i++)
+    if (damage->list.ranges[i].kind == DAMAGE_LOST) {
+      damage->list.ranges[i].kind = DAMAGE_UNDECIDED;
+      note_change (damage);
+    }
+  pthread_mutex_unlock (&damage->lock);
+}
+
+/* A leg that fails this is dropped, and then the others count. */
+static bool
+flush_cures (struct dm_mirror *m)
+{
+  unsigned long legs;
+
+  do {
+    legs = members_written (m);
+    if (leg_io_flush (m, legs) == 0)
+      return true;
+  } while (members_written (m) != legs);
+  return false;
+}
+
+/* The write that has cured a block is made durable first: a power cut must not bring back damage
+ * that is no longer listed.  If that or the log fails, which is logged there, the next call tries
+ * again.
+ */
+bool
+mirror_damage_record (struct dm_mirror *m)
+{
+  struct mirror_damage *const damage = m->damage;
+  struct damage_summary summary;
+  uint64_t version;
+  bool shrunk;
+
+  if (damage == NULL || LOAD (damage->version) == LOAD (damage->recorded))
+    return true;
+  pthread_mutex_lock (&damage->lock);
+  version = damage->version;
+  shrunk = damage->shrunk > damage->recorded;
+  damage_summarize (&damage->list, &summary);
+  pthread_mutex_unlock (&damage->lock);
+
+  if ((shrunk && !flush_cures (m)) || dm_log_set_damage (m->log, &summary, version) < 0)
+    return !shrunk;
+  pthread_mutex_lock (&damage->lock);
+  STORE (damage->recorded, MAX (damage->recorded, version));
+  pthread_mutex_unlock (&damage->lock);
+  return true;
+}
+
+void
+mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
+{
+  struct mirror_damage *const damage = m->damage;
+
+  if (damage == NULL)
+    return;
+  pthread_mutex_lock (&damage->lock);
+  status->damage_version = damage->version;
+  status->lost = LOAD (damage->hits);
+  status->damaged_exactly = true;
+  for (unsigned int i = 0; i < damage->list.n; i++) {
+    const struct damage_range *const range = &damage->list.ranges[i];
+
+    status->damaged[range->kind] += range->count * DM_IO_SECTOR_SIZE;
+    status->damaged_exactly = status->damaged_exactly && range->exact;
+  }
+  pthread_mutex_unlock (&damage->lock);
+}
+
+void
+dm_mirror_get_damage (struct dm_mirror *m, struct damage_list *list)
+{
+  list->n = 0;
+  if (is_empty (m))
+    return;
+  pthread_mutex_lock (&m->damage->lock);
+  *list = m->damage->list;
+  pthread_mutex_unlock (&m->damage->lock);
+}
+
+void
+dm_mirror_restore_damage (struct dm_mirror *m, const struct damage_list *list)
+{
+  struct damage_summary summary;
+
+  if (is_empty (m))
+    return;
+  dm_log_get_damage (m->log, &summary);
+  pthread_mutex_lock (&m->damage->lock);
+  if (m->damage->version == 0 && summary.digest == damage_digest (list))
+    m->damage->list = *list;
+  pthread_mutex_unlock (&m->damage->lock);
+}

@@ -1,0 +1,51 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The list of damage of a mirror (H3): what enters it, what leaves it, and when the log records it.
+ *
+ * Whoever changes the list has the range locked, so a finding and a write of the same block have
+ * an order.  Without a log nothing is listed.  These functions can be called by many threads, and
+ * do not wait, except for mirror_damage_record.
+ */
+
+#ifndef DMIO_MIRROR_REPAIR_MIRROR_DAMAGE_H
+#define DMIO_MIRROR_REPAIR_MIRROR_DAMAGE_H
+
+#include "dm-mirror/mirror-private.h"
+
+/* Begin with the list that the log has recorded, if there is one. */
+extern void mirror_damage_init (struct dm_mirror *m);
+extern void mirror_damage_fini (struct dm_mirror *m);
+
+/* KINDS is a set, such as DAMAGE_ANY. */
+extern void mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, sector_t sector,
+                               sector_t count);
+extern void mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector,
+                                  sector_t count);
+/* A block was needed that has its checksum on no leg. */
+extern void mirror_damage_count_hit (struct dm_mirror *m);
+/* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
+extern void mirror_damage_follow_sums (struct dm_mirror *m);
+
+/* Have the log record the list, if that has changed.  Called with no lock.  False if the log still
+ * has damage that has left the list.
+ */
+extern bool mirror_damage_record (struct dm_mirror *m);
+
+/* Like damage_find.  Takes no lock if the list is empty. */
+extern bool mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count,
+                                unsigned int kinds, struct damage_range *found);
+
+/* The worst damage that is known for certain to be within these sectors. */
+extern enum damage_kind mirror_damage_at (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* How many of these sectors come before the first block that is known for certain to be wrong on a
+ * leg. */
+extern sector_t mirror_damage_count_sound (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* Set the members about damage. */
+extern void mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status);
+
+#endif /* DMIO_MIRROR_REPAIR_MIRROR_DAMAGE_H */

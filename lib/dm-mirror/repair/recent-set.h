@@ -1,0 +1,46 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The recent set (E7): the blocks that a crash can have left different, or with other checksums.
+ * Leg servers keep it.  This module tells them of checkpoints, and owns the set that a start finds.
+ */
+
+#ifndef DMIO_MIRROR_REPAIR_RECENT_SET_H
+#define DMIO_MIRROR_REPAIR_RECENT_SET_H
+
+#include "dm-mirror/mirror-private.h"
+
+extern struct recent *recent_new (void);
+extern void recent_free (struct recent *r);
+
+/* At a start after a crash: ask LEGS, which were in sync and have kept their caches.  Returns those
+ * that know; the set is the union of theirs.
+ */
+extern unsigned long recent_load (struct dm_mirror *m, unsigned long legs);
+/* Still at the start: the set as a block-list.h, or NULL. */
+extern const GArray *recent_blocks (const struct dm_mirror *m);
+
+/* It is not needed any more, or a leg is in sync that has had no part in it. */
+extern void recent_forget (struct dm_mirror *m);
+
+/* How many of these sectors come before the first chunk that has become unreconciled since the
+ * start.  Does not wait.
+ */
+extern sector_t recent_count_inherited (struct dm_mirror *m, sector_t sector, sector_t count);
+
+/* Of *COUNT sectors from the beginning of a block on, in chunks that are unreconciled: returns how
+ * many are equal on the legs in sync all the same, and sets *COUNT to how many follow that may not
+ * be.  Without a set those are 0 and all.  Does not wait.
+ */
+extern sector_t recent_skip (struct dm_mirror *m, sector_t sector, sector_t *count);
+/* False if that would be without a set. */
+extern bool recent_is_known (struct dm_mirror *m);
+
+/* If it is time, have the leg servers forget what has been written until now; while chunks are
+ * dirty only if THOROUGH, as it costs a flush.  For the checkpoint job, or before that starts.
+ */
+extern void recent_checkpoint (struct dm_mirror *m, bool thorough);
+
+#endif /* DMIO_MIRROR_REPAIR_RECENT_SET_H */

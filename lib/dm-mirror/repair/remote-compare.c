@@ -1,0 +1,299 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <pthread.h>
+#include <string.h>
+
+#include "dm-io/digests.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/members/members.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/io/verify.h"
+
+enum scope { ALL_BLOCKS, RECENT_BLOCKS, AS_WRITTEN, SCOPES };
+
+struct sieve {
+  pthread_mutex_t lock; /* owns the rest; held while a connection is made */
+  unsigned int users;   /* threads that may use the connections */
+  bool is_resting;      /* the last of them closes these */
+  unsigned long tried[SCOPES];
+  struct block_device *digests[SCOPES][DM_IO_MAX_REGIONS]; /* or NULL */
+};
+
+struct sieve *
+sieve_new (void)
+{
+  struct sieve *sieve = g_new0 (struct sieve, 1);
+
+  pthread_mutex_init (&sieve->lock, NULL);
+  return sieve;
+}
+
+void
+sieve_free (struct sieve *sieve)
+{
+  pthread_mutex_destroy (&sieve->lock);
+  g_free (sieve);
+}
+
+static struct dm_mirror *
+enter (struct dm_mirror *m)
+{
+  pthread_mutex_lock (&m->sieve->lock);
+  m->sieve->users++;
+  pthread_mutex_unlock (&m->sieve->lock);
+  return m;
+}
+
+static void
+leave (struct dm_mirror *const *mirror)
+{
+  const struct dm_mirror *m = *mirror;
+  struct sieve *sieve = m->sieve;
+
+  pthread_mutex_lock (&sieve->lock);
+  const bool closes = --sieve->users == 0 && sieve->is_resting;
+
+  for (enum scope scope = 0; closes && scope < SCOPES; scope++) {
+    FOR_EACH_LEG (i, sieve->tried[scope])
+      if (sieve->digests[scope][i] != NULL)
+        dm_bdev_close (g_steal_pointer (&sieve->digests[scope][i]));
+    sieve->tried[scope] = 0;
+  }
+  sieve->is_resting = sieve->is_resting && !closes;
+  pthread_mutex_unlock (&sieve->lock);
+}
+
+/* The connections stay open until the end of the block. */
+#define USE_CONNECTIONS(m)                                                                         \
+  __attribute__ ((cleanup (leave), unused)) struct dm_mirror *const user = enter (m)
+
+void
+sieve_rest (struct dm_mirror *m)
+{
+  USE_CONNECTIONS (m);
+
+  pthread_mutex_lock (&m->sieve->lock);
+  m->sieve->is_resting = true;
+  pthread_mutex_unlock (&m->sieve->lock);
+}
+
+unsigned long
+sieve_legs (struct dm_mirror *m, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs)
+    if (bdev_mark (members_bdev (m, i)) == 0 ||
+        members_leg (m, i)->region.sector % DM_SUM_SECTORS != 0)
+      legs &= ~(1UL << i);
+  return legs;
+}
+
+/* NULL unless they are those of the very replica that the leg is. */
+static struct block_device *
+digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
+{
+  static const char *const suffixes[SCOPES] = { REPLICA_DIGESTS, REPLICA_RECENT REPLICA_DIGESTS,
+                                                REPLICA_WRITTEN REPLICA_DIGESTS };
+  const struct member *l = members_leg (m, leg);
+  struct sieve *sieve = m->sieve;
+
+  if (sieve_legs (m, 1UL << leg) == 0 || bdev_is_away (l->region.bdev))
+    return NULL;
+  pthread_mutex_lock (&sieve->lock);
+  if (!(sieve->tried[scope] & 1UL << leg))
+    sieve->digests[scope][leg] = bdev_open_beside (l->region.bdev, suffixes[scope]);
+  sieve->tried[scope] |= 1UL << leg;
+  struct block_device *bdev = sieve->digests[scope][leg];
+  pthread_mutex_unlock (&sieve->lock);
+
+  const bool is_same = bdev != NULL && bdev_replica (bdev) == bdev_replica (l->region.bdev) &&
+                       bdev_cache_id (bdev) == bdev_cache_id (l->region.bdev);
+  return is_same ? bdev : NULL;
+}
+
+/* Returns ROOM, or NULL. */
+static const uint64_t *
+fetch (struct dm_mirror *m, unsigned int leg, enum scope scope, bool of_medium, sector_t sector,
+       sector_t count, uint64_t room[SURVEY_BLOCKS])
+{
+  struct block_device *bdev = digests_of (m, leg, scope);
+  const uint64_t first = (members_leg (m, leg)->region.sector + sector) / DM_SUM_SECTORS;
+
+  return bdev != NULL && digests_fetch (bdev, of_medium, first, dm_sum_blocks (count), room) ?
+           room :
+           NULL;
+}
+
+/* Leave in DIGESTS those that a leg has among its OWN, too; all of these if it IS_FIRST. */
+static void
+keep_common (uint64_t *digests, const uint64_t *own, uint64_t n, bool is_first)
+{
+  for (uint64_t k = 0; k < n; k++)
+    digests[k] = is_first || digests[k] == own[k] ? own[k] : 0;
+}
+
+bool
+sieve_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
+               uint64_t *sums)
+{
+  USE_CONNECTIONS (m);
+  uint64_t room[SURVEY_BLOCKS];
+
+  FOR_EACH_LEG (i, legs) {
+    const uint64_t *own =
+      fetch (m, i, AS_WRITTEN, false, sector, (sector_t)n * DM_SUM_SECTORS, room);
+
+    if (own == NULL)
+      return false;
+    keep_common (sums, own, n, i == FIRST (legs));
+  }
+  return legs != 0;
+}
+
+static bool
+are_all_known (const uint64_t *digests, sector_t count)
+{
+  for (uint64_t k = 0; digests != NULL && k < count / DM_SUM_SECTORS; k++)
+    if (digests[k] == 0)
+      return false;
+  return digests != NULL;
+}
+
+/* What is not yet written keeps a server from reading its medium, so then the leg is flushed. */
+static const uint64_t *
+fetch_of_medium (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                 uint64_t room[SURVEY_BLOCKS])
+{
+  const uint64_t *digests = fetch (m, leg, ALL_BLOCKS, true, sector, count, room);
+
+  if (digests == NULL || are_all_known (digests, count) || members_unflushed (m) & 1UL << leg)
+    return digests;
+  return leg_io_flush (m, 1UL << leg) == 0 ? fetch (m, leg, ALL_BLOCKS, true, sector, count, room) :
+                                             NULL;
+}
+
+unsigned long
+sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  USE_CONNECTIONS (m);
+  uint64_t room[SURVEY_BLOCKS];
+
+  FOR_EACH_LEG (i, legs)
+    if (count % DM_SUM_SECTORS != 0 ||
+        !are_all_known (fetch_of_medium (m, i, sector, count, room), count))
+      legs &= ~(1UL << i);
+  return legs;
+}
+
+/* True if digests can say anything of so many sectors on LEGS. */
+static bool
+can_sieve (struct dm_mirror *m, unsigned long legs, enum scope scope, sector_t count)
+{
+  if (sieve_legs (m, legs) != legs || count % DM_SUM_SECTORS != 0)
+    return false;
+  FOR_EACH_LEG (i, legs)
+    if (digests_of (m, i, scope) == NULL)
+      return false;
+  return true;
+}
+
+/* Where damage is listed, only a survey can judge. */
+static void
+leave_out_damage (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *digests)
+{
+  struct damage_range d;
+
+  for (sector_t at = sector;
+       at < sector + count && mirror_damage_find (m, at, sector + count - at, DAMAGE_ANY, &d);
+       at = d.sector + d.count)
+    for (uint64_t k = (d.sector - sector) / DM_SUM_SECTORS;
+         k < dm_sum_blocks (d.sector + d.count - sector); k++)
+      digests[k] = 0;
+}
+
+bool
+sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t sector,
+             sector_t count, uint64_t *digests)
+{
+  USE_CONNECTIONS (m);
+  const enum scope scope = only_recent ? RECENT_BLOCKS : ALL_BLOCKS;
+  uint64_t room[SURVEY_BLOCKS];
+
+  if (!can_sieve (m, legs, scope, count))
+    return false;
+  FOR_EACH_LEG (i, legs) {
+    const uint64_t *own = members_kept_cache (m) & 1UL << i ?
+                            fetch (m, i, scope, false, sector, count, room) :
+                            fetch_of_medium (m, i, sector, count, room);
+
+    if (own == NULL)
+      return false;
+    keep_common (digests, own, count / DM_SUM_SECTORS, i == FIRST (legs));
+  }
+  leave_out_damage (m, sector, count, digests);
+  return true;
+}
+
+/* Checksums that are sure say what a block must hold, so no leg in sync need be asked. */
+static bool
+get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *sums)
+{
+  struct dm_sum_entry entries[SURVEY_BLOCKS];
+  const unsigned int n = count / DM_SUM_SECTORS;
+
+  if (!verify_has_sums (m, sector, count) || members_unflushed (m) != 0 ||
+      members_count_equal (m, sector, count) != count)
+    return false;
+  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, n, entries);
+  for (unsigned int k = 0; k < n; k++) {
+    if (entries[k].trust != DM_SUM_SURE)
+      return false;
+    sums[k] = entries[k].sum;
+  }
+  return true;
+}
+
+bool
+sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count,
+           unsigned long *lacking)
+{
+  USE_CONNECTIONS (m);
+  const unsigned long in_sync = members_in_sync (m) & ~members_offline (m);
+  const uint64_t n = count / DM_SUM_SECTORS;
+  uint64_t source[SURVEY_BLOCKS], room[SURVEY_BLOCKS];
+
+  if (in_sync == 0 || !can_sieve (m, targets, ALL_BLOCKS, count))
+    return false;
+
+  const bool is_sure = get_sure_sums (m, sector, count, source);
+
+  if (!is_sure) {
+    const uint64_t *first = can_sieve (m, in_sync, ALL_BLOCKS, count) ?
+                              fetch (m, FIRST (in_sync), ALL_BLOCKS, false, sector, count, room) :
+                              NULL;
+
+    if (first == NULL)
+      return false;
+    memcpy (source, first, n * sizeof *source);
+  }
+  leave_out_damage (m, sector, count, source);
+  for (uint64_t k = 0; k < n; k++)
+    lacking[k] = source[k] != 0 ? 0 : SIEVE_UNKNOWN;
+  FOR_EACH_LEG (i, (is_sure ? 0 : in_sync & (in_sync - 1)) | targets) {
+    const bool is_suspect = targets & (members_suspect (m) | members_failed_flush (m)) & 1UL << i;
+    const uint64_t *other = is_suspect ? fetch_of_medium (m, i, sector, count, room) :
+                                         fetch (m, i, ALL_BLOCKS, false, sector, count, room);
+
+    if (other == NULL)
+      return false;
+    for (uint64_t k = 0; k < n; k++)
+      if (other[k] != source[k])
+        lacking[k] |= targets & 1UL << i && other[k] != 0 ? 1UL << i : SIEVE_UNKNOWN;
+  }
+  return true;
+}

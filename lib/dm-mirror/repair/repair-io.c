@@ -1,0 +1,211 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/repair-io.h"
+#include "dm-mirror/io/verify.h"
+
+/* How long a new time of the files counts. */
+#define TOUCH_NSEC (10 * NSEC_PER_SEC)
+
+struct mend {
+  pthread_mutex_t lock; /* owns the rest; a leaf */
+  uint64_t touched_at, touched_version;
+};
+
+struct mend *
+mend_new (void)
+{
+  struct mend *mend = g_new0 (struct mend, 1);
+
+  pthread_mutex_init (&mend->lock, NULL);
+  return mend;
+}
+
+void
+mend_free (struct mend *mend)
+{
+  pthread_mutex_destroy (&mend->lock);
+  g_free (mend);
+}
+
+/* A file that has all its space keeps it, unless the source has given up its own there. */
+static bool
+keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
+{
+  return bdev_is_thick (members_bdev (m, leg)) &&
+         (bdev_is_thick (members_bdev (m, f->source)) ||
+          leg_io_count_zero (m, 1UL << f->source, f->sector, f->count) == 0);
+}
+
+/* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
+ * has a hole; but the extents of a leg in sync that is forced prove as little as its data, unless
+ * no request can have made a hole.
+ */
+static int
+write_zeroes (const struct survey *s, const struct finding *f, unsigned long legs)
+{
+  struct dm_mirror *m = s->mirror;
+  unsigned long thick = 0, sparse = 0;
+
+  FOR_EACH_LEG (i, legs & members_written (m)) {
+    const bool is_unread = !((s->legs | s->read) & 1UL << i);
+
+    if ((is_unread || bdev_cannot_zero (members_bdev (m, i))) &&
+        leg_io_count_zero (m, 1UL << i, f->sector, f->count) == f->count)
+      legs &= ~(1UL << i);
+    else if (keeps_space (m, f, i))
+      thick |= 1UL << i;
+    else if (!(s->legs & 1UL << i))
+      sparse |= 1UL << i;
+  }
+  const unsigned long sets[] = { legs & ~thick & ~sparse, thick, sparse };
+  const unsigned int flags[] = { 0, DM_IO_NO_UNMAP, BDEV_SPARSE };
+  int r = 0;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)
+    r = worse_result (
+      r, leg_io_write_copy (m, sets[i], 1UL << f->source, flags[i], NULL, f->sector, f->count));
+  return r;
+}
+
+int
+mend_write (const struct survey *s, const struct finding *f, unsigned long legs)
+{
+  return f->data == NULL ?
+           write_zeroes (s, f, legs) :
+           leg_io_write_copy (s->mirror, legs, 1UL << f->source, 0, f->data, f->sector, f->count);
+}
+
+/* Nothing shows if a hole of the source was ever filled.  So a file that has all its space keeps
+ * it, unless it has missed something in a chunk that is all a hole, which only a trim explains.
+ */
+static bool
+has_missed_trim (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t sector)
+{
+  const sector_t chunk = dm_log_chunk (m->log), first = sector - sector % chunk;
+  const sector_t count = MIN (chunk, mirror_sectors (m) - first);
+
+  return !bdev_is_thick (members_bdev (m, leg)) ||
+         (members_get (m, leg).to_copy < mirror_chunks (m) &&
+          leg_io_count_zero (m, 1UL << source, first, count) == count);
+}
+
+/* SOURCE has a hole in these whole blocks. */
+static int
+make_hole (struct dm_mirror *m, unsigned int source, unsigned long targets, sector_t sector,
+           sector_t count)
+{
+  if (verify_count_zero (m, sector, count) < count)
+    return 0;
+  FOR_EACH_LEG (i, targets)
+    if (leg_io_count_zero (m, 1UL << i, sector, count) == count ||
+        !has_missed_trim (m, source, i, sector))
+      targets &= ~(1UL << i);
+  return leg_io_write_copy (m, targets, 1UL << source, BDEV_SPARSE, NULL, sector, count);
+}
+
+int
+mend_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
+{
+  const unsigned int source = survey_choose_source (m, members_in_sync (m));
+  struct bdev_extent extents[SURVEY_BLOCKS];
+  unsigned long able = 0;
+  int result = 0;
+
+  FOR_EACH_LEG (i, bdev_is_thick (members_bdev (m, source)) ? 0 : targets) {
+    struct block_device *bdev = members_bdev (m, i);
+
+    if ((bdev_shows_changes (bdev) || bdev->leg_server != NULL) && leg_io_can_punch (m, i))
+      able |= 1UL << i;
+  }
+
+  const int n = able != 0 ? leg_io_extents (m, source, sector, count, extents, SURVEY_BLOCKS) : 0;
+  uint64_t at = BYTES (sector);
+
+  for (int i = 0; i < n && result == 0; at += extents[i++].length) {
+    const sector_t first = (at + DM_SUM_BYTES - 1) / DM_SUM_BYTES * DM_SUM_SECTORS;
+    const sector_t end =
+      MIN ((at + extents[i].length) / DM_SUM_BYTES * DM_SUM_SECTORS, sector + count);
+
+    if (extents[i].zero && first < end)
+      result = make_hole (m, source, able & members_written (m), first, end - first);
+  }
+  return result;
+}
+
+/* That lasts until stamps are recorded, or it is long ago.  Like a write, it needs the lease. */
+void
+mend_touch_others (struct dm_mirror *m, unsigned long legs)
+{
+  struct mend *mend = m->mend;
+  const uint64_t version = members_snapshot (m).version, now = clock_now ();
+
+  pthread_mutex_lock (&mend->lock);
+  const bool lasts = mend->touched_version == version && now - mend->touched_at < TOUCH_NSEC;
+  pthread_mutex_unlock (&mend->lock);
+  if (lasts || (members_in_sync (m) & ~legs) == 0 || dm_log_keep_lease (m->log) < 0)
+    return;
+  leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
+                "after a crash it may be taken for an old copy");
+  pthread_mutex_lock (&mend->lock);
+  mend->touched_version = version;
+  mend->touched_at = now;
+  pthread_mutex_unlock (&mend->lock);
+}
+
+/* Read back what has been written to LEGS.  A leg that is still wrong, or cannot be read, has
+ * failed (I4, R1).  True if none of those stays in use.
+ */
+static bool
+read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
+{
+  struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = 1UL << f->source };
+  unsigned char *buffer = g_try_malloc (BYTES (f->count));
+
+  if (buffer == NULL)
+    return false;
+  leg_io_uncache (m, legs, f->sector, f->count);
+  FOR_EACH_LEG (i, legs) {
+    int error = leg_io_read (m, i, buffer, f->sector, f->count, NULL);
+
+    if (error == 0 && (f->data != NULL ? memcmp (buffer, f->data, BYTES (f->count)) != 0 :
+                                         !memory_is_zero (buffer, BYTES (f->count))))
+      error = EBADMSG;
+    if (error != 0)
+      leg_failure_add (&failure, i, error);
+    else if (f->wrong & 1UL << i)
+      members_tell_corrected (m, i, f->sector, f->count, f->verdict == VERDICT_PROVED);
+    else
+      members_tell_rewritten (m, i, f->sector, f->count);
+  }
+  g_free (buffer);
+  if (failure.legs != 0)
+    members_drop (m, &failure);
+  return (failure.legs & members_written (m)) == 0;
+}
+
+bool
+mend_durably (const struct survey *s, const struct finding *f, unsigned long legs,
+              unsigned long faulty)
+{
+  struct dm_mirror *m = s->mirror;
+  unsigned long absent;
+
+  if (dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
+    return false;
+  mend_touch_others (m, legs);
+  bool ok = mend_write (s, f, legs) == 0;
+  leg_io_flush (m, legs & members_written (m) & ~members_unflushed (m));
+  ok = read_back (m, f, faulty & members_written (m)) && ok;
+  dm_log_end (m->log, f->sector, f->count);
+  return ok;
+}

@@ -1,0 +1,674 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A piece is surveyed and written with its range locked, so no write to it is in flight (S1).  A
+ * chunk may have several pieces.  Writes to the chunk between two of them go to a target as well,
+ * since a recovering leg is written, so what was copied stays right.  If the target fails
+ * meanwhile, the chunk is dirty or has not been recorded as copied; either way it is out of sync on
+ * the leg again.
+ *
+ * Only blocks that differ are written, so holes stay holes and shared extents stay shared.  But
+ * after a crash or an error a cache may show what its medium lacks.  Then the medium is read; and a
+ * leg where that is not possible, or whose flush has failed, is *forced*: it is written anyway.
+ *
+ * Where a leg cannot read a piece, the blocks are taken one by one; and where no leg can read a
+ * block, its sectors (R2).
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "dm-mirror/repair/evidence.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/recent-set.h"
+#include "dm-mirror/repair/repair.h"
+#include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/io/undo.h"
+#include "dm-mirror/io/verify.h"
+
+/* How often a survey is tried while the legs keep changing. */
+#define TRIES 10
+/* A piece has at most so many sectors on all legs together. */
+#define ALL_SECTORS (8 * SURVEY_SECTORS)
+/* With checksums, so many sectors of holes are passed under one lock. */
+#define HOLE_SECTORS (UINT64_C (1) << 27)
+
+struct repair_counts {
+  uint64_t compared;    /* atomic */
+  pthread_mutex_t lock; /* owns the rest; a leaf */
+  sector_t chosen, first_chosen;
+};
+
+struct repair_counts *
+repair_counts_new (void)
+{
+  struct repair_counts *counts = g_new0 (struct repair_counts, 1);
+
+  pthread_mutex_init (&counts->lock, NULL);
+  return counts;
+}
+
+void
+repair_counts_free (struct repair_counts *counts)
+{
+  pthread_mutex_destroy (&counts->lock);
+  g_free (counts);
+}
+
+uint64_t
+repair_compared (const struct dm_mirror *m)
+{
+  return LOAD (m->repair_counts->compared);
+}
+
+static void
+count_chosen (struct dm_mirror *m, const struct finding *f)
+{
+  struct repair_counts *counts = m->repair_counts;
+
+  pthread_mutex_lock (&counts->lock);
+  counts->first_chosen = counts->chosen == 0 ? f->sector : MIN (counts->first_chosen, f->sector);
+  counts->chosen += f->count;
+  pthread_mutex_unlock (&counts->lock);
+}
+
+void
+repair_tell_chosen (struct dm_mirror *m)
+{
+  struct repair_counts *counts = m->repair_counts;
+
+  pthread_mutex_lock (&counts->lock);
+  const sector_t chosen = counts->chosen, first = counts->first_chosen;
+  counts->chosen = 0;
+  pthread_mutex_unlock (&counts->lock);
+  if (chosen > 0)
+    notice (&m->options.sink, NOTICE_DATA_CHOSEN, -1, NULL,
+            "%" PRIu64 " bytes, the first at offset %" PRIu64
+            ", differed between the regions where "
+            "writes may have been in flight; no checksum or majority decided, so one region's data "
+            "was written to the others",
+            BYTES (chosen), BYTES (first));
+}
+
+static bool
+equalizes (const struct repair *r)
+{
+  return r->kind == REPAIR_RECONCILE || r->kind == REPAIR_REWRITE;
+}
+
+static bool
+scans (const struct repair *r)
+{
+  return r->kind == REPAIR_SCRUB || r->kind == REPAIR_FILL;
+}
+
+/*----------------------------------------------------------------------
+ * One finding
+ */
+
+/* The legs in sync that have other data, and are to get that of the finding. */
+static unsigned long
+find_overruled (const struct repair *r, const struct finding *f)
+{
+  if (f->wrong == 0 || !evidence_is_conclusive (f))
+    return 0;
+  if (r->kind == REPAIR_SCRUB)
+    return r->scrub->repair ? f->wrong : 0;
+  return f->verdict != VERDICT_MAJORITY || survey_may_differ (&r->survey, f) ? f->wrong : 0;
+}
+
+/* Those of them that cannot have lost a write, and so are at fault. */
+static unsigned long
+find_faulty (const struct repair *r, const struct finding *f, unsigned long overruled)
+{
+  const bool is_excused = f->trust != DM_SUM_SURE && overruled != 0 && r->kind != REPAIR_SCRUB &&
+                          (f->verdict != VERDICT_PROVED || !(f->right & r->survey.legs) ||
+                           survey_is_dirty (&r->survey, f));
+
+  return is_excused ? 0 : overruled;
+}
+
+/* Give the legs in sync the data.  Returns true if any needed it, and all have it now. */
+static bool
+make_right (struct repair *r, const struct finding *f, int *result)
+{
+  const struct survey *s = &r->survey;
+  const unsigned long overruled = find_overruled (r, f);
+  const unsigned long unreadable = s->bad | ((f->right & ~r->unreadable) != 0 ? r->unreadable : 0);
+  const unsigned long bad =
+    evidence_is_conclusive (f) && overruled == f->wrong ? unreadable & s->legs : 0;
+  const unsigned long faulty = find_faulty (r, f, overruled) | bad;
+  const unsigned long at_once = equalizes (r) ? faulty : overruled | bad;
+  const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
+                                (overruled | (s->forced & s->legs)) & ~at_once :
+                                0;
+  bool ok = at_once == 0 || mend_durably (s, f, at_once, faulty);
+
+  if (later != 0) {
+    mend_touch_others (r->mirror, later);
+    ok = mend_write (s, f, later) == 0 && ok;
+  }
+  /* A leg that recovers, or has joined since, may have been copied from those that are overruled.
+   */
+  const unsigned long copied =
+    (members_recovering (r->mirror) | (members_written (r->mirror) & ~s->legs)) & ~s->targets &
+    ~(1UL << f->source);
+  if (overruled != 0 && copied != 0)
+    mend_durably (s, f, copied, 0);
+  if (!ok && (equalizes (r) || (r->kind == REPAIR_READ && overruled & ~faulty)))
+    *result = -EIO;
+  if (f->verdict == VERDICT_CHOSEN)
+    count_chosen (r->mirror, f);
+  if ((overruled & ~faulty) != 0)
+    evidence_note_overruled (s, f);
+  return ok && (overruled | bad) != 0 && overruled == f->wrong;
+}
+
+static void
+note_difference (struct repair *r, const struct finding *f, unsigned long wrong, bool by_sum,
+                 bool repaired)
+{
+  const struct survey *s = &r->survey;
+  const struct dm_mirror_difference d = { f->sector, f->count, s->legs & ~s->bad,
+                                          wrong,     by_sum,   repaired };
+
+  if (r->differences == NULL)
+    r->differences = g_array_new (FALSE, FALSE, sizeof d);
+  g_array_append_val (r->differences, d);
+}
+
+/* The last block is longer than it was if the volume has grown. */
+static void
+deliver (const struct repair *r, const struct finding *f)
+{
+  const sector_t from = MAX (f->sector, r->first), to = MIN (f->sector + f->count, r->end);
+
+  if (r->data == NULL || from >= to)
+    return;
+  if (f->data == NULL)
+    memset (r->data + BYTES (from - r->first), 0, BYTES (to - from));
+  else
+    memcpy (r->data + BYTES (from - r->first), f->data + BYTES (from - f->sector),
+            BYTES (to - from));
+}
+
+/* A leg server takes a copy for a recent write.  So after a crash, only the list of damage shows
+ * that a lost block is no unflushed write (H3).
+ */
+static int
+write_stale (struct repair *r, const struct finding *f)
+{
+  if (f->verdict == VERDICT_LOST && f->stale != 0)
+    mirror_damage_record (r->mirror);
+  if (r->kind != REPAIR_RESYNC || f->data == NULL)
+    return mend_write (&r->survey, f, f->stale);
+  return leg_io_burst_copy (r->mirror, &r->burst, f->stale, 1UL << f->source, f->data, f->sector,
+                            f->count);
+}
+
+static int repair_part (struct repair *r, sector_t sector, sector_t count);
+
+/* There is no data.  Each leg may have a bad sector at another place of a block. */
+static int
+settle_unread (struct repair *r, struct finding f)
+{
+  const struct survey *s = &r->survey;
+  const bool is_bad = s->bad_sector && (s->away & s->legs) == 0;
+  const sector_t half = mirror_half (r->mirror, f.count);
+
+  if (f.verdict == VERDICT_UNREAD && s->bad_sector && half > 0 && !scans (r)) {
+    const int result = repair_part (r, f.sector, half);
+    return worse_result (result, repair_part (r, f.sector + half, f.count - half));
+  }
+  evidence_list (s, &f, false);
+  if (f.sector >= r->end || f.sector + f.count <= r->first)
+    return 0;
+  return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
+}
+
+/* A block that has its checksum on no leg is copied to targets all the same: it cannot be read
+ * there either, and without it they would never be in sync, which would leave all other blocks with
+ * fewer copies.  But what cannot be verified now overwrites no other data.
+ */
+static int
+settle (struct repair *r, struct finding *f)
+{
+  const struct survey *s = &r->survey;
+  const bool by_sum = f->verdict < VERDICT_AGREED;
+  const unsigned long wrong = f->wrong;
+  int result = 0;
+
+  if (r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 && f->wrong != 0 &&
+      f->verdict != VERDICT_PROVED && f->verdict != VERDICT_UNPROVED &&
+      s->read & 1UL << r->scrub->from)
+    survey_overrule (s, f, r->scrub->from);
+  if (!scans (r) && f->wrong != 0 && (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED))
+    evidence_tell_lost (s, f);
+  if (f->verdict == VERDICT_UNPROVED && r->kind == REPAIR_SCRUB && f->wrong != 0) {
+    note_difference (r, f, f->wrong, true, false);
+    evidence_list (s, f, false);
+    return 0;
+  }
+  if (f->verdict == VERDICT_UNREAD || f->verdict == VERDICT_UNPROVED)
+    return settle_unread (r, *f);
+  if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
+    return scans (r) ? -EAGAIN : -EIO;
+  evidence_tell_unverified (s, f, r->data != NULL || f->stale != 0);
+
+  const bool repaired = make_right (r, f, &result);
+
+  if (r->kind == REPAIR_SCRUB && wrong != 0)
+    note_difference (r, f,
+                     f->verdict == VERDICT_UNDECIDED ? 0 :
+                     by_sum                          ? wrong :
+                                                       f->wrong,
+                     by_sum, repaired || f->wrong == 0);
+  r->undecided += f->verdict == VERDICT_UNDECIDED ? f->count : 0;
+  evidence_list (s, f, repaired);
+  /* A leg that is behind may have a write that has failed, and may leave with it. */
+  if (result == 0 &&
+      (repaired || (f->right & s->legs && (f->wrong == 0 || r->kind != REPAIR_SCRUB))) &&
+      !evidence_learn (s, f, r->kind == REPAIR_READ))
+    result = -EIO;
+  result = worse_result (result, write_stale (r, f));
+  if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
+    return -EBADMSG;
+  deliver (r, f);
+  return result;
+}
+
+/*----------------------------------------------------------------------
+ * One piece
+ */
+
+unsigned long
+repair_comparable (const struct dm_mirror *m, enum repair_kind kind)
+{
+  const unsigned long legs = members_in_sync (m);
+
+  if ((kind == REPAIR_SCRUB && members_recovering (m) != 0) || mirror_is_superseded (m) ||
+      legs & (members_offline (m) | members_unflushed (m) | members_in_doubt (m)))
+    return 0;
+  return COUNT (legs) > 1 || legs == members_all (m) || dm_sum_is_on (m->sums) ? legs : 0;
+}
+
+/* A difference is no proof where legs may differ since a crash (R2) or an old write may still land
+ * (S5), nor on a leg that recovers.  Other jobs end all that.
+ */
+static bool
+may_scan (const struct repair *r, unsigned long legs, sector_t sector, sector_t count)
+{
+  return legs != 0 && repair_comparable (r->mirror, r->kind) == legs &&
+         members_count_equal (r->mirror, sector, count) == count;
+}
+
+/* Legs that hang, or are in other trouble that may pass, must not leave blocks without checksums.
+ */
+static bool
+must_wait (const struct repair *r)
+{
+  const struct survey *s = &r->survey;
+
+  return s->away != 0 || !may_scan (r, s->legs, s->sector, s->count) ||
+         (r->kind == REPAIR_FILL && s->bad != 0 && !s->bad_sector);
+}
+
+/* A disk may need long for each try of a bad sector, so it gets only one more. */
+static int
+repair_blocks (struct repair *r, sector_t sector, sector_t end)
+{
+  int result = 0;
+
+  for (; sector < end && (result == 0 || !scans (r)); sector += DM_SUM_SECTORS)
+    if (result != 0 && jobs_are_stopping (r->mirror))
+      return -EIO;
+    else
+      result = worse_result (result, repair_part (r, sector, MIN (DM_SUM_SECTORS, end - sector)));
+  return result;
+}
+
+/* A leg in sync that has not answered is not known to be equal, and may have the only right copy of
+ * a block: so it is neither passed over nor written.  Returns -EAGAIN if there is any.
+ */
+static int
+drop_away (const struct survey *s)
+{
+  struct leg_failure failure = { DM_IO_READ, s->sector, s->count, .source = s->read & s->legs };
+
+  if ((s->away & s->legs) == 0 || (s->legs & ~s->away) == 0)
+    return 0;
+  FOR_EACH_LEG (i, s->away & s->legs)
+    leg_failure_add (&failure, i, ENOTCONN);
+  return members_drop (s->mirror, &failure) == 0 ? -EAGAIN : -EIO;
+}
+
+static int
+repair_part (struct repair *r, sector_t sector, sector_t count)
+{
+  struct survey *s = &r->survey;
+  int result = -EAGAIN;
+
+  r->failed_at = sector;
+  for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++) {
+    if ((result = survey_run (s, sector, count)) == 0 && equalizes (r))
+      result = drop_away (s);
+    if (result == 0 && equalizes (r) && i < TRIES / 2 && undo_unfinished (s))
+      result = -EAGAIN;
+  }
+  if (result < 0 || (scans (r) && must_wait (r)))
+    return scans (r) ? -EAGAIN : -EIO;
+  r->unreadable &= ~s->bad; /* it shows where */
+  if (s->n == 0)
+    return repair_blocks (r, sector, sector + count);
+  r->sources |= s->read & s->legs;
+  /* A survey of one block may be made again meanwhile, and has no further finding. */
+  for (unsigned int i = 0, n = s->n; i < n && (result == 0 || !scans (r)); i++) {
+    r->failed_at = s->findings[i].sector;
+    result = worse_result (result, settle (r, &s->findings[i]));
+  }
+  return result;
+}
+
+/* Have the media of the legs read whose caches prove nothing, and return those that are forced.
+ *
+ * Where this server has written, the legs in sync are flushed first.  One that has lost writes
+ * fails that and is dropped, so that it cannot be the source; or it stays, and keeps its cache.  A
+ * leg in sync has lost nothing that the last server flushed.
+ *
+ * A leg server that has kept its cache has had no flush fail, so the next one makes durable what it
+ * shows.  HOLES are in no cache of data.
+ */
+static unsigned long
+expose_media (const struct repair *r, sector_t sector, sector_t count, bool holes)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned long targets = r->survey.targets;
+  unsigned long forced = targets & members_failed_flush (m);
+  const unsigned long suspect = targets & members_suspect (m) & ~forced;
+
+  forced |= suspect & ~leg_io_uncache (m, suspect, sector, count);
+  if (!equalizes (r))
+    return forced;
+  const bool was_written = r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count);
+
+  if (was_written && !members_is_outage (m))
+    leg_io_flush (m, members_in_sync (m) & ~members_unflushed (m));
+  if (!was_written && sector >= m->sectors_at_start) /* the mirror has never written there */
+    return forced | members_unflushed (m);
+  const unsigned long legs =
+    r->kind == REPAIR_REWRITE ? 0 : members_in_sync (m) & ~members_unflushed (m);
+  const unsigned long servers = sieve_legs (m, legs);
+  const unsigned long exposed =
+    holes ? servers :
+            (servers & members_kept_cache (m)) |
+              sieve_uncache (m, servers & ~members_kept_cache (m), sector, count);
+  unsigned long cached = legs & ~exposed & ~leg_io_uncache (m, legs, sector, count);
+
+  FOR_EACH_LEG (i, cached & ~members_offline (m)) /* the last server's writes may keep it there */
+    if (!bdev_is_on_server (members_bdev (m, i)) && leg_io_flush (m, 1UL << i) == 0)
+      cached &= ~leg_io_uncache (m, 1UL << i, sector, count);
+  return forced | cached | members_unflushed (m);
+}
+
+/* Recovering legs may have been copied from a leg that has lost data since; but not in chunks that
+ * have been unreconciled ever since the start.
+ */
+static void
+prepare_survey (struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  struct survey *s = &r->survey;
+  const bool all = r->kind == REPAIR_REWRITE || (r->kind == REPAIR_RECONCILE &&
+                                                 recent_count_inherited (m, sector, count) < count);
+
+  s->mirror = m;
+  s->sparing = r->kind == REPAIR_RESYNC;
+  s->in_part = r->kind == REPAIR_READ;
+  s->targets = (all ? ~0UL : r->kind == REPAIR_RESYNC ? r->targets : 0) & members_recovering (m);
+}
+
+/* A leg server that shows its medium need not be written regardless. */
+static unsigned long
+still_forced (struct dm_mirror *m, unsigned long forced, sector_t sector, sector_t count)
+{
+  return forced &
+         ~sieve_uncache (m, sieve_legs (m, forced & ~members_failed_flush (m)), sector, count);
+}
+
+/* Blocks that are known to differ need not be read from the targets. */
+static int
+repair_sieved (struct repair *r, sector_t sector, sector_t count, const unsigned long *lacking)
+{
+  struct survey *s = &r->survey;
+  const unsigned long targets = s->targets, forced = s->forced;
+  const uint64_t n = count / DM_SUM_SECTORS;
+  int result = 0;
+
+  for (uint64_t i = 0, end = 0; i < n; i = end) {
+    while (end < n && lacking[end] == lacking[i])
+      end++;
+    const sector_t at = sector + i * DM_SUM_SECTORS, length = (end - i) * DM_SUM_SECTORS;
+
+    s->targets = targets & lacking[i];
+    s->forced =
+      lacking[i] == SIEVE_UNKNOWN ? still_forced (r->mirror, forced, at, length) : s->targets;
+    if (lacking[i] != 0)
+      result = worse_result (result, repair_part (r, at, length));
+  }
+  return result;
+}
+
+static int
+repair_resync (struct repair *r, sector_t sector, sector_t count)
+{
+  unsigned long lacking[SURVEY_BLOCKS];
+  const unsigned long targets = r->survey.targets;
+  const unsigned long sources = members_in_sync (r->mirror) & ~members_offline (r->mirror);
+  const bool is_sieved = sieve_run (r->mirror, r->survey.targets, sector, count, lacking);
+
+  if (!is_sieved)
+    r->survey.forced = still_forced (r->mirror, r->survey.forced, sector, count);
+
+  int result =
+    is_sieved ? repair_sieved (r, sector, count, lacking) : repair_part (r, sector, count);
+
+  r->sources |= is_sieved ? sources : 0;
+  result = worse_result (result, leg_io_end_burst (r->mirror, &r->burst));
+  return result == 0 ?
+           mend_make_holes (r->mirror, targets & members_written (r->mirror), sector, count) :
+           result;
+}
+
+static int
+repair_exposed (struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  unsigned long absent;
+
+  prepare_survey (r, sector, count);
+  if (r->kind == REPAIR_RESYNC && r->survey.targets == 0)
+    return -EIO;
+  r->survey.forced = expose_media (r, sector, count, false);
+  if (equalizes (r) && dm_log_begin (m->log, sector, count, &absent) < 0)
+    return -EIO;
+
+  const int result = (r->kind == REPAIR_RESYNC ? repair_resync : repair_part) (r, sector, count);
+
+  if (equalizes (r))
+    dm_log_end (m->log, sector, count);
+  return result;
+}
+
+/* Set IS_OPEN for the blocks of a piece that a crash may have left different, or with other
+ * checksums, as far as the recent set and digests do not show that it has not (E9).
+ */
+static void
+find_open_blocks (struct repair *r, sector_t sector, sector_t count, bool *is_open)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned long legs = members_in_sync (m);
+  const unsigned int losses = members_losses (m), n = dm_sum_blocks (count);
+  const uint64_t ticket = verify_ticket (m, sector, count);
+  uint64_t digests[SURVEY_BLOCKS];
+  bool any = false;
+
+  memset (is_open, 0, n * sizeof *is_open);
+  for (sector_t at = 0, open; at < count; at += open) {
+    open = count - at;
+    at += recent_skip (m, sector + at, &open);
+    for (sector_t i = at; i < at + open; i += DM_SUM_SECTORS)
+      any = is_open[i / DM_SUM_SECTORS] = true;
+  }
+  r->sources |= legs;
+  if (!any || members_unflushed (m) != 0 ||
+      !sieve_agree (m, legs, recent_is_known (m), sector, count, digests) ||
+      legs != members_in_sync (m) || losses != members_losses (m))
+    return;
+  for (unsigned int i = 0; i < n; i++) {
+    digests[i] = is_open[i] ? digests[i] : 0;
+    is_open[i] = is_open[i] && digests[i] == 0;
+  }
+  if (ticket != DM_SUM_NO_TICKET)
+    evidence_learn_digests (m, ticket, legs, sector, n, digests, is_open);
+}
+
+static int
+repair_inherited (struct repair *r, sector_t sector, sector_t count)
+{
+  const sector_t n = dm_sum_blocks (count);
+  bool is_open[SURVEY_BLOCKS];
+  int result = 0;
+
+  find_open_blocks (r, sector, count, is_open);
+  for (sector_t i = 0, end; i < n; i = end + 1) {
+    for (end = i; end < n && is_open[end];)
+      end++;
+    if (end > i)
+      result = worse_result (
+        result, repair_exposed (r, sector + i * DM_SUM_SECTORS,
+                                MIN (end * DM_SUM_SECTORS, count) - i * DM_SUM_SECTORS));
+  }
+  return result;
+}
+
+static int
+repair_piece (struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  const bool is_inherited =
+    r->kind == REPAIR_RECONCILE && recent_count_inherited (m, sector, count) == count;
+  const int result = (is_inherited ? repair_inherited : repair_exposed) (r, sector, count);
+
+  if (r->kind >= REPAIR_RESYNC)
+    __atomic_add_fetch (&m->repair_counts->compared, BYTES (count), __ATOMIC_RELAXED);
+  return result;
+}
+
+static int
+repair_pieces (struct repair *r, sector_t sector, sector_t count, bool is_locked)
+{
+  struct dm_mirror *m = r->mirror;
+  const sector_t most = MIN (SURVEY_SECTORS, ALL_SECTORS >> g_bit_storage (dm_mirror_num_legs (m)));
+  struct range_lock range;
+  int result = 0;
+
+  r->first = sector;
+  r->end = MIN (sector + count, mirror_sectors (m));
+  sector -= sector % DM_SUM_SECTORS;
+  for (; sector < r->end && (result == 0 || !scans (r)); sector += count) {
+    count = MIN (most, dm_sum_blocks (r->end) * DM_SUM_SECTORS - sector);
+    if (!is_locked)
+      range_lock (m->ranges, &range, sector, count);
+    result =
+      worse_result (result, repair_piece (r, sector, MIN (count, mirror_sectors (m) - sector)));
+    if (!is_locked)
+      range_unlock (m->ranges, &range);
+  }
+  if (m->sums != NULL && dm_sum_wants_tending (m->sums))
+    jobs_wake (m, JOB_FILL_SUMS);
+  return result;
+}
+
+int
+repair_range (struct repair *r, sector_t sector, sector_t count)
+{
+  return repair_pieces (r, sector, count, false);
+}
+
+void
+repair_clear (struct repair *r)
+{
+  survey_clear (&r->survey);
+  g_clear_pointer (&r->differences, g_array_unref);
+}
+
+int
+repair_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool is_locked)
+{
+  struct repair r = { m, REPAIR_READ, .data = data };
+  const int result = repair_pieces (&r, sector, count, is_locked);
+
+  repair_clear (&r);
+  return result;
+}
+
+void
+repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  struct repair r = { m, REPAIR_READ, .unreadable = legs };
+
+  repair_range (&r, sector, count);
+  repair_clear (&r);
+}
+
+/*----------------------------------------------------------------------
+ * Holes
+ */
+
+/* In whole blocks.  A long hole ends where its checksums take no room. */
+static sector_t
+count_holes (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  if (dm_sum_is_on (m->sums) && count > HOLE_SECTORS)
+    count = HOLE_SECTORS - (sector + HOLE_SECTORS) % ((sector_t)DM_SUM_SPAN * DM_SUM_SECTORS);
+  count = verify_count_zero (m, sector, leg_io_count_zero (m, legs, sector, count));
+  return sector + count < mirror_sectors (m) ? count - count % DM_SUM_SECTORS : count;
+}
+
+sector_t
+repair_skip_holes (struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned long in_sync = members_in_sync (m);
+  const unsigned long sources =
+    r->kind == REPAIR_RESYNC ? 1UL << survey_choose_source (m, in_sync) : in_sync;
+  struct range_lock range;
+
+  if (r->kind == REPAIR_RECONCILE && recent_is_known (m)) {
+    r->sources |= sources;
+    return recent_skip (m, sector, &count);
+  }
+  prepare_survey (r, sector, count);
+  /* First without the lock, so that writes do not have to wait if there is data. */
+  count = count_holes (m, sources | r->survey.targets, sector, count);
+  if (count == 0)
+    return 0;
+  range_lock (m->ranges, &range, sector, count);
+  const uint64_t ticket = verify_ticket (m, sector, count);
+  if (equalizes (r) && (expose_media (r, sector, count, true) & in_sync) != 0)
+    count = 0;
+  count = count_holes (m, sources | r->survey.targets, sector, count);
+  if ((sources & ~members_in_sync (m)) != 0 || (scans (r) && !may_scan (r, sources, sector, count)))
+    count = 0; /* one that was dropped may have lost writes */
+  if (count > 0 && r->kind != REPAIR_RESYNC)
+    count = evidence_learn_holes (m, ticket, sources, sector, count, scans (r));
+  range_unlock (m->ranges, &range);
+  r->sources |= sources;
+  return count;
+}

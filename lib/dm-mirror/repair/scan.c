@@ -1,0 +1,149 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/repair/recent-set.h"
+#include "dm-mirror/repair/scan.h"
+
+/* Data and holes are taken in multiples of so many sectors. */
+#define LEAST_SECTORS 128
+
+struct throttle {
+  pthread_mutex_t lock; /* owns the rest; a leaf */
+  pthread_cond_t changed;
+  uint64_t limit;          /* bytes per second; 0: none */
+  uint64_t next_at;        /* it allows the next step then */
+  unsigned int interrupts; /* calls of scan_interrupt */
+};
+
+struct throttle *
+scan_throttle_new (uint64_t rate_limit)
+{
+  struct throttle *t = g_new0 (struct throttle, 1);
+
+  pthread_mutex_init (&t->lock, NULL);
+  clock_cond_init (&t->changed);
+  t->limit = rate_limit;
+  return t;
+}
+
+void
+scan_throttle_free (struct throttle *t)
+{
+  pthread_cond_destroy (&t->changed);
+  pthread_mutex_destroy (&t->lock);
+  g_free (t);
+}
+
+/* UNTIL is when a limit of OLD, which is not 0 if that is still to come, allows the next step.
+ * Returns when LIMIT does: what was done already counts.
+ */
+static uint64_t
+convert_rate (uint64_t until, uint64_t old, uint64_t limit)
+{
+  const uint64_t now = clock_now ();
+
+  return until <= now || limit == 0 ? now : now + (double)(until - now) * old / limit;
+}
+
+bool
+scan_gives_way (struct dm_mirror *m)
+{
+  return jobs_clients_are_active (m) && members_needed_for_quorum (m) == 0;
+}
+
+/* A step has taken since BEGUN; BYTES of it count for the limit.  INTERRUPTS is of that time. */
+static void
+pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts)
+{
+  struct throttle *t = m->throttle;
+  const uint64_t now = clock_now ();
+  const uint64_t polite = scan_gives_way (m) ? now + MIN (2 * (now - begun), NSEC_PER_SEC) : now;
+
+  pthread_mutex_lock (&t->lock);
+  uint64_t limit = t->limit, until = now;
+  if (limit != 0 && bytes > 0)
+    until = t->next_at = MAX (t->next_at, now) + (double)bytes * NSEC_PER_SEC / limit;
+  while (t->interrupts == interrupts && !jobs_are_stopping (m) &&
+         clock_now () < MAX (until, polite)) {
+    clock_wait (&t->changed, &t->lock, MAX (until, polite));
+    if (t->limit != limit)
+      until = convert_rate (until, limit, t->limit);
+    limit = t->limit;
+  }
+  pthread_mutex_unlock (&t->lock);
+}
+
+void
+scan_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
+{
+  pace (m, begun, bytes, LOAD (m->throttle->interrupts));
+}
+
+void
+scan_interrupt (struct dm_mirror *m)
+{
+  pthread_mutex_lock (&m->throttle->lock);
+  STORE (m->throttle->interrupts, m->throttle->interrupts + 1);
+  pthread_cond_broadcast (&m->throttle->changed);
+  pthread_mutex_unlock (&m->throttle->lock);
+}
+
+void
+dm_mirror_set_rate (struct dm_mirror *m, uint64_t rate)
+{
+  struct throttle *t = m->throttle;
+
+  pthread_mutex_lock (&t->lock);
+  t->next_at = convert_rate (t->next_at, t->limit, rate);
+  STORE (t->limit, rate);
+  pthread_cond_broadcast (&t->changed);
+  pthread_mutex_unlock (&t->lock);
+}
+
+uint64_t
+scan_rate_limit (struct dm_mirror *m)
+{
+  return LOAD (m->throttle->limit);
+}
+
+/* How many of COUNT sectors to take at once: little more than one extent of the source. */
+static sector_t
+count_data (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct bdev_extent extent;
+  const unsigned int source = survey_choose_source (m, members_in_sync (m));
+
+  count = MIN (count, SURVEY_SECTORS - sector % SURVEY_SECTORS);
+  if (leg_io_extents (m, source, sector, count, &extent, 1) != 1)
+    return count;
+  const sector_t whole = extent.length / BYTES (LEAST_SECTORS) * LEAST_SECTORS;
+  return MIN (count, extent.zero && whole > 0 ? whole : whole + LEAST_SECTORS);
+}
+
+int
+scan_step (struct repair *r, sector_t sector, sector_t *count)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned int interrupts = LOAD (m->throttle->interrupts);
+  const uint64_t begun = clock_now ();
+  const sector_t holes = repair_skip_holes (r, sector, *count);
+
+  if (holes > 0) {
+    *count = holes;
+    return 1;
+  }
+  *count = r->kind == REPAIR_RECONCILE && recent_is_known (m) ?
+             MIN (*count, SURVEY_SECTORS - sector % SURVEY_SECTORS) :
+             count_data (m, sector, *count);
+  if (r->kind == REPAIR_SCRUB)
+    leg_io_uncache (m, members_in_sync (m), sector, *count);
+  const int result = repair_range (r, sector, *count);
+  pace (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts);
+  return result;
+}

@@ -1,0 +1,33 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Scans legs that should be alike: for dm_mirror_scrub, and to take the checksums that are missing.
+ * Owns the progress of the job that fills these in.
+ */
+
+#ifndef DMIO_MIRROR_REPAIR_SCRUB_H
+#define DMIO_MIRROR_REPAIR_SCRUB_H
+
+#include "dm-mirror/mirror-private.h"
+
+extern struct sum_fill *audit_fill_new (struct dm_sum *sums, sector_t sectors);
+extern void audit_fill_free (struct sum_fill *fill);
+
+/* A job.  It tends the copies of the checksums, and takes the next checksums that have not been
+ * filled in yet; after a restart it goes on where it was.
+ */
+extern uint64_t audit_fill_job (struct dm_mirror *m);
+/* The sectors that it has yet to go through. */
+extern sector_t audit_sectors_to_fill (const struct dm_mirror *m);
+/* Checksums are on: make their copies now, so that what clients write gets them at once. */
+extern void audit_make_sum_copies (struct dm_mirror *m);
+
+/* Call this after dm_log_clean_begin.  Makes the checksums sure again that chunks have lost: by a
+ * loss of writes, or by a write to a part of a block whose rest could not be read.  A chunk for
+ * which that has to wait stays dirty, so that the next server would do it.
+ */
+extern void audit_retake_sums (struct dm_mirror *m);
+
+#endif /* DMIO_MIRROR_REPAIR_SCRUB_H */

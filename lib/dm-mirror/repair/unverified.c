@@ -1,0 +1,137 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A crash may leave any number of writes that no journal knows.  Data on which two legs agree is
+ * most likely such a write, so few of those places get an event of their own.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <pthread.h>
+
+#include "dm-mirror/members/members.h"
+#include "dm-mirror/repair/unverified.h"
+
+/* So many places get an event each: of those that one leg has, and of the others. */
+#define LONE_PLACES 1000
+#define AGREED_PLACES 32
+
+struct unverified {
+  uint64_t bytes; /* atomic */
+
+  pthread_mutex_t lock;        /* owns the rest; a leaf */
+  unsigned int lone, agreed;   /* places that have had an event */
+  sector_t untold, first, end; /* how many sectors have had none, and between which they are */
+  struct damage_list *seen;    /* the places so far, as some are met again; or NULL */
+};
+
+struct unverified *
+unverified_new (void)
+{
+  struct unverified *u = g_new0 (struct unverified, 1);
+
+  pthread_mutex_init (&u->lock, NULL);
+  return u;
+}
+
+void
+unverified_free (struct unverified *u)
+{
+  pthread_mutex_destroy (&u->lock);
+  g_free (u->seen);
+  g_free (u);
+}
+
+uint64_t
+unverified_bytes (const struct dm_mirror *m)
+{
+  return LOAD (m->unverified->bytes);
+}
+
+/* Called with the lock. */
+static bool
+is_news (struct unverified *u, sector_t sector, sector_t count)
+{
+  struct damage_range found;
+
+  if (u->seen == NULL)
+    u->seen = g_new0 (struct damage_list, 1);
+  if (damage_find (u->seen, sector, count, DAMAGE_ANY, &found) && found.exact &&
+      found.count == count)
+    return false;
+  damage_add (u->seen, (struct damage_range){ sector, count, DAMAGE_UNDECIDED, true });
+  return true;
+}
+
+/* Called with the lock.  True if the place is to have an event of its own. */
+static bool
+count_place (struct unverified *u, bool is_lone, sector_t sector, sector_t count)
+{
+  unsigned int *told = is_lone ? &u->lone : &u->agreed;
+
+  STORE (u->bytes, u->bytes + BYTES (count));
+  if (*told < (is_lone ? LONE_PLACES : AGREED_PLACES)) {
+    ++*told;
+    return true;
+  }
+  u->first = u->untold == 0 ? sector : MIN (u->first, sector);
+  u->end = u->untold == 0 ? sector + count : MAX (u->end, sector + count);
+  u->untold += count;
+  return false;
+}
+
+void
+unverified_add (struct dm_mirror *m, enum unverified_cause cause, unsigned long legs,
+                sector_t sector, sector_t count)
+{
+  static const char *const texts[] = {
+    [UNVERIFIED_IN_DOUBT] =
+      "do not match their checksums, and are taken as they are: they are of a "
+      "write that was not flushed or has failed, or are damaged",
+    [UNVERIFIED_WEAK] = "do not match their checksums, which may be outdated, and are used as they "
+                        "are: they were written later, or are damaged",
+    [UNVERIFIED_UNREAD] = "are used as they are, since no copy of their checksums can be read",
+  };
+  struct unverified *u = m->unverified;
+
+  pthread_mutex_lock (&u->lock);
+  const bool tells =
+    is_news (u, sector, count) && count_place (u, COUNT (legs) == 1, sector, count);
+  pthread_mutex_unlock (&u->lock);
+  if (tells)
+    members_tell (m, FIRST (legs), NOTICE_DATA_UNVERIFIED,
+                  ": %" PRIu64 " bytes at offset %" PRIu64 " %s; %s", BYTES (count), BYTES (sector),
+                  texts[cause],
+                  COUNT (legs) == 1 ? "check that data" : "another region has the same");
+}
+
+void
+unverified_forget (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct unverified *u = m->unverified;
+
+  if (LOAD (u->bytes) == 0)
+    return;
+  pthread_mutex_lock (&u->lock);
+  damage_remove (u->seen, sector, count, DAMAGE_ANY);
+  pthread_mutex_unlock (&u->lock);
+}
+
+void
+unverified_tell (struct dm_mirror *m)
+{
+  struct unverified *u = m->unverified;
+
+  pthread_mutex_lock (&u->lock);
+  const sector_t untold = u->untold, first = u->first, end = u->end;
+  u->untold = 0;
+  pthread_mutex_unlock (&u->lock);
+  if (untold > 0)
+    notice (&m->options.sink, NOTICE_DATA_UNVERIFIED, -1, NULL,
+            "%" PRIu64 " bytes between offsets %" PRIu64 " and %" PRIu64
+            " are also used without their checksums",
+            BYTES (untold), BYTES (first), BYTES (end));
+}

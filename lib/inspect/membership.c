@@ -1,0 +1,118 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "inspect/membership.h"
+
+/* So many superblocks can be written before the next one records that a label has them. */
+#define MOST_AHEAD 3
+
+struct roster *
+roster_new (struct log_description *d)
+{
+  struct roster *r = g_new0 (struct roster, 1);
+
+  r->log = *d;
+  FOR_EACH_SLOT (i, r) {
+    const struct log_names *names = &d->legs[i].names;
+
+    if (!g_str_has_suffix (names->id, ROSTER_NOWHERE))
+      r->legs[i].place = spec_parse_region (names->id, NULL);
+    r->legs[i].identity = identity_parse (names->identity);
+  }
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    r->copies[i] = d->places[i] != NULL ? spec_parse_log (d->places[i], NULL) : NULL;
+  return r;
+}
+
+struct roster *
+roster_read (const struct io_region *region)
+{
+  g_autofree char *why = NULL;
+  struct log_description d;
+
+  return log_describe_members (region, &d, &why) ? roster_new (&d) : NULL;
+}
+
+struct roster *
+roster_of_log (struct dm_log *log)
+{
+  struct log_description d;
+
+  log_describe_loaded (log, &d);
+  return roster_new (&d);
+}
+
+void
+roster_free (struct roster *r)
+{
+  if (r == NULL)
+    return;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    spec_unref (r->legs[i].place);
+    spec_unref (r->copies[i]);
+  }
+  log_description_clear (&r->log);
+  g_free (r);
+}
+
+/* B is as new but for a commit, and has the names of the legs and the record, of which A lacks
+ * some. */
+static bool
+stands_in (const struct roster *b, const struct roster *a)
+{
+  return a->log.lacks_names && !b->log.lacks_names && a->log.epoch == b->log.epoch &&
+         b->log.sequence + 1 >= a->log.sequence;
+}
+
+const struct roster *
+roster_newer (const struct roster *a, const struct roster *b)
+{
+  if (a == NULL || b == NULL)
+    return a != NULL ? a : b;
+  return stands_in (b, a) || (!stands_in (a, b) && log_description_rules (&b->log, &a->log)) ? b :
+                                                                                               a;
+}
+
+unsigned long
+roster_slots_of (const struct roster *r, const struct identity *identity)
+{
+  unsigned long slots = 0;
+
+  FOR_EACH_SLOT (i, r)
+    slots |= identity_is_same (&r->legs[i].identity, identity) ? 1UL << i : 0;
+  return slots;
+}
+
+const struct identity *
+roster_own_identity (const struct roster *r)
+{
+  static const struct identity none = { .kind = IDENTITY_NONE };
+
+  return r->log.leg >= 0 ? &r->legs[r->log.leg].identity : &none;
+}
+
+bool
+roster_is_ahead (const struct roster *own, uint64_t mtime, const struct roster *log)
+{
+  const int slot = own->log.leg;
+
+  if (slot < 0 || own->log.generation >= log->log.generation ||
+      identity_differs (&own->legs[slot].identity, &log->legs[slot].identity))
+    return false;
+
+  const struct log_leg_description *known = &log->log.legs[slot];
+  const struct bdev_stamp *stamp = &own->log.legs[slot].stamp;
+
+  if (!known->stamp.valid)
+    return known->label != 0 && own->log.sequence > known->label + MOST_AHEAD &&
+           (own->log.term.number == 0 || /* else one server has written both */
+            strcmp (own->log.term.owner, log->log.term.owner) != 0);
+  /* Not by its label alone: the time of a file that has lost its cache goes back. */
+  return stamp->valid && MIN (stamp->mtime, mtime) > MAX (known->stamp.mtime, known->until);
+}

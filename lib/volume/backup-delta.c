@@ -1,0 +1,173 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The invariant: a piece without a mark has, in the volume, the digest that is in the table. */
+
+#include <config.h>
+
+#include <xxhash.h>
+
+#include "volume/backup-delta.h"
+#include "config/owner.h"
+
+struct delta {
+  struct dm_mirror *mirror;
+  struct trackers *trackers;
+  struct events *events;
+
+  struct tracker *tracker; /* NULL, or it holds for the next four */
+  struct pieces pieces;
+  uint64_t table_hash;
+  uint64_t repairs;
+  unsigned int losses;
+
+  uint64_t *table; /* from delta_begin until it is drained */
+  struct snapshot *snapshot;
+};
+
+struct delta *
+delta_new (struct dm_mirror *m, struct trackers *trackers, struct events *events)
+{
+  struct delta *d = g_new (struct delta, 1);
+
+  *d = (struct delta){ .mirror = m, .trackers = trackers, .events = events };
+  return d;
+}
+
+void
+delta_free (struct delta *d)
+{
+  tracker_free (d->tracker);
+  g_free (d);
+}
+
+/* After these a read may return other data than before, though no client has written. */
+static uint64_t
+count_repairs (const struct delta *d)
+{
+  static const enum notice_kind kinds[] = { NOTICE_LEG_CHANGED,      NOTICE_LEG_WRONG,
+                                            NOTICE_LEG_FAILED,       NOTICE_DATA_CHOSEN,
+                                            NOTICE_SCRUB_DIFFERENCE, NOTICE_SCRUB_ENDED };
+  uint64_t n = 0;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (kinds); i++)
+    n += events_count (d->events, kinds[i]);
+  return n;
+}
+
+static uint64_t
+hash_table (const struct delta *d)
+{
+  return XXH3_64bits (d->table, pieces_count (d->pieces) * sizeof *d->table);
+}
+
+bool
+delta_begin (struct delta *d, struct pieces pieces, uint64_t *digests)
+{
+  const uint64_t repairs = count_repairs (d);
+  const unsigned int losses = digest_losses (d->mirror);
+
+  d->table = digests;
+  if (d->tracker != NULL && d->pieces.volume == pieces.volume && d->pieces.each == pieces.each &&
+      d->table_hash == hash_table (d) && d->repairs == repairs && d->losses == losses)
+    return true;
+  tracker_free (d->tracker);
+  d->tracker = tracker_new (d->trackers, pieces);
+  d->pieces = pieces;
+  d->repairs = repairs;
+  d->losses = losses;
+  return false;
+}
+
+static bool
+is_hole (const struct delta *d, sector_t sector, sector_t count)
+{
+  struct bdev_extent extent;
+
+  return dm_mirror_extents (d->mirror, sector, count, &extent, 1) == 1 && extent.zero &&
+         extent.length >= count * DM_IO_SECTOR_SIZE;
+}
+
+/* The piece with its digest; with its data if that differs from the target's, and is to be SENT. */
+static struct piece *
+look_at (const struct delta *d, uint64_t index, bool sent, char **error)
+{
+  const sector_t sector = index * d->pieces.each, count = pieces_sectors (d->pieces, index);
+  const uint64_t digest = digest_by_sums (d->mirror, sector, count);
+
+  if (digest != DIGEST_UNKNOWN && (!sent || digest == d->table[index]))
+    return piece_new (index, digest, 0);
+  return is_hole (d, sector, count) ? piece_of_zeroes (d->pieces, index) :
+                                      piece_read (d->mirror, d->pieces, index, error);
+}
+
+/* PIECE if the target lacks it, else NULL. */
+static const struct piece *
+hand_out (struct delta *d, const struct piece *piece)
+{
+  if (d->table[piece->index] == piece->digest)
+    return NULL;
+  d->table[piece->index] = piece->digest;
+  return piece;
+}
+
+bool
+delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char **error)
+{
+  bool ok = true;
+
+  for (uint64_t i = 0, n = pieces_count (d->pieces); ok && i < n; i++)
+    if (tracker_unmark (d->tracker, i)) {
+      struct piece *piece = look_at (d, i, sent, error);
+
+      ok = piece != NULL && sink (context, sent ? hand_out (d, piece) : NULL, error);
+      if (ok && piece->digest != d->table[i])
+        tracker_mark (d->tracker, i);
+      g_free (piece);
+    }
+  return ok;
+}
+
+uint64_t
+delta_marked_bytes (const struct delta *d)
+{
+  return tracker_count_marks (d->tracker) * d->pieces.each * DM_IO_SECTOR_SIZE;
+}
+
+bool
+delta_freeze (struct delta *d, char **error)
+{
+  d->snapshot = tracker_begin_snapshot (d->tracker, d->mirror);
+  return dm_mirror_sectors (d->mirror) == d->pieces.volume ||
+         refuse (error, "the volume has grown meanwhile; try again");
+}
+
+bool
+delta_drain (struct delta *d, delta_sink *sink, void *context, char **error)
+{
+  struct piece *piece;
+  bool ok = true;
+
+  while (ok && (piece = snapshot_take (d->snapshot, error)) != NULL) {
+    ok = sink (context, hand_out (d, piece), error);
+    g_free (piece);
+  }
+  tracker_end_snapshot (d->tracker);
+  if (*error != NULL)
+    return false;
+  if (d->losses != digest_losses (d->mirror))
+    return refuse (error, "the volume may have lost writes meanwhile; try again");
+  d->table_hash = hash_table (d);
+  g_clear_pointer (&d->table, g_free);
+  return true;
+}
+
+void
+delta_end (struct delta *d)
+{
+  if (d->table != NULL) /* marks are gone whose pieces were not handed out */
+    g_clear_pointer (&d->tracker, tracker_free);
+  g_clear_pointer (&d->table, g_free);
+}

@@ -1,0 +1,251 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "volume/backup-targets.h"
+#include "config/record.h"
+
+/* A backup whose dmioctl has just been killed may not have noticed that yet. */
+#define ENDING_NSEC (2 * NSEC_PER_SEC)
+
+struct backup {
+  struct backups *all;
+  struct backup_status status; /* only the thread that has set is_running changes it */
+  bool is_recorded;
+  struct delta *delta;
+};
+
+struct backups {
+  struct backups_options o;
+  pthread_mutex_t lock; /* owns the list, and each status; a leaf */
+  pthread_cond_t ended;
+  GPtrArray *list; /* struct backup */
+};
+
+static struct backup *
+add (struct backups *all, const char *target)
+{
+  struct backup *b = g_new0 (struct backup, 1);
+
+  b->all = all;
+  b->status.target = g_strdup (target);
+  b->delta = delta_new (all->o.mirror, all->o.trackers, all->o.events);
+  g_ptr_array_add (all->list, b);
+  return b;
+}
+
+static void
+clear_status (void *status)
+{
+  g_free (((struct backup_status *)status)->target);
+  g_free (((struct backup_status *)status)->failure);
+}
+
+static void
+discard (struct backup *b)
+{
+  pthread_mutex_lock (&b->all->lock);
+  g_ptr_array_remove (b->all->list, b);
+  pthread_cond_broadcast (&b->all->ended);
+  pthread_mutex_unlock (&b->all->lock);
+  delta_free (b->delta);
+  clear_status (&b->status);
+  g_free (b);
+}
+
+/* All lines of a target have one length, so the record has room for the next if it has one. */
+static char *
+line_of (const struct backup_status *s)
+{
+  return g_strdup_printf ("%020" PRIu64 " %d %s", s->instant, s->is_whole, s->target);
+}
+
+static void
+load_line (struct backups *all, const char *line)
+{
+  g_auto (GStrv) words = g_strsplit (line, " ", 3);
+
+  if (g_strv_length (words) == 3) {
+    struct backup *b = add (all, words[2]);
+
+    b->status.instant = g_ascii_strtoull (words[0], NULL, 10);
+    b->status.is_whole = strcmp (words[1], "1") == 0;
+    b->is_recorded = true;
+  }
+}
+
+/* Replace the line of B by that of NEW, or by none. */
+static bool
+store (const struct backup *b, const struct backup_status *new, char **error)
+{
+  g_autofree char *old = line_of (&b->status), *line = new != NULL ? line_of (new) : NULL;
+  char *record = registry_begin (b->all->o.registry);
+
+  record_remove (&record, RECORD_BACKUP, old);
+  if (line != NULL)
+    record_add (&record, RECORD_BACKUP, line);
+  return registry_end (b->all->o.registry, record, error);
+}
+
+struct backups *
+backups_new (const struct backups_options *options)
+{
+  struct backups *all = g_new (struct backups, 1);
+  g_autofree char *record = dm_log_record (options->log);
+  g_auto (GStrv) lines = record_backups (record);
+
+  *all = (struct backups){ *options, .list = g_ptr_array_new () };
+  pthread_mutex_init (&all->lock, NULL);
+  clock_cond_init (&all->ended);
+  for (char **line = lines; *line != NULL; line++)
+    load_line (all, *line);
+  return all;
+}
+
+void
+backups_free (struct backups *all)
+{
+  if (all == NULL)
+    return;
+  for (unsigned int i = all->list->len; i-- > 0;)
+    discard (all->list->pdata[i]);
+  g_ptr_array_unref (all->list);
+  pthread_cond_destroy (&all->ended);
+  pthread_mutex_destroy (&all->lock);
+  g_free (all);
+}
+
+GArray *
+backups_list (struct backups *all)
+{
+  GArray *list = g_array_new (FALSE, FALSE, sizeof (struct backup_status));
+  const uint64_t now = clock_date ();
+
+  g_array_set_clear_func (list, clear_status);
+  if (all == NULL)
+    return list;
+  pthread_mutex_lock (&all->lock);
+  for (unsigned int i = 0; i < all->list->len; i++) {
+    struct backup_status s = ((const struct backup *)all->list->pdata[i])->status;
+
+    s.target = g_strdup (s.target);
+    s.failure = g_strdup (s.failure);
+    s.age = (now - MIN (s.instant, now)) / NSEC_PER_SEC;
+    g_array_append_val (list, s);
+  }
+  pthread_mutex_unlock (&all->lock);
+  return list;
+}
+
+/* Locked. */
+static struct backup *
+find (const struct backups *all, const char *target)
+{
+  for (unsigned int i = 0; i < all->list->len; i++)
+    if (strcmp (((const struct backup *)all->list->pdata[i])->status.target, target) == 0)
+      return all->list->pdata[i];
+  return NULL;
+}
+
+struct backup *
+backup_begin (struct backups *all, const char *target, char **error)
+{
+  const uint64_t until = clock_now () + ENDING_NSEC;
+  struct backup *b;
+
+  pthread_mutex_lock (&all->lock);
+  while ((b = find (all, target)) != NULL && b->status.is_running && clock_now () < until)
+    clock_wait (&all->ended, &all->lock, until);
+  if (b == NULL)
+    b = add (all, target);
+  const bool is_taken = b->status.is_running;
+  b->status.is_running = true;
+  pthread_mutex_unlock (&all->lock);
+  if (is_taken)
+    refuse (error, "a backup to '%s' is running; wait for it, or end its dmioctl", target);
+  return is_taken ? NULL : b;
+}
+
+struct delta *
+backup_delta (const struct backup *b)
+{
+  return b->delta;
+}
+
+bool
+backup_record (struct backup *b, uint64_t instant, char **error)
+{
+  struct backup_status new = b->status;
+
+  new.is_whole = instant != 0;
+  if (new.is_whole)
+    new.instant = instant;
+  if (!store (b, &new, error))
+    return false;
+  b->is_recorded = true;
+  pthread_mutex_lock (&b->all->lock);
+  b->status = new;
+  pthread_mutex_unlock (&b->all->lock);
+  return true;
+}
+
+/* A target that was refused does not stay in the list. */
+static void
+release (struct backup *b, const char *failure)
+{
+  struct backups *all = b->all;
+
+  if (!b->is_recorded) {
+    discard (b);
+    return;
+  }
+
+  char *copy = g_strdup (failure);
+  pthread_mutex_lock (&all->lock);
+  g_free (b->status.failure);
+  b->status.failure = copy;
+  b->status.is_running = false;
+  pthread_cond_broadcast (&all->ended);
+  pthread_mutex_unlock (&all->lock);
+}
+
+/* A timer repeats a failure every few minutes, and each warning may be a mail. */
+void
+backup_end (struct backup *b, const char *failure)
+{
+  const struct notice_sink sink = events_sink (b->all->o.events);
+  const char *target = b->status.target;
+
+  delta_end (b->delta);
+  if (failure == NULL)
+    notice (&sink, NOTICE_BACKUP_DONE, -1, target, "the backup to '%s' is whole", target);
+  else if (g_strcmp0 (failure, b->status.failure) != 0)
+    notice (&sink, NOTICE_BACKUP_FAILED, -1, target, "the backup to '%s' has failed: %s", target,
+            failure);
+  release (b, failure);
+}
+
+bool
+backups_forget (struct backups *all, const char *target, char **error)
+{
+  struct backup *b = backup_begin (all, target, error);
+
+  if (b == NULL)
+    return false;
+
+  const bool ok =
+    b->is_recorded ?
+      store (b, NULL, error) :
+      refuse (error, "'%s' is no backup of this mirror; 'dmioctl status' lists them", target);
+  if (ok)
+    b->is_recorded = false;
+  release (b, b->status.failure);
+  return ok;
+}

@@ -1,0 +1,236 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <pthread.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/scheduler.h"
+#include "volume/members/cluster.h"
+
+#define ROUND_NSEC (2 * NSEC_PER_SEC)
+
+/* Seconds.  The end of the server waits for the job. */
+#define JOB_TIMEOUT 1
+
+struct cluster {
+  struct cluster_options options;
+  char *name; /* of the volume on the machines */
+  struct job *job;
+  pthread_mutex_t asking; /* held over a question, and no other lock under it */
+  bool stopping;          /* atomic */
+  char *said;             /* the job's: why it could not make a replica, last */
+};
+
+static uint64_t
+size_of_volume (const struct cluster *c)
+{
+  return dm_mirror_sectors (c->options.mirror) * DM_IO_SECTOR_SIZE;
+}
+
+/* A question is an export, which the job and a command cannot have open at the same time. */
+static bool
+create (struct cluster *c, const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
+        struct machine_error *error)
+{
+  pthread_mutex_lock (&c->asking);
+  const bool ok = machine_create (text, timeout, size, token, error);
+  pthread_mutex_unlock (&c->asking);
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Machines that are back without their replica
+ */
+
+/* What is made has no label, so it passes for nothing (Q1, Q4).  A machine that cannot be reached
+ * is reported by the mirror. */
+static void
+renew (struct cluster *c, const char *text, const char *role, uint64_t size)
+{
+  g_autofree char *name = machine_volume_of (text, role);
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  uint32_t token;
+
+  if (name == NULL || __atomic_load_n (&c->stopping, __ATOMIC_RELAXED))
+    return;
+  if (create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0)
+    owner_message (c->options.owner, "%s: did not exist any more, and is made anew", text);
+  if (why.code == MACHINE_REFUSES && g_strcmp0 (why.text, c->said) != 0) {
+    owner_error (c->options.owner, "%s", why.text);
+    g_free (c->said);
+    c->said = g_steal_pointer (&why.text);
+  }
+}
+
+/* An idle mirror has no commit by which a copy that is gone would go out of use. */
+static bool
+is_working (const struct dm_mirror_status *status, const char *place)
+{
+  for (unsigned int i = 0; i < status->log_copies_all; i++)
+    if (g_strcmp0 (status->copies[i].place, place) == 0)
+      return status->copies[i].in_use && status->copies[i].reachable;
+  return false;
+}
+
+/* Only with a majority: this server may have been taken over, and the volume destroyed since. */
+static uint64_t
+renew_job (void *context)
+{
+  struct cluster *c = context;
+  struct dm_log_leg known;
+
+  if (!dm_log_may_read (c->options.log, 0, 0))
+    return clock_now () + ROUND_NSEC;
+
+  struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  dm_mirror_get_status (c->options.mirror, status);
+  for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
+       leg++)
+    if ((leg->state == DM_MIRROR_FAILED || leg->state == DM_MIRROR_MISSING || leg->unreachable) &&
+        !leg->by_user) {
+      dm_log_get_leg (c->options.log, leg->slot, &known);
+      if (known.state != DM_LOG_VACANT)
+        renew (c, known.id, REPLICA_LEG, known.sectors * DM_IO_SECTOR_SIZE);
+    }
+
+  g_auto (GStrv) places = dm_log_voter_places (c->options.log);
+  for (char **place = places; *place != NULL; place++)
+    if (!is_working (status, *place))
+      renew (c, *place, REPLICA_LOG, machine_log_size (size_of_volume (c)));
+  dm_mirror_status_clear (status);
+  g_free (status);
+  return clock_now () + ROUND_NSEC;
+}
+
+struct cluster *
+cluster_new (const struct cluster_options *options, struct scheduler *scheduler)
+{
+  g_auto (GStrv) places = dm_log_voter_places (options->log);
+  char *name = NULL;
+
+  for (char **place = places; *place != NULL && name == NULL; place++)
+    name = machine_volume_of (*place, REPLICA_LOG);
+  if (name == NULL)
+    return NULL;
+
+  struct cluster *c = g_new (struct cluster, 1);
+  *c = (struct cluster){ *options, name, .job = job_new (scheduler, renew_job, c) };
+  pthread_mutex_init (&c->asking, NULL);
+  job_schedule (c->job, clock_now () + ROUND_NSEC);
+  return c;
+}
+
+void
+cluster_stop (struct cluster *c)
+{
+  if (c == NULL)
+    return;
+  __atomic_store_n (&c->stopping, true, __ATOMIC_RELAXED);
+  job_stop (c->job);
+}
+
+void
+cluster_free (struct cluster *c)
+{
+  if (c == NULL)
+    return;
+  job_free (c->job);
+  pthread_mutex_destroy (&c->asking);
+  g_free (c->said);
+  g_free (c->name);
+  g_free (c);
+}
+
+/*----------------------------------------------------------------------
+ * The user's commands
+ */
+
+void
+cluster_parse (const struct cluster *c, const char *text, struct cluster_member *member)
+{
+  AUTO_MACHINE m = { .address = NULL };
+
+  *member = (struct cluster_member){ .leg = NULL };
+  if (c == NULL || !machine_parse (&m, text))
+    return;
+  member->leg = m.is_witness ? NULL : machine_spec (&m, c->name, REPLICA_LEG);
+  member->log = machine_spec (&m, c->name, REPLICA_LOG);
+}
+
+void
+cluster_member_clear (struct cluster_member *member)
+{
+  g_free (member->leg);
+  g_free (member->log);
+}
+
+bool
+cluster_has_vote (const struct cluster *c, const char *place)
+{
+  g_auto (GStrv) places = dm_log_voter_places (c->options.log);
+
+  return place != NULL && g_strv_contains ((const char *const *)places, place);
+}
+
+char *
+cluster_vote_of (const struct cluster *c, const char *id)
+{
+  g_autofree char *place = c != NULL ? machine_log_of (id) : NULL;
+
+  return place != NULL && cluster_has_vote (c, place) ? g_steal_pointer (&place) : NULL;
+}
+
+bool
+cluster_prepare (struct cluster *c, struct cluster_member *member, const char *instead,
+                 char **error)
+{
+  const unsigned int timeout = c->options.timeout;
+  uint64_t size = size_of_volume (c), log_size = machine_log_size (size);
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  if (!cluster_has_vote (c, member->log) &&
+      !log_files_may_change_voters (c->options.files, instead, member->log, error))
+    return false;
+  if ((member->leg == NULL || create (c, member->leg, timeout, &size, &member->made_leg, &why)) &&
+      create (c, member->log, timeout, &log_size, &member->made_log, &why))
+    return true;
+  cluster_abandon (c, member);
+  return refuse (error, "%s", why.text);
+}
+
+void
+cluster_abandon (struct cluster *c, const struct cluster_member *member)
+{
+  g_autofree char *why = NULL;
+
+  if (member->made_leg != 0)
+    machine_discard (member->leg, member->made_leg, c->options.timeout, &why);
+  if (member->made_log != 0)
+    machine_discard (member->log, member->made_log, c->options.timeout, &why);
+  if (why != NULL)
+    owner_message (c->options.owner, "%s", why);
+}
+
+bool
+cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct dialogue *dialogue,
+                   char **error)
+{
+  if (c == NULL)
+    return true;
+  if (cluster_has_vote (c, to))
+    to = NULL;
+  if (from != NULL && to == NULL && dm_log_voters (c->options.log) <= DM_LOG_LEAST_VOTERS) {
+    remark (c->options.owner, dialogue, G_LOG_LEVEL_MESSAGE,
+            "%s keeps its vote, as a witness, since of fewer than %d voters none could fail; "
+            "'dmioctl replace' with its address gives that to another machine",
+            from, DM_LOG_LEAST_VOTERS);
+    return true;
+  }
+  return (from == NULL && to == NULL) ||
+         log_files_change (c->options.files, from, to, dialogue, error);
+}

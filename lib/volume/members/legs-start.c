@@ -1,0 +1,442 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Applies the plan of a start to the legs.  Until the mirror is made, row I is leg I of the plan.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "config/record.h"
+#include "volume/members/legs-private.h"
+
+static struct leg_row *
+row_at (const struct legs *legs, unsigned int i)
+{
+  g_autoptr (GPtrArray) rows = devices_list (legs->devices, DEVICE_LEG);
+
+  return rows->pdata[i];
+}
+
+unsigned int
+legs_count (const struct legs *legs)
+{
+  return devices_count (legs->devices, DEVICE_LEG);
+}
+
+const struct device *
+legs_device (const struct legs *legs, unsigned int i)
+{
+  return &row_at (legs, i)->dev;
+}
+
+struct dm_mirror_leg
+legs_get (const struct legs *legs, unsigned int i)
+{
+  return legs_describe (row_at (legs, i));
+}
+
+/*----------------------------------------------------------------------
+ * Opening
+ */
+
+/* The plan has left alone what the user has not named in this very command. */
+static struct warrant
+warrant_for (const struct plan *plan, const struct planned_leg *leg, const struct inspection *seen)
+{
+  const struct identity *known = leg->slot >= 0 ? &plan->log->legs[leg->slot].identity : NULL;
+
+  return known == NULL || (leg->is_named && known->kind != IDENTITY_LABEL) ?
+           warrant_of_user (seen) :
+           warrant_of_log (known, seen);
+}
+
+/* A row that an earlier plan has opened for LEG, or NULL. */
+static struct leg_row *
+find_row (const GPtrArray *rows, const struct planned_leg *leg)
+{
+  for (guint i = 0; i < rows->len && !leg->is_left; i++) {
+    struct leg_row *row = rows->pdata[i];
+
+    if (!row->held && row->is_tried && !row->dev.has_changed &&
+        strcmp (row->dev.spec->text, leg->spec->text) == 0)
+      return row;
+  }
+  return NULL;
+}
+
+void
+legs_begin (struct legs *legs, const struct plan *plan, struct inspections *seen)
+{
+  g_autoptr (GPtrArray) old = devices_list (legs->devices, DEVICE_LEG);
+  struct leg_row *kept[DM_IO_MAX_REGIONS];
+
+  legs->in_sidecars = plan->in_sidecars;
+  for (guint i = 0; i < plan->legs->len; i++)
+    if ((kept[i] = find_row (old, PLANNED_LEG (plan, i))) != NULL)
+      kept[i]->held = true;
+  FOR_EACH (row, legs)
+    if (!legs_set (legs, &row->held, false))
+      legs_forget (legs, row);
+  for (guint i = 0; i < plan->legs->len; i++) {
+    const struct planned_leg *leg = PLANNED_LEG (plan, i);
+    struct leg_row *row = kept[i] != NULL ? kept[i] : legs_append (legs, leg->spec);
+
+    devices_put_last (legs->devices, &row->dev);
+    row->named = true;
+    row->is_left_out =
+      !leg->is_named && legs->params->state == NULL && legs->params->volume == NULL;
+    if (kept[i] == NULL && !leg->is_left) {
+      row->dev.warrant = warrant_for (plan, leg, inspect (seen, leg->spec));
+      device_begin (legs->devices, &row->dev, OPEN_AS_GIVEN);
+    }
+  }
+}
+
+/* What to do if a region that is needed cannot be opened. */
+static const char *
+remedy (const struct device *d, int err)
+{
+  if (d->spec->is_uri)
+    return device_may_return (d, err) ? "; correct its name, or make the server reachable" : "";
+  return err == ENOENT ? ", or create it first, for example with truncate(1)" : "";
+}
+
+/* A start goes on without a leg that is there but unfit, if nobody has named it or degraded= says
+ * so. */
+static bool
+may_do_without (const struct plan *plan, const struct planned_leg *leg, const struct device *d,
+                int err)
+{
+  return device_may_return (d, err) || !leg->is_named ||
+         (leg->slot >= 0 && plan->degraded && err != EBUSY && d->warrant.kind != LOCATION_ABSENT);
+}
+
+/* With a log, a region that cannot be written is not used: it could not be kept in sync. */
+bool
+legs_open (struct legs *legs, const struct plan *plan, char **error)
+{
+  const struct params *p = legs->params;
+
+  for (guint i = 0; i < plan->legs->len; i++) {
+    struct leg_row *row = row_at (legs, i);
+    g_autofree char *why = NULL;
+
+    if (row->dev.opening == NULL)
+      continue;
+
+    const int err = device_end (legs->devices, &row->dev,
+                                p->log_none ? OPEN_READ_ONLY : OPEN_AT_START, NULL, &why);
+
+    row->is_tried = true;
+    if (err != 0 && (p->log_none || p->init != INIT_NOT_SAID))
+      return refuse (error, "%s%s", why, remedy (&row->dev, err));
+    if (err != 0 && !may_do_without (plan, PLANNED_LEG (plan, i), &row->dev, err))
+      return refuse (error, "%s", why);
+    if (err != 0)
+      owner_error (legs->owner, "%s", why);
+  }
+  return true;
+}
+
+void
+legs_identify_all (struct legs *legs, struct inspections *seen)
+{
+  FOR_EACH (row, legs)
+    legs_identify (legs, row, seen);
+}
+
+/*----------------------------------------------------------------------
+ * The log has been loaded
+ */
+
+struct adoption {
+  struct legs *legs;
+  const struct plan *plan;
+  struct inspections *seen;
+  const struct roster *log;
+  char **error;
+};
+
+static bool
+rename_slot (const struct adoption *a, unsigned int slot, const struct dm_log_leg *names,
+             const struct spec *spec)
+{
+  const int r = dm_log_rename (a->legs->log, slot, names);
+
+  return r == 0 ||
+         spec_refuse (a->error, spec, "its place and name cannot be recorded in the log: %s",
+                      g_strerror (-r));
+}
+
+/* A leg in sync that is vouched, or NULL. */
+static const struct io_region *
+find_source (const struct adoption *a)
+{
+  for (guint i = 0; i < a->plan->legs->len; i++) {
+    const struct leg_row *row = row_at (a->legs, i);
+    const int slot = PLANNED_LEG (a->plan, i)->slot;
+
+    if (slot >= 0 && row->dev.region.bdev != NULL && row->verdict.kind == DM_MIRROR_VOUCHED &&
+        a->log->log.legs[slot].state == DM_LOG_IN_SYNC)
+      return &row->dev.region;
+  }
+  return NULL;
+}
+
+static bool
+has_log_too (const struct adoption *a, const struct leg_row *row)
+{
+  for (guint i = 0; i < a->plan->copies->len; i++) {
+    const struct planned_copy *copy = PLANNED_COPY (a->plan, i);
+
+    if (copy->kind == COPY_NAMED && copy->left == NULL && !copy->spec->is_uri &&
+        inspect (a->seen, copy->spec)->identity.kind != IDENTITY_LABEL &&
+        inspect (a->seen, copy->spec)->medium == inspect (a->seen, row->dev.spec)->medium)
+      return true;
+  }
+  return false;
+}
+
+/* The mirror has a file in the place of a leg sampled before it writes there; a disk at once, as
+ * somebody else may want it.  A leg that the log has failed as foreign stays so in any case.
+ */
+static void
+judge_row (const struct adoption *a, guint i, const struct io_region *source)
+{
+  const struct planned_leg *leg = PLANNED_LEG (a->plan, i);
+  struct legs *legs = a->legs;
+  struct leg_row *row = row_at (legs, i);
+  const bool is_open = row->dev.region.bdev != NULL;
+  const bool is_file = inspection_is (inspect (a->seen, leg->spec), LOCATION_FILE);
+
+  if (leg->slot < 0 || (!is_open && (source != NULL || !leg->is_left)))
+    return;
+
+  const struct log_leg_description *known = &a->log->log.legs[leg->slot];
+  const struct candidate c = { row->dev.spec,
+                               leg->slot,
+                               .is_open = is_open,
+                               .is_accepted = is_open,
+                               .in_sidecars = a->plan->in_sidecars,
+                               .is_upgrade =
+                                 a->plan->log != NULL && a->plan->log->log.record == NULL,
+                               .is_at_old_place = leg->has_returned,
+                               .region = is_file || !is_open ? NULL : &row->dev.region,
+                               .source = source };
+  AUTO_JUDGEMENT j = judge_region (a->log, a->seen, &c, "add");
+
+  row->verdict = j.verdict;
+  row->is_copy = j.is_copy;
+  if (j.foreign != NULL && has_log_too (a, row))
+    refuse_also (legs->owner, a->error, "%s (start without it, and without the log= on it, first)",
+                 j.foreign);
+  else if (j.is_ahead) {
+    dm_log_disown (legs->log, leg->slot);
+    if (!is_open)
+      legs_report_foreign (legs, row, known->number, j.foreign);
+  }
+  else if (j.foreign != NULL && !a->log->log.super.legs[leg->slot].foreign) {
+    legs_report_foreign (legs, row, known->number, j.foreign);
+    if (!j.is_claimed)
+      row->stranger = row->identity;
+    device_close (legs->devices, &row->dev);
+  }
+  else if (is_open && bdev_has_shrunk (&row->dev.region, known->sectors) &&
+           (!leg->is_named || a->plan->degraded || dm_log_is_vouched (legs->log))) {
+    owner_error (legs->owner, "region '%s': is smaller than it was, and is not used",
+                 row->dev.spec->text);
+    device_close (legs->devices, &row->dev);
+  }
+}
+
+/* L10: a disk in a bridge with larger sectors does not change those of the volume, unless no other
+ * is left. */
+static void
+keep_sector_size (const struct adoption *a)
+{
+  g_autofree char *text = record_get (a->log->log.record, RECORD_SECTOR_SIZE);
+  const uint64_t size = text != NULL ? g_ascii_strtoull (text, NULL, 10) : UINT64_MAX;
+  bool has_other = false;
+
+  for (guint i = 0; i < a->plan->legs->len; i++) {
+    const struct leg_row *row = row_at (a->legs, i);
+    const int slot = PLANNED_LEG (a->plan, i)->slot;
+
+    has_other |= slot >= 0 && row->dev.region.bdev != NULL &&
+                 a->log->log.legs[slot].state == DM_LOG_IN_SYNC &&
+                 dm_bdev_block_size (row->dev.region.bdev) <= size;
+  }
+  FOR_EACH (row, a->legs)
+    if (has_other && a->plan->degraded && row->identity.kind == IDENTITY_LABEL &&
+        row->dev.region.bdev != NULL && dm_bdev_block_size (row->dev.region.bdev) > size) {
+      owner_error (
+        a->legs->owner,
+        "region '%s': has sectors of %u bytes now, and the volume of %s, so it is not used; "
+        "attach it as before, or use 'dmioctl replace'",
+        row->dev.spec->text, dm_bdev_block_size (row->dev.region.bdev), text);
+      device_close (a->legs->devices, &row->dev);
+    }
+}
+
+static void
+judge_rows (const struct adoption *a)
+{
+  keep_sector_size (a);
+  for (guint i = 0; i < a->plan->legs->len; i++)
+    judge_row (a, i, NULL);
+
+  const struct io_region *source = find_source (a);
+
+  for (guint i = 0; i < a->plan->legs->len && source != NULL; i++)
+    if (row_at (a->legs, i)->verdict.kind == DM_MIRROR_UNVERIFIED)
+      judge_row (a, i, source);
+  FOR_EACH (row, a->legs)
+    row->verdict.is_suspect = inspect (a->seen, row->dev.spec)->medium->is_suspect;
+}
+
+/* Of spec_recorded_options; 0 if there is none. */
+static uint64_t
+count_in (const char *options)
+{
+  return g_str_has_prefix (options, ",count=") ?
+           g_ascii_strtoull (options + strlen (",count="), NULL, 10) :
+           0;
+}
+
+/* ROW is the leg in SLOT: record what differs, but for options that are only for this run.  That of
+ * another file is recorded only when samples have shown that it is not foreign.  A copy of a mirror
+ * forgets those of the original.
+ */
+static bool
+adopt (const struct adoption *a, struct leg_row *row, unsigned int slot)
+{
+  const struct log_names *known = &a->log->log.legs[slot].names;
+  const struct identity *was = &a->log->legs[slot].identity, *is = &row->identity;
+  const char *options = known->options != NULL ? known->options : "";
+  const bool has_record = a->plan->log != NULL && a->plan->log->log.record != NULL;
+  struct dm_log_leg names = { 0 };
+
+  if (strcmp (known->id, row->dev.id) != 0)
+    names.id = row->dev.id;
+  if (g_strcmp0 (known->name, row->dev.spec->name) != 0)
+    names.name = row->dev.spec->name;
+  if (strcmp (options, row->options) != 0 &&
+      (!has_record || count_in (options) != count_in (row->options)))
+    names.options = row->options;
+  if (a->plan->is_copy && row->dev.region.bdev == NULL)
+    names.identity = (char *)"";
+  else if (row->dev.region.bdev != NULL && is->kind != IDENTITY_NONE &&
+           strcmp (is->text, was->text) != 0 &&
+           (was->kind == IDENTITY_NONE || row->is_copy || identity_completes (is, was) ||
+            (identity_is_replica (is) && identity_is_same (is, was))))
+    names.identity = row->identity.text;
+  return (names.id == NULL && names.name == NULL && names.identity == NULL &&
+          names.options == NULL) ||
+         rename_slot (a, slot, &names, row->dev.spec);
+}
+
+/* The leg in SLOT has not been found.  If its place is another's now, or the original's (M3), it is
+ * called something else.
+ */
+static bool
+set_aside (const struct adoption *a, unsigned int slot)
+{
+  const struct log_leg_description *leg = &a->log->log.legs[slot];
+  const char *name = leg->names.name != NULL ? leg->names.name : leg->names.id;
+  g_autofree char *id = legs_id_nowhere (leg->names.id, leg->number);
+
+  if (a->plan->is_copy && a->log->legs[slot].place != NULL)
+    return rename_slot (a, slot, &(struct dm_log_leg){ .id = id, .identity = (char *)"" },
+                        row_at (a->legs, 0)->dev.spec);
+  FOR_EACH (row, a->legs) {
+    const struct spec *spec = row->dev.spec;
+
+    if (g_strcmp0 (spec->name, name) == 0)
+      return spec_refuse (
+        a->error, spec,
+        "leg %u (%s), which is missing, has the name '%s' already; give another name=", leg->number,
+        leg->names.id, spec->name);
+    if (strcmp (row->dev.id, leg->names.id) == 0 &&
+        !rename_slot (a, slot, &(struct dm_log_leg){ .id = id }, spec))
+      return false;
+  }
+  return true;
+}
+
+static void
+match (const struct adoption *a, struct plan *plan)
+{
+  unsigned long missing = 0;
+
+  for (guint i = 0; i < plan->legs->len; i++)
+    missing |= row_at (a->legs, i)->dev.region.bdev == NULL ? 1UL << i : 0;
+
+  g_autoptr (GPtrArray) refusals = plan_match (plan, a->seen, a->log, missing);
+
+  for (guint i = 0; i < refusals->len; i++)
+    refuse_also (a->legs->owner, a->error, "%s", (const char *)refusals->pdata[i]);
+  for (guint i = 0; i < plan->legs->len; i++) {
+    const struct planned_leg *leg = PLANNED_LEG (plan, i);
+
+    if (leg->moved != NULL)
+      notice (dm_log_sink (a->legs->log), NOTICE_LEG_MOVED, (int)a->log->log.legs[leg->slot].number,
+              leg->spec->text, "%s", leg->moved);
+  }
+}
+
+bool
+legs_adopt (struct legs *legs, struct plan *plan, struct inspections *seen, struct dm_log *log,
+            char **error)
+{
+  g_autoptr (Roster) loaded = roster_of_log (log);
+  const struct adoption a = { legs, plan, seen, loaded, error };
+  unsigned long found = 0;
+
+  legs->log = log;
+  match (&a, plan);
+  if (*error == NULL)
+    judge_rows (&a);
+
+  /* The mirror refuses a region that is no leg, with the names of all legs. */
+  for (guint i = 0; i < plan->legs->len && *error == NULL; i++)
+    if (PLANNED_LEG (plan, i)->slot >= 0 &&
+        adopt (&a, row_at (legs, i), PLANNED_LEG (plan, i)->slot))
+      found |= 1UL << PLANNED_LEG (plan, i)->slot;
+  FOR_EACH_SLOT (i, loaded)
+    if (!(found & 1UL << i) && *error == NULL)
+      set_aside (&a, i);
+  for (guint i = plan->legs->len; *error == NULL && i-- > 0;)
+    if (PLANNED_LEG (plan, i)->is_ignored)
+      legs_forget (legs, row_at (legs, i));
+  return *error == NULL;
+}
+
+void
+legs_attach (struct legs *legs, struct dm_log *log, struct dm_mirror *mirror,
+             struct closing *closing)
+{
+  const bool has_log = mirror != NULL && log != NULL;
+  const struct dm_mirror_slots slots =
+    has_log ? dm_mirror_get_slots (mirror) : (struct dm_mirror_slots){ 0 };
+
+  legs->log = log;
+  legs->mirror = mirror;
+  legs->closing = closing;
+  FOR_EACH (row, legs) {
+    const int slot = has_log ? dm_mirror_find_leg (mirror, row->dev.id) : -1;
+
+    if (slot >= 0 && slots.missing & 1UL << slot) /* it may have failed just now */
+      device_close (legs->devices, &row->dev);
+    if (slot >= 0 && slots.in_sync & 1UL << slot && row->verdict.kind == DM_MIRROR_UNVERIFIED)
+      legs_record_identity (legs, row->dev.spec, row->dev.region.bdev, &row->identity, slot);
+    if (row->dev.region.bdev != NULL)
+      device_set_in_use (legs->devices, &row->dev);
+    row->verdict = (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
+    row->announced = legs->params->init == INIT_SYNC && row != row_at (legs, 0);
+  }
+}

@@ -1,0 +1,648 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Copies of the log that are added, removed or moved while the mirror runs.
+ *
+ * Without log=, the next start looks for sidecars of the regions.  So when a sidecar is out of use,
+ * a symbolic link to another copy takes its place, and links that lead to a copy which is removed
+ * are changed.  At each step a start finds a copy that is in use.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "block-device/file/timeout/timeout.h"
+#include "block-device/file/open-file.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
+#include "volume/members/log-files-private.h"
+
+/* How long the removal of a copy waits for requests to its checksums. */
+#define CLOSE_NSEC (10 * NSEC_PER_SEC)
+
+/* What the log says of a copy; its number is UINT_MAX if it does not know it. */
+static struct dm_log_copy_status
+status_of (const struct log_files *f, const struct copy *c)
+{
+  struct dm_log_copy_status status;
+
+  for (unsigned int i = 0; IS_OPEN (c) && dm_log_get_copy (f->log, i, &status); i++)
+    if (status.bdev == c->dev.region.bdev)
+      return status;
+  return (struct dm_log_copy_status){ .number = UINT_MAX };
+}
+
+static bool
+is_whole_file (const struct spec *spec)
+{
+  return !spec->is_uri && !spec->has_sector && !spec->has_count;
+}
+
+/*----------------------------------------------------------------------
+ * Adding
+ */
+
+/* The id of the leg whose sidecar is at PATH, to be freed with g_free; or NULL. */
+static char *
+leg_of_sidecar (const struct log_files *f, const char *path)
+{
+  g_autoptr (GPtrArray) regions = legs_specs (f->legs);
+
+  for (unsigned int i = 0; i < regions->len && f->in_sidecars; i++) {
+    g_autofree char *sidecar = sidecar_name (regions->pdata[i], SIDECAR_LOG);
+
+    if (g_strcmp0 (sidecar, path) == 0)
+      return spec_id (regions->pdata[i]);
+  }
+  return NULL;
+}
+
+static bool
+may_add (struct log_files *f, const struct spec *spec, char **error)
+{
+  const struct copy *same = copies_find (f, spec);
+
+  if (!spec_is_absolute (spec, error))
+    return false;
+  if (same != NULL)
+    return spec_refuse (error, spec, "is a copy of the log already, as '%s'", same->dev.spec->text);
+  if (devices_count (f->devices, DEVICE_COPY) == DM_IO_MAX_REGIONS)
+    return spec_refuse (error, spec, "there can be at most %zu copies of the log",
+                        DM_IO_MAX_REGIONS);
+  return copies_check_name (f, spec, error);
+}
+
+/* The log takes only a place that begins with zeroes. */
+static bool
+zero_start (const struct device *d, char **error)
+{
+  struct io_region start = d->region;
+  void *zeroes = g_malloc0 (LOG_START_SECTORS * DM_IO_SECTOR_SIZE);
+  int r;
+
+  start.count = MIN (start.count, LOG_START_SECTORS);
+  r = dm_io_sync_vm (1, &start, WRITE, zeroes, NULL);
+  g_free (zeroes);
+  return r == 0 || spec_refuse (error, d->spec, "cannot be written; name another place");
+}
+
+static bool
+prepare (struct log_files *f, struct copy *c, char **error)
+{
+  const struct spec *spec = c->dev.spec;
+  g_autofree char *lost = NULL;
+
+  c->dev.warrant = warrant_of_user (NULL);
+  if (!copy_open_or_create (f, c, error) ||
+      !overwrite_may_add_copy (&c->dev, f->log, f->dialogue, &lost, error) ||
+      !claim_device (f->claim, spec, c->dev.region.bdev, false,
+                     f->dialogue != NULL && f->dialogue->overwrite, error))
+    return false;
+  overwrite_report (f->owner, f->dialogue, spec, lost);
+  return lost == NULL || zero_start (&c->dev, error);
+}
+
+/* If this fails, the log does not know the copy. */
+static bool
+begin_to_use (struct log_files *f, struct copy *c, char **error)
+{
+  const struct spec *spec = c->dev.spec;
+
+  if (!prepare (f, c, error))
+    return false;
+
+  struct block_device *bdev = c->dev.region.bdev;
+  copy_give_to_log (f, c);
+  if (dm_log_restore_copy (f->log, bdev))
+    return true;
+  /* The caller closes the device, and the kernel may still be writing there: no bound is safe. */
+  int r;
+  while ((r = dm_log_remove_copy (f->log, bdev, NULL, NULL)) == -EAGAIN)
+    g_usleep (100000);
+  if (r == -EBUSY || r == -EIO) /* it has come into use meanwhile, and the log keeps it */
+    return true;
+  if (bdev->late > 0) /* S5 */
+    return spec_refuse (error, spec,
+                        "cannot be brought into use now: writes from before the start of this "
+                        "server may still reach it; try again %" PRIu64 " s after the start",
+                        bdev->late / NSEC_PER_SEC);
+  return spec_refuse (error, spec, "cannot be brought into use; the log of the server says why");
+}
+
+/* Returns the new copy; or NULL, and then no new file is left. */
+static struct copy *
+add (struct log_files *f, struct spec *spec, char **error)
+{
+  g_autofree char *leg = leg_of_sidecar (f, spec->device);
+  struct copy *c = may_add (f, spec, error) ? copies_append (f, spec, leg) : NULL;
+  bool used;
+
+  if (c == NULL)
+    return NULL;
+  c->mode = S_IRUSR | S_IWUSR;
+  used = begin_to_use (f, c, error);
+  copy_settle (c, used);
+  if (!used)
+    copies_drop (f, c);
+  else if (dm_sum_is_on (f->sums))
+    copy_report_no_sums (f, c);
+  return used ? c : NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Removing
+ */
+
+struct removal {
+  struct log_files *files;
+  struct copy *copy;
+  const struct copy *heir; /* to which links are to lead; NULL: any */
+  bool leg_goes;           /* it is the sidecar of a leg that is removed, too */
+  char **error;
+  bool may_erase; /* what is at its place */
+};
+
+static bool
+can_be_linked (const struct removal *r, const struct copy *c)
+{
+  return c != NULL && c != r->copy && is_whole_file (c->dev.spec) && status_of (r->files, c).in_use;
+}
+
+/* What is at the place of the copy C now.  It may have been closed, and anything put there. */
+enum occupant {
+  OCCUPANT_NONE,
+  OCCUPANT_COPY,    /* this copy, or what is left of it */
+  OCCUPANT_HISTORY, /* it has changes that this mirror has not */
+  OCCUPANT_OTHER,
+};
+
+/* Another copy of this log is there when a disk has got a second name.  A link only leads to one.
+ */
+static enum occupant
+find_occupant (const struct log_files *f, const struct copy *c)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, c->dev.spec);
+  const struct admitted disk = write_gate_admitted (c->dev.region.bdev);
+  const bool is_link = inspection_exists (seen) && is_whole_file (c->dev.spec) &&
+                       g_file_test (c->dev.spec->absolute, G_FILE_TEST_IS_SYMLINK);
+  struct dm_log_copy_status other;
+
+  if (!inspection_exists (seen))
+    return inspection_is (seen, LOCATION_ABSENT) ? OCCUPANT_NONE : OCCUPANT_COPY;
+  if (disk.identity.kind != IDENTITY_NONE &&
+      (!identity_is_same (&disk.identity, &seen->identity) ||
+       identity_differs (&disk.hardware, &seen->medium->hardware)))
+    return OCCUPANT_OTHER;
+  if (inspection_is (seen, LOCATION_DISK) && !status_of (f, c).in_use &&
+      (seen->medium->overlay != NULL || (seen->uuid[0] == '\0' && !seen->is_unreadable)))
+    return OCCUPANT_OTHER;
+  if (seen->log == NULL)
+    return !IS_OPEN (c) || c->dev.region.bdev->file->st.st_ino == seen->medium->st.st_ino ||
+               strcmp (seen->uuid, dm_log_uuid (f->log)) == 0 ?
+             OCCUPANT_COPY :
+             OCCUPANT_OTHER;
+  if (strcmp (seen->uuid, dm_log_uuid (f->log)) != 0)
+    return OCCUPANT_OTHER;
+  for (unsigned int i = 0; !is_link && dm_log_get_copy (f->log, i, &other); i++)
+    if ((int)other.number == seen->log->log.copy && other.bdev != c->dev.region.bdev)
+      return OCCUPANT_OTHER;
+
+  g_autoptr (Roster) log = status_of (f, c).in_use ? NULL : roster_of_log (f->log);
+
+  return log != NULL && !log_description_knows_no_more (&seen->log->log, &log->log) ?
+           OCCUPANT_HISTORY :
+           OCCUPANT_COPY;
+}
+
+/* Put a link to another copy at PATH.  Once it is there the removal goes on: the copy must not come
+ * into use again when no name leads to it.
+ */
+static bool
+make_link (const struct removal *r, const char *path)
+{
+  const struct copy *heir = can_be_linked (r, r->heir) ? r->heir : NULL;
+  g_autofree char *target = NULL;
+  int err;
+
+  FOR_EACH_COPY (c, r->files)
+    if (heir == NULL && can_be_linked (r, c))
+      heir = c;
+  if (heir == NULL)
+    return spec_refuse (r->error, r->copy->dev.spec,
+                        "the next start would not find the log: there is no other copy to which a "
+                        "link beside the region can lead; add one on a file with 'dmioctl log "
+                        "add', or start the server with log=");
+  target = spec_canonical_path (heir->dev.spec);
+
+  struct stat st = { 0 };
+
+  /* A file gives way only if it is the copy. */
+  if (guard_path_hangs (path, NULL) || lstat (path, &st) == -1 ||
+      (!S_ISLNK (st.st_mode) && !r->may_erase))
+    st = (struct stat){ 0 };
+  err = write_gate_link (path, &st, target);
+  if (err != 0)
+    return spec_refuse (r->error, r->copy->dev.spec, "%s cannot be made a link to another copy: %s",
+                        path, g_strerror (err));
+  err = -open_file_sync_directory (path);
+  if (err != 0)
+    shortfall (r->files, "the link %s may not outlast a power cut: %s; then start with log=%s",
+               path, g_strerror (err), target);
+  return true;
+}
+
+static bool
+is_label (const struct copy *c)
+{
+  return c->leg != NULL && !c->dev.spec->is_uri && c->dev.spec->has_sector;
+}
+
+/* For dm_log_remove_copy. */
+static bool
+detach (void *arg)
+{
+  const struct removal *r = arg;
+  g_autofree char *path = spec_canonical_path (r->copy->dev.spec);
+  g_autoptr (GPtrArray) regions = legs_specs (r->files->legs);
+  g_autoptr (Inspections) all = inspections_new ();
+
+  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_label (r->copy))
+    return true;
+  for (unsigned int i = 0; i < regions->len; i++) {
+    const struct inspection *seen = inspect (all, regions->pdata[i]);
+
+    if (seen->link != NULL && strcmp (seen->link->absolute, path) == 0 &&
+        !make_link (r, seen->own_log->absolute))
+      return false;
+  }
+  return r->copy->leg == NULL || r->leg_goes || make_link (r, path);
+}
+
+/* A copy that is closed is opened again to be erased; one that must not be erased is closed. */
+static bool
+remove_from_log (struct removal *r)
+{
+  const struct spec *spec = r->copy->dev.spec;
+  struct block_device *bdev = r->copy->dev.region.bdev;
+  char *why = NULL;
+  int err;
+
+  if (!r->may_erase && !status_of (r->files, r->copy).in_use)
+    r->copy->is_closed_here |= !bdev_is_released (bdev) && bdev_release (bdev) >= 0;
+  else if (r->may_erase && bdev_is_released (bdev) && bdev_reopen (bdev, &why) < 0)
+    shortfall (r->files,
+               "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "
+               "it alone, since what it knows is old",
+               spec->text, why != NULL ? why : "it cannot be opened");
+  free (why);
+
+  err = -dm_log_remove_copy (r->files->log, bdev, detach, r);
+  if (err == EBUSY)
+    spec_refuse (r->error, spec,
+                 "is the last that is in use; add another first, with 'dmioctl log add'");
+  else if (err == EAGAIN)
+    spec_refuse (r->error, spec, "does not answer; try again when it does");
+  else if (err != 0 && *r->error == NULL)
+    spec_refuse (r->error, spec, "cannot be removed: %s", g_strerror (err));
+  return err == 0;
+}
+
+static void
+remove_path (struct log_files *f, const char *path, const struct stat *seen)
+{
+  const int err = write_gate_remove (path, seen);
+
+  if (err == ETIMEDOUT)
+    shortfall (f, "%s is not used any more, but does not answer: remove it when it does", path);
+  else if (err != 0 && err != ENOENT)
+    shortfall (f, "%s is not used any more, but the server cannot remove it: %s", path,
+               g_strerror (err));
+}
+
+/* The checksums can be removed only when the requests to them have ended; a file that hangs is
+ * left. So is that of the copy if it may hold something else, or is a link now.
+ */
+static void
+remove_files (struct log_files *f, struct copy *c, bool may_erase)
+{
+  const uint64_t until = clock_now () + CLOSE_NSEC;
+  g_autofree char *sums = sidecar_path (c->dev.id, SIDECAR_SUMS);
+  const char *path = c->dev.spec->absolute;
+  struct stat st;
+
+  if (guard_path_hangs (path, NULL)) {
+    shortfall (f,
+               "log copy '%s': is removed, but does not answer, so it is not erased: do not start "
+               "a server with it alone, since what it knows is old",
+               c->dev.spec->text);
+    return;
+  }
+  while (!dm_sum_close_unused (f->sums) && clock_now () < until)
+    g_usleep (G_USEC_PER_SEC / 100);
+  if (!may_erase || (is_label (c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
+    return;
+  sum_store_remove (&c->dev);
+  if (sums != NULL && access (sums, F_OK) == 0)
+    shortfall (f, "%s is not used any more, but the server has not removed it", sums);
+  if (IS_OPEN (c) && is_whole_file (c->dev.spec) &&
+      (lstat (path, &st) == 0 ? S_ISREG (st.st_mode) : errno == EACCES))
+    remove_path (f, path, &c->dev.region.bdev->file->st);
+}
+
+/* HEIR, LEG_GOES: see struct removal.  The last copy of the log is refused for its own sake. */
+static bool
+remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool leg_goes,
+             char **error)
+{
+  unsigned int all;
+
+  if (is_label (c) && !leg_goes)
+    return spec_refuse (error, c->dev.spec, "is the label of its leg, and goes only with that");
+  dm_log_copies (f->log, &all);
+  if (!dm_sum_hand_over (f->sums, c->dev.id) && all > 1)
+    return spec_refuse (error, c->dev.spec,
+                        "has the only checksums that are up to date beside it; make another copy "
+                        "with 'dmioctl log add' first, in a file or a place of %" PRIu64
+                        " sectors, or say 'dmioctl integrity off'",
+                        sidecar_area_sectors (dm_log_volume (f->log)));
+
+  /* Only the user gives up what another history has written (L8). */
+  const enum occupant occupant = find_occupant (f, c);
+  const bool may_erase =
+    occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->dialogue != NULL);
+
+  if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error, may_erase }))
+    return false;
+  if (occupant == OCCUPANT_HISTORY && !may_erase)
+    owner_message (f->owner,
+                   "log copy '%s': has changes that this mirror has not, and is left as it is",
+                   c->dev.spec->text);
+  remove_files (f, c, may_erase || occupant == OCCUPANT_NONE);
+  copies_drop (f, c);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * The user's commands
+ */
+
+/* The copy with this number, place or SPEC; or NULL. */
+static struct copy *
+find (struct log_files *f, const char *text)
+{
+  AUTO_SPEC *spec = NULL;
+  guint64 number;
+
+  if (g_ascii_string_to_unsigned (text, 10, 0, DM_IO_MAX_REGIONS, &number, NULL)) {
+    FOR_EACH_COPY (c, f)
+      if (status_of (f, c).number == number)
+        return c;
+    return NULL;
+  }
+  spec = spec_parse_log (text, NULL);
+  FOR_EACH_COPY (c, f) /* a labelled disk by its plain name */
+    if (spec != NULL && !spec->has_sector && c->dev.spec->sector == DISK_LABEL_LOG_SECTOR &&
+        spec_is_same_path (c->dev.spec, spec))
+      return c;
+  return spec != NULL ? copies_find (f, spec) : NULL;
+}
+
+static bool
+copies_change_voters (struct log_files *f, const char *from, const char *to, bool only_check,
+                      char **error)
+{
+  const int r = dm_log_change_voters (f->log, from, to, only_check);
+
+  switch (-r) {
+  case 0:
+    return true;
+  case ENODEV:
+    return refuse (error, "log copy '%s': has no vote; 'dmioctl log list' shows the copies", from);
+  case EBUSY:
+    return refuse (error, "too few voters are in use for a majority after that change; bring back "
+                          "one that is away, or replace it");
+  case EDOM:
+    return refuse (
+      error, "of fewer than %d voters none could fail; replace this one, or add another first",
+      DM_LOG_LEAST_VOTERS);
+  case ENOSPC:
+    return refuse (error, "there are as many voters as there can be; remove one first");
+  case EFBIG:
+    return refuse (error, "a copy of the log has no room to record where the voters are; give each "
+                          "68 MiB, or start the mirror with other log=, the same on all hosts");
+  case EIO:
+    return refuse (error, "no majority of the copies of the log can be written; see 'dmioctl log "
+                          "list' when it can, since the change may have been made");
+  default:
+    return refuse (error, "the voters cannot be changed: %s", g_strerror (-r));
+  }
+}
+
+bool
+log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
+{
+  return copies_change_voters (f, from, to, true, error);
+}
+
+static bool
+has_vote (const struct log_files *f, const struct copy *c)
+{
+  g_auto (GStrv) places = dm_log_voter_places (f->log);
+
+  return g_strv_contains ((const char *const *)places, c->dev.id);
+}
+
+/* The seat comes first, and the copy that takes it after that; OLD or SPEC may be NULL.  Once the
+ * voters have changed, what is left to do does not take that back. */
+static bool
+change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
+{
+  const char *from = old != NULL ? old->dev.id : NULL;
+  struct copy *c = spec != NULL && may_add (f, spec, error) ? copies_append (f, spec, NULL) : NULL;
+  const char *to = c != NULL ? c->dev.id : NULL;
+  g_autofree char *why = NULL;
+
+  if (spec != NULL && c == NULL)
+    return false;
+  if (c != NULL)
+    c->mode = S_IRUSR | S_IWUSR;
+
+  const bool changed = copies_change_voters (f, from, to, true, error) &&
+                       (c == NULL || prepare (f, c, error)) &&
+                       copies_change_voters (f, from, to, false, error);
+  /* A change that could not be committed takes effect when the log is back. */
+  const bool is_kept = changed || (c != NULL && IS_OPEN (c) && has_vote (f, c));
+
+  if (c != NULL)
+    copy_settle (c, is_kept);
+  if (c != NULL && !is_kept)
+    copies_drop (f, c);
+  else if (c != NULL) {
+    copy_give_to_log (f, c);
+    if (!dm_log_restore_copy (f->log, c->dev.region.bdev))
+      shortfall (f, "log copy '%s': cannot be written now, and gets its vote when it can", to);
+  }
+  if (changed && old != NULL && !remove_copy (f, old, NULL, false, &why))
+    shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
+  return changed;
+}
+
+/* While copies in use have all votes, one that is not in use has none. */
+static bool
+is_retired (const struct log_files *f, const struct copy *c)
+{
+  const unsigned int voters = dm_log_voters (f->log);
+  unsigned int all;
+
+  return voters != 0 && IS_OPEN (c) && !status_of (f, c).in_use && !has_vote (f, c) &&
+         dm_log_copies (f->log, &all) == voters && all > voters;
+}
+
+void
+log_files_remove_retired (struct log_files *f)
+{
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f) {
+    g_autofree char *why = NULL;
+
+    if (is_retired (f, c) && !remove_copy (f, c, NULL, false, &why))
+      owner_debug (f->owner, "%s", why);
+  }
+  copies_unlock (f);
+}
+
+static bool
+change (struct log_files *f, const char *from, const char *to, char **error)
+{
+  struct copy *old = from != NULL ? find (f, from) : NULL, *added;
+  g_autofree char *ignored = NULL;
+  AUTO_SPEC *spec = NULL;
+
+  if (from != NULL && old == NULL)
+    return refuse (error,
+                   "there is no copy of the log '%s'; 'dmioctl log list' shows them: give a number "
+                   "or a place",
+                   from);
+  if (to == NULL && dm_log_voters (f->log) != 0)
+    return change_voter (f, old, NULL, error);
+  if (to == NULL)
+    return old != NULL && remove_copy (f, old, NULL, false, error);
+  spec = spec_parse_log (to, error);
+  if (spec == NULL)
+    return false;
+  if (dm_log_voters (f->log) != 0)
+    return change_voter (f, old, spec, error);
+
+  /* The server may have died when the copy was being moved there. */
+  added = old != NULL ? copies_find (f, spec) : NULL;
+  if (added != NULL && added != old && status_of (f, added).in_use)
+    return remove_copy (f, old, added, false, error);
+  added = add (f, spec, error);
+  if (added == NULL || old == NULL || remove_copy (f, old, added, false, error))
+    return added != NULL;
+  /* The log would be left with a working copy less, and perhaps depend on a single one. */
+  if (!status_of (f, old).in_use)
+    return refuse (error, "%s; the new copy '%s' stays in use: the same command ends the move",
+                   *error, added->dev.spec->text);
+  remove_copy (f, added, NULL, false, &ignored);
+  return false;
+}
+
+bool
+log_files_change (struct log_files *f, const char *from, const char *to, struct dialogue *dialogue,
+                  char **error)
+{
+  bool ok;
+
+  copies_lock (f, dialogue);
+  ok = change (f, from, to, error);
+  copies_unlock (f);
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Sidecars of legs that are removed, or are elsewhere now
+ */
+
+/* Where the copy was moved away, there is a link to remove. */
+static bool
+remove_sidecar (struct log_files *f, const char *id, char **error)
+{
+  FOR_EACH_COPY (c, f)
+    if (g_strcmp0 (c->leg, id) == 0 && !remove_copy (f, c, NULL, true, error))
+      return false;
+  if (!f->in_sidecars)
+    return true;
+
+  AUTO_OWN_PLACE o = own_place_of (f, id);
+  struct stat st;
+
+  if (o.seen->link != NULL && lstat (o.seen->own_log->absolute, &st) == 0 && S_ISLNK (st.st_mode))
+    remove_path (f, o.seen->own_log->absolute, &st);
+  return true;
+}
+
+bool
+log_files_remove_sidecar (struct log_files *f, const char *id, struct dialogue *dialogue,
+                          char **error)
+{
+  bool ok;
+
+  copies_lock (f, dialogue);
+  ok = remove_sidecar (f, id, error);
+  copies_unlock (f);
+  return ok;
+}
+
+static bool
+is_leg (struct dm_log *log, const char *id)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
+    if (strcmp (leg.id, id) == 0)
+      return true;
+  return false;
+}
+
+void
+log_files_remove_orphans (struct log_files *f, struct dialogue *dialogue)
+{
+  copies_lock (f, dialogue);
+  FOR_EACH_COPY (c, f) {
+    g_autofree char *id = g_strdup (c->leg), *why = NULL;
+
+    if (id != NULL && !is_leg (f->log, id) && !remove_sidecar (f, id, &why))
+      owner_error (f->owner, "%s", why);
+  }
+  copies_unlock (f);
+}
+
+bool
+log_files_remove_left (struct log_files *f, const char *id, struct dialogue *dialogue)
+{
+  bool found = false;
+
+  copies_lock (f, dialogue);
+  FOR_EACH_COPY (c, f) {
+    g_autofree char *why = NULL;
+
+    if (g_strcmp0 (c->leg, id) != 0 || !copy_is_left_behind (f, c))
+      continue;
+    found = true;
+    if (!status_of (f, c).in_use && !remove_copy (f, c, NULL, true, &why))
+      owner_error (f->owner, "%s", why);
+  }
+  copies_unlock (f);
+  return found;
+}

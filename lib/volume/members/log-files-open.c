@@ -1,0 +1,681 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The list of copies; opening and creating them, also when a leg returns or is added. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "config/record.h"
+#include "assemble/judge.h"
+#include "base/clock.h"
+#include "block-device/file/timeout/timeout.h"
+#include "block-device/file/open-file.h"
+#include "cluster/machine.h"
+#include "devices/overwrite.h"
+#include "inspect/sidecar.h"
+#include "volume/members/log-files-private.h"
+
+/* Between two attempts to open copies that log= names. */
+#define RETRY_NSEC (5 * NSEC_PER_SEC)
+
+static void
+clear_copy (struct device *d)
+{
+  g_free (((struct copy *)d)->leg);
+  g_free (((struct copy *)d)->lost);
+}
+
+struct copy *
+copies_append (struct log_files *f, struct spec *spec, const char *leg)
+{
+  struct copy *c = devices_add (f->devices, DEVICE_COPY, spec, sizeof *c, clear_copy);
+
+  if (c != NULL) {
+    c->dev.is_own = leg != NULL;
+    c->dev.is_sidecar = leg != NULL && !spec->has_sector;
+    c->leg = g_strdup (leg);
+    c->kind = leg != NULL ? COPY_OWN : f->in_sidecars ? COPY_RECORDED : COPY_NAMED;
+  }
+  return c;
+}
+
+void
+copies_drop (struct log_files *f, struct copy *c)
+{
+  devices_drop (f->devices, &c->dev);
+}
+
+struct copy *
+copies_find (struct log_files *f, const struct spec *spec)
+{
+  FOR_EACH_COPY (c, f)
+    if (c->dev.spec->sector == spec->sector &&
+        (spec->is_uri ? strcmp (c->dev.spec->absolute, spec->absolute) == 0 :
+                        spec_is_same_path (c->dev.spec, spec)))
+      return c;
+  return NULL;
+}
+
+struct own_place
+own_place_of (struct log_files *f, const char *id)
+{
+  struct own_place o = { inspections_new (), .region = legs_find_spec (f->legs, id) };
+
+  if (o.region == NULL)
+    o.region = spec_parse_region (id, NULL);
+  o.seen = inspect (o.all, o.region);
+  return o;
+}
+
+void
+own_place_clear (struct own_place *o)
+{
+  spec_unref (o->region);
+  inspections_free (o->all);
+}
+
+static bool
+check_name (const struct spec *file, const struct spec *owner, char **error)
+{
+  return !sidecar_has_name (file, owner) ||
+         spec_refuse (error, file,
+                      "has the name of a sidecar of %s '%s'; name another place for the log",
+                      owner->what, owner->text);
+}
+
+bool
+copies_check_name (struct log_files *f, const struct spec *spec, char **error)
+{
+  g_autoptr (GPtrArray) regions = legs_specs (f->legs);
+
+  for (unsigned int i = 0; i < regions->len; i++)
+    if (!check_name (spec, regions->pdata[i], error))
+      return false;
+  FOR_EACH_COPY (c, f)
+    if (!check_name (spec, c->dev.spec, error) || !check_name (c->dev.spec, spec, error))
+      return false;
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * One copy
+ */
+
+/* A device is direct in all of its parts or in none.  So a copy on the device of a region is opened
+ * as the region is, also if the region is opened later.
+ */
+bool
+copy_begin (struct log_files *f, struct copy *c, unsigned int flags)
+{
+  g_autoptr (GPtrArray) regions = legs_specs (f->legs);
+  const struct spec *region = NULL;
+
+  for (unsigned int i = 0; i < regions->len && region == NULL; i++)
+    if (spec_is_same_path (c->dev.spec, regions->pdata[i]))
+      region = regions->pdata[i];
+  c->dev.direct = region != NULL ? region->direct : c->dev.spec->is_uri ? 0 : DM_BDEV_BUFFERED;
+  device_begin (f->devices, &c->dev, flags);
+  return region != NULL;
+}
+
+int
+copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error)
+{
+  copy_begin (f, c, flags);
+
+  const int err = device_end (f->devices, &c->dev, flags, NULL, error);
+  const struct open_file *file = err == 0 && c->leg == NULL ? c->dev.region.bdev->file : NULL;
+
+  if (file != NULL && c->dev.warrant.seen.kind == IDENTITY_NONE) /* for the record, of a new one */
+    c->dev.warrant.seen = identity_of_path (c->dev.spec->absolute, &file->st, c->dev.spec->sector);
+  return err;
+}
+
+/* Remains are only made longer, so that a start that is refused can leave them as they were. */
+static int
+extend_remains (struct copy *c, uint64_t size)
+{
+  struct stat st;
+  const int err = stat (c->dev.spec->absolute, &st) == -1 ?
+                    errno :
+                    write_gate_resize (c->dev.spec->absolute, &st, size);
+
+  if (err == 0)
+    c->cut_at = st.st_size;
+  return err;
+}
+
+bool
+copy_create (struct copy *c, sector_t sectors, char **error)
+{
+  const struct stat like = { .st_mode = c->mode, .st_uid = -1, .st_gid = -1 }; /* our own */
+  const struct spec *spec = c->dev.spec;
+  const uint64_t size = (spec->sector + MAX (sectors, spec->count)) * DM_IO_SECTOR_SIZE;
+
+  c->cut_at = -1;
+  const int r = c->dev.remains != REMAINS_NONE ? extend_remains (c, size) :
+                                                 write_gate_create (spec->absolute, size, &like);
+  c->created = r == 0 && stat (spec->absolute, &c->made) == 0;
+  c->dev.warrant =
+    (struct warrant){ .kind = LOCATION_FILE, .device = c->made.st_dev, .inode = c->made.st_ino };
+  return r == 0 || spec_refuse (error, spec,
+                                "%s: cannot be created: %s; make that possible, or name another "
+                                "place%s",
+                                spec->device, strerror (r),
+                                c->kind == COPY_OWN ? " for the log with log=FILE" : "");
+}
+
+void
+copy_settle (struct copy *c, bool kept)
+{
+  if (c->created && !kept &&
+      (c->cut_at == -1 || write_gate_resize (c->dev.spec->absolute, &c->made, c->cut_at) != 0))
+    write_gate_remove (c->dev.spec->absolute, &c->made);
+  c->created = false;
+}
+
+bool
+copy_open_or_create (struct log_files *f, struct copy *c, char **error)
+{
+  int err = copy_open (f, c, OPEN_AS_GIVEN, error);
+  sector_t least, whole;
+
+  dm_log_copy_sizes (f->log, &least, &whole);
+  if (err == ENOENT && c->mode != 0) {
+    g_clear_pointer (error, g_free);
+    err = copy_create (c, whole, error) ? copy_open (f, c, OPEN_AS_GIVEN, error) : ENOENT;
+  }
+  if (err == 0)
+    copy_catch_up (f, c, f->log);
+  return err == 0 && device_has_room (&c->dev, least, error);
+}
+
+struct dm_log_copy
+copy_describe (const struct copy *c)
+{
+  return (struct dm_log_copy){ c->dev.region, c->dev.spec->text, c->dev.id, c->leg };
+}
+
+void
+copy_give_to_log (struct log_files *f, struct copy *c)
+{
+  const struct dm_log_copy copy = copy_describe (c);
+
+  device_set_in_use (f->devices, &c->dev);
+  copy_offer_to_sums (f, c);
+  dm_log_add_copy (f->log, &copy);
+  log_files_pair (f->log);
+}
+
+void
+log_files_pair (struct dm_log *log)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int i = 0; dm_log_voters (log) != 0 && dm_log_next_leg (log, &i, &leg); i++) {
+    g_autofree char *place = machine_log_of (leg.id);
+
+    dm_log_pair (log, i, place);
+  }
+}
+
+bool
+copy_is_left_behind (struct log_files *f, const struct copy *c)
+{
+  AUTO_SPEC *region = c->leg != NULL ? legs_find_spec (f->legs, c->leg) : NULL;
+  g_autofree char *sidecar = region != NULL ? sidecar_name (region, SIDECAR_LOG) : NULL;
+
+  return sidecar != NULL && sidecar_file_mode (region->absolute) != 0 &&
+         strcmp (sidecar, c->dev.spec->absolute) != 0;
+}
+
+/*----------------------------------------------------------------------
+ * Copies that were not open when the mirror started
+ */
+
+/* What the gate has admitted as the leg with this ID, which may be NULL. */
+static struct admitted
+admitted_leg (const struct log_files *f, const char *id)
+{
+  struct device *leg = id != NULL ? devices_hold_id (f->devices, DEVICE_LEG, id) : NULL;
+  const struct admitted disk = write_gate_admitted (leg != NULL ? leg->region.bdev : NULL);
+
+  if (leg != NULL)
+    devices_let_go (f->devices, leg);
+  return disk;
+}
+
+/* The copy of a leg has to be on the disk that is open as that leg; any other on the recorded one.
+ */
+static bool
+find_warrant (struct log_files *f, struct copy *c, char **error)
+{
+  const struct admitted disk = admitted_leg (f, c->leg);
+
+  c->dev.warrant = (struct warrant){ .recorded = disk.identity,
+                                     .hardware = disk.hardware,
+                                     .is_no_disk = disk.identity.kind == IDENTITY_NONE };
+  if (c->leg != NULL || c->dev.spec->is_uri)
+    return true;
+
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, c->dev.spec);
+  g_autoptr (Roster) log = roster_of_log (f->log);
+
+  c->dev.warrant = warrant_of_log (&seen->identity, seen);
+  c->is_other = identity_differs (&c->dev.known, &seen->identity);
+  *error = judge_copy (log, c->dev.spec, &c->dev.known, seen,
+                       judge_is_clone (log->log.record, seen), f->params->state == NULL);
+  return *error == NULL;
+}
+
+/* Open a copy and give it to the log.  Returns 0, or a positive errno and a message. */
+static int
+open_late (struct log_files *f, struct copy *c, char **error)
+{
+  int err = find_warrant (f, c, error) ? copy_open (f, c, 0, error) : EXDEV;
+  g_autofree char *lost = NULL;
+
+  if (err == 0 && ((c->is_other && !overwrite_may_start_copy (&c->dev, true, &lost, error)) ||
+                   !claim_device (f->claim, c->dev.spec, c->dev.region.bdev, true, false, error))) {
+    device_close (f->devices, &c->dev);
+    err = EBUSY;
+  }
+  if (err != 0)
+    return err;
+  copy_catch_up (f, c, f->log);
+  copy_give_to_log (f, c);
+  return 0;
+}
+
+/* The start may not have been able to create its file. */
+static void
+retry_named (struct log_files *f, struct copy *c)
+{
+  g_autofree char *why = NULL;
+  sector_t least, whole;
+
+  dm_log_copy_sizes (f->log, &least, &whole);
+  if (c->is_other && c->dev.known.kind == IDENTITY_FILE) /* when that has gone, and none is back */
+    c->mode = S_IRUSR | S_IWUSR;
+  if (c->mode != 0 && !guard_path_hangs (c->dev.spec->absolute, NULL) &&
+      (c->dev.remains != REMAINS_NONE || access (c->dev.spec->absolute, F_OK) == -1) &&
+      copy_create (c, whole, &why))
+    owner_message (
+      f->owner, "log copy '%s': did not exist or was cut short, and is made from the other copies",
+      c->dev.spec->text);
+  copy_settle (c, true);
+  if (why != NULL || open_late (f, c, &why) != 0)
+    owner_debug (f->owner, "%s", why);
+}
+
+static bool
+is_missed (const struct log_files *f, const struct copy *c)
+{
+  return !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
+}
+
+/* Called with the lock. */
+static unsigned int
+count_unopened (struct log_files *f, bool retry)
+{
+  unsigned int n = 0;
+
+  retry = retry && clock_now () >= f->not_before;
+  FOR_EACH_COPY (c, f) {
+    if (retry && !IS_OPEN (c) && c->leg == NULL && !f->in_sidecars)
+      retry_named (f, c);
+    n += is_missed (f, c);
+  }
+  if (retry && n > 0)
+    f->not_before = clock_now () + RETRY_NSEC;
+  return n;
+}
+
+unsigned int
+log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
+{
+  g_autoptr (GString) names = g_string_new (NULL);
+
+  copies_lock (f, NULL);
+
+  const unsigned int n = count_unopened (f, retry);
+
+  FOR_EACH_COPY (c, f)
+    if (is_missed (f, c))
+      g_string_append_printf (names, "%s%s", names->len > 0 ? "; " : "", c->dev.spec->text);
+  copies_unlock (f);
+  if (mirror != NULL) {
+    dm_mirror_set_concern (mirror, DM_MIRROR_COPIES_UNOPENED, n > 0 ? names->str : NULL);
+    dm_mirror_set_unopened_copies (mirror, n);
+  }
+  return n;
+}
+
+/* C is closed, or was never open.  It is at SPEC now, and its leg has this ID, or none. */
+static void
+relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *id)
+{
+  g_autofree char *place = strcmp (spec->absolute, c->dev.spec->absolute) != 0 ?
+                             spec_absolute_text (spec) :
+                             g_strdup (c->dev.id);
+  char *leg = g_strdup (id);
+
+  if (IS_OPEN (c))
+    dm_log_move_copy (f->log, &(struct dm_log_copy){ c->dev.region, spec->text, place, id });
+  device_relocate (f->devices, &c->dev, spec, place);
+  g_free (c->leg);
+  c->leg = leg;
+}
+
+/* Its disk has gone, or it has never been found. */
+static bool
+is_away (const struct copy *c)
+{
+  return !IS_OPEN (c) || bdev_is_pulled (c->dev.region.bdev) || c->is_closed_here;
+}
+
+/* The labelled DISK has got the name of another, with a copy at PLACE. */
+static void
+vacate (struct log_files *f, const struct spec *place, const struct identity *disk)
+{
+  FOR_EACH_COPY (c, f) {
+    const struct identity known =
+      IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->dev.known;
+
+    if (is_away (c) && disk->kind == IDENTITY_LABEL && identity_differs (&known, disk) &&
+        c->dev.spec->sector == place->sector && spec_is_same_path (c->dev.spec, place)) {
+      AUTO_SPEC *nowhere = spec_nowhere (c->dev.spec);
+
+      relocate (f, c, nowhere, c->leg);
+    }
+  }
+}
+
+/* The own copy of the leg with this id, or the copy to which a link there leads; NULL if there
+ * cannot be one.  If the leg was added or found after the start, it is put into the table here.
+ */
+static struct copy *
+find_sidecar (struct log_files *f, const char *id)
+{
+  FOR_EACH_COPY (c, f)
+    if (g_strcmp0 (c->leg, id) == 0 && !copy_is_left_behind (f, c))
+      return c;
+
+  /* A disk is asked for its label only if it is not open: it may be unreadable for a moment. */
+  AUTO_OWN_PLACE o = own_place_of (f, id);
+  const struct admitted disk = admitted_leg (f, id);
+  const bool is_open = disk.identity.kind == IDENTITY_LABEL;
+  const struct identity *identity = is_open ? &disk.identity : &o.seen->identity;
+  const bool has_own = identity->kind == IDENTITY_LABEL ?
+                         f->in_sidecars || f->params->label_disks :
+                         f->in_sidecars && inspection_is (o.seen, LOCATION_FILE);
+  AUTO_SPEC *on_disk =
+    is_open && o.region != NULL ? inspect_log_on_disk (o.region, &disk.label) : NULL;
+  struct spec *link = f->in_sidecars ? o.seen->link : NULL;
+  struct spec *place = link != NULL ? link : !has_own ? NULL : is_open ? on_disk : o.seen->own_log;
+
+  if (place != NULL)
+    vacate (f, place, identity);
+
+  struct copy *c = place != NULL ? copies_find (f, place) : NULL;
+
+  /* The start may have found it by its recorded place, while a link did not lead there. */
+  if (place == NULL || (c != NULL && (link != NULL || c->leg == NULL)))
+    return c;
+  return copies_append (f, place, link != NULL ? NULL : id);
+}
+
+/* A link may lead the leg to one of another mirror now, which must not be overwritten.  Its sidecar
+ * may have seen more than the log, unless nothing is there, a directory, or something too small.
+ */
+static int
+open_sidecar (struct log_files *f, const char *id, char **error)
+{
+  struct copy *c = find_sidecar (f, id);
+  int err;
+
+  if (c == NULL || IS_OPEN (c))
+    return 0;
+  if (!legs_is_unclaimed (f->legs, id, error))
+    return -EEXIST;
+  err = open_late (f, c, error);
+  if (err != ENOENT && err != EISDIR && err != EINVAL)
+    return -err;
+  g_clear_pointer (error, g_free);
+  return 0;
+}
+
+/* With a majority no leg waits for all copies, unless a rival has had the user's word. */
+static bool
+may_have_seen_more (const struct log_files *f)
+{
+  return dm_log_voters (f->log) == 0 || claim_number (f->claim) != claim_term (f->claim)->number;
+}
+
+/* Q7: the voter on the machine of a leg has to be seen before that leg is written.  Where nothing
+ * says which that is, all are tried.
+ */
+static int
+open_votes (struct log_files *f, const char *id)
+{
+  g_autofree char *place = machine_log_of (id);
+  int r = 0;
+
+  FOR_EACH_COPY (c, f)
+    if (!IS_OPEN (c) && c->leg == NULL && (place == NULL || g_strcmp0 (c->dev.id, place) == 0)) {
+      retry_named (f, c);
+      r = place != NULL && !IS_OPEN (c) ? -EAGAIN : r;
+    }
+  return r;
+}
+
+/* Each copy that log= names may have been used with any leg. */
+int
+log_files_open_for_leg (struct log_files *f, const char *id, char **error)
+{
+  copies_lock (f, NULL);
+
+  int r = open_sidecar (f, id, error);
+
+  if (r == 0 && !f->in_sidecars && !legs_is_unclaimed (f->legs, id, error))
+    r = -EEXIST;
+  else if (r == 0 && !f->in_sidecars)
+    r = !may_have_seen_more (f) ? open_votes (f, id) : count_unopened (f, true) > 0 ? -EAGAIN : 0;
+  copies_unlock (f);
+  return r;
+}
+
+/* Nobody has named this file, so it is taken as at a start.  It gets the permissions of its leg. */
+static void
+make_sidecar (struct log_files *f, struct copy *c)
+{
+  const char *path = c->dev.spec->device;
+  const bool is_file = g_str_has_suffix (path, SIDECAR_LOG);
+  g_autofree char *leg = g_strndup (path, strlen (path) - (is_file ? strlen (SIDECAR_LOG) : 0));
+  g_autofree char *why = NULL, *lost = NULL;
+
+  c->mode = is_file ? sidecar_file_mode (leg) : 0;
+  if (find_warrant (f, c, &why) && copy_open_or_create (f, c, &why) &&
+      overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
+    overwrite_report (f->owner, f->dialogue, c->dev.spec, lost);
+    copy_give_to_log (f, c);
+    c->told = 0;
+  }
+  else {
+    if (f->dialogue != NULL || g_str_hash (why) != c->told)
+      shortfall (f, "%s", why);
+    c->told = g_str_hash (why);
+    device_close (f->devices, &c->dev);
+  }
+  copy_settle (c, IS_OPEN (c));
+}
+
+void
+log_files_add_sidecar (struct log_files *f, const char *id, struct dialogue *dialogue)
+{
+  AUTO_SPEC *region = legs_find_spec (f->legs, id);
+  g_autofree char *why = NULL;
+  struct copy *c;
+
+  copies_lock (f, dialogue);
+  c = region != NULL ? find_sidecar (f, id) : NULL;
+  if (c != NULL && !IS_OPEN (c) && c->leg != NULL)
+    make_sidecar (f, c);
+  else if (c != NULL && !IS_OPEN (c) && open_late (f, c, &why) != 0)
+    owner_error (f->owner, "%s" SIDECAR_LOG " leads to the %s", region->device, why);
+  if (c != NULL && IS_OPEN (c))
+    dm_log_restore_copy (f->log, c->dev.region.bdev);
+  copies_unlock (f);
+}
+
+void
+log_files_heal_sidecar (struct log_files *f, const char *id)
+{
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f)
+    if (g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
+      make_sidecar (f, c);
+  copies_unlock (f);
+}
+
+/*----------------------------------------------------------------------
+ * Copies on disks that have been away
+ */
+
+static void
+reopen (struct log_files *f, struct copy *c, const struct inspection *seen)
+{
+  char *why = NULL;
+
+  write_gate_redirect (c->dev.region.bdev, c->dev.spec, seen);
+  if (bdev_is_pulled (c->dev.region.bdev) || c->is_closed_here)
+    c->is_closed_here = bdev_reopen (c->dev.region.bdev, &why) < 0;
+  if (why != NULL)
+    owner_debug (f->owner, "log copy '%s': %s", c->dev.spec->text, why);
+  free (why);
+}
+
+void
+log_files_follow_leg (void *context, const char *old_id, const char *id,
+                      const struct inspection *seen)
+{
+  struct log_files *f = context;
+
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f) {
+    if (g_strcmp0 (c->leg, old_id) != 0)
+      continue;
+    if (IS_OPEN (c) && !bdev_is_released (c->dev.region.bdev) &&
+        (seen == NULL || c->dev.region.bdev->file->st.st_rdev != seen->medium->st.st_rdev))
+      c->is_closed_here = bdev_release (c->dev.region.bdev) >= 0;
+
+    AUTO_SPEC *spec = seen != NULL ? spec_ref (seen->own_log) : spec_nowhere (c->dev.spec);
+
+    if (seen != NULL)
+      vacate (f, spec, &seen->identity);
+    relocate (f, c, spec, id);
+  }
+  copies_unlock (f);
+}
+
+static void
+reopen_own (struct log_files *f, const char *id, bool only_if_away)
+{
+  const struct admitted leg = admitted_leg (f, id);
+
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f)
+    if (g_strcmp0 (c->leg, id) == 0 && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev) &&
+        (is_away (c) || !only_if_away)) {
+      g_autoptr (Inspections) all = inspections_new ();
+      const struct inspection *seen = inspect (all, c->dev.spec);
+
+      if (identity_is_same (&leg.identity, &seen->identity) &&
+          !identity_differs (&leg.hardware, &seen->medium->hardware))
+        reopen (f, c, seen);
+    }
+  copies_unlock (f);
+}
+
+void
+log_files_reopen_own (struct log_files *f, const char *id)
+{
+  reopen_own (f, id, false);
+}
+
+void
+log_files_retry_own (struct log_files *f, const char *id)
+{
+  reopen_own (f, id, true);
+}
+
+/* A start that could not find a disk may have expected it under two of its names. */
+static bool
+is_open_as_other (struct log_files *f, const struct identity *disk)
+{
+  FOR_EACH_COPY (c, f) {
+    const struct admitted other = write_gate_admitted (c->dev.region.bdev);
+
+    if (disk->kind == IDENTITY_LABEL && identity_is_same (&other.identity, disk))
+      return true;
+  }
+  return false;
+}
+
+/* Returns true if it is still away. */
+static bool
+follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
+{
+  if (c->leg != NULL || c->dev.spec->is_uri || !is_away (c))
+    return false;
+
+  g_autofree char *record = dm_log_record (f->log);
+  const struct admitted disk = write_gate_admitted (c->dev.region.bdev);
+  const struct identity known = IS_OPEN (c) ? disk.identity : c->dev.known;
+
+  if (known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
+    return false;
+  if (!IS_OPEN (c) && is_open_as_other (f, &known)) {
+    copies_drop (f, c);
+    return false;
+  }
+  if (disk.identity.kind == IDENTITY_LABEL) /* the log may have been unable to record that */
+    record_set_hardware (&record, known.text, identity_text (&disk.hardware));
+
+  AUTO_SPEC *spec =
+    all != NULL ? judge_find_disk (inspect, all, inspect_disks (all), c->dev.spec, &known, record) :
+                  NULL;
+  g_autofree char *why = NULL;
+  g_autoptr (Roster) log = spec != NULL && IS_OPEN (c) ? roster_of_log (f->log) : NULL;
+
+  if (spec == NULL || (log != NULL && judge_was_served_since (log, inspect (all, spec)->log)))
+    return true;
+  vacate (f, spec, &inspect (all, spec)->identity);
+  relocate (f, c, spec, NULL);
+  if (IS_OPEN (c))
+    reopen (f, c, inspect (all, spec));
+  else if (open_late (f, c, &why) != 0)
+    owner_debug (f->owner, "%s", why);
+  dm_log_restore (f->log);
+  return is_away (c);
+}
+
+bool
+log_files_follow_disks (struct log_files *f, struct inspections *all)
+{
+  bool any = false;
+
+  copies_lock (f, NULL);
+  FOR_EACH_COPY (c, f)
+    any |= follow_disk (f, c, all);
+  copies_unlock (f);
+  return any;
+}

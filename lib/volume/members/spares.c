@@ -1,0 +1,427 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "assemble/judge.h"
+#include "base/clock.h"
+#include "config/record.h"
+#include "devices/overwrite.h"
+#include "volume/members/spares.h"
+
+#define ROUND_NSEC NSEC_PER_SEC
+/* Between two attempts, if no spare can be used. */
+#define RETRY_NSEC (60 * NSEC_PER_SEC)
+#define CHECK_NSEC (86400 * NSEC_PER_SEC)
+
+struct spares {
+  struct spares_options options;
+  struct job *job, *check;
+  pthread_mutex_t opening; /* held while a spare is tried or used; taken before all other locks */
+  bool any, fresh;         /* atomic: there may be a spare; one was added since the job ran */
+
+  /* The job's. */
+  uint64_t down_since[DM_IO_MAX_REGIONS]; /* by number of the leg; 0: it is in sync */
+  uint64_t not_before;
+  GHashTable *told; /* why spares could not be used */
+};
+
+static struct identity
+recorded_identity (const char *record, const char *spare)
+{
+  g_autofree char *text = record_identity (record, RECORD_SPARE, spare);
+
+  return identity_parse (text);
+}
+
+/* Where the SPARE is now, to be released; or NULL. */
+static struct spec *
+locate (struct inspections *all, const char *record, const char *spare, char **error)
+{
+  const struct identity known = recorded_identity (record, spare);
+  AUTO_SPEC *spec = spec_parse_region (spare, error);
+  const struct inspection *seen = inspect (all, spec);
+
+  if (spec == NULL || known.kind == IDENTITY_NONE ||
+      (identity_is_same (&seen->identity, &known) && !judge_is_clone (record, seen) &&
+       seen->medium->overlay == NULL))
+    return g_steal_pointer (&spec);
+
+  struct spec *found = known.kind == IDENTITY_LABEL ?
+                         judge_find_disk (inspect, all, inspect_disks (all), spec, &known, record) :
+                         NULL;
+
+  if (found == NULL)
+    spec_refuse (
+      error, spec, "%s",
+      inspection_is (seen, LOCATION_SILENT) ?
+        "does not answer" :
+      identity_is_same (&seen->identity, &known) && seen->medium->overlay == NULL ?
+        "is on other hardware, so it may be a clone; 'dmioctl spare add' takes it again" :
+        "is gone, or something else is in its place");
+  return found;
+}
+
+/*----------------------------------------------------------------------
+ * Commands
+ */
+
+/* The recorded spare that is or was at the place of SPEC, or on its hardware; to be freed with
+ * g_free. */
+static char *
+find (const char *record, const struct spec *spec)
+{
+  g_auto (GStrv) spares = record_spares (record);
+  g_autoptr (Inspections) all = inspections_new ();
+
+  for (char **spare = spares; *spare != NULL; spare++) { /* without a look at one that may hang */
+    AUTO_SPEC *was = spec_parse_region (*spare, NULL);
+
+    if (was != NULL && strcmp (was->absolute, spec->absolute) == 0)
+      return g_strdup (*spare);
+  }
+  for (char **spare = spares; *spare != NULL; spare++) {
+    AUTO_SPEC *was = spec_parse_region (*spare, NULL);
+    AUTO_SPEC *is = locate (all, record, *spare, NULL);
+    const struct identity known = recorded_identity (record, *spare);
+    const char *hardware = identity_text (&inspect (all, spec)->medium->hardware);
+
+    if ((is != NULL ? spec_is_same_path (is, spec) :
+                      record_hardware (record, known.text, hardware) == HARDWARE_SAME) ||
+        (was != NULL && spec_is_same_path (was, spec)))
+      return g_strdup (*spare);
+  }
+  return NULL;
+}
+
+static bool
+has_room (const struct spares *s, const struct device *d, char **error)
+{
+  const sector_t needed = dm_log_volume (s->options.log);
+  const unsigned int block = dm_bdev_block_size (d->region.bdev);
+
+  if (d->region.count < needed)
+    return spec_refuse (error, d->spec,
+                        "has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
+                        "; make it larger, or name another",
+                        d->region.count * DM_IO_SECTOR_SIZE, needed * DM_IO_SECTOR_SIZE);
+  return block <= dm_mirror_block_size (s->options.mirror) ||
+         spec_refuse (error, d->spec, "has sectors of %u bytes, and the volume of %u; name another",
+                      block, dm_mirror_block_size (s->options.mirror));
+}
+
+/* With s->opening. */
+static bool
+is_fit (const struct spares *s, struct spec *spec, struct warrant warrant, char **error)
+{
+  struct device *d = devices_try (s->options.devices, spec, warrant, error);
+  struct dialogue dialogue = { .ask = true };
+  g_autofree char *lost = NULL;
+
+  if (d == NULL)
+    return false;
+  if (has_room (s, d, error) &&
+      !overwrite_may_add_leg (d, NULL, s->options.log, &dialogue, &lost, error) && dialogue.asked)
+    refuse (error, "%s, and a spare is overwritten unasked; empty it first, or name another",
+            *error);
+  devices_drop (s->options.devices, d);
+  return *error == NULL && legs_is_free (s->options.legs, spec, error);
+}
+
+static bool
+is_leg (const struct spares *s, const struct spec *spec)
+{
+  g_autofree char *id = spec_id (spec);
+
+  return dm_mirror_find_leg (s->options.mirror, id) >= 0 &&
+         legs_find_displaced (s->options.legs, spec) < 0;
+}
+
+static void
+remove_from (char **record, const char *spare)
+{
+  record_remove (record, RECORD_SPARE, spare);
+  record_set_identity (record, RECORD_SPARE, spare, NULL);
+}
+
+static bool
+forget (struct spares *s, const char *spare, char **error)
+{
+  char *record = registry_begin (s->options.registry);
+
+  remove_from (&record, spare);
+  job_schedule (s->check, clock_now () + ROUND_NSEC);
+  return registry_end (s->options.registry, record, error);
+}
+
+/* Returns whether there are any.  One that the user has made a leg is forgotten. */
+static bool
+check (struct spares *s, struct dialogue *dialogue, bool *are_fit)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autoptr (GString) text = g_string_new (NULL);
+
+  pthread_mutex_lock (&s->opening);
+
+  g_autofree char *record = dm_log_record (s->options.log);
+  g_auto (GStrv) spares = record_spares (record);
+
+  for (char **spare = spares; *spare != NULL; spare++) {
+    const struct identity known = recorded_identity (record, *spare);
+    g_autofree char *why = NULL;
+    AUTO_SPEC *spec = locate (all, record, *spare, &why);
+
+    if (spec != NULL && is_leg (s, spec) ?
+          !forget (s, *spare, &why) :
+          spec == NULL || !is_fit (s, spec, warrant_of_log (&known, inspect (all, spec)), &why))
+      g_string_append_printf (text, "%sa spare cannot be used: %s", text->len > 0 ? "; " : "", why);
+  }
+  *are_fit = text->len == 0;
+  if (!*are_fit)
+    g_string_append (text, " ('dmioctl spare remove' forgets it)");
+  dm_mirror_set_concern (s->options.mirror, DM_MIRROR_SPARE_UNUSABLE, *are_fit ? NULL : text->str);
+  pthread_mutex_unlock (&s->opening);
+  if (!*are_fit && dialogue != NULL && dialogue->remarks != NULL)
+    g_ptr_array_add (dialogue->remarks, g_strdup (text->str));
+  return spares[0] != NULL;
+}
+
+/* One that is unfit may soon be plugged in again. */
+static uint64_t
+check_job (void *context)
+{
+  bool are_fit;
+
+  return check (context, NULL, &are_fit) ? clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC) :
+                                           JOB_NEVER;
+}
+
+void
+spares_check (struct spares *s, struct dialogue *dialogue)
+{
+  bool are_fit;
+
+  if (check (s, dialogue, &are_fit))
+    job_schedule (s->check, clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC));
+}
+
+void
+spares_review (struct spares *s)
+{
+  job_schedule (s->check, JOB_NOW);
+}
+
+bool
+spares_add (struct spares *s, struct spec *spec, char **error)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, spec);
+  g_autofree char *text = spec_absolute_text (spec), *same = NULL;
+  char *record;
+
+  if (is_leg (s, spec))
+    return spec_refuse (error, spec, "is a leg already");
+  pthread_mutex_lock (&s->opening);
+  is_fit (s, spec, warrant_of_user (seen), error);
+  pthread_mutex_unlock (&s->opening);
+  if (*error != NULL)
+    return false;
+
+  record = registry_begin (s->options.registry);
+  same = find (record, spec);
+  if (same != NULL)
+    remove_from (&record, same);
+  record_add (&record, RECORD_SPARE, text);
+  record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
+  if (seen->identity.kind == IDENTITY_LABEL)
+    record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
+  if (!registry_end (s->options.registry, record, error))
+    return false;
+  __atomic_store_n (&s->fresh, true, __ATOMIC_RELAXED);
+  __atomic_store_n (&s->any, true, __ATOMIC_RELAXED);
+  spares_check (s, NULL);
+  spares_wake (s);
+  return true;
+}
+
+bool
+spares_remove (struct spares *s, const char *text, char **error)
+{
+  g_autofree char *record = dm_log_record (s->options.log);
+  AUTO_SPEC *spec = spec_parse_region (text, error);
+  g_autofree char *spare = spec != NULL ? find (record, spec) : NULL;
+
+  if (spec != NULL && spare == NULL)
+    return refuse (error, "'%s' is no spare; 'dmioctl status' shows those that there are", text);
+  if (spare == NULL || !forget (s, spare, error))
+    return false;
+  spares_check (s, NULL);
+  return true;
+}
+
+bool
+spares_allow_log (struct spares *s, const char *text, char **error)
+{
+  g_autofree char *record = dm_log_record (s->options.log);
+  AUTO_SPEC *spec = spec_parse_log (text, NULL);
+  g_autofree char *spare = spec != NULL && !spec->has_count ? find (record, spec) : NULL;
+
+  return spare == NULL ||
+         spec_refuse (error, spec, "is a spare; name another place, or 'dmioctl spare remove' it");
+}
+
+/*----------------------------------------------------------------------
+ * The job
+ */
+
+static void
+tell_once (struct spares *s, const char *spare, unsigned int number, char *why)
+{
+  if (g_hash_table_add (s->told, why))
+    notice (&s->options.owner->notices, NOTICE_LEG_STUCK, (int)number, spare,
+            "spare '%s' cannot replace region %u: %s", spare, number, why);
+}
+
+/* If the server dies before the spare is forgotten, it is found to be a leg when it is needed. */
+static bool
+use_spare (struct spares *s, const char *record, const char *spare, unsigned int number)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct identity known = recorded_identity (record, spare);
+  g_autofree char *why = NULL;
+  AUTO_SPEC *spec = locate (all, record, spare, &why);
+  const bool was_leg = spec != NULL && is_leg (s, spec);
+
+  pthread_mutex_lock (&s->opening);
+  if (spec != NULL && !was_leg)
+    s->options.replace (s->options.context, number, spec, &known, &why);
+  pthread_mutex_unlock (&s->opening);
+  if (why != NULL) {
+    job_schedule (s->check, JOB_NOW);
+    tell_once (s, spare, number, g_steal_pointer (&why));
+    return false;
+  }
+  if (!was_leg)
+    notice (&s->options.owner->notices, NOTICE_SPARE_USED, (int)number, spec->text,
+            "spare '%s' replaces region %u, which has stayed failed", spec->text, number);
+  if (!forget (s, spare, &why))
+    owner_error (s->options.owner, "spare '%s' is a leg now, but is still listed: %s", spare, why);
+  return !was_leg;
+}
+
+/* A leg that the user has failed is the user's business, and so is one with writes of its own (L8).
+ * If a spare fails on its way in, too, the user has to cancel that.
+ */
+static bool
+needs_spare (const struct dm_mirror_status *status, const struct dm_mirror_leg_status *leg)
+{
+  if ((leg->state != DM_MIRROR_FAILED && leg->state != DM_MIRROR_MISSING) ||
+      (leg->by_user && !leg->stuck) || leg->replaces >= 0)
+    return false;
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if (status->legs[i].replaces == (int)leg->number)
+      return false;
+  return true;
+}
+
+/* Returns the number of a leg whose time is up, or -1.  One that fails again during each recovery
+ * has stayed failed, too.  The time of one with writes of its own begins when they are given up.
+ */
+static int
+find_due (struct spares *s, bool *is_degraded)
+{
+  struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  uint64_t since[DM_IO_MAX_REGIONS] = { 0 };
+  int due = -1;
+
+  dm_mirror_get_status (s->options.mirror, status);
+  for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
+       leg++) {
+    const bool is_down = needs_spare (status, leg);
+    const bool is_for_user = is_down && legs_has_own_history (s->options.legs, leg->slot);
+
+    if (is_down || leg->state == DM_MIRROR_RECOVERING || leg->state == DM_MIRROR_OUT_OF_SYNC)
+      since[leg->number] = s->down_since[leg->number];
+    if (is_down && (since[leg->number] == 0 || is_for_user))
+      since[leg->number] = clock_now ();
+    if (is_down && !is_for_user && due < 0 && clock_now () - since[leg->number] >= s->options.delay)
+      due = (int)leg->number;
+  }
+  memcpy (s->down_since, since, sizeof since);
+  *is_degraded = status->in_sync < status->num_legs;
+  dm_mirror_status_clear (status);
+  g_free (status);
+  return due;
+}
+
+static uint64_t
+spares_job (void *context)
+{
+  struct spares *s = context;
+  g_autofree char *record = dm_log_record (s->options.log);
+  g_auto (GStrv) spares = record_spares (record);
+  bool is_degraded, used = false;
+  const int due = find_due (s, &is_degraded);
+
+  if (__atomic_exchange_n (&s->fresh, false, __ATOMIC_RELAXED))
+    s->not_before = 0;
+  if (due >= 0 && clock_now () >= s->not_before) {
+    for (char **spare = spares; *spare != NULL && !used; spare++)
+      used = use_spare (s, record, *spare, due);
+    s->not_before = used ? 0 : clock_now () + MIN (RETRY_NSEC, MAX (s->options.delay, ROUND_NSEC));
+  }
+  return is_degraded && spares[0] != NULL ? clock_now () + ROUND_NSEC : JOB_NEVER;
+}
+
+struct spares *
+spares_new (const struct spares_options *options, struct scheduler *scheduler)
+{
+  g_autofree char *record = dm_log_record (options->log),
+                  *first = record_get (record, RECORD_SPARE);
+  struct spares *s = g_new0 (struct spares, 1);
+
+  s->options = *options;
+  s->any = first != NULL;
+  s->told = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+  s->job = job_new (scheduler, spares_job, s);
+  s->check = job_new (scheduler, check_job, s);
+  pthread_mutex_init (&s->opening, NULL);
+  if (s->any)
+    job_schedule (s->check, JOB_NOW);
+  spares_wake (s);
+  return s;
+}
+
+void
+spares_wake (struct spares *s)
+{
+  if (__atomic_load_n (&s->any, __ATOMIC_RELAXED))
+    job_schedule (s->job, JOB_NOW);
+}
+
+void
+spares_stop (struct spares *s)
+{
+  if (s == NULL)
+    return;
+  job_stop (s->job);
+  job_stop (s->check);
+}
+
+void
+spares_free (struct spares *s)
+{
+  if (s == NULL)
+    return;
+  job_free (s->job);
+  job_free (s->check);
+  pthread_mutex_destroy (&s->opening);
+  g_hash_table_destroy (s->told);
+  g_free (s);
+}

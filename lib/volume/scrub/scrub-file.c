@@ -1,0 +1,207 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "block-device/file/timeout/timeout.h"
+#include "volume/scrub/scrub-file.h"
+#include "inspect/sidecar.h"
+
+struct scrub_files {
+  struct dm_log *log;
+  struct labels *labels;
+  const struct volume_owner *owner;
+  GPtrArray *paths; /* where the record was read from, or written to last */
+  bool warned;      /* that one could not be written */
+};
+
+static GPtrArray *
+find_paths (struct dm_log *log)
+{
+  GPtrArray *paths = g_ptr_array_new_with_free_func (g_free);
+  struct dm_log_copy_status copy;
+
+  for (unsigned int i = 0; log != NULL && dm_log_get_copy (log, i, &copy); i++) {
+    char *path = sidecar_path (copy.place, SIDECAR_SCRUB);
+
+    if (path != NULL)
+      g_ptr_array_add (paths, path);
+  }
+  return paths;
+}
+
+/* Read the whole file into TEXT, of SCRUB_RECORD_MAX bytes.  Returns NULL, or why that fails. */
+static const char *
+read_text (int fd, char *text, size_t *length)
+{
+  struct stat st;
+  ssize_t n;
+
+  if (fd == -1 || fstat (fd, &st) == -1)
+    return g_strerror (errno);
+  if (!S_ISREG (st.st_mode))
+    return "it is not a regular file";
+  if (st.st_size > SCRUB_RECORD_MAX)
+    return "it has more than 1 MiB";
+  while ((n = read (fd, text + *length, SCRUB_RECORD_MAX - *length)) > 0)
+    *length += n;
+  return n == -1 ? g_strerror (errno) : NULL;
+}
+
+/* Take TEXT, unless it is of another mirror, or not newer than RECORD. */
+static void
+take (const struct scrub_files *files, const char *text, size_t length, struct scrub_record *record)
+{
+  struct scrub_record *found = g_new (struct scrub_record, 1);
+
+  if (scrub_record_parse (text, length, dm_log_uuid (files->log), dm_log_volume (files->log),
+                          found) &&
+      found->date > record->date)
+    *record = *found;
+  g_free (found);
+}
+
+static void
+load (const struct scrub_files *files, const char *path, struct scrub_record *record)
+{
+  const int flags = O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
+  int fd = open (path, flags | O_NOATIME);
+  size_t length = 0;
+
+  if (fd == -1 && errno == EPERM)
+    fd = open (path, flags);
+  if (fd == -1 && errno == ENOENT)
+    return;
+  char *text = g_malloc (SCRUB_RECORD_MAX);
+  const char *why = read_text (fd, text, &length);
+
+  if (fd != -1)
+    close (fd);
+  if (why != NULL)
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING, "scrub file %s is ignored: %s; move it away",
+            path, why);
+  else
+    take (files, text, length, record);
+  g_free (text);
+}
+
+struct scrub_files *
+scrub_files_open (struct dm_log *log, struct labels *labels, const struct volume_owner *owner,
+                  struct scrub_record *record)
+{
+  struct scrub_files *files = g_new (struct scrub_files, 1);
+
+  *files = (struct scrub_files){ .log = log, .owner = owner, .paths = find_paths (log) };
+  for (guint i = 0; i < files->paths->len; i++)
+    load (files, files->paths->pdata[i], record);
+
+  g_autoptr (GPtrArray) texts = labels_read_scrub (labels);
+
+  files->labels = labels;
+  for (guint i = 0; i < texts->len; i++)
+    take (files, texts->pdata[i], strlen (texts->pdata[i]), record);
+  return files;
+}
+
+void
+scrub_files_free (struct scrub_files *files)
+{
+  g_ptr_array_unref (files->paths);
+  g_free (files);
+}
+
+/* *ST is set if it is there. */
+static bool
+is_foreign (const char *path, struct stat *st)
+{
+  return stat (path, st) == 0 && (!S_ISREG (st->st_mode) || st->st_size > SCRUB_RECORD_MAX);
+}
+
+/* A line, so that a later text can be written over it if the file system is full by then. */
+static void
+reserve_file (void *path)
+{
+  if (access (path, F_OK) == -1)
+    write_gate_replace (path, "", "\n", NULL);
+}
+
+void
+scrub_files_reserve (const struct scrub_files *files)
+{
+  g_autoptr (GPtrArray) paths = find_paths (files->log);
+
+  for (guint i = 0; i < paths->len; i++) {
+    char *path = paths->pdata[i];
+
+    guard_use_path (path, &(struct guard_task){ reserve_file, path, .size = strlen (path) + 1 });
+  }
+}
+
+/* It may outlive its caller. */
+struct writing {
+  char why[512];  /* it has failed; or empty */
+  char strings[]; /* the path and the text */
+};
+
+static void
+write_file (void *data)
+{
+  struct writing *w = data;
+  const char *path = w->strings, *text = path + strlen (path) + 1;
+  g_autofree char *why = NULL;
+  struct stat st;
+
+  if (!is_foreign (path, &st) && !write_gate_replace (path, "", text, &why))
+    g_strlcpy (w->why, why, sizeof w->why);
+}
+
+/* Of a place that hangs, the mirror tells. */
+static void
+write_one (struct scrub_files *files, const char *path, const struct scrub_record *record)
+{
+  g_autofree char *text = scrub_record_compose (record, dm_log_uuid (files->log), NULL);
+  const size_t size = sizeof (struct writing) + strlen (path) + strlen (text) + 2;
+  struct writing *w = g_malloc0 (size);
+
+  g_stpcpy (g_stpcpy (w->strings, path) + 1, text);
+  if (guard_use_path (path, &(struct guard_task){ write_file, w, .size = size }) &&
+      w->why[0] != '\0' && !files->warned) {
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
+            "what scrub finds cannot be kept there, and is lost when the server ends: %s", w->why);
+    files->warned = true;
+  }
+  g_free (w);
+}
+
+void
+scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
+{
+  g_autoptr (GPtrArray) old = files->paths;
+
+  files->paths = find_paths (files->log);
+  for (guint i = 0; i < files->paths->len; i++)
+    write_one (files, files->paths->pdata[i], record);
+
+  struct stat st = { 0 };
+
+  for (guint i = 0; i < old->len; i++)
+    if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
+        !guard_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i], &st))
+      write_gate_remove (old->pdata[i], &st);
+
+  g_autofree char *text =
+    files->labels != NULL ? scrub_record_compose (record, dm_log_uuid (files->log), NULL) : NULL;
+
+  if (text != NULL && !labels_write_scrub (files->labels, text) && !files->warned) {
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
+            "what scrub finds cannot be written to all disks");
+    files->warned = true;
+  }
+}

@@ -1,0 +1,156 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <glib.h>
+
+#include "shutdown.h"
+#include "request/request.h"
+
+#define PAUSE_USEC 20000
+
+static const int signals[] = { SIGTERM, SIGINT, SIGQUIT, SIGHUP };
+
+enum stage { SERVING, ENDING, CANCELLED };
+
+static struct {
+  bool is_prepared;
+  bool (*has_clients) (void);
+  void (*end) (void);
+  struct sigaction nbdkit; /* what it does on these signals */
+  sem_t told;
+  enum stage stage;        /* atomic */
+  unsigned int active;     /* atomic: requests */
+  pthread_mutex_t turn;    /* of requests whose client has gone; a leaf */
+  pthread_mutex_t passing; /* while nbdkit gets the signal, by a pipe that it closes at its end */
+} farewell = { .turn = PTHREAD_MUTEX_INITIALIZER, .passing = PTHREAD_MUTEX_INITIALIZER };
+
+static __thread bool has_given_up;
+
+static bool
+is_ending (void)
+{
+  return __atomic_load_n (&farewell.stage, __ATOMIC_SEQ_CST) == ENDING;
+}
+
+static bool
+begin_stage (enum stage stage)
+{
+  enum stage serving = SERVING;
+
+  return __atomic_compare_exchange_n (&farewell.stage, &serving, stage, false, __ATOMIC_SEQ_CST,
+                                      __ATOMIC_SEQ_CST);
+}
+
+G_GNUC_NORETURN static void
+await_exit (void)
+{
+  for (;;)
+    pause ();
+}
+
+static void
+on_signal (int number)
+{
+  const int err = errno;
+
+  sem_post (&farewell.told);
+  errno = err;
+}
+
+static void *
+await_signal (void *unused)
+{
+  while (sem_wait (&farewell.told) == -1)
+    ;
+  if (!farewell.has_clients () || !begin_stage (ENDING)) {
+    pthread_mutex_lock (&farewell.passing);
+    if (__atomic_load_n (&farewell.stage, __ATOMIC_SEQ_CST) == SERVING)
+      farewell.nbdkit.sa_handler (SIGTERM);
+    pthread_mutex_unlock (&farewell.passing);
+    return NULL;
+  }
+  while (__atomic_load_n (&farewell.active, __ATOMIC_SEQ_CST) > 0)
+    g_usleep (PAUSE_USEC / 10);
+  farewell.end ();
+  _exit (EXIT_SUCCESS);
+}
+
+int
+farewell_prepare (bool (*has_clients) (void), void (*end) (void))
+{
+  const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
+  pthread_t thread;
+
+  farewell.has_clients = has_clients;
+  farewell.end = end;
+  sem_init (&farewell.told, 0, 0);
+  sigaction (SIGTERM, NULL, &farewell.nbdkit);
+  if (farewell.nbdkit.sa_handler == SIG_DFL || farewell.nbdkit.sa_handler == SIG_IGN)
+    return 0;
+
+  const int err = pthread_create (&thread, NULL, await_signal, NULL);
+  if (err != 0)
+    return err;
+  pthread_detach (thread);
+  for (size_t i = 0; i < G_N_ELEMENTS (signals); i++)
+    sigaction (signals[i], &action, NULL);
+  farewell.is_prepared = true;
+  return 0;
+}
+
+void
+farewell_cancel (void)
+{
+  pthread_mutex_lock (&farewell.passing);
+  begin_stage (CANCELLED);
+  pthread_mutex_unlock (&farewell.passing);
+  if (is_ending ())
+    await_exit ();
+}
+
+void
+farewell_enter (void)
+{
+  if (!farewell.is_prepared)
+    return;
+  __atomic_add_fetch (&farewell.active, 1, __ATOMIC_SEQ_CST);
+  if (is_ending ()) {
+    __atomic_sub_fetch (&farewell.active, 1, __ATOMIC_SEQ_CST);
+    await_exit ();
+  }
+}
+
+/* nbdkit 1.32.4 to 1.33.9 aborts if several threads at once answer a client that has gone. */
+void
+farewell_leave (bool succeeded)
+{
+  if (!farewell.is_prepared)
+    return;
+  __atomic_sub_fetch (&farewell.active, 1, __ATOMIC_SEQ_CST);
+  if (!succeeded && is_ending ())
+    await_exit ();
+  if (has_given_up) {
+    has_given_up = false;
+    pthread_mutex_lock (&farewell.turn);
+    g_usleep (PAUSE_USEC);
+    pthread_mutex_unlock (&farewell.turn);
+  }
+}
+
+bool
+farewell_pause (void *unused)
+{
+  has_given_up = is_ending () || nbdkit_nanosleep (0, PAUSE_USEC * 1000) == -1;
+  return !has_given_up;
+}

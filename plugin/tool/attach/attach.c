@@ -1,0 +1,478 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* 'dmioctl attach' and 'detach'.  They start and end the keeper of the device, which is
+ * 'dmioctl attach --foreground': as dmio-attach@.service, or else in the background.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/fs.h>
+#include <mntent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "control/attachment.h"
+#include "tool/attach/fuse.h"
+#include "tool/attach/supervisor.h"
+#include "tool/attach/kernel.h"
+#include "tool/attach/state.h"
+#include "tool/attach/attach.h"
+#include "tool/confirm.h"
+#include "tool/die.h"
+#include "tool/options.h"
+#include "tool/service/service.h"
+#include "tool/rpc-client.h"
+#include "tool/dmioctl-value.h"
+
+#define PAUSE_USEC (G_USEC_PER_SEC / 50)
+#define KEEPER_SECONDS 120
+#define GLANCE_SECONDS 1 /* udev has a device open for a moment after each change */
+
+static int64_t
+in_seconds (unsigned int seconds)
+{
+  return g_get_monotonic_time () + (int64_t)seconds * G_USEC_PER_SEC;
+}
+
+/* Returns false instead of pausing if it is later than END. */
+static bool
+pause_until (int64_t end)
+{
+  if (g_get_monotonic_time () > end)
+    return false;
+  g_usleep (PAUSE_USEC);
+  return true;
+}
+
+static bool
+is_attached (const struct mirror *mirror)
+{
+  g_autofree char *link = keeper_link (mirror);
+
+  return g_file_test (link, G_FILE_TEST_IS_SYMLINK) && keeper_is_there (mirror);
+}
+
+char *
+attach_find_device (const struct mirror *mirror)
+{
+  return is_attached (mirror) ? keeper_link (mirror) : NULL;
+}
+
+/*----------------------------------------------------------------------
+ * systemd
+ */
+
+/* The error, to be freed with g_free, or NULL. */
+static char *
+try_systemctl (const char *verb, const struct mirror *mirror)
+{
+  g_autofree char *unit = g_strdup_printf ("dmio-attach@%s.service", mirror->name), *said = NULL;
+  const char *const argv[] = { "systemctl", "--quiet", verb, unit, NULL };
+  g_autoptr (GError) error = NULL;
+  int status;
+
+  if (!g_spawn_sync (NULL, (char **)argv, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL, &said,
+                     &status, &error))
+    return g_strdup (error->message);
+  return status == 0 ? NULL : g_strdup (g_strdelimit (g_strstrip (said), "\n", ' '));
+}
+
+static void
+systemctl (const char *verb, const struct mirror *mirror)
+{
+  g_autofree char *error = try_systemctl (verb, mirror);
+
+  if (error != NULL)
+    die ("%s", error);
+}
+
+static bool
+is_remembered (const struct mirror *mirror)
+{
+  g_autofree char *error = try_systemctl ("is-enabled", mirror);
+
+  return error == NULL;
+}
+
+static bool
+is_in_fstab (const struct mirror *mirror)
+{
+  FILE *fstab = setmntent ("/etc/fstab", "re");
+  const struct mntent *entry;
+  bool found = false;
+
+  if (fstab == NULL)
+    return false;
+  while (!found && (entry = getmntent (fstab)) != NULL)
+    found = strcmp (entry->mnt_fsname, mirror->device) == 0;
+  endmntent (fstab);
+  return found;
+}
+
+/*----------------------------------------------------------------------
+ * A larger volume
+ */
+
+/* Returns 0 or an error number. */
+static int
+resize (const char *name, const char *device, uint64_t size)
+{
+  const int fd = open (device, O_RDONLY | O_CLOEXEC);
+  uint64_t now = 0;
+  int sector = 0;
+
+  if (fd == -1)
+    return errno;
+
+  const bool is_known = ioctl (fd, BLKGETSIZE64, &now) == 0 && ioctl (fd, BLKSSZGET, &sector) == 0;
+
+  close (fd);
+  if (!is_known)
+    return ENOTBLK;
+  size -= size % sector;
+  if (size <= now)
+    return 0;
+  return loop_is_device (name, device) ? loop_resize (device, size) :
+                                         kernel_resize (name, device, size);
+}
+
+bool
+attach_follow_size (const char *control, GVariant *status)
+{
+  g_autofree char *directory = g_path_get_dirname (control);
+  g_autofree char *name = g_path_get_basename (directory);
+  const uint64_t size = value_get_number (status, "size");
+  struct stat st;
+  AUTO_ATTACHMENT a;
+
+  attachment_read (control, &a);
+  if (a.device == NULL || a.failure != NULL || stat (a.device, &st) == -1)
+    return false;
+  if (!S_ISBLK (st.st_mode)) {
+    if ((uint64_t)st.st_size < size)
+      note ("a file cannot grow while it is attached; use 'dmioctl detach %s' and 'attach'", name);
+    return false;
+  }
+
+  const int error = resize (name, a.device, size);
+
+  if (error != 0)
+    die ("the volume has %" PRIu64 " bytes, but its device %s cannot grow: %s; try 'dmioctl attach "
+         "%s' again, or detach it first",
+         size, a.device, g_strerror (error), name);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * attach
+ */
+
+static void
+leave_session (void *unused)
+{
+  setsid ();
+}
+
+/* The keeper has failed: its words are ours. */
+static void
+repeat_and_exit (int messages, off_t from)
+{
+  char text[4096];
+  const ssize_t count = pread (messages, text, sizeof text, from);
+
+  if (count <= 0)
+    die ("the process for the device has ended without a word");
+  fwrite (text, 1, count, stderr);
+  exit (EXIT_FAILURE);
+}
+
+static int
+open_messages (const struct mirror *mirror)
+{
+  g_autofree char *directory = g_path_get_dirname (mirror->messages);
+  int fd = -1;
+
+  if (g_mkdir_with_parents (directory, 0755) == 0)
+    fd = open (mirror->messages, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (fd == -1 && (errno == ENOSPC || errno == EDQUOT))
+    fd = open ("/dev/null", O_RDWR | O_CLOEXEC);
+  if (fd == -1)
+    die ("%s: %m", mirror->messages);
+  return fd;
+}
+
+static void
+start_in_background (const struct mirror *mirror)
+{
+  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
+  const char *const argv[] = { self ?: "dmioctl", "attach", "--foreground", mirror->name, NULL };
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
+  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD;
+  const int messages = open_messages (mirror);
+  const off_t from = lseek (messages, 0, SEEK_END);
+  const int64_t end = in_seconds (KEEPER_SECONDS);
+  g_autoptr (GError) error = NULL;
+  GPid pid;
+
+  if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, flags, leave_session, NULL, &pid, -1,
+                               messages, messages, &error))
+    die ("%s", error->message);
+  while (!is_attached (mirror)) {
+    if (waitpid (pid, NULL, WNOHANG) != 0)
+      repeat_and_exit (messages, from);
+    if (!pause_until (end))
+      die ("%s is not attached yet, as its server does not answer; see %s", mirror->name,
+           mirror->messages);
+  }
+  close (messages);
+}
+
+static void
+start_keeper (const struct mirror *mirror)
+{
+  if (keeper_is_there (mirror))
+    die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
+         mirror->name);
+  keeper_clean_up (mirror);
+  keeper_refuse_if_failed_in_use (mirror);
+  service_start (mirror, false);
+  if (mirrors_use_systemd ()) {
+    g_free (try_systemctl ("reset-failed", mirror)); /* fails unless it is loaded */
+    systemctl ("start", mirror);
+  }
+  else
+    start_in_background (mirror);
+}
+
+/* The server knows that before an idle device does. */
+static bool
+has_failed (GVariant *status)
+{
+  g_autoptr (GVariant) device = g_variant_lookup_value (status, "device", G_VARIANT_TYPE_VARDICT);
+
+  return device != NULL && value_get_string (device, "failure") != NULL;
+}
+
+/* Gives a device that exists the size of the volume; or takes it away if it has failed. */
+static void
+review_device (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+
+  if (status == NULL) {
+    service_start (mirror, false);
+    status = survey_status (mirror, SURVEY_PATIENCE);
+  }
+  if (status != NULL && has_failed (status))
+    attach_suspend (mirror);
+  else if (status != NULL)
+    attach_follow_size (mirror->control, status);
+}
+
+void
+command_attach (char **arguments)
+{
+  g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
+  g_autofree char *link = keeper_link (mirror);
+
+  if (options.foreground) {
+    keeper_run (mirror);
+    return;
+  }
+  if (is_attached (mirror))
+    review_device (mirror);
+  if (!is_attached (mirror))
+    start_keeper (mirror);
+  if (mirrors_use_systemd ())
+    systemctl ("enable", mirror);
+  else if (geteuid () == 0)
+    fprintf (stderr, "dmioctl: without systemd, attach it again after a reboot\n");
+  else
+    fprintf (stderr, "dmioctl: only root gets a block device; this is the volume as a file\n");
+  printf ("%s\n", link);
+}
+
+/*----------------------------------------------------------------------
+ * detach
+ */
+
+/* A partition is a part of its device: /dev/nbd0p1. */
+static bool
+is_part_of (const char *path, const char *device)
+{
+  return g_str_has_prefix (path, device) &&
+         (path[strlen (device)] == '\0' || path[strlen (device)] == 'p');
+}
+
+static bool
+has_open (const char *pid, const char *device)
+{
+  g_autofree char *directory = g_build_filename ("/proc", pid, "fd", NULL);
+  g_autoptr (GDir) fds = g_dir_open (directory, 0, NULL);
+  const char *fd;
+
+  while (fds != NULL && (fd = g_dir_read_name (fds)) != NULL) {
+    g_autofree char *link = g_build_filename (directory, fd, NULL);
+    g_autofree char *path = g_file_read_link (link, NULL);
+
+    if (path != NULL && is_part_of (path, device))
+      return true;
+  }
+  return false;
+}
+
+/* Returns a process other than KEEPER that has DEVICE open, or 0. */
+static pid_t
+find_opener (const char *device, pid_t keeper)
+{
+  g_autoptr (GDir) processes = g_dir_open ("/proc", 0, NULL);
+  const char *name;
+
+  while (processes != NULL && (name = g_dir_read_name (processes)) != NULL) {
+    const pid_t pid = g_ascii_strtoll (name, NULL, 10);
+
+    if (pid > 0 && pid != keeper && has_open (name, device))
+      return pid;
+  }
+  return 0;
+}
+
+static void
+refuse_if_in_use (const struct mirror *mirror, const char *link)
+{
+  g_autofree char *device = realpath (link, NULL);
+  const int64_t end = in_seconds (GLANCE_SECONDS);
+  pid_t pid;
+
+  if (device == NULL)
+    return;
+  if (keeper_is_claimed (device))
+    die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server hangs, "
+         "use 'dmioctl restart %s'; if that will not return, 'dmioctl detach --force %s'",
+         link, link, mirror->name, mirror->name);
+  while ((pid = find_opener (device, keeper_pid (mirror))) != 0)
+    if (!pause_until (end))
+      die ("%s is in use: process %d has it open; if that waits for a server that will not return, "
+           "use 'dmioctl detach --force %s'",
+           link, (int)pid, mirror->name);
+}
+
+static void
+send_signal (pid_t pid, int signal)
+{
+  if (pid != 0 && kill (pid, signal) == -1 && errno != ESRCH)
+    die ("cannot end process %d: %m", (int)pid);
+}
+
+/* A keeper of an earlier release names no relay, but has it in its process group. */
+static void
+kill_relay (const struct mirror *mirror, pid_t keeper, const char *device)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
+  send_signal (a.device == NULL && keeper != 0 && getpgid (keeper) == keeper ? -keeper : a.relay,
+               SIGKILL);
+  if (a.device != NULL || device != NULL)
+    kernel_disconnect (mirror->name, a.device ?: device);
+}
+
+static bool
+is_unit_active (const struct mirror *mirror)
+{
+  g_autofree char *error = try_systemctl ("is-active", mirror);
+
+  return error == NULL;
+}
+
+static void
+stop_keeper (const struct mirror *mirror, bool by_force)
+{
+  g_autofree char *link = keeper_link (mirror), *device = realpath (link, NULL);
+  const int64_t end = in_seconds (KEEPER_SECONDS);
+  const pid_t pid = keeper_pid (mirror);
+
+  send_signal (pid, SIGTERM);
+  if (by_force)
+    kill_relay (mirror, pid, device);
+  keeper_clean_up (mirror);
+  for (const int64_t soon = in_seconds (3); keeper_is_there (mirror) && pause_until (soon);)
+    continue;
+  if (keeper_is_there (mirror) && !by_force)
+    note ("waiting for the last writes to the device of %s; if its server will not return, use "
+          "'dmioctl detach --force %s'",
+          mirror->name, mirror->name);
+  while (keeper_is_there (mirror))
+    if (!pause_until (end))
+      die ("the device of %s is still in use, or its last writes wait for 'dmioctl start %s'; it "
+           "goes away after that, or with 'dmioctl detach --force %s'",
+           mirror->name, mirror->name, mirror->name);
+  keeper_clean_up (mirror);
+  attach_state_remove (mirror);
+  /* A start that follows must not find the unit active. */
+  while (pid != 0 && mirrors_use_systemd () && is_unit_active (mirror) && pause_until (end))
+    continue;
+}
+
+void
+attach_suspend (const struct mirror *mirror)
+{
+  attach_refuse_if_in_use (mirror);
+  stop_keeper (mirror, false);
+}
+
+void
+attach_refuse_if_in_use (const struct mirror *mirror)
+{
+  g_autofree char *link = attach_find_device (mirror);
+
+  if (link != NULL)
+    refuse_if_in_use (mirror, link);
+}
+
+static void
+forget (const struct mirror *mirror)
+{
+  if (!mirrors_use_systemd () || !is_remembered (mirror))
+    return;
+  systemctl ("disable", mirror);
+  g_free (try_systemctl ("reset-failed", mirror));
+  if (is_in_fstab (mirror))
+    fprintf (stderr, "dmioctl: remove %s from /etc/fstab, or the next boot waits for it\n",
+             mirror->device);
+}
+
+void
+attach_detach (const struct mirror *mirror)
+{
+  attach_suspend (mirror);
+  forget (mirror);
+}
+
+void
+command_detach (char **arguments)
+{
+  g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
+
+  if (!options.force)
+    attach_refuse_if_in_use (mirror);
+  else if (keeper_is_there (mirror) && !options.yes)
+    confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
+             "End it?");
+  stop_keeper (mirror, options.force);
+  g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS); /* so that it looks */
+  forget (mirror);
+}

@@ -1,0 +1,31 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A mirror as a block device.  These functions exit with a message if they fail. */
+
+#ifndef DMIO_TOOL_ATTACH_H
+#define DMIO_TOOL_ATTACH_H
+
+#include "tool/names.h"
+
+extern void command_attach (char **arguments);
+extern void command_detach (char **arguments);
+
+/* Returns /dev/dmio/NAME, or a user's file, to be freed with g_free; NULL if it is not attached. */
+extern char *attach_find_device (const struct mirror *mirror);
+
+/* Both take the device away, if there is one, and refuse while it is in use.  After attach_suspend
+ * systemd attaches it again with the mirror's next start; after attach_detach it does not.
+ */
+extern void attach_suspend (const struct mirror *mirror);
+extern void attach_detach (const struct mirror *mirror);
+extern void attach_refuse_if_in_use (const struct mirror *mirror);
+
+/* Give the block device the size that is in STATUS, which the server at CONTROL has given.  False
+ * if there is none.
+ */
+extern bool attach_follow_size (const char *control, GVariant *status);
+
+#endif /* DMIO_TOOL_ATTACH_H */

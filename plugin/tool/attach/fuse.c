@@ -1,0 +1,180 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Runs nbdfuse, and puts a loop device on its file. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <linux/loop.h>
+#include <linux/nbd.h>
+
+#include "tool/attach/fuse.h"
+#include "tool/die.h"
+
+#define MOUNT_SECONDS 60
+#define LOOP_ATTEMPTS 64
+/* The file of nbdfuse cannot grow.  So that of a loop device has this size, and the device a limit.
+ */
+#define LOOP_FILE_BYTES (UINT64_C (1) << 62)
+
+void
+fuse_require (void)
+{
+  const char *why =
+    geteuid () == 0 ? "the kernel has no NBD client" : "only root gets a block device";
+  g_autofree char *nbdfuse = g_find_program_in_path ("nbdfuse");
+  g_autofree char *fusermount = g_find_program_in_path ("fusermount3");
+
+  if (nbdfuse == NULL)
+    die ("%s, and nbdfuse is missing: install libnbd-bin, or give 'dmioctl uri' to an NBD client",
+         why);
+  if (fusermount == NULL && geteuid () != 0)
+    die ("%s, and fusermount3 is missing: install fuse3, or give 'dmioctl uri' to an NBD client",
+         why);
+  if (access ("/dev/fuse", R_OK | W_OK) == -1)
+    die ("%s, and nbdfuse cannot use /dev/fuse: %m; give 'dmioctl uri' to an NBD client", why);
+}
+
+/* That of the old style needs no answer. */
+GBytes *
+fuse_greeting (const struct export_shape *shape, bool for_loop)
+{
+  const struct {
+    uint64_t magic, version, size;
+    uint32_t flags;
+    char zeroes[124];
+  } greeting = { .magic = GUINT64_TO_BE (0x4e42444d41474943),
+                 .version = GUINT64_TO_BE (0x00420281861253),
+                 .size = GUINT64_TO_BE (for_loop ? LOOP_FILE_BYTES : shape->size),
+                 .flags = GUINT32_TO_BE (shape->flags) };
+
+  return g_bytes_new (&greeting, sizeof greeting);
+}
+
+void
+fuse_unmount_volume (const char *directory)
+{
+  const char *const fusermount[] = { "fusermount3", "-u", "-z", "-q", directory, NULL };
+
+  if (geteuid () == 0)
+    umount2 (directory, MNT_DETACH);
+  else
+    g_spawn_sync (NULL, (char **)fusermount, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL, NULL,
+                  NULL, NULL);
+  if (rmdir (directory) == -1 && errno != ENOENT)
+    die ("%s: cannot unmount and remove it: %m", directory);
+}
+
+char *
+fuse_mount_volume (const char *name, int socket, const char *directory)
+{
+  char *file = g_strconcat (directory, "/", name, ".dmio-device", NULL);
+  const char *const nbdfuse[] = { "nbdfuse", file, "--fd", "3", NULL };
+  const int64_t end = g_get_monotonic_time () + MOUNT_SECONDS * G_USEC_PER_SEC;
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
+  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD;
+  const int target = 3;
+  g_autoptr (GError) error = NULL;
+  GPid pid;
+
+  fuse_unmount_volume (directory); /* that of an nbdfuse that was killed */
+  if (mkdir (directory, 0700) == -1)
+    die ("%s: %m", directory);
+  if (!g_spawn_async_with_pipes_and_fds (NULL, nbdfuse, NULL, flags, NULL, NULL, -1, -1, -1,
+                                         &socket, &target, 1, &pid, NULL, NULL, NULL, &error))
+    die ("%s", error->message);
+  while (access (file, F_OK) == -1) {
+    if (waitpid (pid, NULL, WNOHANG) != 0)
+      die ("nbdfuse has not mounted %s", directory);
+    if (g_get_monotonic_time () > end)
+      kill (pid, SIGKILL);
+    g_usleep (G_USEC_PER_SEC / 100);
+  }
+  return file;
+}
+
+static void
+close_quietly (int fd)
+{
+  const int error = errno;
+
+  if (fd != -1)
+    close (fd);
+  errno = error;
+}
+
+static int
+configure_free_device (const struct loop_config *config, char **path)
+{
+  const int control = open ("/dev/loop-control", O_RDWR | O_CLOEXEC);
+  const int number = control != -1 ? ioctl (control, LOOP_CTL_GET_FREE) : -1;
+  int fd;
+
+  close_quietly (control);
+  if (number == -1)
+    return -1;
+  g_free (*path);
+  *path = g_strdup_printf ("/dev/loop%d", number);
+  fd = open (*path, O_RDWR | O_CLOEXEC);
+  if (fd == -1 || ioctl (fd, LOOP_CONFIGURE, config) == 0)
+    return fd;
+  close_quietly (fd);
+  return -1;
+}
+
+int
+loop_open_device (const char *file, const struct export_shape *shape, char **path)
+{
+  const int backing =
+    open (file, (shape->flags & NBD_FLAG_READ_ONLY ? O_RDONLY : O_RDWR) | O_CLOEXEC);
+  const struct loop_config config = {
+    .fd = backing,
+    .block_size = shape->sector_size,
+    .info.lo_sizelimit = shape->size,
+    .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_PARTSCAN | LO_FLAGS_DIRECT_IO,
+  };
+  int fd = -1;
+
+  *path = NULL;
+  /* Somebody else can be quicker to take the free one. */
+  for (int i = 0; backing != -1 && i < LOOP_ATTEMPTS; i++)
+    if ((fd = configure_free_device (&config, path)) != -1 || errno != EBUSY)
+      break;
+  close_quietly (backing);
+  return fd;
+}
+
+bool
+loop_is_device (const char *name, const char *path)
+{
+  g_autofree char *device = g_path_get_basename (path), *text = NULL;
+  g_autofree char *file = g_strdup_printf ("/sys/block/%s/loop/backing_file", device);
+  g_autofree char *own = g_strconcat ("/", name, ".dmio-device\n", NULL);
+
+  return g_file_get_contents (file, &text, NULL, NULL) && g_str_has_suffix (text, own);
+}
+
+int
+loop_resize (const char *path, uint64_t size)
+{
+  const int fd = open (path, O_RDONLY | O_CLOEXEC);
+  struct loop_info64 info;
+  int r = fd != -1 ? ioctl (fd, LOOP_GET_STATUS64, &info) : -1;
+
+  info.lo_sizelimit = size;
+  if (r == 0)
+    r = ioctl (fd, LOOP_SET_STATUS64, &info);
+  close_quietly (fd);
+  return r == 0 ? 0 : errno;
+}

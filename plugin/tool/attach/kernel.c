@@ -1,0 +1,255 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Configures the kernel's NBD client over generic netlink. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <linux/genetlink.h>
+#include <linux/nbd-netlink.h>
+#include <linux/nbd.h>
+
+#include "tool/attach/kernel.h"
+#include "tool/die.h"
+
+struct message {
+  struct nlmsghdr header;
+  struct genlmsghdr generic;
+  char attributes[4096];
+};
+
+static void
+begin (struct message *message, uint16_t family, uint8_t command)
+{
+  *message = (struct message){
+    .header = { .nlmsg_len = offsetof (struct message, attributes),
+                .nlmsg_type = family,
+                .nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK },
+    .generic = { .cmd = command, .version = 1 },
+  };
+}
+
+static void
+put (struct message *message, uint16_t type, const void *value, size_t size)
+{
+  const struct nlattr attribute = { .nla_len = NLA_HDRLEN + size, .nla_type = type };
+  char *end = (char *)message + message->header.nlmsg_len;
+
+  g_assert (message->header.nlmsg_len + NLA_ALIGN (attribute.nla_len) <= sizeof *message);
+  memcpy (end, &attribute, sizeof attribute);
+  memcpy (end + NLA_HDRLEN, value, size);
+  message->header.nlmsg_len += NLA_ALIGN (attribute.nla_len);
+}
+
+static void
+put_u64 (struct message *message, uint16_t type, uint64_t value)
+{
+  put (message, type, &value, sizeof value);
+}
+
+static void
+put_string (struct message *message, uint16_t type, const char *value)
+{
+  put (message, type, value, strlen (value) + 1);
+}
+
+static void
+put_socket (struct message *message, uint32_t fd)
+{
+  const struct {
+    struct nlattr item, socket;
+    uint32_t fd;
+  } list = { { sizeof list, NBD_SOCK_ITEM | NLA_F_NESTED },
+             { NLA_HDRLEN + sizeof fd, NBD_SOCK_FD },
+             fd };
+
+  put (message, NBD_ATTR_SOCKETS | NLA_F_NESTED, &list, sizeof list);
+}
+
+static bool
+get (const struct message *message, uint16_t type, void *value, size_t size)
+{
+  struct nlattr attribute;
+
+  for (size_t at = offsetof (struct message, attributes);
+       at + NLA_HDRLEN + size <= message->header.nlmsg_len; at += NLA_ALIGN (attribute.nla_len)) {
+    memcpy (&attribute, (const char *)message + at, sizeof attribute);
+    if (attribute.nla_len < NLA_HDRLEN)
+      break;
+    if (attribute.nla_type == type) {
+      memcpy (value, (const char *)message + at + NLA_HDRLEN, size);
+      return true;
+    }
+  }
+  return false;
+}
+
+static int
+await_acknowledgement (int fd, struct message *reply)
+{
+  struct message next;
+
+  while (recv (fd, &next, sizeof next, 0) != -1) {
+    if (next.header.nlmsg_type == NLMSG_ERROR) {
+      int error;
+
+      memcpy (&error, &next.generic, sizeof error);
+      return -error;
+    }
+    *reply = next;
+  }
+  return errno;
+}
+
+/* Returns 0 or an error number.  The kernel's reply, if it has one, takes the place of MESSAGE. */
+static int
+exchange (struct message *message)
+{
+  const int fd = socket (AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_GENERIC);
+  int error;
+
+  if (fd == -1)
+    return errno;
+  error = send (fd, message, message->header.nlmsg_len, 0) == -1 ?
+            errno :
+            await_acknowledgement (fd, message);
+  close (fd);
+  return error;
+}
+
+/* Returns 0 if the kernel has no NBD. */
+static uint16_t
+find_family (void)
+{
+  struct message message;
+  uint16_t family = 0;
+
+  begin (&message, GENL_ID_CTRL, CTRL_CMD_GETFAMILY);
+  put_string (&message, CTRL_ATTR_FAMILY_NAME, NBD_GENL_FAMILY_NAME);
+  if (exchange (&message) == 0)
+    get (&message, CTRL_ATTR_FAMILY_ID, &family, sizeof family);
+  return family;
+}
+
+bool
+kernel_has_nbd (void)
+{
+  const char *const modprobe[] = { "modprobe", "--quiet", "--use-blacklist", "nbd", NULL };
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
+  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_STDERR_TO_DEV_NULL;
+
+  /* Whether that has worked shows below. */
+  if (!g_file_test ("/sys/module/nbd", G_FILE_TEST_EXISTS))
+    g_spawn_sync (NULL, (char **)modprobe, NULL, flags, NULL, NULL, NULL, NULL, NULL, NULL);
+  return find_family () != 0;
+}
+
+/* Returns the number of the device. */
+static uint32_t
+connect_device (uint16_t family, const char *backend, int socket, const struct export_shape *shape)
+{
+  struct message message;
+  uint32_t index;
+  int error;
+
+  begin (&message, family, NBD_CMD_CONNECT);
+  put_u64 (&message, NBD_ATTR_SIZE_BYTES, shape->size - shape->size % shape->sector_size);
+  put_u64 (&message, NBD_ATTR_BLOCK_SIZE_BYTES, shape->sector_size);
+  put_u64 (&message, NBD_ATTR_SERVER_FLAGS, shape->flags);
+  put_u64 (&message, NBD_ATTR_TIMEOUT, 0); /* requests wait for as long as it takes */
+  put_string (&message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
+  put_socket (&message, socket);
+  error = exchange (&message);
+  if (error != 0 || !get (&message, NBD_ATTR_INDEX, &index, sizeof index))
+    die ("the kernel's NBD client does not take the volume: %s; see dmesg",
+         g_strerror (error ?: EPROTO));
+  return index;
+}
+
+static int
+send_to_device (uint16_t family, uint8_t command, uint32_t index, const char *backend)
+{
+  struct message message;
+
+  begin (&message, family, command);
+  put (&message, NBD_ATTR_INDEX, &index, sizeof index);
+  put_string (&message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
+  put_u64 (&message, NBD_ATTR_CLIENT_FLAGS, NBD_CFLAG_DISCONNECT_ON_CLOSE);
+  return exchange (&message);
+}
+
+int
+kernel_open_device (const char *name, int socket, const struct export_shape *shape, char **path)
+{
+  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
+  const uint16_t family = find_family ();
+  const uint32_t index = connect_device (family, backend, socket, shape);
+  int fd, error;
+
+  *path = g_strdup_printf ("/dev/nbd%u", index);
+  fd = open (*path, O_RDONLY | O_CLOEXEC);
+  /* The flag is set only now, or else udev's first look at the device would disconnect it. */
+  error = fd == -1 ? errno : send_to_device (family, NBD_CMD_RECONFIGURE, index, backend);
+  if (error != 0) {
+    send_to_device (family, NBD_CMD_DISCONNECT, index, backend);
+    die ("%s: %s", *path, g_strerror (error));
+  }
+  return fd;
+}
+
+/* Returns false unless the device at PATH is an NBD device with this BACKEND. */
+static bool
+find_index (const char *path, const char *backend, uint32_t *index)
+{
+  g_autofree char *name = g_path_get_basename (path), *text = NULL;
+  g_autofree char *file = g_strdup_printf ("/sys/block/%s/backend", name);
+
+  if (!g_str_has_prefix (path, "/dev/nbd") || !g_file_get_contents (file, &text, NULL, NULL))
+    return false;
+  *index = g_ascii_strtoull (name + strlen ("nbd"), NULL, 10);
+  return strcmp (g_strchomp (text), backend) == 0;
+}
+
+bool
+kernel_is_device (const char *name, const char *path)
+{
+  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
+  uint32_t index;
+
+  return find_index (path, backend, &index);
+}
+
+void
+kernel_disconnect (const char *name, const char *path)
+{
+  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
+  uint32_t index;
+
+  /* It fails if the device is disconnected already. */
+  if (find_index (path, backend, &index))
+    send_to_device (find_family (), NBD_CMD_DISCONNECT, index, backend);
+}
+
+int
+kernel_resize (const char *name, const char *path, uint64_t size)
+{
+  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
+  struct message message;
+  uint32_t index;
+
+  if (!find_index (path, backend, &index))
+    return ENODEV;
+  begin (&message, find_family (), NBD_CMD_RECONFIGURE);
+  put (&message, NBD_ATTR_INDEX, &index, sizeof index);
+  put_string (&message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
+  put_u64 (&message, NBD_ATTR_SIZE_BYTES, size);
+  return exchange (&message);
+}

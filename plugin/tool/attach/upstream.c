@@ -1,0 +1,259 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Connects to the server of a mirror, and checks that it has the volume that was attached. */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <linux/nbd.h>
+
+#include "control/attachment.h"
+#include "tool/attach/state.h"
+#include "tool/attach/upstream.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
+
+#define RETRY_USEC (G_USEC_PER_SEC / 5)
+#define FLAG_SEND_WRITE_ZEROES (1 << 6) /* only in the headers of Linux 6.12 and later */
+
+struct upstream {
+  const struct mirror *mirror;
+  struct export_shape shape;
+  bool is_shared;
+  char *uuid;          /* empty with log=none */
+  char *run_id;        /* NULL if no server has had one */
+  uint64_t term;       /* of the last server */
+  struct stat checked; /* the control socket of the last server that had this UUID */
+  bool is_new;         /* that server has not shown yet that it has the samples */
+  char *problem;       /* the last one that was told; NULL while the server answers */
+};
+
+void
+upstream_say (const struct upstream *upstream, const char *message)
+{
+  fprintf (stderr, "dmioctl: device of %s: %s\n", upstream->mirror->name, message);
+}
+
+static void
+follow_server (struct upstream *upstream, GVariant *status)
+{
+  const char *run_id = value_get_string (status, "run_id");
+
+  upstream->term = value_get_number (status, "term");
+  if (upstream->run_id == NULL && run_id != NULL) {
+    upstream->run_id = g_strdup (run_id);
+    attach_state_add (upstream->mirror, ATTACHMENT_RUN, run_id);
+  }
+}
+
+static struct nbd_handle *
+open_export (const struct mirror *mirror, struct export_shape *shape, char **error)
+{
+  struct nbd_handle *nbd = nbd_create ();
+
+  if (nbd == NULL || nbd_connect_unix (nbd, mirror->socket) == -1) {
+    *error = g_strdup_printf ("%s: %s", mirror->socket, nbd_get_error ());
+    nbd_close (nbd);
+    return NULL;
+  }
+  *shape = (struct export_shape){
+    .size = nbd_get_size (nbd),
+    .sector_size = MAX (nbd_get_block_size (nbd, LIBNBD_SIZE_MINIMUM), 512),
+    .flags = NBD_FLAG_HAS_FLAGS,
+  };
+  if (nbd_is_read_only (nbd) == 1)
+    shape->flags |= NBD_FLAG_READ_ONLY;
+  else
+    shape->flags |=
+      NBD_FLAG_SEND_FLUSH | NBD_FLAG_SEND_FUA | NBD_FLAG_SEND_TRIM | FLAG_SEND_WRITE_ZEROES;
+  return nbd;
+}
+
+struct upstream *
+upstream_new (const struct mirror *mirror)
+{
+  struct upstream *upstream = g_new0 (struct upstream, 1);
+  g_autoptr (GVariant) status = NULL;
+  g_autofree char *error = NULL;
+  struct nbd_handle *nbd;
+
+  upstream->mirror = mirror;
+  /* This comes first, as a connection to the other socket makes systemd try a refused start again.
+   */
+  stat (mirror->control, &upstream->checked);
+  status = try_to_call_mirror (mirror, "status", no_params (), &error);
+  if (status == NULL)
+    die ("%s does not run; see 'dmioctl start %s' (%s)", mirror->name, mirror->name, error);
+  upstream->is_shared = mirror_is_shared (mirror);
+  upstream->uuid = g_strdup (value_get_string (status, "uuid") ?: "");
+  follow_server (upstream, status);
+  nbd = open_export (mirror, &upstream->shape, &error);
+  if (nbd == NULL)
+    die ("%s", error);
+  nbd_shutdown (nbd, 0);
+  nbd_close (nbd);
+  return upstream;
+}
+
+void
+upstream_free (struct upstream *upstream)
+{
+  g_free (upstream->uuid);
+  g_free (upstream->run_id);
+  g_free (upstream->problem);
+  g_free (upstream);
+}
+
+const struct export_shape *
+upstream_shape (const struct upstream *upstream)
+{
+  return &upstream->shape;
+}
+
+bool
+upstream_is_shared (const struct upstream *upstream)
+{
+  return upstream->is_shared;
+}
+
+static bool
+is_same_file (const struct stat *a, const struct stat *b)
+{
+  return a->st_ino == b->st_ino && a->st_ctim.tv_sec == b->st_ctim.tv_sec &&
+         a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+/* D1.  A server of an earlier release has no id for the run; then its term has to tell. */
+static bool
+is_same_run (const struct upstream *upstream, GVariant *status)
+{
+  const char *run_id = value_get_string (status, "run_id");
+  const uint64_t term = value_get_number (status, "term");
+
+  if (term < upstream->term)
+    return false;
+  if (run_id != NULL && upstream->run_id != NULL)
+    return strcmp (run_id, upstream->run_id) == 0;
+  if (run_id != NULL)
+    return value_get_number (status, "run_term") <= upstream->term + 1;
+  return !upstream->is_shared || term <= upstream->term + 1;
+}
+
+static void
+fail_for_good (const struct upstream *upstream)
+{
+  attach_state_add (upstream->mirror, ATTACHMENT_FAILURE, ATTACHMENT_STALE);
+  die ("device of %s: gives only errors from now on: " ATTACHMENT_STALE, upstream->mirror->name);
+}
+
+/* Each server is asked once.  The process ends here if the device must not go on. */
+static bool
+has_same_volume (struct upstream *upstream, char **error)
+{
+  g_autoptr (GVariant) status = NULL;
+  struct stat st = { 0 };
+
+  if (stat (upstream->mirror->control, &st) == 0 && is_same_file (&st, &upstream->checked))
+    return true;
+  status = try_to_call_mirror (upstream->mirror, "status", no_params (), error);
+  if (status == NULL)
+    return false;
+
+  const char *uuid = value_get_string (status, "uuid") ?: "";
+
+  if (strcmp (uuid, upstream->uuid) != 0) {
+    *error =
+      g_strdup_printf ("the server has another volume, %s instead of %s", uuid, upstream->uuid);
+    return false;
+  }
+  if (!is_same_run (upstream, status))
+    fail_for_good (upstream);
+  follow_server (upstream, status);
+  upstream->is_new = true;
+  upstream->checked = st;
+  return true;
+}
+
+/* After a read that has failed: it has met data that no leg has as it was written. */
+static bool
+has_lost_data (const struct upstream *upstream)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GVariant) status =
+    try_to_call_mirror (upstream->mirror, "status", no_params (), &error);
+  g_autoptr (GPtrArray) places = status != NULL ? value_get_list (status, "damage") : NULL;
+
+  for (guint i = 0; places != NULL && i < places->len; i++)
+    if (g_strcmp0 (value_get_string (places->pdata[i], "kind"), "lost") == 0)
+      return true;
+  return false;
+}
+
+/* Legs and logs that were set back together leave no other trace.  If only the legs were, their
+ * checksums make the samples unreadable until a repair; but one such may be a bad block.
+ */
+static bool
+has_samples (struct upstream *upstream, struct nbd_handle *nbd, const struct samples *samples,
+             char **error)
+{
+  unsigned int unread = 0;
+
+  if (upstream->is_new &&
+      (!samples_verify (samples, nbd, &unread) || (unread > 1 && has_lost_data (upstream))))
+    fail_for_good (upstream);
+  upstream->is_new = unread > 0;
+  if (nbd_aio_is_dead (nbd) || nbd_aio_is_closed (nbd))
+    *error = g_strdup ("the server has ended");
+  return *error == NULL;
+}
+
+static bool
+can_serve (const struct export_shape *now, const struct export_shape *device, char **error)
+{
+  if (now->size < device->size)
+    *error = g_strdup ("the volume is smaller than the device");
+  else if (now->sector_size > device->sector_size)
+    *error = g_strdup ("the volume has larger sectors than the device");
+  else if (now->flags & ~device->flags & NBD_FLAG_READ_ONLY)
+    *error = g_strdup ("the volume is read-only");
+  return *error == NULL;
+}
+
+static void
+tell_problem (struct upstream *upstream, const char *problem)
+{
+  g_autofree char *waiting = g_strconcat ("requests wait for the server: ", problem, NULL);
+
+  if (g_strcmp0 (problem, upstream->problem) == 0)
+    return;
+  upstream_say (upstream, problem != NULL ? waiting : "the server is back");
+  g_free (upstream->problem);
+  upstream->problem = g_strdup (problem);
+}
+
+struct nbd_handle *
+upstream_connect (struct upstream *upstream, const struct samples *samples)
+{
+  g_autofree char *error = NULL;
+  struct export_shape shape;
+  struct nbd_handle *nbd = open_export (upstream->mirror, &shape, &error);
+
+  if (nbd != NULL &&
+      !(has_same_volume (upstream, &error) && can_serve (&shape, &upstream->shape, &error) &&
+        has_samples (upstream, nbd, samples, &error))) {
+    nbd_shutdown (nbd, 0);
+    g_clear_pointer (&nbd, nbd_close);
+  }
+  if (nbd != NULL)
+    upstream->shape.size = shape.size; /* the device may follow at any moment */
+  tell_problem (upstream, error);
+  if (nbd == NULL)
+    g_usleep (RETRY_USEC);
+  return nbd;
+}

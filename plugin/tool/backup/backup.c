@@ -1,0 +1,343 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The steps of a backup.  This process does all I/O to the target, so one that hangs holds up
+ * nothing in the server (B1).
+ */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/escape.h"
+#include "block-device/nbd/nbd-uri.h"
+#include "cluster/machine.h"
+#include "control/message.h"
+#include "inspect/identity.h"
+#include "inspect/mounted.h"
+#include "tool/backup/hook.h"
+#include "tool/backup/show.h"
+#include "tool/backup/source.h"
+#include "tool/backup/spool.h"
+#include "tool/backup/target.h"
+#include "tool/backup/backup.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/probe.h"
+#include "tool/progress.h"
+#include "tool/service/register.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
+
+/* More than this is copied ahead of the instant, as long as that gains on the clients. */
+#define SPOOL_BYTES (UINT64_C (1) << 30)
+#define MAX_TIMEOUT 86400
+
+#define IS_MEMBER "backup '%s': is a part of this mirror; name another place"
+
+struct run {
+  const char *name; /* of the target */
+  GVariant *status;
+  struct source *source;
+  struct target *target;
+  struct spool *spool;
+  struct hook hook;
+  unsigned int timeout;
+};
+
+/* What the status calls it. */
+static char *
+name_target (const char *text)
+{
+  g_autofree char *error = NULL;
+  AUTO_SPEC *spec = spec_parse_at_start (text, false, &error);
+
+  if (spec == NULL)
+    die ("%s", error);
+  return spec_id (spec);
+}
+
+static char *
+identity_of_uri (const char *text)
+{
+  AUTO_SPEC *spec = spec_parse_region (text, NULL);
+
+  if (spec == NULL || !spec->is_uri)
+    return NULL;
+
+  const struct identity identity = identity_of_export (spec->absolute, 0, 0);
+
+  return g_strdup (identity_text (&identity));
+}
+
+static void
+add_members (GPtrArray *texts, GVariant *object, const char *list, const char *key)
+{
+  g_autoptr (GPtrArray) members = value_get_list (object, list);
+
+  for (unsigned int i = 0; i < members->len; i++) {
+    const char *shown = key != NULL ? value_get_string (members->pdata[i], key) :
+                                      g_variant_get_string (members->pdata[i], NULL);
+
+    if (shown != NULL && (*shown == '/' || nbdev_is_uri (shown)))
+      g_ptr_array_add (texts, escape_undo (shown));
+  }
+}
+
+/* Returns their SPECs.  Locks do not cover those that are on plain NBD servers, or closed. */
+static GPtrArray *
+list_members (GVariant *status)
+{
+  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
+  GPtrArray *texts = g_ptr_array_new_with_free_func (g_free);
+
+  add_members (texts, status, "legs", "spec");
+  add_members (texts, status, "spares", NULL);
+  add_members (texts, log, "places", "place");
+  return texts;
+}
+
+static void
+check_not_volume (const struct run *r)
+{
+  const char *name = value_get_string (r->status, "name");
+  g_autofree char *export = identity_of_uri (r->name);
+
+  if (name == NULL || mirror_check_name (name) != NULL)
+    return;
+
+  g_autoptr (Mirror) mirror = mirror_new (name);
+  g_autofree char *uri = mirror_uri (mirror), *own = identity_of_uri (uri);
+  AUTO_SPEC *spec = export == NULL ? spec_parse_region (r->name, NULL) : NULL;
+  g_autofree char *directory = spec != NULL ? g_path_get_dirname (spec->absolute) : NULL;
+  g_autoptr (GPtrArray) below = g_ptr_array_new_with_free_func (g_free);
+
+  if (spec != NULL)
+    mounted_find_mirrors (
+      g_file_test (spec->absolute, G_FILE_TEST_EXISTS) ? spec->absolute : directory, below);
+  if ((g_strcmp0 (export, own) == 0 ||
+       g_ptr_array_find_with_equal_func (below, mirror->socket, g_str_equal, NULL)) &&
+      register_is_of (mirror, value_get_string (r->status, "uuid")))
+    die ("backup '%s': is this mirror itself, or lies on it; name the place for its image",
+         r->name);
+}
+
+/* By names alone: no member is touched. */
+static void
+check_not_member (const struct run *r)
+{
+  g_autoptr (GPtrArray) members = list_members (r->status);
+  g_autofree char *export = identity_of_uri (r->name);
+
+  for (unsigned int i = 0; i < members->len; i++) {
+    g_autofree char *other = (export != NULL ? identity_of_uri : name_target) (members->pdata[i]);
+
+    if (g_strcmp0 (export != NULL ? export : r->name, other) == 0)
+      die (IS_MEMBER, r->name);
+  }
+}
+
+/* Through symbolic links.  The target has answered, so a member that hangs is somewhere else. */
+static void
+check_no_alias (void *run)
+{
+  const struct run *r = run;
+
+  if (nbdev_is_uri (r->name))
+    return;
+
+  g_autoptr (GPtrArray) members = list_members (r->status);
+  const char **texts = g_memdup2 (members->pdata, members->len * sizeof *texts);
+  probe_drop_silent (texts, members->len);
+  for (unsigned int i = 0; i < members->len; i++)
+    if (texts[i] != NULL && spec_ids_meet (r->name, texts[i]))
+      die (IS_MEMBER, r->name);
+  g_free (texts);
+}
+
+/* The address of a machine stands for an export there, which is made if it is missing. */
+static char *
+resolve (const char *text, const struct target_options *o)
+{
+  AUTO_MACHINE m;
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_auto (GStrv) exports = machine_parse (&m, text) ? machine_list (&m, o->timeout, &why) : NULL;
+
+  if (why.code == MACHINE_SILENT)
+    die ("%s", why.text);
+  if (exports == NULL)
+    return g_strdup (text);
+
+  g_autofree char *name = g_strconcat (o->name != NULL ? o->name : o->uuid, MACHINE_BACKUP, NULL);
+  char *spec = machine_spec (&m, name, REPLICA_LEG);
+  uint64_t size = backup_label_least_bytes (o->pieces);
+  uint32_t token;
+
+  if (!machine_create (spec, o->timeout, &size, &token, &why))
+    die ("%s", why.text);
+  return spec;
+}
+
+static void
+on_broken (void *run)
+{
+  source_tell_broken (((const struct run *)run)->source);
+}
+
+static bool
+has_made (void *run, uint64_t instant)
+{
+  g_autoptr (GPtrArray) backups = value_get_list (((const struct run *)run)->status, "backups");
+  g_autoptr (GVariant) time = g_variant_ref_sink (message_time (instant));
+
+  for (guint i = 0; i < backups->len; i++)
+    if (g_strcmp0 (value_get_string (backups->pdata[i], "instant"),
+                   g_variant_get_string (time, NULL)) == 0)
+      return true;
+  return false;
+}
+
+static struct target *
+open_target (struct run *r, const char *text)
+{
+  GVariant *const status = r->status;
+  const struct target_options o = {
+    .uuid = value_get_string (status, "uuid"),
+    .name = value_get_string (status, "name"),
+    .pieces = pieces_choose (value_get_number (status, "size") / DM_IO_SECTOR_SIZE,
+                             value_get_number (status, "chunk_size") / DM_IO_SECTOR_SIZE),
+    .timeout = r->timeout,
+    .full = options.full,
+    .overwrite = options.overwrite,
+    .has_made = has_made,
+    .broken = on_broken,
+    .check_place = check_no_alias,
+    .context = r,
+  };
+  g_autofree char *spec = resolve (text, &o);
+
+  return target_open (spec, &o);
+}
+
+struct transfer {
+  struct target *target;
+  struct progress bar;
+  uint64_t done, all;
+};
+
+static void
+put_piece (void *context, struct piece *piece)
+{
+  struct transfer *t = context;
+
+  t->done +=
+    pieces_sectors (target_label (t->target)->header.pieces, piece->index) * DM_IO_SECTOR_SIZE;
+  target_put (t->target, piece);
+  progress_show (&t->bar, t->done, t->all, 0);
+}
+
+/* The target LACKS so many bytes.  Returns how many it does afterwards. */
+static uint64_t
+copy_once (const struct run *r, uint64_t lacks)
+{
+  struct transfer t = { r->target, { stderr, .what = "backup" }, .all = lacks };
+
+  target_begin (r->target);
+
+  const uint64_t left = source_copy (r->source, put_piece, &t);
+  target_flush (r->target);
+  progress_clear (&t.bar);
+  return left;
+}
+
+/* A whole image is not touched before the next is in the spool, unless that would be too much. */
+static void
+copy_ahead (const struct run *r)
+{
+  const struct backup_label *label = target_label (r->target);
+  const bool is_whole = label->header.state == BACKUP_WHOLE;
+  const uint64_t little = MIN (SPOOL_BYTES, spool_room (r->spool) / 2);
+  uint64_t left = source_compare (r->source, label->header.pieces, label->digests, is_whole);
+
+  if (!is_whole)
+    left = copy_once (r, left);
+  for (uint64_t before = UINT64_MAX; left > little && left < before / 4 * 3;
+       left = copy_once (r, left))
+    before = left;
+}
+
+/* The thaw may write, and so need the server to be rid of its pieces: nobody waits for it first. */
+static uint64_t
+spool_instant (struct run *r)
+{
+  hook_freeze (&r->hook, options.exec);
+
+  const uint64_t instant = source_freeze (r->source);
+  hook_thaw (&r->hook);
+  source_drain (r->source, spool_put, r->spool);
+  return instant;
+}
+
+static void
+send_spool (const struct run *r)
+{
+  struct progress bar = { stderr, .what = "backup" };
+
+  for (struct piece *piece; (piece = spool_get (r->spool)) != NULL;) {
+    target_begin (r->target);
+    target_put (r->target, piece);
+    spool_show (r->spool, &bar);
+  }
+  progress_clear (&bar);
+}
+
+void
+command_backup (char **arguments)
+{
+  g_autofree char *name = name_target (arguments[0]);
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  struct run r = {
+    .name = name,
+    .status = status,
+    .timeout = options.timeout == FOREVER ? DM_BDEV_TIMEOUT :
+                                            (unsigned int)CLAMP (options.timeout, 1, MAX_TIMEOUT),
+  };
+
+  if (!g_variant_lookup (status, "backups", "*", NULL))
+    die ("the server is of a release without backups; stop it, and start it again");
+  r.source = source_begin (stream, name, r.timeout);
+  check_not_member (&r);
+  probe_or_die (arguments[0], r.timeout);
+  check_not_volume (&r);
+  r.spool = spool_new ();
+  r.target = open_target (&r, arguments[0]);
+  copy_ahead (&r);
+
+  const uint64_t instant = spool_instant (&r);
+  const bool is_thawed = hook_end (&r.hook);
+  send_spool (&r);
+  target_seal (r.target, instant);
+  source_end (r.source, is_thawed ? "" : "the image is whole, but --exec has failed to thaw");
+  backup_show_result (name, &target_label (r.target)->header, target_sent (r.target));
+  target_close (r.target);
+  spool_free (r.spool);
+}
+
+void
+command_backup_forget (char **arguments)
+{
+  g_autofree char *name = name_target (arguments[0]), *escaped = escape_name (name);
+  g_autofree char *line = escape_line (name);
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (GVariant) status =
+    call (stream, "backup_forget", g_variant_new_parsed ("{'target': <%s>}", escaped));
+  g_autoptr (JsonNode) node = json_gvariant_serialize (status);
+
+  if (options.as_json)
+    value_print_node (node);
+  else
+    printf ("backup %s is forgotten; its image stays\n", line);
+}

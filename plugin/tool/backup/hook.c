@@ -1,0 +1,160 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tool/backup/hook.h"
+#include "tool/die.h"
+
+/* $0 is the command, and stdin the socket.  That gets "y" when the guard is ready, and "n" before
+ * it thaws.  It brings the process group of the freeze, a line when that has ended, and its own end
+ * when it is time to thaw.  No signal to all processes of a unit stops the thaw.
+ *
+ * A freeze that is cut short is ended first, or it could freeze after the thaw.  One that is caught
+ * in the kernel may be waiting for the thaw, or still be freezing: it gets one now, and one later.
+ */
+static const char guard[] =
+  "exec >&2\n"
+  "trap '' HUP INT QUIT TERM PIPE\n"
+  "thaw () { /bin/sh -c \"$0\" dmioctl thaw < /dev/null; }\n"
+  "ends_within () {\n"
+  "  left=$1\n"
+  "  while kill -0 \"-$group\" 2> /dev/null; do\n"
+  "    [ $((left -= 1)) -ge 0 ] && sleep 1 || return\n"
+  "  done\n"
+  "}\n"
+  "printf y >&0 && read -r group || exit 0\n"
+  "trap : HUP INT QUIT TERM PIPE\n"
+  "read -r _ && group= && read -r _\n"
+  "trap '' HUP INT QUIT TERM PIPE\n"
+  "printf n >&0 2> /dev/null\n"
+  "for signal in TERM KILL; do\n"
+  "  [ -n \"$group\" ] && kill -$signal \"-$group\" 2> /dev/null && ! ends_within 3 || group=\n"
+  "done\n"
+  "[ -z \"$group\" ] || { thaw; ends_within 600; }\n"
+  "thaw\n";
+
+static void
+undo_freeze (void *hook)
+{
+  hook_end (hook);
+}
+
+/* Then a SIGKILL for the process group of dmioctl leaves it alive. */
+static void
+leave_group (void *unused)
+{
+  setsid ();
+}
+
+/* In the process of the freeze, so that the guard knows of it whenever dmioctl ends.  Its output
+ * goes to stderr: GLib would close that if it were asked for this.
+ */
+static void
+announce_group (void *hook)
+{
+  const struct hook *h = hook;
+  char line[16], *first = &line[sizeof line - 1];
+
+  *first = '\n';
+  for (pid_t rest = setsid (); rest > 0; rest /= 10)
+    *--first = (char)('0' + rest % 10);
+  if (dup2 (STDERR_FILENO, STDOUT_FILENO) == -1 ||
+      send (h->fd, first, (size_t)(line + sizeof line - first), MSG_NOSIGNAL) == -1)
+    _exit (EXIT_FAILURE);
+}
+
+/* The name of a program stands for that with the argument. */
+static char *
+script_of (const char *command)
+{
+  g_autofree char *program = g_find_program_in_path (command);
+  g_autofree char *quoted = program != NULL ? g_shell_quote (program) : NULL;
+
+  return quoted != NULL ? g_strconcat (quoted, " \"$1\"", NULL) : g_strdup (command);
+}
+
+static void
+start_guard (struct hook *h, const char *script)
+{
+  const char *const argv[] = { "/bin/sh", "-c", guard, script, NULL };
+  g_autoptr (GError) error = NULL;
+  int fds[2];
+  char ready;
+
+  if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) == -1)
+    die ("--exec: %m");
+  if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, leave_group,
+                               NULL, &h->pid, fds[1], -1, -1, &error))
+    die ("--exec: %s", error->message);
+  close (fds[1]);
+  h->fd = fds[0];
+  die_add_undo (undo_freeze, h);
+  if (read (h->fd, &ready, 1) != 1)
+    die ("--exec: a signal has ended the shell that is to thaw, so no new image is made");
+}
+
+/* True if the command has succeeded. */
+static bool
+run_freeze (struct hook *h, const char *script)
+{
+  const char *const argv[] = { "/bin/sh", "-c", script, "dmioctl", "freeze", NULL };
+  g_autoptr (GError) error = NULL;
+  int status = -1;
+  GPid pid;
+
+  if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, announce_group,
+                               h, &pid, -1, -1, -1, &error))
+    die ("--exec: %s", error->message);
+  while (waitpid (pid, &status, 0) == -1 && errno == EINTR)
+    continue;
+  return send (h->fd, "\n", 1, MSG_NOSIGNAL) == 1 && status == 0;
+}
+
+void
+hook_freeze (struct hook *h, const char *command)
+{
+  *h = (struct hook){ .pid = 0 };
+  if (command == NULL)
+    return;
+
+  g_autofree char *script = script_of (command);
+  start_guard (h, script);
+  if (!run_freeze (h, script))
+    die ("--exec: '%s' has failed to freeze, so no new image is made", command);
+}
+
+void
+hook_thaw (const struct hook *h)
+{
+  if (h->pid == 0)
+    return;
+  if (poll (&(struct pollfd){ h->fd, .events = POLLIN }, 1, 0) != 0)
+    die ("--exec: a signal has ended the freeze too early, so no new image is made");
+  shutdown (h->fd, SHUT_WR);
+}
+
+bool
+hook_end (struct hook *h)
+{
+  int status = -1;
+
+  if (h->pid == 0)
+    return true;
+  close (h->fd);
+  while (waitpid (h->pid, &status, 0) == -1 && errno == EINTR)
+    continue;
+  h->pid = 0;
+  if (status != 0)
+    note ("--exec: the command has failed to thaw; see to it that nothing stays frozen");
+  return status == 0;
+}

@@ -1,0 +1,147 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <semaphore.h>
+#include <unistd.h>
+
+#include "block-device/file/open-file.h"
+#include "tool/backup/io.h"
+#include "tool/die.h"
+
+#define DEPTH 16
+
+struct window {
+  sem_t free;      /* of DEPTH requests */
+  bool has_failed; /* atomic */
+};
+
+static void
+check (const struct io_region *region, enum dm_io_op op, int err)
+{
+  if (err != 0)
+    die ("%s: cannot be %s: %s; mend that, and try again", region->bdev->name,
+         op == DM_IO_READ ? "read" : "written", g_strerror (err));
+}
+
+static int
+submit (const struct io_region *region, struct dm_io_request request, sector_t at, sector_t count,
+        void *data)
+{
+  const struct io_region where = { region->bdev, region->sector + at, count };
+
+  if (request.op == DM_IO_READ || request.op == DM_IO_WRITE)
+    request.mem =
+      (struct dm_io_memory){ DM_IO_VM, .length = count * DM_IO_SECTOR_SIZE, .ptr.vm = data };
+  return -dm_io (&request, 1, &where, NULL);
+}
+
+/* Returns 0 or an errno. */
+static int
+run (const struct io_region *region, enum dm_io_op op, sector_t at, sector_t count, void *data)
+{
+  struct dm_io_result result = { .error = 0 };
+  const int err =
+    submit (region, (struct dm_io_request){ op, .results = &result }, at, count, data);
+
+  return result.error != 0 ? result.error : err;
+}
+
+void
+backup_io (const struct io_region *region, enum dm_io_op op, sector_t at, sector_t count,
+           void *data)
+{
+  check (region, op, run (region, op, at, count, data));
+}
+
+void
+backup_io_flush (const struct io_region *region)
+{
+  backup_io (region, DM_IO_FLUSH, 0, 0, NULL);
+}
+
+static void
+on_done (unsigned long error, void *context)
+{
+  struct window *w = context;
+
+  if (error != 0)
+    __atomic_store_n (&w->has_failed, true, __ATOMIC_RELAXED);
+  sem_post (&w->free);
+}
+
+static void
+take_slot (struct window *w)
+{
+  while (sem_wait (&w->free) == -1 && errno == EINTR)
+    continue;
+}
+
+void
+backup_io_write (const struct io_region *image, struct pieces pieces, const GPtrArray *batch)
+{
+  struct dm_io_result *results = g_new0 (struct dm_io_result, batch->len);
+  struct window w = { .has_failed = false };
+
+  sem_init (&w.free, 0, DEPTH);
+  for (unsigned int i = 0; i < batch->len && !__atomic_load_n (&w.has_failed, __ATOMIC_RELAXED);
+       i++) {
+    struct piece *piece = batch->pdata[i];
+    const struct dm_io_request request = {
+      .op = piece->bytes > 0 ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
+      .fn = on_done,
+      .context = &w,
+      .results = &results[i],
+    };
+
+    take_slot (&w);
+    check (image, DM_IO_WRITE,
+           submit (image, request, piece->index * pieces.each,
+                   pieces_sectors (pieces, piece->index), piece->data));
+  }
+  for (unsigned int i = 0; i < DEPTH; i++)
+    take_slot (&w);
+  sem_destroy (&w.free);
+  for (unsigned int i = 0; i < batch->len; i++)
+    check (image, DM_IO_WRITE, results[i].error);
+  g_free (results);
+}
+
+uint64_t
+backup_io_digest (const struct io_region *image, struct pieces pieces, uint64_t index)
+{
+  const sector_t at = index * pieces.each, count = pieces_sectors (pieces, index);
+  const uint64_t bytes = count * DM_IO_SECTOR_SIZE;
+  struct bdev_extent extent;
+
+  if (at + count > image->count)
+    return DIGEST_UNKNOWN;
+  if (bdev_extents (image->bdev, (image->sector + at) * DM_IO_SECTOR_SIZE, bytes, &extent, 1) ==
+        1 &&
+      extent.zero && extent.length >= bytes)
+    return digest_of (NULL, count);
+
+  void *data = g_malloc (bytes);
+  const int err = run (image, DM_IO_READ, at, count, data);
+  const uint64_t digest = err == 0 ? digest_of (data, count) : DIGEST_UNKNOWN;
+  g_free (data);
+  if (err != EIO || bdev_is_away (image->bdev))
+    check (image, DM_IO_READ, err);
+  return digest;
+}
+
+void
+backup_io_resize (struct io_region *region, sector_t sectors)
+{
+  const uint64_t bytes = sectors * DM_IO_SECTOR_SIZE;
+
+  if (bdev_size (region->bdev) < bytes && ftruncate (region->bdev->file->fd, (off_t)bytes) == -1)
+    die ("%s: cannot get %" PRIu64 " bytes: %m; name another place", region->bdev->name, bytes);
+  bdev_grown (region->bdev);
+  region->count = dm_bdev_sectors (region->bdev);
+}

@@ -1,0 +1,181 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include <glib-unix.h>
+
+#include "tool/backup/source.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
+
+#define FAREWELL_MSEC 2000
+
+struct source {
+  int fd;
+  int patience; /* msec */
+  struct pieces pieces;
+};
+
+static void __attribute__ ((__noreturn__))
+die_of_server (void)
+{
+  die ("the server has ended during the backup (%m); try again when it runs");
+}
+
+/* The server hangs up when its status shows the failure. */
+static void
+tell_failure (void *context)
+{
+  const struct source *s = context;
+
+  if (wire_send_text (s->fd, WIRE_FAILED, die_reason ()) && shutdown (s->fd, SHUT_RD) == 0)
+    poll (&(struct pollfd){ .fd = s->fd }, 1, FAREWELL_MSEC);
+}
+
+static struct piece *
+receive_piece (const struct source *s, const struct wire_message *m)
+{
+  const sector_t count = m->a < pieces_count (s->pieces) ? pieces_sectors (s->pieces, m->a) : 0;
+
+  if (count == 0 || (m->bytes != 0 && m->bytes != count * DM_IO_SECTOR_SIZE))
+    die ("the server has sent a piece that the volume does not have");
+
+  struct piece *piece = piece_new (m->a, m->b, m->bytes);
+  if (!wire_receive (s->fd, piece->data, piece->bytes))
+    die_of_server ();
+  return piece;
+}
+
+static void
+check_majority (GIOStream *stream)
+{
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
+  gboolean needs_one = FALSE;
+
+  if (log != NULL && g_variant_lookup (log, "majority", "b", &needs_one) && needs_one &&
+      value_get_number (log, "copies") == 0)
+    die ("the mirror has no majority, so it cannot be read; bring a machine back, and try again");
+}
+
+/* A server may compare for long; but one without a majority holds its reads for good (Q6). */
+static bool
+await_message (const struct source *s, struct wire_message *m)
+{
+  while (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->patience) == 0) {
+    g_autoptr (GIOStream) stream = connect_to_server (0);
+
+    check_majority (stream);
+  }
+  die_if_interrupted ();
+  return wire_receive (s->fd, m, sizeof *m);
+}
+
+static struct wire_message
+receive_answer (const struct source *s, source_sink *sink, void *context)
+{
+  struct wire_message m;
+
+  while (await_message (s, &m)) {
+    if (m.kind == WIRE_OK)
+      return m;
+    if (m.kind != WIRE_PIECE || sink == NULL) {
+      const char *why = m.kind == WIRE_FAILED ? wire_receive_text (s->fd, &m) : NULL;
+
+      die ("%s", why != NULL ? why : "the server's answer is not understood");
+    }
+    sink (context, receive_piece (s, &m));
+  }
+  die_of_server ();
+}
+
+/* If the server has hung up, its answer says why. */
+static void
+send_request (const struct source *s, struct wire_message request, const void *data)
+{
+  if (!wire_send (s->fd, request, data) && errno != EPIPE)
+    die_of_server ();
+}
+
+static struct wire_message
+ask (const struct source *s, struct wire_message request, const void *data)
+{
+  send_request (s, request, data);
+  return receive_answer (s, NULL, NULL);
+}
+
+struct source *
+source_begin (GIOStream *stream, const char *target, unsigned int timeout)
+{
+  struct source *s = g_new0 (struct source, 1);
+
+  s->patience = (int)timeout * 1000;
+  check_majority (stream);
+  g_variant_unref (call (stream, "backup_stream",
+                         g_variant_new_parsed ("{'version': <%x>}", (int64_t)WIRE_VERSION)));
+  s->fd = g_socket_get_fd (g_socket_connection_get_socket (G_SOCKET_CONNECTION (stream)));
+  if (!g_unix_set_fd_nonblocking (s->fd, FALSE, NULL))
+    die_of_server ();
+  ask (s, (struct wire_message){ WIRE_BEGIN, .bytes = strlen (target) }, target);
+  die_add_undo (tell_failure, s);
+  return s;
+}
+
+void
+source_end (struct source *s, const char *failure)
+{
+  ask (s, (struct wire_message){ WIRE_DONE, .bytes = strlen (failure) }, failure);
+  die_forget_undo ();
+  g_free (s);
+}
+
+void
+source_tell_broken (struct source *s)
+{
+  ask (s, (struct wire_message){ .kind = WIRE_BROKEN }, NULL);
+}
+
+uint64_t
+source_compare (struct source *s, struct pieces pieces, const uint64_t *digests, bool scan)
+{
+  const struct wire_message table = { WIRE_TABLE, pieces.volume, pieces.each,
+                                      pieces_count (pieces) * sizeof *digests };
+  const struct wire_message answer = ask (s, table, digests);
+  const bool is_tracked = answer.b != 0;
+
+  s->pieces = pieces;
+  return is_tracked || !scan ? answer.a :
+                               ask (s, (struct wire_message){ .kind = WIRE_SCAN }, NULL).a;
+}
+
+uint64_t
+source_copy (struct source *s, source_sink *sink, void *context)
+{
+  send_request (s, (struct wire_message){ .kind = WIRE_COPY }, NULL);
+  return receive_answer (s, sink, context).a;
+}
+
+uint64_t
+source_freeze (struct source *s)
+{
+  send_request (s, (struct wire_message){ .kind = WIRE_FREEZE }, NULL);
+  if (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->patience) == 0)
+    die (
+      "the server has not ended its writes within %d seconds; see 'dmioctl status', and try again",
+      s->patience / 1000);
+  return receive_answer (s, NULL, NULL).a;
+}
+
+void
+source_drain (struct source *s, source_sink *sink, void *context)
+{
+  receive_answer (s, sink, context);
+}

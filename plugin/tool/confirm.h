@@ -1,0 +1,27 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Changes of the mirror, with the question before something is overwritten. */
+
+#ifndef DMIO_TOOL_CONFIRM_H
+#define DMIO_TOOL_CONFIRM_H
+
+#include <stdbool.h>
+
+#include <gio/gio.h>
+
+/* If a person is at the terminal: show WARNING and QUESTION, and exit unless the answer is yes.
+ * False if nobody is there.
+ */
+extern bool confirm (const char *warning, const char *question);
+
+/* Like call, and prints the server's remarks on stderr.  If a person is at the terminal and the
+ * server finds something that METHOD would overwrite, it asks, and exits unless the answer is yes.
+ * Then the parameter YES_MEANS, unless that is NULL, is set to true.  PARAMS is cleared.
+ */
+extern GVariant *call_confirmed (GIOStream *stream, const char *method, GVariantDict *params,
+                                 const char *yes_means);
+
+#endif /* DMIO_TOOL_CONFIRM_H */

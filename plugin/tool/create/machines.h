@@ -1,0 +1,31 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What dmioctl does with machines (cluster/machine.h), and with their key.  These functions exit
+ * with a message if they fail. */
+
+#ifndef DMIO_TOOL_CREATE_MACHINES_H
+#define DMIO_TOOL_CREATE_MACHINES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <glib.h>
+#include "tool/service/register.h"
+
+/* For 'create'.  If ARGUMENTS are machines, make the replicas of the volume NAME there, with SIZE
+ * bytes, and add their SPECs to LEGS and LOGS; die removes them again.  False if they are not. */
+extern bool machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *legs,
+                             GPtrArray *logs);
+
+/* For 'import'.  If TEXT is a machine, make its volume NAME known; all of them if that is NULL. */
+extern bool machines_import (const char *text, const char *name);
+
+/* For 'list'. */
+extern void machines_list (const char *text);
+
+extern void command_keygen (char **arguments);
+
+#endif /* DMIO_TOOL_CREATE_MACHINES_H */

@@ -1,0 +1,282 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See create/source-leg.h. */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/machine.h"
+#include "config/record.h"
+#include "inspect/sidecar.h"
+#include "tool/die.h"
+#include "tool/disks/label.h"
+#include "tool/service/register.h"
+#include "tool/create/source-leg.h"
+
+#define PIECE_SECTORS UINT64_C (2048)
+#define SALVAGE "say --salvage to copy it as it is"
+
+static struct spec *
+find_log_on_machine (const struct spec *leg, const struct term_report *server, bool salvage)
+{
+  g_autofree char *volume = machine_volume_of (leg->text, REPLICA_LEG),
+                  *log = machine_log_of (leg->text);
+  g_autofree char *what = replica_describe (&server->replica);
+
+  if (server->replica.id == 0 && (volume == NULL || g_str_has_suffix (volume, MACHINE_BACKUP)))
+    return NULL;
+  if (g_str_has_prefix (server->replica.use, "log="))
+    die ("--from %s: is a copy of the log of a mirror; name a leg, as in NAME" REPLICA_LEG,
+         leg->text);
+  if (server->in_use)
+    die ("--from %s: a server on host %s is using it, so it may change while it is copied; stop "
+         "that first",
+         leg->text, term_host (&server->term));
+  if (log != NULL && server->replica.id != 0)
+    return spec_parse_log (log, NULL);
+  if (log != NULL && !salvage)
+    die ("--from %s: the log beside it does not know it as a leg that has been in sync, so any "
+         "part of the volume may "
+         "be old or missing; name another machine, or " SALVAGE,
+         leg->text);
+  note ("--from %s: is %s; all that was written without it is given up, and nothing is verified",
+        leg->text, what);
+  return NULL;
+}
+
+struct spec *
+source_leg_find_log (struct spec *leg, const struct block_device *bdev, bool salvage)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autofree char *label = sidecar_name (leg, SIDECAR_REPLICA);
+
+  if (label != NULL && sidecar_file_mode (label) != 0)
+    note ("--from %s: is the file of a leg server, and is copied as it is, unverified; it may be "
+          "damaged or outdated.  Its NBD "
+          "URI would be read with its log and checksums",
+          leg->text);
+  return bdev->leg_server != NULL ? find_log_on_machine (leg, bdev->leg_server, salvage) :
+                                    member_find_log (all, leg, NULL);
+}
+
+/* If the leg IS_ALONE, no other member is looked at. */
+static bool
+assemble (struct own_volume *own, const struct spec *leg, const struct spec *log,
+          const struct roster *roster, bool is_alone)
+{
+  g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
+  g_autofree char *region = spec_absolute_text (leg), *copy = spec_absolute_text (log);
+
+  own_volume_clear (own);
+  own->least = G_LOG_LEVEL_MESSAGE;
+  own_volume_add (parameters, "region", region);
+  own_volume_add (parameters, "readonly", "yes");
+  own_volume_add (parameters, "read", "first");
+  if (is_alone) {
+    own_volume_add (parameters, "log", copy);
+    own_volume_add (parameters, "degraded", "yes");
+  }
+  if (roster->log.voters != 0)
+    own_volume_add (parameters, "log-quorum", is_alone ? "any" : "majority");
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && leg->is_uri && !is_alone; i++)
+    if (roster->log.copies >> i & 1 && roster->log.places[i] != NULL)
+      own_volume_add (parameters, "log", roster->log.places[i]);
+  if (leg->is_uri)
+    own_volume_add (parameters, "timeout", G_STRINGIFY (REGISTER_SHARED_TIMEOUT));
+  return own_volume_open (own, parameters, false);
+}
+
+static bool
+is_in_sync (struct volume *volume, const struct spec *leg)
+{
+  g_autofree char *id = spec_id (leg);
+  const int slot = dm_mirror_find_leg (volume_mirror (volume), id);
+
+  return slot >= 0 && dm_mirror_get_slots (volume_mirror (volume)).in_sync & 1UL << slot;
+}
+
+/* True if the leg in SLOT of its own LOG has missed nothing that another copy of that knows. */
+static bool
+is_current (const struct roster *log, int slot)
+{
+  bool is = slot >= 0 && log->log.legs[slot].state == DM_LOG_IN_SYNC;
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && is; i++) {
+    const bool is_other = log->log.copies >> i & 1 && log->copies[i] != NULL;
+    g_autoptr (Roster) other = is_other ? member_read_roster (log->copies[i]) : NULL;
+
+    is = other == NULL || log_description_knows_no_more (&other->log, &log->log);
+  }
+  return is;
+}
+
+/* The slot of LEG in its own LOG, or -1. */
+static int
+find_slot (const struct roster *log, const struct spec *leg)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autofree char *id = spec_id (leg);
+
+  FOR_EACH_SLOT (i, log)
+    if (leg->is_uri && strcmp (log->log.legs[i].names.id, id) == 0)
+      return (int)i;
+  return leg->is_uri ? -1 : inspection_own_slot (inspect, all, log);
+}
+
+static char *
+text_of_date (uint64_t nsec)
+{
+  g_autoptr (GDateTime) date =
+    nsec != 0 ? g_date_time_new_from_unix_local ((int64_t)(nsec / NSEC_PER_SEC)) : NULL;
+
+  return date != NULL ? g_date_time_format (date, "%F %T") :
+                        g_strdup ("a time that is not recorded");
+}
+
+/* True if a leg of LOG is among the PLACES, and so will be overwritten. */
+static bool
+loses_leg (const struct spec *source, const struct roster *log, char *const *places, bool salvage)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  bool any = false;
+
+  for (; *places != NULL; places++) {
+    AUTO_SPEC *place = spec_parse_region (*places, NULL);
+    AUTO_SPEC *leg = place != NULL ? inspection_expand (inspect (all, place), place) : NULL;
+    const struct inspection *seen = inspect (all, leg != NULL ? leg : place);
+    const struct roster *own = inspect (all, seen->own_log)->log;
+
+    if (roster_slots_of (log, &seen->identity) == 0)
+      continue;
+    if (own != NULL && !salvage && strcmp (own->log.uuid, log->log.uuid) == 0 &&
+        !log_description_knows_no_more (&own->log, &log->log))
+      die ("--from %s: %s may have later writes, and would be overwritten; copy from that, "
+           "or " SALVAGE,
+           source->text, *places);
+    any = true;
+  }
+  return any;
+}
+
+/* The leg that is about to be overwritten may have the only right copy of a block. */
+static void
+check_whole (struct volume *volume, const struct spec *source)
+{
+  const sector_t size = dm_mirror_sectors (volume_mirror (volume));
+  char *buffer = g_malloc (PIECE_SECTORS * DM_IO_SECTOR_SIZE);
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  struct volume_outcome outcome;
+  bool ok = true;
+
+  for (sector_t at = 0; ok && at < size; at += PIECE_SECTORS)
+    ok = volume_io_read (volume, buffer, at, MIN (PIECE_SECTORS, size - at), &outcome);
+  g_free (buffer);
+  dm_mirror_get_status (volume_mirror (volume), status);
+  ok = ok && status->unverified == 0;
+  dm_mirror_status_clear (status);
+  if (!ok)
+    die ("--from %s: is damaged, and the leg that could stand in would be overwritten; name other "
+         "places, or " SALVAGE,
+         source->text);
+}
+
+/* Without checksums the other legs would be read in the place of one that is write-mostly. */
+static bool
+may_use_others (const struct roster *log, int slot)
+{
+  return slot < 0 || log->log.super.sums != 0 || log->log.legs[slot].names.options == NULL ||
+         strstr (log->log.legs[slot].names.options, "write-mostly") == NULL;
+}
+
+bool
+source_leg_open (struct own_volume *own, const struct spec *leg, const struct spec *log,
+                 char *const *places, bool salvage)
+{
+  g_autoptr (Roster) roster = member_read_roster (log);
+  const int slot = roster != NULL ? find_slot (roster, leg) : -1;
+  g_autofree char *date = text_of_date (roster != NULL ? roster->log.date : 0);
+  const char *flaw = NULL;
+
+  if (roster != NULL && record_has (roster->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    flaw = "'dmioctl create' has not finished it";
+  else if (slot >= 0 ? roster->log.super.legs[slot].is_new : leg->is_uri)
+    flaw = "the log beside it does not know it as a leg that has been in sync";
+  if (flaw != NULL && !salvage)
+    die ("--from %s: %s, so any part of the volume may be old or missing; name another leg, "
+         "or " SALVAGE,
+         leg->text, flaw);
+  if (flaw == NULL && slot >= 0 && member_was_changed (leg, &roster->log.legs[slot]))
+    flaw = "its size or time has changed since a server had it";
+
+  const bool is_last = roster != NULL && loses_leg (leg, roster, places, salvage);
+
+  /* A current leg on a machine is taken out if a sample of it has rotted: the others stand in. */
+  const bool may_have_rot = roster != NULL && leg->is_uri && is_current (roster, slot);
+
+  if (flaw == NULL && roster != NULL && !is_last && may_use_others (roster, slot) &&
+      assemble (own, leg, log, roster, false) && (may_have_rot || is_in_sync (own->volume, leg)) &&
+      volume_start_jobs (own->volume, &own->error))
+    return true;
+  if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, true) &&
+      volume_start_jobs (own->volume, &own->error)) {
+    if (is_last && !salvage)
+      check_whole (own->volume, leg);
+    note ("--from %s: it last took part in its mirror at %s, and it was in sync then: all that was "
+          "written later is given up",
+          leg->text, date);
+    return true;
+  }
+  if (flaw == NULL && slot >= 0 && roster->log.legs[slot].state != DM_LOG_IN_SYNC)
+    note ("--from %s: it last took part in its mirror at %s, and it was out of sync then: it lacks "
+          "older writes, too, and may "
+          "be a mixture of several times; it is copied as it is, unverified",
+          leg->text, date);
+  else
+    note ("--from %s: is copied as it is, unverified, and may be damaged or outdated: %s",
+          leg->text,
+          flaw         ?:
+            own->error ?:
+                         "its copy of the log cannot be read");
+  own_volume_clear (own);
+  return false;
+}
+
+void
+source_leg_tell (const struct own_volume *own, const struct spec *leg)
+{
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+
+  dm_mirror_get_status (volume_mirror (own->volume), status);
+  for (guint i = 0;
+       i < own->said->len && (status->in_sync < status->num_legs || status->unverified > 0); i++)
+    note ("--from %s: %s", leg->text, (const char *)own->said->pdata[i]);
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if (status->legs[i].wrong > 0)
+      note ("--from %s: %" PRIu64
+            " bytes of %s do not match their checksums, and were taken from another leg; "
+            "if they were changed on purpose, copy that leg with dd instead",
+            leg->text, status->legs[i].wrong, status->legs[i].name);
+  if (status->unverified > 0)
+    note (
+      "--from %s: %" PRIu64
+      " bytes do not match their checksums, which may be outdated; they are copied as they are, "
+      "and may be damaged",
+      leg->text, status->unverified);
+  dm_mirror_status_clear (status);
+}
+
+bool
+source_leg_has_damage (struct volume *volume, uint64_t offset)
+{
+  g_autofree struct damage_list *list = g_new (struct damage_list, 1);
+  struct damage_range found;
+
+  dm_mirror_get_damage (volume_mirror (volume), list);
+  return damage_find (list, offset / DM_IO_SECTOR_SIZE, 1, DAMAGE_ANY, &found);
+}

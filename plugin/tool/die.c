@@ -1,0 +1,157 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See die.h. */
+
+#include <config.h>
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/escape.h"
+#include "tool/die.h"
+
+#define EXIT_UNKNOWN 3
+
+bool is_check, has_bar;
+
+struct undo {
+  void (*fn) (void *context);
+  void *context;
+};
+static GSList *undos;
+static bool is_dying;
+static char *reason;
+
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/lsan_interface.h>
+
+/* The callers of die free nothing, and the compiler need not keep their pointers. */
+__attribute__ ((visibility ("default"))) int
+__lsan_is_turned_off (void)
+{
+  return is_dying;
+}
+#endif
+
+static int interrupted; /* atomic */
+
+void
+die_add_undo (void (*undo) (void *context), void *context)
+{
+  const struct undo new = { undo, context };
+
+  undos = g_slist_prepend (undos, g_memdup2 (&new, sizeof new));
+}
+
+void
+die_forget_undo (void)
+{
+  g_slist_free_full (g_steal_pointer (&undos), g_free);
+}
+
+const char *
+die_reason (void)
+{
+  return reason;
+}
+
+static void
+undo_all (void)
+{
+  if (is_dying)
+    return;
+  is_dying = true;
+  for (const GSList *each = undos; each != NULL; each = each->next) {
+    const struct undo *undo = each->data;
+
+    undo->fn (undo->context);
+  }
+}
+
+static void
+on_signal (int signal)
+{
+  __atomic_store_n (&interrupted, 1, __ATOMIC_RELAXED);
+}
+
+void
+die_defer_signals (void)
+{
+  static const int signals[] = { SIGHUP, SIGINT, SIGTERM, SIGPIPE, SIGXFSZ };
+  const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
+  struct sigaction old;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (signals); i++)
+    if (sigaction (signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN) /* as by nohup */
+      sigaction (signals[i], &action, NULL);
+}
+
+bool
+die_is_interrupted (void)
+{
+  return __atomic_load_n (&interrupted, __ATOMIC_RELAXED) != 0;
+}
+
+void
+die_if_interrupted (void)
+{
+  if (die_is_interrupted ())
+    die ("interrupted");
+}
+
+static void G_GNUC_PRINTF (2, 0) print_line (bool for_check, const char *fmt, va_list args)
+{
+  g_autofree char *message = g_strdup_vprintf (fmt, args), *line = escape_line (message);
+  g_autoptr (GString) text = g_string_new (line);
+
+  if (for_check) {
+    g_string_replace (text, "|", "\\x7c", 0); /* it would begin performance data */
+    printf ("DMIO UNKNOWN - %s\n", text->str);
+  }
+  else {
+    fflush (stdout);
+    fprintf (stderr, "%sdmioctl: %s\n", has_bar ? "\r\033[K" : "", text->str);
+  }
+}
+
+void
+die (const char *fmt, ...)
+{
+  va_list args;
+
+  va_start (args, fmt);
+  print_line (is_check, fmt, args);
+  va_end (args);
+  va_start (args, fmt);
+  reason = g_strdup_vprintf (fmt, args);
+  va_end (args);
+  undo_all ();
+  exit (is_check ? EXIT_UNKNOWN : EXIT_FAILURE);
+}
+
+void
+note (const char *fmt, ...)
+{
+  va_list args;
+
+  va_start (args, fmt);
+  print_line (false, fmt, args);
+  va_end (args);
+}
+
+static void
+on_log (const char *domain, GLogLevelFlags level, const char *message, void *unused)
+{
+  note ("%s", message);
+}
+
+void
+note_library_messages (void)
+{
+  g_log_set_handler (G_LOG_DOMAIN, G_LOG_LEVEL_WARNING, on_log, NULL);
+  g_log_set_handler (G_LOG_DOMAIN, G_LOG_LEVEL_MESSAGE, on_log, NULL);
+}

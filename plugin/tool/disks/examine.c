@@ -1,0 +1,335 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A leg that has dropped out does not know that itself.  So the states are those of the newest copy
+ * of the log that is in a file or on a disk of this machine.  The findings are gathered as JSON,
+ * from which the text is made.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "base/escape.h"
+#include "tool/backup/import.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/disks/examine.h"
+#include "tool/disks/label.h"
+#include "tool/probe.h"
+#include "tool/service/register.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "inspect/identity.h"
+#include "config/record.h"
+
+struct examination {
+  struct member member;
+  const struct roster *newest; /* that of the member, or a copy that rules over it */
+  char *newest_place;
+  uint64_t unread; /* the copies in use that could not be read: a bit for each */
+};
+
+/*----------------------------------------------------------------------
+ * Finding out
+ */
+
+/* PLACE is NULL if it is not known, or hangs. */
+static void
+read_copy (struct examination *e, unsigned int number, const char *place)
+{
+  const struct roster *own = e->member.roster;
+  const struct roster *copy =
+    place != NULL ? inspect (e->member.seen, own->copies[number])->log : NULL;
+  const bool is_ours = copy != NULL && strcmp (copy->log.uuid, own->log.uuid) == 0;
+
+  if (!is_ours && (int)number != own->log.copy)
+    e->unread |= UINT64_C (1) << number;
+  if (is_ours && log_description_rules (&copy->log, &e->newest->log)) {
+    e->newest = copy;
+    g_free (e->newest_place);
+    e->newest_place = g_strdup (place);
+  }
+}
+
+static void
+read_copies (struct examination *e)
+{
+  const struct log_description *own = &e->member.roster->log;
+  const char *places[DM_IO_MAX_REGIONS];
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    places[i] = own->copies >> i & 1 ? own->places[i] : NULL;
+  probe_drop_silent (places, DM_IO_MAX_REGIONS);
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if (own->copies >> i & 1)
+      read_copy (e, i, places[i]);
+}
+
+static bool
+is_leg (const struct log_leg_description *leg)
+{
+  return leg->state != DM_LOG_VACANT && leg->names.id != NULL;
+}
+
+/* The slot of the leg with that IDENTITY, or else of one without at the place ID; or -1. */
+static int
+find_leg (const struct roster *r, const struct identity *identity, const char *id)
+{
+  int found = -1, best = 0;
+
+  FOR_EACH_SLOT (i, r) {
+    const struct identity *its = &r->legs[i].identity;
+    const bool is_there = g_strcmp0 (r->log.legs[i].names.id, id) == 0;
+    const int score = is_leg (&r->log.legs[i]) && !identity_differs (its, identity) ?
+                        2 * identity_is_same (its, identity) + is_there :
+                        0;
+
+    if (score > best) {
+      found = (int)i;
+      best = score;
+    }
+  }
+  return found;
+}
+
+/* As its own label has it.  A link in the place of the sidecar leads to that of another leg. */
+static int
+own_leg (const struct member *m, const struct identity *identity, const char *id)
+{
+  int slot = member_slot (m);
+
+  if (slot >= 0 && inspect (m->seen, m->leg)->link == NULL)
+    return slot;
+  slot = find_leg (m->roster, identity, id);
+  return slot >= 0 ? slot : find_leg (m->roster, &(struct identity){ IDENTITY_NONE }, id);
+}
+
+/*----------------------------------------------------------------------
+ * JSON
+ */
+
+static void
+put_time (JsonObject *object, const char *key, uint64_t nsec)
+{
+  g_autoptr (GDateTime) time =
+    nsec != 0 ? g_date_time_new_from_unix_utc ((int64_t)(nsec / NSEC_PER_SEC)) : NULL;
+  g_autofree char *text = time != NULL ? g_date_time_format (time, "%FT%TZ") : NULL;
+
+  value_put_name (object, key, text);
+}
+
+static void
+put_members (JsonObject *object, const struct log_description *d)
+{
+  JsonArray *legs = json_array_new (), *copies = json_array_new ();
+
+  for (const struct log_leg_description *leg = d->legs; leg < d->legs + d->num_legs; leg++)
+    if (is_leg (leg)) {
+      JsonObject *each = json_object_new ();
+
+      json_object_set_int_member (each, "number", leg->number);
+      value_put_name (each, "name", leg->names.name);
+      value_put_name (each, "spec", leg->names.id);
+      value_put_name (each, "state", log_state_name (leg->state));
+      json_array_add_object_element (legs, each);
+    }
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if (d->copies >> i & 1) {
+      JsonObject *each = json_object_new ();
+
+      json_object_set_int_member (each, "number", i);
+      value_put_name (each, "place", d->places[i]);
+      json_array_add_object_element (copies, each);
+    }
+  json_object_set_array_member (object, "legs", legs);
+  json_object_set_array_member (object, "copies", copies);
+}
+
+static JsonObject *
+describe_leg (const struct examination *e)
+{
+  const struct spec *region = e->member.leg;
+  const struct roster *roster = e->member.roster;
+  const struct identity *identity = &inspect (e->member.seen, region)->identity;
+  g_autofree char *id = spec_id (region);
+  const int slot = own_leg (&e->member, identity, id);
+  const struct log_leg_description *own = slot >= 0 ? &roster->log.legs[slot] : NULL;
+  const int slot_now =
+    slot >= 0 ? find_leg (e->newest, &roster->legs[slot].identity, own->names.id) : -1;
+  const struct log_leg_description *now = slot_now >= 0 ? &e->newest->log.legs[slot_now] : NULL;
+  const bool is_copy = slot >= 0 && identity_differs (identity, &roster->legs[slot].identity);
+  JsonObject *object = json_object_new ();
+
+  if (own != NULL)
+    json_object_set_int_member (object, "number", (now != NULL ? now : own)->number);
+  else
+    json_object_set_null_member (object, "number");
+  value_put_name (object, "state", now != NULL ? log_state_name (now->state) : "removed");
+  json_object_set_boolean_member (object, "is_copy", is_copy);
+  json_object_set_boolean_member (object, "changed",
+                                  now != NULL && member_was_changed (region, now));
+  json_object_set_int_member (object, "data_offset", (int64_t)(region->sector * DM_IO_SECTOR_SIZE));
+  return object;
+}
+
+static JsonObject *
+describe (const struct examination *e)
+{
+  const struct member *m = &e->member;
+  g_autofree char *name = record_get (e->newest->log.record, "name");
+  g_autofree char *log = spec_absolute_text (m->log), *path = spec_quote (m->given->absolute, "");
+  g_autoptr (Mirror) known = register_find (m->roster->log.uuid, path, inspect (m->seen, m->leg));
+  JsonObject *object = json_object_new ();
+
+  value_put_name (object, "name", name);
+  value_put_name (object, "uuid", m->roster->log.uuid);
+  value_put_name (object, "known_as", known != NULL ? known->name : NULL);
+  json_object_set_int_member (object, "size", (int64_t)(e->newest->log.volume * DM_IO_SECTOR_SIZE));
+  if (m->leg != NULL)
+    json_object_set_object_member (object, "leg", describe_leg (e));
+  else
+    json_object_set_null_member (object, "leg");
+  value_put_name (object, "log", log);
+  put_time (object, "written", m->roster->log.date);
+  value_put_name (object, "newer_log", e->newest_place);
+  put_time (object, "newer_written", e->newest_place != NULL ? e->newest->log.date : 0);
+  json_object_set_int_member (object, "unread_copies",
+                              __builtin_popcountll (e->unread & e->newest->log.copies));
+  put_members (object, &e->newest->log);
+  return object;
+}
+
+/*----------------------------------------------------------------------
+ * Text
+ */
+
+static char *
+line_of (JsonObject *object, const char *key)
+{
+  const char *text = json_object_get_string_member (object, key);
+
+  return text != NULL ? escape_line (text) : NULL;
+}
+
+/* Such as "2026-03-01 09:14:02 (3 days ago)". */
+static char *
+text_of_date (uint64_t nsec)
+{
+  static const struct {
+    int64_t seconds;
+    const char *name;
+  } units[] = { { 86400, "days" }, { 3600, "hours" }, { 60, "minutes" }, { 1, "seconds" } };
+  const int64_t then = (int64_t)(nsec / NSEC_PER_SEC);
+  const int64_t age = g_get_real_time () / G_USEC_PER_SEC - then;
+  g_autoptr (GDateTime) time = nsec != 0 ? g_date_time_new_from_unix_local (then) : NULL;
+  g_autofree char *date = time != NULL ? g_date_time_format (time, "%F %T") : NULL;
+
+  if (date == NULL)
+    return g_strdup ("at a time that is not recorded");
+  for (size_t i = 0; i < G_N_ELEMENTS (units); i++)
+    if (age >= 2 * units[i].seconds)
+      return g_strdup_printf ("%s (%" PRId64 " %s ago)", date, age / units[i].seconds,
+                              units[i].name);
+  return g_strdup_printf ("%s (%s)", date, age >= 0 ? "just now" : "in the future");
+}
+
+static void
+print_leg (JsonObject *leg)
+{
+  const int64_t offset = json_object_get_int_member (leg, "data_offset");
+
+  if (json_object_get_null_member (leg, "number"))
+    printf ("leg:     none that the log knows\n");
+  else
+    printf ("leg:     %" PRId64 ", %s\n", (int64_t)json_object_get_int_member (leg, "number"),
+            json_object_get_string_member (leg, "state"));
+  if (json_object_get_boolean_member (leg, "is_copy"))
+    printf ("         but this is a copy of it, or was restored: the state is the original's\n");
+  else if (json_object_get_boolean_member (leg, "changed"))
+    printf ("         but its size or time has changed since a server had it\n");
+  printf ("data:    begins at byte %" PRId64 " (sector %" PRId64 ")\n", offset,
+          offset / DM_IO_SECTOR_SIZE);
+}
+
+static void
+print_members (JsonObject *all)
+{
+  JsonArray *legs = json_object_get_array_member (all, "legs");
+  JsonArray *copies = json_object_get_array_member (all, "copies");
+
+  for (unsigned int i = 0; i < json_array_get_length (legs); i++) {
+    JsonObject *leg = json_array_get_object_element (legs, i);
+    g_autofree char *spec = line_of (leg, "spec");
+
+    printf ("region %-2" PRId64 "  %s  %s\n", (int64_t)json_object_get_int_member (leg, "number"),
+            spec, json_object_get_string_member (leg, "state"));
+  }
+  for (unsigned int i = 0; i < json_array_get_length (copies); i++) {
+    JsonObject *copy = json_array_get_object_element (copies, i);
+    g_autofree char *place = line_of (copy, "place");
+
+    printf ("copy %-4" PRId64 "  %s\n", (int64_t)json_object_get_int_member (copy, "number"),
+            place != NULL ? place : TEXT_NO_PLACE);
+  }
+}
+
+static void
+print_text (const struct examination *e, JsonObject *all)
+{
+  g_autofree char *name = line_of (all, "name"), *known = line_of (all, "known_as");
+  g_autofree char *log = line_of (all, "log"), *newer = line_of (all, "newer_log");
+  g_autofree char *size = text_size (json_object_get_int_member (all, "size"));
+  g_autofree char *written = text_of_date (e->member.roster->log.date);
+  g_autofree char *newer_written = text_of_date (e->newest->log.date);
+  const int64_t unread = json_object_get_int_member (all, "unread_copies");
+
+  printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)", e->member.roster->log.uuid,
+          size);
+  if (known != NULL)
+    printf ("         known here as '%s'\n", known);
+  if (record_has (e->newest->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    printf ("         INCOMPLETE: 'dmioctl create' was interrupted; run that command again\n");
+  if (e->member.leg != NULL)
+    print_leg (json_object_get_object_member (all, "leg"));
+  printf ("%-8s %s, written %s\n", e->member.leg != NULL ? "label:" : "log:", log, written);
+  if (newer != NULL)
+    printf ("newer:   %s, written %s; the states are from there\n", newer, newer_written);
+  if (unread > 0)
+    printf ("unread:  %" PRId64 " of the other copies of the log, which may know better\n", unread);
+  print_members (all);
+}
+
+static void
+examine_member (const char *text)
+{
+  struct examination *e = g_new0 (struct examination, 1);
+  g_autoptr (JsonObject) all = NULL;
+  g_autoptr (JsonNode) node = NULL;
+
+  member_read (&e->member, text);
+  e->newest = e->member.roster;
+  read_copies (e);
+  all = describe (e);
+  node = json_node_init_object (json_node_alloc (), all);
+  if (options.as_json)
+    value_print_node (node);
+  else
+    print_text (e, all);
+  member_clear (&e->member);
+  g_free (e->newest_place);
+  g_free (e);
+}
+
+void
+command_examine (char **arguments)
+{
+  probe_or_die (arguments[0], 0);
+  if (!backup_examine (arguments[0]))
+    examine_member (arguments[0]);
+}

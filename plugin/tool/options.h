@@ -1,0 +1,27 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The options of the command line. */
+
+#ifndef DMIO_TOOL_OPTIONS_H
+#define DMIO_TOOL_OPTIONS_H
+
+#include <glib.h>
+
+#define FOREVER G_MAXDOUBLE
+
+struct dmioctl_options {
+  gboolean as_json, takeover, full, overwrite, cancel, repair;
+  gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
+  gboolean verbose, legs, force, create;
+  double timeout; /* seconds */
+  gint64 since;   /* number of an event */
+  char *exec, *listen, *rate, *repair_from;
+  char *size, *from, *owner, **logs;
+  int exit_status; /* set by a command that has succeeded, in its way */
+};
+extern struct dmioctl_options options;
+
+#endif /* DMIO_TOOL_OPTIONS_H */

@@ -1,0 +1,24 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Whether files and disks answer, before dmioctl touches them (P2).  A child process asks, since a
+ * thread that hangs can keep its process from ending.  An error is an answer, and NBD servers are
+ * not asked: their connections have a timeout.
+ */
+
+#ifndef DMIO_TOOL_PROBE_H
+#define DMIO_TOOL_PROBE_H
+
+#include "config/spec.h"
+
+/* For places that the user has not named.  TEXTS are N SPECs or NULLs; those that do not answer
+ * within two seconds become NULL. */
+extern void probe_drop_silent (const char **texts, unsigned int n);
+
+/* Exit unless the SPEC TEXT answers within its timeout=, or else within TIMEOUT seconds; 0: the
+ * default.  A disk may have to spin up. */
+extern void probe_or_die (const char *text, unsigned int timeout);
+
+#endif /* DMIO_TOOL_PROBE_H */

@@ -1,0 +1,70 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/escape.h"
+#include "config/spec.h"
+#include "tool/service/boot-mounts.h"
+#include "tool/die.h"
+#include "tool/dmioctl-value.h"
+
+static void
+append_line (GString *text, const char *kind, const char *place)
+{
+  if (strchr (place, '\n') == NULL)
+    g_string_append_printf (text, "%s %s\n", kind, place);
+}
+
+/* A file system that has failed may hang, so only what answers is looked at. */
+static void
+append_place (GString *text, const char *kind, const char *escaped, bool answers)
+{
+  g_autofree char *given = escaped != NULL ? escape_undo (escaped) : NULL;
+  AUTO_SPEC *spec = given != NULL ? spec_parse_region (given, NULL) : NULL;
+
+  if (spec == NULL)
+    return;
+
+  g_autofree char *real = answers && !spec->is_uri ? realpath (spec->absolute, NULL) : NULL;
+
+  append_line (text, kind, spec->is_uri ? spec->device : spec->absolute);
+  if (real != NULL && strcmp (real, spec->absolute) != 0 && !g_str_has_prefix (real, "/dev/"))
+    append_line (text, kind, real);
+}
+
+/* A spare is only a text, and no reason to wait for the network. */
+static void
+append_members (GString *text, const char *kind, GVariant *object, const char *list,
+                const char *key)
+{
+  g_autoptr (GPtrArray) members = object != NULL ? value_get_list (object, list) : NULL;
+
+  for (guint i = 0; members != NULL && i < members->len; i++)
+    if (!g_variant_is_of_type (members->pdata[i], G_VARIANT_TYPE_STRING))
+      append_place (text, kind, value_get_string (members->pdata[i], key),
+                    value_get_bool (members->pdata[i], "reachable"));
+    else if (g_str_has_prefix (g_variant_get_string (members->pdata[i], NULL), "/"))
+      append_place (text, kind, g_variant_get_string (members->pdata[i], NULL), false);
+}
+
+void
+boot_places_record (const struct mirror *mirror, GVariant *status)
+{
+  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GString) text = g_string_new ("# Written by dmioctl, for the order of the boot.\n");
+  g_autoptr (GError) error = NULL;
+
+  if (mirror == NULL)
+    return;
+  append_members (text, "region", status, "legs", "spec");
+  append_members (text, "log", log, "places", "place");
+  append_members (text, "spare", status, "spares", NULL);
+  if (!mirror_write_file (mirror->places, text->str, &error))
+    note ("%s; at a boot the mirror may start before its file systems", error->message);
+}

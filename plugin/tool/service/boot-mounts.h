@@ -1,0 +1,22 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* NAME.places tells dmio-generator which file systems a mirror needs.  That runs before they are
+ * mounted: so it may neither reach the state file, nor see where a link leads.
+ */
+
+#ifndef DMIO_TOOL_SERVICE_BOOT_MOUNTS_H
+#define DMIO_TOOL_SERVICE_BOOT_MOUNTS_H
+
+#include <glib.h>
+
+#include "tool/names.h"
+
+/* Record the legs, copies of the log and spares of STATUS, unless MIRROR is NULL.  A failure is
+ * only reported.
+ */
+extern void boot_places_record (const struct mirror *mirror, GVariant *status);
+
+#endif /* DMIO_TOOL_SERVICE_BOOT_MOUNTS_H */

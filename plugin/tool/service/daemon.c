@@ -1,0 +1,377 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A server is recognised by its command line, not by its pid file: that may be older than the last
+ * boot, or have been removed with the user's runtime directory at a logout.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "control/control-socket.h"
+#include "tool/service/daemon.h"
+#include "tool/die.h"
+#include "tool/rpc-client.h"
+
+#define PLUGIN_FILE "nbdkit-dmio-plugin.so"
+
+/* A file of messages that is larger at a start is set aside. */
+#define MESSAGES_MAX (1 << 20)
+
+/* Microseconds.  After SIGTERM nbdkit waits for idle clients for ever; SIGKILL loses nothing. */
+#define TERM_PATIENCE (INT64_C (10) * G_USEC_PER_SEC)
+#define KILL_PATIENCE (INT64_C (60) * G_USEC_PER_SEC)
+#define EXIT_PATIENCE G_USEC_PER_SEC
+#define LOOK_INTERVAL 10000
+
+/*----------------------------------------------------------------------
+ * The programs
+ */
+
+static char *
+find_nbdkit (void)
+{
+  char *path = g_find_program_in_path ("nbdkit");
+
+  if (path == NULL)
+    path = g_find_program_in_path ("/usr/sbin/nbdkit");
+  if (path == NULL)
+    die ("nbdkit is not in the PATH; install it");
+  return path;
+}
+
+/* That of the same build tree; or of the same installation; or the one that nbdkit knows. */
+static char *
+find_plugin (void)
+{
+  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
+  g_autofree char *here = g_path_get_dirname (self != NULL ? self : "/");
+  g_autofree char *below = g_build_filename (here, ".libs", NULL);
+  const char *const directories[] = { below, here, PLUGINDIR };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (directories); i++) {
+    g_autofree char *path = g_build_filename (directories[i], PLUGIN_FILE, NULL);
+
+    if (g_file_test (path, G_FILE_TEST_EXISTS))
+      return g_steal_pointer (&path);
+  }
+  return g_strdup ("dmio");
+}
+
+void
+daemon_check (const struct mirror *mirror)
+{
+  const size_t most = sizeof ((struct sockaddr_un *)NULL)->sun_path - 1;
+
+  g_free (find_nbdkit ());
+  if (strlen (mirror->control) > most)
+    die ("%s: the path of a socket can have only %zu bytes; choose a shorter name, or a shorter "
+         "XDG_RUNTIME_DIR or DMIO_ROOT",
+         mirror->control, most);
+}
+
+/*----------------------------------------------------------------------
+ * The process
+ */
+
+/* Returns NULL if the process has gone. */
+static char *
+read_proc (pid_t pid, const char *file, size_t *length)
+{
+  g_autofree char *path = g_strdup_printf ("/proc/%d/%s", (int)pid, file);
+  char *text = NULL;
+
+  g_file_get_contents (path, &text, length, NULL);
+  return text;
+}
+
+static bool
+is_own_nbdkit (pid_t pid)
+{
+  g_autofree char *status = read_proc (pid, "status", NULL);
+  g_autofree char *owner = g_strdup_printf ("\nUid:\t%u\t", (unsigned int)getuid ());
+
+  return status != NULL && g_str_has_prefix (status, "Name:\tnbdkit\n") &&
+         strstr (status, owner) != NULL;
+}
+
+/* The same file can have several paths. */
+static bool
+is_config (const char *argument, const struct stat *config)
+{
+  struct stat st;
+
+  return g_str_has_prefix (argument, "config=/") &&
+         stat (argument + strlen ("config="), &st) == 0 && st.st_dev == config->st_dev &&
+         st.st_ino == config->st_ino;
+}
+
+static bool
+serves (pid_t pid, const struct mirror *mirror, const struct stat *config)
+{
+  g_autofree char *control = g_strdup_printf ("/%s/control", mirror->name);
+  size_t length = 0;
+  g_autofree char *line = is_own_nbdkit (pid) ? read_proc (pid, "cmdline", &length) : NULL;
+  bool has_config = false, has_control = false;
+
+  for (size_t at = 0; line != NULL && at < length; at += strlen (line + at) + 1)
+    if (g_str_has_prefix (line + at, "control=") && g_str_has_suffix (line + at, control))
+      has_control = true;
+  for (size_t at = 0; has_control && at < length; at += strlen (line + at) + 1)
+    has_config |= is_config (line + at, config);
+  return has_config;
+}
+
+pid_t
+daemon_find (const struct mirror *mirror)
+{
+  g_autoptr (GDir) processes = g_dir_open ("/proc", 0, NULL);
+  struct stat config;
+  const char *name;
+
+  if (processes == NULL || stat (mirror->config, &config) == -1)
+    return 0;
+  while ((name = g_dir_read_name (processes)) != NULL) {
+    const pid_t pid = (pid_t)g_ascii_strtoll (name, NULL, 10);
+
+    if (pid > 0 && serves (pid, mirror, &config))
+      return pid;
+  }
+  return 0;
+}
+
+/* In a container nobody may reap it.  Its files are closed when the last thread has ended. */
+static bool
+has_ended (pid_t pid)
+{
+  g_autofree char *status = read_proc (pid, "status", NULL);
+
+  return status == NULL ||
+         (strstr (status, "\nState:\tZ") != NULL && strstr (status, "\nThreads:\t1\n") != NULL);
+}
+
+/* It has called exit, and only the kernel is still at work. */
+static bool
+has_exited (pid_t pid)
+{
+  size_t length = 0;
+
+  g_free (read_proc (pid, "cmdline", &length));
+  return length == 0;
+}
+
+static bool
+await (bool (*is_done) (pid_t pid), pid_t pid, int64_t patience)
+{
+  const int64_t end = g_get_monotonic_time () + patience;
+
+  while (!is_done (pid) && g_get_monotonic_time () < end)
+    g_usleep (LOOK_INTERVAL);
+  return is_done (pid);
+}
+
+static void
+send_signal (pid_t pid, int signal)
+{
+  if (kill (pid, signal) == -1 && errno != ESRCH)
+    die ("process %d: %m", (int)pid);
+}
+
+/* nbdkit leaves them, and does not start while its socket is there. */
+static void
+remove_runtime_files (const struct mirror *mirror)
+{
+  g_autofree char *status = control_socket_status_path (mirror->control);
+
+  if (status != NULL)
+    unlink (status);
+  unlink (mirror->socket);
+  unlink (mirror->pid);
+  unlink (mirror->control);
+  rmdir (mirror->runtime);
+}
+
+/* False if a thread waits for a disk, but the server has let go of all else. */
+static bool
+await_killed (const struct mirror *mirror, pid_t pid)
+{
+  for (int64_t left = KILL_PATIENCE; !await (has_ended, pid, EXIT_PATIENCE); left -= EXIT_PATIENCE)
+    if (survey_is_stopped (mirror))
+      return await (has_ended, pid, EXIT_PATIENCE);
+    else if (left <= 0)
+      die ("mirror '%s': process %d does not end; it probably waits for a disk", mirror->name,
+           (int)pid);
+  return true;
+}
+
+bool
+daemon_stop (const struct mirror *mirror)
+{
+  const pid_t pid = daemon_find (mirror);
+
+  if (pid == 0)
+    return false;
+  send_signal (pid, SIGTERM);
+
+  const bool is_killed = !await (has_exited, pid, TERM_PATIENCE);
+
+  if (is_killed) {
+    note ("mirror '%s' still has clients, or hangs: its server is killed, which loses nothing that "
+          "it has acknowledged",
+          mirror->name);
+    send_signal (pid, SIGKILL);
+  }
+  if (!(is_killed ? await_killed (mirror, pid) : await (has_ended, pid, EXIT_PATIENCE)))
+    note (
+      "mirror '%s': process %d has done its work, but remains until a disk that hangs has answered",
+      mirror->name, (int)pid);
+  remove_runtime_files (mirror);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * The start
+ */
+
+/* Returns a descriptor, at the end of the file. */
+static int
+open_messages (const struct mirror *mirror)
+{
+  g_autofree char *old = g_strconcat (mirror->messages, ".old", NULL);
+  g_autoptr (GDateTime) now = g_date_time_new_now_local ();
+  g_autofree char *time = g_date_time_format (now, "%F %T");
+  struct stat st;
+  int fd;
+
+  if (stat (mirror->messages, &st) == 0 && st.st_size > MESSAGES_MAX &&
+      rename (mirror->messages, old) == -1)
+    note ("%s: %m", old);
+  fd = open (mirror->messages, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd == -1 && errno != ENOSPC && errno != EDQUOT)
+    die ("%s: %m", mirror->messages);
+  if (fd == -1 || dprintf (fd, "dmioctl: start at %s\n", time) < 0)
+    note ("%s: %m; what the server says is lost", mirror->messages);
+  return fd != -1 ? fd : open ("/dev/null", O_WRONLY | O_CLOEXEC);
+}
+
+static char *
+read_messages (const struct mirror *mirror, off_t from)
+{
+  g_autofree char *text = NULL;
+  size_t length = 0;
+
+  g_file_get_contents (mirror->messages, &text, &length, NULL);
+  return g_strdup (from >= 0 && (size_t)from < length ? text + from : "");
+}
+
+void
+daemon_adjust_oom_score (const char *score)
+{
+  const int fd = open ("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+  G_GNUC_UNUSED ssize_t written;
+
+  if (fd == -1)
+    return;
+  written = write (fd, score, strlen (score));
+  close (fd);
+}
+
+/* In the new process, which leaves the terminal and its parent before it becomes the server: nbdkit
+ * 1.32 in the foreground ends with the parent that it had at its start.  SERVER is shared memory.
+ */
+static void
+become_orphan (void *server)
+{
+  const pid_t parent = getpid ();
+  pid_t child;
+
+  setsid ();
+  daemon_adjust_oom_score ("-900"); /* as in dmio@.service */
+  child = fork ();
+  if (child != 0) {
+    *(pid_t *)server = child;
+    _exit (0);
+  }
+  while (getppid () == parent)
+    g_usleep (1000);
+}
+
+static pid_t
+spawn (const struct mirror *mirror, bool takeover, int messages)
+{
+  g_autofree char *nbdkit = find_nbdkit (), *plugin = find_plugin ();
+  g_autofree char *config = g_strconcat ("config=", mirror->config, NULL);
+  g_autofree char *control = g_strconcat ("control=", mirror->control, NULL);
+  const char *const argv[] = {
+    nbdkit,      "-f",   "-U",   mirror->socket, "-P",
+    mirror->pid, plugin, config, control,        takeover ? "takeover=yes" : NULL,
+    NULL,
+  };
+  g_autoptr (GError) error = NULL;
+  pid_t *server =
+    mmap (NULL, sizeof *server, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  GPid pid;
+
+  if (server == MAP_FAILED)
+    die ("mmap: %m");
+  if (!g_spawn_async_with_fds ("/", (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, become_orphan,
+                               server, &pid, -1, messages, messages, &error))
+    die ("%s", error->message);
+  waitpid (pid, NULL, 0);
+  pid = *server;
+  munmap (server, sizeof *server);
+  if (pid <= 0)
+    die ("cannot start another process");
+  return pid;
+}
+
+/* That takes as long as the server's timeout= allows. */
+static bool
+await_pid_file (const struct mirror *mirror, pid_t pid)
+{
+  struct stat st;
+
+  while (!has_ended (pid)) {
+    if (stat (mirror->pid, &st) == 0 && st.st_size > 0)
+      return true;
+    /* The command line is also empty for a moment during exec. */
+    if (has_exited (pid) && !await (has_ended, pid, EXIT_PATIENCE) && has_exited (pid))
+      break;
+    g_usleep (LOOK_INTERVAL);
+  }
+  return false;
+}
+
+bool
+daemon_start (const struct mirror *mirror, bool takeover, char **said)
+{
+  int messages;
+  off_t from;
+  bool started;
+
+  daemon_check (mirror);
+  remove_runtime_files (mirror);
+  mirror_make_directory_of (mirror->messages);
+  mirror_make_directory_of (mirror->control);
+  messages = open_messages (mirror);
+  from = lseek (messages, 0, SEEK_END);
+  started = await_pid_file (mirror, spawn (mirror, takeover, messages));
+  close (messages);
+  *said = read_messages (mirror, from);
+  if (!started)
+    remove_runtime_files (mirror);
+  return started;
+}

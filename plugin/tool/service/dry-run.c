@@ -1,0 +1,121 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See service/dry-run.h. */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/escape.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/service/dry-run.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/volume.h"
+
+static const char *
+action_of (const struct dm_mirror_leg_status *leg)
+{
+  if (leg->state == DM_MIRROR_IN_SYNC)
+    return "use";
+  return leg->state == DM_MIRROR_MISSING || leg->by_user || leg->stuck ? "leave" : "resync";
+}
+
+static void
+tell_leg (JsonArray *legs, const struct dm_mirror_leg_status *leg)
+{
+  g_autofree char *name = escape_line (leg->name), *size = text_size ((int64_t)leg->out_of_sync);
+  g_autofree char *reason = leg->reason != NULL ? escape_line (leg->reason) : NULL;
+  JsonObject *object = json_object_new ();
+
+  json_object_set_int_member (object, "number", leg->number);
+  value_put_name (object, "spec", leg->name);
+  value_put_name (object, "state", dm_mirror_state_name (leg->state));
+  value_put_name (object, "reason", leg->reason);
+  value_put_name (object, "action", action_of (leg));
+  json_object_set_int_member (object, "out_of_sync", (int64_t)leg->out_of_sync);
+  json_array_add_object_element (legs, object);
+  if (options.as_json)
+    return;
+  printf ("%-6s  region %u  %s  %s", action_of (leg), leg->number, name,
+          dm_mirror_state_name (leg->state));
+  if (leg->out_of_sync > 0)
+    printf (", lacks at most %s", size);
+  printf ("%s%s\n", reason != NULL ? ": " : "", reason != NULL ? reason : "");
+}
+
+static void
+tell_legs (JsonArray *legs, struct volume *volume)
+{
+  struct dm_mirror_status status;
+
+  dm_mirror_get_status (volume_mirror (volume), &status);
+  for (unsigned int i = 0; i < status.num_legs; i++)
+    tell_leg (legs, &status.legs[i]);
+  dm_mirror_status_clear (&status);
+}
+
+void
+plan_print (const char *name, GPtrArray *parameters)
+{
+  struct own_volume own = { .least = G_LOG_LEVEL_MESSAGE, .is_dry_run = true };
+  g_autoptr (JsonObject) all = json_object_new ();
+  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), all);
+  JsonArray *legs = json_array_new (), *remarks = json_array_new ();
+
+  own_volume_add (parameters, "readonly", "yes");
+  if (own_volume_open (&own, parameters, false))
+    tell_legs (legs, own.volume);
+  else
+    options.exit_status = EXIT_FAILURE;
+  g_clear_pointer (&own.volume, volume_free);
+  for (guint i = 0; i < own.said->len; i++) {
+    g_autofree char *line = escape_line (own.said->pdata[i]);
+
+    json_array_add_string_element (remarks, line);
+    if (!options.as_json)
+      printf ("%s\n", line);
+  }
+  value_put_name (all, "name", name);
+  value_put_name (all, "refusal", own.error);
+  json_object_set_array_member (all, "legs", legs);
+  json_object_set_array_member (all, "remarks", remarks);
+
+  g_autofree char *refusal = own.error != NULL ? escape_line (own.error) : NULL;
+
+  if (options.as_json)
+    value_print_node (node);
+  else if (refusal != NULL)
+    printf ("mirror %s would not start: %s\n", name, refusal);
+  else
+    printf ("mirror %s would start; nothing was changed\n", name);
+  own_volume_clear (&own);
+}
+
+GPtrArray *
+plan_list_members (GPtrArray *parameters)
+{
+  struct own_volume own = { .least = G_LOG_LEVEL_ERROR };
+  GPtrArray *legs = g_ptr_array_new_with_free_func (g_free);
+
+  own_volume_add (parameters, "readonly", "yes");
+  if (own_volume_open (&own, parameters, false)) {
+    struct dm_mirror *mirror = volume_mirror (own.volume);
+    const unsigned long missing = dm_mirror_get_slots (mirror).missing;
+    struct dm_log_leg leg;
+    struct dm_log_copy_status copy;
+
+    for (unsigned int slot = 0; dm_log_next_leg (volume_log (own.volume), &slot, &leg); slot++)
+      if (!(missing & 1UL << slot))
+        g_ptr_array_add (legs, g_strdup (leg.id));
+    for (unsigned int i = 0; dm_log_get_copy (volume_log (own.volume), i, &copy); i++)
+      if (copy.leg == NULL && !copy.on_server && copy.place != NULL)
+        g_ptr_array_add (legs, g_strdup (copy.place));
+  }
+  own_volume_clear (&own);
+  return legs;
+}

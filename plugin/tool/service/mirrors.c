@@ -1,0 +1,343 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See service/mirrors.h. */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/escape.h"
+#include "config/record.h"
+#include "inspect/sidecar.h"
+#include "tool/attach/supervisor.h"
+#include "tool/attach/attach.h"
+#include "tool/backup/import.h"
+#include "tool/service/boot-mounts.h"
+#include "tool/status/clients.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/die.h"
+#include "tool/disks/label.h"
+#include "tool/create/machines.h"
+#include "tool/service/mirrors.h"
+#include "tool/service/owner.h"
+#include "tool/service/dry-run.h"
+#include "tool/probe.h"
+#include "tool/service/register.h"
+#include "tool/service/service.h"
+#include "tool/rpc-client.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/volume.h"
+
+/* Another dmioctl may have destroyed it while this one waited. */
+static struct mirror *
+choose_and_lock (const char *argument)
+{
+  g_autoptr (Mirror) mirror = mirror_choose (argument);
+
+  mirror_lock (mirror);
+  return mirror_find (mirror->name);
+}
+
+static void
+print_outcome (const struct mirror *mirror, const char *outcome)
+{
+  if (options.as_json)
+    printf ("{ \"name\" : \"%s\" }\n", mirror->name);
+  else
+    printf ("mirror %s %s\n", mirror->name, outcome);
+}
+
+static void
+plan_start (const struct mirror *mirror)
+{
+  g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
+
+  if (options.takeover)
+    die ("--dry-run cannot foresee a takeover, as the other server still changes the log; leave "
+         "out one of them");
+  if (!survey_is_stopped (mirror))
+    die ("mirror '%s' is running already; 'dmioctl status' shows its legs", mirror->name);
+  own_volume_add (parameters, "config", mirror->config);
+  plan_print (mirror->name, parameters);
+}
+
+static void
+start (const struct mirror *mirror)
+{
+  keeper_remove_dead_links (NULL);
+  if (!service_start (mirror, options.takeover))
+    note ("mirror '%s' is running already", mirror->name);
+  if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
+    service_enable (mirror);
+
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+
+  if (status != NULL) {
+    attach_follow_size (mirror->control, status);
+    boot_places_record (mirror, status);
+  }
+  register_print_uri (mirror);
+}
+
+void
+command_start (char **arguments)
+{
+  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+
+  (options.dry_run ? plan_start : start) (mirror);
+}
+
+void
+command_restart (char **arguments)
+{
+  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+  g_autofree char *owner = mirrors_use_systemd () ? NULL : owner_of_socket (mirror);
+
+  service_stop (mirror);
+  start (mirror);
+  owner_keep (mirror, owner); /* a server of an earlier release could not */
+}
+
+void
+command_stop (char **arguments)
+{
+  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+
+  attach_refuse_if_in_use (mirror);
+  clients_confirm_cut (mirror);
+  attach_suspend (mirror);
+  if (mirror_is_shared (mirror))
+    service_disable (mirror);
+  print_outcome (mirror, service_stop (mirror) ? "is stopped" : "was not running");
+}
+
+void
+command_destroy (char **arguments)
+{
+  g_autoptr (Mirror) mirror = NULL;
+
+  if (arguments[0] == NULL && mirror_option == NULL)
+    die ("destroy: say which mirror is to be forgotten, also if there is only one");
+  mirror = choose_and_lock (arguments[0]);
+  const bool is_shared = mirror_is_shared (mirror);
+  attach_refuse_if_in_use (mirror);
+  clients_confirm_cut (mirror);
+  attach_detach (mirror);
+  register_forget (mirror);
+  if (g_file_test (mirror->log, G_FILE_TEST_EXISTS))
+    note ("%s stays, too: it is the log, which 'dmioctl import' needs", mirror->log);
+  print_outcome (
+    mirror, is_shared ? "is forgotten here; its data stays on the machines, and 'dmioctl import "
+                        "ADDRESS' takes it again" :
+                        "is forgotten; its data stays on the legs, and 'dmioctl import LEG' takes "
+                        "it again");
+}
+
+void
+command_uri (char **arguments)
+{
+  g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
+
+  register_print_uri (mirror);
+}
+
+/*----------------------------------------------------------------------
+ * import
+ */
+
+/* A sidecar stands for its file, which may have been moved with it. */
+static void
+read_seed (struct member *seed, const char *text)
+{
+  g_autofree char *file = NULL, *leg = NULL;
+  const char *path;
+
+  member_read (seed, text);
+  path = seed->given->absolute;
+  if (seed->leg != NULL || !g_str_has_suffix (path, SIDECAR_LOG) || member_slot (seed) < 0)
+    return;
+  file = g_strndup (path, strlen (path) - strlen (SIDECAR_LOG));
+  leg = spec_quote (file, "");
+  member_clear (seed);
+  member_read (seed, leg);
+}
+
+static char *
+choose_name (const struct member *seed, const char *given)
+{
+  char *recorded = given == NULL ? record_get (seed->roster->log.record, "name") : NULL;
+  const char *why = recorded != NULL ? mirror_check_name (recorded) : NULL;
+
+  if (given != NULL)
+    return g_strdup (given);
+  if (recorded == NULL || why != NULL)
+    die ("%s: its mirror has no name%s%s; give one: dmioctl import LEG NAME", seed->given->text,
+         why != NULL ? " that dmioctl can use: " : "", why != NULL ? why : "");
+  return recorded;
+}
+
+/* True if the SEED is a copy or a clone of a log that is still at its place.
+ */
+static bool
+is_copied_log (const struct member *seed)
+{
+  const struct roster *log = seed->roster;
+  const struct inspection *seen = inspect (seed->seen, seed->log);
+  const struct inspection *first =
+    inspect (seed->seen, log->log.copy >= 0 ? log->copies[log->log.copy] : NULL);
+
+  bool has_labels = false;
+
+  FOR_EACH_SLOT (i, log)
+    has_labels |= log->legs[i].identity.kind == IDENTITY_LABEL;
+  if (has_labels && seen->identity.kind == IDENTITY_LABEL &&
+      record_hardware (log->log.record, seen->identity.text,
+                       identity_text (&seen->medium->hardware)) == HARDWARE_OTHER)
+    die ("%s: is on other hardware, so it may be a clone, and the legs that it names another's; "
+         "name one of its legs",
+         seed->given->text);
+  if (strcmp (first->uuid, log->log.uuid) != 0 || !inspection_exists (seen) ||
+      inspections_share_medium (first, seen))
+    return false;
+  note ("%s is a copy of the log at %s, so only legs beside it are used; to use those of the "
+        "original, move that log away",
+        seed->given->text, first->medium->path);
+  return true;
+}
+
+/* A leg is enough, and the recorded places may be those of the original of a copy (M3).  Legs
+ * without labels are known only by these.
+ */
+static void
+add_seeds (struct registration *r, const struct member *seed)
+{
+  const struct log_description *d = &seed->roster->log;
+
+  if (!seed->given->is_uri)
+    register_check_path (seed->given->absolute);
+  g_ptr_array_add (seed->leg != NULL ? r->legs : r->logs, spec_absolute_text (seed->given));
+  if (seed->leg != NULL || is_copied_log (seed))
+    return;
+  for (unsigned int i = 0; i < d->num_legs; i++) {
+    const struct log_names *names = &d->legs[i].names;
+
+    if (d->legs[i].state != DM_LOG_VACANT && names->id != NULL)
+      g_ptr_array_add (r->legs, g_strconcat (names->id, names->options, NULL));
+  }
+}
+
+/* Then the next start does not depend on one leg, even without the file of state=. */
+static void
+name_all_legs (const struct mirror *mirror, struct registration *r)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+  g_autoptr (GPtrArray) legs = status != NULL ? text_get_legs (status) : NULL;
+
+  if (legs == NULL)
+    die ("mirror '%s' does not answer after its start", mirror->name);
+  g_ptr_array_set_size (r->legs, 0);
+  for (unsigned int i = 0; i < legs->len; i++) {
+    const char *const spec = value_get_string (legs->pdata[i], "spec");
+
+    if (spec != NULL && g_strcmp0 (value_get_string (legs->pdata[i], "state"), "missing") != 0)
+      g_ptr_array_add (r->legs, escape_undo (spec));
+  }
+  register_write (mirror, r);
+}
+
+/* An import removes a state file that is left, and no file has the name of this one. */
+static GPtrArray *
+parameters_of (const struct mirror *mirror, const struct registration *r)
+{
+  GPtrArray *parameters = register_members (r);
+  g_autofree char *state = g_strconcat (mirror->state, "@none", NULL);
+
+  own_volume_add (parameters, "volume", r->uuid);
+  own_volume_add (parameters, "degraded", "auto");
+  own_volume_add (parameters, "state", state);
+  return parameters;
+}
+
+/* The SEED is or leads to MEMBER.  That has the region LEG, or none. */
+static void
+check_not_known (const struct member *seed, const struct spec *member, const struct spec *leg)
+{
+  const struct inspection *seen = inspect (seed->seen, leg);
+  const char *const paths[] = { member->absolute, inspect (seed->seen, member)->medium->path };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (paths); i++) {
+    g_autofree char *path = spec_quote (paths[i], "");
+    g_autoptr (Mirror) known = register_find (seed->roster->log.uuid, path, seen);
+
+    if (known != NULL && member->sector == DISK_LABEL_LOG_SECTOR && seed->leg != NULL)
+      die ("%s: would use the log of mirror '%s' at %s; for a copy, take that away; if the legs "
+           "have moved, first use 'dmioctl destroy %s'",
+           seed->given->text, known->name, member->absolute, known->name);
+    if (known != NULL)
+      die ("%s: belongs to mirror '%s', which is known here already; 'dmioctl start %s' starts it",
+           seed->given->text, known->name, known->name);
+  }
+}
+
+/* Only a copy of a known mirror can get another name, and that opens no leg of the original. */
+static void
+check_is_copy (const struct member *seed, const struct mirror *mirror, const struct registration *r)
+{
+  g_autoptr (GPtrArray) parameters = parameters_of (mirror, r);
+  g_autoptr (Mirror) original = register_find (r->uuid, NULL, NULL);
+  g_autoptr (GPtrArray) legs = original != NULL ? plan_list_members (parameters) : NULL;
+
+  for (guint i = 0; legs != NULL && i < legs->len; i++) {
+    AUTO_SPEC *leg = spec_parse_region (legs->pdata[i], NULL);
+
+    if (leg != NULL)
+      check_not_known (seed, leg, leg);
+  }
+}
+
+static void
+import_member (char **arguments)
+{
+  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
+  struct member *seed = g_new (struct member, 1);
+  struct registration registration = { .legs = legs, .logs = logs };
+  g_autoptr (Mirror) mirror = NULL;
+  g_autofree char *name = NULL;
+
+  read_seed (seed, arguments[0]);
+  registration.uuid = seed->roster->log.uuid;
+  check_not_known (seed, seed->given, seed->leg);
+  name = choose_name (seed, arguments[1] != NULL ? arguments[1] : mirror_option);
+  mirror = register_reserve (name);
+  add_seeds (&registration, seed);
+  check_is_copy (seed, mirror, &registration);
+  if (options.dry_run) {
+    g_autoptr (GPtrArray) parameters = parameters_of (mirror, &registration);
+
+    plan_print (mirror->name, parameters);
+  }
+  else {
+    register_start (mirror, &registration);
+    if (seed->leg != NULL)
+      name_all_legs (mirror, &registration);
+    register_finish (mirror);
+  }
+  member_clear (seed);
+  g_free (seed);
+}
+
+void
+command_import (char **arguments)
+{
+  const char *const name = arguments[1] != NULL ? arguments[1] : mirror_option;
+
+  probe_or_die (arguments[0], 0);
+  if (!machines_import (arguments[0], name) && !backup_import (arguments[0], name))
+    import_member (arguments);
+}

@@ -1,0 +1,273 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See service/register.h. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "tool/service/boot-mounts.h"
+#include "tool/dmioctl-commands.h"
+#include "tool/service/daemon.h"
+#include "tool/die.h"
+#include "tool/service/register.h"
+#include "tool/service/service.h"
+#include "tool/rpc-client.h"
+#include "tool/dmioctl-value.h"
+#include "config/config-file.h"
+#include "config/record.h"
+#include "inspect/state-file.h"
+
+static void
+check_writable (const char *path)
+{
+  g_autofree char *directory = g_path_get_dirname (path);
+
+  mirror_make_directory_of (path);
+  if (access (directory, W_OK) == -1)
+    die ("%s: %m", directory);
+}
+
+void
+register_check_free (const struct mirror *mirror)
+{
+  const char *name = mirror->name;
+  struct stat st;
+
+  daemon_check (mirror);
+  if (lstat (mirror->config, &st) == 0)
+    die ("there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first; "
+         "'dmioctl start %s' starts it",
+         name, mirror->config, name, name);
+  if (!survey_is_stopped (mirror))
+    die ("a server listens at %s; end it, or choose another name", mirror->control);
+  check_writable (mirror->config);
+  check_writable (mirror->state);
+}
+
+struct mirror *
+register_reserve (const char *name)
+{
+  struct mirror *mirror = mirror_new (name);
+
+  daemon_check (mirror);
+  mirror_lock (mirror);
+  register_check_free (mirror);
+  die_defer_signals ();
+  return mirror;
+}
+
+void
+register_check_path (const char *path)
+{
+  if (mirrors_use_systemd () &&
+      (g_str_has_prefix (path, "/tmp/") || g_str_has_prefix (path, "/var/tmp/")))
+    die (
+      "%s: systemd gives the server a /tmp and a /var/tmp of its own; name another place, or set "
+      "DMIO_ROOT=DIR to try a mirror without systemd",
+      path);
+}
+
+static void
+append_values (GString *text, const char *key, char *const *values, unsigned int n)
+{
+  for (unsigned int i = 0; i < n; i++) {
+    g_autofree char *quoted = config_file_quote (values[i]);
+
+    g_string_append_printf (text, "%s=%s\n", key, quoted);
+  }
+}
+
+static void
+sync_directory_of (const char *path)
+{
+  g_autofree char *directory = g_path_get_dirname (path);
+  const int fd = open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+  if (fd == -1 || fsync (fd) == -1)
+    die ("%s: cannot be flushed: %m", directory);
+  close (fd);
+}
+
+GPtrArray *
+register_members (const struct registration *what)
+{
+  GPtrArray *all = g_ptr_array_new_with_free_func (g_free);
+
+  for (guint i = 0; i < what->legs->len; i++)
+    g_ptr_array_add (all, g_strconcat ("region=", what->legs->pdata[i], NULL));
+  for (guint i = 0; i < what->logs->len; i++)
+    g_ptr_array_add (all, g_strconcat ("log=", what->logs->pdata[i], NULL));
+  return all;
+}
+
+void
+register_write (const struct mirror *mirror, const struct registration *what)
+{
+  g_autoptr (GString) text = g_string_new (NULL);
+  g_autoptr (GError) error = NULL;
+
+  g_string_printf (text,
+                   "# Parameters of nbdkit-dmio-plugin(1).  They need no change when legs do: the\n"
+                   "# %s.\nname=%s\nvolume=%s\n",
+                   what->is_shared ? "log has the present ones" :
+                                     "server keeps the present ones in the file of state=",
+                   mirror->name, what->uuid);
+  if (what->is_shared)
+    g_string_append_printf (text, "log-quorum=majority\nretry=yes\ntimeout=%d\n",
+                            REGISTER_SHARED_TIMEOUT);
+  else {
+    g_string_append (text, "degraded=auto\n");
+    append_values (text, "state", &mirror->state, 1);
+  }
+  append_values (text, "region", (char **)what->legs->pdata, what->legs->len);
+  append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
+  if (!mirror_write_file (mirror->config, text->str, &error))
+    die ("%s", error->message);
+  sync_directory_of (mirror->config);
+}
+
+static void
+remove_file (const char *path)
+{
+  if (unlink (path) == -1 && errno != ENOENT)
+    die ("%s: cannot be removed: %m", path);
+}
+
+void
+register_remove_state (const struct mirror *mirror)
+{
+  remove_file (mirror->state);
+}
+
+/* The state goes last: without it the configuration could start legs that are outdated. */
+void
+register_forget (const struct mirror *mirror)
+{
+  g_autofree char *old_messages = g_strconcat (mirror->messages, ".old", NULL);
+
+  service_stop (mirror);
+  service_disable (mirror);
+  service_end_backups (mirror);
+  remove_file (mirror->config);
+  sync_directory_of (mirror->config);
+  remove_file (mirror->places);
+  remove_file (mirror->state);
+  remove_file (mirror->messages);
+  remove_file (old_messages);
+}
+
+static void
+undo_start (void *mirror)
+{
+  register_forget (mirror);
+}
+
+void
+register_start (const struct mirror *mirror, const struct registration *what)
+{
+  die_if_interrupted ();
+  if (!what->is_new)
+    register_remove_state (mirror);
+  die_add_undo (undo_start, (void *)mirror);
+  register_write (mirror, what);
+  service_start (mirror, false);
+}
+
+void
+register_print_uri (const struct mirror *mirror)
+{
+  g_autofree char *uri = mirror_uri (mirror);
+  g_autoptr (JsonObject) object = json_object_new ();
+  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
+
+  json_object_set_string_member (object, "name", mirror->name);
+  json_object_set_string_member (object, "uri", uri);
+  if (options.as_json)
+    value_print_node (node);
+  else
+    printf ("%s\n", uri);
+}
+
+void
+register_finish (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+
+  die_if_interrupted ();
+  if (status != NULL)
+    boot_places_record (mirror, status);
+  service_enable (mirror);
+  die_forget_undo ();
+  register_print_uri (mirror);
+}
+
+/* PLACE is followed by options, a quote or the end of the line. */
+static bool
+file_names (const char *path, const char *place)
+{
+  g_autofree char *text = NULL;
+
+  g_file_get_contents (path, &text, NULL, NULL);
+  for (const char *at = text; at != NULL && (at = strstr (at, place)) != NULL; at++)
+    if ((at == text || strchr ("=\"' \n", at[-1]) != NULL) &&
+        strchr (",\"'\r\n", at[strlen (place)]) != NULL)
+      return true;
+  return false;
+}
+
+bool
+register_is_of (const struct mirror *mirror, const char *uuid)
+{
+  return file_names (mirror->config, uuid);
+}
+
+/* The name of a disk may be another's, or a clone's, by now. */
+static enum record_hardware
+hardware_of (const struct mirror *mirror, const struct inspection *seen)
+{
+  struct state_file state;
+  g_autofree char *error = NULL;
+  const enum record_hardware hardware =
+    state_file_read (mirror->state, &state, &error) ?
+      record_hardware (state.hardware->str, identity_text (&seen->identity),
+                       identity_text (&seen->medium->hardware)) :
+      HARDWARE_NOT_KNOWN;
+
+  state_file_clear (&state);
+  return hardware;
+}
+
+struct mirror *
+register_find (const char *uuid, const char *place, const struct inspection *seen)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
+
+  for (unsigned int i = 0; mirrors != NULL && i < mirrors->len; i++) {
+    const struct mirror *mirror = mirrors->pdata[i];
+
+    if (place == NULL && register_is_of (mirror, uuid))
+      return g_ptr_array_steal_index (mirrors, i);
+    if (place == NULL)
+      continue;
+
+    const enum record_hardware hardware = hardware_of (mirror, seen);
+
+    if (file_names (mirror->config, uuid) &&
+        (hardware != HARDWARE_NOT_KNOWN ?
+           hardware == HARDWARE_SAME :
+           file_names (mirror->config, place) || file_names (mirror->state, place)))
+      return g_ptr_array_steal_index (mirrors, i);
+  }
+  return NULL;
+}

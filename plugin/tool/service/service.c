@@ -1,0 +1,291 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See service/service.h.  The units are those of examples/systemd. */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tool/service/daemon.h"
+#include "tool/die.h"
+#include "tool/service/owner.h"
+#include "tool/dmioctl-server.h"
+#include "tool/service/service.h"
+#include "tool/rpc-client.h"
+
+/* Seconds for the first answer of a server that has assembled its mirror. */
+#define PATIENCE 60
+/* For a server that has just heard of a takeover. */
+#define END_USEC G_USEC_PER_SEC
+/* Tenths of a second for one that was killed during a hang to close its sockets. */
+#define CLOSE_TRIES 25
+
+enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3 };
+
+/*----------------------------------------------------------------------
+ * systemd
+ */
+
+/* Returns what the program has printed on stdout in *OUT, and on stderr in *ERR. */
+static bool
+run (const char *const *argv, char **out, char **err)
+{
+  g_autoptr (GError) error = NULL;
+  int status;
+
+  if (g_spawn_sync (NULL, (char **)argv, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, out, err, &status,
+                    &error))
+    return status == 0;
+  *out = g_strdup ("");
+  *err = g_strdup (error->message);
+  return false;
+}
+
+/* UNITS is a set of enum unit.  If it fails, *ERROR is set, unless ERROR is NULL. */
+static bool
+systemctl (const char *verb, const struct mirror *mirror, unsigned int units, char **error)
+{
+  g_autoptr (GPtrArray) argv = g_ptr_array_new_with_free_func (g_free);
+  g_autofree char *out = NULL, *err = NULL;
+
+  g_ptr_array_add (argv, g_strdup ("systemctl"));
+  g_ptr_array_add (argv, g_strdup (verb));
+  if (units & TIMER)
+    g_ptr_array_add (argv, g_strdup_printf ("dmio-scrub@%s.timer", mirror->name));
+  if (units & BACKUP)
+    g_ptr_array_add (argv, g_strdup_printf ("dmio-backup@%s.timer", mirror->name));
+  if (units & SOCKET)
+    g_ptr_array_add (argv, g_strdup_printf ("dmio@%s.socket", mirror->name));
+  if (units & SERVICE)
+    g_ptr_array_add (argv, g_strdup_printf ("dmio@%s.service", mirror->name));
+  g_ptr_array_add (argv, NULL);
+  if (run ((const char *const *)argv->pdata, &out, &err))
+    return true;
+  if (error != NULL)
+    *error = g_strdup_printf ("systemctl %s: %s", verb, g_strdelimit (g_strstrip (err), "\n", ' '));
+  return false;
+}
+
+static void
+must_systemctl (const char *verb, const struct mirror *mirror, unsigned int units)
+{
+  g_autofree char *error = NULL;
+
+  if (!systemctl (verb, mirror, units, &error))
+    die ("%s", error);
+}
+
+/* What the server has said since that time (g_get_real_time). */
+static char *
+read_journal (const struct mirror *mirror, int64_t since)
+{
+  g_autofree char *unit = g_strdup_printf ("--unit=dmio@%s.service", mirror->name);
+  g_autofree char *from = g_strdup_printf ("--since=@%" PRId64 ".%06" PRId64,
+                                           since / G_USEC_PER_SEC, since % G_USEC_PER_SEC);
+  const char *const sync[] = { "journalctl", "--sync", NULL };
+  const char *const show[] = {
+    "journalctl", "--quiet", "--output=cat", "--identifier=nbdkit", unit, from, NULL,
+  };
+  g_autofree char *sync_out = NULL, *sync_err = NULL, *err = NULL;
+  char *out;
+
+  run (sync, &sync_out, &sync_err);
+  if (!run (show, &out, &err))
+    note ("journalctl: %s", g_strstrip (err));
+  return out;
+}
+
+/* The unit of a shared mirror tries again and again.  That is wanted only on its host. */
+static void
+settle_retries (const struct mirror *mirror)
+{
+  if (!systemctl ("is-enabled", mirror, SERVICE, NULL))
+    systemctl ("stop", mirror, SOCKET | SERVICE, NULL);
+  else if (!systemctl ("is-failed", mirror, SERVICE, NULL))
+    note ("systemd goes on trying to start mirror '%s', until 'dmioctl stop %s'", mirror->name,
+          mirror->name);
+}
+
+/* The unit takes over once if the file RUNTIME@takeover exists. */
+static bool
+start_units (const struct mirror *mirror, bool takeover, char **said)
+{
+  g_autofree char *flag = g_strconcat (mirror->runtime, "@takeover", NULL);
+  const int64_t begun = g_get_real_time ();
+  g_autofree char *error = NULL;
+  bool started;
+
+  if (takeover && mirror_is_shared (mirror)) /* a try that is under way has missed the file */
+    systemctl ("stop", mirror, SOCKET | SERVICE, NULL);
+  systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL); /* fails if they are not loaded */
+  if (takeover && !g_file_set_contents (flag, "", 0, NULL))
+    die ("%s: cannot be made", flag);
+  started = systemctl ("start", mirror, SOCKET | SERVICE, &error);
+  unlink (flag);
+  if (!started && mirror_is_shared (mirror))
+    settle_retries (mirror);
+  *said = read_journal (mirror, begun);
+  if (!started && **said == '\0')
+    note ("%s", error);
+  if (started && systemctl ("is-enabled", mirror, TIMER, NULL))
+    must_systemctl ("start", mirror, TIMER);
+  return started;
+}
+
+/*----------------------------------------------------------------------
+ * With and without it
+ */
+
+static bool
+answers (const struct mirror *mirror, double seconds)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, seconds);
+
+  return status != NULL;
+}
+
+static void
+pass_on (const char *said)
+{
+  static const char *const prefixes[] = { "dmioctl: ", "nbdkit: ", "error: ", "notice: " };
+  g_auto (GStrv) lines = g_strsplit (said, "\n", 0);
+
+  for (char *const *line = lines; *line != NULL; line++) {
+    const char *text = *line;
+
+    for (size_t i = 0; i < G_N_ELEMENTS (prefixes); i++)
+      if (g_str_has_prefix (text, prefixes[i]))
+        text += strlen (prefixes[i]);
+    if (*text != '\0')
+      note ("%s", text);
+  }
+}
+
+/* A server that does not answer must not lose its sockets to a second one. */
+static void
+check_no_server (const struct mirror *mirror)
+{
+  const pid_t pid = daemon_find (mirror);
+
+  if (pid != 0 && access (mirror->control, F_OK) == -1)
+    die ("mirror '%s' runs as process %d, but %s is gone, as after a logout ('loginctl "
+         "enable-linger' prevents that); use 'dmioctl stop %s' first",
+         mirror->name, (int)pid, mirror->control, mirror->name);
+  if (pid != 0 || !survey_is_stopped (mirror))
+    die ("mirror '%s' has a server that does not answer: it hangs, or is starting; 'dmioctl "
+         "restart %s' ends it and starts another",
+         mirror->name, mirror->name);
+}
+
+/* A server that was taken over ends when it is asked to confirm that it was not. */
+static bool
+serves (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE), result = NULL;
+  g_autofree char *error = NULL;
+
+  /* Earlier releases have neither that method nor that field. */
+  if (status == NULL || !mirror_is_shared (mirror) ||
+      !g_variant_lookup (status, "run_id", "*", NULL))
+    return status != NULL;
+  result = try_to_call_mirror (mirror, "confirm", no_params (), &error);
+  if (result != NULL)
+    return true;
+  g_usleep (END_USEC);
+  if (answers (mirror, SURVEY_PATIENCE))
+    die ("mirror '%s' has a server here, but %s; 'dmioctl -m %s status' shows which machines it "
+         "lacks",
+         mirror->name, error, mirror->name);
+  note ("the server of mirror '%s' has just ended, as another host may have taken over",
+        mirror->name);
+  return false;
+}
+
+bool
+service_start (const struct mirror *mirror, bool takeover)
+{
+  const bool systemd = mirrors_use_systemd ();
+  g_autofree char *said = NULL, *owner = systemd ? NULL : owner_of_socket (mirror);
+  bool started;
+
+  if (serves (mirror))
+    return false;
+  if (!systemd)
+    check_no_server (mirror);
+  started = (systemd ? start_units : daemon_start) (mirror, takeover, &said);
+  pass_on (said);
+  if (!started)
+    die ("mirror '%s' has not started", mirror->name);
+  if (!answers (mirror, PATIENCE))
+    die ("mirror '%s' does not answer after its start; see %s", mirror->name,
+         systemd ? "the journal" : mirror->messages);
+  owner_keep (mirror, owner);
+  return true;
+}
+
+/* A server from before the units were installed is not systemd's. */
+bool
+service_stop (const struct mirror *mirror)
+{
+  bool was_running = !survey_is_stopped (mirror);
+
+  if (mirrors_use_systemd ()) {
+    systemctl ("stop", mirror, TIMER, NULL); /* older units have none */
+    must_systemctl ("stop", mirror, SOCKET | SERVICE);
+  }
+  else {
+    g_autofree char *owner = owner_of_socket (mirror);
+
+    owner_keep (mirror, owner);
+  }
+  was_running |= daemon_stop (mirror);
+  for (unsigned int i = 0; i < CLOSE_TRIES && !survey_is_stopped (mirror); i++)
+    g_usleep (G_USEC_PER_SEC / 10);
+  if (!survey_is_stopped (mirror))
+    die ("mirror '%s': the server at %s was not started by dmioctl; end it as it was started",
+         mirror->name, mirror->control);
+  return was_running;
+}
+
+void
+service_enable (const struct mirror *mirror)
+{
+  if (!mirrors_use_systemd ()) {
+    note ("without root and the units for systemd, nothing starts the mirror after a reboot or "
+          "scrubs it: run 'dmioctl start %s' and 'dmioctl -m %s scrub start', as from cron",
+          mirror->name, mirror->name);
+    return;
+  }
+  must_systemctl ("enable", mirror, SOCKET | SERVICE | TIMER);
+  must_systemctl ("start", mirror, TIMER);
+}
+
+void
+service_disable (const struct mirror *mirror)
+{
+  g_autofree char *error = NULL;
+
+  if (!mirrors_use_systemd ())
+    return;
+  /* Older units have no timer.  Each call makes systemd read all units again. */
+  if (!systemctl ("disable", mirror, SOCKET | SERVICE | TIMER, NULL) &&
+      !systemctl ("disable", mirror, SOCKET | SERVICE, &error))
+    note ("%s", error);
+  systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL);
+}
+
+void
+service_end_backups (const struct mirror *mirror)
+{
+  g_autofree char *error = NULL;
+
+  if (mirrors_use_systemd () && systemctl ("is-enabled", mirror, BACKUP, NULL) &&
+      !(systemctl ("stop", mirror, BACKUP, &error) &&
+        systemctl ("disable", mirror, BACKUP, &error)))
+    note ("%s", error);
+}

@@ -1,0 +1,31 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Starts and stops the server of a named mirror: through systemd if mirrors_use_systemd, else with
+ * service/daemon.h.  These functions exit with a message if they fail.
+ */
+
+#ifndef DMIO_TOOL_SERVICE_H
+#define DMIO_TOOL_SERVICE_H
+
+#include "tool/names.h"
+
+/* Returns when the mirror is served; false if it was already.  What the server says while it starts
+ * goes to stderr, and so does its reason for a refusal.
+ */
+extern bool service_start (const struct mirror *mirror, bool takeover);
+
+/* Returns when the server has ended; false if none was running. */
+extern bool service_stop (const struct mirror *mirror);
+
+/* Have it started at each boot, and scrubbed each month; without systemd, say that this is not
+ * possible.  service_disable undoes that; if that fails it says so, and returns.
+ */
+extern void service_enable (const struct mirror *mirror);
+extern void service_disable (const struct mirror *mirror);
+/* The same for the timer of its backup, which the user has enabled. */
+extern void service_end_backups (const struct mirror *mirror);
+
+#endif /* DMIO_TOOL_SERVICE_H */

@@ -1,0 +1,108 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "tool/status/advice.h"
+#include "tool/dmioctl-value.h"
+
+#define REPLACE "replace LEG NEW"
+
+static const struct {
+  const char *cause;
+  struct advice advice;
+} causes[] = {
+  { "writes-refused", { NULL, "Bring back the legs or machines that are away, then:", "wait" } },
+  { "leg-stuck",
+    { "The volume has one copy less.",
+      "Mend that, or put another disk or file in its place:", REPLACE } },
+  { "leg-not-in-sync",
+    { "The volume has one copy less.",
+      "If it returns, it gets what it has missed by itself.  Or replace it:", REPLACE } },
+  { "leg-unreachable",
+    { "It fails if that lasts.", "Check its server and the network, then:", "wait" } },
+  { "leg-unflushed",
+    { NULL, "That data is written again.  If this recurs, replace it:", REPLACE } },
+  { "leg-hanging", { "Writes may wait for it.", "Take it out until it answers:", "fail LEG" } },
+  { "leg-slow", { NULL, "If its disk is failing, replace it:", REPLACE } },
+  { "leg-unreliable", { NULL, "Replace it before it fails for good:", REPLACE } },
+  { "no-flush", { NULL, "Use a server that can flush, such as 'nbdkit dmio-leg'.", NULL } },
+  { "space-low", { NULL, "Make room there, or run fstrim(8) in the volume.", NULL } },
+  { "reconciling", { "Nothing is lost.", "None is needed.  To follow it:", "wait" } },
+  { "replacing", { NULL, "None is needed.  To follow it:", "wait" } },
+  { "replace-stuck", { NULL, "Mend the cause, or give that up.", NULL } },
+  { "log-copy-unused", { NULL, "Bring it back, or keep that copy elsewhere:", "log list" } },
+  { "log-copy-unreachable", { NULL, "Check its disk or server, then:", "wait" } },
+  { "checksum-copy-unused", { NULL, "See why:", "events --since 0 --timeout 0" } },
+  { "checksums-filling",
+    { "They are not verified so far.", "None is needed.  To follow it:", "wait" } },
+  { "damage-repairable",
+    { "Clients get the right data.", "Repair them:", "scrub start --repair" } },
+  { "damage-undecided",
+    { NULL, "Choose a leg, or restore them.  To see where they are:", "status -v" } },
+  { "damage-unreadable",
+    { "Reads of them fail.",
+      "Try again, or restore them from a backup:", "scrub start --repair" } },
+  { "damage-lost",
+    { "Reads of them fail.",
+      "Try again, or restore them from a backup:", "scrub start --repair" } },
+  { "label-damaged", { NULL, "Replace that disk.", NULL } },
+  { "spare-unusable",
+    { "It would not replace a leg.",
+      "Bring it back, or else forget it, and add another:", "spare remove SPARE" } },
+  { "state-unwritable", { NULL, "Make room in its file system, or make that writable.", NULL } },
+  { "device-failed", { "The volume itself is unharmed.", "Unmount it, and then:", "attach" } },
+};
+
+static bool
+is_being_replaced (GVariant *status, GVariant *leg)
+{
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+  gint64 old;
+
+  for (guint i = 0; i < legs->len; i++)
+    if (g_variant_lookup (legs->pdata[i], "replaces", "x", &old) &&
+        (uint64_t)old == value_get_number (leg, "number"))
+      return true;
+  return false;
+}
+
+struct advice
+advice_for (GVariant *status, GVariant *problem, GVariant *leg)
+{
+  const char *cause = value_get_string (problem, "cause") ?: "";
+  const bool is_paused = value_get_bool (status, "paused");
+  const struct advice resume = { "Recovery is paused.", "Let it go on:", "resume" };
+
+  if (is_paused && (strcmp (cause, "replacing") == 0 || strcmp (cause, "reconciling") == 0))
+    return resume;
+  if (leg != NULL && strcmp (cause, "leg-stuck") == 0 &&
+      strstr (value_get_string (leg, "reason") ?: "", "split brain") != NULL)
+    return (
+      struct advice){ "It has writes that the volume lacks, and is left as it is.",
+                      "To save those, take it out with 'fail', and make another mirror of it with "
+                      "'create NEW --from'.  To give them up:",
+                      "add --overwrite LEG" };
+  if (leg != NULL && strcmp (cause, "leg-not-in-sync") == 0) {
+    const char *state = value_get_string (leg, "state") ?: "";
+    const bool is_coming = strcmp (state, "recovering") == 0 || strcmp (state, "out of sync") == 0;
+
+    if (is_being_replaced (status, leg))
+      return (struct advice){ "The volume has one copy less until it is replaced.", NULL, NULL };
+    if (value_get_bool (leg, "by_user"))
+      return (struct advice){ "The volume has one copy less.", "To use it again:", "add LEG" };
+    if (is_coming && is_paused)
+      return resume;
+    if (is_coming)
+      return (struct advice){ "It is not a whole copy yet.",
+                              "None is needed.  To follow it:", "wait" };
+  }
+  for (size_t i = 0; i < G_N_ELEMENTS (causes); i++)
+    if (strcmp (cause, causes[i].cause) == 0)
+      return causes[i].advice;
+  return (struct advice){ NULL, NULL, NULL };
+}
