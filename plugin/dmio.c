@@ -149,7 +149,7 @@ static void
 dmio_load (void)
 {
   const struct volume_owner owner = {
-    .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover, .pause = farewell_pause,
+    .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover, .pause = shutdown_pause,
   };
 
   log_route ();
@@ -175,7 +175,7 @@ end_volume (void)
 static void
 dmio_cleanup (void)
 {
-  farewell_cancel ();
+  shutdown_cancel ();
   end_volume ();
 }
 
@@ -273,14 +273,14 @@ dmio_after_fork (void)
 
   /* Once glibc has raised this by itself, aligned buffers fragment the heap of each thread. */
   mallopt (M_MMAP_THRESHOLD, 128 << 10);
-  guard_let_go_at_death ();
+  timeout_let_go_at_death ();
   if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
     return -1;
   check (socket_owner_apply (dmio.volume, false, &error), &error); /* its own user can still connect */
   if (dmio.socket != NULL)
     r = control_start (dmio.socket, dmio.volume, &dmio.control);
   if (r == 0 && log != NULL && dm_log_voters (log) != 0)
-    r = -farewell_prepare (clients_exist, end_volume);
+    r = -shutdown_prepare (clients_exist, end_volume);
   if (r < 0)
     report_error ("cannot start a thread: %s", strerror (-r));
   return r < 0 ? -1 : 0;
@@ -292,9 +292,9 @@ dmio_after_fork (void)
 
 /* Ask the mirror something for a client. */
 #define ASK(question) ({                                    \
-      farewell_enter ();                                    \
+      shutdown_enter ();                                    \
       const __auto_type answer = question (dmio.mirror);    \
-      farewell_leave (true);                                \
+      shutdown_leave (true);                                \
       answer; })
 
 static const char *
@@ -306,9 +306,9 @@ dmio_export_description (void *handle)
 
   if (depth < 0)
     return nbdkit_printf_intern (BDEV_MIRROR "%u regions", ASK (dm_mirror_count_legs));
-  farewell_enter ();
+  shutdown_enter ();
   g_autofree char *uuids = volume_stack (dmio.volume, depth);
-  farewell_leave (true);
+  shutdown_leave (true);
   return nbdkit_printf_intern (BDEV_MIRROR "%s", uuids);
 }
 
@@ -333,9 +333,9 @@ dmio_open (int readonly)
     report_error ("no memory for another client");
     return NULL;
   }
-  farewell_enter ();
+  shutdown_enter ();
   dm_mirror_client_init_born (dmio.mirror, client, dm_mirror_asks_birth (dmio.mirror) ? peer_birth () : 0);
-  farewell_leave (true);
+  shutdown_leave (true);
   const struct client who = peer_describe ();
   clients_add (client, &who);
   return client;
@@ -344,9 +344,9 @@ dmio_open (int readonly)
 static void
 dmio_close (void *handle)
 {
-  farewell_enter ();
+  shutdown_enter ();
   dm_mirror_client_end (dmio.mirror, handle);
-  farewell_leave (true);
+  shutdown_leave (true);
   clients_remove (handle);
 }
 
@@ -413,14 +413,14 @@ dmio_can_fast_zero (void *handle)
  * Requests
  */
 
-/* Begins a request.  If it returns true, farewell_leave has to follow. */
+/* Begins a request.  If it returns true, shutdown_leave has to follow. */
 static bool
 check_aligned (const char *op, uint32_t count, uint64_t offset)
 {
-  farewell_enter ();
+  shutdown_enter ();
   if (request_is_aligned (op, count, offset, dm_mirror_block_size (dmio.mirror)))
     return true;
-  farewell_leave (true);
+  shutdown_leave (true);
   return false;
 }
 
@@ -460,7 +460,7 @@ reply (bool ok, enum dm_io_op op, uint32_t count, uint64_t offset,
 {
   if (dmio_debug_io)
     trace (op, count, offset, flags, outcome);
-  farewell_leave (ok);
+  shutdown_leave (ok);
   if (ok)
     return 0;
   nbdkit_set_error (reply_errno (outcome->results, outcome->num_legs));
@@ -532,7 +532,7 @@ dmio_flush (void *handle, uint32_t flags)
   struct volume_outcome outcome;
   bool ok;
 
-  farewell_enter ();
+  shutdown_enter ();
   ok = volume_io_flush (dmio.volume, handle, &outcome);
   return reply (ok, DM_IO_FLUSH, 0, 0, 0, &outcome);
 }
@@ -550,7 +550,7 @@ dmio_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags,
     return -1;
   n = volume_io_extents (dmio.volume, offset / DM_IO_SECTOR_SIZE,
                          count / DM_IO_SECTOR_SIZE, extent, max);
-  farewell_leave (n >= 0);
+  shutdown_leave (n >= 0);
   if (n < 0) {
     report_error ("block status at offset %" PRIu64 ": %s",
                   offset, strerror (-n));
@@ -568,7 +568,7 @@ dmio_cache (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
     return -1;
   volume_io_prefetch (dmio.volume, offset / DM_IO_SECTOR_SIZE,
                       count / DM_IO_SECTOR_SIZE);
-  farewell_leave (true);
+  shutdown_leave (true);
   return 0;
 }
 

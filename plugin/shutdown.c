@@ -87,7 +87,7 @@ await_signal (void *unused)
 }
 
 int
-farewell_prepare (bool (*has_clients) (void), void (*end) (void))
+shutdown_prepare (bool (*has_clients) (void), void (*end) (void))
 {
   const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
   pthread_t thread;
@@ -110,7 +110,7 @@ farewell_prepare (bool (*has_clients) (void), void (*end) (void))
 }
 
 void
-farewell_cancel (void)
+shutdown_cancel (void)
 {
   pthread_mutex_lock (&farewell.passing);
   begin_stage (CANCELLED);
@@ -120,7 +120,7 @@ farewell_cancel (void)
 }
 
 void
-farewell_enter (void)
+shutdown_enter (void)
 {
   if (!farewell.is_prepared)
     return;
@@ -133,7 +133,7 @@ farewell_enter (void)
 
 /* nbdkit 1.32.4 to 1.33.9 aborts if several threads at once answer a client that has gone. */
 void
-farewell_leave (bool succeeded)
+shutdown_leave (bool succeeded)
 {
   if (!farewell.is_prepared)
     return;
@@ -149,7 +149,7 @@ farewell_leave (bool succeeded)
 }
 
 bool
-farewell_pause (void *unused)
+shutdown_pause (void *unused)
 {
   has_given_up = is_ending () || nbdkit_nanosleep (0, PAUSE_USEC * 1000) == -1;
   return !has_given_up;

@@ -15,17 +15,17 @@
 
 /* For .after_fork.  If the process is told to end while HAS_CLIENTS is true, END is called once no
  * request is under way, and the process ends.  Returns 0 or an errno. */
-extern int farewell_prepare (bool (*has_clients) (void), void (*end) (void));
+extern int shutdown_prepare (bool (*has_clients) (void), void (*end) (void));
 
 /* For .cleanup: nbdkit ends by itself.  Does not return if the above has begun. */
-extern void farewell_cancel (void);
+extern void shutdown_cancel (void);
 
 /* Around all that uses the volume for a client.  They do not return once the process is ending; the
  * second only if the request has not SUCCEEDED. */
-extern void farewell_enter (void);
-extern void farewell_leave (bool succeeded);
+extern void shutdown_enter (void);
+extern void shutdown_leave (bool succeeded);
 
 /* For pause of struct volume_owner.  False if the process is ending, or the client has gone. */
-extern bool farewell_pause (void *unused);
+extern bool shutdown_pause (void *unused);
 
 #endif /* DMIO_SHUTDOWN_H */

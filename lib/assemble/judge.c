@@ -14,16 +14,16 @@
 #include "dm-io/samples.h"
 
 struct facts {
-  const struct roster *log;
+  const struct membership *log;
   struct inspections *all;
   const struct candidate *c;
   const struct inspection *seen, *place; /* the region; its own copy of the log, if that exists */
-  const struct roster *own;              /* what is there, if it is valid */
+  const struct membership *own;          /* what is there, if it is valid */
   bool has_labels;                       /* it is meant to have one */
 
   /* Of the leg; all zero for a new one. */
   struct log_leg_description known;
-  struct roster_leg leg;
+  struct membership_leg leg;
 };
 
 static bool
@@ -33,7 +33,7 @@ is_file (const struct facts *f)
 }
 
 static bool
-is_ours (const struct roster *log, const struct roster *own)
+is_ours (const struct membership *log, const struct membership *own)
 {
   return own != NULL && strcmp (own->log.uuid, log->log.uuid) == 0;
 }
@@ -41,7 +41,7 @@ is_ours (const struct roster *log, const struct roster *own)
 static unsigned long
 legs_with_identity (const struct facts *f)
 {
-  return roster_slots_of (f->log, &f->seen->identity);
+  return membership_slots_of (f->log, &f->seen->identity);
 }
 
 /* A server that has no label for it is not the one that had. */
@@ -57,7 +57,7 @@ is_other_thing (const struct facts *f)
 static bool
 is_known_only_there (const struct facts *f)
 {
-  return f->own != NULL && roster_slots_of (f->own, &f->seen->identity) != 0 &&
+  return f->own != NULL && membership_slots_of (f->own, &f->seen->identity) != 0 &&
          legs_with_identity (f) == 0;
 }
 
@@ -82,15 +82,16 @@ lacks_label (const struct facts *f)
 
 /* A label is erased before it comes into use again, and a crash may leave its older superblock. */
 static bool
-may_be_torn (const struct roster *own, uint64_t recorded)
+may_be_torn (const struct membership *own, uint64_t recorded)
 {
   return own != NULL && own->log.has_one_super && own->log.sequence + 1 == recorded;
 }
 
 enum disk_verdict
-judge_disk (const struct roster *log, const struct inspection *seen, const struct roster *own)
+judge_disk (const struct membership *log, const struct inspection *seen,
+            const struct membership *own)
 {
-  const int slot = g_bit_nth_lsf (roster_slots_of (log, &seen->identity), -1);
+  const int slot = g_bit_nth_lsf (membership_slots_of (log, &seen->identity), -1);
 
   if (seen->identity.kind != IDENTITY_LABEL || slot < 0)
     return DISK_IS_LEG;
@@ -112,8 +113,8 @@ judge_disk (const struct roster *log, const struct inspection *seen, const struc
 }
 
 char *
-judge_why_left (const struct roster *log, int slot, const struct inspection *seen,
-                const struct roster *own, bool is_clone)
+judge_why_left (const struct membership *log, int slot, const struct inspection *seen,
+                const struct membership *own, bool is_clone)
 {
   const enum disk_verdict verdict = judge_disk (log, seen, own);
   const unsigned int number = log->log.legs[slot].number;
@@ -140,14 +141,14 @@ judge_why_left (const struct roster *log, int slot, const struct inspection *see
 }
 
 bool
-judge_was_served_since (const struct roster *log, const struct roster *own)
+judge_was_served_since (const struct membership *log, const struct membership *own)
 {
   return is_ours (log, own) && own->log.term.number >= log->log.term.number &&
          strcmp (own->log.term.owner, log->log.term.owner) != 0;
 }
 
 struct identity
-judge_recorded_copy (const struct roster *log, const struct spec *place)
+judge_recorded_copy (const struct membership *log, const struct spec *place)
 {
   g_autofree char *id = spec_id (place), *text = record_identity (log->log.record, RECORD_COPY, id);
 
@@ -191,7 +192,7 @@ judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disk
 
 /* A file that has taken the place of one is checked for its contents when it is open. */
 char *
-judge_copy (const struct roster *log, const struct spec *place, const struct identity *known,
+judge_copy (const struct membership *log, const struct spec *place, const struct identity *known,
             const struct inspection *seen, bool is_clone, bool is_named)
 {
   const bool is_other =
@@ -240,7 +241,7 @@ claim_of_label (const struct facts *f)
     return NULL;
   if (!log_description_knows_no_more (&f->own->log, &f->log->log))
     return g_strdup_printf ("%s has seen changes that this mirror has not (split brain)", text);
-  if (is_known_only_there (f) && record != NULL && !record_has_place (record, id) &&
+  if (is_known_only_there (f) && record != NULL && !record_has_location (record, id) &&
       f->own->log.copy >= 0 &&
       inspections_meet (inspect (f->all, f->own->copies[f->own->log.copy]), f->place))
     return g_strdup (OF_COPY);
@@ -275,7 +276,7 @@ static bool
 is_ahead (const struct facts *f)
 {
   return f->c->slot >= 0 && is_ours (f->log, f->own) && f->own->log.leg == f->c->slot &&
-         roster_is_ahead (f->own, inspection_mtime (f->seen), f->log);
+         membership_is_ahead (f->own, inspection_mtime (f->seen), f->log);
 }
 
 /* A copy that has kept its times has the stamp that its label records. */
@@ -367,11 +368,11 @@ static bool
 may_have_left (const struct facts *f)
 {
   g_autofree char *id = spec_id (f->c->spec);
-  g_autofree char *place = record_place_with (id, identity_text (&f->seen->identity));
+  g_autofree char *place = record_location_with (id, identity_text (&f->seen->identity));
 
   return f->c->is_at_old_place && f->own == NULL && is_file (f) &&
          (f->has_labels || f->seen->identity.kind == IDENTITY_NONE ||
-          record_has_place (f->log->log.record, place));
+          record_has_location (f->log->log.record, place));
 }
 
 /* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is
@@ -444,7 +445,7 @@ why_unverified (const struct facts *f)
 }
 
 static struct facts
-gather (const struct roster *log, struct inspections *all, const struct candidate *c)
+gather (const struct membership *log, struct inspections *all, const struct candidate *c)
 {
   struct facts f = { log, all, c, .seen = inspect (all, c->spec) };
   const struct inspection *place = inspect (all, f.seen->own_log);
@@ -463,7 +464,7 @@ gather (const struct roster *log, struct inspections *all, const struct candidat
 
 /* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
 struct judgement
-judge_region (const struct roster *log, struct inspections *all, const struct candidate *c,
+judge_region (const struct membership *log, struct inspections *all, const struct candidate *c,
               const char *command)
 {
   struct facts facts = gather (log, all, c), *f = &facts;

@@ -39,7 +39,7 @@ struct judgement {
 };
 
 /* COMMAND is that of dmioctl which the message advises.  The result is to be cleared. */
-extern struct judgement judge_region (const struct roster *log, struct inspections *all,
+extern struct judgement judge_region (const struct membership *log, struct inspections *all,
                                       const struct candidate *c, const char *command);
 
 static inline void
@@ -61,17 +61,17 @@ enum disk_verdict {
   DISK_IS_OVERLAID,  /* see struct medium */
 };
 
-extern enum disk_verdict judge_disk (const struct roster *log, const struct inspection *seen,
-                                     const struct roster *own);
+extern enum disk_verdict judge_disk (const struct membership *log, const struct inspection *seen,
+                                     const struct membership *own);
 
 /* Why such a disk, of the leg in SLOT, is left as it is, and which command takes it.  To be freed
  * with g_free.  IS_CLONE: it is not on the recorded hardware.
  */
-extern char *judge_why_left (const struct roster *log, int slot, const struct inspection *seen,
-                             const struct roster *own, bool is_clone);
+extern char *judge_why_left (const struct membership *log, int slot, const struct inspection *seen,
+                             const struct membership *own, bool is_clone);
 
 /* The identity that LOG records for a copy at PLACE that is no leg's own. */
-extern struct identity judge_recorded_copy (const struct roster *log, const struct spec *place);
+extern struct identity judge_recorded_copy (const struct membership *log, const struct spec *place);
 
 /* True if the disk that is SEEN has a label, and RECORD, which may be NULL, has other hardware for
  * it. */
@@ -85,13 +85,13 @@ extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
                                      const struct identity *known, const char *record);
 
 /* True if another server has had the copy OWN since that of LOG, which is running, has started. */
-extern bool judge_was_served_since (const struct roster *log, const struct roster *own);
+extern bool judge_was_served_since (const struct membership *log, const struct membership *own);
 
 /* NULL if what is SEEN may be written as the copy at PLACE, which is KNOWN (L7); else why not, to
  * be freed with g_free.
   Unless it IS_NAMED by the user, a disk of which nothing
  * is recorded has to have the log. */
-extern char *judge_copy (const struct roster *log, const struct spec *place,
+extern char *judge_copy (const struct membership *log, const struct spec *place,
                          const struct identity *known, const struct inspection *seen, bool is_clone,
                          bool is_named);
 

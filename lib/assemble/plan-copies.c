@@ -119,14 +119,14 @@ is_on_disk_of_leg (const struct planner *p, const struct spec *place)
   const struct inspection *seen = plan_see (p, place);
 
   return seen->identity.kind == IDENTITY_LABEL && history_has_own_log (p, seen) &&
-         roster_slots_of (p->plan->log, &seen->identity) != 0;
+         membership_slots_of (p->plan->log, &seen->identity) != 0;
 }
 
 /* Where the copy with this NUMBER is, or NULL. */
 static struct spec *
 find_recorded (struct planner *p, unsigned int number)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
   struct spec *place = log->log.copies & BIT (number) ? locate_log (p, log->copies[number]) : NULL;
 
   place = place != NULL ? follow_disk (p, place) : NULL;
@@ -144,7 +144,7 @@ has_majority (const struct planner *p)
 void
 copies_consider (struct planner *p)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
     const struct spec *place = log->copies[i];
@@ -186,7 +186,7 @@ add_own (struct planner *p, const struct planned_leg *leg)
 static bool
 has_moved (const struct planner *p, int slot)
 {
-  const struct roster_leg *known = &p->plan->log->legs[slot];
+  const struct membership_leg *known = &p->plan->log->legs[slot];
 
   for (guint i = 0; i < p->plan->legs->len; i++) {
     const struct planned_leg *leg = PLANNED_LEG (p->plan, i);
@@ -202,7 +202,7 @@ has_moved (const struct planner *p, int slot)
 static void
 add_recorded (struct planner *p, unsigned int number)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
   const int slot = log->log.copies & BIT (number) ? owner_of (p, log->copies[number]) : -1;
 
   if (slot >= 0 && (log->copies[number]->has_sector || p->is_copied || !has_moved (p, slot)))
@@ -252,7 +252,7 @@ plan_sidecars (struct planner *p)
 static void
 add_named (struct planner *p, struct spec *named)
 {
-  const struct roster *log = p->is_copied ? NULL : p->plan->log;
+  const struct membership *log = p->is_copied ? NULL : p->plan->log;
   struct spec *place = log != NULL ? follow_disk (p, named) : named;
   g_autofree char *removed = log != NULL && p->seeds->state.uuid != NULL ?
                                record_identity (log->log.record, RECORD_REMOVED, named->absolute) :
@@ -272,7 +272,7 @@ add_unnamed (struct planner *p)
 
   for (guint i = 0; i < p->plan->copies->len; i++) {
     const struct spec *place = PLANNED_COPY (p->plan, i)->spec;
-    const struct roster *log = plan_see (p, place)->log;
+    const struct membership *log = plan_see (p, place)->log;
 
     if (place->is_uri) /* it may be any of them, at a new address */
       return;
@@ -294,7 +294,7 @@ add_unnamed (struct planner *p)
 static uint64_t
 seat_of (const struct planner *p, guint i)
 {
-  const struct roster *log = plan_see (p, PLANNED_COPY (p->plan, i)->spec)->log;
+  const struct membership *log = plan_see (p, PLANNED_COPY (p->plan, i)->spec)->log;
 
   return log != NULL && log->log.copy >= 0 && strcmp (log->log.uuid, p->uuid) == 0 ?
            p->plan->log->log.super.seats & BIT (log->log.copy) :
@@ -375,7 +375,7 @@ awaits_disk (const struct planner *p, const struct identity *disk)
 static void
 add_log_disks (struct planner *p)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
   g_auto (GStrv) places =
     record_log_disks (log != NULL && !p->is_copied && !p->are_clones ? log->log.record : NULL);
 

@@ -19,7 +19,7 @@
          (f).log = NULL)
 
 static bool
-is_of (const struct roster *log, const char *uuid)
+is_of (const struct membership *log, const char *uuid)
 {
   return g_strcmp0 (log->log.uuid, uuid) == 0;
 }
@@ -28,7 +28,7 @@ is_of (const struct roster *log, const char *uuid)
  * The copies that count
  */
 
-static const struct roster *
+static const struct membership *
 consider (struct planner *p, const struct spec *place, const struct inspection *leg)
 {
   const struct find find = { plan_see (p, place)->log, place, leg };
@@ -46,7 +46,7 @@ consider (struct planner *p, const struct spec *place, const struct inspection *
   return find.log;
 }
 
-const struct roster *
+const struct membership *
 history_log_at (struct planner *p, const struct spec *place)
 {
   const struct inspection *seen = plan_see (p, place);
@@ -55,7 +55,7 @@ history_log_at (struct planner *p, const struct spec *place)
 }
 
 static bool
-labels_disks (const struct roster *log)
+labels_disks (const struct membership *log)
 {
   g_autofree char *value = log != NULL ? record_get (log->log.record, "label-disks") : NULL;
   bool yes = false;
@@ -72,7 +72,7 @@ history_has_own_log (const struct planner *p, const struct inspection *seen)
          labels_disks (p->plan->log != NULL ? p->plan->log : plan_see (p, seen->own_log)->log);
 }
 
-const struct roster *
+const struct membership *
 history_own_log (struct planner *p, const struct spec *region)
 {
   const struct inspection *seen = plan_see (p, region);
@@ -169,7 +169,7 @@ history_hardware_record (struct planner *p)
 }
 
 static bool
-has_same_term (const struct roster *a, const struct roster *b)
+has_same_term (const struct membership *a, const struct membership *b)
 {
   return strcmp (a->log.term.owner, b->log.term.owner) == 0;
 }
@@ -178,7 +178,7 @@ has_same_term (const struct roster *a, const struct roster *b)
 static bool
 is_fellow_clone (const struct planner *p, const struct inspection *seen)
 {
-  const struct roster *log = plan_see (p, seen->own_log)->log;
+  const struct membership *log = plan_see (p, seen->own_log)->log;
   const enum record_hardware hardware = history_hardware (p, seen);
 
   return log != NULL && hardware != HARDWARE_SAME && has_same_term (log, p->side) &&
@@ -211,11 +211,12 @@ history_is_wrong_disk (struct planner *p, const struct spec *region)
  * Histories
  */
 
-typedef bool relation (struct planner *p, const struct find *a, const struct roster *b);
+typedef bool relation (struct planner *p, const struct find *a, const struct membership *b);
 
 /* Does that hold for B and any copy that was last in use together with A? */
 static bool
-holds_in_epoch (struct planner *p, relation *holds, const struct roster *a, const struct roster *b)
+holds_in_epoch (struct planner *p, relation *holds, const struct membership *a,
+                const struct membership *b)
 {
   FOR_EACH_FIND (f, p)
     if (f.log->log.epoch == a->log.epoch && is_of (f.log, a->log.uuid) && holds (p, &f, b))
@@ -225,16 +226,16 @@ holds_in_epoch (struct planner *p, relation *holds, const struct roster *a, cons
 
 /* What a clone has been written says nothing of the disks of the mirror. */
 static bool
-is_ahead (struct planner *p, const struct find *own, const struct roster *log)
+is_ahead (struct planner *p, const struct find *own, const struct membership *log)
 {
-  return roster_is_ahead (own->log, own->leg != NULL ? inspection_mtime (own->leg) : 0, log) &&
+  return membership_is_ahead (own->log, own->leg != NULL ? inspection_mtime (own->leg) : 0, log) &&
          !is_wrong_disk (p, own->leg);
 }
 
 static bool
-is_original (struct planner *p, const struct find *f, const struct roster *clone)
+is_original (struct planner *p, const struct find *f, const struct membership *clone)
 {
-  return identity_is_same (roster_own_identity (f->log), roster_own_identity (clone)) &&
+  return identity_is_same (membership_own_identity (f->log), membership_own_identity (clone)) &&
          f->log->log.sequence + 1 >= p->own->log.sequence && has_same_term (f->log, p->own);
 }
 
@@ -243,7 +244,7 @@ is_original (struct planner *p, const struct find *f, const struct roster *clone
  * it was.
  */
 static bool
-is_of_clone (struct planner *p, const struct find *f, const struct roster *own)
+is_of_clone (struct planner *p, const struct find *f, const struct membership *own)
 {
   const struct log_description *d = &f->log->log;
 
@@ -251,7 +252,7 @@ is_of_clone (struct planner *p, const struct find *f, const struct roster *own)
     if (own->legs[i].identity.kind != IDENTITY_NONE && d->legs[i].names.id != NULL &&
         d->legs[i].number == own->log.legs[i].number && d->legs[i].names.identity == NULL)
       return true;
-  if (roster_own_identity (f->log)->kind != IDENTITY_LABEL ||
+  if (membership_own_identity (f->log)->kind != IDENTITY_LABEL ||
       history_hardware (p, f->leg) == HARDWARE_SAME ||
       (f->leg != NULL && judge_is_clone (d->record, f->leg))) /* it has not served there */
     return false;
@@ -268,7 +269,7 @@ has_forked (struct planner *p, const struct find *f)
   const struct log_description *d = &f->log->log, *own = p->own != NULL ? &p->own->log : NULL;
 
   if (own == NULL || !p->is_exact || d->epoch != own->epoch || has_same_term (f->log, p->own) ||
-      roster_own_identity (f->log)->kind != IDENTITY_LABEL)
+      membership_own_identity (f->log)->kind != IDENTITY_LABEL)
     return false;
   if (d->term.number > own->term.number)
     return d->sequence <= own->sequence || is_of_clone (p, f, p->own);
@@ -278,7 +279,7 @@ has_forked (struct planner *p, const struct find *f)
 static bool
 is_other_side (struct planner *p, const struct find *f)
 {
-  const struct roster *log = f->log, *side = p->side;
+  const struct membership *log = f->log, *side = p->side;
 
   if ((log != side && is_wrong_disk (p, f->leg)) ||
       (p->own != NULL && record_is_of_other_copy (log->log.record, p->own->log.record)))
@@ -292,7 +293,7 @@ is_other_side (struct planner *p, const struct find *f)
 }
 
 bool
-history_is_other_side (struct planner *p, const struct roster *log)
+history_is_other_side (struct planner *p, const struct membership *log)
 {
   FOR_EACH_FIND (f, p)
     if (f.log == log)
@@ -302,7 +303,7 @@ history_is_other_side (struct planner *p, const struct roster *log)
 
 /* If nothing says which side of a split brain is wanted, the log refuses the start. */
 bool
-history_is_foreign (struct planner *p, const struct roster *log, bool is_named)
+history_is_foreign (struct planner *p, const struct membership *log, bool is_named)
 {
   if (log == NULL || !is_of (log, p->uuid))
     return log != NULL;
@@ -315,11 +316,11 @@ history_is_foreign (struct planner *p, const struct roster *log, bool is_named)
 static int
 find_newest (struct planner *p, const char *uuid)
 {
-  const struct roster *newest = NULL;
+  const struct membership *newest = NULL;
   int at = -1;
 
   FOR_EACH_FIND (f, p)
-    if (is_of (f.log, uuid) && roster_newer (newest, f.log) != newest &&
+    if (is_of (f.log, uuid) && membership_newer (newest, f.log) != newest &&
         (p->side == NULL || f.log == p->side || !is_other_side (p, &f))) {
       newest = f.log;
       at = (int)f_at;
@@ -327,7 +328,7 @@ find_newest (struct planner *p, const char *uuid)
   return at;
 }
 
-static const struct roster *
+static const struct membership *
 newest_of (struct planner *p, const char *uuid)
 {
   const int at = find_newest (p, uuid);
@@ -348,7 +349,7 @@ history_ruling (struct planner *p)
  */
 
 static bool
-has_leg_at (const struct planner *p, const struct roster *log, const struct spec *region)
+has_leg_at (const struct planner *p, const struct membership *log, const struct spec *region)
 {
   FOR_EACH_SLOT (i, log)
     if (plan_meet (p, log->legs[i].place, region))
@@ -358,13 +359,14 @@ has_leg_at (const struct planner *p, const struct roster *log, const struct spec
 
 /* A labelled disk is remembered by its plain name, too: another disk may have that now. */
 bool
-history_knows_place (const struct planner *p, const struct roster *log, const struct spec *region)
+history_knows_place (const struct planner *p, const struct membership *log,
+                     const struct spec *region)
 {
   g_autofree char *id = spec_id (region), *device = spec_quote (region->absolute, "");
 
-  return record_has_place (log->log.record, id) || has_leg_at (p, log, region) ||
+  return record_has_location (log->log.record, id) || has_leg_at (p, log, region) ||
          (inspection_is (plan_see (p, region), LOCATION_DISK) &&
-          record_has_place (log->log.record, device));
+          record_has_location (log->log.record, device));
 }
 
 /* The first sectors of a bare disk are the volume's, and a client may have put a label there. */
@@ -372,17 +374,18 @@ static bool
 is_bare_leg (const struct planner *p, const struct spec *disk)
 {
   FOR_EACH_FIND (f, p)
-    if (has_leg_at (p, f.log, disk) || roster_slots_of (f.log, &plan_see (p, disk)->identity) != 0)
+    if (has_leg_at (p, f.log, disk) ||
+        membership_slots_of (f.log, &plan_see (p, disk)->identity) != 0)
       return true;
   return false;
 }
 
 static bool
-knows_all (const struct planner *p, const struct roster *log)
+knows_all (const struct planner *p, const struct membership *log)
 {
   for (guint i = 0; i < p->named->len; i++)
     if (!history_knows_place (p, log, p->named->pdata[i]) &&
-        roster_slots_of (log, &plan_see (p, p->named->pdata[i])->identity) == 0)
+        membership_slots_of (log, &plan_see (p, p->named->pdata[i])->identity) == 0)
       return false;
   return true;
 }
@@ -424,7 +427,7 @@ static void
 read_logs (struct planner *p)
 {
   const struct seeds *s = p->seeds;
-  const struct roster *first = NULL;
+  const struct membership *first = NULL;
 
   for (guint i = 0; i < s->logs->len; i++) {
     struct spec *part = expand (p, s->logs->pdata[i]);
@@ -462,7 +465,7 @@ read_regions (struct planner *p)
 }
 
 void
-history_read_seeds (struct planner *p)
+history_read_named (struct planner *p)
 {
   const struct seeds *s = p->seeds;
   const char *wanted = s->params->volume != NULL ? s->params->volume : s->state.uuid;
@@ -478,11 +481,11 @@ history_read_seeds (struct planner *p)
 /* A copy of the log as the last server with this state= has left it, or NULL.  Unless EXACTLY,
  * others may have gone on from there in the same epoch.  Disks on other hardware come last.
  */
-static const struct roster *
+static const struct membership *
 find_own (const struct planner *p, bool exactly)
 {
   const struct state_file *state = &p->seeds->state;
-  const struct roster *elsewhere = NULL;
+  const struct membership *elsewhere = NULL;
 
   FOR_EACH_FIND (f, p)
     if (is_of (f.log, state->uuid) && f.log->log.epoch == state->progress.epoch &&
@@ -507,7 +510,7 @@ had_disks (const struct planner *p)
 }
 
 static bool
-is_on_other_hardware (const struct planner *p, const struct roster *log)
+is_on_other_hardware (const struct planner *p, const struct membership *log)
 {
   FOR_EACH_FIND (f, p)
     if (f.log == log)
@@ -516,14 +519,14 @@ is_on_other_hardware (const struct planner *p, const struct roster *log)
 }
 
 /* The newest on the hardware that this host knows, or NULL. */
-static const struct roster *
+static const struct membership *
 find_on_own_hardware (const struct planner *p)
 {
-  const struct roster *newest = NULL;
+  const struct membership *newest = NULL;
 
   FOR_EACH_FIND (f, p)
     if (is_of (f.log, p->uuid) && history_hardware (p, f.leg) == HARDWARE_SAME)
-      newest = roster_newer (newest, f.log);
+      newest = membership_newer (newest, f.log);
   return newest;
 }
 
@@ -534,7 +537,7 @@ history_choose_side (struct planner *p)
   if (had_disks (p) && (find_own (p, true) == NULL || is_on_other_hardware (p, find_own (p, true))))
     history_disks (p);
 
-  const struct roster *exact = find_own (p, true), *known = find_on_own_hardware (p);
+  const struct membership *exact = find_own (p, true), *known = find_on_own_hardware (p);
 
   p->own = exact != NULL ? exact : find_own (p, false);
   if (known != NULL && is_on_other_hardware (p, p->own))

@@ -71,22 +71,22 @@ locate_log (struct planner *p, struct spec *recorded)
  */
 
 /* Its own copy of the log, if that is of this mirror. */
-static const struct roster *
+static const struct membership *
 label_of (struct planner *p, const struct spec *region)
 {
-  const struct roster *own = history_own_log (p, region);
+  const struct membership *own = history_own_log (p, region);
 
   return own != NULL && strcmp (own->log.uuid, p->uuid) == 0 ? own : NULL;
 }
 
 static bool
-has_twin (const struct roster *log, unsigned int slot)
+has_twin (const struct membership *log, unsigned int slot)
 {
-  return (roster_slots_of (log, &log->legs[slot].identity) & ~(1UL << slot)) != 0;
+  return (membership_slots_of (log, &log->legs[slot].identity) & ~(1UL << slot)) != 0;
 }
 
 static bool
-has_identity (const struct planner *p, const struct roster *log, unsigned int slot,
+has_identity (const struct planner *p, const struct membership *log, unsigned int slot,
               const struct spec *region)
 {
   return identity_is_same (&plan_see (p, region)->identity, &log->legs[slot].identity);
@@ -95,7 +95,7 @@ has_identity (const struct planner *p, const struct roster *log, unsigned int sl
 static bool
 is_other_side (struct planner *p, const struct spec *region)
 {
-  const struct roster *own = label_of (p, region);
+  const struct membership *own = label_of (p, region);
 
   return history_is_wrong_disk (p, region) ||
          (own != NULL && !p->has_both_sides && history_is_other_side (p, own));
@@ -104,7 +104,7 @@ is_other_side (struct planner *p, const struct spec *region)
 static bool
 is_current (struct planner *p, int slot, const struct spec *region)
 {
-  const struct roster *own = label_of (p, region);
+  const struct membership *own = label_of (p, region);
 
   return own != NULL && has_identity (p, p->plan->log, slot, region) && own->log.leg == slot &&
          own->log.sequence >= p->plan->log->log.legs[slot].label && !is_other_side (p, region);
@@ -114,7 +114,7 @@ is_current (struct planner *p, int slot, const struct spec *region)
 const struct spec *
 locate_cloned (struct planner *p, const struct spec *region)
 {
-  const struct roster *own = p->is_copied ? NULL : label_of (p, region);
+  const struct membership *own = p->is_copied ? NULL : label_of (p, region);
 
   if (own == NULL || own->log.leg < 0 || !has_identity (p, p->plan->log, own->log.leg, region))
     return NULL;
@@ -142,22 +142,23 @@ locate_is_spoilt (struct planner *p, const struct spec *region)
 
 /* Does REGION have the identity of the leg in this SLOT of LOG, and is not its twin or clone? */
 static bool
-is_leg (struct planner *p, const struct roster *log, unsigned int slot, const struct spec *region)
+is_leg (struct planner *p, const struct membership *log, unsigned int slot,
+        const struct spec *region)
 {
   if (!has_identity (p, log, slot, region) || locate_cloned (p, region) != NULL)
     return false;
 
-  const struct roster *own = has_twin (log, slot) ? label_of (p, region) : NULL;
+  const struct membership *own = has_twin (log, slot) ? label_of (p, region) : NULL;
 
   return own == NULL || own->log.leg < 0 || own->log.leg == (int)slot;
 }
 
 /* Is the leg still at its place, where REGION is not?  A bare disk can have several paths. */
 static bool
-has_stayed (struct planner *p, const struct roster *log, unsigned int slot,
+has_stayed (struct planner *p, const struct membership *log, unsigned int slot,
             const struct spec *region)
 {
-  const struct roster_leg *leg = &log->legs[slot];
+  const struct membership_leg *leg = &log->legs[slot];
 
   if (!plan_exists (p, leg->place) || is_same_file (p, leg->place, region))
     return false;
@@ -176,7 +177,7 @@ enum standing {
 
 /* Also if neither is known. */
 static bool
-has_same_leg (const struct roster *a, const struct roster *b, int slot)
+has_same_leg (const struct membership *a, const struct membership *b, int slot)
 {
   const struct identity *x = &a->legs[slot].identity, *y = &b->legs[slot].identity;
 
@@ -185,9 +186,9 @@ has_same_leg (const struct roster *a, const struct roster *b, int slot)
 
 /* By what LOG records.  Sets *SLOT for MOVED and DISPLACED. */
 static enum standing
-standing_of (struct planner *p, const struct roster *log, const struct spec *region, int *slot)
+standing_of (struct planner *p, const struct membership *log, const struct spec *region, int *slot)
 {
-  const struct roster *own = label_of (p, region);
+  const struct membership *own = label_of (p, region);
 
   *slot = -1;
   if (!region->is_uri && !plan_exists (p, region))
@@ -216,7 +217,7 @@ standing_of (struct planner *p, const struct roster *log, const struct spec *reg
 
 /* Where LOG says that it is, or NULL. */
 static const struct spec *
-home_of (const struct roster *log)
+home_of (const struct membership *log)
 {
   return log != NULL && log->log.copy >= 0 ? log->copies[log->log.copy] : NULL;
 }
@@ -253,7 +254,7 @@ locate_anchor (struct planner *p)
 
   for (guint i = 0; i < p->named->len; i++) {
     const struct spec *region = p->named->pdata[i];
-    const struct roster *own = label_of (p, region), *log = own != NULL ? own : p->plan->log;
+    const struct membership *own = label_of (p, region), *log = own != NULL ? own : p->plan->log;
     int slot;
     const enum standing standing = standing_of (p, log, region, &slot);
     const bool is_disk = plan_see (p, region)->identity.kind == IDENTITY_LABEL;
@@ -289,10 +290,10 @@ locate_original (struct planner *p, const struct spec *region)
 bool
 locate_has_returned (struct planner *p, const struct spec *region)
 {
-  const struct roster *log = p->plan->log, *own = label_of (p, region);
-  g_autofree char *id = spec_id (region), *twin = record_place_with (id, RECORD_TWIN);
+  const struct membership *log = p->plan->log, *own = label_of (p, region);
+  g_autofree char *id = spec_id (region), *twin = record_location_with (id, RECORD_TWIN);
 
-  if (own == NULL && record_has_place (log->log.record, twin))
+  if (own == NULL && record_has_location (log->log.record, twin))
     return false;
   FOR_EACH_SLOT (i, log)
     if (is_leg (p, log, i, region) && !has_stayed (p, log, i, region) &&
@@ -306,7 +307,7 @@ locate_has_returned (struct planner *p, const struct spec *region)
 int
 locate_moved_place (struct planner *p, const struct spec *region)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
 
   FOR_EACH_SLOT (i, log)
     if (plan_meet (p, follow (p, log->legs[i].place), region) &&
@@ -368,7 +369,7 @@ is_any_original (const struct planner *p, const struct spec *region)
 static bool
 is_leg_at (struct planner *p, unsigned int slot, unsigned int owner, const struct spec *region)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
 
   if (region == NULL)
     return false;
@@ -383,7 +384,7 @@ is_leg_at (struct planner *p, unsigned int slot, unsigned int owner, const struc
 static struct spec *
 find_leg (struct planner *p, unsigned int slot, bool if_free)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
 
   for (unsigned int n = 0; n < log->log.num_legs && !p->are_clones; n++) {
     const unsigned int other = (slot + n) % log->log.num_legs;
@@ -429,7 +430,7 @@ is_around (struct planner *p, unsigned int slot)
 int
 locate_claim (struct planner *p, const struct spec *region)
 {
-  const struct roster *log = p->plan->log, *own = label_of (p, region);
+  const struct membership *log = p->plan->log, *own = label_of (p, region);
   int slot = own != NULL ? own->log.leg : -1;
 
   if (slot >= 0 && log->log.legs[slot].names.id != NULL && has_twin (log, slot) &&

@@ -16,7 +16,7 @@
 struct matching {
   inspector *look;
   struct inspections *seen;
-  const struct roster *log;
+  const struct membership *log;
   unsigned int num_legs, num_regions;
   struct known_leg legs[DM_IO_MAX_REGIONS];
   struct given_region regions[DM_IO_MAX_REGIONS];
@@ -25,7 +25,7 @@ struct matching {
 };
 
 static struct matching *
-matching_new (inspector *look, struct inspections *seen, const struct roster *log,
+matching_new (inspector *look, struct inspections *seen, const struct membership *log,
               unsigned long slots)
 {
   struct matching *m = g_new0 (struct matching, 1);
@@ -132,7 +132,7 @@ try_former_id (const struct matching *m, const struct spec *region, struct given
 
 /* A copy on an NBD server may know better than the plan did; and so does the label of an export. */
 GPtrArray *
-plan_match (struct plan *plan, struct inspections *seen, const struct roster *log,
+plan_match (struct plan *plan, struct inspections *seen, const struct membership *log,
             unsigned long missing)
 {
   static const struct identity none = { .kind = IDENTITY_NONE };
@@ -169,7 +169,7 @@ plan_match (struct plan *plan, struct inspections *seen, const struct roster *lo
 }
 
 int
-plan_recognise (struct inspections *seen, const struct roster *log, unsigned long slots,
+plan_recognise (struct inspections *seen, const struct membership *log, unsigned long slots,
                 const struct spec *spec)
 {
   struct matching *m = matching_new (inspect, seen, log, slots);

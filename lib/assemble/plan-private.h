@@ -20,7 +20,7 @@
 
 /* A copy of a log that the plan has come across. */
 struct find {
-  const struct roster *log;
+  const struct membership *log;
   const struct spec *place;
   const struct inspection *leg; /* whose own copy it is, or its labelled disk; or NULL */
 };
@@ -36,11 +36,11 @@ struct planner {
   GPtrArray *disks; /* the legs on all labelled disks; NULL until they are needed */
   bool said_degraded;
 
-  const char *uuid;          /* NULL: no log was found, or logs of several mirrors and none fits */
-  const struct roster *side; /* stands for the history that is started */
-  const struct roster *own;  /* is in the epoch in which this host has left the log; or NULL */
-  bool is_exact;             /* no other server has written that since */
-  bool has_both_sides;       /* the seeds are of two histories, and nothing says which is meant */
+  const char *uuid; /* NULL: no log was found, or logs of several mirrors and none fits */
+  const struct membership *side; /* stands for the history that is started */
+  const struct membership *own;  /* is in the epoch in which this host has left the log; or NULL */
+  bool is_exact;                 /* no other server has written that since */
+  bool has_both_sides; /* the seeds are of two histories, and nothing says which is meant */
 
   /* What was below FROM is below TO now; both are NULL if no seed shows that. */
   char *from, *to;
@@ -82,12 +82,12 @@ plan_keep (const struct planner *p, struct spec *spec)
  */
 
 /* Sets named, logs, in_sidecars and uuid; and then side and all that goes with it. */
-extern void history_read_seeds (struct planner *p);
+extern void history_read_named (struct planner *p);
 extern void history_choose_side (struct planner *p);
 
 /* The copy of any log at PLACE, and the own copy of REGION; or NULL.  These count from now on. */
-extern const struct roster *history_log_at (struct planner *p, const struct spec *place);
-extern const struct roster *history_own_log (struct planner *p, const struct spec *region);
+extern const struct membership *history_log_at (struct planner *p, const struct spec *place);
+extern const struct membership *history_own_log (struct planner *p, const struct spec *region);
 
 /* True if the region that is SEEN is meant to have a copy of the log of its own. */
 extern bool history_has_own_log (const struct planner *p, const struct inspection *seen);
@@ -97,10 +97,10 @@ extern const GPtrArray *history_disks (struct planner *p);
 /* True if LOG, of our volume, is of another history than the side: after a split brain, or as it is
  * of a clone.
  */
-extern bool history_is_other_side (struct planner *p, const struct roster *log);
+extern bool history_is_other_side (struct planner *p, const struct membership *log);
 
 /* True if the member with this LOG, which may be NULL, is left to another mirror or history. */
-extern bool history_is_foreign (struct planner *p, const struct roster *log, bool is_named);
+extern bool history_is_foreign (struct planner *p, const struct membership *log, bool is_named);
 
 /* True if REGION is a labelled disk, but by its hardware not the one that is meant (L8). */
 extern bool history_is_wrong_disk (struct planner *p, const struct spec *region);
@@ -117,7 +117,7 @@ extern const char *history_hardware_record (struct planner *p);
 extern const struct find *history_ruling (struct planner *p);
 
 /* True if LOG says that a leg is or was at the place of REGION. */
-extern bool history_knows_place (const struct planner *p, const struct roster *log,
+extern bool history_knows_place (const struct planner *p, const struct membership *log,
                                  const struct spec *region);
 
 /*----------------------------------------------------------------------

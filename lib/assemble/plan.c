@@ -156,7 +156,7 @@ take_named (struct planner *p)
 static bool
 has_belonged (struct planner *p, const struct spec *region)
 {
-  const struct roster *own = p->said_degraded ? history_own_log (p, region) : NULL;
+  const struct membership *own = p->said_degraded ? history_own_log (p, region) : NULL;
   const int slot = own != NULL ? inspection_own_slot (inspected, p->seen, own) : -1;
   const struct spec *leg = slot >= 0 ? own->legs[slot].place : NULL;
 
@@ -170,7 +170,8 @@ drop_retired (struct planner *p)
 {
   for (guint i = p->plan->legs->len; i-- > 0 && !p->is_copied;) {
     const struct planned_leg *leg = PLANNED_LEG (p->plan, i);
-    const unsigned long slots = roster_slots_of (p->plan->log, &plan_see (p, leg->spec)->identity);
+    const unsigned long slots =
+      membership_slots_of (p->plan->log, &plan_see (p, leg->spec)->identity);
 
     if (leg->is_named && leg->slot < 0 && (slots & ~taken_slots (p)) == 0 &&
         has_belonged (p, leg->spec)) {
@@ -216,7 +217,7 @@ add_other_addresses (struct planner *p)
     const struct inspection *seen = place != NULL && place->is_uri ? plan_see (p, place) : NULL;
     const int slot =
       seen != NULL ?
-        g_bit_nth_lsf (roster_slots_of (p->plan->log, &seen->identity) & ~taken_slots (p), -1) :
+        g_bit_nth_lsf (membership_slots_of (p->plan->log, &seen->identity) & ~taken_slots (p), -1) :
         -1;
 
     if (seen != NULL && (!seen->export.is_tried || slot >= 0))
@@ -230,7 +231,7 @@ add_other_addresses (struct planner *p)
 static void
 find_members (struct planner *p)
 {
-  const struct roster *before;
+  const struct membership *before;
 
   do {
     before = p->plan->log;
@@ -274,7 +275,7 @@ settle_legs (struct planner *p)
     g_array_set_size (p->plan->legs, DM_IO_MAX_REGIONS);
   FOR_EACH_PLANNED (leg, p)
     if (leg->slot >= 0) {
-      const struct roster *own = history_own_log (p, leg->spec);
+      const struct membership *own = history_own_log (p, leg->spec);
       const bool is_foreign = history_is_foreign (p, own, leg->is_named);
 
       leg->has_returned = is_at_old_place (p, leg->spec);
@@ -321,7 +322,7 @@ remark_on_disks (struct planner *p)
   for (guint i = 0; p->disks != NULL && !p->are_clones && i < p->disks->len; i++) {
     const struct spec *region = p->disks->pdata[i];
     const struct inspection *seen = plan_see (p, region);
-    const int slot = g_bit_nth_lsf (roster_slots_of (p->plan->log, &seen->identity), -1);
+    const int slot = g_bit_nth_lsf (membership_slots_of (p->plan->log, &seen->identity), -1);
 
     if (slot >= 0 && !is_there (p, slot, false) && (!is_planned (p, region) || !has_any))
       g_ptr_array_add (p->plan->remarks,
@@ -346,10 +347,10 @@ outranks_named (struct planner *p)
     if (leg->is_named && !leg->is_left)
       return false;
   for (guint i = 0; i < p->named->len; i++) {
-    const struct roster *own = history_own_log (p, p->named->pdata[i]);
+    const struct membership *own = history_own_log (p, p->named->pdata[i]);
 
     if (plan_see (p, p->named->pdata[i])->identity.kind != IDENTITY_LABEL || own == NULL ||
-        roster_slots_of (p->plan->log, &plan_see (p, p->named->pdata[i])->identity) == 0)
+        membership_slots_of (p->plan->log, &plan_see (p, p->named->pdata[i])->identity) == 0)
       return false;
   }
   return p->named->len > 0 && p->seeds->state.uuid == NULL;
@@ -404,7 +405,7 @@ check_not_ahead (struct planner *p)
 static void
 check_none_is_newer (struct planner *p)
 {
-  const struct roster *log = p->plan->log;
+  const struct membership *log = p->plan->log;
   const struct state_file *state = &p->seeds->state;
 
   if (p->are_clones || p->said_degraded ||
@@ -412,8 +413,8 @@ check_none_is_newer (struct planner *p)
     return;
   for (guint i = 0; p->disks != NULL && i < p->disks->len; i++) {
     const struct spec *disk = p->disks->pdata[i];
-    const struct roster *own = history_own_log (p, disk);
-    const int slot = g_bit_nth_lsf (roster_slots_of (log, &plan_see (p, disk)->identity), -1);
+    const struct membership *own = history_own_log (p, disk);
+    const int slot = g_bit_nth_lsf (membership_slots_of (log, &plan_see (p, disk)->identity), -1);
 
     if (own != NULL && slot >= 0 && !is_there (p, slot, false) && history_is_wrong_disk (p, disk) &&
         log_description_knows_no_more (&log->log, &own->log) &&
@@ -551,7 +552,7 @@ try_plan (const struct seeds *seeds, struct inspections *seen, bool are_clones)
                        .are_clones = are_clones };
 
   p.plan->degraded = said_degraded || seeds->params->degraded_auto;
-  history_read_seeds (&p);
+  history_read_named (&p);
   if (p.uuid == NULL || seeds->params->init != INIT_NOT_SAID)
     plan_without_log (&p);
   else

@@ -49,15 +49,16 @@ struct planned_copy {
 };
 
 struct plan {
-  char *refusal;            /* NULL, or why there is no start; then the rest may be incomplete */
-  const struct roster *log; /* the newest of the history that is started; NULL: none was found */
-  GArray *legs, *copies;    /* struct planned_leg, planned_copy */
-  GPtrArray *remarks;       /* for the user */
-  bool in_sidecars;         /* files have their own copies of the log */
-  bool is_copy;             /* of another mirror, which is left alone (M3) */
-  bool is_provisional;      /* an NBD server that has not been asked yet may have a newer log */
-  bool is_waiting;          /* for a leg in sync, or any log, that may still appear */
-  bool degraded;            /* by degraded=yes or degraded=auto */
+  char *refusal; /* NULL, or why there is no start; then the rest may be incomplete */
+  const struct membership
+    *log;                /* the newest of the history that is started; NULL: none was found */
+  GArray *legs, *copies; /* struct planned_leg, planned_copy */
+  GPtrArray *remarks;    /* for the user */
+  bool in_sidecars;      /* files have their own copies of the log */
+  bool is_copy;          /* of another mirror, which is left alone (M3) */
+  bool is_provisional;   /* an NBD server that has not been asked yet may have a newer log */
+  bool is_waiting;       /* for a leg in sync, or any log, that may still appear */
+  bool degraded;         /* by degraded=yes or degraded=auto */
 };
 
 #define PLANNED_LEG(plan, i) (&g_array_index ((plan)->legs, struct planned_leg, (i)))
@@ -70,11 +71,11 @@ extern void plan_free (struct plan *plan);
 /* The log has been loaded, and is LOG: set the slots by that.  MISSING has a bit for each leg of
  * the plan that is not open.  Returns the reasons for a refusal.
  */
-extern GPtrArray *plan_match (struct plan *plan, struct inspections *seen, const struct roster *log,
-                              unsigned long missing);
+extern GPtrArray *plan_match (struct plan *plan, struct inspections *seen,
+                              const struct membership *log, unsigned long missing);
 
 /* The one of SLOTS of LOG that the region SPEC is, though it may not be at its place; or -1. */
-extern int plan_recognise (struct inspections *seen, const struct roster *log, unsigned long slots,
-                           const struct spec *spec);
+extern int plan_recognise (struct inspections *seen, const struct membership *log,
+                           unsigned long slots, const struct spec *spec);
 
 #endif /* DMIO_ASSEMBLE_PLAN_H */

@@ -27,7 +27,7 @@ copy_specs (struct spec *const *specs, unsigned int n)
 }
 
 bool
-scan_read_seeds (struct seeds *s, const struct params *p, char **error)
+scan_read_named (struct seeds *s, const struct params *p, char **error)
 {
   *s = (struct seeds){ p, copy_specs (p->regions, p->num_regions),
                        copy_specs (p->logs, p->num_logs), .host = g_get_host_name () };
@@ -41,7 +41,7 @@ scan_read_seeds (struct seeds *s, const struct params *p, char **error)
 }
 
 void
-scan_clear_seeds (struct seeds *s)
+scan_clear_named (struct seeds *s)
 {
   state_file_clear (&s->state);
   g_ptr_array_unref (s->logs);
@@ -85,11 +85,11 @@ scan_past_hangs (const struct seeds *seeds, struct inspections *seen)
 {
   const unsigned int hangs = probe_count_hangs ();
 
-  probe_set_patience (1, !seeds->params->readonly);
+  probe_set_timeout (1, !seeds->params->readonly);
 
   struct plan *plan = scan (seeds, seen);
 
-  probe_set_patience (find_timeout (seeds->params, plan), !seeds->params->readonly);
+  probe_set_timeout (find_timeout (seeds->params, plan), !seeds->params->readonly);
   if (probe_count_hangs () == hangs)
     return plan;
   plan_free (plan);

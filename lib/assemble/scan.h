@@ -13,8 +13,8 @@
 #include "assemble/plan.h"
 
 /* Reads the file of state=.  *SEEDS is to be cleared in any case. */
-extern bool scan_read_seeds (struct seeds *seeds, const struct params *params, char **error);
-extern void scan_clear_seeds (struct seeds *seeds);
+extern bool scan_read_named (struct seeds *seeds, const struct params *params, char **error);
+extern void scan_clear_named (struct seeds *seeds);
 
 /* Returns the plan for what is there.  With IS_FIRST it waits for a member that hangs, as long as
  * timeout= says; and with degraded=auto for disks that are still appearing.

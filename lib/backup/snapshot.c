@@ -18,7 +18,7 @@ enum { UNWANTED, WANTED, READING };
 
 struct snapshot {
   struct dm_mirror *mirror;
-  struct pieces pieces;
+  struct extents extents;
 
   pthread_mutex_t lock; /* owns the rest; a leaf, not held over I/O */
   pthread_cond_t progress;
@@ -32,11 +32,11 @@ struct snapshot {
 };
 
 struct snapshot *
-snapshot_new (struct dm_mirror *m, struct pieces pieces, uint8_t *wanted)
+snapshot_new (struct dm_mirror *m, struct extents extents, uint8_t *wanted)
 {
   struct snapshot *s = g_new (struct snapshot, 1);
 
-  *s = (struct snapshot){ m, pieces, .deadline = clock_now () + STALL_NSEC };
+  *s = (struct snapshot){ m, extents, .deadline = clock_now () + STALL_NSEC };
   s->states = wanted;
   pthread_mutex_init (&s->lock, NULL);
   clock_cond_init (&s->progress);
@@ -74,16 +74,16 @@ save (struct snapshot *s, uint64_t index)
   s->states[index] = READING;
   s->reading++;
   pthread_mutex_unlock (&s->lock);
-  struct piece *piece = piece_read (s->mirror, s->pieces, index, &why);
+  struct extent *extent = extent_read (s->mirror, s->extents, index, &why);
   pthread_mutex_lock (&s->lock);
   s->states[index] = UNWANTED;
   s->reading--;
-  if (piece == NULL) {
+  if (extent == NULL) {
     give_up (s, why);
     return;
   }
-  s->saved_bytes += sizeof *piece + piece->bytes;
-  g_queue_push_tail (&s->saved, piece);
+  s->saved_bytes += sizeof *extent + extent->bytes;
+  g_queue_push_tail (&s->saved, extent);
   pthread_cond_broadcast (&s->progress);
 }
 
@@ -108,7 +108,7 @@ snapshot_preserve (struct snapshot *s, uint64_t index)
 static bool
 advance (struct snapshot *s)
 {
-  const uint64_t n = pieces_count (s->pieces);
+  const uint64_t n = extents_count (s->extents);
   const uint8_t *next = memchr (s->states + s->cursor, WANTED, n - s->cursor);
 
   s->cursor = next != NULL ? (uint64_t)(next - s->states) : n;
@@ -121,10 +121,10 @@ advance (struct snapshot *s)
   return true;
 }
 
-struct piece *
+struct extent *
 snapshot_take (struct snapshot *s, char **error)
 {
-  struct piece *piece = NULL;
+  struct extent *extent = NULL;
 
   pthread_mutex_lock (&s->lock);
   s->deadline = UINT64_MAX;
@@ -132,12 +132,12 @@ snapshot_take (struct snapshot *s, char **error)
     continue;
   if (s->failure != NULL)
     refuse (error, "%s", s->failure);
-  else if ((piece = g_queue_pop_head (&s->saved)) != NULL)
-    s->saved_bytes -= sizeof *piece + piece->bytes;
+  else if ((extent = g_queue_pop_head (&s->saved)) != NULL)
+    s->saved_bytes -= sizeof *extent + extent->bytes;
   s->deadline = clock_now () + STALL_NSEC;
   pthread_cond_broadcast (&s->progress);
   pthread_mutex_unlock (&s->lock);
-  return piece;
+  return extent;
 }
 
 void

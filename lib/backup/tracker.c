@@ -21,7 +21,7 @@ struct trackers {
 
 struct tracker {
   struct trackers *all;
-  struct pieces pieces;
+  struct extents extents;
   uint8_t *marks;            /* atomic */
   struct snapshot *snapshot; /* or NULL */
 };
@@ -44,9 +44,9 @@ trackers_free (struct trackers *all)
 
 /* The first piece behind the sectors before END.  The volume may have grown. */
 static uint64_t
-piece_after (const struct tracker *t, sector_t end)
+extent_after (const struct tracker *t, sector_t end)
 {
-  return pieces_count ((struct pieces){ MIN (end, t->pieces.volume), t->pieces.each });
+  return extents_count ((struct extents){ MIN (end, t->extents.volume), t->extents.each });
 }
 
 void
@@ -57,7 +57,7 @@ trackers_begin_write (struct trackers *all, sector_t sector, sector_t count)
     const struct tracker *t = each->data;
 
     if (t->snapshot != NULL)
-      for (uint64_t i = sector / t->pieces.each, end = piece_after (t, sector + count); i < end;
+      for (uint64_t i = sector / t->extents.each, end = extent_after (t, sector + count); i < end;
            i++)
         snapshot_preserve (t->snapshot, i);
   }
@@ -69,19 +69,20 @@ trackers_end_write (struct trackers *all, sector_t sector, sector_t count)
   for (const GSList *each = all->list; each != NULL; each = each->next) {
     struct tracker *t = each->data;
 
-    for (uint64_t i = sector / t->pieces.each, end = piece_after (t, sector + count); i < end; i++)
+    for (uint64_t i = sector / t->extents.each, end = extent_after (t, sector + count); i < end;
+         i++)
       tracker_mark (t, i);
   }
   gate_leave (&all->gate);
 }
 
 struct tracker *
-tracker_new (struct trackers *all, struct pieces pieces)
+tracker_new (struct trackers *all, struct extents extents)
 {
   struct tracker *t = g_new (struct tracker, 1);
 
-  *t = (struct tracker){ all, pieces, .marks = g_malloc (pieces_count (pieces)) };
-  memset (t->marks, 1, pieces_count (pieces));
+  *t = (struct tracker){ all, extents, .marks = g_malloc (extents_count (extents)) };
+  memset (t->marks, 1, extents_count (extents));
   gate_shut (&all->gate);
   all->list = g_slist_prepend (all->list, t);
   gate_open (&all->gate);
@@ -104,10 +105,10 @@ tracker_free (struct tracker *t)
 struct snapshot *
 tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m)
 {
-  uint8_t *none = g_malloc0 (pieces_count (t->pieces));
+  uint8_t *none = g_malloc0 (extents_count (t->extents));
 
   gate_shut (&t->all->gate);
-  t->snapshot = snapshot_new (m, t->pieces, t->marks);
+  t->snapshot = snapshot_new (m, t->extents, t->marks);
   t->marks = none;
   gate_open (&t->all->gate);
   return t->snapshot;
@@ -144,7 +145,7 @@ tracker_count_marks (const struct tracker *t)
 {
   uint64_t marks = 0;
 
-  for (uint64_t i = 0, n = pieces_count (t->pieces); i < n; i++)
+  for (uint64_t i = 0, n = extents_count (t->extents); i < n; i++)
     marks += __atomic_load_n (&t->marks[i], __ATOMIC_RELAXED);
   return marks;
 }

@@ -26,7 +26,7 @@ extern void trackers_end_write (struct trackers *all, sector_t sector, sector_t 
 
 /* These four wait for the writes under way, and new ones wait for them.  In a new tracker all
  * pieces are marked.  tracker_free takes NULL. */
-extern struct tracker *tracker_new (struct trackers *all, struct pieces pieces);
+extern struct tracker *tracker_new (struct trackers *all, struct extents extents);
 extern void tracker_free (struct tracker *t);
 /* A snapshot of the marked pieces, which lose their marks.  It belongs to the tracker. */
 extern struct snapshot *tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m);

@@ -16,7 +16,7 @@
 
 #define LINGER (2 * NSEC_PER_SEC)
 
-struct runner {
+struct io_thread {
   GList link; /* in idle; data is NULL while it is not */
   pthread_t thread;
   sem_t woken;
@@ -25,20 +25,20 @@ struct runner {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns idle; a leaf */
 static GQueue idle = G_QUEUE_INIT;
-static unsigned int runners; /* atomic */
+static unsigned int io_threads; /* atomic */
 
-static struct runner *
+static struct io_thread *
 take_idle (void)
 {
   pthread_mutex_lock (&lock);
   GList *link = g_queue_pop_head_link (&idle);
-  struct runner *r = link != NULL ? g_steal_pointer (&link->data) : NULL;
+  struct io_thread *r = link != NULL ? g_steal_pointer (&link->data) : NULL;
   pthread_mutex_unlock (&lock);
   return r;
 }
 
 static void
-wake (struct runner *r, struct work *work)
+wake (struct io_thread *r, struct work *work)
 {
   __atomic_store_n (&r->work, work, __ATOMIC_RELEASE);
   sem_post (&r->woken);
@@ -46,7 +46,7 @@ wake (struct runner *r, struct work *work)
 
 /* False if nobody has wanted it for a while. */
 static bool
-await_work (struct runner *r)
+await_work (struct io_thread *r)
 {
   const struct timespec until = clock_timespec (clock_date () + LINGER);
 
@@ -68,9 +68,9 @@ await_work (struct runner *r)
 }
 
 static void *
-runner_main (void *first)
+io_thread_main (void *first)
 {
-  struct runner self = { .thread = pthread_self () };
+  struct io_thread self = { .thread = pthread_self () };
 
   sem_init (&self.woken, 0, 0);
   for (struct work *work = first; work != NULL;
@@ -82,34 +82,34 @@ runner_main (void *first)
     }
   }
   sem_destroy (&self.woken);
-  __atomic_sub_fetch (&runners, 1, __ATOMIC_RELEASE);
+  __atomic_sub_fetch (&io_threads, 1, __ATOMIC_RELEASE);
   return NULL;
 }
 
 bool
-runner_start (struct work *work)
+io_thread_start (struct work *work)
 {
-  struct runner *r = take_idle ();
+  struct io_thread *r = take_idle ();
   pthread_t thread;
 
   if (r != NULL) {
     wake (r, work);
     return true;
   }
-  __atomic_add_fetch (&runners, 1, __ATOMIC_RELAXED);
-  if (create_thread (&thread, runner_main, work) == 0)
+  __atomic_add_fetch (&io_threads, 1, __ATOMIC_RELAXED);
+  if (create_thread (&thread, io_thread_main, work) == 0)
     return true;
-  __atomic_sub_fetch (&runners, 1, __ATOMIC_RELAXED);
+  __atomic_sub_fetch (&io_threads, 1, __ATOMIC_RELAXED);
   return false;
 }
 
 void
-runners_quiesce (uint64_t patience)
+io_threads_quiesce (uint64_t patience)
 {
   const uint64_t end = clock_now () + patience;
 
-  while (__atomic_load_n (&runners, __ATOMIC_ACQUIRE) > 0) {
-    struct runner *r = take_idle ();
+  while (__atomic_load_n (&io_threads, __ATOMIC_ACQUIRE) > 0) {
+    struct io_thread *r = take_idle ();
 
     if (r != NULL) {
       const pthread_t thread = r->thread;

@@ -15,8 +15,8 @@
 #include "base/worker.h"
 
 /* Call work->run in another thread.  False if none can be started. */
-extern bool runner_start (struct work *work);
+extern bool io_thread_start (struct work *work);
 /* End all runners, as before a fork.  Those that still have work after PATIENCE nsec are left. */
-extern void runners_quiesce (uint64_t patience);
+extern void io_threads_quiesce (uint64_t patience);
 
 #endif /* DMIO_BASE_IO_THREAD_H */

@@ -12,8 +12,8 @@
 #define FACTOR 5
 #define RETURN_FACTOR 3
 
-#define BAN_GROWTH 4
-#define LAST_BAN_NSEC (3600 * NSEC_PER_SEC)
+#define BACKOFF_GROWTH 4
+#define LAST_BACKOFF_NSEC (3600 * NSEC_PER_SEC)
 #define RELAPSE_NSEC (600 * NSEC_PER_SEC)
 
 /* So many seconds without a loss make up for one that was lost. */
@@ -52,11 +52,11 @@ lag_limit (uint64_t others)
 }
 
 uint64_t
-lag_next_ban (uint64_t ban, uint64_t back_since, uint64_t first)
+lag_next_backoff (uint64_t ban, uint64_t back_since, uint64_t first)
 {
   const bool is_relapse = back_since != 0 && clock_now () < back_since + MAX (RELAPSE_NSEC, ban);
 
-  return is_relapse ? CLAMP (ban * BAN_GROWTH, LAG_BAN_NSEC, LAST_BAN_NSEC) : first;
+  return is_relapse ? CLAMP (ban * BACKOFF_GROWTH, LAG_BACKOFF_NSEC, LAST_BACKOFF_NSEC) : first;
 }
 
 /* What requests lose at the same time counts once. */

@@ -18,7 +18,7 @@
 /* A request that is quicker than this does not lag, whatever the others do. */
 #define LAG_FLOOR_NSEC (NSEC_PER_SEC / 100)
 /* The first time that a slow device stays out. */
-#define LAG_BAN_NSEC (5 * NSEC_PER_SEC)
+#define LAG_BACKOFF_NSEC (5 * NSEC_PER_SEC)
 
 /* Of the elements of NSEC in SET; of an even number, the upper one; of none, UINT64_MAX. */
 extern uint64_t lag_median (unsigned long set, const uint64_t *nsec);
@@ -29,7 +29,7 @@ extern uint64_t lag_limit (uint64_t others);
 /* How long it stays out now.  That is FIRST; or more than BAN, the last time, if it has not been
  * back for long.  BACK_SINCE is 0 if it has never been out.
  */
-extern uint64_t lag_next_ban (uint64_t ban, uint64_t back_since, uint64_t first);
+extern uint64_t lag_next_backoff (uint64_t ban, uint64_t back_since, uint64_t first);
 
 /* The time that is lost by one device. */
 struct lag_meter {

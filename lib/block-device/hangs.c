@@ -80,16 +80,16 @@ hangs_find (struct hang_watch *watch, const struct hang_group *group)
 }
 
 void
-hangs_give_up_one (struct block_device *bdev)
+hangs_abandon_one (struct block_device *bdev)
 {
   bdev_whole (bdev)->ops->give_up (bdev_whole (bdev));
 }
 
 void
-hangs_give_up (const struct hang_group *group, unsigned long set)
+hangs_abandon (const struct hang_group *group, unsigned long set)
 {
   for (; set != 0; set &= set - 1)
-    hangs_give_up_one (group->bdevs[__builtin_ctzl (set)]);
+    hangs_abandon_one (group->bdevs[__builtin_ctzl (set)]);
 }
 
 void

@@ -43,8 +43,8 @@ struct hang_verdict {
 extern struct hang_verdict hangs_find (struct hang_watch *watch, const struct hang_group *group);
 
 /* See bdev_is_given_up. */
-extern void hangs_give_up_one (struct block_device *bdev);
-extern void hangs_give_up (const struct hang_group *group, unsigned long set);
+extern void hangs_abandon_one (struct block_device *bdev);
+extern void hangs_abandon (const struct hang_group *group, unsigned long set);
 extern void hangs_take_back (const struct hang_group *group, unsigned long set);
 
 #endif /* DMIO_HANGS_H */

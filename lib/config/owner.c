@@ -8,7 +8,7 @@
 #include "config/owner.h"
 
 void
-remark (const struct volume_owner *owner, struct dialogue *dialogue, GLogLevelFlags level,
+remark (const struct volume_owner *owner, struct command_context *cmd, GLogLevelFlags level,
         const char *fmt, ...)
 {
   g_autofree char *text = NULL;
@@ -18,8 +18,8 @@ remark (const struct volume_owner *owner, struct dialogue *dialogue, GLogLevelFl
   text = g_strdup_vprintf (fmt, args);
   va_end (args);
   owner->message (owner->context, level, text);
-  if (dialogue != NULL && dialogue->remarks != NULL)
-    g_ptr_array_add (dialogue->remarks, g_steal_pointer (&text));
+  if (cmd != NULL && cmd->remarks != NULL)
+    g_ptr_array_add (cmd->remarks, g_steal_pointer (&text));
 }
 
 bool

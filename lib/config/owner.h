@@ -34,7 +34,7 @@ struct volume_owner {
 };
 
 /* The dialogue with a user who changes a running volume. */
-struct dialogue {
+struct command_context {
   bool overwrite;     /* --overwrite */
   bool ask;           /* stop before something known is overwritten */
   bool asked;         /* set if it has stopped for that: then the error says what is there */
@@ -42,7 +42,7 @@ struct dialogue {
 };
 
 /* Log a line, and append it to the remarks of DIALOGUE, which may be NULL. */
-extern void remark (const struct volume_owner *owner, struct dialogue *dialogue,
+extern void remark (const struct volume_owner *owner, struct command_context *cmd,
                     GLogLevelFlags level, const char *fmt, ...) G_GNUC_PRINTF (4, 5);
 
 #define owner_error(owner, ...) remark (owner, NULL, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)

@@ -116,7 +116,7 @@ digest_of (const char *id)
 }
 
 bool
-record_has_place (const char *record, const char *id)
+record_has_location (const char *record, const char *id)
 {
   g_auto (GStrv) places = values_of (record, PLACE);
   g_autofree char *digest = digest_of (id);
@@ -125,7 +125,7 @@ record_has_place (const char *record, const char *id)
 }
 
 void
-record_add_place (char **record, const char *id)
+record_add_location (char **record, const char *id)
 {
   g_auto (GStrv) places = values_of (*record, PLACE);
   g_autofree char *digest = digest_of (id);
@@ -138,7 +138,7 @@ record_add_place (char **record, const char *id)
 }
 
 void
-record_remove_place (char **record, const char *id)
+record_remove_location (char **record, const char *id)
 {
   g_autofree char *digest = digest_of (id);
 
@@ -173,7 +173,7 @@ record_is_of_other_copy (const char *record, const char *ours)
 }
 
 char *
-record_place_with (const char *id, const char *identity)
+record_location_with (const char *id, const char *identity)
 {
   return g_strconcat (id, "\n", identity, NULL);
 }

@@ -20,7 +20,7 @@
 #define RECORD_RUN "run"
 /* A place of log= whose copy the user has removed.  That counts with state= (M2). */
 #define RECORD_REMOVED "removed"
-/* For record_place_with: the file there has had the identity of another leg. */
+/* For record_location_with: the file there has had the identity of another leg. */
 #define RECORD_TWIN "twin"
 /* In bytes: the largest that any labelled disk of the volume has had (L10). */
 #define RECORD_SECTOR_SIZE "sector-size"
@@ -41,17 +41,17 @@ extern char **record_log_disks (const char *record);
 /* The values that backup-targets.c keeps. */
 extern char **record_backups (const char *record);
 /* True if a leg is or was at the place ID, a spec_id. */
-extern bool record_has_place (const char *record, const char *id);
+extern bool record_has_location (const char *record, const char *id);
 /* A place for these functions that stands for ID with that IDENTITY at it. */
-extern char *record_place_with (const char *id, const char *identity);
+extern char *record_location_with (const char *id, const char *identity);
 
 /* These replace *RECORD.  record_remove takes out the lines with KEY; only that with VALUE, unless
  * it is NULL.
  */
 extern void record_add (char **record, const char *key, const char *value);
 extern void record_remove (char **record, const char *key, const char *value);
-extern void record_add_place (char **record, const char *id);
-extern void record_remove_place (char **record, const char *id);
+extern void record_add_location (char **record, const char *id);
+extern void record_remove_location (char **record, const char *id);
 /* The identity that is recorded for the copy of the log or the spare at PLACE, or NULL; and set it,
  * or with NULL forget it.  KIND is RECORD_COPY, RECORD_SPARE or RECORD_REMOVED.
  */

@@ -298,7 +298,7 @@ spec_canonical_path (const struct spec *spec)
   g_autofree char *real = NULL;
   char *path = NULL;
 
-  if (!guard_path_hangs (spec->absolute, &path))
+  if (!timeout_path_hangs (spec->absolute, &path))
     path = realpath (spec->absolute, NULL);
   if (path != NULL)
     return path;
@@ -434,7 +434,7 @@ spec_id (const struct spec *spec)
 bool
 spec_stat (const struct spec *spec, struct stat *st)
 {
-  return !spec->is_uri && !guard_path_hangs (spec->absolute, NULL) &&
+  return !spec->is_uri && !timeout_path_hangs (spec->absolute, NULL) &&
          stat (spec->absolute, st) == 0;
 }
 

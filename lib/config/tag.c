@@ -87,7 +87,7 @@ static char *
 value_of (const struct kind *kind, struct udev_device *device)
 {
   const char *node = udev_device_get_devnode (device), *value = NULL;
-  blkid_probe probe = g_str_has_prefix (node, "/dev/nbd") || guard_path_hangs (node, NULL) ?
+  blkid_probe probe = g_str_has_prefix (node, "/dev/nbd") || timeout_path_hangs (node, NULL) ?
                         NULL :
                         blkid_new_probe_from_filename (node);
   char *encoded = NULL;

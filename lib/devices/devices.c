@@ -29,7 +29,7 @@
 
 struct devices {
   unsigned int timeout;
-  bool read_only, are_guarded, is_dry_run;
+  bool read_only, have_timeouts, is_dry_run;
   pthread_mutex_t lock; /* owns the list, and what its devices have of sectors; a leaf */
   pthread_cond_t let_go;
   GPtrArray *list;
@@ -82,9 +82,9 @@ devices_free (struct devices *all)
 }
 
 void
-devices_guard (struct devices *all)
+devices_set_timeouts (struct devices *all)
 {
-  all->are_guarded = true;
+  all->have_timeouts = true;
 }
 
 void
@@ -607,7 +607,7 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
   const unsigned int to_write = d->spec->is_log ? BDEV_REMAKE : 0;
   const struct dm_bdev_options options = {
     .flags = d->direct | BDEV_IN_PARTS | (all->read_only ? DM_BDEV_READ_ONLY : to_write) |
-             (d->is_sidecar ? BDEV_SIDECAR : 0) | (all->are_guarded ? BDEV_GUARDED : 0) |
+             (d->is_sidecar ? BDEV_SIDECAR : 0) | (all->have_timeouts ? BDEV_GUARDED : 0) |
              (d->spec->timeout != 0 ? BDEV_OWN_TIMEOUT : 0),
     .timeout = d->spec->timeout != 0 ? d->spec->timeout : all->timeout,
   };
@@ -623,7 +623,7 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   struct device new = { .spec = d->spec, .is_sidecar = d->is_sidecar };
   g_autofree char *why = NULL;
   struct block_device *bdev =
-    write_gate_end (g_steal_pointer (&d->opening), d->spec, &d->warrant, &why);
+    write_gate_end (g_steal_pointer (&d->opening), d->spec, &d->permit, &why);
   int err = bdev == NULL ? errno : ENOMEM;
 
   d->remains = REMAINS_NONE;
@@ -669,7 +669,7 @@ device_close (struct devices *all, struct device *d)
 }
 
 struct device *
-devices_try (struct devices *all, struct spec *spec, struct warrant warrant, char **error)
+devices_try (struct devices *all, struct spec *spec, struct permit permit, char **error)
 {
   struct device *d = devices_add (all, DEVICE_TRIAL, spec, sizeof *d, NULL);
 
@@ -677,7 +677,7 @@ devices_try (struct devices *all, struct spec *spec, struct warrant warrant, cha
     spec_refuse (error, spec, "too many places are being tried; try again");
     return NULL;
   }
-  d->warrant = warrant;
+  d->permit = permit;
   device_begin (all, d, 0);
   if (device_end (all, d, 0, NULL, error) == 0)
     return d;

@@ -27,7 +27,7 @@ enum device_remains { REMAINS_NONE, REMAINS_BLANK, REMAINS_OF_LOG };
 
 /* The module that adds it can keep more behind it, and sets the fields up to the empty line. */
 struct device {
-  struct warrant warrant;
+  struct permit permit;
   unsigned int direct;   /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
   bool is_own;           /* a leg's own copy of the log (L1) */
   bool is_sidecar;       /* one of those in a file, which nobody has named */
@@ -60,7 +60,7 @@ struct device {
  */
 extern struct devices *devices_new (unsigned int timeout, bool read_only);
 /* Before any is opened: requests to files and disks can be left behind (P2). */
-extern void devices_guard (struct devices *all);
+extern void devices_set_timeouts (struct devices *all);
 /* Likewise: those that could not be opened for writing are refused, though none is. */
 extern void devices_dry_run (struct devices *all);
 extern bool devices_are_read_only (const struct devices *all);
@@ -150,7 +150,7 @@ extern int device_end (struct devices *all, struct device *d, unsigned int flags
 extern void device_close (struct devices *all, struct device *d);
 
 /* A device with the role DEVICE_TRIAL that is open, or NULL; to be ended with devices_drop. */
-extern struct device *devices_try (struct devices *all, struct spec *spec, struct warrant warrant,
+extern struct device *devices_try (struct devices *all, struct spec *spec, struct permit permit,
                                    char **error);
 
 /* True if ERR, of device_end, says that the device may be there later; false if it is there but

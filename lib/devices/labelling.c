@@ -220,10 +220,10 @@ static bool
 undo (const struct undo *u, char **error)
 {
   const struct identity identity = identity_of_label (u->label.id);
-  const struct warrant warrant = warrant_of_log (&identity, NULL);
+  const struct permit permit = permit_of_log (&identity, NULL);
   AUTO_SPEC *part = spec_log_on (u->disk, DISK_LABEL_LOG_SECTOR, MIB);
   struct block_device *bdev =
-    write_gate_open (part, &warrant, &(struct dm_bdev_options){ 0 }, error);
+    write_gate_open (part, &permit, &(struct dm_bdev_options){ 0 }, error);
   const bool ok =
     bdev != NULL && ((transfer (end_of (bdev, 1), WRITE, u->ends[1]) &&
                       transfer (end_of (bdev, 0), WRITE, u->ends[0]) && flush (bdev)) ||
@@ -279,7 +279,7 @@ labelling_first (struct labelling *l, struct devices *devices, struct spec **spe
     const struct inspection *seen = inspect (all, specs[i]);
 
     if (labelling_is_whole_disk (seen, specs[i]) && seen->medium->label.id[0] == '\0' &&
-        (disks[i] = devices_try (devices, specs[i], warrant_of_user (seen), error)) != NULL) {
+        (disks[i] = devices_try (devices, specs[i], permit_of_user (seen), error)) != NULL) {
       labels[i] = choose_label (disks[i], volume, true);
       if (is_empty (disks[i], error))
         fits (disks[i], &labels[i], volume, error);
@@ -307,34 +307,35 @@ static bool
 keeps_label (struct inspections *all, struct dm_log *log, const struct spec *part)
 {
   const struct inspection *seen = inspect (all, part);
-  const struct roster *own = (part->is_log ? seen : inspect (all, seen->own_log))->log;
-  g_autoptr (Roster) roster = roster_of_log (log);
+  const struct membership *own = (part->is_log ? seen : inspect (all, seen->own_log))->log;
+  g_autoptr (Membership) membership = membership_of_log (log);
 
   if (part->is_log)
     return seen->medium->overlay == NULL &&
            (seen->medium->label.flags & DISK_LABEL_NO_LEG || own != NULL);
-  FOR_EACH_SLOT (i, roster) {
-    if (!identity_is_same (&roster->legs[i].identity, &seen->identity))
+  FOR_EACH_SLOT (i, membership) {
+    if (!identity_is_same (&membership->legs[i].identity, &seen->identity))
       continue;
 
-    const struct inspection *leg = inspect (all, roster->legs[i].place);
+    const struct inspection *leg = inspect (all, membership->legs[i].place);
 
     /* Else it is a clone of a leg that is there. */
-    return roster->log.legs[i].state != DM_LOG_IN_SYNC || inspections_share_medium (leg, seen) ||
-           record_hardware (roster->log.record, seen->identity.text,
+    return membership->log.legs[i].state != DM_LOG_IN_SYNC ||
+           inspections_share_medium (leg, seen) ||
+           record_hardware (membership->log.record, seen->identity.text,
                             identity_text (&seen->medium->hardware)) == HARDWARE_SAME ||
            !identity_is_same (&leg->identity, &seen->identity);
   }
   return (own == NULL && seen->medium->overlay == NULL &&
           disk_label_leg_sectors (&seen->medium->label, seen->medium->sectors) >=
-            roster->log.volume &&
+            membership->log.volume &&
           seen->medium->label.data_sector >=
-            DISK_LABEL_LOG_SECTOR + sidecar_area_sectors (roster->log.volume));
+            DISK_LABEL_LOG_SECTOR + sidecar_area_sectors (membership->log.volume));
 }
 
 struct spec *
 labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log, struct spec *spec,
-               struct dialogue *dialogue, char **error)
+               struct command_context *cmd, char **error)
 {
   const bool is_complete = dm_log_features (log) & DM_LOG_DISK_LABELS;
   g_autoptr (Inspections) all = inspections_new ();
@@ -342,29 +343,29 @@ labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
   AUTO_SPEC *part = inspection_expand (seen, spec);
   g_autofree char *lost = NULL;
 
-  if (part != NULL && (seen->medium->overlay == NULL || !dialogue->overwrite) &&
+  if (part != NULL && (seen->medium->overlay == NULL || !cmd->overwrite) &&
       keeps_label (all, log, part))
     return g_steal_pointer (&part);
 
-  g_autoptr (Roster) roster = roster_of_log (log);
+  g_autoptr (Membership) membership = membership_of_log (log);
   const struct inspection *leg = inspect (all, part);
 
-  if (!dialogue->overwrite &&
-      inspection_is_of_copy (leg, inspect (all, leg->own_log)->log, roster)) {
+  if (!cmd->overwrite &&
+      inspection_is_of_copy (leg, inspect (all, leg->own_log)->log, membership)) {
     spec_refuse (error, spec,
                  OF_COPY "; name another disk, or say --overwrite if what it holds may be lost");
     return NULL;
   }
 
-  struct device *d = devices_try (devices, spec, warrant_of_user (seen), error);
+  struct device *d = devices_try (devices, spec, permit_of_user (seen), error);
 
   if (d == NULL)
     return NULL;
 
   const struct disk_label label = choose_label (d, dm_log_volume (log), is_complete);
   const bool ok = fits (d, &label, dm_log_volume (log), error) &&
-                  (spec->is_log ? overwrite_may_add_copy (d, log, dialogue, &lost, error) :
-                                  overwrite_may_add_leg (d, NULL, log, dialogue, &lost, error));
+                  (spec->is_log ? overwrite_may_add_copy (d, log, cmd, &lost, error) :
+                                  overwrite_may_add_leg (d, NULL, log, cmd, &lost, error));
   struct spec *made = ok ? write_label (l, d, &label, is_complete, error) : NULL;
 
   devices_drop (devices, d);

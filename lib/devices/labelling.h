@@ -33,7 +33,7 @@ extern bool labelling_first (struct labelling *l, struct devices *devices, struc
  * unless it is already.  To be released; NULL with a message.
  */
 extern struct spec *labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
-                                   struct spec *spec, struct dialogue *dialogue, char **error);
+                                   struct spec *spec, struct command_context *cmd, char **error);
 
 /* Unless they are KEPT, the disks, which must be closed, get back what they had. */
 extern void labelling_end (struct labelling *l, bool kept, const struct volume_owner *owner);

@@ -154,18 +154,18 @@ overwrite_may_sync (const struct device *source, const struct device *t, char **
 
 /* False if the user has to say more than they have. */
 static bool
-check_consent (const struct device *t, const findings *f, struct dialogue *dialogue, char **error)
+check_consent (const struct device *t, const findings *f, struct command_context *cmd, char **error)
 {
-  if (dialogue->overwrite)
+  if (cmd->overwrite)
     return true;
   if (f->foreign.uuid != NULL)
     return spec_refuse (error, t->spec,
                         "%s; name another place, or say --overwrite if what it holds may be lost",
                         f->foreign.evidence);
-  dialogue->asked = dialogue->ask && f->holds != NULL;
-  if (dialogue->asked)
+  cmd->asked = cmd->ask && f->holds != NULL;
+  if (cmd->asked)
     *error = g_strdup_printf ("%s '%s' holds %s", t->spec->what, t->spec->text, f->holds);
-  return !dialogue->asked;
+  return !cmd->asked;
 }
 
 /* What the volume holds, too, is the leg's own. */
@@ -183,7 +183,7 @@ forget_own (findings *f, const struct device *volume, const char *own)
 
 bool
 overwrite_may_add_leg (const struct device *t, const struct device *volume, struct dm_log *log,
-                       struct dialogue *dialogue, char **lost, char **error)
+                       struct command_context *cmd, char **lost, char **error)
 {
   g_auto (findings) f = { 0 };
 
@@ -193,7 +193,7 @@ overwrite_may_add_leg (const struct device *t, const struct device *volume, stru
     forget_own (&f, volume, dm_log_uuid (log));
   else
     look_around (t, &f);
-  if (!check_consent (t, &f, dialogue, error))
+  if (!check_consent (t, &f, cmd, error))
     return false;
   *lost = loss_of (&f);
   return true;
@@ -204,8 +204,8 @@ static bool
 is_log_of_copy (const struct spec *place, struct dm_log *log)
 {
   g_autoptr (Inspections) all = inspections_new ();
-  g_autoptr (Roster) ours = roster_of_log (log);
-  const struct roster *theirs = inspect (all, place)->log;
+  g_autoptr (Membership) ours = membership_of_log (log);
+  const struct membership *theirs = inspect (all, place)->log;
 
   if (theirs == NULL)
     return false;
@@ -213,12 +213,12 @@ is_log_of_copy (const struct spec *place, struct dm_log *log)
       record_hardware_differs (theirs->log.record, ours->log.record))
     return true;
   FOR_EACH_SLOT (i, theirs) {
-    const struct roster_leg *leg = &theirs->legs[i];
+    const struct membership_leg *leg = &theirs->legs[i];
 
     if (leg->identity.kind == IDENTITY_FILE && i < ours->log.num_legs &&
         ours->log.legs[i].state != DM_LOG_VACANT &&
         ours->log.legs[i].number == theirs->log.legs[i].number &&
-        roster_slots_of (ours, &leg->identity) == 0 &&
+        membership_slots_of (ours, &leg->identity) == 0 &&
         identity_is_same (&leg->identity, &inspect (all, leg->place)->identity))
       return true;
   }
@@ -227,14 +227,14 @@ is_log_of_copy (const struct spec *place, struct dm_log *log)
 
 /* Unlike a leg, a place for the log is expected to be blank: data of any kind needs consent. */
 bool
-overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialogue *dialogue,
+overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct command_context *cmd,
                         char **lost, char **error)
 {
   g_autofree char *whose = NULL;
   const enum dm_log_content content = dm_log_look_at (log, &t->region, &whose);
   g_auto (findings) f = { 0 };
 
-  if (content == DM_LOG_OLDER && !dialogue->overwrite && is_log_of_copy (t->spec, log))
+  if (content == DM_LOG_OLDER && !cmd->overwrite && is_log_of_copy (t->spec, log))
     return spec_refuse (error, t->spec,
                         "is the log of a copy of this mirror, or of the one that this is a copy "
                         "of; name another place, or say --overwrite if it may be lost");
@@ -242,19 +242,19 @@ overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct dialo
     return overwrite_is_unused (t, dm_log_uuid (log), error);
   if (!look (t, dm_log_uuid (log), &f, error))
     return false;
-  if (content == DM_LOG_SPLIT && !dialogue->overwrite)
+  if (content == DM_LOG_SPLIT && !cmd->overwrite)
     return spec_refuse (
       error, t->spec,
       "has seen changes that this mirror has not (split brain); name another place, "
       "or say --overwrite to give them up");
-  if (content == DM_LOG_OF_OTHER && !dialogue->overwrite)
+  if (content == DM_LOG_OF_OTHER && !cmd->overwrite)
     return spec_refuse (
       error, t->spec, "is the log of %s; name another place, or say --overwrite if it may be lost",
       whose);
   look_around (t, &f);
-  if (!check_consent (t, &f, dialogue, error))
+  if (!check_consent (t, &f, cmd, error))
     return false;
-  if (content != DM_LOG_BLANK && !dialogue->overwrite)
+  if (content != DM_LOG_BLANK && !cmd->overwrite)
     return spec_refuse (error, t->spec,
                         "holds %s; name another place, or say --overwrite if that may be lost",
                         f.holds != NULL ? f.holds : "something else, or cannot be read");
@@ -330,11 +330,11 @@ overwrite_may_start_copy (const struct device *t, bool is_other, char **lost, ch
 }
 
 void
-overwrite_report (const struct volume_owner *owner, struct dialogue *dialogue,
+overwrite_report (const struct volume_owner *owner, struct command_context *cmd,
                   const struct spec *spec, const char *lost)
 {
   if (lost != NULL)
-    remark (owner, dialogue, G_LOG_LEVEL_MESSAGE, "%s '%s': overwriting %s", spec->what, spec->text,
+    remark (owner, cmd, G_LOG_LEVEL_MESSAGE, "%s '%s': overwriting %s", spec->what, spec->text,
             lost);
 }
 

@@ -35,14 +35,14 @@ extern bool overwrite_may_sync (const struct device *source, const struct device
  * both hold is no reason to ask; else NULL.  *LOST as above.
  */
 extern bool overwrite_may_add_leg (const struct device *target, const struct device *volume,
-                                   struct dm_log *log, struct dialogue *dialogue, char **lost,
+                                   struct dm_log *log, struct command_context *cmd, char **lost,
                                    char **error);
 
 /* May TARGET become a copy of LOG?  *LOST as above; if that is not NULL, the caller has to zero
  * LOG_START_SECTORS.
  */
 extern bool overwrite_may_add_copy (const struct device *target, struct dm_log *log,
-                                    struct dialogue *dialogue, char **lost, char **error);
+                                    struct command_context *cmd, char **lost, char **error);
 
 /* At a start: may a log be written to TARGET?  If one is there, the log itself judges that.
  * IS_OTHER: it is not the file that has had this copy.
@@ -58,7 +58,7 @@ extern bool overwrite_discard_rest (const struct spec *spec, const struct io_reg
                                     sector_t used, bool holds_something, char **error);
 
 /* Tell the user that LOST, unless it is NULL, is overwritten now. */
-extern void overwrite_report (const struct volume_owner *owner, struct dialogue *dialogue,
+extern void overwrite_report (const struct volume_owner *owner, struct command_context *cmd,
                               const struct spec *spec, const char *lost);
 
 /* A resync that began by itself overwrites all of REGION: name what is known there, unless VOLUME

@@ -76,10 +76,10 @@ open_locked (const char *path, unsigned int flags, struct io_region *region, cha
 {
   const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED | flags };
   const struct identity a_file = { .kind = IDENTITY_FILE };
-  const struct warrant warrant = warrant_of_log (&a_file, NULL);
+  const struct permit permit = permit_of_log (&a_file, NULL);
   AUTO_SPEC *spec = spec_of_path (path, true);
 
-  region->bdev = write_gate_open (spec, &warrant, &options, error);
+  region->bdev = write_gate_open (spec, &permit, &options, error);
   return region->bdev != NULL;
 }
 
@@ -175,13 +175,13 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
     return -ENOTSUP;
   const size_t size = sizeof (struct opening) + strlen (place) + 1;
   struct opening *o = g_malloc (size);
-  const struct guard_task task = { run_opening, o, size, undo_opening };
+  const struct timeout_task task = { run_opening, o, size, undo_opening };
 
   *o = (struct opening){ sectors, *region, region->bdev != NULL, .result = -EIO };
   g_stpcpy (o->place, place);
-  if (!(o->was_open ? guard_use_device (region->bdev, &task) :
-                      guard_use_path (copy->absolute, &task)) ||
-      (o->result == -ENOTSUP && guard_path_hangs (copy->absolute, NULL))) {
+  if (!(o->was_open ? timeout_use_device (region->bdev, &task) :
+                      timeout_use_path (copy->absolute, &task)) ||
+      (o->result == -ENOTSUP && timeout_path_hangs (copy->absolute, NULL))) {
     o->result = -EIO;
     refuse (error, "their place does not answer");
   }
@@ -199,7 +199,7 @@ open_sums (void *context, const char *place, sector_t sectors, struct io_region 
 static void
 close_sums (void *context, struct io_region *region, bool remove)
 {
-  if (remove && !guard_path_hangs (dm_bdev_name (region->bdev), NULL) &&
+  if (remove && !timeout_path_hangs (dm_bdev_name (region->bdev), NULL) &&
       bdev_place (region->bdev) == BDEV_IN_PLACE)
     write_gate_remove (dm_bdev_name (region->bdev), &region->bdev->file->st);
   dm_bdev_close (region->bdev);

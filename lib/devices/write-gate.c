@@ -26,37 +26,37 @@ struct disk_gate {
   struct admitted admitted;
 };
 
-static struct warrant
-warrant_for (const struct inspection *seen)
+static struct permit
+permit_for (const struct inspection *seen)
 {
   if (seen == NULL || !(inspection_is (seen, LOCATION_FILE) || inspection_is (seen, LOCATION_DISK)))
-    return (struct warrant){ .was_missing =
-                               seen != NULL && (inspection_is (seen, LOCATION_ABSENT) ||
-                                                inspection_is (seen, LOCATION_SILENT)) };
+    return (struct permit){ .was_missing =
+                              seen != NULL && (inspection_is (seen, LOCATION_ABSENT) ||
+                                               inspection_is (seen, LOCATION_SILENT)) };
 
   const struct stat *st = &seen->medium->st;
 
-  return (struct warrant){ .kind = seen->medium->kind,
-                           .device = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
-                           .inode = S_ISBLK (st->st_mode) ? 0 : st->st_ino,
-                           .seen = seen->identity,
-                           .hardware = seen->medium->hardware };
+  return (struct permit){ .kind = seen->medium->kind,
+                          .device = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
+                          .inode = S_ISBLK (st->st_mode) ? 0 : st->st_ino,
+                          .seen = seen->identity,
+                          .hardware = seen->medium->hardware };
 }
 
-struct warrant
-warrant_of_user (const struct inspection *seen)
+struct permit
+permit_of_user (const struct inspection *seen)
 {
-  struct warrant w = warrant_for (seen);
+  struct permit w = permit_for (seen);
 
   w.is_named = true;
   w.is_no_disk = seen != NULL && seen->medium->is_unreadable;
   return w;
 }
 
-struct warrant
-warrant_of_log (const struct identity *recorded, const struct inspection *seen)
+struct permit
+permit_of_log (const struct identity *recorded, const struct inspection *seen)
 {
-  struct warrant w = warrant_for (seen);
+  struct permit w = permit_for (seen);
 
   w.recorded = *recorded;
   w.is_overlaid =
@@ -170,7 +170,7 @@ identify (struct block_device *bdev, const struct spec *spec)
 }
 
 static bool
-is_as_seen (const struct warrant *w, const struct stat *st)
+is_as_seen (const struct permit *w, const struct stat *st)
 {
   if (w->kind == LOCATION_ABSENT)
     return !w->was_missing;
@@ -181,7 +181,7 @@ is_as_seen (const struct warrant *w, const struct stat *st)
 
 /* NULL if BDEV, a file or disk, may be written; else why not. */
 static const char *
-check (struct block_device *bdev, const struct spec *spec, const struct warrant *w)
+check (struct block_device *bdev, const struct spec *spec, const struct permit *w)
 {
   static const char changed[] = "has changed since it was looked at, or cannot be read";
 
@@ -220,14 +220,14 @@ write_gate_begin (const char *name, const struct dm_bdev_options *options)
 }
 
 struct block_device *
-write_gate_end (struct bdev_opening *opening, const struct spec *spec,
-                const struct warrant *warrant, char **error)
+write_gate_end (struct bdev_opening *opening, const struct spec *spec, const struct permit *permit,
+                char **error)
 {
   char *why = NULL;
   struct block_device *bdev =
     inspect_refuse_partition (bdev_open_end (opening, &why), spec->absolute, &why);
   const int err = bdev == NULL ? errno : EXDEV;
-  const char *refusal = bdev != NULL && bdev->file != NULL ? check (bdev, spec, warrant) : NULL;
+  const char *refusal = bdev != NULL && bdev->file != NULL ? check (bdev, spec, permit) : NULL;
 
   if (bdev != NULL && refusal == NULL)
     return bdev;
@@ -239,10 +239,10 @@ write_gate_end (struct bdev_opening *opening, const struct spec *spec,
 }
 
 struct block_device *
-write_gate_open (const struct spec *spec, const struct warrant *warrant,
+write_gate_open (const struct spec *spec, const struct permit *permit,
                  const struct dm_bdev_options *options, char **error)
 {
-  return write_gate_end (write_gate_begin (spec->absolute, options), spec, warrant, error);
+  return write_gate_end (write_gate_begin (spec->absolute, options), spec, permit, error);
 }
 
 /*----------------------------------------------------------------------
@@ -307,7 +307,7 @@ change (struct change *c, const char *path, const char *target)
   if (g_strlcpy (c->path, path, PATH_MAX) >= PATH_MAX ||
       g_strlcpy (c->target, target, PATH_MAX) >= PATH_MAX)
     return ENAMETOOLONG;
-  guard_use_path (path, &(struct guard_task){ do_change, c, .size = sizeof *c });
+  timeout_use_path (path, &(struct timeout_task){ do_change, c, .size = sizeof *c });
   return c->error;
 }
 

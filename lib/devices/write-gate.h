@@ -18,7 +18,7 @@
 /* Why something may be written.  A file or an export is taken at its place (L3); a leg server
  * checks its own label (Q1).
  */
-struct warrant {
+struct permit {
   bool is_named;            /* by the user, in this very command */
   struct identity recorded; /* else a disk has to be this, unless none was ever recorded (L5) */
 
@@ -34,9 +34,8 @@ struct warrant {
 };
 
 /* SEEN may be NULL. */
-extern struct warrant warrant_of_user (const struct inspection *seen);
-extern struct warrant warrant_of_log (const struct identity *recorded,
-                                      const struct inspection *seen);
+extern struct permit permit_of_user (const struct inspection *seen);
+extern struct permit permit_of_log (const struct identity *recorded, const struct inspection *seen);
 
 /* As bdev_open_begin and bdev_open_end, for NAME, which is the device of SPEC.  errno is EXDEV if
  * the warrant does not cover what is there.  *ERROR is to be freed with g_free.
@@ -44,8 +43,8 @@ extern struct warrant warrant_of_log (const struct identity *recorded,
 extern struct bdev_opening *write_gate_begin (const char *name,
                                               const struct dm_bdev_options *options);
 extern struct block_device *write_gate_end (struct bdev_opening *opening, const struct spec *spec,
-                                            const struct warrant *warrant, char **error);
-extern struct block_device *write_gate_open (const struct spec *spec, const struct warrant *warrant,
+                                            const struct permit *permit, char **error);
+extern struct block_device *write_gate_open (const struct spec *spec, const struct permit *permit,
                                              const struct dm_bdev_options *options, char **error);
 
 /* What the gate has admitted as BDEV; all zero unless that is a disk. */

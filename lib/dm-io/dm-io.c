@@ -468,7 +468,7 @@ run_all_ways (struct job *job)
   job->unfinished = 1;
   start_parts (job);
   if (job->ways != 1U << BDEV_START)
-    guard_submit ();
+    timeout_submit ();
   begin_ring (job, &batch);
   own = share_out (job);
   run_copies (job);
@@ -476,7 +476,7 @@ run_all_ways (struct job *job)
     run_part (own, clock_now ());
   end_ring (job, &batch);
   take_back (job);
-  guard_await ();
+  timeout_await ();
   wait_finished (job);
   sem_destroy (&job->finished);
 }
@@ -575,7 +575,7 @@ start_alone (struct async *async)
   init_io (&async->io, req, async->where);
   async->io.done = alone_done;
   async->started = clock_now ();
-  guard_start_unattended (&async->io);
+  timeout_start_unattended (&async->io);
   return true;
 }
 
@@ -676,10 +676,10 @@ dm_io (const struct dm_io_request *request, unsigned int num_regions,
   }
 
   if (!submit (request, num_regions, where)) {
-    struct guard_deputy *deputy = guard_set_deputy (NULL); /* it could not call the callback */
+    struct timeout_handler *deputy = timeout_set_handler (NULL); /* it could not call the callback */
 
     bits = do_it_here (request, num_regions, where);
-    guard_set_deputy (deputy);
+    timeout_set_handler (deputy);
     complete_here (request->fn, request->context, bits);
   }
   return 0;

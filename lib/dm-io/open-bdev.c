@@ -54,13 +54,13 @@ bdev_open_begin (const char *name, const struct dm_bdev_options *options)
                       "exclude each other: %#x", name, o->options.flags);
   else if (o->is_nbd)
     o->bdev = nbdev_begin (name, &o->options, &o->error);
-  else if (guard_path_hangs (name, NULL))
+  else if (timeout_path_hangs (name, NULL))
     bdev_open_failed (ETIMEDOUT, &o->error, "%s: " BDEV_HANGS, name);
   else
     o->bdev = file_bdev_open (name, &o->options, &o->error);
   o->err = errno;
   if (o->bdev != NULL && !o->is_nbd && o->options.flags & BDEV_GUARDED)
-    guard_attach (o->bdev, o->options.flags & BDEV_OWN_TIMEOUT ? o->options.timeout : 0);
+    timeout_attach (o->bdev, o->options.flags & BDEV_OWN_TIMEOUT ? o->options.timeout : 0);
   return o;
 }
 

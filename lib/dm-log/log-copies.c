@@ -411,7 +411,7 @@ dm_log_add_copy (struct dm_log *log, const struct dm_log_copy *copy)
  * start finds a copy that is beside no region by its place.
  */
 static void
-record_places (struct dm_log *log)
+record_locations (struct dm_log *log)
 {
   struct log_writer writer = { 0 };
   unsigned long copies;
@@ -478,7 +478,7 @@ restore (struct dm_log *log, unsigned long copies)
     if (revive (copy) < 0 || !may_overwrite (log, copy) || !log_may_end_rest (log, i))
       copies &= ~(1UL << i);
     else if (copy->unplaced) {
-      record_places (log);
+      record_locations (log);
       copy->unplaced = false;
     }
   }

@@ -39,7 +39,7 @@ dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch)
   const struct hang_verdict verdict = hangs_find (watch, &copies);
   const bool needs_commit = (verdict.hung & log->current) != 0;
 
-  hangs_give_up (&copies, verdict.hung);
+  hangs_abandon (&copies, verdict.hung);
   hangs_take_back (&copies, verdict.drained);
   log->super_wanted += needs_commit;
   log_exact_end_on (log, verdict.hung);

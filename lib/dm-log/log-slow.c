@@ -78,7 +78,7 @@ log_choose_slow (struct dm_log *log)
         log_can_do_without (log, chosen | bit)) {
       chosen |= bit;
       pace->rests = true;
-      pace->ban = lag_next_ban (pace->ban, pace->back_since, LAG_BAN_NSEC);
+      pace->ban = lag_next_backoff (pace->ban, pace->back_since, LAG_BACKOFF_NSEC);
       pace->not_before = clock_now () + pace->ban;
       notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, copy->name,
               "log copy %s: it is much slower than the others, and is not used until it is quick "

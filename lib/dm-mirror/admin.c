@@ -22,14 +22,14 @@
 int
 dm_mirror_fail (struct dm_mirror *m, unsigned int leg)
 {
-  edits_glance (m);
+  outside_writes_stat (m);
   return members_fail (m, leg, true);
 }
 
 int
 dm_mirror_set_aside (struct dm_mirror *m, unsigned int leg)
 {
-  edits_glance (m);
+  outside_writes_stat (m);
   return members_fail (m, leg, false);
 }
 
@@ -44,7 +44,7 @@ dm_mirror_write_off (struct dm_mirror *m, unsigned int leg, const char *reason)
 int
 dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
 {
-  edits_glance (m);
+  outside_writes_stat (m);
   return members_remove (m, leg, error) ? 0 : -1;
 }
 
@@ -54,9 +54,9 @@ dm_mirror_free_slot (struct dm_mirror *m, unsigned long kept)
   const int slot = slots_find_unused (m, kept);
 
   if (slot >= 0) {
-    edits_clear (m, 1UL << slot, UINT64_MAX);
+    outside_writes_clear (m, 1UL << slot, UINT64_MAX);
     leg_io_forget (m, slot);
-    pace_forget (m, slot);
+    slow_legs_forget (m, slot);
     space_forget (m, slot);
     slots_recycle (m);
   }
@@ -124,7 +124,7 @@ add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *gi
     members_get (m, leg).is_open ? members_bdev (m, leg) : given->region.bdev;
   if (bdev != NULL && how.add != DM_MIRROR_ADD_OVERWRITE)
     examine_log_copies (m, leg, bdev, error);
-  pace_forget (m, leg);
+  slow_legs_forget (m, leg);
   return *error == NULL && members_readmit (m, leg, &how, error);
 }
 
@@ -238,7 +238,7 @@ is_vouched (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
 
   return to->verdict.kind == DM_MIRROR_VOUCHED && to->verdict.is_same &&
          examine_leg (m, leg, to->name, &to->region, false, &change, &now, &why) &&
-         change != LEG_CHANGED && !(members_questioned (m) & 1UL << leg);
+         change != LEG_CHANGED && !(members_suspect (m) & 1UL << leg);
 }
 
 int
@@ -305,7 +305,7 @@ dm_mirror_set_integrity (struct dm_mirror *m, bool on)
   const int r = dm_sum_turn (m->sums, on);
 
   if (dm_sum_is_on (m->sums))
-    audit_make_sum_copies (m);
+    fill_make_sum_copies (m);
   mirror_damage_follow_sums (m);
   mirror_damage_record (m);
   jobs_wake (m, JOB_FILL_SUMS | JOB_WATCH);

@@ -24,10 +24,10 @@ enum job_kind {
   JOB_LEASE = 1 << 4,
   JOB_FILL_SUMS = 1 << 5,
   JOB_RESYNC = 1 << 6,
-  JOB_CHECK_EDITS = 1 << 7,
+  JOB_OUTSIDE_CHECK = 1 << 7,
   JOB_WATCHDOG = 1 << 8, /* goes on after jobs_stop, since the last steps may hang, too */
   JOB_COMMIT = 1 << 9,
-  JOB_PROOF = 1 << 10,
+  JOB_PROBATION = 1 << 10,
 };
 
 struct mirror_job {

@@ -34,12 +34,12 @@ static const struct mirror_job jobs[] = {
   { JOB_RETRY, monitor_retry_job, 0 },
   { JOB_WATCHDOG, watchdog_job, 0 },
   { JOB_COMMIT, watchdog_commit_job, JOB_NEVER },
-  { JOB_PROOF, proof_job, JOB_NEVER },
+  { JOB_PROBATION, probation_job, JOB_NEVER },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
   { JOB_SPACE, space_job, 0 },
-  { JOB_FILL_SUMS, audit_fill_job, 0 },
-  { JOB_CHECK_EDITS, edits_check_job, 0 },
+  { JOB_FILL_SUMS, fill_job, 0 },
+  { JOB_OUTSIDE_CHECK, outside_check_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
   { JOB_RESYNC, resync_job, 0 },
@@ -69,23 +69,23 @@ free_parts (struct dm_mirror *m)
   monitor_free (m->monitor);
   space_free (m->space);
   watchdog_free (m->watchdog);
-  proofs_free (m->proofs);
+  probations_free (m->probations);
   slots_free (m->slots);
-  edits_check_free (m->edits_check);
-  audit_fill_free (m->sum_fill);
+  outside_check_free (m->outside_check);
+  fill_free (m->sum_fill);
   resync_free (m->resync);
   reconcile_free (m->reconcile);
   scan_throttle_free (m->throttle);
   repair_counts_free (m->repair_counts);
-  sieve_rest (m);
-  sieve_free (m->sieve);
+  remote_compare_disconnect (m);
+  remote_compare_free (m->remote_compare);
   recent_free (m->recent);
   unverified_free (m->unverified);
-  mend_free (m->mend);
+  repair_io_free (m->repair_io);
   mirror_damage_fini (m);
   leg_io_free (m->leg_io);
-  pace_free (m->pace);
-  edits_free (m->edits);
+  slow_legs_free (m->slow_legs);
+  outside_writes_free (m->outside_writes);
   members_fini (m);
   range_locks_fini (m->held);
   range_locks_fini (m->ranges);
@@ -112,21 +112,21 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
   range_locks_init (m->held);
   m->jobs = jobs_new ();
   members_init (m, num_legs, legs);
-  m->edits = edits_new ();
-  m->pace = pace_new ();
+  m->outside_writes = outside_writes_new ();
+  m->slow_legs = slow_legs_new ();
   m->leg_io = leg_io_new ();
   mirror_damage_init (m);
   m->repair_counts = repair_counts_new ();
-  m->mend = mend_new ();
+  m->repair_io = repair_io_new ();
   m->unverified = unverified_new ();
   m->recent = recent_new ();
-  m->sieve = sieve_new ();
+  m->remote_compare = remote_compare_new ();
   m->throttle = scan_throttle_new (options->resync_rate);
   m->reconcile = reconcile_new ();
   m->resync = resync_new ();
-  m->edits_check = edits_check_new ();
+  m->outside_check = outside_check_new ();
   m->slots = slots_new ();
-  m->proofs = proofs_new ();
+  m->probations = probations_new ();
   m->watchdog = watchdog_new ();
   m->monitor = monitor_new ();
   m->space = space_new ();
@@ -136,8 +136,8 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
     return NULL;
   }
   FOR_EACH_LEG (i, m->log != NULL ? members_written (m) : 0)
-    edits_restart (m, i, false);
-  m->sum_fill = audit_fill_new (m->sums, m->sectors);
+    outside_writes_restart (m, i, false);
+  m->sum_fill = fill_new (m->sums, m->sectors);
   return m;
 }
 
@@ -177,6 +177,6 @@ dm_mirror_free (struct dm_mirror *m)
   jobs_stop (m, scan_interrupt);
   if (m->log != NULL && !m->options.read_only && !mirror_is_superseded (m))
     checkpoint_final (m);
-  unverified_tell (m);
+  unverified_report (m);
   free_parts (m);
 }

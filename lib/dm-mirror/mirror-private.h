@@ -30,22 +30,22 @@ struct dm_mirror {
   struct range_locks held[1];   /* the same of clients' writes, while they wait: see hold.h */
   struct jobs *jobs;
   struct members *members;
-  struct edits *edits;
-  struct pace *pace;
+  struct outside_writes *outside_writes;
+  struct slow_legs *slow_legs;
   struct leg_io *leg_io;
   struct mirror_damage *damage;
   struct repair_counts *repair_counts;
-  struct mend *mend;
+  struct repair_io *repair_io;
   struct unverified *unverified;
   struct recent *recent;
-  struct sieve *sieve;
+  struct remote_compare *remote_compare;
   struct throttle *throttle;
   struct reconcile *reconcile;
   struct resync *resync;
   struct sum_fill *sum_fill;
-  struct edits_check *edits_check;
+  struct outside_check *outside_check;
   struct slots *slots;
-  struct proofs *proofs;
+  struct probations *probations;
   struct watchdog *watchdog;
   struct monitor *monitor;
   struct space *space;
@@ -53,8 +53,8 @@ struct dm_mirror {
 };
 
 /* The most that is compared at once. */
-#define SURVEY_SECTORS 2048
-#define SURVEY_BLOCKS (SURVEY_SECTORS / DM_SUM_SECTORS)
+#define COMPARE_SECTORS 2048
+#define COMPARE_BLOCKS (COMPARE_SECTORS / DM_SUM_SECTORS)
 
 #define BYTES(sectors) ((uint64_t)(sectors) * DM_IO_SECTOR_SIZE)
 #define LOAD(variable) __atomic_load_n (&(variable), __ATOMIC_ACQUIRE)

@@ -54,7 +54,7 @@ struct findings {
   unsigned long in_sync;    /* of these, those that can be believed */
   unsigned long lost;       /* changed while they were not served (S4), or perhaps */
   unsigned long changed;    /* of these: its stamp shows that */
-  unsigned long questioned; /* of these: only as the last server has not finished comparing (S6) */
+  unsigned long suspect;    /* of these: only as the last server has not finished comparing (S6) */
   unsigned long set_back;   /* of these: the leg's copy of the log is older than it can be */
   unsigned long foreign;    /* of these: written after the copies of the log that are there */
   unsigned long unchanged;  /* stamps show that nobody has written them */
@@ -188,7 +188,7 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
       continue;
     }
     f->changed |= change == LEG_CHANGED ? 1UL << i : 0;
-    f->questioned |= examine_was_only_questioned (m, &known, &f->now[i]) ? 1UL << i : 0;
+    f->suspect |= examine_was_only_suspect (m, &known, &f->now[i]) ? 1UL << i : 0;
     if ((f->changed | f->set_back) & 1UL << i || f->verdicts[i].kind != DM_MIRROR_VOUCHED)
       f->lost |= 1UL << i;
     if (change == LEG_UNCHANGED && !(f->set_back & 1UL << i))
@@ -322,7 +322,7 @@ take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **er
              f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i :
                                            !(f->changed & 1UL << i))
       told |= 1UL << i;
-  FOR_EACH_LEG (i, told == 0 ? legs & f->questioned : 0)
+  FOR_EACH_LEG (i, told == 0 ? legs & f->suspect : 0)
     told |= f->verdicts[i].kind == DM_MIRROR_VOUCHED ? 1UL << i : 0;
   if (told == 0 && legs != 0 && is_whole && (f->recorded & ~f->there) == 0 &&
       (are_peers (m, f, legs) || sums_decide (m, f, error)))
@@ -689,7 +689,7 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
     members_inherit_loss (m, true);
   if (dm_sum_is_on (m->sums)) {
     dm_sum_confirm (m->sums);
-    audit_make_sum_copies (m);
+    fill_make_sum_copies (m);
   }
   return true;
 }
@@ -718,14 +718,15 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
     start_leg (m, f, i);
   members_start (m, f->in_doubt, f->late);
   FOR_EACH_LEG (i, f->unproven & f->in_sync)
-    members_tell (m, i, NOTICE_LEG_CHANGED,
-                  " is unverified (%s), as all regions in sync are: each chunk is compared before "
-                  "it is read%s",
-                  f->changed & 1UL << i ? "it changed while it was not served" : f->verdicts[i].why,
-                  dm_sum_is_on (m->sums) ?
-                    "; the checksums decide: blocks that were edited on all of them cannot be read "
-                    "until 'dmioctl scrub start --repair-from LEG' takes them" :
-                    "");
+    members_notify (
+      m, i, NOTICE_LEG_CHANGED,
+      " is unverified (%s), as all regions in sync are: each chunk is compared before "
+      "it is read%s",
+      f->changed & 1UL << i ? "it changed while it was not served" : f->verdicts[i].why,
+      dm_sum_is_on (m->sums) ?
+        "; the checksums decide: blocks that were edited on all of them cannot be read "
+        "until 'dmioctl scrub start --repair-from LEG' takes them" :
+        "");
   if (!dm_log_is_dirty (m->log) || f->unproven & f->changed)
     checkpoint_stamp (m);
   return true;

@@ -33,7 +33,7 @@ get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->log_copies_unopened = members_unopened_copies (m); /* before the open ones */
   for (uint64_t i = 0; i < end && (i = dm_log_next_unreconciled (m->log, i, end)) < end; i++)
     differing++;
-  s->to_reconcile = MAX (mirror_chunk_bytes (m, differing), BYTES (edits_check_left (m)));
+  s->to_reconcile = MAX (mirror_chunk_bytes (m, differing), BYTES (outside_check_left (m)));
   s->reconciling = s->reconciling || s->to_reconcile != 0;
   s->chunk = BYTES (dm_log_chunk (m->log));
   for (; n < DM_IO_MAX_REGIONS && dm_log_get_copy (m->log, n, &s->copies[n]); n++)
@@ -56,7 +56,7 @@ get_sums_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->sum_copies_all = sums.wanted;
   s->sums_refusing = sums.refusing;
   s->sums_lack_room = sums.lack_room;
-  s->to_sum = BYTES (audit_sectors_to_fill (m));
+  s->to_sum = BYTES (fill_sectors_left (m));
 }
 
 static int
@@ -71,7 +71,7 @@ void
 dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
 {
   JOBS_VISIT (m);
-  edits_glance (m);
+  outside_writes_stat (m);
   memset (s, 0, sizeof *s);
   s->size = BYTES (mirror_sectors (m));
   s->quorum = mirror_quorum (m);
@@ -90,11 +90,11 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
     get_sums_status (m, s);
   for (struct dm_mirror_leg_status *l = s->legs; l < s->legs + s->num_legs; l++) {
     space_get_status (m, l);
-    l->slow = pace_slow (m) & 1UL << l->slot;
-    if (l->reason == NULL && members_questioned (m) & 1UL << l->slot)
-      l->reason =
-        g_strdup (edits_certain (m) & 1UL << l->slot ? "another program has written to it" :
-                                                       "another program may have written to it");
+    l->slow = slow_legs_kept (m) & 1UL << l->slot;
+    if (l->reason == NULL && members_suspect (m) & 1UL << l->slot)
+      l->reason = g_strdup (outside_writes_certain (m) & 1UL << l->slot ?
+                              "another program has written to it" :
+                              "another program may have written to it");
   }
   qsort (s->legs, s->num_legs, sizeof s->legs[0], by_number);
 }
@@ -115,7 +115,7 @@ bool
 dm_mirror_is_in_sync (struct dm_mirror *m)
 {
   return members_unflushed (m) == 0 && members_in_sync (m) == members_all (m) &&
-         members_offline (m) == 0 && !members_may_differ (m) && edits_to_compare (m) == 0;
+         members_offline (m) == 0 && !members_may_differ (m) && outside_writes_to_compare (m) == 0;
 }
 
 sector_t

@@ -267,10 +267,10 @@ extern void dm_sum_clean_end (struct dm_sum *sums);
 
 /* Do a part of what is needed so that each copy of the log in use has a copy of the checksums, and
  * the journal and the cache have room.  Returns true if there is more to do now.  To be called
- * regularly; and soon if dm_sum_wants_tending, which does not wait, has returned true.
+ * regularly; and soon if dm_sum_wants_maintenance, which does not wait, has returned true.
  */
-extern bool dm_sum_tend (struct dm_sum *sums);
-extern bool dm_sum_wants_tending (struct dm_sum *sums);
+extern bool dm_sum_maintain (struct dm_sum *sums);
+extern bool dm_sum_wants_maintenance (struct dm_sum *sums);
 
 /* A scrub has passed N blocks from FIRST on: read their part of all copies from the media, and
  * report and repair what is damaged.  The parts are larger than blocks, and all are covered when

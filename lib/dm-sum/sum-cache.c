@@ -200,10 +200,10 @@ conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
     if (m->sequence[i] == 0 && m->unread != 0)
       return false;
     if (m->sequence[i] == 0 && first < s->blocks)
-      sum_tell_lost (s, first);
+      sum_report_lost (s, first);
   }
   FOR_EACH_COPY (i, (m->damaged | m->unread) & sum_usable (s))
-    sum_tell_damage (s, i);
+    sum_report_damage (s, i);
   page->stored = hash_page (page);
   if (m->differs || (m->damaged | m->unread) != 0)
     sum_set_dirty (s, page);
@@ -239,7 +239,7 @@ give_up (struct dm_sum *s, uint64_t index)
 {
   struct sum_page *page = make_page (s, index, DM_SUM_UNKNOWN);
 
-  sum_tell_lost (s, index * SUM_PER_PAGE);
+  sum_report_lost (s, index * SUM_PER_PAGE);
   sum_set_dirty (s, page);
   apply_pending (s, page);
   return page;
@@ -278,7 +278,7 @@ unlist (struct dm_sum *s, uint64_t index)
     give_up (s, index);
     return;
   }
-  sum_tell_lost (s, index * SUM_PER_PAGE);
+  sum_report_lost (s, index * SUM_PER_PAGE);
   sum_list (s, index, SUM_PAGE_UNKNOWN);
 }
 

@@ -23,7 +23,7 @@
 #include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
-/* So many pages are copied in one call of dm_sum_tend. */
+/* So many pages are copied in one call of dm_sum_maintain. */
 #define STEP 64
 /* The delay between tries of the last copies. */
 #define RETRY_NSEC NSEC_PER_SEC
@@ -426,7 +426,7 @@ flush_if_idle (struct dm_sum *s)
 }
 
 bool
-sum_tend (struct dm_sum *s)
+sum_maintain (struct dm_sum *s)
 {
   sum_follow_log (s);
   flush_if_idle (s);
@@ -452,7 +452,8 @@ sum_tend (struct dm_sum *s)
 bool
 sum_make_ready (struct dm_sum *s)
 {
-  struct guard_deputy *deputy = guard_set_deputy (NULL); /* it could not take over the locks */
+  struct timeout_handler *deputy =
+    timeout_set_handler (NULL); /* it could not take over the locks */
 
   pthread_mutex_unlock (&s->lock);
   sum_lock_both (s);
@@ -461,9 +462,9 @@ sum_make_ready (struct dm_sum *s)
 
     if (sync_if_needed (s))
       break;
-    more = sum_usable (s) != 0 ? s->lapses != lapses : sum_tend (s) || await_closing (s);
+    more = sum_usable (s) != 0 ? s->lapses != lapses : sum_maintain (s) || await_closing (s);
   }
-  pthread_mutex_unlock (&s->tending);
-  guard_set_deputy (deputy);
+  pthread_mutex_unlock (&s->maintenance);
+  timeout_set_handler (deputy);
   return s->current == 0 || sum_is_ready (s);
 }

@@ -87,7 +87,7 @@ merge_copy (struct dm_sum *s, unsigned int copy, uint64_t group, const unsigned 
     const uint64_t sequence = sum_decode_record (data + i * SUM_RECORD, seed, NULL);
 
     if (sequence == 0)
-      sum_tell_damage (s, copy);
+      sum_report_damage (s, copy);
     if (sequence == 0 || (best[i] != 0 && sequence != best[i]))
       s->group_changed[group] = true;
     if (sequence > best[i])
@@ -118,7 +118,7 @@ load_group (struct dm_sum *s, uint64_t group)
       sum_list (s, page, SUM_PAGE_UNKNOWN);
     else if (best[i / (SUM_GROUP / SUM_RECORDS)] == 0) {
       sum_list (s, page, SUM_PAGE_STORED);
-      sum_tell_lost (s, page * SUM_PER_PAGE);
+      sum_report_lost (s, page * SUM_PER_PAGE);
     }
   return any;
 }

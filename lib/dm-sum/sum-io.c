@@ -106,7 +106,7 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
 }
 
 void
-sum_tell_damage (struct dm_sum *s, unsigned int copy)
+sum_report_damage (struct dm_sum *s, unsigned int copy)
 {
   struct sum_copy *c = &s->copies[copy];
 
@@ -119,7 +119,7 @@ sum_tell_damage (struct dm_sum *s, unsigned int copy)
 }
 
 void
-sum_tell_lost (struct dm_sum *s, uint64_t block)
+sum_report_lost (struct dm_sum *s, uint64_t block)
 {
   if (!s->told_lost)
     notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
@@ -169,7 +169,7 @@ dm_sum_watch_hangs (struct dm_sum *s, struct hang_watch *watch)
   }
   const struct hang_verdict verdict = hangs_find (watch, &copies);
 
-  hangs_give_up (&copies, verdict.hung & ~of_log);
+  hangs_abandon (&copies, verdict.hung & ~of_log);
   FOR_EACH_COPY (i, s->written & ~s->failing)
     if (bdev_is_given_up (s->copies[i].region.bdev))
       sum_fail_copy (s, i, "their place does not answer");

@@ -155,7 +155,7 @@ take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
     c->base = h->base;
     s->written = s->current |= 1UL << i;
     if (is_short)
-      sum_tell_damage (s, i);
+      sum_report_damage (s, i);
     if (sum_open_copy (s, i, c->base + sum_end_at (s->blocks), &error) < 0)
       sum_fail_copy (s, i, error);
     g_free (error);

@@ -104,11 +104,11 @@ struct dm_sum {
   /* One thread at a time opens copies, writes their tables or headers, or turns checksums on or
    * off.  It owns the next six.
    */
-  pthread_mutex_t tending;
+  pthread_mutex_t maintenance;
   uint64_t cursor;           /* the next page for the copy that is being filled */
   struct sum_digests *found; /* of pages that it has already; or NULL */
   uint64_t token, token_before;
-  uint64_t idle_head;       /* of the journal, at the last sync or sum_tend */
+  uint64_t idle_head;       /* of the journal, at the last sync or sum_maintain */
   struct sum_header header; /* of the last sync, but for the tokens */
 
   pthread_mutex_t lock; /* owns the rest; never held over I/O */
@@ -118,7 +118,7 @@ struct dm_sum {
   uint64_t id, filled, run, weak_below, earlier_below; /* see struct sum_header */
   uint64_t sequence;                                   /* of the records that this sync writes */
   bool on;                                             /* atomic to read */
-  bool crowded;                                        /* atomic: see dm_sum_wants_tending */
+  bool crowded;                                        /* atomic: see dm_sum_wants_maintenance */
   bool alone, exact;                                   /* see dm_sum_note_alone, dm_sum_is_exact */
   bool upgraded, limited; /* by this start: from version 1; to less trust */
   bool none_stale;        /* see dm_sum_none_was_stale */
@@ -205,7 +205,7 @@ sum_void_tickets (struct dm_sum *s)
 static inline void
 sum_lock_both (struct dm_sum *s)
 {
-  pthread_mutex_lock (&s->tending);
+  pthread_mutex_lock (&s->maintenance);
   pthread_mutex_lock (&s->lock);
 }
 
@@ -213,7 +213,7 @@ static inline void
 sum_unlock_both (struct dm_sum *s)
 {
   pthread_mutex_unlock (&s->lock);
-  pthread_mutex_unlock (&s->tending);
+  pthread_mutex_unlock (&s->maintenance);
 }
 
 /* How many of N blocks from FIRST on are in the same page. */
@@ -238,9 +238,9 @@ extern void sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
 /* Stop using these copies.  Another has to be current, unless none of them is. */
 extern void sum_drop_copies (struct dm_sum *s, unsigned long copies);
 /* Part of a copy is not valid, and will be written again. */
-extern void sum_tell_damage (struct dm_sum *s, unsigned int copy);
+extern void sum_report_damage (struct dm_sum *s, unsigned int copy);
 /* Checksums from this block on are valid on no copy, and have to be taken from the legs. */
-extern void sum_tell_lost (struct dm_sum *s, uint64_t block);
+extern void sum_report_lost (struct dm_sum *s, uint64_t block);
 /* Stop writing the copies whose copies of the log are not in use, and return those that stay as
  * they are the last.  The log there would not know that a chunk is dirty.
  */
@@ -479,8 +479,8 @@ sum_place (const struct dm_sum *s, const struct sum_copy *c)
  * store does.
  */
 extern int sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error);
-/* See dm_sum_tend. */
-extern bool sum_tend (struct dm_sum *s);
+/* See dm_sum_maintain. */
+extern bool sum_maintain (struct dm_sum *s);
 extern bool sum_close_unused (struct dm_sum *s);
 /* Do what is needed so that a write can go on.  False if that is not possible now. */
 extern bool sum_make_ready (struct dm_sum *s);

@@ -56,7 +56,7 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
   s->pending = g_hash_table_new_full (NULL, NULL, NULL, g_free);
   s->before = g_hash_table_new (NULL, NULL);
   sum_suspects_reset (s);
-  pthread_mutex_init (&s->tending, NULL);
+  pthread_mutex_init (&s->maintenance, NULL);
   pthread_mutex_init (&s->lock, NULL);
   pthread_cond_init (&s->idle, NULL);
   return s;
@@ -73,7 +73,7 @@ dm_sum_free (struct dm_sum *s)
       s->store.close (s->store.context, &s->copies[i].region, !s->on);
   pthread_cond_destroy (&s->idle);
   pthread_mutex_destroy (&s->lock);
-  pthread_mutex_destroy (&s->tending);
+  pthread_mutex_destroy (&s->maintenance);
   g_hash_table_destroy (s->before);
   g_hash_table_destroy (s->pending);
   g_hash_table_destroy (s->table);
@@ -269,17 +269,17 @@ dm_sum_grow (struct dm_sum *s, sector_t volume)
  */
 
 bool
-dm_sum_tend (struct dm_sum *s)
+dm_sum_maintain (struct dm_sum *s)
 {
   sum_lock_both (s);
   __atomic_store_n (&s->crowded, false, __ATOMIC_RELAXED);
-  const bool more = sum_tend (s);
+  const bool more = sum_maintain (s);
   sum_unlock_both (s);
   return more;
 }
 
 bool
-dm_sum_wants_tending (struct dm_sum *s)
+dm_sum_wants_maintenance (struct dm_sum *s)
 {
   return __atomic_load_n (&s->crowded, __ATOMIC_RELAXED) &&
          __atomic_exchange_n (&s->crowded, false, __ATOMIC_RELAXED);
@@ -306,7 +306,7 @@ dm_sum_hand_over (struct dm_sum *s, const char *place)
   retry_now (s);
   for (bool more = true; more && is_only_copy (s, place);) {
     pthread_mutex_unlock (&s->lock);
-    more = dm_sum_tend (s);
+    more = dm_sum_maintain (s);
     pthread_mutex_lock (&s->lock);
   }
   const bool ok = !is_only_copy (s, place);
@@ -320,14 +320,14 @@ dm_sum_hand_over (struct dm_sum *s, const char *place)
 bool
 dm_sum_close_unused (struct dm_sum *s)
 {
-  const bool may_sync = pthread_mutex_trylock (&s->tending) == 0;
+  const bool may_sync = pthread_mutex_trylock (&s->maintenance) == 0;
 
   pthread_mutex_lock (&s->lock);
   sum_follow_log (s);
   if (may_sync && !sum_is_ready (s))
     sum_sync (s);
   if (may_sync)
-    pthread_mutex_unlock (&s->tending);
+    pthread_mutex_unlock (&s->maintenance);
   const bool all = sum_close_unused (s) && (may_sync || s->current == 0 || sum_is_ready (s));
   pthread_mutex_unlock (&s->lock);
   return all;

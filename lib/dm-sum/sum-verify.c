@@ -55,7 +55,7 @@ verify_header (struct dm_sum *s, unsigned int copy)
   read_medium (s, copy, SUM_HEADER, 1, data);
   if (!sum_decode_header (data, dm_log_uuid (s->log), &header) || header.id != s->id ||
       header.tail != s->header.tail)
-    sum_tell_damage (s, copy);
+    sum_report_damage (s, copy);
 }
 
 /* True if each record is blank, or has been written there by any run. */
@@ -83,7 +83,7 @@ repair_journal_page (struct dm_sum *s, unsigned int copy, uint64_t page)
   c->journal_busy = true;
   const bool ok = sum_io (s, copy, DM_IO_READ, page, 1, data) == 0 && is_journal_page (page, data);
   if (!ok && sum_usable (s) & 1UL << copy) {
-    sum_tell_damage (s, copy);
+    sum_report_damage (s, copy);
     memcpy (data, s->journal.ring + page * SUM_PAGE, SUM_PAGE);
     sum_io (s, copy, DM_IO_WRITE, page, 1, data);
   }
@@ -136,7 +136,7 @@ static void
 tell (struct dm_sum *s, unsigned long wrong)
 {
   FOR_EACH_COPY (i, wrong & sum_usable (s))
-    sum_tell_damage (s, i);
+    sum_report_damage (s, i);
 }
 
 static void

@@ -21,7 +21,7 @@
 /* All that counts is in the first sector, so it is not torn. */
 struct stored_header {
   char magic[8];
-  uint64_t format, state, volume, piece, instant, mtime, writer, table_hash;
+  uint64_t format, state, volume, extent, instant, mtime, writer, table_hash;
   char uuid[40], name[184];
   uint64_t hash;
   char unused[BACKUP_BLOCK - 304];
@@ -56,7 +56,7 @@ backup_header_read (const struct io_region *region, bool is_sidecar, struct back
     return BACKUP_OF_LATER_RELEASE;
   *h = (struct backup_header){
     .state = state,
-    .pieces = { GUINT64_FROM_LE (s.volume), GUINT64_FROM_LE (s.piece) },
+    .extents = { GUINT64_FROM_LE (s.volume), GUINT64_FROM_LE (s.extent) },
     .instant = GUINT64_FROM_LE (s.instant),
     .mtime = GUINT64_FROM_LE (s.mtime),
     .writer = GUINT64_FROM_LE (s.writer),
@@ -65,7 +65,7 @@ backup_header_read (const struct io_region *region, bool is_sidecar, struct back
   memcpy (h->uuid, s.uuid, sizeof h->uuid - 1);
   memcpy (h->name, s.name, sizeof h->name - 1);
 
-  const bool is_valid = pieces_are_valid (h->pieces) && g_uuid_string_is_valid (h->uuid) &&
+  const bool is_valid = extents_are_valid (h->extents) && g_uuid_string_is_valid (h->uuid) &&
                         g_utf8_validate (h->name, -1, NULL);
   return is_valid ? BACKUP_FOUND : BACKUP_NOT_FOUND;
 }
@@ -76,8 +76,8 @@ backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK])
   struct stored_header s = {
     .format = GUINT64_TO_LE (FORMAT),
     .state = GUINT64_TO_LE (h->state),
-    .volume = GUINT64_TO_LE (h->pieces.volume),
-    .piece = GUINT64_TO_LE (h->pieces.each),
+    .volume = GUINT64_TO_LE (h->extents.volume),
+    .extent = GUINT64_TO_LE (h->extents.each),
     .instant = GUINT64_TO_LE (h->instant),
     .mtime = GUINT64_TO_LE (h->mtime),
     .writer = GUINT64_TO_LE (h->writer),
@@ -118,5 +118,5 @@ backup_header_behind (const struct io_region *region, struct backup_header *h)
 
   return backup_header_read (region, false, h) == BACKUP_FOUND ||
          (region->count < device.count && backup_header_read (&device, false, h) == BACKUP_FOUND &&
-          region->sector < h->pieces.volume && !contents_are_blank (region));
+          region->sector < h->extents.volume && !contents_are_blank (region));
 }

@@ -29,7 +29,7 @@ enum backup_state {
 
 struct backup_header {
   enum backup_state state;
-  struct pieces pieces;
+  struct extents extents;
   uint64_t instant; /* of the last whole image, in nsec since 1970; or 0 */
   uint64_t mtime;   /* of a whole image with a sidecar */
   uint64_t writer;  /* random, for each backup */

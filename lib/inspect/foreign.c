@@ -188,14 +188,14 @@ try_sidecar (struct search *s, const char *file)
   if (s->found.uuid == NULL && s->region->count > 0 && backup_header_beside (file, &backup))
     found_backup (s, &backup);
 
-  const struct roster *log = s->found.uuid == NULL ? inspect (all, sidecar)->log : NULL;
+  const struct membership *log = s->found.uuid == NULL ? inspect (all, sidecar)->log : NULL;
 
   if (log != NULL && g_strcmp0 (log->log.uuid, s->own) != 0)
     s->found = (struct foreign){
       .uuid = g_strdup (log->log.uuid),
       .evidence = g_strdup_printf ("%s is the log of mirror %s, so this may be a leg of that", path,
                                    log->log.uuid),
-      .is_sure = roster_slots_of (log, &inspect (all, s->spec)->identity) != 0,
+      .is_sure = membership_slots_of (log, &inspect (all, s->spec)->identity) != 0,
     };
 }
 

@@ -30,7 +30,7 @@ struct known_medium {
 
 struct known_log {
   sector_t sector;
-  struct roster *roster;
+  struct membership *membership;
   char uuid[37];
   uint32_t later_version;
   bool is_unreadable;
@@ -51,7 +51,7 @@ static const struct inspection nothing = { .medium = &no_medium };
 static void
 free_log (void *data)
 {
-  roster_free (((struct known_log *)data)->roster);
+  membership_free (((struct known_log *)data)->membership);
   g_free (data);
 }
 
@@ -181,13 +181,13 @@ inspect_open (const char *path, char **error)
 }
 
 static struct known_log *
-add_log (struct known_medium *m, sector_t sector, struct roster *roster)
+add_log (struct known_medium *m, sector_t sector, struct membership *membership)
 {
   struct known_log *log = g_new (struct known_log, 1);
 
-  *log = (struct known_log){ sector, .roster = roster };
-  if (roster != NULL)
-    g_strlcpy (log->uuid, roster->log.uuid, sizeof log->uuid);
+  *log = (struct known_log){ sector, .membership = membership };
+  if (membership != NULL)
+    g_strlcpy (log->uuid, membership->log.uuid, sizeof log->uuid);
   m->logs = g_slist_prepend (m->logs, log);
   return log;
 }
@@ -200,11 +200,12 @@ read_log (struct known_medium *m, struct block_device *bdev, sector_t sector)
   const struct io_region region = { bdev, MIN (sector, size), size - MIN (sector, size) };
   struct log_description d = { .is_unreadable = false };
   g_autofree char *why = NULL;
-  struct known_log *log = add_log (
-    m, sector, bdev != NULL && log_describe_members (&region, &d, &why) ? roster_new (&d) : NULL);
+  struct known_log *log =
+    add_log (m, sector,
+             bdev != NULL && log_describe_members (&region, &d, &why) ? membership_new (&d) : NULL);
 
   log->is_unreadable = d.is_unreadable;
-  if (bdev != NULL && log->roster == NULL)
+  if (bdev != NULL && log->membership == NULL)
     log->later_version = dm_log_identify (&region, log->uuid);
   return log;
 }
@@ -225,10 +226,11 @@ find_label_in_log (struct block_device *bdev, struct medium *m)
   const sector_t size = dm_bdev_sectors (bdev), at = MIN (DISK_LABEL_LOG_SECTOR, size);
   struct log_description d = { .is_unreadable = false };
   g_autofree char *why = NULL;
-  g_autoptr (Roster) log =
-    log_describe_members (&(struct io_region){ bdev, at, size - at }, &d, &why) ? roster_new (&d) :
-                                                                                  NULL;
-  const char *id = log != NULL ? identity_label (roster_own_identity (log)) : NULL;
+  g_autoptr (Membership) log =
+    log_describe_members (&(struct io_region){ bdev, at, size - at }, &d, &why) ?
+      membership_new (&d) :
+      NULL;
+  const char *id = log != NULL ? identity_label (membership_own_identity (log)) : NULL;
   const struct spec *leg = id != NULL ? log->legs[log->log.leg].place : NULL;
 
   m->is_unreadable = log == NULL && d.is_unreadable;
@@ -312,7 +314,7 @@ look_at_disk (struct known_medium *m)
 
   m->medium.hardware = identity_of_path (m->medium.path, &m->medium.st, 0);
   if (disk.bdev != NULL && read_label (disk.bdev, &m->medium)) {
-    const struct roster *log = read_log (m, disk.bdev, DISK_LABEL_LOG_SECTOR)->roster;
+    const struct membership *log = read_log (m, disk.bdev, DISK_LABEL_LOG_SECTOR)->membership;
 
     m->medium.sectors = dm_bdev_sectors (disk.bdev);
     m->medium.overlay = find_overlay (&disk, &m->medium, log != NULL && !log->log.has_one_super);
@@ -330,7 +332,7 @@ kind_of (const struct spec *spec, struct stat *st)
 {
   if (spec->is_uri)
     return LOCATION_EXPORT;
-  if (guard_path_hangs (spec->absolute, NULL))
+  if (timeout_path_hangs (spec->absolute, NULL))
     return LOCATION_SILENT;
   if (stat (spec->absolute, st) == -1)
     return LOCATION_ABSENT;
@@ -376,7 +378,7 @@ find_medium (struct inspections *all, const struct spec *spec)
 static void
 take_log (struct inspection *seen, const struct known_log *log)
 {
-  seen->log = log->roster;
+  seen->log = log->membership;
   seen->later_version = log->later_version;
   seen->is_unreadable = log->is_unreadable;
   memcpy (seen->uuid, log->uuid, sizeof seen->uuid);
@@ -400,7 +402,7 @@ look_at_log (struct known_medium *m, struct inspection *seen)
 static struct spec *
 read_link (const char *link)
 {
-  g_autofree char *target = guard_path_hangs (link, NULL) ? NULL : g_file_read_link (link, NULL);
+  g_autofree char *target = timeout_path_hangs (link, NULL) ? NULL : g_file_read_link (link, NULL);
   g_autofree char *directory = g_path_get_dirname (link);
   g_autofree char *path = target != NULL ? realpath (link, NULL) : NULL;
 
@@ -568,7 +570,7 @@ inspections_catch_up (struct inspections *all)
 
 void
 inspections_assume (struct inspections *all, const struct medium *medium,
-                    const struct identity *identity, sector_t sector, struct roster *log)
+                    const struct identity *identity, sector_t sector, struct membership *log)
 {
   struct known_medium *m = add_medium (all, medium->path);
   char *path = m->medium.path;
@@ -624,8 +626,8 @@ inspection_expand (const struct inspection *seen, const struct spec *spec)
 }
 
 bool
-inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
-                       const struct roster *log)
+inspection_is_of_copy (const struct inspection *seen, const struct membership *own,
+                       const struct membership *log)
 {
   const char *hardware = identity_text (&seen->medium->hardware);
 
@@ -635,7 +637,7 @@ inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
   return own != NULL && seen->identity.kind == IDENTITY_LABEL &&
          record_hardware (own->log.record, seen->identity.text, hardware) == HARDWARE_SAME &&
          (record_hardware (log->log.record, seen->identity.text, hardware) != HARDWARE_SAME ||
-          roster_slots_of (log, &seen->identity) == 0) &&
+          membership_slots_of (log, &seen->identity) == 0) &&
          record_hardware_differs (own->log.record, log->log.record);
 }
 
@@ -655,7 +657,7 @@ inspection_is_log_of (inspector *look, struct inspections *all, const struct spe
 }
 
 int
-inspection_own_slot (inspector *look, struct inspections *all, const struct roster *own)
+inspection_own_slot (inspector *look, struct inspections *all, const struct membership *own)
 {
   const struct log_description *d = &own->log;
 

@@ -58,10 +58,10 @@ struct inspection {
   struct spec *own_log, *link;
 
   /* Of a copy of the log. */
-  const struct roster *log; /* NULL: none that is valid is there */
-  char uuid[37];            /* also if it was not written to the end; or empty */
-  uint32_t later_version;   /* of a log that this release does not know; or 0 */
-  bool is_unreadable;       /* so it may be anybody's */
+  const struct membership *log; /* NULL: none that is valid is there */
+  char uuid[37];                /* also if it was not written to the end; or empty */
+  uint32_t later_version;       /* of a log that this release does not know; or 0 */
+  bool is_unreadable;           /* so it may be anybody's */
 };
 
 struct inspections;
@@ -101,7 +101,7 @@ extern bool inspections_catch_up (struct inspections *all);
  */
 extern void inspections_assume (struct inspections *all, const struct medium *medium,
                                 const struct identity *identity, sector_t sector,
-                                struct roster *log);
+                                struct membership *log);
 
 /*----------------------------------------------------------------------
  * Questions that need no further I/O
@@ -143,8 +143,8 @@ extern struct spec *inspect_log_on_disk (const struct spec *spec, const struct d
 /* True if the region SEEN, with its OWN log, is of a copy of the mirror of LOG, or of its original.
  * A copy is marked; a labelled disk of the original has served among other disks than LOG knows.
  */
-extern bool inspection_is_of_copy (const struct inspection *seen, const struct roster *own,
-                                   const struct roster *log);
+extern bool inspection_is_of_copy (const struct inspection *seen, const struct membership *own,
+                                   const struct membership *log);
 
 /* The next two ask for further inspections, by inspect or inspected. */
 typedef const struct inspection *inspector (struct inspections *all, const struct spec *spec);
@@ -154,7 +154,8 @@ extern bool inspection_is_log_of (inspector *look, struct inspections *all, cons
                                   const struct spec *leg);
 
 /* The slot of the leg whose own copy OWN is, or -1.  Logs before version 4 tell that by places. */
-extern int inspection_own_slot (inspector *look, struct inspections *all, const struct roster *own);
+extern int inspection_own_slot (inspector *look, struct inspections *all,
+                                const struct membership *own);
 
 /*----------------------------------------------------------------------
  * Reading

@@ -12,16 +12,16 @@
 /* So many superblocks can be written before the next one records that a label has them. */
 #define MOST_AHEAD 3
 
-struct roster *
-roster_new (struct log_description *d)
+struct membership *
+membership_new (struct log_description *d)
 {
-  struct roster *r = g_new0 (struct roster, 1);
+  struct membership *r = g_new0 (struct membership, 1);
 
   r->log = *d;
   FOR_EACH_SLOT (i, r) {
     const struct log_names *names = &d->legs[i].names;
 
-    if (!g_str_has_suffix (names->id, ROSTER_NOWHERE))
+    if (!g_str_has_suffix (names->id, MEMBERSHIP_NOWHERE))
       r->legs[i].place = spec_parse_region (names->id, NULL);
     r->legs[i].identity = identity_parse (names->identity);
   }
@@ -30,26 +30,26 @@ roster_new (struct log_description *d)
   return r;
 }
 
-struct roster *
-roster_read (const struct io_region *region)
+struct membership *
+membership_read (const struct io_region *region)
 {
   g_autofree char *why = NULL;
   struct log_description d;
 
-  return log_describe_members (region, &d, &why) ? roster_new (&d) : NULL;
+  return log_describe_members (region, &d, &why) ? membership_new (&d) : NULL;
 }
 
-struct roster *
-roster_of_log (struct dm_log *log)
+struct membership *
+membership_of_log (struct dm_log *log)
 {
   struct log_description d;
 
   log_describe_loaded (log, &d);
-  return roster_new (&d);
+  return membership_new (&d);
 }
 
 void
-roster_free (struct roster *r)
+membership_free (struct membership *r)
 {
   if (r == NULL)
     return;
@@ -64,14 +64,14 @@ roster_free (struct roster *r)
 /* B is as new but for a commit, and has the names of the legs and the record, of which A lacks
  * some. */
 static bool
-stands_in (const struct roster *b, const struct roster *a)
+stands_in (const struct membership *b, const struct membership *a)
 {
   return a->log.lacks_names && !b->log.lacks_names && a->log.epoch == b->log.epoch &&
          b->log.sequence + 1 >= a->log.sequence;
 }
 
-const struct roster *
-roster_newer (const struct roster *a, const struct roster *b)
+const struct membership *
+membership_newer (const struct membership *a, const struct membership *b)
 {
   if (a == NULL || b == NULL)
     return a != NULL ? a : b;
@@ -80,7 +80,7 @@ roster_newer (const struct roster *a, const struct roster *b)
 }
 
 unsigned long
-roster_slots_of (const struct roster *r, const struct identity *identity)
+membership_slots_of (const struct membership *r, const struct identity *identity)
 {
   unsigned long slots = 0;
 
@@ -90,7 +90,7 @@ roster_slots_of (const struct roster *r, const struct identity *identity)
 }
 
 const struct identity *
-roster_own_identity (const struct roster *r)
+membership_own_identity (const struct membership *r)
 {
   static const struct identity none = { .kind = IDENTITY_NONE };
 
@@ -98,7 +98,7 @@ roster_own_identity (const struct roster *r)
 }
 
 bool
-roster_is_ahead (const struct roster *own, uint64_t mtime, const struct roster *log)
+membership_is_ahead (const struct membership *own, uint64_t mtime, const struct membership *log)
 {
   const int slot = own->log.leg;
 

@@ -16,7 +16,7 @@ sidecar_file_mode (const char *path)
 {
   struct stat st;
 
-  return !guard_path_hangs (path, NULL) && stat (path, &st) == 0 && S_ISREG (st.st_mode) ?
+  return !timeout_path_hangs (path, NULL) && stat (path, &st) == 0 && S_ISREG (st.st_mode) ?
            st.st_mode & 0666 :
            0;
 }
@@ -42,7 +42,7 @@ sidecar_path (const char *place, const char *suffix)
 {
   AUTO_SPEC *spec = place != NULL ? spec_parse_log (place, NULL) : NULL;
 
-  if (spec == NULL || spec->is_uri || guard_path_hangs (spec->absolute, NULL) ||
+  if (spec == NULL || spec->is_uri || timeout_path_hangs (spec->absolute, NULL) ||
       !g_file_test (spec->device, G_FILE_TEST_IS_REGULAR))
     return NULL;
   return sidecar_name (spec, suffix);

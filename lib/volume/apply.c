@@ -32,7 +32,7 @@ is_recorded_address (const struct application *a, const struct device *d,
                      const struct device *other)
 {
   const struct inspection *seen = inspect (a->seen, other->spec);
-  const struct roster *log = a->plan->log;
+  const struct membership *log = a->plan->log;
 
   if (log == NULL || d->role != other->role)
     return false;
@@ -94,9 +94,9 @@ has_changed (const struct application *a, struct volume *v)
     if (d->has_changed)
       return true;
   FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY) {
-    g_autoptr (Roster) now =
-      d->region.bdev != NULL && !d->spec->is_uri ? roster_read (&d->region) : NULL;
-    const struct roster *then = inspect (a->seen, d->spec)->log;
+    g_autoptr (Membership) now =
+      d->region.bdev != NULL && !d->spec->is_uri ? membership_read (&d->region) : NULL;
+    const struct membership *then = inspect (a->seen, d->spec)->log;
 
     if (now != NULL && (then == NULL || now->log.sequence != then->log.sequence ||
                         strcmp (now->log.uuid, then->log.uuid) != 0))
@@ -170,23 +170,23 @@ bool
 apply_open (struct application *a, struct volume *v, char **error)
 {
   struct params *p = &v->params;
-  const bool has_seeds = scan_read_seeds (&a->seeds, p, error);
+  const bool has_named = scan_read_named (&a->seeds, p, error);
 
   a->seen = inspections_new ();
-  if (has_seeds)
+  if (has_named)
     plan (a, v, true);
-  if (has_seeds && a->plan->log != NULL) /* for timeout= */
+  if (has_named && a->plan->log != NULL) /* for timeout= */
     params_inherit (p, a->plan->log->log.record, NULL);
-  a->patrol = guard_patrol_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
+  a->start_watchdog = timeout_watchdog_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
   v->devices = devices_new (p->timeout, p->readonly);
   if (v->owner.is_dry_run)
     devices_dry_run (v->devices);
   v->legs = legs_new (p, &v->owner, v->devices, v->claim);
   if (!p->log_none) {
-    devices_guard (v->devices);
+    devices_set_timeouts (v->devices);
     v->files = log_files_new (p, &v->owner, v->devices, v->claim, v->legs);
   }
-  if (!has_seeds || (p->label_disks && p->init != INIT_NOT_SAID && !label_disks (a, v, error)))
+  if (!has_named || (p->label_disks && p->init != INIT_NOT_SAID && !label_disks (a, v, error)))
     return false;
 
   const bool ok = open_all (a, v, error);
@@ -223,10 +223,10 @@ apply_end (struct application *a, struct volume *v, bool has_started)
     g_clear_pointer (&v->devices, devices_free);
   }
   labelling_end (&a->labels, has_started, &v->owner);
-  guard_patrol_end (a->patrol);
+  timeout_watchdog_end (a->start_watchdog);
   plan_free (a->plan);
   inspections_free (a->seen);
-  scan_clear_seeds (&a->seeds);
+  scan_clear_named (&a->seeds);
 }
 
 /*----------------------------------------------------------------------
@@ -246,7 +246,7 @@ check_members (const struct plan *plan, struct volume *v, char **error)
     const struct identity identity = identity_parse (leg.identity);
 
     if (PLANNED_LEG (plan, i)->spec->is_uri && PLANNED_LEG (plan, i)->slot < 0 &&
-        roster_slots_of (plan->log, &identity) == 0) {
+        membership_slots_of (plan->log, &identity) == 0) {
       *error = dm_mirror_no_leg (&leg, names->str);
       return false;
     }
@@ -258,7 +258,7 @@ check_members (const struct plan *plan, struct volume *v, char **error)
 static bool
 has_source (const struct application *a, struct volume *v)
 {
-  const struct roster *log = a->plan->log;
+  const struct membership *log = a->plan->log;
 
   for (guint i = 0; i < a->plan->legs->len; i++) {
     const struct planned_leg *leg = PLANNED_LEG (a->plan, i);

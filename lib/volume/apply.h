@@ -20,7 +20,7 @@ struct application {
   struct inspections *seen;
   struct plan *plan;
   struct labelling labels;
-  struct patrol *patrol;
+  struct start_watchdog *start_watchdog;
 };
 
 /* Sets the devices, legs and files of V.  *A is to be cleared in any case. */

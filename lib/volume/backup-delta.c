@@ -18,7 +18,7 @@ struct delta {
   struct events *events;
 
   struct tracker *tracker; /* NULL, or it holds for the next four */
-  struct pieces pieces;
+  struct extents extents;
   uint64_t table_hash;
   uint64_t repairs;
   unsigned int losses;
@@ -60,22 +60,23 @@ count_repairs (const struct delta *d)
 static uint64_t
 hash_table (const struct delta *d)
 {
-  return XXH3_64bits (d->table, pieces_count (d->pieces) * sizeof *d->table);
+  return XXH3_64bits (d->table, extents_count (d->extents) * sizeof *d->table);
 }
 
 bool
-delta_begin (struct delta *d, struct pieces pieces, uint64_t *digests)
+delta_begin (struct delta *d, struct extents extents, uint64_t *digests)
 {
   const uint64_t repairs = count_repairs (d);
   const unsigned int losses = digest_losses (d->mirror);
 
   d->table = digests;
-  if (d->tracker != NULL && d->pieces.volume == pieces.volume && d->pieces.each == pieces.each &&
-      d->table_hash == hash_table (d) && d->repairs == repairs && d->losses == losses)
+  if (d->tracker != NULL && d->extents.volume == extents.volume &&
+      d->extents.each == extents.each && d->table_hash == hash_table (d) && d->repairs == repairs &&
+      d->losses == losses)
     return true;
   tracker_free (d->tracker);
-  d->tracker = tracker_new (d->trackers, pieces);
-  d->pieces = pieces;
+  d->tracker = tracker_new (d->trackers, extents);
+  d->extents = extents;
   d->repairs = repairs;
   d->losses = losses;
   return false;
@@ -84,33 +85,33 @@ delta_begin (struct delta *d, struct pieces pieces, uint64_t *digests)
 static bool
 is_hole (const struct delta *d, sector_t sector, sector_t count)
 {
-  struct bdev_extent extent;
+  struct bdev_extent status;
 
-  return dm_mirror_extents (d->mirror, sector, count, &extent, 1) == 1 && extent.zero &&
-         extent.length >= count * DM_IO_SECTOR_SIZE;
+  return dm_mirror_extents (d->mirror, sector, count, &status, 1) == 1 && status.zero &&
+         status.length >= count * DM_IO_SECTOR_SIZE;
 }
 
 /* The piece with its digest; with its data if that differs from the target's, and is to be SENT. */
-static struct piece *
+static struct extent *
 look_at (const struct delta *d, uint64_t index, bool sent, char **error)
 {
-  const sector_t sector = index * d->pieces.each, count = pieces_sectors (d->pieces, index);
+  const sector_t sector = index * d->extents.each, count = extents_sectors (d->extents, index);
   const uint64_t digest = digest_by_sums (d->mirror, sector, count);
 
   if (digest != DIGEST_UNKNOWN && (!sent || digest == d->table[index]))
-    return piece_new (index, digest, 0);
-  return is_hole (d, sector, count) ? piece_of_zeroes (d->pieces, index) :
-                                      piece_read (d->mirror, d->pieces, index, error);
+    return extent_new (index, digest, 0);
+  return is_hole (d, sector, count) ? extent_of_zeroes (d->extents, index) :
+                                      extent_read (d->mirror, d->extents, index, error);
 }
 
 /* PIECE if the target lacks it, else NULL. */
-static const struct piece *
-hand_out (struct delta *d, const struct piece *piece)
+static const struct extent *
+hand_out (struct delta *d, const struct extent *extent)
 {
-  if (d->table[piece->index] == piece->digest)
+  if (d->table[extent->index] == extent->digest)
     return NULL;
-  d->table[piece->index] = piece->digest;
-  return piece;
+  d->table[extent->index] = extent->digest;
+  return extent;
 }
 
 bool
@@ -118,14 +119,14 @@ delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char *
 {
   bool ok = true;
 
-  for (uint64_t i = 0, n = pieces_count (d->pieces); ok && i < n; i++)
+  for (uint64_t i = 0, n = extents_count (d->extents); ok && i < n; i++)
     if (tracker_unmark (d->tracker, i)) {
-      struct piece *piece = look_at (d, i, sent, error);
+      struct extent *extent = look_at (d, i, sent, error);
 
-      ok = piece != NULL && sink (context, sent ? hand_out (d, piece) : NULL, error);
-      if (ok && piece->digest != d->table[i])
+      ok = extent != NULL && sink (context, sent ? hand_out (d, extent) : NULL, error);
+      if (ok && extent->digest != d->table[i])
         tracker_mark (d->tracker, i);
-      g_free (piece);
+      g_free (extent);
     }
   return ok;
 }
@@ -133,26 +134,26 @@ delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char *
 uint64_t
 delta_marked_bytes (const struct delta *d)
 {
-  return tracker_count_marks (d->tracker) * d->pieces.each * DM_IO_SECTOR_SIZE;
+  return tracker_count_marks (d->tracker) * d->extents.each * DM_IO_SECTOR_SIZE;
 }
 
 bool
 delta_freeze (struct delta *d, char **error)
 {
   d->snapshot = tracker_begin_snapshot (d->tracker, d->mirror);
-  return dm_mirror_sectors (d->mirror) == d->pieces.volume ||
+  return dm_mirror_sectors (d->mirror) == d->extents.volume ||
          refuse (error, "the volume has grown meanwhile; try again");
 }
 
 bool
 delta_drain (struct delta *d, delta_sink *sink, void *context, char **error)
 {
-  struct piece *piece;
+  struct extent *extent;
   bool ok = true;
 
-  while (ok && (piece = snapshot_take (d->snapshot, error)) != NULL) {
-    ok = sink (context, hand_out (d, piece), error);
-    g_free (piece);
+  while (ok && (extent = snapshot_take (d->snapshot, error)) != NULL) {
+    ok = sink (context, hand_out (d, extent), error);
+    g_free (extent);
   }
   tracker_end_snapshot (d->tracker);
   if (*error != NULL)

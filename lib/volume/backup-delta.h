@@ -20,14 +20,14 @@ struct delta;
 
 /* Gets each piece that differs, which the target is then taken to have; and NULL for others that
  * were looked at.  Returns false, with a message, to stop. */
-typedef bool delta_sink (void *context, const struct piece *piece, char **error);
+typedef bool delta_sink (void *context, const struct extent *extent, char **error);
 
 extern struct delta *delta_new (struct dm_mirror *m, struct trackers *trackers,
                                 struct events *events);
 extern void delta_free (struct delta *d);
 
 /* DIGESTS are those of the target, and belong to D.  True if the marks of the last backup hold. */
-extern bool delta_begin (struct delta *d, struct pieces pieces, uint64_t *digests);
+extern bool delta_begin (struct delta *d, struct extents extents, uint64_t *digests);
 
 /* Compare the marked pieces as they are now.  Those that differ are SENT, or else stay marked. */
 extern bool delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char **error);

@@ -25,15 +25,16 @@ existing_log (struct inspections *all, const struct spec *region)
 static const char *
 objection (struct dm_log *log, struct inspections *seen, const struct spec *region, bool alone)
 {
-  g_autoptr (Roster) roster = roster_of_log (log);
-  unsigned long all = 0, found = roster_slots_of (roster, &inspect (seen, region)->identity),
+  g_autoptr (Membership) membership = membership_of_log (log);
+  unsigned long all = 0,
+                found = membership_slots_of (membership, &inspect (seen, region)->identity),
                 stale = 0;
 
-  FOR_EACH_SLOT (i, roster) {
+  FOR_EACH_SLOT (i, membership) {
     all |= 1UL << i;
-    if (roster->log.legs[i].state != DM_LOG_IN_SYNC)
+    if (membership->log.legs[i].state != DM_LOG_IN_SYNC)
       stale |= 1UL << i;
-    if (inspections_meet (inspect (seen, roster->legs[i].place), inspect (seen, region)))
+    if (inspections_meet (inspect (seen, membership->legs[i].place), inspect (seen, region)))
       found |= 1UL << i;
   }
 

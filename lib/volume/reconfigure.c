@@ -108,7 +108,7 @@ answers (struct volume *v, const char *text, char **error)
   const int slot = dm_mirror_find_leg (v->mirror, text);
   AUTO_SPEC *spec = spec_parse_region (slot >= 0 ? dm_mirror_leg_id (v->mirror, slot) : text, NULL);
 
-  return spec == NULL || !guard_path_hangs (spec->absolute, NULL) ||
+  return spec == NULL || !timeout_path_hangs (spec->absolute, NULL) ||
          spec_refuse (error, spec, BDEV_HANGS);
 }
 
@@ -124,12 +124,12 @@ free_slots (struct volume *v)
  * elsewhere goes; or else after that, as both may be the same sectors under different names.
  */
 static bool
-follow_leg (struct volume *v, int slot, struct dialogue *dialogue)
+follow_leg (struct volume *v, int slot, struct command_context *cmd)
 {
   if (slot < 0)
     return false;
-  log_files_add_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot), dialogue);
-  log_files_remove_orphans (v->files, dialogue);
+  log_files_add_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot), cmd);
+  log_files_remove_orphans (v->files, cmd);
   log_files_heal_sidecar (v->files, dm_mirror_leg_id (v->mirror, slot));
   log_files_pair (v->log);
   registry_update (v->registry);
@@ -172,9 +172,9 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
 {
   const enum dm_mirror_add copied = c->full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
   const struct legs_addition addition = { text,
-                                          c->dialogue.overwrite ? DM_MIRROR_ADD_OVERWRITE : copied,
+                                          c->cmd.overwrite ? DM_MIRROR_ADD_OVERWRITE : copied,
                                           replaces,
-                                          &c->dialogue,
+                                          &c->cmd,
                                           c->recorded,
                                           prepare_return,
                                           v };
@@ -185,9 +185,9 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
     legs_vacate (v->legs, successor, log_files_follow_leg, v->files);
   free_slots (v);
   if (slot >= 0 && replaces == NULL)
-    log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->dialogue);
+    log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->cmd);
 
-  const bool ok = follow_leg (v, legs_add (v->legs, &addition, error), &c->dialogue);
+  const bool ok = follow_leg (v, legs_add (v->legs, &addition, error), &c->cmd);
 
   if (ok && c->recorded == NULL)
     spares_review (v->spares);
@@ -225,7 +225,7 @@ find_disk (struct volume *v, const char *text, const struct volume_change *c)
   if (spec != NULL && slot >= 0) {
     g_autofree char *whole = spec_quote (spec->absolute, leg.options != NULL ? leg.options : "");
     const bool is_wanted =
-      (c->full || c->dialogue.overwrite) && identity_parse (leg.identity).kind == IDENTITY_LABEL;
+      (c->full || c->cmd.overwrite) && identity_parse (leg.identity).kind == IDENTITY_LABEL;
 
     spec_unref (spec);
     spec = is_wanted ? spec_parse_region (whole, NULL) : NULL;
@@ -251,7 +251,7 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
                          text,
                        replaces, c, error);
   returns_find (v->returns, replaces != NULL ? dm_mirror_find_leg (v->mirror, replaces) : -1, disk);
-  AUTO_SPEC *leg = labelling_add (&labels, v->devices, v->log, disk, &c->dialogue, error);
+  AUTO_SPEC *leg = labelling_add (&labels, v->devices, v->log, disk, &c->cmd, error);
   g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : NULL;
   if (leg != NULL && replaces != NULL &&
       legs_find_slot (v->legs, place) == dm_mirror_find_leg (v->mirror, replaces)) {
@@ -268,10 +268,10 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
       !(dm_mirror_get_slots (v->mirror).used & 1UL << former))
     replaces = dm_mirror_leg_id (v->mirror, former);
   c->full |= labels.undo != NULL;
-  c->dialogue.ask &= labels.undo == NULL;
+  c->cmd.ask &= labels.undo == NULL;
   const bool ok = leg != NULL && add_region (v, place, replaces, c, error);
   if (ok)
-    overwrite_report (&v->owner, &c->dialogue, disk, labels.lost);
+    overwrite_report (&v->owner, &c->cmd, disk, labels.lost);
   labelling_end (&labels, ok, &v->owner);
   return ok;
 }
@@ -297,10 +297,10 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
     return false;
 
   const bool has_leg = machine.leg != NULL && add (v, machine.leg, replaces, c, error);
-  if (*error == NULL && (replaces != NULL || cluster_pass_vote (v->cluster, instead, machine.log,
-                                                                &c->dialogue, error))) {
+  if (*error == NULL &&
+      (replaces != NULL || cluster_pass_vote (v->cluster, instead, machine.log, &c->cmd, error))) {
     if (machine.leg == NULL)
-      remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE, "%s is a witness now", machine.log);
+      remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s is a witness now", machine.log);
     return true;
   }
   if (has_leg)
@@ -323,14 +323,14 @@ find_witness (struct volume *v, const char *text)
 
 /* The machine of a leg that is removed gives its vote to that of the leg's successor. */
 static bool
-pass_vote (struct volume *v, unsigned int slot, struct dialogue *dialogue, char **error)
+pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
 {
   const int next = dm_mirror_find_replacement (v->mirror, slot);
   g_autofree char *from = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
   g_autofree char *to = next >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, next)) : NULL;
-  struct dialogue nobody = { .remarks = NULL };
+  struct command_context nobody = { .remarks = NULL };
 
-  return cluster_pass_vote (v->cluster, from, to, dialogue != NULL ? dialogue : &nobody, error);
+  return cluster_pass_vote (v->cluster, from, to, cmd != NULL ? cmd : &nobody, error);
 }
 
 /* How many legs there are when all replaces have ended, and the one in SLOT, which may be -1, is
@@ -380,10 +380,10 @@ leaves_quorum (struct volume *v, unsigned int slot, char **error)
 
 /* Q2: a command that gives less than the default says so. */
 static void
-remark_on_quorum (struct volume *v, unsigned int before, struct dialogue *dialogue)
+remark_on_quorum (struct volume *v, unsigned int before, struct command_context *cmd)
 {
   if (dm_log_voters (v->log) != 0 && before > 1 && dm_log_quorum (v->log) == 1)
-    remark (&v->owner, dialogue, G_LOG_LEVEL_MESSAGE, "from now on " VOLUME_QUORUM_OF_ONE);
+    remark (&v->owner, cmd, G_LOG_LEVEL_MESSAGE, "from now on " VOLUME_QUORUM_OF_ONE);
 }
 
 bool
@@ -402,20 +402,20 @@ volume_leg_add (struct volume *v, struct volume_change *c, char **error)
  * and not a copy in use that nobody names.
  */
 static bool
-remove_slot (struct volume *v, unsigned int slot, struct dialogue *dialogue, char **error)
+remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
 
-  if (!dm_mirror_may_remove (v->mirror, slot, error) || !pass_vote (v, slot, dialogue, error) ||
-      !log_files_remove_sidecar (v->files, id, dialogue, error))
+  if (!dm_mirror_may_remove (v->mirror, slot, error) || !pass_vote (v, slot, cmd, error) ||
+      !log_files_remove_sidecar (v->files, id, cmd, error))
     return false;
 
   const bool ok = legs_remove (v->legs, slot, error);
 
   if (ok) /* its recovery may have begun in between, and made the sidecar again */
-    log_files_remove_orphans (v->files, dialogue);
+    log_files_remove_orphans (v->files, cmd);
   else
-    log_files_add_sidecar (v->files, id, dialogue);
+    log_files_add_sidecar (v->files, id, cmd);
   return ok;
 }
 
@@ -444,17 +444,17 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 
   if (witness != NULL)
     return end (v, volume_may_change (v, true, error) &&
-                     log_files_change (v->files, witness, NULL, &c->dialogue, error));
+                     log_files_change (v->files, witness, NULL, &c->cmd, error));
 
   const int slot = begin (v, c, error);
   const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
-  if (slot < 0 || !leaves_quorum (v, slot, error) || !remove_slot (v, slot, &c->dialogue, error))
+  if (slot < 0 || !leaves_quorum (v, slot, error) || !remove_slot (v, slot, &c->cmd, error))
     return end (v, false);
-  remark_on_quorum (v, quorum, &c->dialogue);
+  remark_on_quorum (v, quorum, &c->cmd);
   damage = g_new (struct damage_list, 1);
   dm_mirror_get_damage (v->mirror, damage);
   if (damage->n > 0)
-    remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE,
+    remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE,
             "blocks are listed as damaged, and region '%s' may have the only right copy of some: "
             "keep it until a scrub has emptied the list",
             dm_mirror_leg_id (v->mirror, slot));
@@ -466,7 +466,7 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
  * being removed, as each would then lose its copy of the log.
  */
 static bool
-cancel_replace (struct volume *v, unsigned int slot, struct dialogue *dialogue, char **error)
+cancel_replace (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
 
@@ -475,7 +475,7 @@ cancel_replace (struct volume *v, unsigned int slot, struct dialogue *dialogue, 
       error, "region '%s': a replace is just ending; see 'dmioctl status', and try again", id);
 
   const int other = dm_mirror_find_replacement (v->mirror, slot);
-  const bool ok = other >= 0 ? remove_slot (v, other, dialogue, error) :
+  const bool ok = other >= 0 ? remove_slot (v, other, cmd, error) :
                                refuse (error, "region '%s' is not being replaced", id);
 
   __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
@@ -500,7 +500,7 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
   g_autofree char *vote = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
   if (c->to != NULL)
     return end (v, add_member (v, c->to, number, vote, c, error));
-  return end (v, cancel_replace (v, slot, &c->dialogue, error));
+  return end (v, cancel_replace (v, slot, &c->cmd, error));
 }
 
 /* For commands that would not take its vote along. */
@@ -530,8 +530,7 @@ volume_leg_move (struct volume *v, struct volume_change *c, char **error)
 
   if (slot >= 0)
     free_slots (v);
-  return end (v,
-              slot >= 0 && follow_leg (v, legs_move (v->legs, slot, place, error), &c->dialogue));
+  return end (v, slot >= 0 && follow_leg (v, legs_move (v->legs, slot, place, error), &c->cmd));
 }
 
 bool
@@ -551,9 +550,9 @@ volume_grow (struct volume *v, struct volume_change *c, char **error)
     return false;
   labels_verify (v->labels, true); /* first: the volume grows over the old partition tables */
 
-  const bool ok = legs_grow (v->legs, log_files_make_room, v->files, &c->dialogue, error);
+  const bool ok = legs_grow (v->legs, log_files_make_room, v->files, &c->cmd, error);
 
-  spares_check (v->spares, &c->dialogue);
+  spares_check (v->spares, &c->cmd);
   return end (v, ok);
 }
 
@@ -566,9 +565,7 @@ volume_use_spare (void *context, unsigned int number, const struct spec *spare,
                   const struct identity *recorded, char **error)
 {
   g_autofree char *leg = g_strdup_printf ("%u", number), *text = spec_absolute_text (spare);
-  struct volume_change change = {
-    .what = leg, .to = text, .dialogue.ask = true, .recorded = recorded
-  };
+  struct volume_change change = { .what = leg, .to = text, .cmd.ask = true, .recorded = recorded };
 
   return volume_leg_replace (context, &change, error);
 }
@@ -578,7 +575,7 @@ bool
 volume_spare_add (struct volume *v, struct volume_change *c, char **error)
 {
   struct labelling labels = { .undo = NULL };
-  struct dialogue dialogue = { c->dialogue.overwrite, .ask = true, .remarks = c->dialogue.remarks };
+  struct command_context cmd = { c->cmd.overwrite, .ask = true, .remarks = c->cmd.remarks };
 
   if (!volume_may_change (v, true, error) || !is_no_machine (v, c->what, error) ||
       !answers (v, c->what, error))
@@ -587,17 +584,17 @@ volume_spare_add (struct volume *v, struct volume_change *c, char **error)
   AUTO_SPEC *given = spec_parse_region (c->what, error);
   AUTO_SPEC *spec =
     given == NULL           ? NULL :
-    is_for_label (v, given) ? labelling_add (&labels, v->devices, v->log, given, &dialogue, error) :
+    is_for_label (v, given) ? labelling_add (&labels, v->devices, v->log, given, &cmd, error) :
                               spec_ref (given);
 
-  c->dialogue.asked = dialogue.asked && c->dialogue.ask;
-  if (dialogue.asked && !c->dialogue.asked)
+  c->cmd.asked = cmd.asked && c->cmd.ask;
+  if (cmd.asked && !c->cmd.asked)
     refuse (error, "%s; name another, or say --overwrite if that may be lost", *error);
 
   const bool ok =
     spec != NULL && spec_is_absolute (spec, error) && spares_add (v->spares, spec, error);
   if (ok)
-    overwrite_report (&v->owner, &c->dialogue, spec, labels.lost);
+    overwrite_report (&v->owner, &c->cmd, spec, labels.lost);
   labelling_end (&labels, ok, &v->owner);
   return ok;
 }
@@ -629,10 +626,9 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
   g_autofree char *key = g_ascii_strdown (c->what, (gssize)strcspn (c->what, "="));
   g_autofree char *given = record_get (v->params.settings, key);
   if (given == NULL && strcmp (key, "owner") != 0) /* that holds at once */
-    remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE, "%s holds from the next start on",
-            c->what);
+    remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s holds from the next start on", c->what);
   else if (given != NULL)
-    remark (&v->owner, &c->dialogue, G_LOG_LEVEL_MESSAGE,
+    remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE,
             "%s is recorded, but %s=%s in this server's configuration or command line overrides "
             "it: remove that before the next start",
             c->what, key, given);
@@ -658,21 +654,20 @@ may_be_log (struct volume *v, const char *text, char **error)
 /* As log_files_change.  A whole disk gets a label, unless only this release could read that (U1).
  */
 static bool
-change_log (struct volume *v, const char *from, const char *to, struct dialogue *dialogue,
+change_log (struct volume *v, const char *from, const char *to, struct command_context *cmd,
             char **error)
 {
   struct labelling labels = { .undo = NULL };
   AUTO_SPEC *given =
     to != NULL && dm_log_features (v->log) & DM_LOG_DISK_LABELS ? spec_parse_log (to, NULL) : NULL;
   const bool is_disk = v->params.label_disks && is_for_label (v, given);
-  AUTO_SPEC *part =
-    is_disk ? labelling_add (&labels, v->devices, v->log, given, dialogue, error) : NULL;
+  AUTO_SPEC *part = is_disk ? labelling_add (&labels, v->devices, v->log, given, cmd, error) : NULL;
   g_autofree char *place = part != NULL ? spec_absolute_text (part) : g_strdup (to);
   const uint64_t named = registry_named_copies (v->registry);
-  const bool ok = *error == NULL && log_files_change (v->files, from, place, dialogue, error);
+  const bool ok = *error == NULL && log_files_change (v->files, from, place, cmd, error);
 
   if (ok) {
-    overwrite_report (&v->owner, dialogue, given, labels.lost);
+    overwrite_report (&v->owner, cmd, given, labels.lost);
     registry_retire_copies (v->registry, named);
     registry_update (v->registry);
     returns_review (v->returns);
@@ -686,21 +681,21 @@ bool
 volume_log_add (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v, volume_may_change (v, false, error) && may_be_log (v, c->what, error) &&
-                   change_log (v, NULL, c->what, &c->dialogue, error));
+                   change_log (v, NULL, c->what, &c->cmd, error));
 }
 
 bool
 volume_log_remove (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v, volume_may_change (v, true, error) &&
-                   change_log (v, c->what, NULL, &c->dialogue, error));
+  return end (v,
+              volume_may_change (v, true, error) && change_log (v, c->what, NULL, &c->cmd, error));
 }
 
 bool
 volume_log_move (struct volume *v, struct volume_change *c, char **error)
 {
   return end (v, volume_may_change (v, true, error) && may_be_log (v, c->to, error) &&
-                   change_log (v, c->what, c->to, &c->dialogue, error));
+                   change_log (v, c->what, c->to, &c->cmd, error));
 }
 
 static void
@@ -738,14 +733,14 @@ check_sums_have_copy (struct volume *v, bool were_on, char **error)
 }
 
 static bool
-set_integrity (struct volume *v, bool on, struct dialogue *dialogue, char **error)
+set_integrity (struct volume *v, bool on, struct command_context *cmd, char **error)
 {
   const bool were_on = dm_sum_is_on (v->sums);
 
   if (on && !log_files_check_sums (v->files, error))
     return refuse (error, "%s, or make another copy with 'dmioctl log add FILE'", *error);
   if (on)
-    log_files_report_no_sums (v->files, dialogue);
+    log_files_report_no_sums (v->files, cmd);
   const int r = dm_mirror_set_integrity (v->mirror, on);
   if (r == 0 && (!on || check_sums_have_copy (v, were_on, error)))
     return true;
@@ -775,15 +770,13 @@ volume_upgrade (struct volume *v, struct volume_change *c, char **error)
 bool
 volume_integrity_on (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v,
-              volume_may_change (v, true, error) && set_integrity (v, true, &c->dialogue, error));
+  return end (v, volume_may_change (v, true, error) && set_integrity (v, true, &c->cmd, error));
 }
 
 bool
 volume_integrity_off (struct volume *v, struct volume_change *c, char **error)
 {
-  return end (v,
-              volume_may_change (v, true, error) && set_integrity (v, false, &c->dialogue, error));
+  return end (v, volume_may_change (v, true, error) && set_integrity (v, false, &c->cmd, error));
 }
 
 #define NO_RESYNC "this mirror has no log (log=none), so it never copies from one leg to another"

@@ -47,43 +47,43 @@ add_place (char **record, const char *id, const struct spec *spec, const struct 
 {
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
 
-  record_add_place (record, id);
+  record_add_location (record, id);
   if (disk != NULL && identity->kind == IDENTITY_LABEL)
-    record_add_place (record, disk);
+    record_add_location (record, disk);
 }
 
 static void
-add_places (const struct registry *r, char **record, const struct roster *log)
+add_places (const struct registry *r, char **record, const struct membership *log)
 {
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
-    g_autofree char *with = record_place_with (names->id, names->identity);
-    g_autofree char *twin = record_place_with (names->id, RECORD_TWIN);
+    g_autofree char *with = record_location_with (names->id, names->identity);
+    g_autofree char *twin = record_location_with (names->id, RECORD_TWIN);
 
     add_place (record, names->id, log->legs[i].place, &log->legs[i].identity);
     if (log->legs[i].identity.kind == IDENTITY_FILE &&
-        roster_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
-      record_add_place (record, twin);
+        membership_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
+      record_add_location (record, twin);
     if (r->is_log_elsewhere && log->legs[i].identity.kind == IDENTITY_FILE)
-      record_add_place (record, with);
+      record_add_location (record, with);
   }
 }
 
 /* A file that has been renamed to where it is SEEN has left no twin behind. */
 static void
-forget_former_place (char **record, const struct roster *log, struct inspections *all,
+forget_former_place (char **record, const struct membership *log, struct inspections *all,
                      const struct inspection *seen)
 {
   FOR_EACH_SLOT (i, log)
-    if (roster_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
+    if (membership_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
       return;
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
-    g_autofree char *with = record_place_with (names->id, names->identity);
+    g_autofree char *with = record_location_with (names->id, names->identity);
 
     if (identity_is_same (&log->legs[i].identity, &seen->identity) &&
         !identity_is_same (&inspect (all, log->legs[i].place)->identity, &seen->identity))
-      record_remove_place (record, with);
+      record_remove_location (record, with);
   }
 }
 
@@ -103,7 +103,8 @@ keep_hardware (char **record, const char *old, const char *label)
 
 /* Those of legs that are away stay as they were. */
 static void
-add_hardware (const struct registry *r, char **record, const char *old, const struct roster *log)
+add_hardware (const struct registry *r, char **record, const char *old,
+              const struct membership *log)
 {
   g_autofree char *text = record_get (old, RECORD_SECTOR_SIZE);
   uint64_t size = text != NULL ? g_ascii_strtoull (text, NULL, 10) : DM_IO_SECTOR_SIZE;
@@ -168,7 +169,7 @@ add_copies (const struct registry *r, char **record, const char *old)
 
     const struct admitted disk = write_gate_admitted (copy.bdev);
     const struct identity identity =
-      bdev_whole (copy.bdev)->gate != NULL ? disk.identity : d->warrant.seen;
+      bdev_whole (copy.bdev)->gate != NULL ? disk.identity : d->permit.seen;
 
     add_copy (record, old, d->spec->absolute, d->spec->sector, identity_text (&identity));
     if (identity.kind == IDENTITY_LABEL) {
@@ -218,7 +219,7 @@ has_same_lines (const char *a, const char *b)
 }
 
 static void
-add_members (const struct registry *r, char **record, const struct roster *log)
+add_members (const struct registry *r, char **record, const struct membership *log)
 {
   g_autofree char *old = g_strdup (*record);
   g_auto (GStrv) spares = record_spares (old);
@@ -242,7 +243,7 @@ add_members (const struct registry *r, char **record, const struct roster *log)
 unsigned int
 registry_note_members (struct registry *r)
 {
-  g_autoptr (Roster) log = roster_of_log (r->log);
+  g_autoptr (Membership) log = membership_of_log (r->log);
   g_autofree char *why = NULL;
   char *record = registry_begin (r);
 
@@ -315,7 +316,7 @@ watchdog_job (void *context)
   if (r->overdue_at != 0 && clock_now () >= r->overdue_at) {
     r->overdue_at = 0;
     r->is_stuck = true;
-    guard_note_stuck_thread (true);
+    timeout_note_stuck_thread (true);
     report (r, "its file system does not answer");
   }
 
@@ -339,7 +340,7 @@ end_write (struct registry *r, const char *why)
 {
   pthread_mutex_lock (&r->watch_lock);
   if (r->is_stuck)
-    guard_note_stuck_thread (false);
+    timeout_note_stuck_thread (false);
   r->is_stuck = false;
   r->overdue_at = 0;
   report (r, why);
@@ -391,7 +392,7 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
 {
   const struct params *p = seeds->params;
   struct registry *r = g_new (struct registry, 1);
-  g_autoptr (Roster) roster = roster_of_log (log);
+  g_autoptr (Membership) membership = membership_of_log (log);
   g_autofree char *why = NULL;
   char *record;
 
@@ -417,7 +418,7 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
   if (plan->is_copy)
     record_disinherit (&record, p->state != NULL ? p->name : NULL);
   else
-    add_places (r, &record, roster);
+    add_places (r, &record, membership);
   for (guint i = 0; i < plan->legs->len; i++) {
     const struct spec *region = PLANNED_LEG (plan, i)->spec;
     const struct inspection *seen = inspect (all, region);
@@ -425,7 +426,7 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
 
     add_place (&record, id, region, &seen->identity);
     if (r->is_log_elsewhere)
-      forget_former_place (&record, roster, all, seen);
+      forget_former_place (&record, membership, all, seen);
   }
   if (!registry_end (r, record, &why))
     owner_message (owner, "%s", why);
@@ -435,7 +436,7 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
 void
 registry_update (struct registry *r)
 {
-  g_autoptr (Roster) log = roster_of_log (r->log);
+  g_autoptr (Membership) log = membership_of_log (r->log);
   g_autofree char *why = NULL;
   char *record = registry_begin (r);
 
@@ -459,7 +460,7 @@ registry_named_copies (struct registry *r)
 
     FOR_EACH_DEVICE (struct device, d, r->devices, DEVICE_COPY)
       if (strcmp (d->spec->absolute, named->absolute) == 0 ||
-          (known != NULL && strcmp (known, d->warrant.seen.text) == 0))
+          (known != NULL && strcmp (known, d->permit.seen.text) == 0))
         set |= UINT64_C (1) << i;
   }
   return set;

@@ -116,7 +116,7 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
   v->registry = registry_new (v->log, &found->members.seeds, found->members.plan,
                               found->members.seen, v->devices, v->scheduler, &v->owner);
 
-  const struct roster *last = found->members.plan->log;
+  const struct membership *last = found->members.plan->log;
 
   if (!v->params.readonly)
     v->run = run_new (v->log, v->registry, &v->owner,
@@ -378,7 +378,7 @@ static bool
 lacks_newest_copy (struct volume *v, const struct application *a)
 {
   const struct dm_log_progress now = dm_log_progress (v->log), *last = &a->seeds.state.progress;
-  const struct roster *planned = a->plan->log;
+  const struct membership *planned = a->plan->log;
 
   if (planned != NULL && now.epoch == planned->log.epoch && now.sequence >= planned->log.sequence)
     return false;

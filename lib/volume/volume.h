@@ -132,7 +132,7 @@ struct volume_change {
   uint64_t rate; /* bytes per second; 0: no limit */
   bool full;     /* copy everything to the leg */
   bool repair;
-  struct dialogue dialogue;
+  struct command_context cmd;
   const struct identity *recorded; /* of a spare that is used; NULL if the user has named it */
 };
 typedef bool volume_command (struct volume *v, struct volume_change *change, char **error);

@@ -54,16 +54,16 @@ break_off (const struct stream *s, const struct wire_message *message, char **er
 
 /* A dmioctl that fails says why, and stops reading. */
 static bool
-send_piece (void *context, const struct piece *piece, char **error)
+send_extent (void *context, const struct extent *extent, char **error)
 {
   const struct stream *s = context;
   struct wire_message message;
 
-  if (piece == NULL ?
+  if (extent == NULL ?
         poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, 0) <= 0 :
-        wire_send (s->fd,
-                   (struct wire_message){ WIRE_PIECE, piece->index, piece->digest, piece->bytes },
-                   piece->data))
+        wire_send (
+          s->fd, (struct wire_message){ WIRE_EXTENT, extent->index, extent->digest, extent->bytes },
+          extent->data))
     return true;
   return wire_receive (s->fd, &message, sizeof message) ? break_off (s, &message, error) :
                                                           refuse (error, CUT_OFF);
@@ -84,12 +84,12 @@ begin (struct stream *s, const struct wire_message *message, char **error)
 static bool
 take_table (struct stream *s, const struct wire_message *message, char **error)
 {
-  const struct pieces pieces = { message->a, message->b };
+  const struct extents extents = { message->a, message->b };
   struct delta *delta = backup_delta (s->backup);
 
-  if (!pieces_are_valid (pieces) || message->bytes != pieces_count (pieces) * sizeof (uint64_t))
+  if (!extents_are_valid (extents) || message->bytes != extents_count (extents) * sizeof (uint64_t))
     return break_off (s, message, error);
-  if (pieces.volume != dm_mirror_sectors (volume_mirror (s->volume)))
+  if (extents.volume != dm_mirror_sectors (volume_mirror (s->volume)))
     return refuse (error, "the volume has grown meanwhile; try again");
 
   uint64_t *table = g_try_malloc (message->bytes);
@@ -100,7 +100,7 @@ take_table (struct stream *s, const struct wire_message *message, char **error)
     return refuse (error, CUT_OFF);
   }
 
-  const bool is_tracked = delta_begin (delta, pieces, table);
+  const bool is_tracked = delta_begin (delta, extents, table);
   s->stage = TRACKING;
   return answer (s, delta_marked_bytes (delta), is_tracked, error);
 }
@@ -110,7 +110,7 @@ sweep (struct stream *s, bool sent, char **error)
 {
   struct delta *delta = backup_delta (s->backup);
 
-  return delta_sweep (delta, sent, send_piece, s, error) &&
+  return delta_sweep (delta, sent, send_extent, s, error) &&
          answer (s, delta_marked_bytes (delta), 0, error);
 }
 
@@ -122,7 +122,7 @@ freeze (struct stream *s, char **error)
   s->instant = clock_date ();
   s->stage = DRAINED;
   return delta_freeze (delta, error) && answer (s, s->instant, 0, error) &&
-         delta_drain (delta, send_piece, s, error) && answer (s, 0, 0, error);
+         delta_drain (delta, send_extent, s, error) && answer (s, 0, 0, error);
 }
 
 static bool

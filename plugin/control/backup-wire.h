@@ -18,7 +18,7 @@
 enum wire_kind {
   WIRE_OK,
   WIRE_FAILED, /* either side; data: why */
-  WIRE_PIECE,  /* a: index; b: digest; data: none if it is zero */
+  WIRE_EXTENT, /* a: index; b: digest; data: none if it is zero */
 
   WIRE_BEGIN,  /* data: the target */
   WIRE_TABLE,  /* a, b: struct pieces; data: digests.  OK: a: marked bytes; b: see delta_begin */

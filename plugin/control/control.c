@@ -175,7 +175,7 @@ job_thread (void *arg)
   job->ok = job->method->run (control->volume, &job->change, &job->error);
   if (job->ok && job->method->run == volume_set && g_ascii_strncasecmp (job->change.what, "owner=", 6) == 0 &&
       !socket_owner_apply (control->volume, true, &job->error))
-    g_ptr_array_add (job->change.dialogue.remarks, g_steal_pointer (&job->error));
+    g_ptr_array_add (job->change.cmd.remarks, g_steal_pointer (&job->error));
   pthread_mutex_lock (&control->lock);
   job->next = control->ended;
   control->ended = job;
@@ -187,7 +187,7 @@ job_thread (void *arg)
 static void
 free_job (struct job *job)
 {
-  g_ptr_array_unref (job->change.dialogue.remarks);
+  g_ptr_array_unref (job->change.cmd.remarks);
   g_free (job->error);
   g_free (job->change.what);
   g_free (job->change.to);
@@ -209,12 +209,12 @@ result_of (const struct job *job)
   for (g_variant_iter_init (&iter, status); (member = g_variant_iter_next_value (&iter)) != NULL;
        g_variant_unref (member))
     g_variant_builder_add_value (&object, member);
-  if (job->change.dialogue.asked)
+  if (job->change.cmd.asked)
     message_put (&object, "would_overwrite", message_string (job->error));
-  if (job->change.dialogue.remarks->len > 0) {
+  if (job->change.cmd.remarks->len > 0) {
     g_variant_builder_init (&remarks, G_VARIANT_TYPE ("av"));
-    for (i = 0; i < job->change.dialogue.remarks->len; i++)
-      g_variant_builder_add (&remarks, "v", message_string (job->change.dialogue.remarks->pdata[i]));
+    for (i = 0; i < job->change.cmd.remarks->len; i++)
+      g_variant_builder_add (&remarks, "v", message_string (job->change.cmd.remarks->pdata[i]));
     message_put (&object, "remarks", g_variant_builder_end (&remarks));
   }
   return g_variant_builder_end (&object);
@@ -225,7 +225,7 @@ end_job (struct control *control, struct job *job)
 {
   pthread_join (job->thread, NULL);
   dm_mirror_rouse (volume_mirror (control->volume));
-  if (job->ok || job->change.dialogue.asked)
+  if (job->ok || job->change.cmd.asked)
     rpc_reply (job->call, result_of (job));
   else
     rpc_error (job->call, RPC_FAILED, "%s", job->error);
@@ -292,8 +292,8 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
     rpc_error (call, RPC_INVALID_PARAMS, "rate must be a number of bytes per second; 0 is no limit");
   else {
     change->full = full;
-    change->dialogue.overwrite = overwrite;
-    change->dialogue.ask = ask;
+    change->cmd.overwrite = overwrite;
+    change->cmd.ask = ask;
     change->rate = rate;
     change->repair = repair;
     return true;
@@ -308,7 +308,7 @@ start_job (struct control *control, struct rpc_call *call, GVariant *params,
   struct job *job = g_new0 (struct job, 1);
 
   *job = (struct job) { .control = control, .call = call, .method = method };
-  job->change.dialogue.remarks = g_ptr_array_new_with_free_func (g_free);
+  job->change.cmd.remarks = g_ptr_array_new_with_free_func (g_free);
   if (!parse_change (method, call, params, &job->change))
     free_job (job);
   else if (create_thread (&job->thread, job_thread, job) != 0) {

@@ -163,7 +163,7 @@ print_answer (const struct answer *answer)
     printf ("mirror %s\n", name);
     print_status (answer->result);
   }
-  if (!terminal_is_there () && answer->result == NULL && keeper_is_there (answer->mirror))
+  if (!terminal_is_there () && answer->result == NULL && supervisor_is_there (answer->mirror))
     printf ("requests to its device wait; 'dmioctl detach --force %s' lets them fail\n", name);
 }
 
@@ -211,7 +211,7 @@ void
 command_status (char **unused)
 {
   if (socket_path == NULL && geteuid () == 0)
-    keeper_remove_dead_links (NULL);
+    supervisor_remove_dead_links (NULL);
   mirrors_show_roots ();
   if (options.check)
     options.exit_status = check_status ();
@@ -351,7 +351,7 @@ change_place (const char *method, const char *text, const char *spec)
   g_autoptr (GVariant) status = change_leg (stream, method, leg, to);
 
   die_forget_undo ();
-  boot_places_record (server_mirror (), status);
+  boot_mounts_record (server_mirror (), status);
   if (strcmp (method, "add") == 0)
     status = await_return (stream, leg, status);
   if (options.as_json)
@@ -380,7 +380,7 @@ command_remove (char **arguments)
   g_autoptr (GVariant) status = change_leg (stream, "remove", leg, NULL);
   g_autofree char *volume = text_volume (status), *line = escape_line (leg);
 
-  boot_places_record (server_mirror (), status);
+  boot_mounts_record (server_mirror (), status);
   if (options.as_json)
     print_json (status);
   else
@@ -523,7 +523,7 @@ change_log (const char *method, const char *copy, const char *to,
     g_variant_dict_insert (&params, "overwrite", "b", TRUE);
   status = call_confirmed (stream, method, &params, "overwrite");
   if (name != NULL)
-    boot_places_record (server_mirror (), status);
+    boot_mounts_record (server_mirror (), status);
   log = g_variant_lookup_value (status, "log", NULL);
   if (options.as_json && log != NULL)
     print_json (log);
@@ -590,7 +590,7 @@ change_spare (const char *method, const char *text)
     g_variant_dict_insert (&params, "overwrite", "b", TRUE);
   status = call_confirmed (stream, method, &params, "overwrite");
   die_forget_undo ();
-  boot_places_record (server_mirror (), status);
+  boot_mounts_record (server_mirror (), status);
   if (options.as_json)
     print_json (status);
   else

@@ -90,7 +90,7 @@ get_all (struct dm_sum *sums, struct dm_sum_entry *entries)
   bool unread = false;
   struct dm_sum_status status;
 
-  for (unsigned int steps = 0; dm_sum_tend (sums); steps++)
+  for (unsigned int steps = 0; dm_sum_maintain (sums); steps++)
     g_assert_cmpuint (steps, <, 20);
   dm_sum_get (sums, 0, SUMS_BLOCKS, entries);
   for (uint64_t i = SUMS_BLOCKS; i-- > 0;) {
@@ -150,7 +150,7 @@ write_some (struct dm_sum *sums, const struct sums_input *input)
   g_assert_cmpint (dm_sum_end_write (sums, &write, DM_SUM_DURABLE), ==, 0);
   if (input->flags & SUMS_SYNC)
     g_assert_true (dm_sum_sync (sums));
-  dm_sum_tend (sums); /* gives up a page that cannot be read */
+  dm_sum_maintain (sums); /* gives up a page that cannot be read */
   dm_sum_get (sums, first, WRITTEN, entries);
   for (unsigned int i = 0; i < WRITTEN; i++)
     g_assert_true (entries[i].sum == values[i] && entries[i].trust >= DM_SUM_EARLIER);

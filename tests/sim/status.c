@@ -131,7 +131,7 @@ find_member (const struct server *s, const char *name)
   g_autofree char *path = g_strndup (name, strcspn (name, ","));
   const struct sim_medium *open = sim_opened_as (s->process, path);
 
-  if (g_str_has_suffix (name, ROSTER_NOWHERE))
+  if (g_str_has_suffix (name, MEMBERSHIP_NOWHERE))
     return NULL;
   FOR_EACH_MEMBER (m) {
     if (open != NULL && open->drive == m->drive)

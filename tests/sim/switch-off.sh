@@ -16,14 +16,14 @@ set -e -u -o pipefail
 switches='
 E6 dm-mirror/start.c has_own_sums late_disk_serves_no_rot return false;
 E7 dm-mirror/repair/recent-set.c recent_blocks dead_machine_costs_little return NULL;
-E7 dm-mirror/repair/remote-compare.c sieve_written rot_after_trim_is_known return false;
+E7 dm-mirror/repair/remote-compare.c remote_compare_written rot_after_trim_is_known return false;
 E8 dm-mirror/repair/unverified.c unverified_add power_cut_blesses_no_rot return;
 E8 dm-mirror/repair/compare.c must_dispute stale_leg_overrules_none return false;
 E9 dm-mirror/repair/recent-set.c recent_skip takeover_costs_little return 0;
-E9 dm-mirror/repair/remote-compare.c sieve_run dead_machine_costs_little return false;
+E9 dm-mirror/repair/remote-compare.c remote_compare_run dead_machine_costs_little return false;
 E10 dm-mirror/io/undo.c undo_write full_files_keep_their_data return true;
 E10 dm-mirror/io/write.c find_needed_full full_machines_keep_their_data return 0;
-L7 devices/write-gate.c warrant_of_log stranger_comes_during_a_start return warrant_of_user (NULL);
+L7 devices/write-gate.c permit_of_log stranger_comes_during_a_start return permit_of_user (NULL);
 L7 assemble/judge.c judge_copy stranger_for_log_disk_is_left_alone return NULL;
 L8 assemble/plan-history.c is_wrong_disk start_leaves_a_clone_alone return false;
 L8 assemble/judge.c judge_is_clone search_leaves_a_clone_alone return false;

@@ -24,7 +24,7 @@ run (struct server *s, volume_command *command, const char *name, struct volume_
 
   sim_trace ("$ %s %s %s%s%s", name, change.what != NULL ? change.what : "",
              change.to != NULL ? change.to : "", change.full ? " --full" : "",
-             change.dialogue.overwrite ? " --overwrite" : "");
+             change.cmd.overwrite ? " --overwrite" : "");
   strangers_begin_command (command == volume_log_remove ? NULL :
                            change.to != NULL            ? change.to :
                                                           change.what);
@@ -116,7 +116,7 @@ add_again (struct server *s, struct member *m, bool full, bool overwrite)
   begin_change (m);
   return end_change (s, m,
                      COMMAND (s, volume_leg_add, .what = by_number ? number_of (m) : spec_of (m),
-                              .full = full, .dialogue.overwrite = overwrite));
+                              .full = full, .cmd.overwrite = overwrite));
 }
 
 bool

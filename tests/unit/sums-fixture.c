@@ -195,7 +195,7 @@ sums_crash (struct sums *f, uint64_t seed)
 void
 sums_tend (struct sums *f)
 {
-  for (unsigned int steps = 0; dm_sum_tend (f->sums); steps++)
+  for (unsigned int steps = 0; dm_sum_maintain (f->sums); steps++)
     g_assert_cmpuint (steps, <, 100);
 }
 

@@ -23,7 +23,7 @@
 static void
 fill_in (struct volume *v)
 {
-  while (audit_fill_job (v->mirror) == JOB_NOW)
+  while (fill_job (v->mirror) == JOB_NOW)
     ;
 }
 
@@ -699,7 +699,7 @@ test_fill_unrecorded_drop (struct volume *v, unsigned int unused)
   g_assert_cmpint (dm_sum_turn (v->options.sums, false), ==, 0);
   g_assert_true (volume_write (v, 2, BLOCK, BLOCK));
   g_assert_cmpint (dm_sum_turn (v->options.sums, true), ==, 0);
-  audit_make_sum_copies (v->mirror);
+  fill_make_sum_copies (v->mirror);
   for (unsigned int i = 0; i < 2; i++)
     mock_fault (v->copies[i], &(struct mock_fault) { .ops = MOCK_WRITE, .error = EIO });
   leg_set (v, 1, 1, BLOCK, BLOCK);
@@ -790,7 +790,7 @@ test_beside_failed_leg (struct volume *v, unsigned int unused)
   volume_stop (v);
   const uint64_t before = mock_changed (v->sum_copies[0]);
   volume_start_quiet (v);
-  while (dm_sum_tend (v->options.sums))
+  while (dm_sum_maintain (v->options.sums))
     continue;
   g_assert_cmpuint (mock_changed (v->sum_copies[0]), ==, before);
 }

@@ -15,7 +15,7 @@
 
 #define BLOCK ((sector_t)DM_SUM_SECTORS)
 #define APART (16 * BLOCK)
-#define SIZE (APART * (WRONG_PLACES_LIMIT + 16))
+#define SIZE (APART * (WRONG_RANGES_LIMIT + 16))
 #define RIGHT 1
 #define WRONG 0x66
 #define HOUR (3600 * NSEC_PER_SEC)
@@ -84,9 +84,9 @@ test_failed (struct volume *v, unsigned int unused)
 {
   begin (v, 2, 1);
   leg_set (v, 0, WRONG, SIZE - 1, 1);
-  find_wrong (v, 0, WRONG_PLACES_LIMIT - 1);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT - 1);
   assert_after_watch (v, DM_MIRROR_IN_SYNC);
-  find_wrong (v, WRONG_PLACES_LIMIT - 1, WRONG_PLACES_LIMIT);
+  find_wrong (v, WRONG_RANGES_LIMIT - 1, WRONG_RANGES_LIMIT);
   assert_after_watch (v, DM_MIRROR_FAILED);
   assert_condemned (v);
   log_lines_await ("region 0 (leg0) has failed, as it has returned wrong data in 128 places*");
@@ -114,7 +114,7 @@ test_no_retry (struct volume *v, unsigned int unused)
   begin (v, 2, 1);
   volume_stop (v);
   volume_start (v);
-  find_wrong (v, 0, WRONG_PLACES_LIMIT);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT);
   volume_await_state (v, 0, DM_MIRROR_FAILED);
   g_usleep (120UL * G_USEC_PER_SEC);
   assert_condemned (v);
@@ -136,7 +136,7 @@ static void
 test_quorum (struct volume *v, unsigned int num_legs)
 {
   begin (v, num_legs, 2);
-  find_wrong (v, 0, WRONG_PLACES_LIMIT);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT);
   assert_after_watch (v, num_legs > 2 ? DM_MIRROR_FAILED : DM_MIRROR_IN_SYNC);
 }
 
@@ -144,7 +144,7 @@ static void
 test_last (struct volume *v, unsigned int unused)
 {
   begin (v, 2, 1);
-  find_wrong (v, 0, WRONG_PLACES_LIMIT);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT);
   g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, 0);
   assert_after_watch (v, DM_MIRROR_IN_SYNC);
 }
@@ -156,7 +156,7 @@ test_damage (struct volume *v, unsigned int unused)
   begin (v, 2, 1);
   leg_set (v, 1, WRONG, SIZE - 1, 1);
   scrub (v, false);
-  find_wrong (v, 0, WRONG_PLACES_LIMIT);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT);
   assert_after_watch (v, DM_MIRROR_IN_SYNC);
   scrub (v, true);
   assert_after_watch (v, DM_MIRROR_FAILED);
@@ -170,26 +170,26 @@ test_all_wrong (struct volume *v, unsigned int unused)
   for (sector_t i = 0; i < 8; i++)
     leg_set (v, 1, WRONG, i * APART, 1);
   scrub (v, true);
-  find_wrong (v, 0, WRONG_PLACES_LIMIT);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT);
   assert_after_watch (v, DM_MIRROR_IN_SYNC);
 }
 
 static void
 test_places (struct volume *v, unsigned int unused)
 {
-  struct wrong_places *places = wrong_places_new ();
+  struct wrong_ranges *places = wrong_ranges_new ();
 
-  wrong_places_add (places, 0, BLOCK, HOUR);
-  wrong_places_add (places, APART, BLOCK, HOUR);
-  wrong_places_add (places, APART, BLOCK, HOUR);
-  g_assert_cmpuint (wrong_places_count (places, HOUR), ==, 2);
-  wrong_places_add (places, APART / 2, BLOCK, HOUR);
-  g_assert_cmpuint (wrong_places_count (places, HOUR), ==, 1);
-  wrong_places_add (places, 4 * APART, BLOCK, 3 * HOUR);
-  g_assert_cmpuint (wrong_places_count (places, 24 * HOUR), ==, 2);
-  g_assert_cmpuint (wrong_places_count (places, 26 * HOUR), ==, 1);
-  g_assert_cmpuint (wrong_places_count (places, 28 * HOUR), ==, 0);
-  wrong_places_free (places);
+  wrong_ranges_add (places, 0, BLOCK, HOUR);
+  wrong_ranges_add (places, APART, BLOCK, HOUR);
+  wrong_ranges_add (places, APART, BLOCK, HOUR);
+  g_assert_cmpuint (wrong_ranges_count (places, HOUR), ==, 2);
+  wrong_ranges_add (places, APART / 2, BLOCK, HOUR);
+  g_assert_cmpuint (wrong_ranges_count (places, HOUR), ==, 1);
+  wrong_ranges_add (places, 4 * APART, BLOCK, 3 * HOUR);
+  g_assert_cmpuint (wrong_ranges_count (places, 24 * HOUR), ==, 2);
+  g_assert_cmpuint (wrong_ranges_count (places, 26 * HOUR), ==, 1);
+  g_assert_cmpuint (wrong_ranges_count (places, 28 * HOUR), ==, 0);
+  wrong_ranges_free (places);
 }
 
 static const struct volume_test tests[] = {

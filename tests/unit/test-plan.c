@@ -138,8 +138,8 @@ make_record (bool is_theirs)
   for (const char *place = "ab"; *place != '\0'; place++) {
     g_autofree char *whole = path_of (*place, ""), *leg = leg_at (*place);
 
-    record_add_place (&record, whole);
-    record_add_place (&record, leg);
+    record_add_location (&record, whole);
+    record_add_location (&record, leg);
   }
   if (!on_disks)
     return record;
@@ -152,7 +152,7 @@ make_record (bool is_theirs)
   return record;
 }
 
-static struct roster *
+static struct membership *
 make_log (unsigned int member, const char *how)
 {
   const bool is_theirs = strchr (how, 'm') != NULL, is_used = strchr (how, 'u') != NULL;
@@ -187,7 +187,7 @@ make_log (unsigned int member, const char *how)
     };
   for (unsigned int i = 0; i < d.num_legs + on_disks; i++)
     d.places[i] = log_at ("abg"[i]);
-  return roster_new (&d);
+  return membership_new (&d);
 }
 
 static void
@@ -198,7 +198,7 @@ assume (struct inspections *all, const char *word)
   const unsigned int member = word[2] - '0';
   const struct identity thing = thing_of (member, strchr (how, 'c') != NULL, is_theirs);
   g_autofree char *path = path_of (place, ""), *sidecar = log_at (place);
-  struct roster *log = is_blank ? NULL : make_log (member, how);
+  struct membership *log = is_blank ? NULL : make_log (member, how);
   struct medium m = {
     on_disks ? LOCATION_DISK : LOCATION_FILE, path,
     .st = { .st_mode = on_disks ? S_IFBLK : S_IFREG, .st_rdev = place, .st_ino = place }
@@ -298,7 +298,7 @@ test_row (const void *data)
   on_disks = false;
   for (size_t i = 0; i < G_N_ELEMENTS (disks); i++)
     on_disks |= row == &disks[i];
-  g_assert_true (scan_read_seeds (&seeds, &params, NULL));
+  g_assert_true (scan_read_named (&seeds, &params, NULL));
   seeds.host = "here";
   for (char **thing = things; *thing != NULL; thing++)
     assume (all, *thing);
@@ -314,7 +314,7 @@ test_row (const void *data)
   if (plan->refusal != NULL ? strstr (text, row->plan) == NULL : strcmp (text, row->plan) != 0)
     g_test_fail_printf ("the plan is '%s', and not '%s'", text, row->plan);
   plan_free (plan);
-  scan_clear_seeds (&seeds);
+  scan_clear_named (&seeds);
   params_clear (&params);
 }
 

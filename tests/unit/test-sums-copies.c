@@ -273,7 +273,7 @@ test_missed_pages (const void *data)
     fail (f->devices[copy], MOCK_WRITE, PAGE_AT (0), SUM_PAGE);
     mock_power_off_after (steps);
     dm_sum_sync (f->sums);
-    dm_sum_tend (f->sums);
+    dm_sum_maintain (f->sums);
     ended = !mock_power_is_off ();
     sums_restart (f, KILL);
     check_alone (f, copy, DM_SUM_EARLIER);

@@ -52,7 +52,7 @@ wrap_journal (struct sums *f)
   for (uint64_t i = 0; i < 6; i++) {
     sums_write (f, i % 3 * 100, 200);
     sums_flush (f);
-    dm_sum_tend (f->sums);
+    dm_sum_maintain (f->sums);
   }
 }
 

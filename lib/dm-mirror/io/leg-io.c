@@ -61,8 +61,8 @@ leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs, sector_
   }
   g_assert (n > 0);
   if (op != DM_IO_FLUSH) {
-    edits_glance (m);
-    edits_begin_own (m, legs);
+    outside_writes_stat (m);
+    outside_writes_begin_own (m, legs);
   }
   return n;
 }
@@ -95,7 +95,7 @@ leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
   if (op != DM_IO_FLUSH) {
     if (legs & ~members_written (m))
       note_changed (m, legs, some);
-    edits_end_own (m, legs);
+    outside_writes_end_own (m, legs);
   }
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
   FOR_EACH_LEG (i, legs) {
@@ -104,7 +104,7 @@ leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
     if (results[i].error != 0)
       failed |= 1UL << i;
   }
-  pace_note_failures (m, failed, results);
+  slow_legs_note_failures (m, failed, results);
   return failed;
 }
 
@@ -288,10 +288,10 @@ leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
   struct block_device *bdev = members_bdev (m, leg);
   const unsigned long tried = LOAD (bdev->can_punch) == NOT_TRIED ? 1UL << leg : 0;
 
-  edits_look ((struct dm_mirror *)m, tried, 0);
-  edits_begin_own (m, tried);
+  outside_writes_examine ((struct dm_mirror *)m, tried, 0);
+  outside_writes_begin_own (m, tried);
   const bool can = bdev_can_punch (bdev);
-  edits_end_own (m, tried);
+  outside_writes_end_own (m, tried);
   return can;
 }
 
@@ -303,10 +303,10 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
   FOR_EACH_LEG (i, legs) {
     const struct member *leg = members_leg (m, i);
 
-    edits_look (m, 1UL << i, 0);
-    edits_begin_own (m, 1UL << i);
+    outside_writes_examine (m, 1UL << i, 0);
+    outside_writes_begin_own (m, 1UL << i);
     int r = bdev_touch (leg->region.bdev);
-    edits_end_own (m, 1UL << i);
+    outside_writes_end_own (m, 1UL << i);
     if (bdev_is_released (leg->region.bdev) || bdev_is_given_up (leg->region.bdev))
       continue;
     if (r < 0 &&

@@ -41,14 +41,14 @@
 static unsigned int
 choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
-  edits_glance (m);
-  legs = edits_prefer (m, preferably_not (legs, members_offline (m)));
-  legs = preferably_not (preferably_not (legs, members_write_mostly (m)), pace_slow (m));
+  outside_writes_stat (m);
+  legs = outside_writes_prefer (m, preferably_not (legs, members_offline (m)));
+  legs = preferably_not (preferably_not (legs, members_write_mostly (m)), slow_legs_kept (m));
   if (m->options.policy == DM_MIRROR_READ_FIRST || (legs & (legs - 1)) == 0)
     return members_given_first (m, legs);
   const bool copying = members_recovering (m) != 0 && resync_rate (m) != 0;
-  return leg_io_balance (m, legs, copying ? (int)survey_choose_source (m, members_in_sync (m)) : -1,
-                         sector, count);
+  return leg_io_balance (
+    m, legs, copying ? (int)compare_choose_source (m, members_in_sync (m)) : -1, sector, count);
 }
 
 /* Read from one readable leg after another, until one succeeds.  Adds those that fail to *FAILED.

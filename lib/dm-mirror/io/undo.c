@@ -341,7 +341,7 @@ undo_finding (struct dm_mirror *m, const struct finding *f, unsigned long sparse
 
   if (dm_log_keep_lease (m->log) < 0 || dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
     return false;
-  mend_touch_others (m, sparse);
+  repair_io_touch_others (m, sparse);
   const unsigned long failed = leg_io_run (m, &write, sparse, f->sector, f->count, results);
   FOR_EACH_LEG (i, failed)
     full |= bdev_lacks_room (results[i].error) ? 1UL << i : 0;
@@ -355,14 +355,14 @@ undo_finding (struct dm_mirror *m, const struct finding *f, unsigned long sparse
 }
 
 bool
-undo_unfinished (const struct survey *s)
+undo_unfinished (const struct comparison *s)
 {
   struct dm_mirror *m = s->mirror;
   bool any = false;
 
   for (const struct finding *f = s->findings; f < s->findings + s->n; f++) {
     if (f->data == NULL || f->trust == DM_SUM_SURE || f->unverified || m->log == NULL ||
-        m->options.read_only || !are_needed (m, f->wrong, f) || !survey_may_differ (s, f))
+        m->options.read_only || !are_needed (m, f->wrong, f) || !compare_may_differ (s, f))
       continue;
 
     const unsigned long sparse = find_sparse (m, f);

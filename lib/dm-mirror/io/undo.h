@@ -30,6 +30,6 @@ extern bool undo_first_writes (struct dm_mirror *m, unsigned long legs, sector_t
  * legs that the quorum needs have no room for it, it is undone.  True if so: the survey is to be
  * made again.
  */
-extern bool undo_unfinished (const struct survey *s);
+extern bool undo_unfinished (const struct comparison *s);
 
 #endif /* DMIO_MIRROR_IO_UNDO_H */

@@ -59,7 +59,7 @@ struct write_sums {
 static enum dm_sum_trust
 read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool *is_lost)
 {
-  const unsigned int leg = survey_choose_source (m, members_in_sync (m));
+  const unsigned int leg = compare_choose_source (m, members_in_sync (m));
   struct dm_sum_entry entry;
 
   if (verify_count_trusted (m, sector, count, DM_SUM_SURE) == count &&
@@ -89,7 +89,7 @@ merge (struct dm_mirror *m, const struct write_sums *w, sector_t sector, struct 
   verify_whole_blocks (m, &sector, &count);
   *run = (struct dm_sum_run){ sector / DM_SUM_SECTORS, 1, sum,
                               read_block (m, block, sector, count, &is_lost) };
-  pace_note_reading (m, clock_now () - begun);
+  slow_legs_note_reading (m, clock_now () - begun);
   const sector_t from = MAX (w->sector, sector), to = MIN (w->end, sector + count);
 
   if (w->data == NULL)
@@ -215,13 +215,13 @@ without_dropped (struct dm_mirror *m, unsigned long legs)
  * (P2).  Then a deputy goes on from that step, and unlocks the range; the thread only answers late.
  */
 struct write {
-  struct guard_deputy deputy;
+  struct timeout_handler handler;
   struct dm_mirror *mirror;
   const struct dm_io_request *request;
   sector_t sector, count;
   struct write_sums *sums; /* NULL if there are no checksums */
   struct range_lock range;
-  bool is_lone; /* see pace_wants_lone_write */
+  bool is_lone; /* see slow_legs_wants_lone_write */
   unsigned int losses;
   unsigned long legs, absent;
   uint64_t leased_at; /* a date, like the lease */
@@ -240,7 +240,7 @@ begin_write (struct write *w)
   if (w->step == STEP_LOG) {
     if (dm_log_begin (m->log, w->sector, w->count, &w->absent) < 0)
       return false;
-    if (w->deputy.has_taken_over) { /* it has begun anew */
+    if (w->handler.has_taken_over) { /* it has begun anew */
       dm_log_end (m->log, w->sector, w->count);
       return false;
     }
@@ -249,10 +249,10 @@ begin_write (struct write *w)
   }
   const bool ok = w->sums == NULL || dm_sum_begin_write (m->sums, &w->sums->write) == 0;
 
-  if (!ok && !w->deputy.has_taken_over)
+  if (!ok && !w->handler.has_taken_over)
     dm_log_end (m->log, w->sector, w->count);
   w->step = STEP_LEGS;
-  return ok && !w->deputy.has_taken_over;
+  return ok && !w->handler.has_taken_over;
 }
 
 /* Of the LEGS to which it was sent, those that had no room for it, if they are needed for the
@@ -335,7 +335,8 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
   bool ok = conclude (m, req, w->sector, w->count, legs, failed, w->results) && !is_withdrawn;
 
   if (req->op == DM_IO_WRITE)
-    pace_note (m, w->is_lone ? PACE_LONE_WRITE : PACE_WRITE, w->count, legs & ~failed, w->results);
+    slow_legs_note (m, w->is_lone ? TIMED_LONE_WRITE : TIMED_WRITE, w->count, legs & ~failed,
+                    w->results);
   if (w->sums != NULL)
     ok = end_sums (m, w->sums, refused || !ok ? 0 : legs & ~failed, refused && failed == 0,
                    req->flags & DM_IO_FUA) &&
@@ -400,8 +401,8 @@ go_on (struct write *w)
   const unsigned long failed =
     legs != 0 ? leg_io_run (m, w->request, legs, w->sector, w->count, results) : 0;
 
-  guard_set_deputy (NULL);
-  if (w->deputy.has_taken_over)
+  timeout_set_handler (NULL);
+  if (w->handler.has_taken_over)
     return;
   memset (w->results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
   FOR_EACH_LEG (i, legs)
@@ -422,9 +423,9 @@ tell_of_end (const struct dm_mirror *m, sector_t sector, sector_t count)
 }
 
 static void
-take_over (struct guard_deputy *deputy)
+take_over (struct timeout_handler *handler)
 {
-  struct write *w = (struct write *)deputy;
+  struct write *w = (struct write *)handler;
 
   if (w->step == STEP_JOURNAL)
     dm_sum_end_write (w->mirror->sums, &w->sums->write, DM_SUM_REFUSED);
@@ -449,7 +450,7 @@ write_legs (struct write *w)
     range_unlock (m->ranges, &w->range);
     return;
   }
-  guard_set_deputy (m->has_majority ? NULL : &w->deputy);
+  timeout_set_handler (m->has_majority ? NULL : &w->handler);
   go_on (w);
 }
 
@@ -471,11 +472,11 @@ lock_range (struct write *w)
     const sector_t first = sums ? sector - sector % DM_SUM_SECTORS : sector;
     const sector_t end = sums ? dm_sum_blocks (sector + count) * DM_SUM_SECTORS : sector + count;
 
-    w->is_lone = w->request->op == DM_IO_WRITE && pace_wants_lone_write (m);
+    w->is_lone = w->request->op == DM_IO_WRITE && slow_legs_wants_lone_write (m);
     range_lock (m->ranges, &w->range, w->is_lone ? 0 : first,
                 w->is_lone ? UINT64_MAX : end - first);
     if (sums == dm_sum_is_on (m->sums) && !members_must_await_doubt (m, sector, count) &&
-        (!w->is_lone || pace_wants_lone_write (m)))
+        (!w->is_lone || slow_legs_wants_lone_write (m)))
       return sums;
     range_unlock (m->ranges, &w->range);
   }
@@ -527,14 +528,14 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   write_legs (&w);
   /* A thread that was caught answers long after its write was done (F1). */
   const bool ok = w.ok && w.losses == members_losses (m);
-  *is_told = w.deputy.has_taken_over;
+  *is_told = w.handler.has_taken_over;
   *is_refused = w.is_refused;
   if (with_sums && sums.values != sums.few)
     g_free (sums.values);
   /* FUA has not covered the rest of a block, so its checksum would not be sure after a crash. */
   if (ok && with_sums && flags & DM_IO_FUA && sums.write.runs[0].n + sums.write.runs[2].n > 0)
     leg_io_flush_with_sums (m, members_written (m));
-  if (with_sums && dm_sum_wants_tending (m->sums))
+  if (with_sums && dm_sum_wants_maintenance (m->sums))
     jobs_wake (m, JOB_FILL_SUMS);
   /* Else a block that this has cured would be lost again after a crash (H3). */
   return ok && mirror_damage_record (m);
@@ -565,7 +566,7 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
 
 /* A flush that is caught in the journal holds nothing. */
 static void
-let_wait (struct guard_deputy *deputy)
+let_wait (struct timeout_handler *handler)
 {
 }
 
@@ -575,30 +576,30 @@ flush_once (struct dm_mirror *m, struct dm_io_result *results)
   JOBS_VISIT (m);
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
   const unsigned int losses = members_losses (m);
-  struct guard_deputy deputy = { .take_over = let_wait };
+  struct timeout_handler handler = { .take_over = let_wait };
   struct dm_sum_flush sums;
 
   jobs_note_request (m);
   regain_quorum (m, 0, 0);
   const bool with_sums = dm_sum_is_on (m->sums);
   if (with_sums) {
-    guard_set_deputy (&deputy);
+    timeout_set_handler (&handler);
     dm_sum_begin_flush (m->sums, &sums);
-    guard_set_deputy (NULL);
+    timeout_set_handler (NULL);
   }
   const unsigned long legs = m->log != NULL ? members_written (m) : members_all (m);
   const unsigned long failed = leg_io_run (m, &req, legs, 0, 0, results);
   bool ok = conclude (m, &req, 0, 0, legs, failed, results);
-  pace_note (m, PACE_FLUSH, 0, legs & ~failed, results);
+  slow_legs_note (m, TIMED_FLUSH, 0, legs & ~failed, results);
   if (m->log == NULL)
     return ok;
   /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
   ok = ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) &&
        members_adopt_cached_writes (m, members_in_sync (m)) && losses == members_losses (m);
   if (with_sums) {
-    guard_set_deputy (&deputy);
+    timeout_set_handler (&handler);
     ok = dm_sum_end_flush (m->sums, &sums, ok && members_unflushed (m) == 0) == 0 && ok;
-    guard_set_deputy (NULL);
+    timeout_set_handler (NULL);
   }
   return ok;
 }
@@ -612,7 +613,7 @@ dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm
   while (!ok && hold_next_try (&hold))
     ok = flush_once (m, results);
   /* One that has given up waiting gets no answer, so it has not been told. */
-  return (ok || !hold.is_excused) && !members_tell_of_loss (m, client) && ok;
+  return (ok || !hold.is_excused) && !members_report_loss (m, client) && ok;
 }
 
 bool

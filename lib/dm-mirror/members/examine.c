@@ -65,12 +65,11 @@ compare_stamps (struct dm_mirror *m, const struct dm_log_leg *known, const struc
 }
 
 bool
-examine_was_only_questioned (struct dm_mirror *m, const struct dm_log_leg *known,
-                             const struct bdev_stamp *now)
+examine_was_only_suspect (struct dm_mirror *m, const struct dm_log_leg *known,
+                          const struct bdev_stamp *now)
 {
-  return known->stamp.size == QUESTIONED_SIZE &&
-         compare_stamps (m, known,
-                         &(struct bdev_stamp){ now->valid, QUESTIONED_SIZE, now->mtime }) !=
+  return known->stamp.size == SUSPECT_SIZE &&
+         compare_stamps (m, known, &(struct bdev_stamp){ now->valid, SUSPECT_SIZE, now->mtime }) !=
            LEG_CHANGED;
 }
 
@@ -96,7 +95,7 @@ examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
                          stamp->mtime <= known.until;
   if (known.stamp.valid && stamp->valid && stamp->size > known.stamp.size && !m->options.larger &&
       !has_grown)
-    edits_question (m, leg);
+    outside_writes_suspect (m, leg);
   return true;
 }
 
@@ -108,8 +107,8 @@ examine_was_edited (struct dm_mirror *m, unsigned int leg)
   if (!bdev_touched (bdev, members_get (m, leg).left) || bdev_is_released (bdev) ||
       bdev_is_given_up (bdev))
     return false;
-  members_tell (m, leg, NOTICE_LEG_CHANGED,
-                " was changed by somebody else while it was not used: all of it is compared");
+  members_notify (m, leg, NOTICE_LEG_CHANGED,
+                  " was changed by somebody else while it was not used: all of it is compared");
   return true;
 }
 

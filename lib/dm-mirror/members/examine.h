@@ -28,9 +28,9 @@ extern bool examine_leg (struct dm_mirror *m, unsigned int leg, const char *name
                          const struct io_region *region, bool resumes, enum leg_change *change,
                          struct bdev_stamp *stamp, char **error);
 
-/* True if nothing but QUESTIONED_SIZE speaks against the file of the leg that is KNOWN. */
-extern bool examine_was_only_questioned (struct dm_mirror *m, const struct dm_log_leg *known,
-                                         const struct bdev_stamp *now);
+/* True if nothing but SUSPECT_SIZE speaks against the file of the leg that is KNOWN. */
+extern bool examine_was_only_suspect (struct dm_mirror *m, const struct dm_log_leg *known,
+                                      const struct bdev_stamp *now);
 
 /* True if the file of a leg shows that somebody else has written to it since it left; tells that.
  */

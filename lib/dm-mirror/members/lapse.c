@@ -101,10 +101,11 @@ lapse_before_write (struct dm_mirror *m, unsigned long legs)
   if ((legs & members_written (m)) == 0)
     return LAPSE_REFUSED;
 
-  struct guard_deputy *deputy = guard_set_deputy (NULL); /* it could not take over the locks */
+  struct timeout_handler *deputy =
+    timeout_set_handler (NULL); /* it could not take over the locks */
   const enum lapse_verdict verdict = deal_with (m, lapsed);
 
-  guard_set_deputy (deputy);
+  timeout_set_handler (deputy);
   return verdict;
 }
 

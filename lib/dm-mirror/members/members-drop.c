@@ -186,10 +186,11 @@ drop_for_good (struct dm_mirror *m, const struct leg_failure *f)
   members_unlock (m);
   log_failures (m, f, dropped);
   FOR_EACH_LEG (i, dropped)
-    members_tell (m, i, NOTICE_LEG_OUT_OF_SYNC,
-                  ": is now out of sync, and stays so until restart: reads do not use it; %u of %u "
-                  "regions in sync",
-                  COUNT (members_in_sync (m)), dm_mirror_num_legs (m));
+    members_notify (
+      m, i, NOTICE_LEG_OUT_OF_SYNC,
+      ": is now out of sync, and stays so until restart: reads do not use it; %u of %u "
+      "regions in sync",
+      COUNT (members_in_sync (m)), dm_mirror_num_legs (m));
 }
 
 void
@@ -612,7 +613,7 @@ members_note_undone (struct dm_mirror *m, unsigned int leg, sector_t sector)
   members_announce_loss (m);
   members_unlock (m);
   members_inherit_loss (m, true);
-  members_tell (
+  members_notify (
     m, leg, NOTICE_WRITES_LOST,
     ": its data at offset %" PRIu64
     " was overruled after the crash, and may have been a write that was not flushed yet",

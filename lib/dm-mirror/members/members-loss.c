@@ -161,7 +161,7 @@ dm_mirror_client_end (struct dm_mirror *m, const struct dm_mirror_client *client
 }
 
 bool
-members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *client)
+members_report_loss (struct dm_mirror *m, struct dm_mirror_client *client)
 {
   if (LOAD (client->told) == members_losses (m))
     return false;

@@ -53,14 +53,14 @@ struct leg {
   unsigned int tenths;      /* of these, copied: what was told last */
   uint64_t repaired, wrong; /* see struct dm_mirror_leg_status */
   struct day_count faults;
-  struct wrong_places *wrong_places; /* or NULL */
+  struct wrong_ranges *wrong_ranges; /* or NULL */
 };
 
 struct members {
   /* Atomic to read. */
   unsigned long all, in_sync, recovering, unflushed, in_doubt, write_mostly;
-  unsigned long questioned; /* not owned by lock */
-  unsigned long suspect, failed_flush, kept_cache, lost_cache;
+  unsigned long suspect; /* not owned by lock */
+  unsigned long stale_cache, failed_flush, kept_cache, lost_cache;
   unsigned long partial; /* recovering legs on which only chunks in doubt are out of sync */
   unsigned int num_legs, partial_changes;
   unsigned int losses, losses_told; /* the last, and the last that any client was told of */

@@ -97,7 +97,7 @@ count_faults (struct dm_mirror *m, unsigned int leg, uint64_t faults, sector_t r
 }
 
 void
-members_tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *fmt, ...)
+members_notify (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *fmt, ...)
 {
   const bool of_data =
     kind == NOTICE_LEG_WRONG || kind == NOTICE_DATA_LOST || kind == NOTICE_DATA_CHOSEN;
@@ -140,7 +140,7 @@ members_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, co
               "written again";
   else if (in_sync == all)
     meaning = "volume is fully mirrored";
-  members_tell (m, leg, kind, " %s: %u of %u legs in sync; %s", what, in_sync, all, meaning);
+  members_notify (m, leg, kind, " %s: %u of %u legs in sync; %s", what, in_sync, all, meaning);
   members_report_refusal (m);
 }
 
@@ -152,25 +152,25 @@ members_report_failed (struct dm_mirror *m, unsigned long legs)
 }
 
 void
-members_tell_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+members_report_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
 {
   count_faults (m, leg, 1, count, 0);
-  members_tell (m, leg, NOTICE_LEG_REPAIRED,
-                ": %" PRIu64 " bytes at offset %" PRIu64 " that could not be read have been "
-                "written again",
-                BYTES (count), BYTES (sector));
+  members_notify (m, leg, NOTICE_LEG_REPAIRED,
+                  ": %" PRIu64 " bytes at offset %" PRIu64 " that could not be read have been "
+                  "written again",
+                  BYTES (count), BYTES (sector));
 }
 
 void
-members_tell_corrected (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
-                        bool by_sum)
+members_report_corrected (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                          bool by_sum)
 {
   count_faults (m, leg, dm_sum_blocks (count), 0, count);
   members_count_wrong (m, leg, sector, count);
-  members_tell (m, leg, NOTICE_LEG_WRONG,
-                ": %" PRIu64 " bytes at offset %" PRIu64 " %s, and have been written again",
-                BYTES (count), BYTES (sector),
-                by_sum ? "did not have their checksums" : "were not those of the other regions");
+  members_notify (m, leg, NOTICE_LEG_WRONG,
+                  ": %" PRIu64 " bytes at offset %" PRIu64 " %s, and have been written again",
+                  BYTES (count), BYTES (sector),
+                  by_sum ? "did not have their checksums" : "were not those of the other regions");
 }
 
 void
@@ -221,9 +221,9 @@ members_report_progress (struct dm_mirror *m)
       l->tenths = tenths;
     members_unlock (m);
     if (is_news)
-      members_tell (m, i, NOTICE_LEG_PROGRESS,
-                    " is being recovered: %u %% are done, %" PRIu64 " bytes are left", tenths * 10,
-                    BYTES (left * dm_log_chunk (m->log)));
+      members_notify (m, i, NOTICE_LEG_PROGRESS,
+                      " is being recovered: %u %% are done, %" PRIu64 " bytes are left",
+                      tenths * 10, BYTES (left * dm_log_chunk (m->log)));
   }
 }
 

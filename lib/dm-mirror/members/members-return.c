@@ -86,11 +86,11 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
     dm_log_set_cache (m->log, leg, cache);
   members_end_admit (m);
   if (recovers) {
-    members_tell (m, leg, NOTICE_LEG_RECOVERING,
-                  " is being recovered: %" PRIu64 " bytes may differ and are compared; "
-                  "blocks that differ are copied to it%s",
-                  mirror_chunk_bytes (m, to_copy),
-                  paused ? " when recovery goes on, which is paused" : "");
+    members_notify (m, leg, NOTICE_LEG_RECOVERING,
+                    " is being recovered: %" PRIu64 " bytes may differ and are compared; "
+                    "blocks that differ are copied to it%s",
+                    mirror_chunk_bytes (m, to_copy),
+                    paused ? " when recovery goes on, which is paused" : "");
     jobs_wake (m, JOB_RESYNC);
   }
   return recovers;
@@ -307,7 +307,7 @@ members_stamp_left (struct dm_mirror *m, unsigned int leg)
     stamp.valid = false; /* perhaps by somebody else */
   members_admit (m);
   const bool is_current = l->changed_at <= version;
-  const bool edited = is_current && members_questioned (m) & 1UL << leg &&
+  const bool edited = is_current && members_suspect (m) & 1UL << leg &&
                       dm_log_out_of_sync (m->log, leg) < mirror_chunks (m);
   if (edited)
     dm_log_set_all_out_of_sync (m->log, leg);
@@ -317,6 +317,6 @@ members_stamp_left (struct dm_mirror *m, unsigned int leg)
     STORE (l->unstamped, true);
   members_end_admit (m);
   if (edited)
-    members_tell (m, leg, NOTICE_LEG_CHANGED,
-                  " was changed by somebody else, or may have been: all of it is compared");
+    members_notify (m, leg, NOTICE_LEG_CHANGED,
+                    " was changed by somebody else, or may have been: all of it is compared");
 }

@@ -33,7 +33,7 @@ members_drop_hung (struct dm_mirror *m, unsigned int leg, unsigned long answerin
     members_set_failed (m, 1UL << leg, "it does not answer");
   if (can) {
     members_mark_changed (ms, leg);
-    hangs_give_up_one (members_bdev (m, leg));
+    hangs_abandon_one (members_bdev (m, leg));
   }
   members_unlock (m);
   if (can && is_used)
@@ -46,7 +46,7 @@ bool
 members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick, unsigned int needed)
 {
   const struct members *ms = members_lock (m);
-  const unsigned long sound = quick & ~ms->in_doubt & ~members_questioned (m);
+  const unsigned long sound = quick & ~ms->in_doubt & ~members_suspect (m);
   const bool can = ms->in_sync & 1UL << leg && !ms->may_differ &&
                    COUNT (find_stand_ins (m, leg, sound)) >= needed &&
                    dm_log_can_spare (m->log, leg);

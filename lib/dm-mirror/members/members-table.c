@@ -36,7 +36,7 @@ clear_leg (struct leg *l)
   g_clear_pointer (&l->label, g_free);
   g_clear_pointer (&l->reason, g_free);
   g_clear_pointer (&l->why_not_replaced, g_free);
-  g_clear_pointer (&l->wrong_places, wrong_places_free);
+  g_clear_pointer (&l->wrong_ranges, wrong_ranges_free);
 }
 
 static void
@@ -206,10 +206,10 @@ members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
 }
 
 void
-members_set_caches (struct dm_mirror *m, unsigned long suspect, unsigned long kept,
+members_set_caches (struct dm_mirror *m, unsigned long stale_cache, unsigned long kept,
                     unsigned long lost)
 {
-  m->members->suspect = suspect;
+  m->members->stale_cache = stale_cache;
   m->members->kept_cache = kept;
   m->members->lost_cache = lost;
 }
@@ -535,7 +535,7 @@ void
 members_free_slot (struct dm_mirror *m, unsigned int slot)
 {
   struct members *ms = members_admit (m);
-  unsigned long *const sets[] = { &ms->removed,      &ms->write_mostly, &ms->suspect,
+  unsigned long *const sets[] = { &ms->removed,      &ms->write_mostly, &ms->stale_cache,
                                   &ms->failed_flush, &ms->kept_cache,   &ms->lost_cache,
                                   &ms->unverified,   &ms->absent_peers };
   struct leg *l = &ms->legs[slot];

@@ -16,7 +16,7 @@
 /* A leg with so many places cannot stand in for another.  If all have, the fault is probably in
  * what they share, and each has blocks that the others need.
  */
-#define DOUBTFUL_PLACES (WRONG_PLACES_LIMIT / 16)
+#define DOUBTFUL_PLACES (WRONG_RANGES_LIMIT / 16)
 
 void
 members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
@@ -24,10 +24,10 @@ members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector, sec
   struct leg *l = &members_lock_now (m)->legs[leg];
 
   if (l->state == DM_MIRROR_IN_SYNC) {
-    if (l->wrong_places == NULL)
-      l->wrong_places = wrong_places_new ();
-    wrong_places_add (l->wrong_places, sector, count, clock_now ());
-    if (wrong_places_count (l->wrong_places, clock_now ()) == WRONG_PLACES_LIMIT)
+    if (l->wrong_ranges == NULL)
+      l->wrong_ranges = wrong_ranges_new ();
+    wrong_ranges_add (l->wrong_ranges, sector, count, clock_now ());
+    if (wrong_ranges_count (l->wrong_ranges, clock_now ()) == WRONG_RANGES_LIMIT)
       jobs_wake (m, JOB_WATCH);
   }
   members_unlock (m);
@@ -40,7 +40,7 @@ find_with_places (const struct members *ms, unsigned int at_least)
   unsigned long legs = 0;
 
   FOR_EACH_LEG (i, ms->in_sync)
-    if (wrong_places_count (ms->legs[i].wrong_places, clock_now ()) >= at_least)
+    if (wrong_ranges_count (ms->legs[i].wrong_ranges, clock_now ()) >= at_least)
       legs |= 1UL << i;
   return legs;
 }
@@ -67,8 +67,8 @@ condemn (struct dm_mirror *m, unsigned int leg)
 
   members_set_failed (m, 1UL << leg, REASON_CONDEMNED);
   l->stuck = l->by_user = true;
-  wrong_places_free (l->wrong_places);
-  l->wrong_places = NULL;
+  wrong_ranges_free (l->wrong_ranges);
+  l->wrong_ranges = NULL;
   dm_log_condemn (m->log, leg);
 }
 
@@ -77,7 +77,7 @@ members_fail_wrong (struct dm_mirror *m)
 {
   unsigned long failed = 0;
 
-  FOR_EACH_LEG (i, find_with_places (members_lock (m), WRONG_PLACES_LIMIT))
+  FOR_EACH_LEG (i, find_with_places (members_lock (m), WRONG_RANGES_LIMIT))
     if (!is_needed (m, i)) {
       condemn (m, i);
       failed |= 1UL << i;
@@ -90,5 +90,5 @@ members_fail_wrong (struct dm_mirror *m)
     members_report (m, i, NOTICE_LEG_FAILED,
                     "has failed, as it has returned wrong data in %d places within 24 hours "
                     "('dmioctl replace' it; or 'dmioctl add' compares all of it and uses it again)",
-                    WRONG_PLACES_LIMIT);
+                    WRONG_RANGES_LIMIT);
 }

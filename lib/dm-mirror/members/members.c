@@ -109,7 +109,7 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   STORE (ms->recovering, with (ms->recovering, leg, state == DM_MIRROR_RECOVERING));
   const unsigned long proved = state == DM_MIRROR_IN_SYNC ? 1UL << leg : 0;
   STORE (ms->failed_flush, (ms->failed_flush | (ms->unflushed & 1UL << leg)) & ~proved);
-  STORE (ms->suspect, ms->suspect & ~proved);
+  STORE (ms->stale_cache, ms->stale_cache & ~proved);
   STORE (ms->unflushed, with (ms->unflushed, leg, false));
   if (is_written (l->state))
     note_left (l, clock_date ());
@@ -124,14 +124,14 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   members_mark_changed (ms, leg);
   pthread_cond_broadcast (&ms->changed);
   jobs_wake (m, JOB_WATCH | JOB_RETRY);
-  if (members_questioned (m) != 0) /* it matters for them which legs are in sync */
-    jobs_wake (m, JOB_CHECK_EDITS | JOB_CHECKPOINT);
+  if (members_suspect (m) != 0) /* it matters for them which legs are in sync */
+    jobs_wake (m, JOB_OUTSIDE_CHECK | JOB_CHECKPOINT);
 }
 
 void
-members_set_questioned (struct dm_mirror *m, unsigned long legs)
+members_set_suspect (struct dm_mirror *m, unsigned long legs)
 {
-  STORE (m->members->questioned, legs);
+  STORE (m->members->suspect, legs);
 }
 
 /* Why W6 holds: chunks become clean only after a flush of all legs, so all that a leg took since
@@ -144,7 +144,7 @@ members_set_failed (struct dm_mirror *m, unsigned long legs, const char *reason)
     struct leg *l = &m->members->legs[i];
     const bool was_written = is_written (l->state);
 
-    STORE (m->members->suspect, m->members->suspect | 1UL << i);
+    STORE (m->members->stale_cache, m->members->stale_cache | 1UL << i);
     members_set_state (m, i, DM_MIRROR_FAILED, reason);
     l->retry_at = clock_now () + l->delay;
     l->delay = MIN (2 * l->delay, RETRY_LAST_DELAY);
@@ -184,8 +184,8 @@ GETTER (unsigned long, recovering)
 GETTER (unsigned long, unflushed)
 GETTER (unsigned long, in_doubt)
 GETTER (unsigned long, write_mostly)
+GETTER (unsigned long, stale_cache)
 GETTER (unsigned long, suspect)
-GETTER (unsigned long, questioned)
 GETTER (unsigned long, failed_flush)
 GETTER (unsigned long, kept_cache)
 GETTER (unsigned long, lost_cache)
@@ -254,10 +254,10 @@ bool
 members_is_last (const struct dm_mirror *m, unsigned int leg)
 {
   const unsigned long others = with (members_in_sync (m) & ~members_offline (m), leg, false);
-  const unsigned long questioned = members_questioned (m);
+  const unsigned long suspect = members_suspect (m);
 
   return m->members->legs[leg].state == DM_MIRROR_IN_SYNC &&
-         (m->members->resuming || (questioned & 1UL << leg ? others : others & ~questioned) == 0);
+         (m->members->resuming || (suspect & 1UL << leg ? others : others & ~suspect) == 0);
 }
 
 unsigned int

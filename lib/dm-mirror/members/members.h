@@ -61,15 +61,15 @@ extern bool members_is_outage (const struct dm_mirror *m);
 extern unsigned long members_write_mostly (const struct dm_mirror *m);
 /* Legs that are not in sync, and whose caches may show what their media lack, as they left after an
  * error or a crash; and those of them whose flush has failed (E1). */
-extern unsigned long members_suspect (const struct dm_mirror *m);
+extern unsigned long members_stale_cache (const struct dm_mirror *m);
 extern unsigned long members_failed_flush (const struct dm_mirror *m);
 /* Until all is equal after a crash: the legs that are known to have kept their caches, and those
  * that are known to have lost them (E2). */
 extern unsigned long members_kept_cache (const struct dm_mirror *m);
 extern unsigned long members_lost_cache (const struct dm_mirror *m);
 /* Legs to which another program may have written.  outside-writes.c alone sets them. */
-extern unsigned long members_questioned (const struct dm_mirror *m);
-extern void members_set_questioned (struct dm_mirror *m, unsigned long legs);
+extern unsigned long members_suspect (const struct dm_mirror *m);
+extern void members_set_suspect (struct dm_mirror *m, unsigned long legs);
 /* The leg of LEGS, a set that is not empty, that the user named first. */
 extern unsigned int members_given_first (const struct dm_mirror *m, unsigned long legs);
 
@@ -138,11 +138,11 @@ extern unsigned long members_needed_for_quorum (const struct dm_mirror *m);
 /* A change of a leg that is no longer written has ended, so many nanoseconds AGO. */
 extern void members_note_changed (struct dm_mirror *m, unsigned int leg, uint64_t ago);
 
-/* How often legs that stayed in sync may have lost writes (F1).  members_tell_of_loss is true if
+/* How often legs that stayed in sync may have lost writes (F1).  members_report_loss is true if
  * the client has not been told of the last: the caller does that now, by failing its flush.
  */
 extern unsigned int members_losses (const struct dm_mirror *m);
-extern bool members_tell_of_loss (struct dm_mirror *m, struct dm_mirror_client *client);
+extern bool members_report_loss (struct dm_mirror *m, struct dm_mirror_client *client);
 
 /* Q3: tell clients of the last server, who return, of a loss that the log has, or that IS_NEW.  And
  * every second: see to it that the next server would.  Both are for dm_log_commit. */
@@ -262,8 +262,8 @@ extern bool members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned l
 extern bool members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others,
                                  const char *reason);
 
-/* members-wrong.c.  Fail the legs of which members_tell_corrected has told too often, as far as the
- * others can stand in for them (I4).  They wait for the user.
+/* members-wrong.c.  Fail the legs of which members_report_corrected has told too often, as far as
+ * the others can stand in for them (I4).  They wait for the user.
  */
 extern void members_fail_wrong (struct dm_mirror *m);
 
@@ -335,7 +335,7 @@ extern void members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mi
                                const char *reason, bool is_new);
 extern void members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late);
 /* Before that: what the questions about caches are to answer. */
-extern void members_set_caches (struct dm_mirror *m, unsigned long suspect, unsigned long kept,
+extern void members_set_caches (struct dm_mirror *m, unsigned long stale_cache, unsigned long kept,
                                 unsigned long lost);
 
 /* Returns the slot or -1.  REPLACED: the leg that the user wants to replace, or -1. */
@@ -392,15 +392,15 @@ members_id_of (const struct dm_mirror_leg *leg)
  * colon.  members_report is for its state.  It puts the space, and appends how many legs are in
  * sync and what that means for the volume.
  */
-extern void members_tell (struct dm_mirror *m, unsigned int leg, enum notice_kind kind,
-                          const char *fmt, ...) G_GNUC_PRINTF (4, 5);
+extern void members_notify (struct dm_mirror *m, unsigned int leg, enum notice_kind kind,
+                            const char *fmt, ...) G_GNUC_PRINTF (4, 5);
 extern void members_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind,
                             const char *fmt, ...) G_GNUC_PRINTF (4, 5);
 /* Count and tell that sectors have been written again which could not be read, or were wrong. */
-extern void members_tell_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector,
-                                    sector_t count);
-extern void members_tell_corrected (struct dm_mirror *m, unsigned int leg, sector_t sector,
-                                    sector_t count, bool by_sum);
+extern void members_report_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector,
+                                      sector_t count);
+extern void members_report_corrected (struct dm_mirror *m, unsigned int leg, sector_t sector,
+                                      sector_t count, bool by_sum);
 /* Log that a read has failed with ERROR, and what follows from that. */
 extern void members_log_unread (struct dm_mirror *m, unsigned int leg, sector_t sector,
                                 sector_t count, int error, const char *consequence);

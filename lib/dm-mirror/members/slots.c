@@ -67,7 +67,7 @@ dm_mirror_get_use (struct dm_mirror *m, unsigned int leg)
 void
 dm_mirror_before_close (struct dm_mirror *m, unsigned int leg)
 {
-  edits_stamp_left (m, leg);
+  outside_writes_stamp_left (m, leg);
   clock_await_tick (); /* so that an edit from now on changes the file's time */
 }
 

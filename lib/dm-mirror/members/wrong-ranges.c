@@ -23,18 +23,18 @@ struct place {
   uint64_t forget_at; /* 0: the entry is free */
 };
 
-struct wrong_places {
-  struct place places[WRONG_PLACES_LIMIT];
+struct wrong_ranges {
+  struct place places[WRONG_RANGES_LIMIT];
 };
 
-struct wrong_places *
-wrong_places_new (void)
+struct wrong_ranges *
+wrong_ranges_new (void)
 {
-  return g_new0 (struct wrong_places, 1);
+  return g_new0 (struct wrong_ranges, 1);
 }
 
 void
-wrong_places_free (struct wrong_places *places)
+wrong_ranges_free (struct wrong_ranges *places)
 {
   g_free (places);
 }
@@ -47,12 +47,12 @@ are_near (const struct place *a, const struct place *b)
 
 /* The new place takes in its neighbours, and gets a free entry or else the oldest. */
 void
-wrong_places_add (struct wrong_places *places, sector_t sector, sector_t count, uint64_t now)
+wrong_ranges_add (struct wrong_ranges *places, sector_t sector, sector_t count, uint64_t now)
 {
   struct place added = { sector, sector + count, now + REMEMBERED_NSEC };
   struct place *oldest = &places->places[0];
 
-  for (struct place *p = places->places; p < places->places + WRONG_PLACES_LIMIT; p++) {
+  for (struct place *p = places->places; p < places->places + WRONG_RANGES_LIMIT; p++) {
     if (now < p->forget_at && are_near (p, &added)) {
       added.begin = MIN (added.begin, p->begin);
       added.end = MAX (added.end, p->end);
@@ -65,11 +65,11 @@ wrong_places_add (struct wrong_places *places, sector_t sector, sector_t count, 
 }
 
 unsigned int
-wrong_places_count (const struct wrong_places *places, uint64_t now)
+wrong_ranges_count (const struct wrong_ranges *places, uint64_t now)
 {
   unsigned int n = 0;
 
-  for (unsigned int i = 0; places != NULL && i < WRONG_PLACES_LIMIT; i++)
+  for (unsigned int i = 0; places != NULL && i < WRONG_RANGES_LIMIT; i++)
     n += now < places->places[i].forget_at;
   return n;
 }

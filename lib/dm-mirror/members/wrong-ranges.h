@@ -16,16 +16,16 @@
 #include "dm-io.h"
 
 /* So many are too many.  No more are kept. */
-#define WRONG_PLACES_LIMIT 128
+#define WRONG_RANGES_LIMIT 128
 
-struct wrong_places;
+struct wrong_ranges;
 
-extern struct wrong_places *wrong_places_new (void);
-extern void wrong_places_free (struct wrong_places *places);
+extern struct wrong_ranges *wrong_ranges_new (void);
+extern void wrong_ranges_free (struct wrong_ranges *places);
 
-extern void wrong_places_add (struct wrong_places *places, sector_t sector, sector_t count,
+extern void wrong_ranges_add (struct wrong_ranges *places, sector_t sector, sector_t count,
                               uint64_t now);
 /* PLACES may be NULL. */
-extern unsigned int wrong_places_count (const struct wrong_places *places, uint64_t now);
+extern unsigned int wrong_ranges_count (const struct wrong_ranges *places, uint64_t now);
 
 #endif /* DMIO_MIRROR_MEMBERS_WRONG_RANGES_H */

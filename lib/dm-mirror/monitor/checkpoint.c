@@ -32,8 +32,8 @@
 struct checkpoint {
   unsigned int round;
   unsigned long displaced; /* legs of which it has warned that their files are not in place */
-  /* edits_version and edits_unstamped when stamps were recorded last. */
-  uint64_t edits;
+  /* outside_writes_version and outside_writes_unstamped when stamps were recorded last. */
+  uint64_t outside_writes;
   unsigned long unstamped;
 };
 
@@ -55,7 +55,7 @@ checkpoint_stamp (struct dm_mirror *m)
 {
   struct bdev_stamp stamps[DM_IO_MAX_REGIONS] = { 0 };
   const struct members_snapshot before = members_snapshot (m);
-  const uint64_t edits = edits_version (m), begun = clock_now ();
+  const uint64_t outside_writes = outside_writes_version (m), begun = clock_now ();
   bool ok = true;
 
   FOR_EACH_LEG (i, before.written) {
@@ -67,15 +67,15 @@ checkpoint_stamp (struct dm_mirror *m)
   }
   if (!ok)
     return false;
-  edits_look (m, before.written, begun);
-  const unsigned long unstamped = edits_unstamped (m);
+  outside_writes_examine (m, before.written, begun);
+  const unsigned long unstamped = outside_writes_unstamped (m);
   FOR_EACH_LEG (i, unstamped)
     stamps[i] =
-      (struct bdev_stamp){ true, edits_certain (m) & 1UL << i ? EDITED_SIZE : QUESTIONED_SIZE,
+      (struct bdev_stamp){ true, outside_writes_certain (m) & 1UL << i ? EDITED_SIZE : SUSPECT_SIZE,
                            stamps[i].mtime };
   if (!members_record_stamps (m, &before, stamps))
     return false;
-  m->checkpoint->edits = edits;
+  m->checkpoint->outside_writes = outside_writes;
   m->checkpoint->unstamped = unstamped;
   return true;
 }
@@ -84,8 +84,9 @@ checkpoint_stamp (struct dm_mirror *m)
 static void
 follow_edits (struct dm_mirror *m)
 {
-  edits_look (m, members_written (m), 0);
-  if (m->checkpoint->edits != edits_version (m) || m->checkpoint->unstamped != edits_unstamped (m))
+  outside_writes_examine (m, members_written (m), 0);
+  if (m->checkpoint->outside_writes != outside_writes_version (m) ||
+      m->checkpoint->unstamped != outside_writes_unstamped (m))
     checkpoint_stamp (m);
 }
 
@@ -108,7 +109,7 @@ clean (struct dm_mirror *m, bool thorough)
     return;
   const uint64_t chosen = dm_log_clean_begin (m->log);
   if (dm_sum_is_on (m->sums))
-    audit_retake_sums (m);
+    fill_retake_sums (m);
   if (chosen == 0 || (!thorough && !is_worthwhile (m, chosen)))
     return;
 
@@ -141,12 +142,13 @@ check_files (struct dm_mirror *m)
       continue;
     m->checkpoint->displaced |= 1UL << i;
     if (!(warned & 1UL << i))
-      members_tell (m, i, NOTICE_LEG_CHANGED, "%s",
-                    place == BDEV_MOVED ?
-                      ": its file was moved while it was in use, and no other is in sync, so it "
-                      "stays in use: name its new place when you start the server again" :
-                      ": its file was deleted or replaced while it was in use, and no other is in "
-                      "sync: it is lost when this server ends; add another with 'dmioctl add' now");
+      members_notify (
+        m, i, NOTICE_LEG_CHANGED, "%s",
+        place == BDEV_MOVED ?
+          ": its file was moved while it was in use, and no other is in sync, so it "
+          "stays in use: name its new place when you start the server again" :
+          ": its file was deleted or replaced while it was in use, and no other is in "
+          "sync: it is lost when this server ends; add another with 'dmioctl add' now");
   }
   dm_log_look_after (m->log);
 }
@@ -178,8 +180,9 @@ is_quiet (struct dm_mirror *m)
     if (!is_settled (m, i))
       return false;
   return (members_unflushed (m) | members_in_doubt (m)) == 0 && !members_may_differ (m) &&
-         edits_to_compare (m) == 0 && !dm_log_is_dirty (m->log) && dm_log_voters (m->log) == 0 &&
-         dm_log_copies (m->log, &all) == all && audit_sectors_to_fill (m) == 0;
+         outside_writes_to_compare (m) == 0 && !dm_log_is_dirty (m->log) &&
+         dm_log_voters (m->log) == 0 && dm_log_copies (m->log, &all) == all &&
+         fill_sectors_left (m) == 0;
 }
 
 uint64_t
@@ -190,7 +193,7 @@ checkpoint_job (struct dm_mirror *m)
 
   if (jobs_are_idle (m)) /* this round may hang */
     jobs_schedule (m, JOB_WATCHDOG, clock_now () + IDLE_NSEC);
-  if (jobs_are_idle (m) && m->sums != NULL && dm_sum_tend (m->sums))
+  if (jobs_are_idle (m) && m->sums != NULL && dm_sum_maintain (m->sums))
     dm_mirror_rouse (m); /* another job goes on with that */
   resync_measure_rate (m, CHECKPOINT_NSEC);
   members_report_progress (m);
@@ -260,7 +263,7 @@ checkpoint_final (struct dm_mirror *m)
   follow_edits (m);
   members_stop_recovering (m);
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
-    edits_stamp_left (m, i);
+    outside_writes_stamp_left (m, i);
     if (members_all (m) & 1UL << i && members_bdev (m, i) != NULL && members_awaits_stamp (m, i) &&
         bdev_shows_changes (members_bdev (m, i))) /* it hangs: its lease would hide an edit */
       dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, clock_date ());

@@ -29,10 +29,10 @@ struct leg_space {
 };
 
 struct space {
-  pthread_mutex_t looking;  /* never waited for */
-  pthread_mutex_t shedding; /* held over I/O */
-  unsigned long unfit;      /* atomic */
-  pthread_mutex_t lock;     /* owns the legs; a leaf */
+  pthread_mutex_t looking;    /* never waited for */
+  pthread_mutex_t reclaiming; /* held over I/O */
+  unsigned long unfit;        /* atomic */
+  pthread_mutex_t lock;       /* owns the legs; a leaf */
   struct leg_space legs[DM_IO_MAX_REGIONS];
 };
 
@@ -42,7 +42,7 @@ space_new (void)
   struct space *space = g_new0 (struct space, 1);
 
   pthread_mutex_init (&space->looking, NULL);
-  pthread_mutex_init (&space->shedding, NULL);
+  pthread_mutex_init (&space->reclaiming, NULL);
   pthread_mutex_init (&space->lock, NULL);
   return space;
 }
@@ -51,7 +51,7 @@ void
 space_free (struct space *space)
 {
   pthread_mutex_destroy (&space->lock);
-  pthread_mutex_destroy (&space->shedding);
+  pthread_mutex_destroy (&space->reclaiming);
   pthread_mutex_destroy (&space->looking);
   g_free (space);
 }
@@ -139,14 +139,14 @@ space_note_unfit (struct dm_mirror *m, unsigned long legs)
 unsigned long
 space_begin_shedding (struct dm_mirror *m, unsigned long legs)
 {
-  pthread_mutex_lock (&m->space->shedding);
+  pthread_mutex_lock (&m->space->reclaiming);
   return __atomic_fetch_and (&m->space->unfit, ~legs, __ATOMIC_RELAXED) & legs;
 }
 
 void
 space_end_shedding (struct dm_mirror *m)
 {
-  pthread_mutex_unlock (&m->space->shedding);
+  pthread_mutex_unlock (&m->space->reclaiming);
 }
 
 void

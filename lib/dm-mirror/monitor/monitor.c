@@ -125,7 +125,7 @@ watch_quality (struct dm_mirror *m)
 
   if (may_drop)
     members_fail_wrong (m);
-  pace_review (m, may_drop);
+  slow_legs_review (m, may_drop);
   if (m->has_majority && m->options.slow != DM_MIRROR_SLOW_KEEP)
     dm_log_rest_slow (m->log);
 }
@@ -145,7 +145,7 @@ monitor_watch_job (struct dm_mirror *m)
     watch_legs (m);
     watch_caches (m);
     watch_quality (m);
-    unverified_tell (m);
+    unverified_report (m);
   }
   monitor_report_health (m);
   return clock_now () + ROUND_NSEC;
@@ -190,23 +190,24 @@ find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
   if (in_use && (r == -EIO || r == -ENXIO))
     return 0;
   if (r >= 0 && !members_trust_source (m, source, leg, r == 0) && !verify_decides_all (m)) {
-    members_tell (m, leg, NOTICE_LEG_CHANGED,
-                  " differs from region %u in the block at offset %" PRIu64 ", for one, and both "
-                  "were away at the same time, so nobody knows which is another disk or an old "
-                  "copy: 'dmioctl add --full' copies region %u to it; or, to keep what it has, end "
-                  "the server, remove the copies of the log, and start with init=sync and this "
-                  "region first",
-                  number, BYTES (at), number);
+    members_notify (
+      m, leg, NOTICE_LEG_CHANGED,
+      " differs from region %u in the block at offset %" PRIu64 ", for one, and both "
+      "were away at the same time, so nobody knows which is another disk or an old "
+      "copy: 'dmioctl add --full' copies region %u to it; or, to keep what it has, end "
+      "the server, remove the copies of the log, and start with init=sync and this "
+      "region first",
+      number, BYTES (at), number);
     return -ESTALE;
   }
   if (r == -EIO)
-    members_tell (m, leg, NOTICE_LEG_CHANGED,
-                  " has blocks that cannot be read: all of it is compared");
+    members_notify (m, leg, NOTICE_LEG_CHANGED,
+                    " has blocks that cannot be read: all of it is compared");
   else if (r > 0)
-    members_tell (m, leg, NOTICE_LEG_CHANGED,
-                  " is not what it was when it was used last: it differs in the block at offset "
-                  "%" PRIu64 ", for one; all of it is compared",
-                  BYTES (at));
+    members_notify (m, leg, NOTICE_LEG_CHANGED,
+                    " is not what it was when it was used last: it differs in the block at offset "
+                    "%" PRIu64 ", for one; all of it is compared",
+                    BYTES (at));
   return r == -EIO ? 1 : r;
 }
 
@@ -289,8 +290,8 @@ follow_verdict (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_ad
   if (verdict.kind == DM_MIRROR_VOUCHED)
     return 0;
   if (dm_log_out_of_sync (m->log, leg) < mirror_chunks (m))
-    members_tell (m, leg, NOTICE_LEG_CHANGED, " is unverified (%s): all of it is compared",
-                  verdict.why);
+    members_notify (m, leg, NOTICE_LEG_CHANGED, " is unverified (%s): all of it is compared",
+                    verdict.why);
   /* Also if all its bits are set: dirty chunks alone would leave it kept (Q2). */
   dm_log_set_all_out_of_sync (m->log, leg);
   return dm_log_commit (m->log) == 0 ? 0 : ROUND_NSEC;
@@ -306,9 +307,9 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
   struct bdev_stamp stamp;
 
   /* A proof would hide an edit from the file's time, but not from samples, which take long. */
-  if (!bdev_shows_changes (l->region.bdev) && proof_begin (m, leg, version))
+  if (!bdev_shows_changes (l->region.bdev) && probation_begin (m, leg, version))
     return false;
-  if (!check_returning (m, leg, version) || proof_begin (m, leg, version))
+  if (!check_returning (m, leg, version) || probation_begin (m, leg, version))
     return false;
   if (bdev_stamp (l->region.bdev, &stamp) < 0) {
     if (members_reject (m, leg, REJECT_FOR_NOW, "it cannot be flushed") &&
@@ -316,7 +317,7 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
       members_report (m, leg, NOTICE_LEG_FAILED, "cannot be flushed, so it is not used");
     return false;
   }
-  edits_restart (m, leg, dm_log_out_of_sync (m->log, leg) == mirror_chunks (m));
+  outside_writes_restart (m, leg, dm_log_out_of_sync (m->log, leg) == mirror_chunks (m));
   if (stamp.valid && !check_returning (m, leg, version))
     return false;
   const unsigned long sources = members_in_sync (m) & ~members_offline (m);
@@ -462,10 +463,10 @@ monitor_retry_job (struct dm_mirror *m)
     }
     if ((members_in_sync (m) | ~members_all (m)) & 1UL << i)
       m->monitor->told[i] = 0;
-    edits_stamp_left (m, i);
+    outside_writes_stamp_left (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);
-    else if (!m->options.read_only && !proof_is_awaited (m, i) && members_begin_retry (m, i))
+    else if (!m->options.read_only && !probation_is_awaited (m, i) && members_begin_retry (m, i))
       retry (m, i);
   }
   FOR_EACH_LEG (i, m->options.read_only || m->options.keeps_replaced ? 0 : dm_mirror_replaced (m)) {

@@ -16,51 +16,52 @@
 #include "dm-mirror/repair/scan.h"
 
 /* It belongs to the job. */
-struct edits_check {
+struct outside_check {
   unsigned long told, told_last; /* legs of which it has told; and that they are the last */
   unsigned long legs;            /* those that this pass compares, */
-  uint64_t version;              /* and edits_version when it began */
+  uint64_t version;              /* and outside_writes_version when it began */
   sector_t at;                   /* atomic to read */
   sector_t singly_until;         /* there is a bad sector before this */
 };
 
-struct edits_check *
-edits_check_new (void)
+struct outside_check *
+outside_check_new (void)
 {
-  return g_new0 (struct edits_check, 1);
+  return g_new0 (struct outside_check, 1);
 }
 
 void
-edits_check_free (struct edits_check *c)
+outside_check_free (struct outside_check *c)
 {
   g_free (c);
 }
 
 sector_t
-edits_check_left (const struct dm_mirror *m)
+outside_check_left (const struct dm_mirror *m)
 {
-  const sector_t at = LOAD (m->edits_check->at), all = mirror_sectors (m);
+  const sector_t at = LOAD (m->outside_check->at), all = mirror_sectors (m);
 
-  return edits_to_compare (m) == 0 ? 0 : at < all ? all - at : DM_SUM_SECTORS;
+  return outside_writes_to_compare (m) == 0 ? 0 : at < all ? all - at : DM_SUM_SECTORS;
 }
 
 static void
-tell_news (struct dm_mirror *m, struct edits_check *c)
+tell_news (struct dm_mirror *m, struct outside_check *c)
 {
-  const unsigned long in_sync = members_in_sync (m), legs = members_questioned (m) & in_sync;
-  const unsigned long last = COUNT (in_sync) == 1 ? legs & edits_certain (m) : 0;
+  const unsigned long in_sync = members_in_sync (m), legs = members_suspect (m) & in_sync;
+  const unsigned long last = COUNT (in_sync) == 1 ? legs & outside_writes_certain (m) : 0;
 
   FOR_EACH_LEG (i, last & ~c->told_last)
-    members_tell (m, i, NOTICE_LEG_CHANGED,
-                  " WAS WRITTEN BY ANOTHER PROGRAM while it was in use, and no other region is in "
-                  "sync: CLIENTS MAY GET WRONG DATA; the next start takes it for changed; bring "
-                  "another region back, or check the volume and restore it from a backup");
+    members_notify (
+      m, i, NOTICE_LEG_CHANGED,
+      " WAS WRITTEN BY ANOTHER PROGRAM while it was in use, and no other region is in "
+      "sync: CLIENTS MAY GET WRONG DATA; the next start takes it for changed; bring "
+      "another region back, or check the volume and restore it from a backup");
   FOR_EACH_LEG (i, legs & ~last & ~c->told)
-    members_tell (m, i, NOTICE_LEG_CHANGED, " %s by another program: %s",
-                  edits_certain (m) & 1UL << i ? "was written" : "may have been written",
-                  COUNT (in_sync) == 1 ?
-                    "no other region is in sync, so it is read all the same" :
-                    "all of it is compared, and it is not read meanwhile if another can be");
+    members_notify (m, i, NOTICE_LEG_CHANGED, " %s by another program: %s",
+                    outside_writes_certain (m) & 1UL << i ? "was written" : "may have been written",
+                    COUNT (in_sync) == 1 ?
+                      "no other region is in sync, so it is read all the same" :
+                      "all of it is compared, and it is not read meanwhile if another can be");
   c->told = legs;
   c->told_last = last;
 }
@@ -68,16 +69,16 @@ tell_news (struct dm_mirror *m, struct edits_check *c)
 /* The questioned legs that the survey proves wrong.  Sets *DIFFERS if legs differ in another way.
  */
 static unsigned long
-find_edited (const struct survey *s, unsigned long questioned, bool *differs)
+find_edited (const struct comparison *s, unsigned long suspect, bool *differs)
 {
   unsigned long edited = 0;
 
   for (const struct finding *f = s->findings; f < s->findings + s->n; f++) {
-    if (f->wrong == 0 || survey_may_differ (s, f)) /* it is made equal anyway */
+    if (f->wrong == 0 || compare_may_differ (s, f)) /* it is made equal anyway */
       continue;
     if (f->listed == DAMAGE_NONE && f->right & s->legs &&
         (f->verdict == VERDICT_PROVED || f->verdict == VERDICT_MAJORITY))
-      edited |= f->wrong & questioned;
+      edited |= f->wrong & suspect;
     *differs = true;
   }
   return edited;
@@ -97,19 +98,19 @@ fail_edited (struct dm_mirror *m, unsigned long legs, sector_t sector)
  * 0; -EAGAIN; or -ENODATA if they have to be read block by block.
  */
 static int
-compare (struct repair *r, unsigned long questioned, sector_t sector, sector_t count)
+compare (struct repair *r, unsigned long suspect, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = r->mirror;
-  struct survey s = { .mirror = m };
+  struct comparison s = { .mirror = m };
   struct range_lock range;
   bool differs = false;
 
   range_lock (m->ranges, &range, sector, count);
-  const bool done = survey_run (&s, sector, count) == 0 && s.away == 0 && COUNT (s.legs) > 1;
+  const bool done = compare_run (&s, sector, count) == 0 && s.away == 0 && COUNT (s.legs) > 1;
   const int result = !done ? -EAGAIN : s.n == 0 ? -ENODATA : 0;
-  const unsigned long edited = result == 0 ? find_edited (&s, questioned, &differs) : 0;
+  const unsigned long edited = result == 0 ? find_edited (&s, suspect, &differs) : 0;
   range_unlock (m->ranges, &range);
-  survey_clear (&s);
+  compare_clear (&s);
   fail_edited (m, edited, sector);
   if (edited != 0 || (differs && repair_range (r, sector, count) == -EAGAIN))
     return -EAGAIN;
@@ -118,7 +119,7 @@ compare (struct repair *r, unsigned long questioned, sector_t sector, sector_t c
 
 /* False if it has to wait. */
 static bool
-step (struct dm_mirror *m, struct edits_check *c)
+step (struct dm_mirror *m, struct outside_check *c)
 {
   const struct dm_mirror_scrub scrub = { .repair = true, .from = -1 };
   struct repair r = { m, REPAIR_SCRUB, .scrub = &scrub };
@@ -128,9 +129,9 @@ step (struct dm_mirror *m, struct edits_check *c)
   int result = 0;
 
   if (count == 0) {
-    count = MIN (left, c->at < c->singly_until ? DM_SUM_SECTORS : SURVEY_SECTORS);
+    count = MIN (left, c->at < c->singly_until ? DM_SUM_SECTORS : COMPARE_SECTORS);
     result = compare (&r, c->legs, c->at, count);
-    scan_pace (m, begun, BYTES (count));
+    scan_throttle (m, begun, BYTES (count));
   }
   repair_clear (&r);
   mirror_damage_record (m);
@@ -144,23 +145,23 @@ step (struct dm_mirror *m, struct edits_check *c)
 /* A last look, since whoever writes to a leg may still be at it.  The next pass takes such a leg.
  */
 static void
-end_pass (struct dm_mirror *m, struct edits_check *c)
+end_pass (struct dm_mirror *m, struct outside_check *c)
 {
-  edits_look (m, c->legs, 0);
-  const unsigned long cleared = edits_clear (m, c->legs, c->version);
+  outside_writes_examine (m, c->legs, 0);
+  const unsigned long cleared = outside_writes_clear (m, c->legs, c->version);
   FOR_EACH_LEG (i, cleared)
-    members_tell (m, i, NOTICE_LEG_USED, " has been compared in full, and is read again");
+    members_notify (m, i, NOTICE_LEG_USED, " has been compared in full, and is read again");
   c->told &= ~cleared;
   c->legs = 0;
   jobs_wake (m, JOB_CHECKPOINT); /* for their stamps */
 }
 
 uint64_t
-edits_check_job (struct dm_mirror *m)
+outside_check_job (struct dm_mirror *m)
 {
-  struct edits_check *c = m->edits_check;
-  const uint64_t version = edits_version (m);
-  const unsigned long legs = edits_to_compare (m);
+  struct outside_check *c = m->outside_check;
+  const uint64_t version = outside_writes_version (m);
+  const unsigned long legs = outside_writes_to_compare (m);
 
   tell_news (m, c);
   c->legs &= legs;

@@ -12,11 +12,11 @@
 
 #include "dm-mirror/mirror-private.h"
 
-extern struct edits_check *edits_check_new (void);
-extern void edits_check_free (struct edits_check *c);
+extern struct outside_check *outside_check_new (void);
+extern void outside_check_free (struct outside_check *c);
 
-extern uint64_t edits_check_job (struct dm_mirror *m);
+extern uint64_t outside_check_job (struct dm_mirror *m);
 /* How many sectors are still to be compared.  Never waits. */
-extern sector_t edits_check_left (const struct dm_mirror *m);
+extern sector_t outside_check_left (const struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_MONITOR_OUTSIDE_CHECK_H */

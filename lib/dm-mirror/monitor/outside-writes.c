@@ -43,22 +43,22 @@ struct watched {
   bool hidden;   /* a write of whoever has the file open may not have shown */
 };
 
-struct edits {
+struct outside_writes {
   uint64_t tick;       /* atomic: all local files were looked at in this one */
   unsigned long files; /* atomic: legs that can be looked at, */
   unsigned long local; /* atomic: and for which that never waits */
 
-  pthread_mutex_t lock; /* owns members_questioned and the next three, atomic to read; a leaf */
+  pthread_mutex_t lock; /* owns members_suspect and the next three, atomic to read; a leaf */
   unsigned long certain;
   uint64_t version, noticed[DM_IO_MAX_REGIONS];
 
   struct watched legs[DM_IO_MAX_REGIONS];
 };
 
-struct edits *
-edits_new (void)
+struct outside_writes *
+outside_writes_new (void)
 {
-  struct edits *e = g_new0 (struct edits, 1);
+  struct outside_writes *e = g_new0 (struct outside_writes, 1);
 
   pthread_mutex_init (&e->lock, NULL);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
@@ -67,7 +67,7 @@ edits_new (void)
 }
 
 void
-edits_free (struct edits *e)
+outside_writes_free (struct outside_writes *e)
 {
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     pthread_mutex_destroy (&e->legs[i].lock);
@@ -82,34 +82,34 @@ edits_free (struct edits *e)
 static void
 note (struct dm_mirror *m, unsigned int leg, enum sign sign)
 {
-  struct edits *e = m->edits;
+  struct outside_writes *e = m->outside_writes;
 
   pthread_mutex_lock (&e->lock);
-  members_set_questioned (m, members_questioned (m) | 1UL << leg);
+  members_set_suspect (m, members_suspect (m) | 1UL << leg);
   STORE (e->certain, e->certain | (sign == CERTAIN ? 1UL << leg : 0));
   e->noticed[leg] = e->version + 1;
   STORE (e->version, e->noticed[leg]);
   pthread_mutex_unlock (&e->lock);
-  jobs_wake (m, JOB_CHECK_EDITS);
+  jobs_wake (m, JOB_OUTSIDE_CHECK);
 }
 
 void
-edits_question (struct dm_mirror *m, unsigned int leg)
+outside_writes_suspect (struct dm_mirror *m, unsigned int leg)
 {
   note (m, leg, PERHAPS);
 }
 
 unsigned long
-edits_clear (struct dm_mirror *m, unsigned long legs, uint64_t since)
+outside_writes_clear (struct dm_mirror *m, unsigned long legs, uint64_t since)
 {
-  struct edits *e = m->edits;
+  struct outside_writes *e = m->outside_writes;
 
   pthread_mutex_lock (&e->lock);
-  legs &= members_questioned (m);
+  legs &= members_suspect (m);
   FOR_EACH_LEG (i, legs)
     if (e->noticed[i] > since)
       legs &= ~(1UL << i);
-  members_set_questioned (m, members_questioned (m) & ~legs);
+  members_set_suspect (m, members_suspect (m) & ~legs);
   STORE (e->certain, e->certain & ~legs);
   STORE (e->version, e->version + (legs != 0));
   pthread_mutex_unlock (&e->lock);
@@ -117,44 +117,44 @@ edits_clear (struct dm_mirror *m, unsigned long legs, uint64_t since)
 }
 
 uint64_t
-edits_version (const struct dm_mirror *m)
+outside_writes_version (const struct dm_mirror *m)
 {
-  return LOAD (m->edits->version);
+  return LOAD (m->outside_writes->version);
 }
 
 unsigned long
-edits_certain (const struct dm_mirror *m)
+outside_writes_certain (const struct dm_mirror *m)
 {
-  return LOAD (m->edits->certain);
+  return LOAD (m->outside_writes->certain);
 }
 
 inline unsigned long
-edits_prefer (const struct dm_mirror *m, unsigned long legs)
+outside_writes_prefer (const struct dm_mirror *m, unsigned long legs)
 {
-  const unsigned long questioned = members_questioned (m);
+  const unsigned long suspect = members_suspect (m);
 
-  return questioned == 0 ? legs :
-                           preferably_not (preferably_not (legs, edits_certain (m)), questioned);
+  return suspect == 0 ? legs :
+                        preferably_not (preferably_not (legs, outside_writes_certain (m)), suspect);
 }
 
 unsigned long
-edits_to_compare (const struct dm_mirror *m)
+outside_writes_to_compare (const struct dm_mirror *m)
 {
   const unsigned long in_sync = members_in_sync (m);
 
-  return COUNT (in_sync) > 1 ? in_sync & members_questioned (m) : 0;
+  return COUNT (in_sync) > 1 ? in_sync & members_suspect (m) : 0;
 }
 
 /* A start needs one leg that it believes.  It is denied that only for a write to the last one. */
 unsigned long
-edits_unstamped (const struct dm_mirror *m)
+outside_writes_unstamped (const struct dm_mirror *m)
 {
   const unsigned long in_sync = members_in_sync (m), legs = members_written (m);
-  const unsigned long best = edits_prefer (m, in_sync);
+  const unsigned long best = outside_writes_prefer (m, in_sync);
 
-  if (best == 0 || (COUNT (in_sync) == 1 && edits_certain (m) & in_sync))
-    return legs & members_questioned (m);
-  return legs & members_questioned (m) & ~(1UL << members_given_first (m, best));
+  if (best == 0 || (COUNT (in_sync) == 1 && outside_writes_certain (m) & in_sync))
+    return legs & members_suspect (m);
+  return legs & members_suspect (m) & ~(1UL << members_given_first (m, best));
 }
 
 /*----------------------------------------------------------------------
@@ -214,7 +214,7 @@ set_bit (unsigned long *set, unsigned int leg, bool member) /* NOLINT(*-non-cons
 static void
 look (struct dm_mirror *m, unsigned int leg, uint64_t flushed)
 {
-  struct watched *w = &m->edits->legs[leg];
+  struct watched *w = &m->outside_writes->legs[leg];
   struct sight now = { .at = clock_now () };
 
   now.offset = clock_date () - now.at;
@@ -227,33 +227,33 @@ look (struct dm_mirror *m, unsigned int leg, uint64_t flushed)
     note (m, leg, sign);
   if (now.valid) {
     w->last = now;
-    set_bit (&m->edits->local, leg, now.look.is_local);
+    set_bit (&m->outside_writes->local, leg, now.look.is_local);
   }
 }
 
 void
-edits_look (struct dm_mirror *m, unsigned long legs, uint64_t flushed)
+outside_writes_examine (struct dm_mirror *m, unsigned long legs, uint64_t flushed)
 {
-  FOR_EACH_LEG (i, legs & LOAD (m->edits->files)) {
-    pthread_mutex_lock (&m->edits->legs[i].lock);
+  FOR_EACH_LEG (i, legs & LOAD (m->outside_writes->files)) {
+    pthread_mutex_lock (&m->outside_writes->legs[i].lock);
     look (m, i, flushed);
-    pthread_mutex_unlock (&m->edits->legs[i].lock);
+    pthread_mutex_unlock (&m->outside_writes->legs[i].lock);
   }
 }
 
 void
-edits_stamp_left (struct dm_mirror *m, unsigned int leg)
+outside_writes_stamp_left (struct dm_mirror *m, unsigned int leg)
 {
-  if (LOAD (m->edits->files) & 1UL << leg && members_awaits_stamp (m, leg))
-    edits_look (m, 1UL << leg, 0);
+  if (LOAD (m->outside_writes->files) & 1UL << leg && members_awaits_stamp (m, leg))
+    outside_writes_examine (m, 1UL << leg, 0);
   members_stamp_left (m, leg);
 }
 
 /* Requests that come together after a pause all wait for the one look. */
 inline void
-edits_glance (struct dm_mirror *m)
+outside_writes_stat (struct dm_mirror *m)
 {
-  struct edits *e = m->edits;
+  struct outside_writes *e = m->outside_writes;
   const unsigned long local = LOAD (e->local);
   const uint64_t tick = local != 0 ? clock_tick () : 0;
 
@@ -269,17 +269,17 @@ edits_glance (struct dm_mirror *m)
 }
 
 void
-edits_restart (struct dm_mirror *m, unsigned int leg, bool is_compared)
+outside_writes_restart (struct dm_mirror *m, unsigned int leg, bool is_compared)
 {
-  struct watched *w = &m->edits->legs[leg];
+  struct watched *w = &m->outside_writes->legs[leg];
   const bool is_file = bdev_can_look (members_bdev (m, leg));
 
-  set_bit (&m->edits->local, leg, false);
-  set_bit (&m->edits->files, leg, is_file);
+  set_bit (&m->outside_writes->local, leg, false);
+  set_bit (&m->outside_writes->files, leg, is_file);
   pthread_mutex_lock (&w->lock);
   w->last.valid = w->hidden = false;
   if (is_compared)
-    edits_clear (m, 1UL << leg, UINT64_MAX);
+    outside_writes_clear (m, 1UL << leg, UINT64_MAX);
   if (is_file)
     look (m, leg, 0);
   pthread_mutex_unlock (&w->lock);
@@ -290,19 +290,19 @@ edits_restart (struct dm_mirror *m, unsigned int leg, bool is_compared)
  */
 
 inline void
-edits_begin_own (const struct dm_mirror *m, unsigned long legs)
+outside_writes_begin_own (const struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs)
-    __atomic_add_fetch (&m->edits->legs[i].writing, 1, __ATOMIC_SEQ_CST);
+    __atomic_add_fetch (&m->outside_writes->legs[i].writing, 1, __ATOMIC_SEQ_CST);
 }
 
 inline void
-edits_end_own (const struct dm_mirror *m, unsigned long legs)
+outside_writes_end_own (const struct dm_mirror *m, unsigned long legs)
 {
-  const uint64_t now = legs & LOAD (m->edits->files) ? clock_now () : 0;
+  const uint64_t now = legs & LOAD (m->outside_writes->files) ? clock_now () : 0;
 
   FOR_EACH_LEG (i, legs) {
-    struct watched *w = &m->edits->legs[i];
+    struct watched *w = &m->outside_writes->legs[i];
     uint64_t last = LOAD (w->written);
 
     while (last < now && !__atomic_compare_exchange_n (&w->written, &last, now, true,
@@ -313,7 +313,7 @@ edits_end_own (const struct dm_mirror *m, unsigned long legs)
 }
 
 bool
-edits_is_changing (const struct dm_mirror *m, unsigned int leg)
+outside_writes_is_changing (const struct dm_mirror *m, unsigned int leg)
 {
-  return LOAD (m->edits->legs[leg].writing) != 0;
+  return LOAD (m->outside_writes->legs[leg].writing) != 0;
 }

@@ -20,44 +20,44 @@
 /* So many writes have to be in time before as many are not. */
 #define VOTES 3
 
-struct proofs {
+struct probations {
   unsigned long begun; /* atomic: set by the retry job, after the rest; cleared by this one */
   uint64_t version[DM_IO_MAX_REGIONS];
 };
 
-struct proofs *
-proofs_new (void)
+struct probations *
+probations_new (void)
 {
-  return g_new0 (struct proofs, 1);
+  return g_new0 (struct probations, 1);
 }
 
 void
-proofs_free (struct proofs *p)
+probations_free (struct probations *p)
 {
   g_free (p);
 }
 
 /* One at a time, so that no leg is written long after its checks. */
 bool
-proof_is_awaited (struct dm_mirror *m, unsigned int leg)
+probation_is_awaited (struct dm_mirror *m, unsigned int leg)
 {
-  const unsigned long begun = LOAD (m->proofs->begun);
-  struct pace_proof proof;
+  const unsigned long begun = LOAD (m->probations->begun);
+  struct probation_terms probation;
 
-  return begun & 1UL << leg ||
-         (pace_get_proof (m, leg, &proof) && (begun != 0 || clock_now () < proof.not_before));
+  return begun & 1UL << leg || (slow_legs_get_probation (m, leg, &probation) &&
+                                (begun != 0 || clock_now () < probation.not_before));
 }
 
 bool
-proof_begin (struct dm_mirror *m, unsigned int leg, uint64_t version)
+probation_begin (struct dm_mirror *m, unsigned int leg, uint64_t version)
 {
-  struct pace_proof proof;
+  struct probation_terms probation;
 
-  if (!pace_get_proof (m, leg, &proof))
+  if (!slow_legs_get_probation (m, leg, &probation))
     return false;
-  m->proofs->version[leg] = version;
-  __atomic_or_fetch (&m->proofs->begun, 1UL << leg, __ATOMIC_RELEASE);
-  jobs_wake (m, JOB_PROOF);
+  m->probations->version[leg] = version;
+  __atomic_or_fetch (&m->probations->begun, 1UL << leg, __ATOMIC_RELEASE);
+  jobs_wake (m, JOB_PROBATION);
   return true;
 }
 
@@ -68,7 +68,7 @@ run (struct dm_mirror *m, unsigned int leg, const struct dm_io_request *request,
   struct leg_failure failure = { request->op, .count = request->mem.length / DM_IO_SECTOR_SIZE };
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 
-  if (jobs_are_stopping (m) || members_changed_since (m, m->proofs->version[leg]) & 1UL << leg)
+  if (jobs_are_stopping (m) || members_changed_since (m, m->probations->version[leg]) & 1UL << leg)
     return false;
   if (leg_io_run (m, request, 1UL << leg, 0, failure.count, results) != 0) {
     leg_failure_add (&failure, leg, results[leg].error);
@@ -89,13 +89,15 @@ may_write (struct dm_mirror *m, unsigned int leg)
 
 /* A bad sector is for the recovery to mend, so it fails no proof. */
 static bool
-time_writes (struct dm_mirror *m, unsigned int leg, const struct pace_proof *proof, void *data)
+time_writes (struct dm_mirror *m, unsigned int leg, const struct probation_terms *probation,
+             void *data)
 {
   const struct dm_io_request flush = { .op = DM_IO_FLUSH };
   const struct dm_io_request write = {
-    .op = DM_IO_WRITE, .mem = { .type = DM_IO_VM, .length = BYTES (proof->count), .ptr.vm = data }
+    .op = DM_IO_WRITE,
+    .mem = { .type = DM_IO_VM, .length = BYTES (probation->count), .ptr.vm = data }
   };
-  const int error = leg_io_read (m, leg, data, 0, proof->count, NULL);
+  const int error = leg_io_read (m, leg, data, 0, probation->count, NULL);
   unsigned int in_time = 0, late = 0;
   uint64_t write_nsec, flush_nsec;
 
@@ -103,7 +105,7 @@ time_writes (struct dm_mirror *m, unsigned int leg, const struct pace_proof *pro
     return error == EIO && !bdev_is_away (members_bdev (m, leg));
   while (in_time < VOTES && late < VOTES && may_write (m, leg) &&
          run (m, leg, &write, &write_nsec) && run (m, leg, &flush, &flush_nsec))
-    if (write_nsec <= proof->write_nsec && flush_nsec <= proof->flush_nsec)
+    if (write_nsec <= probation->write_nsec && flush_nsec <= probation->flush_nsec)
       in_time++;
     else
       late++;
@@ -111,31 +113,31 @@ time_writes (struct dm_mirror *m, unsigned int leg, const struct pace_proof *pro
 }
 
 static bool
-passes (struct dm_mirror *m, unsigned int leg, struct pace_proof *proof)
+passes (struct dm_mirror *m, unsigned int leg, struct probation_terms *probation)
 {
   const sector_t block = m->block_size / DM_IO_SECTOR_SIZE;
   unsigned long absent;
 
-  proof->count = MIN ((proof->count + block - 1) / block * block, mirror_sectors (m));
-  if (dm_log_begin_lone (m->log, 0, proof->count, &absent) < 0)
+  probation->count = MIN ((probation->count + block - 1) / block * block, mirror_sectors (m));
+  if (dm_log_begin_lone (m->log, 0, probation->count, &absent) < 0)
     return false;
-  void *data = g_malloc (BYTES (proof->count));
-  const bool ok = absent & 1UL << leg && time_writes (m, leg, proof, data);
+  void *data = g_malloc (BYTES (probation->count));
+  const bool ok = absent & 1UL << leg && time_writes (m, leg, probation, data);
 
   g_free (data);
-  dm_log_end (m->log, 0, proof->count);
+  dm_log_end (m->log, 0, probation->count);
   return ok;
 }
 
 uint64_t
-proof_job (struct dm_mirror *m)
+probation_job (struct dm_mirror *m)
 {
-  struct pace_proof proof;
+  struct probation_terms probation;
 
-  FOR_EACH_LEG (i, LOAD (m->proofs->begun)) {
-    if (members_all (m) & 1UL << i && pace_get_proof (m, i, &proof))
-      pace_end_proof (m, i, passes (m, i, &proof));
-    __atomic_and_fetch (&m->proofs->begun, ~(1UL << i), __ATOMIC_RELEASE);
+  FOR_EACH_LEG (i, LOAD (m->probations->begun)) {
+    if (members_all (m) & 1UL << i && slow_legs_get_probation (m, i, &probation))
+      slow_legs_end_probation (m, i, passes (m, i, &probation));
+    __atomic_and_fetch (&m->probations->begun, ~(1UL << i), __ATOMIC_RELEASE);
     jobs_wake (m, JOB_RETRY);
   }
   return JOB_NEVER;

@@ -12,16 +12,16 @@
 
 #include "dm-mirror/mirror-private.h"
 
-extern struct proofs *proofs_new (void);
-extern void proofs_free (struct proofs *p);
+extern struct probations *probations_new (void);
+extern void probations_free (struct probations *p);
 
 /* These two are for the retry job.  True if the leg has to be left alone: its proof is under way,
  * or not due yet.
  */
-extern bool proof_is_awaited (struct dm_mirror *m, unsigned int leg);
+extern bool probation_is_awaited (struct dm_mirror *m, unsigned int leg);
 /* Checks since VERSION have shown that the leg may be written.  False if it owes no proof. */
-extern bool proof_begin (struct dm_mirror *m, unsigned int leg, uint64_t version);
+extern bool probation_begin (struct dm_mirror *m, unsigned int leg, uint64_t version);
 
-extern uint64_t proof_job (struct dm_mirror *m);
+extern uint64_t probation_job (struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_MONITOR_PROBATION_H */

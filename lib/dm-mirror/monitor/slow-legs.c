@@ -37,50 +37,50 @@
 
 /* The longest pause between two proofs. */
 #define PAUSE_NSEC (30 * NSEC_PER_SEC)
-#define MOST_PROOF_SECTORS 2048
+#define MOST_PROBATION_SECTORS 2048
 
 /* Sums over the requests of one kind in which a leg has lagged. */
 struct lag {
   uint64_t requests, sectors, own_nsec, others_nsec;
 };
 
-struct paced_leg {
-  struct lag lags[PACE_REQUESTS];         /* in this round */
-  unsigned int bad_rounds[PACE_REQUESTS]; /* in a row */
+struct timed_leg {
+  struct lag lags[TIMED_REQUESTS];         /* in this round */
+  unsigned int bad_rounds[TIMED_REQUESTS]; /* in a row */
   unsigned int good_rounds;
   uint64_t heard_at; /* when the last long request has ended */
   struct lag_meter stalls;
   uint64_t slow_until; /* atomic to read */
-  enum pace_request slow_in;
+  enum slow_legs_request slow_in;
   struct lag evidence; /* of that */
 
-  bool owes_proof, is_taken_out;
-  struct pace_proof proof;
+  bool owes_probation, is_taken_out;
+  struct probation_terms probation;
   uint64_t out_since, judged_at, ban, back_since;
 };
 
-struct pace {
-  uint64_t requests[PACE_REQUESTS]; /* atomic: in this round */
-  uint64_t reading;                 /* atomic: nsec of long reads for writes, in their round */
-  unsigned long suspects, slow;     /* atomic to read */
+struct slow_legs {
+  uint64_t requests[TIMED_REQUESTS]; /* atomic: in this round */
+  uint64_t reading;                  /* atomic: nsec of long reads for writes, in their round */
+  unsigned long suspects, slow;      /* atomic to read */
 
   pthread_mutex_t lock;   /* owns the rest; a leaf */
   unsigned long stalling; /* legs that stalls have convicted since the last review */
-  uint64_t round_since[PACE_REQUESTS], cleared_until;
-  struct paced_leg legs[DM_IO_MAX_REGIONS];
+  uint64_t round_since[TIMED_REQUESTS], cleared_until;
+  struct timed_leg legs[DM_IO_MAX_REGIONS];
 };
 
-struct pace *
-pace_new (void)
+struct slow_legs *
+slow_legs_new (void)
 {
-  struct pace *p = g_new0 (struct pace, 1);
+  struct slow_legs *p = g_new0 (struct slow_legs, 1);
 
   pthread_mutex_init (&p->lock, NULL);
   return p;
 }
 
 void
-pace_free (struct pace *p)
+slow_legs_free (struct slow_legs *p)
 {
   pthread_mutex_destroy (&p->lock);
   g_free (p);
@@ -91,14 +91,16 @@ pace_free (struct pace *p)
  */
 
 inline bool
-pace_wants_lone_write (const struct dm_mirror *m)
+slow_legs_wants_lone_write (const struct dm_mirror *m)
 {
-  return LOAD (m->pace->suspects) != 0 && LOAD (m->pace->requests[PACE_LONE_WRITE]) < LONE_WRITES;
+  return LOAD (m->slow_legs->suspects) != 0 &&
+         LOAD (m->slow_legs->requests[TIMED_LONE_WRITE]) < LONE_WRITES;
 }
 
 /* With the lock. */
 static void
-convict (struct pace *p, unsigned int leg, enum pace_request kind, const struct lag *evidence)
+convict (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind,
+         const struct lag *evidence)
 {
   p->legs[leg].slow_in = kind;
   p->legs[leg].evidence = *evidence;
@@ -108,10 +110,10 @@ convict (struct pace *p, unsigned int leg, enum pace_request kind, const struct 
 
 /* A request has taken long on this leg.  OTHERS have done it, too. */
 static void
-note_long (struct pace *p, unsigned int leg, enum pace_request kind, sector_t count,
+note_long (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind, sector_t count,
            unsigned long others, const struct dm_io_result *results)
 {
-  struct paced_leg *l = &p->legs[leg];
+  struct timed_leg *l = &p->legs[leg];
   struct lag *lag = &l->lags[kind];
   uint64_t nsec[DM_IO_MAX_REGIONS];
 
@@ -136,29 +138,30 @@ note_long (struct pace *p, unsigned int leg, enum pace_request kind, sector_t co
 }
 
 inline void
-pace_note (struct dm_mirror *m, enum pace_request kind, sector_t count, unsigned long legs,
-           const struct dm_io_result *results)
+slow_legs_note (struct dm_mirror *m, enum slow_legs_request kind, sector_t count,
+                unsigned long legs, const struct dm_io_result *results)
 {
   FOR_EACH_LEG (i, legs)
     if (results[i].nsec >= LAG_FLOOR_NSEC)
-      note_long (m->pace, i, kind, count, legs & members_in_sync (m) & ~(1UL << i), results);
-  __atomic_add_fetch (&m->pace->requests[kind], 1, __ATOMIC_RELAXED);
+      note_long (m->slow_legs, i, kind, count, legs & members_in_sync (m) & ~(1UL << i), results);
+  __atomic_add_fetch (&m->slow_legs->requests[kind], 1, __ATOMIC_RELAXED);
 }
 
 void
-pace_note_reading (struct dm_mirror *m, uint64_t nsec)
+slow_legs_note_reading (struct dm_mirror *m, uint64_t nsec)
 {
   if (nsec >= LAG_FLOOR_NSEC)
-    __atomic_add_fetch (&m->pace->reading, nsec, __ATOMIC_RELAXED);
+    __atomic_add_fetch (&m->slow_legs->reading, nsec, __ATOMIC_RELAXED);
 }
 
 /* When a server is given up, not all of its requests get ETIMEDOUT. */
 inline void
-pace_note_failures (struct dm_mirror *m, unsigned long failed, const struct dm_io_result *results)
+slow_legs_note_failures (struct dm_mirror *m, unsigned long failed,
+                         const struct dm_io_result *results)
 {
   FOR_EACH_LEG (i, m->watcher.timeout != 0 ? failed : 0)
     if (results[i].nsec >= (results[i].error == ETIMEDOUT ? NSEC_PER_SEC : m->watcher.timeout) / 2)
-      pace_demand_proof (m, i);
+      slow_legs_demand_probation (m, i);
 }
 
 /*----------------------------------------------------------------------
@@ -167,14 +170,14 @@ pace_note_failures (struct dm_mirror *m, unsigned long failed, const struct dm_i
 
 /* Returns true if the leg is slow, and holds clients up now. */
 static bool
-review_leg (struct pace *p, unsigned int leg, enum pace_request kind, uint64_t requests,
+review_leg (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind, uint64_t requests,
             uint64_t now)
 {
-  struct paced_leg *l = &p->legs[leg];
+  struct timed_leg *l = &p->legs[leg];
   const struct lag *lag = &l->lags[kind];
   const bool lags = lag->requests > requests / 2;
   const uint64_t lost =
-    lag->own_nsec - lag->others_nsec + (kind == PACE_WRITE ? LOAD (p->reading) : 0);
+    lag->own_nsec - lag->others_nsec + (kind == TIMED_WRITE ? LOAD (p->reading) : 0);
   const bool is_bad = lags && lost >= (now - p->round_since[kind]) / LOST_PART;
 
   l->bad_rounds[kind] = is_bad ? l->bad_rounds[kind] + 1 : 0;
@@ -182,27 +185,27 @@ review_leg (struct pace *p, unsigned int leg, enum pace_request kind, uint64_t r
     STORE (l->slow_until, now + SLOW_NSEC);
     l->good_rounds = 0;
   }
-  else if ((kind == PACE_FLUSH) == (l->slow_in == PACE_FLUSH) && ++l->good_rounds >= GOOD_ROUNDS)
+  else if ((kind == TIMED_FLUSH) == (l->slow_in == TIMED_FLUSH) && ++l->good_rounds >= GOOD_ROUNDS)
     STORE (p->slow, p->slow & ~(1UL << leg));
 
-  if (kind == PACE_LONE_WRITE ? !lags || !(p->suspects & 1UL << leg) :
-                                l->bad_rounds[kind] < SUSPECT_ROUNDS)
+  if (kind == TIMED_LONE_WRITE ? !lags || !(p->suspects & 1UL << leg) :
+                                 l->bad_rounds[kind] < SUSPECT_ROUNDS)
     return false;
-  if (kind != PACE_WRITE)
+  if (kind != TIMED_WRITE)
     convict (p, leg, kind, lag);
   else if (!(p->slow & 1UL << leg) && now >= p->cleared_until)
     STORE (p->suspects, p->suspects | 1UL << leg);
-  return kind != PACE_WRITE || p->slow & 1UL << leg;
+  return kind != TIMED_WRITE || p->slow & 1UL << leg;
 }
 
 /* Returns those of LEGS for which review_leg is true. */
 static unsigned long
-end_round (struct pace *p, enum pace_request kind, unsigned long legs, uint64_t now)
+end_round (struct slow_legs *p, enum slow_legs_request kind, unsigned long legs, uint64_t now)
 {
   unsigned long found = 0;
 
   if (now < p->round_since[kind] + ROUND_NSEC ||
-      LOAD (p->requests[kind]) < (kind == PACE_LONE_WRITE ? LONE_WRITES : ROUND_REQUESTS))
+      LOAD (p->requests[kind]) < (kind == TIMED_LONE_WRITE ? LONE_WRITES : ROUND_REQUESTS))
     return 0;
   const uint64_t requests = __atomic_exchange_n (&p->requests[kind], 0, __ATOMIC_RELAXED);
 
@@ -214,9 +217,9 @@ end_round (struct pace *p, enum pace_request kind, unsigned long legs, uint64_t 
     p->legs[i].lags[kind] = (struct lag){ 0 };
   }
   p->round_since[kind] = now;
-  if (kind == PACE_WRITE)
+  if (kind == TIMED_WRITE)
     STORE (p->reading, 0);
-  if (kind == PACE_LONE_WRITE) {
+  if (kind == TIMED_LONE_WRITE) {
     STORE (p->suspects, 0);
     p->cleared_until = found == 0 ? now + CLEARED_NSEC : 0;
   }
@@ -225,27 +228,27 @@ end_round (struct pace *p, enum pace_request kind, unsigned long legs, uint64_t 
 
 /* A leg that passes its proof and still fails its clients stays out longer each time. */
 static void
-begin_ban (struct paced_leg *l, uint64_t first)
+begin_ban (struct timed_leg *l, uint64_t first)
 {
   const uint64_t now = clock_now ();
 
-  l->ban = lag_next_ban (l->ban, l->back_since, first);
-  l->owes_proof = true;
+  l->ban = lag_next_backoff (l->ban, l->back_since, first);
+  l->owes_probation = true;
   l->out_since = l->judged_at = now;
-  l->proof = (struct pace_proof){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->ban };
+  l->probation = (struct probation_terms){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->ban };
 }
 
 static void
-ban_slow (struct paced_leg *l)
+ban_slow (struct timed_leg *l)
 {
   const struct lag *e = &l->evidence;
   const uint64_t n = MAX (e->requests, 1);
   const uint64_t limit = lag_limit (e->others_nsec / n);
 
-  begin_ban (l, LAG_BAN_NSEC);
+  begin_ban (l, LAG_BACKOFF_NSEC);
   l->is_taken_out = true;
-  l->proof.count = CLAMP (e->sectors / n, DM_SUM_SECTORS, MOST_PROOF_SECTORS);
-  *(l->slow_in == PACE_FLUSH ? &l->proof.flush_nsec : &l->proof.write_nsec) = limit;
+  l->probation.count = CLAMP (e->sectors / n, DM_SUM_SECTORS, MOST_PROBATION_SECTORS);
+  *(l->slow_in == TIMED_FLUSH ? &l->probation.flush_nsec : &l->probation.write_nsec) = limit;
 }
 
 /*----------------------------------------------------------------------
@@ -253,12 +256,13 @@ ban_slow (struct paced_leg *l)
  */
 
 inline unsigned long
-pace_slow (const struct dm_mirror *m)
+slow_legs_kept (const struct dm_mirror *m)
 {
-  unsigned long slow = LOAD (m->pace->slow);
+  unsigned long slow = LOAD (m->slow_legs->slow);
 
   FOR_EACH_LEG (i, slow)
-    if (clock_now () >= LOAD (m->pace->legs[i].slow_until) || !(members_in_sync (m) & 1UL << i))
+    if (clock_now () >= LOAD (m->slow_legs->legs[i].slow_until) ||
+        !(members_in_sync (m) & 1UL << i))
       slow &= ~(1UL << i);
   return slow;
 }
@@ -274,41 +278,41 @@ count_needed (const struct dm_mirror *m)
 static void
 take_out (struct dm_mirror *m, unsigned int leg)
 {
-  struct pace *p = m->pace;
-  struct paced_leg *l = &p->legs[leg];
+  struct slow_legs *p = m->slow_legs;
+  struct timed_leg *l = &p->legs[leg];
 
   pthread_mutex_lock (&p->lock);
   const uint64_t ban = l->ban;
   ban_slow (l);
   pthread_mutex_unlock (&p->lock);
-  if (members_drop_slow (m, leg, ~pace_slow (m), count_needed (m)))
+  if (members_drop_slow (m, leg, ~slow_legs_kept (m), count_needed (m)))
     return;
   pthread_mutex_lock (&p->lock);
-  l->owes_proof = l->is_taken_out = false;
+  l->owes_probation = l->is_taken_out = false;
   l->ban = ban;
   pthread_mutex_unlock (&p->lock);
 }
 
 void
-pace_review (struct dm_mirror *m, bool may_drop)
+slow_legs_review (struct dm_mirror *m, bool may_drop)
 {
-  struct pace *p = m->pace;
+  struct slow_legs *p = m->slow_legs;
   const unsigned long legs = members_in_sync (m) & ~members_write_mostly (m);
   const uint64_t now = clock_now ();
   struct lag evidence[DM_IO_MAX_REGIONS];
   unsigned long found = 0, in_flushes = 0;
 
   pthread_mutex_lock (&p->lock);
-  const unsigned long before = pace_slow (m);
+  const unsigned long before = slow_legs_kept (m);
   STORE (p->slow, before);
-  for (unsigned int kind = 0; kind < PACE_REQUESTS; kind++)
+  for (unsigned int kind = 0; kind < TIMED_REQUESTS; kind++)
     found |= end_round (p, kind, legs, now);
   found |= p->stalling & legs;
   p->stalling = 0;
   STORE (p->slow, p->slow | found);
   FOR_EACH_LEG (i, found) {
     evidence[i] = p->legs[i].evidence;
-    in_flushes |= p->legs[i].slow_in == PACE_FLUSH ? 1UL << i : 0;
+    in_flushes |= p->legs[i].slow_in == TIMED_FLUSH ? 1UL << i : 0;
   }
   pthread_mutex_unlock (&p->lock);
 
@@ -316,7 +320,7 @@ pace_review (struct dm_mirror *m, bool may_drop)
     const double scale = 1e6 * (double)evidence[i].requests;
 
     if (!(before & 1UL << i))
-      members_tell (
+      members_notify (
         m, i, NOTICE_LEG_SLOW,
         " is much slower than the others: a %s takes %.1f ms there, and %.1f ms on them",
         in_flushes & 1UL << i ? "flush" : "write", (double)evidence[i].own_nsec / scale,
@@ -331,59 +335,59 @@ pace_review (struct dm_mirror *m, bool may_drop)
  */
 
 void
-pace_demand_proof (struct dm_mirror *m, unsigned int leg)
+slow_legs_demand_probation (struct dm_mirror *m, unsigned int leg)
 {
-  struct paced_leg *l = &m->pace->legs[leg];
+  struct timed_leg *l = &m->slow_legs->legs[leg];
 
-  pthread_mutex_lock (&m->pace->lock);
-  if (!l->owes_proof)
+  pthread_mutex_lock (&m->slow_legs->lock);
+  if (!l->owes_probation)
     begin_ban (l, 0);
-  pthread_mutex_unlock (&m->pace->lock);
+  pthread_mutex_unlock (&m->slow_legs->lock);
 }
 
 bool
-pace_get_proof (struct dm_mirror *m, unsigned int leg, struct pace_proof *proof)
+slow_legs_get_probation (struct dm_mirror *m, unsigned int leg, struct probation_terms *probation)
 {
   const unsigned int left =
     COUNT (members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m));
   const bool has_quorum = left >= mirror_quorum (m) && !dm_log_is_short (m->log);
   const bool has_enough = left >= count_needed (m);
-  struct paced_leg *l = &m->pace->legs[leg];
+  struct timed_leg *l = &m->slow_legs->legs[leg];
 
-  pthread_mutex_lock (&m->pace->lock);
+  pthread_mutex_lock (&m->slow_legs->lock);
   if (!has_quorum || (l->is_taken_out && !has_enough))
-    l->owes_proof = l->is_taken_out = false;
-  const bool owes = l->owes_proof;
-  *proof = l->proof;
+    l->owes_probation = l->is_taken_out = false;
+  const bool owes = l->owes_probation;
+  *probation = l->probation;
   if (!has_enough) /* a second copy is worth more stalls */
-    proof->not_before = MIN (proof->not_before, l->judged_at + RETRY_LAST_DELAY);
-  pthread_mutex_unlock (&m->pace->lock);
+    probation->not_before = MIN (probation->not_before, l->judged_at + RETRY_LAST_DELAY);
+  pthread_mutex_unlock (&m->slow_legs->lock);
   return owes;
 }
 
 void
-pace_end_proof (struct dm_mirror *m, unsigned int leg, bool passed)
+slow_legs_end_probation (struct dm_mirror *m, unsigned int leg, bool passed)
 {
-  struct paced_leg *l = &m->pace->legs[leg];
+  struct timed_leg *l = &m->slow_legs->legs[leg];
   const uint64_t now = clock_now ();
 
-  pthread_mutex_lock (&m->pace->lock);
+  pthread_mutex_lock (&m->slow_legs->lock);
   l->judged_at = now;
-  l->proof.not_before = now + CLAMP ((now - l->out_since) / 4, NSEC_PER_SEC, PAUSE_NSEC);
+  l->probation.not_before = now + CLAMP ((now - l->out_since) / 4, NSEC_PER_SEC, PAUSE_NSEC);
   if (passed) {
-    l->owes_proof = l->is_taken_out = false;
+    l->owes_probation = l->is_taken_out = false;
     l->back_since = now;
   }
-  pthread_mutex_unlock (&m->pace->lock);
+  pthread_mutex_unlock (&m->slow_legs->lock);
 }
 
 void
-pace_forget (struct dm_mirror *m, unsigned int leg)
+slow_legs_forget (struct dm_mirror *m, unsigned int leg)
 {
-  struct paced_leg *l = &m->pace->legs[leg];
+  struct timed_leg *l = &m->slow_legs->legs[leg];
 
-  pthread_mutex_lock (&m->pace->lock);
-  l->owes_proof = l->is_taken_out = false;
+  pthread_mutex_lock (&m->slow_legs->lock);
+  l->owes_probation = l->is_taken_out = false;
   l->ban = l->back_since = 0;
-  pthread_mutex_unlock (&m->pace->lock);
+  pthread_mutex_unlock (&m->slow_legs->lock);
 }

@@ -12,40 +12,41 @@
 
 #include "dm-mirror/members/members.h"
 
-extern struct pace *pace_new (void);
-extern void pace_free (struct pace *p);
+extern struct slow_legs *slow_legs_new (void);
+extern void slow_legs_free (struct slow_legs *p);
 
 /* True if the next write of a client is to be the only one, so that it meets no queue. */
-extern bool pace_wants_lone_write (const struct dm_mirror *m);
+extern bool slow_legs_wants_lone_write (const struct dm_mirror *m);
 
 /* A client's write of COUNT sectors, or its flush, has succeeded on LEGS. */
-enum pace_request { PACE_WRITE, PACE_LONE_WRITE, PACE_FLUSH, PACE_REQUESTS };
-extern void pace_note (struct dm_mirror *m, enum pace_request kind, sector_t count,
-                       unsigned long legs, const struct dm_io_result *results);
+enum slow_legs_request { TIMED_WRITE, TIMED_LONE_WRITE, TIMED_FLUSH, TIMED_REQUESTS };
+extern void slow_legs_note (struct dm_mirror *m, enum slow_legs_request kind, sector_t count,
+                            unsigned long legs, const struct dm_io_result *results);
 /* A client's write has first had to read, which took NSEC. */
-extern void pace_note_reading (struct dm_mirror *m, uint64_t nsec);
+extern void slow_legs_note_reading (struct dm_mirror *m, uint64_t nsec);
 /* Any request has FAILED on these legs. */
-extern void pace_note_failures (struct dm_mirror *m, unsigned long failed,
-                                const struct dm_io_result *results);
+extern void slow_legs_note_failures (struct dm_mirror *m, unsigned long failed,
+                                     const struct dm_io_result *results);
 
 /* About once a second, by one job.  MAY_DROP is false while a leg may have what the others lack. */
-extern void pace_review (struct dm_mirror *m, bool may_drop);
+extern void slow_legs_review (struct dm_mirror *m, bool may_drop);
 /* Legs that are slow, and stay in sync. */
-extern unsigned long pace_slow (const struct dm_mirror *m);
+extern unsigned long slow_legs_kept (const struct dm_mirror *m);
 
 /* What a leg has to do: writes of COUNT sectors, each with a flush. */
-struct pace_proof {
+struct probation_terms {
   sector_t count;
   uint64_t write_nsec, flush_nsec; /* that most of them may take */
   uint64_t not_before;             /* clock_now */
 };
 /* The leg has let a request wait in vain. */
-extern void pace_demand_proof (struct dm_mirror *m, unsigned int leg);
+extern void slow_legs_demand_probation (struct dm_mirror *m, unsigned int leg);
 /* False if it need not prove anything, or the mirror cannot do without it. */
-extern bool pace_get_proof (struct dm_mirror *m, unsigned int leg, struct pace_proof *proof);
+extern bool slow_legs_get_probation (struct dm_mirror *m, unsigned int leg,
+                                     struct probation_terms *probation);
 /* It has PASSED, or not. */
-extern void pace_end_proof (struct dm_mirror *m, unsigned int leg, bool passed);
+extern void slow_legs_end_probation (struct dm_mirror *m, unsigned int leg, bool passed);
 /* The user wants it back, or the slot gets another leg. */
-extern void pace_forget (struct dm_mirror *m, unsigned int leg);
+extern void slow_legs_forget (struct dm_mirror *m, unsigned int leg);
 
 #endif /* DMIO_MIRROR_MONITOR_SLOW_LEGS_H */

@@ -52,20 +52,21 @@ watch_legs (struct dm_mirror *m, struct hang_watch *watch)
   }
   const struct hang_verdict verdict = hangs_find (watch, &legs);
 
-  edits_begin_own (m, verdict.hung);
+  outside_writes_begin_own (m, verdict.hung);
   FOR_EACH_LEG (i, verdict.hung)
     if (members_drop_hung (m, i, verdict.answering)) {
       m->watchdog->hung |= 1UL << i;
-      pace_demand_proof (m, i);
+      slow_legs_demand_probation (m, i);
       jobs_wake (m, JOB_COMMIT);
     }
     else
-      edits_end_own (m, 1UL << i);
-  edits_begin_own (m, verdict.drained & ~m->watchdog->hung);
+      outside_writes_end_own (m, 1UL << i);
+  outside_writes_begin_own (m, verdict.drained & ~m->watchdog->hung);
   m->watchdog->hung &= ~verdict.drained;
-  edits_end_own (m, verdict.drained);
+  outside_writes_end_own (m, verdict.drained);
   FOR_EACH_LEG (i, verdict.drained)
-    if (edits_is_changing (m, i) || members_awaits_stamp (m, i)) /* else its stamp still holds */
+    if (outside_writes_is_changing (m, i) ||
+        members_awaits_stamp (m, i)) /* else its stamp still holds */
       members_note_changed (m, i, 0);
   hangs_take_back (&legs, verdict.drained);
 }

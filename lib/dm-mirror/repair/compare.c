@@ -41,15 +41,15 @@
 #include "dm-mirror/io/verify.h"
 
 unsigned int
-survey_choose_source (const struct dm_mirror *m, unsigned long legs)
+compare_choose_source (const struct dm_mirror *m, unsigned long legs)
 {
-  legs = edits_prefer (m, preferably_not (legs, members_offline (m)));
+  legs = outside_writes_prefer (m, preferably_not (legs, members_offline (m)));
   legs = preferably_not (legs, members_unflushed (m));
   return FIRST (preferably_not (legs, members_write_mostly (m)));
 }
 
 bool
-survey_is_dirty (const struct survey *s, const struct finding *f)
+compare_is_dirty (const struct comparison *s, const struct finding *f)
 {
   struct dm_log *log = s->mirror->log;
   const sector_t chunk = dm_log_chunk (log);
@@ -58,7 +58,7 @@ survey_is_dirty (const struct survey *s, const struct finding *f)
 }
 
 bool
-survey_may_differ (const struct survey *s, const struct finding *f)
+compare_may_differ (const struct comparison *s, const struct finding *f)
 {
   struct dm_mirror *m = s->mirror;
 
@@ -66,7 +66,7 @@ survey_may_differ (const struct survey *s, const struct finding *f)
     if (dm_log_in_doubt (m->log, 1UL << i, f->sector, f->count))
       return true;
   return members_count_equal (m, f->sector, f->count) < f->count ||
-         (s->unflushed != 0 && survey_is_dirty (s, f));
+         (s->unflushed != 0 && compare_is_dirty (s, f));
 }
 
 /*----------------------------------------------------------------------
@@ -75,14 +75,14 @@ survey_may_differ (const struct survey *s, const struct finding *f)
 
 /* The memory that follows that of these legs.  Behind the last is room for rescued blocks. */
 static unsigned char *
-room_behind (const struct survey *s, unsigned long legs, sector_t sector)
+room_behind (const struct comparison *s, unsigned long legs, sector_t sector)
 {
   return s->data + BYTES (COUNT (legs & (s->legs | s->targets)) * s->count + sector - s->sector);
 }
 
 /* Of an empty leg, only one block. */
 static const unsigned char *
-data_of (const struct survey *s, unsigned int leg, sector_t sector)
+data_of (const struct comparison *s, unsigned int leg, sector_t sector)
 {
   static const unsigned char zeroes[DM_SUM_BYTES];
 
@@ -90,12 +90,12 @@ data_of (const struct survey *s, unsigned int leg, sector_t sector)
 }
 
 static bool
-make_room (struct survey *s)
+make_room (struct comparison *s)
 {
   const size_t size = BYTES ((COUNT (s->legs | s->targets) + 1) * s->count);
 
   if (s->findings == NULL)
-    s->findings = g_try_new (struct finding, SURVEY_BLOCKS);
+    s->findings = g_try_new (struct finding, COMPARE_BLOCKS);
   if (size > s->size) {
     g_free (s->data);
     s->data = g_try_malloc (size);
@@ -105,7 +105,7 @@ make_room (struct survey *s)
 }
 
 void
-survey_clear (struct survey *s)
+compare_clear (struct comparison *s)
 {
   g_clear_pointer (&s->data, g_free);
   g_clear_pointer (&s->findings, g_free);
@@ -114,7 +114,7 @@ survey_clear (struct survey *s)
 
 /* A lost connection says nothing about the data. */
 static void
-read_legs (struct survey *s, unsigned long legs)
+read_legs (struct comparison *s, unsigned long legs)
 {
   struct dm_mirror *m = s->mirror;
 
@@ -147,7 +147,7 @@ read_legs (struct survey *s, unsigned long legs)
 
 /* Those of LEGS that have DATA in the block of F. */
 static unsigned long
-having_data (const struct survey *s, const struct finding *f, unsigned long legs,
+having_data (const struct comparison *s, const struct finding *f, unsigned long legs,
              const unsigned char *data)
 {
   FOR_EACH_LEG (i, legs) {
@@ -160,14 +160,14 @@ having_data (const struct survey *s, const struct finding *f, unsigned long legs
 }
 
 static unsigned long
-like_first (const struct survey *s, const struct finding *f, unsigned long legs)
+like_first (const struct comparison *s, const struct finding *f, unsigned long legs)
 {
   return having_data (s, f, legs, data_of (s, FIRST (legs), f->sector));
 }
 
 /* The first of LEGS whose block has this checksum, as a set. */
 static unsigned long
-having_sum (const struct survey *s, const struct finding *f, unsigned long legs, uint64_t sum)
+having_sum (const struct comparison *s, const struct finding *f, unsigned long legs, uint64_t sum)
 {
   for (; legs != 0 && sum != 0; legs &= ~like_first (s, f, legs))
     if (dm_sum_of (data_of (s, FIRST (legs), f->sector), f->count) == sum)
@@ -177,7 +177,7 @@ having_sum (const struct survey *s, const struct finding *f, unsigned long legs,
 
 /* Those of LEGS whose block no fewer of them have than any other; *COUNT is how many have each. */
 static unsigned long
-most_alike (const struct survey *s, const struct finding *f, unsigned long legs,
+most_alike (const struct comparison *s, const struct finding *f, unsigned long legs,
             unsigned int *count)
 {
   unsigned long most = 0;
@@ -193,7 +193,7 @@ most_alike (const struct survey *s, const struct finding *f, unsigned long legs,
 
 /* More than half of LEGS, which have the same block; or 0. */
 static unsigned long
-majority (const struct survey *s, const struct finding *f, unsigned long legs)
+majority (const struct comparison *s, const struct finding *f, unsigned long legs)
 {
   unsigned int count;
   const unsigned long most = most_alike (s, f, legs, &count);
@@ -202,7 +202,7 @@ majority (const struct survey *s, const struct finding *f, unsigned long legs)
 }
 
 static void
-conclude (const struct survey *s, struct finding *f, enum verdict verdict, unsigned int source,
+conclude (const struct comparison *s, struct finding *f, enum verdict verdict, unsigned int source,
           const unsigned char *data)
 {
   f->verdict = verdict;
@@ -214,7 +214,8 @@ conclude (const struct survey *s, struct finding *f, enum verdict verdict, unsig
 }
 
 static void
-conclude_for (const struct survey *s, struct finding *f, enum verdict verdict, unsigned long legs)
+conclude_for (const struct comparison *s, struct finding *f, enum verdict verdict,
+              unsigned long legs)
 {
   const unsigned int source = members_given_first (s->mirror, legs);
 
@@ -226,7 +227,7 @@ conclude_for (const struct survey *s, struct finding *f, enum verdict verdict, u
  * all of its own.
  */
 static unsigned long
-choose (const struct survey *s, const struct finding *f, unsigned long legs,
+choose (const struct comparison *s, const struct finding *f, unsigned long legs,
         const struct dm_sum_entry *entry)
 {
   const unsigned long kept = legs & members_kept_cache (s->mirror);
@@ -249,10 +250,10 @@ choose (const struct survey *s, const struct finding *f, unsigned long legs,
  * write.
  */
 static bool
-may_have_been_in_flight (const struct survey *s, const struct finding *f)
+may_have_been_in_flight (const struct comparison *s, const struct finding *f)
 {
-  return (f->listed == DAMAGE_NONE || f->listed == DAMAGE_UNREADABLE) && survey_may_differ (s, f) &&
-         !dm_log_is_unproven (s->mirror->log, f->sector, f->count) &&
+  return (f->listed == DAMAGE_NONE || f->listed == DAMAGE_UNREADABLE) &&
+         compare_may_differ (s, f) && !dm_log_is_unproven (s->mirror->log, f->sector, f->count) &&
          (f->trust != DM_SUM_WEAK || !dm_sum_is_exact (s->mirror->sums));
 }
 
@@ -260,7 +261,8 @@ may_have_been_in_flight (const struct survey *s, const struct finding *f)
  * make a majority with another leg, or against none that is known to have kept its cache.
  */
 static unsigned long
-find_voters (const struct survey *s, const struct finding *f, unsigned long legs, bool in_flight)
+find_voters (const struct comparison *s, const struct finding *f, unsigned long legs,
+             bool in_flight)
 {
   const unsigned long lost = in_flight ? members_lost_cache (s->mirror) : 0;
   const unsigned long most = majority (s, f, legs);
@@ -271,7 +273,7 @@ find_voters (const struct survey *s, const struct finding *f, unsigned long legs
 }
 
 static void
-judge_by_legs (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
+judge_by_legs (const struct comparison *s, struct finding *f, const struct dm_sum_entry *entry)
 {
   const unsigned long legs = s->read & s->legs;
 
@@ -279,8 +281,8 @@ judge_by_legs (const struct survey *s, struct finding *f, const struct dm_sum_en
   if (f->wrong == 0)
     return;
   const bool in_flight = may_have_been_in_flight (s, f);
-  const unsigned long voters =
-    find_voters (s, f, preferably_not (edits_prefer (s->mirror, legs), s->unflushed), in_flight);
+  const unsigned long voters = find_voters (
+    s, f, preferably_not (outside_writes_prefer (s->mirror, legs), s->unflushed), in_flight);
   const unsigned long most = f->listed != DAMAGE_UNDECIDED ? majority (s, f, voters) : 0;
 
   if (most != 0)
@@ -310,7 +312,7 @@ is_disputed (const struct finding *f)
 
 /* Zeroes do not count, as a blank disk has them, too. */
 static bool
-may_show_rot (const struct survey *s, const struct finding *f, uint64_t sum)
+may_show_rot (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
   return f->trust == DM_SUM_WEAK && !f->matches && sum != dm_sum_of (NULL, 0) &&
          dm_sum_none_was_stale (s->mirror->sums) && !may_have_been_in_flight (s, f);
@@ -318,7 +320,7 @@ may_show_rot (const struct survey *s, const struct finding *f, uint64_t sum)
 
 /* Does it matter if another leg has the checksum, as none of those in sync has? */
 static bool
-is_outranked (const struct survey *s, const struct finding *f)
+is_outranked (const struct comparison *s, const struct finding *f)
 {
   if (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED)
     return true;
@@ -329,7 +331,7 @@ is_outranked (const struct survey *s, const struct finding *f)
 
 /* No leg in sync that was read has the checksum; or some have, and it is disputed. */
 static void
-conclude_lost (const struct survey *s, struct finding *f, uint64_t sum)
+conclude_lost (const struct comparison *s, struct finding *f, uint64_t sum)
 {
   const unsigned long legs = s->read & s->legs, known = having_sum (s, f, legs, sum);
   const unsigned long others =
@@ -344,7 +346,7 @@ conclude_lost (const struct survey *s, struct finding *f, uint64_t sum)
 
 /* A dispute ends by itself only when all legs have the checksum. */
 static unsigned long
-find_proved (const struct survey *s, const struct finding *f, uint64_t sum)
+find_proved (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
   const unsigned long legs = s->read & s->legs;
 
@@ -354,7 +356,7 @@ find_proved (const struct survey *s, const struct finding *f, uint64_t sum)
 }
 
 static void
-judge (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
+judge (const struct comparison *s, struct finding *f, const struct dm_sum_entry *entry)
 {
   const unsigned long legs = s->read & s->legs, right = find_proved (s, f, entry->sum);
 
@@ -381,7 +383,7 @@ judge (const struct survey *s, struct finding *f, const struct dm_sum_entry *ent
 }
 
 void
-survey_overrule (const struct survey *s, struct finding *f, unsigned int leg)
+compare_overrule (const struct comparison *s, struct finding *f, unsigned int leg)
 {
   conclude_for (s, f, VERDICT_MAJORITY, 1UL << leg);
   f->matches = f->keeps_sum = false;
@@ -433,7 +435,7 @@ find_rescuers (struct dm_mirror *m)
  * there may have the block, and does not get data that is known to be wrong.
  */
 static bool
-has_block (const struct survey *s, struct finding *f, unsigned int leg, unsigned long others,
+has_block (const struct comparison *s, struct finding *f, unsigned int leg, unsigned long others,
            uint64_t sum, unsigned char *data)
 {
   struct dm_mirror *m = s->mirror;
@@ -464,7 +466,7 @@ has_block (const struct survey *s, struct finding *f, unsigned int leg, unsigned
  * is not weak proves any of that.  A weak one only keeps those legs from being overwritten.
  */
 static void
-rescue (const struct survey *s, struct finding *f, uint64_t sum)
+rescue (const struct comparison *s, struct finding *f, uint64_t sum)
 {
   struct dm_mirror *m = s->mirror;
   const unsigned long legs =
@@ -491,7 +493,7 @@ rescue (const struct survey *s, struct finding *f, uint64_t sum)
  * against them are then as likely to be right as a stale leg is (E8).  One of the two may be late.
  */
 static bool
-must_dispute (const struct survey *s, const struct finding *f)
+must_dispute (const struct comparison *s, const struct finding *f)
 {
   struct dm_mirror *m = s->mirror;
 
@@ -504,13 +506,13 @@ must_dispute (const struct survey *s, const struct finding *f)
 
 /* No later write explains why the legs in sync lack a checksum from before the crash (E7). */
 static bool
-is_known_damage (const struct survey *s, const struct finding *f, uint64_t sum)
+is_known_damage (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
   uint64_t written;
 
   return f->trust == DM_SUM_EARLIER && !f->matches && s->unflushed == 0 &&
-         sieve_written (s->mirror, s->read & s->legs & members_kept_cache (s->mirror), f->sector, 1,
-                        &written) &&
+         remote_compare_written (s->mirror, s->read & s->legs & members_kept_cache (s->mirror),
+                                 f->sector, 1, &written) &&
          written == sum;
 }
 
@@ -518,12 +520,12 @@ is_known_damage (const struct survey *s, const struct finding *f, uint64_t sum)
  * written again (F1).  Then the checksum is not sure.
  */
 static void
-judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entry *entry)
+judge_again (const struct comparison *s, struct finding *f, const struct dm_sum_entry *entry)
 {
   struct dm_mirror *m = s->mirror;
   const uint64_t block = f->sector / DM_SUM_SECTORS;
 
-  if (f->trust == DM_SUM_SURE && s->unflushed != 0 && f->wrong != 0 && survey_is_dirty (s, f) &&
+  if (f->trust == DM_SUM_SURE && s->unflushed != 0 && f->wrong != 0 && compare_is_dirty (s, f) &&
       dm_sum_was_doubted (m->sums, block)) {
     f->trust = DM_SUM_EARLIER;
     dm_sum_distrust (m->sums, block, 1, f->trust);
@@ -545,7 +547,7 @@ judge_again (const struct survey *s, struct finding *f, const struct dm_sum_entr
  */
 
 static void
-judge_all (struct survey *s, const struct dm_sum_entry *entries, bool verified)
+judge_all (struct comparison *s, const struct dm_sum_entry *entries, bool verified)
 {
   s->n = dm_sum_blocks (s->count);
   for (unsigned int i = 0; i < s->n; i++) {
@@ -565,7 +567,7 @@ judge_all (struct survey *s, const struct dm_sum_entry *entries, bool verified)
  * others are asked before data of a target is overwritten; but no write-mostly leg for that alone.
  */
 static unsigned long
-find_witnesses (const struct survey *s)
+find_witnesses (const struct comparison *s)
 {
   unsigned long legs = 0;
 
@@ -580,7 +582,7 @@ find_witnesses (const struct survey *s)
 
 /* Would it matter for a finding if a leg had lost writes? */
 static bool
-needs_flush (const struct survey *s)
+needs_flush (const struct comparison *s)
 {
   for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
     if (f->verdict != VERDICT_UNREAD &&
@@ -602,13 +604,13 @@ continues (const struct finding *last, const struct finding *f)
 
 /* Make one finding of neighbours that are alike. */
 static void
-join_findings (struct survey *s)
+join_findings (struct comparison *s)
 {
   struct finding *last = s->findings;
 
   for (const struct finding *f = last + 1; f < s->findings + s->n; f++)
     if (continues (last, f) &&
-        (f->wrong == 0 || survey_may_differ (s, f) == survey_may_differ (s, last)))
+        (f->wrong == 0 || compare_may_differ (s, f) == compare_may_differ (s, last)))
       last->count += f->count;
     else
       *++last = *f;
@@ -616,33 +618,33 @@ join_findings (struct survey *s)
 }
 
 static unsigned long
-find_legs (const struct survey *s)
+find_legs (const struct comparison *s)
 {
   return members_readable (s->mirror, s->sector, s->in_part ? s->count : 0);
 }
 
 /* True if the legs are those that were read, and none has lost writes since LOSSES was read. */
 static bool
-is_unchanged (const struct survey *s, unsigned int losses)
+is_unchanged (const struct comparison *s, unsigned int losses)
 {
   return find_legs (s) == s->legs && members_losses (s->mirror) == losses;
 }
 
 static bool
-must_split (const struct survey *s)
+must_split (const struct comparison *s)
 {
   return s->bad_sector && s->count > DM_SUM_SECTORS;
 }
 
 int
-survey_run (struct survey *s, sector_t sector, sector_t count)
+compare_run (struct comparison *s, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = s->mirror;
-  struct dm_sum_entry entries[SURVEY_BLOCKS];
+  struct dm_sum_entry entries[COMPARE_BLOCKS];
   const unsigned int losses = members_losses (m);
   const bool verified = verify_has_sums (m, sector, count);
 
-  edits_glance (m);
+  outside_writes_stat (m);
   s->sector = sector;
   s->count = count;
   s->ticket = verify_ticket (m, sector, count);
@@ -657,7 +659,7 @@ survey_run (struct survey *s, sector_t sector, sector_t count)
   else
     memset (entries, 0, dm_sum_blocks (count) * sizeof *entries);
   unsigned long wanted =
-    (s->sparing ? 1UL << survey_choose_source (m, s->legs) : s->legs) | (s->targets & ~s->forced);
+    (s->sparing ? 1UL << compare_choose_source (m, s->legs) : s->legs) | (s->targets & ~s->forced);
 
   while ((wanted & ~(s->read | s->away | s->bad)) != 0) {
     read_legs (s, wanted);

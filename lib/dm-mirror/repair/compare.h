@@ -40,11 +40,11 @@ struct finding {
   bool was_before;           /* or those from before a write that was not flushed */
   bool keeps_sum;            /* or it lacks weak ones that a stale leg may yet show to be right */
   bool unverified;           /* the checksums cannot be read now */
-  bool by_user;              /* see survey_overrule */
+  bool by_user;              /* see compare_overrule */
 };
 
 /* The caller sets the first five fields, and the others to zero. */
-struct survey {
+struct comparison {
   struct dm_mirror *mirror;
   unsigned long targets; /* recovering legs that are to get the data, */
   unsigned long forced;  /* and those of them that are not compared, as that would prove nothing */
@@ -67,20 +67,20 @@ struct survey {
 };
 
 /* Survey COUNT sectors from the beginning of a block on, or a part of one block.  Returns 0;
- * -EAGAIN if legs have changed their states or lost writes meanwhile; -ENOMEM.  survey_clear frees
+ * -EAGAIN if legs have changed their states or lost writes meanwhile; -ENOMEM.  compare_clear frees
  * the memory.
  */
-extern int survey_run (struct survey *s, sector_t sector, sector_t count);
-extern void survey_clear (struct survey *s);
+extern int compare_run (struct comparison *s, sector_t sector, sector_t count);
+extern void compare_clear (struct comparison *s);
 
 /* The user says that this leg, which was read, is right: that counts as a majority would. */
-extern void survey_overrule (const struct survey *s, struct finding *f, unsigned int leg);
+extern void compare_overrule (const struct comparison *s, struct finding *f, unsigned int leg);
 /* True if the legs may differ there without a fault: after a crash, or a write that has failed. */
-extern bool survey_may_differ (const struct survey *s, const struct finding *f);
+extern bool compare_may_differ (const struct comparison *s, const struct finding *f);
 /* True if one of its chunks is dirty. */
-extern bool survey_is_dirty (const struct survey *s, const struct finding *f);
+extern bool compare_is_dirty (const struct comparison *s, const struct finding *f);
 
 /* The leg of LEGS, which are in sync, that is read if one is enough. */
-extern unsigned int survey_choose_source (const struct dm_mirror *m, unsigned long legs);
+extern unsigned int compare_choose_source (const struct dm_mirror *m, unsigned long legs);
 
 #endif /* DMIO_MIRROR_REPAIR_COMPARE_H */

@@ -24,7 +24,7 @@
  * before it got what was chosen.
  */
 static bool
-is_proved (const struct survey *s, const struct finding *f)
+is_proved (const struct comparison *s, const struct finding *f)
 {
   const unsigned long targets = s->targets & members_written (s->mirror) & ~s->away & ~s->bad;
 
@@ -38,12 +38,12 @@ is_proved (const struct survey *s, const struct finding *f)
 }
 
 bool
-evidence_learn (const struct survey *s, const struct finding *f, bool served)
+evidence_learn (const struct comparison *s, const struct finding *f, bool served)
 {
   struct dm_mirror *m = s->mirror;
   const bool replaces = f->trust != DM_SUM_UNKNOWN && !f->matches;
-  struct dm_sum_entry before[SURVEY_BLOCKS];
-  uint64_t sums[SURVEY_BLOCKS];
+  struct dm_sum_entry before[COMPARE_BLOCKS];
+  uint64_t sums[COMPARE_BLOCKS];
 
   if (s->ticket == DM_SUM_NO_TICKET || !evidence_is_conclusive (f) || f->unverified ||
       (f->matches && f->trust == DM_SUM_SURE))
@@ -54,14 +54,14 @@ evidence_learn (const struct survey *s, const struct finding *f, bool served)
     dm_sum_note_alone (m->sums);
   /* Unless a crash explains the difference, the old checksum may yet show that a leg is right. */
   if (!sure && (f->matches || f->keeps_sum ||
-                (replaces && !(f->trust == DM_SUM_WEAK && survey_may_differ (s, f)))))
+                (replaces && !(f->trust == DM_SUM_WEAK && compare_may_differ (s, f)))))
     return true;
   if (f->data != NULL)
     verify_sum_blocks (f->data, f->count, sums);
   const struct dm_sum_run run = { f->sector / DM_SUM_SECTORS, dm_sum_blocks (f->count),
                                   f->data != NULL ? sums : NULL, sure ? DM_SUM_SURE : DM_SUM_WEAK };
 
-  const bool is_dirty = survey_is_dirty (s, f);
+  const bool is_dirty = compare_is_dirty (s, f);
 
   /* A weak one tells the next start that no write explains a difference between legs in sync. */
   if (!sure && is_dirty && members_await_drops (m) < 0)
@@ -103,13 +103,13 @@ static void
 open_damaged (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
               const struct dm_sum_entry *entries, uint64_t *digests, bool *is_open)
 {
-  uint64_t written[SURVEY_BLOCKS];
+  uint64_t written[COMPARE_BLOCKS];
   bool is_asked = false;
 
   for (unsigned int i = 0; i < n; i++) {
     if (digests[i] == 0 || entries[i].trust != DM_SUM_EARLIER || entries[i].sum == digests[i])
       continue;
-    if (!is_asked && !sieve_written (m, legs & members_kept_cache (m), sector, n, written))
+    if (!is_asked && !remote_compare_written (m, legs & members_kept_cache (m), sector, n, written))
       return;
     is_asked = true;
     if (written[i] == entries[i].sum) {
@@ -124,7 +124,7 @@ evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs
                         unsigned int n, uint64_t *digests, bool *is_open)
 {
   const uint64_t first = sector / DM_SUM_SECTORS;
-  struct dm_sum_entry entries[SURVEY_BLOCKS];
+  struct dm_sum_entry entries[COMPARE_BLOCKS];
 
   dm_sum_get (m->sums, first, n, entries);
   open_damaged (m, legs, sector, n, entries, digests, is_open);
@@ -186,7 +186,7 @@ evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, 
  * or hangs may have the block.
  */
 static enum damage_kind
-damage_of (const struct survey *s, const struct finding *f)
+damage_of (const struct comparison *s, const struct finding *f)
 {
   switch (f->verdict) {
   case VERDICT_LOST:
@@ -203,7 +203,7 @@ damage_of (const struct survey *s, const struct finding *f)
              DAMAGE_UNDECIDED :
              DAMAGE_NONE;
   default:
-    return f->wrong != 0 && (f->trust == DM_SUM_SURE || !survey_may_differ (s, f)) ?
+    return f->wrong != 0 && (f->trust == DM_SUM_SURE || !compare_may_differ (s, f)) ?
              DAMAGE_REPAIRABLE :
              DAMAGE_NONE;
   }
@@ -213,7 +213,7 @@ damage_of (const struct survey *s, const struct finding *f)
  * a target that has just been written.
  */
 void
-evidence_list (const struct survey *s, const struct finding *f, bool repaired)
+evidence_list (const struct comparison *s, const struct finding *f, bool repaired)
 {
   const enum damage_kind kind = repaired ? DAMAGE_NONE : damage_of (s, f);
   const unsigned long right = (repaired ? s->read | s->bad : f->right) & s->legs;
@@ -229,7 +229,7 @@ evidence_list (const struct survey *s, const struct finding *f, bool repaired)
  * write that was flushed just before the crash.
  */
 void
-evidence_tell_unverified (const struct survey *s, const struct finding *f, bool is_used)
+evidence_report_unverified (const struct comparison *s, const struct finding *f, bool is_used)
 {
   if (f->unverified && is_used)
     unverified_add (s->mirror, UNVERIFIED_UNREAD, f->right, f->sector, f->count);
@@ -240,25 +240,26 @@ evidence_tell_unverified (const struct survey *s, const struct finding *f, bool 
 }
 
 void
-evidence_tell_lost (const struct survey *s, const struct finding *f)
+evidence_report_lost (const struct comparison *s, const struct finding *f)
 {
   mirror_damage_count_hit (s->mirror);
-  members_tell (s->mirror, f->source, NOTICE_DATA_LOST,
-                ": %" PRIu64 " bytes at offset %" PRIu64 " do not have their checksums, %s, so "
-                "reads of them fail; write them again, in whole blocks of %d bytes, from a backup; "
-                "or take what one region has with 'dmioctl scrub start --repair-from LEG'",
-                BYTES (f->count), BYTES (f->sector),
-                f->trust == DM_SUM_WEAK ? "which may be outdated and prove no other region right" :
-                f->verdict == VERDICT_LOST ? "nor have they on any other region in sync" :
-                                             "and other regions in sync cannot be read now",
-                DM_SUM_BYTES);
+  members_notify (
+    s->mirror, f->source, NOTICE_DATA_LOST,
+    ": %" PRIu64 " bytes at offset %" PRIu64 " do not have their checksums, %s, so "
+    "reads of them fail; write them again, in whole blocks of %d bytes, from a backup; "
+    "or take what one region has with 'dmioctl scrub start --repair-from LEG'",
+    BYTES (f->count), BYTES (f->sector),
+    f->trust == DM_SUM_WEAK    ? "which may be outdated and prove no other region right" :
+    f->verdict == VERDICT_LOST ? "nor have they on any other region in sync" :
+                                 "and other regions in sync cannot be read now",
+    DM_SUM_BYTES);
 }
 
 /* If only legs that have kept their caches over the crash had the other data, that may have been an
  * acknowledged write (E2); unless the journal has them all.
  */
 void
-evidence_note_overruled (const struct survey *s, const struct finding *f)
+evidence_note_overruled (const struct comparison *s, const struct finding *f)
 {
   struct dm_mirror *m = s->mirror;
   const unsigned long kept = members_kept_cache (m);
@@ -267,9 +268,9 @@ evidence_note_overruled (const struct survey *s, const struct finding *f)
       !(f->verdict == VERDICT_PROVED && dm_sum_was_kept (m->sums)))
     members_note_undone (m, FIRST (f->wrong & kept), f->sector);
   else if (f->verdict == VERDICT_PROVED && !(f->right & s->legs))
-    members_tell (m, FIRST (f->wrong), NOTICE_DATA_CHOSEN,
-                  ": %" PRIu64 " bytes at offset %" PRIu64
-                  " were damaged, or of a write that was not flushed; "
-                  "they now have the data of region %u, which has their checksums",
-                  BYTES (f->count), BYTES (f->sector), dm_mirror_leg_number (m, f->source));
+    members_notify (m, FIRST (f->wrong), NOTICE_DATA_CHOSEN,
+                    ": %" PRIu64 " bytes at offset %" PRIu64
+                    " were damaged, or of a write that was not flushed; "
+                    "they now have the data of region %u, which has their checksums",
+                    BYTES (f->count), BYTES (f->sector), dm_mirror_leg_number (m, f->source));
 }

@@ -23,7 +23,7 @@ evidence_is_conclusive (const struct finding *f)
 /* The data is the volume's from now on: take its checksums, or confirm them.  SERVED: a client gets
  * it, so no older data may come back; false if that cannot be ensured now.
  */
-extern bool evidence_learn (const struct survey *s, const struct finding *f, bool served);
+extern bool evidence_learn (const struct comparison *s, const struct finding *f, bool served);
 /* The same for N blocks of a dirty chunk that have had these DIGESTS on LEGS, all that are in sync,
  * since TICKET was taken; 0 stands for one that is left out.  Sets IS_OPEN for those that need a
  * survey, and may clear their digests.
@@ -40,15 +40,15 @@ extern sector_t evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsi
                                       sector_t sector, sector_t count, bool all);
 
 /* Update the list of damage.  REPAIRED: the legs that were wrong have been written again. */
-extern void evidence_list (const struct survey *s, const struct finding *f, bool repaired);
+extern void evidence_list (const struct comparison *s, const struct finding *f, bool repaired);
 /* Report data that lacks its checksums, before it is taken (E8).  IS_USED: it is served or copied.
  */
-extern void evidence_tell_unverified (const struct survey *s, const struct finding *f,
-                                      bool is_used);
+extern void evidence_report_unverified (const struct comparison *s, const struct finding *f,
+                                        bool is_used);
 
 /* Report blocks that are needed, and that no leg has right. */
-extern void evidence_tell_lost (const struct survey *s, const struct finding *f);
+extern void evidence_report_lost (const struct comparison *s, const struct finding *f);
 /* The legs that were wrong have got the data, though they may only have had a newer write. */
-extern void evidence_note_overruled (const struct survey *s, const struct finding *f);
+extern void evidence_note_overruled (const struct comparison *s, const struct finding *f);
 
 #endif /* DMIO_MIRROR_REPAIR_EVIDENCE_H */

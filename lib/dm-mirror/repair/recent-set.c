@@ -130,7 +130,7 @@ recent_load (struct dm_mirror *m, unsigned long legs)
 
   /* The volume may grow. */
   block_list_add (blocks, mirror_sectors (m) / DM_SUM_SECTORS, UINT64_MAX / DM_SUM_SECTORS);
-  legs = sieve_legs (m, legs);
+  legs = remote_compare_legs (m, legs);
   FOR_EACH_LEG (i, legs)
     if (!add_leg (m, i, blocks))
       legs &= ~(1UL << i);
@@ -248,7 +248,7 @@ recent_checkpoint (struct dm_mirror *m, bool thorough)
   struct recent *r = m->recent;
   const unsigned int losses = members_losses (m);
   const sector_t sectors = mirror_sectors (m);
-  unsigned long legs = sieve_legs (m, members_written (m) & ~members_offline (m));
+  unsigned long legs = remote_compare_legs (m, members_written (m) & ~members_offline (m));
 
   if (!is_worthwhile (m, legs, thorough) || !are_legs_equal (m))
     return;

@@ -15,10 +15,10 @@
  * not recorded.
  */
 static sector_t
-shed_some (struct repair *r, sector_t sector, sector_t count)
+reclaim_some (struct repair *r, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = r->mirror;
-  const unsigned int source = survey_choose_source (m, members_in_sync (m));
+  const unsigned int source = compare_choose_source (m, members_in_sync (m));
   struct bdev_extent extent;
 
   if (leg_io_extents (m, source, sector, count, &extent, 1) != 1)
@@ -52,14 +52,14 @@ shed (struct dm_mirror *m, unsigned long legs)
     for (sector_t at = first * chunk; at < last && may_go_on (&r);) {
       const sector_t equal = members_count_equal (m, at, last - at);
 
-      at += equal > 0 ? shed_some (&r, at, equal) : chunk - at % chunk;
+      at += equal > 0 ? reclaim_some (&r, at, equal) : chunk - at % chunk;
     }
   }
   repair_clear (&r);
 }
 
 void
-shed_trimmed (struct dm_mirror *m)
+reclaim_trimmed (struct dm_mirror *m)
 {
   const unsigned long legs = space_begin_shedding (m, members_recovering (m));
 

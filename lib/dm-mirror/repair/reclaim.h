@@ -13,6 +13,6 @@
 #include "dm-mirror/mirror-private.h"
 
 /* Called by each job of the resync before it copies.  One does it, and the others wait. */
-extern void shed_trimmed (struct dm_mirror *m);
+extern void reclaim_trimmed (struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_REPAIR_RECLAIM_H */

@@ -94,7 +94,7 @@ rewrite_dirty (struct dm_mirror *m)
       return r;
     unread = unread || r < 0;
   }
-  repair_tell_chosen (m);
+  repair_report_chosen (m);
   return leg_io_flush_with_sums (m, members_in_sync (m)) == 0 ? unread : -EIO;
 }
 
@@ -254,14 +254,14 @@ is_only_unflushed (struct dm_mirror *m, sector_t sector, sector_t count)
  * caches first; what stays there is still going to be written.
  */
 static bool
-piece_agrees (struct survey *s, sector_t sector, sector_t count)
+piece_agrees (struct comparison *s, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = s->mirror;
   struct range_lock range;
 
   range_lock (m->ranges, &range, sector, count);
   leg_io_uncache (m, members_in_sync (m), sector, count);
-  bool agrees = survey_run (s, sector, count) == 0 && s->n > 0;
+  bool agrees = compare_run (s, sector, count) == 0 && s->n > 0;
 
   for (const struct finding *f = s->findings; agrees && f < s->findings + s->n; f++)
     agrees = (s->legs & ~f->right) == 0 && !f->unverified &&
@@ -276,13 +276,13 @@ piece_agrees (struct survey *s, sector_t sector, sector_t count)
 static bool
 agrees_in_cache (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  struct survey s = { .mirror = m };
+  struct comparison s = { .mirror = m };
   bool agrees = is_only_unflushed (m, sector, count);
 
   verify_whole_blocks (m, &sector, &count);
   for (sector_t done = 0; agrees && done < count; done += AGREE_SECTORS)
     agrees = piece_agrees (&s, sector + done, MIN (AGREE_SECTORS, count - done));
-  survey_clear (&s);
+  compare_clear (&s);
   return agrees && members_await_drops (m) == 0 && is_only_unflushed (m, sector, count);
 }
 

@@ -17,7 +17,7 @@
 
 enum scope { ALL_BLOCKS, RECENT_BLOCKS, AS_WRITTEN, SCOPES };
 
-struct sieve {
+struct remote_compare {
   pthread_mutex_t lock; /* owns the rest; held while a connection is made */
   unsigned int users;   /* threads that may use the connections */
   bool is_resting;      /* the last of them closes these */
@@ -25,28 +25,28 @@ struct sieve {
   struct block_device *digests[SCOPES][DM_IO_MAX_REGIONS]; /* or NULL */
 };
 
-struct sieve *
-sieve_new (void)
+struct remote_compare *
+remote_compare_new (void)
 {
-  struct sieve *sieve = g_new0 (struct sieve, 1);
+  struct remote_compare *remote_compare = g_new0 (struct remote_compare, 1);
 
-  pthread_mutex_init (&sieve->lock, NULL);
-  return sieve;
+  pthread_mutex_init (&remote_compare->lock, NULL);
+  return remote_compare;
 }
 
 void
-sieve_free (struct sieve *sieve)
+remote_compare_free (struct remote_compare *remote_compare)
 {
-  pthread_mutex_destroy (&sieve->lock);
-  g_free (sieve);
+  pthread_mutex_destroy (&remote_compare->lock);
+  g_free (remote_compare);
 }
 
 static struct dm_mirror *
 enter (struct dm_mirror *m)
 {
-  pthread_mutex_lock (&m->sieve->lock);
-  m->sieve->users++;
-  pthread_mutex_unlock (&m->sieve->lock);
+  pthread_mutex_lock (&m->remote_compare->lock);
+  m->remote_compare->users++;
+  pthread_mutex_unlock (&m->remote_compare->lock);
   return m;
 }
 
@@ -54,19 +54,19 @@ static void
 leave (struct dm_mirror *const *mirror)
 {
   const struct dm_mirror *m = *mirror;
-  struct sieve *sieve = m->sieve;
+  struct remote_compare *remote_compare = m->remote_compare;
 
-  pthread_mutex_lock (&sieve->lock);
-  const bool closes = --sieve->users == 0 && sieve->is_resting;
+  pthread_mutex_lock (&remote_compare->lock);
+  const bool closes = --remote_compare->users == 0 && remote_compare->is_resting;
 
   for (enum scope scope = 0; closes && scope < SCOPES; scope++) {
-    FOR_EACH_LEG (i, sieve->tried[scope])
-      if (sieve->digests[scope][i] != NULL)
-        dm_bdev_close (g_steal_pointer (&sieve->digests[scope][i]));
-    sieve->tried[scope] = 0;
+    FOR_EACH_LEG (i, remote_compare->tried[scope])
+      if (remote_compare->digests[scope][i] != NULL)
+        dm_bdev_close (g_steal_pointer (&remote_compare->digests[scope][i]));
+    remote_compare->tried[scope] = 0;
   }
-  sieve->is_resting = sieve->is_resting && !closes;
-  pthread_mutex_unlock (&sieve->lock);
+  remote_compare->is_resting = remote_compare->is_resting && !closes;
+  pthread_mutex_unlock (&remote_compare->lock);
 }
 
 /* The connections stay open until the end of the block. */
@@ -74,17 +74,17 @@ leave (struct dm_mirror *const *mirror)
   __attribute__ ((cleanup (leave), unused)) struct dm_mirror *const user = enter (m)
 
 void
-sieve_rest (struct dm_mirror *m)
+remote_compare_disconnect (struct dm_mirror *m)
 {
   USE_CONNECTIONS (m);
 
-  pthread_mutex_lock (&m->sieve->lock);
-  m->sieve->is_resting = true;
-  pthread_mutex_unlock (&m->sieve->lock);
+  pthread_mutex_lock (&m->remote_compare->lock);
+  m->remote_compare->is_resting = true;
+  pthread_mutex_unlock (&m->remote_compare->lock);
 }
 
 unsigned long
-sieve_legs (struct dm_mirror *m, unsigned long legs)
+remote_compare_legs (struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs)
     if (bdev_mark (members_bdev (m, i)) == 0 ||
@@ -100,16 +100,16 @@ digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
   static const char *const suffixes[SCOPES] = { REPLICA_DIGESTS, REPLICA_RECENT REPLICA_DIGESTS,
                                                 REPLICA_WRITTEN REPLICA_DIGESTS };
   const struct member *l = members_leg (m, leg);
-  struct sieve *sieve = m->sieve;
+  struct remote_compare *remote_compare = m->remote_compare;
 
-  if (sieve_legs (m, 1UL << leg) == 0 || bdev_is_away (l->region.bdev))
+  if (remote_compare_legs (m, 1UL << leg) == 0 || bdev_is_away (l->region.bdev))
     return NULL;
-  pthread_mutex_lock (&sieve->lock);
-  if (!(sieve->tried[scope] & 1UL << leg))
-    sieve->digests[scope][leg] = bdev_open_beside (l->region.bdev, suffixes[scope]);
-  sieve->tried[scope] |= 1UL << leg;
-  struct block_device *bdev = sieve->digests[scope][leg];
-  pthread_mutex_unlock (&sieve->lock);
+  pthread_mutex_lock (&remote_compare->lock);
+  if (!(remote_compare->tried[scope] & 1UL << leg))
+    remote_compare->digests[scope][leg] = bdev_open_beside (l->region.bdev, suffixes[scope]);
+  remote_compare->tried[scope] |= 1UL << leg;
+  struct block_device *bdev = remote_compare->digests[scope][leg];
+  pthread_mutex_unlock (&remote_compare->lock);
 
   const bool is_same = bdev != NULL && bdev_replica (bdev) == bdev_replica (l->region.bdev) &&
                        bdev_cache_id (bdev) == bdev_cache_id (l->region.bdev);
@@ -119,7 +119,7 @@ digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
 /* Returns ROOM, or NULL. */
 static const uint64_t *
 fetch (struct dm_mirror *m, unsigned int leg, enum scope scope, bool of_medium, sector_t sector,
-       sector_t count, uint64_t room[SURVEY_BLOCKS])
+       sector_t count, uint64_t room[COMPARE_BLOCKS])
 {
   struct block_device *bdev = digests_of (m, leg, scope);
   const uint64_t first = (members_leg (m, leg)->region.sector + sector) / DM_SUM_SECTORS;
@@ -138,11 +138,11 @@ keep_common (uint64_t *digests, const uint64_t *own, uint64_t n, bool is_first)
 }
 
 bool
-sieve_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
-               uint64_t *sums)
+remote_compare_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
+                        uint64_t *sums)
 {
   USE_CONNECTIONS (m);
-  uint64_t room[SURVEY_BLOCKS];
+  uint64_t room[COMPARE_BLOCKS];
 
   FOR_EACH_LEG (i, legs) {
     const uint64_t *own =
@@ -167,7 +167,7 @@ are_all_known (const uint64_t *digests, sector_t count)
 /* What is not yet written keeps a server from reading its medium, so then the leg is flushed. */
 static const uint64_t *
 fetch_of_medium (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
-                 uint64_t room[SURVEY_BLOCKS])
+                 uint64_t room[COMPARE_BLOCKS])
 {
   const uint64_t *digests = fetch (m, leg, ALL_BLOCKS, true, sector, count, room);
 
@@ -178,10 +178,10 @@ fetch_of_medium (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_
 }
 
 unsigned long
-sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+remote_compare_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
   USE_CONNECTIONS (m);
-  uint64_t room[SURVEY_BLOCKS];
+  uint64_t room[COMPARE_BLOCKS];
 
   FOR_EACH_LEG (i, legs)
     if (count % DM_SUM_SECTORS != 0 ||
@@ -192,9 +192,9 @@ sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_
 
 /* True if digests can say anything of so many sectors on LEGS. */
 static bool
-can_sieve (struct dm_mirror *m, unsigned long legs, enum scope scope, sector_t count)
+can_compare (struct dm_mirror *m, unsigned long legs, enum scope scope, sector_t count)
 {
-  if (sieve_legs (m, legs) != legs || count % DM_SUM_SECTORS != 0)
+  if (remote_compare_legs (m, legs) != legs || count % DM_SUM_SECTORS != 0)
     return false;
   FOR_EACH_LEG (i, legs)
     if (digests_of (m, i, scope) == NULL)
@@ -217,14 +217,14 @@ leave_out_damage (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t
 }
 
 bool
-sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t sector,
-             sector_t count, uint64_t *digests)
+remote_compare_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t sector,
+                      sector_t count, uint64_t *digests)
 {
   USE_CONNECTIONS (m);
   const enum scope scope = only_recent ? RECENT_BLOCKS : ALL_BLOCKS;
-  uint64_t room[SURVEY_BLOCKS];
+  uint64_t room[COMPARE_BLOCKS];
 
-  if (!can_sieve (m, legs, scope, count))
+  if (!can_compare (m, legs, scope, count))
     return false;
   FOR_EACH_LEG (i, legs) {
     const uint64_t *own = members_kept_cache (m) & 1UL << i ?
@@ -243,7 +243,7 @@ sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t
 static bool
 get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *sums)
 {
-  struct dm_sum_entry entries[SURVEY_BLOCKS];
+  struct dm_sum_entry entries[COMPARE_BLOCKS];
   const unsigned int n = count / DM_SUM_SECTORS;
 
   if (!verify_has_sums (m, sector, count) || members_unflushed (m) != 0 ||
@@ -259,21 +259,21 @@ get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *s
 }
 
 bool
-sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count,
-           unsigned long *lacking)
+remote_compare_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count,
+                    unsigned long *lacking)
 {
   USE_CONNECTIONS (m);
   const unsigned long in_sync = members_in_sync (m) & ~members_offline (m);
   const uint64_t n = count / DM_SUM_SECTORS;
-  uint64_t source[SURVEY_BLOCKS], room[SURVEY_BLOCKS];
+  uint64_t source[COMPARE_BLOCKS], room[COMPARE_BLOCKS];
 
-  if (in_sync == 0 || !can_sieve (m, targets, ALL_BLOCKS, count))
+  if (in_sync == 0 || !can_compare (m, targets, ALL_BLOCKS, count))
     return false;
 
   const bool is_sure = get_sure_sums (m, sector, count, source);
 
   if (!is_sure) {
-    const uint64_t *first = can_sieve (m, in_sync, ALL_BLOCKS, count) ?
+    const uint64_t *first = can_compare (m, in_sync, ALL_BLOCKS, count) ?
                               fetch (m, FIRST (in_sync), ALL_BLOCKS, false, sector, count, room) :
                               NULL;
 
@@ -283,9 +283,10 @@ sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t
   }
   leave_out_damage (m, sector, count, source);
   for (uint64_t k = 0; k < n; k++)
-    lacking[k] = source[k] != 0 ? 0 : SIEVE_UNKNOWN;
+    lacking[k] = source[k] != 0 ? 0 : REMOTE_COMPARE_UNKNOWN;
   FOR_EACH_LEG (i, (is_sure ? 0 : in_sync & (in_sync - 1)) | targets) {
-    const bool is_suspect = targets & (members_suspect (m) | members_failed_flush (m)) & 1UL << i;
+    const bool is_suspect =
+      targets & (members_stale_cache (m) | members_failed_flush (m)) & 1UL << i;
     const uint64_t *other = is_suspect ? fetch_of_medium (m, i, sector, count, room) :
                                          fetch (m, i, ALL_BLOCKS, false, sector, count, room);
 
@@ -293,7 +294,7 @@ sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t
       return false;
     for (uint64_t k = 0; k < n; k++)
       if (other[k] != source[k])
-        lacking[k] |= targets & 1UL << i && other[k] != 0 ? 1UL << i : SIEVE_UNKNOWN;
+        lacking[k] |= targets & 1UL << i && other[k] != 0 ? 1UL << i : REMOTE_COMPARE_UNKNOWN;
   }
   return true;
 }

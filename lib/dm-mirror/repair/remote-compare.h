@@ -12,38 +12,38 @@
 
 #include "dm-mirror/mirror-private.h"
 
-extern struct sieve *sieve_new (void);
-extern void sieve_free (struct sieve *sieve);
+extern struct remote_compare *remote_compare_new (void);
+extern void remote_compare_free (struct remote_compare *remote_compare);
 
 /* For each block of a piece: the targets that lack what its checksum says, or else what all legs in
- * sync have; or, if these do not agree or something cannot be read, SIEVE_UNKNOWN. */
-#define SIEVE_UNKNOWN (~0UL)
+ * sync have; or, if these do not agree or something cannot be read, REMOTE_COMPARE_UNKNOWN. */
+#define REMOTE_COMPARE_UNKNOWN (~0UL)
 
-/* With the range locked, which has whole blocks, at most SURVEY_BLOCKS.  What the caches of TARGETS
- * show does not count.  False if some leg has no digests. */
-extern bool sieve_run (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count,
-                       unsigned long *lacking);
+/* With the range locked, which has whole blocks, at most COMPARE_BLOCKS.  What the caches of
+ * TARGETS show does not count.  False if some leg has no digests. */
+extern bool remote_compare_run (struct dm_mirror *m, unsigned long targets, sector_t sector,
+                                sector_t count, unsigned long *lacking);
 
 /* The same for the legs in sync, which are LEGS.  Sets DIGESTS to the one that all have for each
  * block, or to 0.  With ONLY_RECENT, blocks that their servers have not written lately may get 0.
  */
-extern bool sieve_agree (struct dm_mirror *m, unsigned long legs, bool only_recent, sector_t sector,
-                         sector_t count, uint64_t *digests);
+extern bool remote_compare_agree (struct dm_mirror *m, unsigned long legs, bool only_recent,
+                                  sector_t sector, sector_t count, uint64_t *digests);
 
 /* Set SUMS for N blocks to the checksum with which the servers of all LEGS remember having written
  * each last, or to 0.  False if one of them does not tell.
  */
-extern bool sieve_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
-                           uint64_t *sums);
+extern bool remote_compare_written (struct dm_mirror *m, unsigned long legs, sector_t sector,
+                                    unsigned int n, uint64_t *sums);
 
 /* As leg_io_uncache, for a piece on leg servers. */
-extern unsigned long sieve_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
-                                    sector_t count);
+extern unsigned long remote_compare_uncache (struct dm_mirror *m, unsigned long legs,
+                                             sector_t sector, sector_t count);
 
 /* Those of LEGS whose servers can tell their media from their caches. */
-extern unsigned long sieve_legs (struct dm_mirror *m, unsigned long legs);
+extern unsigned long remote_compare_legs (struct dm_mirror *m, unsigned long legs);
 
 /* End the connections, as soon as nobody uses them. */
-extern void sieve_rest (struct dm_mirror *m);
+extern void remote_compare_disconnect (struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_REPAIR_REMOTE_COMPARE_H */

@@ -16,25 +16,25 @@
 /* How long a new time of the files counts. */
 #define TOUCH_NSEC (10 * NSEC_PER_SEC)
 
-struct mend {
+struct repair_io {
   pthread_mutex_t lock; /* owns the rest; a leaf */
   uint64_t touched_at, touched_version;
 };
 
-struct mend *
-mend_new (void)
+struct repair_io *
+repair_io_new (void)
 {
-  struct mend *mend = g_new0 (struct mend, 1);
+  struct repair_io *repair_io = g_new0 (struct repair_io, 1);
 
-  pthread_mutex_init (&mend->lock, NULL);
-  return mend;
+  pthread_mutex_init (&repair_io->lock, NULL);
+  return repair_io;
 }
 
 void
-mend_free (struct mend *mend)
+repair_io_free (struct repair_io *repair_io)
 {
-  pthread_mutex_destroy (&mend->lock);
-  g_free (mend);
+  pthread_mutex_destroy (&repair_io->lock);
+  g_free (repair_io);
 }
 
 /* A file that has all its space keeps it, unless the source has given up its own there. */
@@ -51,7 +51,7 @@ keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
  * no request can have made a hole.
  */
 static int
-write_zeroes (const struct survey *s, const struct finding *f, unsigned long legs)
+write_zeroes (const struct comparison *s, const struct finding *f, unsigned long legs)
 {
   struct dm_mirror *m = s->mirror;
   unsigned long thick = 0, sparse = 0;
@@ -78,7 +78,7 @@ write_zeroes (const struct survey *s, const struct finding *f, unsigned long leg
 }
 
 int
-mend_write (const struct survey *s, const struct finding *f, unsigned long legs)
+repair_io_write (const struct comparison *s, const struct finding *f, unsigned long legs)
 {
   return f->data == NULL ?
            write_zeroes (s, f, legs) :
@@ -114,10 +114,10 @@ make_hole (struct dm_mirror *m, unsigned int source, unsigned long targets, sect
 }
 
 int
-mend_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
+repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
 {
-  const unsigned int source = survey_choose_source (m, members_in_sync (m));
-  struct bdev_extent extents[SURVEY_BLOCKS];
+  const unsigned int source = compare_choose_source (m, members_in_sync (m));
+  struct bdev_extent extents[COMPARE_BLOCKS];
   unsigned long able = 0;
   int result = 0;
 
@@ -128,7 +128,7 @@ mend_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, se
       able |= 1UL << i;
   }
 
-  const int n = able != 0 ? leg_io_extents (m, source, sector, count, extents, SURVEY_BLOCKS) : 0;
+  const int n = able != 0 ? leg_io_extents (m, source, sector, count, extents, COMPARE_BLOCKS) : 0;
   uint64_t at = BYTES (sector);
 
   for (int i = 0; i < n && result == 0; at += extents[i++].length) {
@@ -144,22 +144,23 @@ mend_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, se
 
 /* That lasts until stamps are recorded, or it is long ago.  Like a write, it needs the lease. */
 void
-mend_touch_others (struct dm_mirror *m, unsigned long legs)
+repair_io_touch_others (struct dm_mirror *m, unsigned long legs)
 {
-  struct mend *mend = m->mend;
+  struct repair_io *repair_io = m->repair_io;
   const uint64_t version = members_snapshot (m).version, now = clock_now ();
 
-  pthread_mutex_lock (&mend->lock);
-  const bool lasts = mend->touched_version == version && now - mend->touched_at < TOUCH_NSEC;
-  pthread_mutex_unlock (&mend->lock);
+  pthread_mutex_lock (&repair_io->lock);
+  const bool lasts =
+    repair_io->touched_version == version && now - repair_io->touched_at < TOUCH_NSEC;
+  pthread_mutex_unlock (&repair_io->lock);
   if (lasts || (members_in_sync (m) & ~legs) == 0 || dm_log_keep_lease (m->log) < 0)
     return;
   leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
                 "after a crash it may be taken for an old copy");
-  pthread_mutex_lock (&mend->lock);
-  mend->touched_version = version;
-  mend->touched_at = now;
-  pthread_mutex_unlock (&mend->lock);
+  pthread_mutex_lock (&repair_io->lock);
+  repair_io->touched_version = version;
+  repair_io->touched_at = now;
+  pthread_mutex_unlock (&repair_io->lock);
 }
 
 /* Read back what has been written to LEGS.  A leg that is still wrong, or cannot be read, has
@@ -183,9 +184,9 @@ read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
     if (error != 0)
       leg_failure_add (&failure, i, error);
     else if (f->wrong & 1UL << i)
-      members_tell_corrected (m, i, f->sector, f->count, f->verdict == VERDICT_PROVED);
+      members_report_corrected (m, i, f->sector, f->count, f->verdict == VERDICT_PROVED);
     else
-      members_tell_rewritten (m, i, f->sector, f->count);
+      members_report_rewritten (m, i, f->sector, f->count);
   }
   g_free (buffer);
   if (failure.legs != 0)
@@ -194,16 +195,16 @@ read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
 }
 
 bool
-mend_durably (const struct survey *s, const struct finding *f, unsigned long legs,
-              unsigned long faulty)
+repair_io_write_durably (const struct comparison *s, const struct finding *f, unsigned long legs,
+                         unsigned long faulty)
 {
   struct dm_mirror *m = s->mirror;
   unsigned long absent;
 
   if (dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
     return false;
-  mend_touch_others (m, legs);
-  bool ok = mend_write (s, f, legs) == 0;
+  repair_io_touch_others (m, legs);
+  bool ok = repair_io_write (s, f, legs) == 0;
   leg_io_flush (m, legs & members_written (m) & ~members_unflushed (m));
   ok = read_back (m, f, faulty & members_written (m)) && ok;
   dm_log_end (m->log, f->sector, f->count);

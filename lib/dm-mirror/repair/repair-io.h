@@ -14,21 +14,22 @@
 
 #include "dm-mirror/repair/compare.h"
 
-extern struct mend *mend_new (void);
-extern void mend_free (struct mend *mend);
+extern struct repair_io *repair_io_new (void);
+extern void repair_io_free (struct repair_io *repair_io);
 
 /* Without a flush.  Returns as leg_io_write_copy. */
-extern int mend_write (const struct survey *s, const struct finding *f, unsigned long legs);
+extern int repair_io_write (const struct comparison *s, const struct finding *f,
+                            unsigned long legs);
 /* Before LEGS, which are in sync, are written alone, all get a new time.  Else a start after a
  * crash would take the others for old copies, and make all dirty chunks equal to the leg that was
  * wrong.
  */
-extern void mend_touch_others (struct dm_mirror *m, unsigned long legs);
+extern void repair_io_touch_others (struct dm_mirror *m, unsigned long legs);
 /* Both and a flush, for LEGS that should have had the data.  The FAULTY ones are blamed, and read
  * back.  True if none stays in use without it.
  */
-extern bool mend_durably (const struct survey *s, const struct finding *f, unsigned long legs,
-                          unsigned long faulty);
+extern bool repair_io_write_durably (const struct comparison *s, const struct finding *f,
+                                     unsigned long legs, unsigned long faulty);
 
 /* Any error is worse than -ENODATA, which says that no leg can read some sectors. */
 static inline int
@@ -38,9 +39,10 @@ worse_result (int a, int b)
 }
 
 /* A resync has made these sectors equal on TARGETS.  Where its source has holes, let files
- * and leg servers that have zeroes there give that room back (E9).  Returns what mend_write does.
+ * and leg servers that have zeroes there give that room back (E9).  Returns what repair_io_write
+ * does.
  */
-extern int mend_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector,
-                            sector_t count);
+extern int repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector,
+                                 sector_t count);
 
 #endif /* DMIO_MIRROR_REPAIR_IO_H */

@@ -35,7 +35,7 @@
 /* How often a survey is tried while the legs keep changing. */
 #define TRIES 10
 /* A piece has at most so many sectors on all legs together. */
-#define ALL_SECTORS (8 * SURVEY_SECTORS)
+#define ALL_SECTORS (8 * COMPARE_SECTORS)
 /* With checksums, so many sectors of holes are passed under one lock. */
 #define HOLE_SECTORS (UINT64_C (1) << 27)
 
@@ -79,7 +79,7 @@ count_chosen (struct dm_mirror *m, const struct finding *f)
 }
 
 void
-repair_tell_chosen (struct dm_mirror *m)
+repair_report_chosen (struct dm_mirror *m)
 {
   struct repair_counts *counts = m->repair_counts;
 
@@ -120,7 +120,7 @@ find_overruled (const struct repair *r, const struct finding *f)
     return 0;
   if (r->kind == REPAIR_SCRUB)
     return r->scrub->repair ? f->wrong : 0;
-  return f->verdict != VERDICT_MAJORITY || survey_may_differ (&r->survey, f) ? f->wrong : 0;
+  return f->verdict != VERDICT_MAJORITY || compare_may_differ (&r->comparison, f) ? f->wrong : 0;
 }
 
 /* Those of them that cannot have lost a write, and so are at fault. */
@@ -128,8 +128,8 @@ static unsigned long
 find_faulty (const struct repair *r, const struct finding *f, unsigned long overruled)
 {
   const bool is_excused = f->trust != DM_SUM_SURE && overruled != 0 && r->kind != REPAIR_SCRUB &&
-                          (f->verdict != VERDICT_PROVED || !(f->right & r->survey.legs) ||
-                           survey_is_dirty (&r->survey, f));
+                          (f->verdict != VERDICT_PROVED || !(f->right & r->comparison.legs) ||
+                           compare_is_dirty (&r->comparison, f));
 
   return is_excused ? 0 : overruled;
 }
@@ -138,7 +138,7 @@ find_faulty (const struct repair *r, const struct finding *f, unsigned long over
 static bool
 make_right (struct repair *r, const struct finding *f, int *result)
 {
-  const struct survey *s = &r->survey;
+  const struct comparison *s = &r->comparison;
   const unsigned long overruled = find_overruled (r, f);
   const unsigned long unreadable = s->bad | ((f->right & ~r->unreadable) != 0 ? r->unreadable : 0);
   const unsigned long bad =
@@ -148,11 +148,11 @@ make_right (struct repair *r, const struct finding *f, int *result)
   const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
                                 (overruled | (s->forced & s->legs)) & ~at_once :
                                 0;
-  bool ok = at_once == 0 || mend_durably (s, f, at_once, faulty);
+  bool ok = at_once == 0 || repair_io_write_durably (s, f, at_once, faulty);
 
   if (later != 0) {
-    mend_touch_others (r->mirror, later);
-    ok = mend_write (s, f, later) == 0 && ok;
+    repair_io_touch_others (r->mirror, later);
+    ok = repair_io_write (s, f, later) == 0 && ok;
   }
   /* A leg that recovers, or has joined since, may have been copied from those that are overruled.
    */
@@ -160,7 +160,7 @@ make_right (struct repair *r, const struct finding *f, int *result)
     (members_recovering (r->mirror) | (members_written (r->mirror) & ~s->legs)) & ~s->targets &
     ~(1UL << f->source);
   if (overruled != 0 && copied != 0)
-    mend_durably (s, f, copied, 0);
+    repair_io_write_durably (s, f, copied, 0);
   if (!ok && (equalizes (r) || (r->kind == REPAIR_READ && overruled & ~faulty)))
     *result = -EIO;
   if (f->verdict == VERDICT_CHOSEN)
@@ -174,7 +174,7 @@ static void
 note_difference (struct repair *r, const struct finding *f, unsigned long wrong, bool by_sum,
                  bool repaired)
 {
-  const struct survey *s = &r->survey;
+  const struct comparison *s = &r->comparison;
   const struct dm_mirror_difference d = { f->sector, f->count, s->legs & ~s->bad,
                                           wrong,     by_sum,   repaired };
 
@@ -207,7 +207,7 @@ write_stale (struct repair *r, const struct finding *f)
   if (f->verdict == VERDICT_LOST && f->stale != 0)
     mirror_damage_record (r->mirror);
   if (r->kind != REPAIR_RESYNC || f->data == NULL)
-    return mend_write (&r->survey, f, f->stale);
+    return repair_io_write (&r->comparison, f, f->stale);
   return leg_io_burst_copy (r->mirror, &r->burst, f->stale, 1UL << f->source, f->data, f->sector,
                             f->count);
 }
@@ -218,7 +218,7 @@ static int repair_part (struct repair *r, sector_t sector, sector_t count);
 static int
 settle_unread (struct repair *r, struct finding f)
 {
-  const struct survey *s = &r->survey;
+  const struct comparison *s = &r->comparison;
   const bool is_bad = s->bad_sector && (s->away & s->legs) == 0;
   const sector_t half = mirror_half (r->mirror, f.count);
 
@@ -239,7 +239,7 @@ settle_unread (struct repair *r, struct finding f)
 static int
 settle (struct repair *r, struct finding *f)
 {
-  const struct survey *s = &r->survey;
+  const struct comparison *s = &r->comparison;
   const bool by_sum = f->verdict < VERDICT_AGREED;
   const unsigned long wrong = f->wrong;
   int result = 0;
@@ -247,9 +247,9 @@ settle (struct repair *r, struct finding *f)
   if (r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 && f->wrong != 0 &&
       f->verdict != VERDICT_PROVED && f->verdict != VERDICT_UNPROVED &&
       s->read & 1UL << r->scrub->from)
-    survey_overrule (s, f, r->scrub->from);
+    compare_overrule (s, f, r->scrub->from);
   if (!scans (r) && f->wrong != 0 && (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED))
-    evidence_tell_lost (s, f);
+    evidence_report_lost (s, f);
   if (f->verdict == VERDICT_UNPROVED && r->kind == REPAIR_SCRUB && f->wrong != 0) {
     note_difference (r, f, f->wrong, true, false);
     evidence_list (s, f, false);
@@ -259,7 +259,7 @@ settle (struct repair *r, struct finding *f)
     return settle_unread (r, *f);
   if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
     return scans (r) ? -EAGAIN : -EIO;
-  evidence_tell_unverified (s, f, r->data != NULL || f->stale != 0);
+  evidence_report_unverified (s, f, r->data != NULL || f->stale != 0);
 
   const bool repaired = make_right (r, f, &result);
 
@@ -313,7 +313,7 @@ may_scan (const struct repair *r, unsigned long legs, sector_t sector, sector_t 
 static bool
 must_wait (const struct repair *r)
 {
-  const struct survey *s = &r->survey;
+  const struct comparison *s = &r->comparison;
 
   return s->away != 0 || !may_scan (r, s->legs, s->sector, s->count) ||
          (r->kind == REPAIR_FILL && s->bad != 0 && !s->bad_sector);
@@ -337,7 +337,7 @@ repair_blocks (struct repair *r, sector_t sector, sector_t end)
  * a block: so it is neither passed over nor written.  Returns -EAGAIN if there is any.
  */
 static int
-drop_away (const struct survey *s)
+drop_away (const struct comparison *s)
 {
   struct leg_failure failure = { DM_IO_READ, s->sector, s->count, .source = s->read & s->legs };
 
@@ -351,12 +351,12 @@ drop_away (const struct survey *s)
 static int
 repair_part (struct repair *r, sector_t sector, sector_t count)
 {
-  struct survey *s = &r->survey;
+  struct comparison *s = &r->comparison;
   int result = -EAGAIN;
 
   r->failed_at = sector;
   for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++) {
-    if ((result = survey_run (s, sector, count)) == 0 && equalizes (r))
+    if ((result = compare_run (s, sector, count)) == 0 && equalizes (r))
       result = drop_away (s);
     if (result == 0 && equalizes (r) && i < TRIES / 2 && undo_unfinished (s))
       result = -EAGAIN;
@@ -388,11 +388,11 @@ static unsigned long
 expose_media (const struct repair *r, sector_t sector, sector_t count, bool holes)
 {
   struct dm_mirror *m = r->mirror;
-  const unsigned long targets = r->survey.targets;
+  const unsigned long targets = r->comparison.targets;
   unsigned long forced = targets & members_failed_flush (m);
-  const unsigned long suspect = targets & members_suspect (m) & ~forced;
+  const unsigned long stale_cache = targets & members_stale_cache (m) & ~forced;
 
-  forced |= suspect & ~leg_io_uncache (m, suspect, sector, count);
+  forced |= stale_cache & ~leg_io_uncache (m, stale_cache, sector, count);
   if (!equalizes (r))
     return forced;
   const bool was_written = r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count);
@@ -403,11 +403,11 @@ expose_media (const struct repair *r, sector_t sector, sector_t count, bool hole
     return forced | members_unflushed (m);
   const unsigned long legs =
     r->kind == REPAIR_REWRITE ? 0 : members_in_sync (m) & ~members_unflushed (m);
-  const unsigned long servers = sieve_legs (m, legs);
+  const unsigned long servers = remote_compare_legs (m, legs);
   const unsigned long exposed =
     holes ? servers :
             (servers & members_kept_cache (m)) |
-              sieve_uncache (m, servers & ~members_kept_cache (m), sector, count);
+              remote_compare_uncache (m, servers & ~members_kept_cache (m), sector, count);
   unsigned long cached = legs & ~exposed & ~leg_io_uncache (m, legs, sector, count);
 
   FOR_EACH_LEG (i, cached & ~members_offline (m)) /* the last server's writes may keep it there */
@@ -420,10 +420,10 @@ expose_media (const struct repair *r, sector_t sector, sector_t count, bool hole
  * have been unreconciled ever since the start.
  */
 static void
-prepare_survey (struct repair *r, sector_t sector, sector_t count)
+prepare_comparison (struct repair *r, sector_t sector, sector_t count)
 {
   struct dm_mirror *m = r->mirror;
-  struct survey *s = &r->survey;
+  struct comparison *s = &r->comparison;
   const bool all = r->kind == REPAIR_REWRITE || (r->kind == REPAIR_RECONCILE &&
                                                  recent_count_inherited (m, sector, count) < count);
 
@@ -437,15 +437,15 @@ prepare_survey (struct repair *r, sector_t sector, sector_t count)
 static unsigned long
 still_forced (struct dm_mirror *m, unsigned long forced, sector_t sector, sector_t count)
 {
-  return forced &
-         ~sieve_uncache (m, sieve_legs (m, forced & ~members_failed_flush (m)), sector, count);
+  return forced & ~remote_compare_uncache (
+                    m, remote_compare_legs (m, forced & ~members_failed_flush (m)), sector, count);
 }
 
 /* Blocks that are known to differ need not be read from the targets. */
 static int
-repair_sieved (struct repair *r, sector_t sector, sector_t count, const unsigned long *lacking)
+repair_known (struct repair *r, sector_t sector, sector_t count, const unsigned long *lacking)
 {
-  struct survey *s = &r->survey;
+  struct comparison *s = &r->comparison;
   const unsigned long targets = s->targets, forced = s->forced;
   const uint64_t n = count / DM_SUM_SECTORS;
   int result = 0;
@@ -456,8 +456,9 @@ repair_sieved (struct repair *r, sector_t sector, sector_t count, const unsigned
     const sector_t at = sector + i * DM_SUM_SECTORS, length = (end - i) * DM_SUM_SECTORS;
 
     s->targets = targets & lacking[i];
-    s->forced =
-      lacking[i] == SIEVE_UNKNOWN ? still_forced (r->mirror, forced, at, length) : s->targets;
+    s->forced = lacking[i] == REMOTE_COMPARE_UNKNOWN ?
+                  still_forced (r->mirror, forced, at, length) :
+                  s->targets;
     if (lacking[i] != 0)
       result = worse_result (result, repair_part (r, at, length));
   }
@@ -467,21 +468,22 @@ repair_sieved (struct repair *r, sector_t sector, sector_t count, const unsigned
 static int
 repair_resync (struct repair *r, sector_t sector, sector_t count)
 {
-  unsigned long lacking[SURVEY_BLOCKS];
-  const unsigned long targets = r->survey.targets;
+  unsigned long lacking[COMPARE_BLOCKS];
+  const unsigned long targets = r->comparison.targets;
   const unsigned long sources = members_in_sync (r->mirror) & ~members_offline (r->mirror);
-  const bool is_sieved = sieve_run (r->mirror, r->survey.targets, sector, count, lacking);
+  const bool is_remote =
+    remote_compare_run (r->mirror, r->comparison.targets, sector, count, lacking);
 
-  if (!is_sieved)
-    r->survey.forced = still_forced (r->mirror, r->survey.forced, sector, count);
+  if (!is_remote)
+    r->comparison.forced = still_forced (r->mirror, r->comparison.forced, sector, count);
 
   int result =
-    is_sieved ? repair_sieved (r, sector, count, lacking) : repair_part (r, sector, count);
+    is_remote ? repair_known (r, sector, count, lacking) : repair_part (r, sector, count);
 
-  r->sources |= is_sieved ? sources : 0;
+  r->sources |= is_remote ? sources : 0;
   result = worse_result (result, leg_io_end_burst (r->mirror, &r->burst));
   return result == 0 ?
-           mend_make_holes (r->mirror, targets & members_written (r->mirror), sector, count) :
+           repair_io_make_holes (r->mirror, targets & members_written (r->mirror), sector, count) :
            result;
 }
 
@@ -491,10 +493,10 @@ repair_exposed (struct repair *r, sector_t sector, sector_t count)
   struct dm_mirror *m = r->mirror;
   unsigned long absent;
 
-  prepare_survey (r, sector, count);
-  if (r->kind == REPAIR_RESYNC && r->survey.targets == 0)
+  prepare_comparison (r, sector, count);
+  if (r->kind == REPAIR_RESYNC && r->comparison.targets == 0)
     return -EIO;
-  r->survey.forced = expose_media (r, sector, count, false);
+  r->comparison.forced = expose_media (r, sector, count, false);
   if (equalizes (r) && dm_log_begin (m->log, sector, count, &absent) < 0)
     return -EIO;
 
@@ -515,7 +517,7 @@ find_open_blocks (struct repair *r, sector_t sector, sector_t count, bool *is_op
   const unsigned long legs = members_in_sync (m);
   const unsigned int losses = members_losses (m), n = dm_sum_blocks (count);
   const uint64_t ticket = verify_ticket (m, sector, count);
-  uint64_t digests[SURVEY_BLOCKS];
+  uint64_t digests[COMPARE_BLOCKS];
   bool any = false;
 
   memset (is_open, 0, n * sizeof *is_open);
@@ -527,7 +529,7 @@ find_open_blocks (struct repair *r, sector_t sector, sector_t count, bool *is_op
   }
   r->sources |= legs;
   if (!any || members_unflushed (m) != 0 ||
-      !sieve_agree (m, legs, recent_is_known (m), sector, count, digests) ||
+      !remote_compare_agree (m, legs, recent_is_known (m), sector, count, digests) ||
       legs != members_in_sync (m) || losses != members_losses (m))
     return;
   for (unsigned int i = 0; i < n; i++) {
@@ -542,7 +544,7 @@ static int
 repair_inherited (struct repair *r, sector_t sector, sector_t count)
 {
   const sector_t n = dm_sum_blocks (count);
-  bool is_open[SURVEY_BLOCKS];
+  bool is_open[COMPARE_BLOCKS];
   int result = 0;
 
   find_open_blocks (r, sector, count, is_open);
@@ -574,7 +576,8 @@ static int
 repair_pieces (struct repair *r, sector_t sector, sector_t count, bool is_locked)
 {
   struct dm_mirror *m = r->mirror;
-  const sector_t most = MIN (SURVEY_SECTORS, ALL_SECTORS >> g_bit_storage (dm_mirror_num_legs (m)));
+  const sector_t most =
+    MIN (COMPARE_SECTORS, ALL_SECTORS >> g_bit_storage (dm_mirror_num_legs (m)));
   struct range_lock range;
   int result = 0;
 
@@ -590,7 +593,7 @@ repair_pieces (struct repair *r, sector_t sector, sector_t count, bool is_locked
     if (!is_locked)
       range_unlock (m->ranges, &range);
   }
-  if (m->sums != NULL && dm_sum_wants_tending (m->sums))
+  if (m->sums != NULL && dm_sum_wants_maintenance (m->sums))
     jobs_wake (m, JOB_FILL_SUMS);
   return result;
 }
@@ -604,7 +607,7 @@ repair_range (struct repair *r, sector_t sector, sector_t count)
 void
 repair_clear (struct repair *r)
 {
-  survey_clear (&r->survey);
+  compare_clear (&r->comparison);
   g_clear_pointer (&r->differences, g_array_unref);
 }
 
@@ -647,23 +650,23 @@ repair_skip_holes (struct repair *r, sector_t sector, sector_t count)
   struct dm_mirror *m = r->mirror;
   const unsigned long in_sync = members_in_sync (m);
   const unsigned long sources =
-    r->kind == REPAIR_RESYNC ? 1UL << survey_choose_source (m, in_sync) : in_sync;
+    r->kind == REPAIR_RESYNC ? 1UL << compare_choose_source (m, in_sync) : in_sync;
   struct range_lock range;
 
   if (r->kind == REPAIR_RECONCILE && recent_is_known (m)) {
     r->sources |= sources;
     return recent_skip (m, sector, &count);
   }
-  prepare_survey (r, sector, count);
+  prepare_comparison (r, sector, count);
   /* First without the lock, so that writes do not have to wait if there is data. */
-  count = count_holes (m, sources | r->survey.targets, sector, count);
+  count = count_holes (m, sources | r->comparison.targets, sector, count);
   if (count == 0)
     return 0;
   range_lock (m->ranges, &range, sector, count);
   const uint64_t ticket = verify_ticket (m, sector, count);
   if (equalizes (r) && (expose_media (r, sector, count, true) & in_sync) != 0)
     count = 0;
-  count = count_holes (m, sources | r->survey.targets, sector, count);
+  count = count_holes (m, sources | r->comparison.targets, sector, count);
   if ((sources & ~members_in_sync (m)) != 0 || (scans (r) && !may_scan (r, sources, sector, count)))
     count = 0; /* one that was dropped may have lost writes */
   if (count > 0 && r->kind != REPAIR_RESYNC)

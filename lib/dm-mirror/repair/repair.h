@@ -17,7 +17,7 @@ extern void repair_counts_free (struct repair_counts *counts);
 /* Bytes that resync, reconcile and rewrite have gone through since the start, holes left out. */
 extern uint64_t repair_compared (const struct dm_mirror *m);
 /* Report the blocks for which a leg had to be chosen since the last call (E2). */
-extern void repair_tell_chosen (struct dm_mirror *m);
+extern void repair_report_chosen (struct dm_mirror *m);
 
 /* Who calls.  All have a leg written again that cannot be read, or that a checksum proves wrong. */
 enum repair_kind {
@@ -44,7 +44,7 @@ struct repair {
   sector_t failed_at;    /* SCRUB and FILL end with the first block that fails: its sector */
 
   sector_t first, end; /* of the call */
-  struct survey survey;
+  struct comparison comparison;
   struct burst *burst; /* RESYNC: see leg_io_burst_copy */
 };
 

@@ -426,14 +426,14 @@ end_pass (struct dm_mirror *m, bool stuck)
 {
   FOR_EACH_LEG (i, members_recovering (m)) {
     if (stuck && dm_log_out_of_sync (m->log, i) > 0)
-      members_tell (m, i, NOTICE_LEG_STUCK,
-                    ": some chunks that are out of sync on it cannot be read from any region in "
-                    "sync; they stay out of sync, and are tried again");
+      members_notify (m, i, NOTICE_LEG_STUCK,
+                      ": some chunks that are out of sync on it cannot be read from any region in "
+                      "sync; they stay out of sync, and are tried again");
     try_to_join (m, i);
     members_use_in_part (m, i);
   }
-  sieve_rest (m);
-  repair_tell_chosen (m);
+  remote_compare_disconnect (m);
+  repair_report_chosen (m);
   if (members_may_differ (m) &&
       members_count_equal (m, 0, mirror_sectors (m)) == mirror_sectors (m) &&
       mirror_damage_record (m))
@@ -453,7 +453,7 @@ work (struct dm_mirror *m)
 
   while (r->in_pass && is_wanted (m, r->busy - 1) && (r->in_pass = find_run (m, &run))) {
     unlock (m);
-    shed_trimmed (m);
+    reclaim_trimmed (m);
     copy_run (&batch, &run);
     lock (m);
   }

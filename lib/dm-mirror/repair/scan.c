@@ -59,7 +59,7 @@ scan_gives_way (struct dm_mirror *m)
 
 /* A step has taken since BEGUN; BYTES of it count for the limit.  INTERRUPTS is of that time. */
 static void
-pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts)
+slow_legs (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts)
 {
   struct throttle *t = m->throttle;
   const uint64_t now = clock_now ();
@@ -80,9 +80,9 @@ pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrup
 }
 
 void
-scan_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
+scan_throttle (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
 {
-  pace (m, begun, bytes, LOAD (m->throttle->interrupts));
+  slow_legs (m, begun, bytes, LOAD (m->throttle->interrupts));
 }
 
 void
@@ -117,9 +117,9 @@ static sector_t
 count_data (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   struct bdev_extent extent;
-  const unsigned int source = survey_choose_source (m, members_in_sync (m));
+  const unsigned int source = compare_choose_source (m, members_in_sync (m));
 
-  count = MIN (count, SURVEY_SECTORS - sector % SURVEY_SECTORS);
+  count = MIN (count, COMPARE_SECTORS - sector % COMPARE_SECTORS);
   if (leg_io_extents (m, source, sector, count, &extent, 1) != 1)
     return count;
   const sector_t whole = extent.length / BYTES (LEAST_SECTORS) * LEAST_SECTORS;
@@ -139,11 +139,11 @@ scan_step (struct repair *r, sector_t sector, sector_t *count)
     return 1;
   }
   *count = r->kind == REPAIR_RECONCILE && recent_is_known (m) ?
-             MIN (*count, SURVEY_SECTORS - sector % SURVEY_SECTORS) :
+             MIN (*count, COMPARE_SECTORS - sector % COMPARE_SECTORS) :
              count_data (m, sector, *count);
   if (r->kind == REPAIR_SCRUB)
     leg_io_uncache (m, members_in_sync (m), sector, *count);
   const int result = repair_range (r, sector, *count);
-  pace (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts);
+  slow_legs (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts);
   return result;
 }

@@ -27,7 +27,7 @@ extern void scan_interrupt (struct dm_mirror *m);
 extern uint64_t scan_rate_limit (struct dm_mirror *m);
 
 /* Wait as scan_step does, after other work on BYTES that has BEGUN at that clock_now. */
-extern void scan_pace (struct dm_mirror *m, uint64_t begun, uint64_t bytes);
+extern void scan_throttle (struct dm_mirror *m, uint64_t begun, uint64_t bytes);
 
 /* True while clients are active, unless their writes wait for a resync. */
 extern bool scan_gives_way (struct dm_mirror *m);

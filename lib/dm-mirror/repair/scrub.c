@@ -103,7 +103,7 @@ struct sum_fill {
 };
 
 struct sum_fill *
-audit_fill_new (struct dm_sum *sums, sector_t sectors)
+fill_new (struct dm_sum *sums, sector_t sectors)
 {
   struct sum_fill *fill = g_new0 (struct sum_fill, 1);
   const sector_t filled = dm_sum_is_on (sums) ? dm_sum_filled (sums) * DM_SUM_SECTORS : 0;
@@ -114,7 +114,7 @@ audit_fill_new (struct dm_sum *sums, sector_t sectors)
 }
 
 void
-audit_fill_free (struct sum_fill *fill)
+fill_free (struct sum_fill *fill)
 {
   g_free (fill);
 }
@@ -127,7 +127,7 @@ has_witness (const struct dm_mirror *m)
 }
 
 sector_t
-audit_sectors_to_fill (const struct dm_mirror *m)
+fill_sectors_left (const struct dm_mirror *m)
 {
   struct dm_sum_status status = { 0 };
 
@@ -139,9 +139,9 @@ audit_sectors_to_fill (const struct dm_mirror *m)
 
 /* While nothing is filled in, new copies have little to get. */
 void
-audit_make_sum_copies (struct dm_mirror *m)
+fill_make_sum_copies (struct dm_mirror *m)
 {
-  while (dm_sum_filled (m->sums) == 0 && dm_sum_tend (m->sums))
+  while (dm_sum_filled (m->sums) == 0 && dm_sum_maintain (m->sums))
     continue;
 }
 
@@ -198,7 +198,7 @@ fill_next (struct dm_mirror *m, struct sum_fill *fill)
     return false;
   dm_sum_fill (m->sums, ticket, status.filled, dm_sum_blocks (sector + count));
   fill->without += r.undecided + (result == -EIO ? count : 0);
-  const bool complete = audit_sectors_to_fill (m) == 0;
+  const bool complete = fill_sectors_left (m) == 0;
   if (complete || clock_now () >= fill->keep_at) {
     dm_sum_sync (m->sums);
     mirror_damage_record (m);
@@ -225,11 +225,11 @@ reserve_next (struct dm_mirror *m)
 }
 
 uint64_t
-audit_fill_job (struct dm_mirror *m)
+fill_job (struct dm_mirror *m)
 {
   if (m->sums == NULL)
     return JOB_NEVER;
-  if (!dm_sum_tend (m->sums) && !reserve_next (m) && !fill_next (m, m->sum_fill))
+  if (!dm_sum_maintain (m->sums) && !reserve_next (m) && !fill_next (m, m->sum_fill))
     return clock_now () + FILL_NSEC;
   dm_mirror_rouse (m);
   return JOB_NOW;
@@ -249,7 +249,7 @@ retake (struct dm_mirror *m, sector_t sector, sector_t end)
     count = repair_skip_holes (&r, sector, end - sector);
     if (count > 0)
       continue;
-    count = verify_count_unsure (m, sector, MIN (SURVEY_SECTORS, end - sector));
+    count = verify_count_unsure (m, sector, MIN (COMPARE_SECTORS, end - sector));
     result = cut_at_failure (&r, repair_range (&r, sector, count), sector, &count);
   }
   repair_clear (&r);
@@ -258,7 +258,7 @@ retake (struct dm_mirror *m, sector_t sector, sector_t end)
 
 /* Chunks that are not reconciled stay dirty anyway.  An empty write keeps the others so. */
 void
-audit_retake_sums (struct dm_mirror *m)
+fill_retake_sums (struct dm_mirror *m)
 {
   const sector_t chunk = dm_log_chunk (m->log);
   const uint64_t until = clock_now () + RETAKE_NSEC;

@@ -12,22 +12,22 @@
 
 #include "dm-mirror/mirror-private.h"
 
-extern struct sum_fill *audit_fill_new (struct dm_sum *sums, sector_t sectors);
-extern void audit_fill_free (struct sum_fill *fill);
+extern struct sum_fill *fill_new (struct dm_sum *sums, sector_t sectors);
+extern void fill_free (struct sum_fill *fill);
 
 /* A job.  It tends the copies of the checksums, and takes the next checksums that have not been
  * filled in yet; after a restart it goes on where it was.
  */
-extern uint64_t audit_fill_job (struct dm_mirror *m);
+extern uint64_t fill_job (struct dm_mirror *m);
 /* The sectors that it has yet to go through. */
-extern sector_t audit_sectors_to_fill (const struct dm_mirror *m);
+extern sector_t fill_sectors_left (const struct dm_mirror *m);
 /* Checksums are on: make their copies now, so that what clients write gets them at once. */
-extern void audit_make_sum_copies (struct dm_mirror *m);
+extern void fill_make_sum_copies (struct dm_mirror *m);
 
 /* Call this after dm_log_clean_begin.  Makes the checksums sure again that chunks have lost: by a
  * loss of writes, or by a write to a part of a block whose rest could not be read.  A chunk for
  * which that has to wait stays dirty, so that the next server would do it.
  */
-extern void audit_retake_sums (struct dm_mirror *m);
+extern void fill_retake_sums (struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_REPAIR_SCRUB_H */

@@ -102,10 +102,10 @@ unverified_add (struct dm_mirror *m, enum unverified_cause cause, unsigned long 
     is_news (u, sector, count) && count_place (u, COUNT (legs) == 1, sector, count);
   pthread_mutex_unlock (&u->lock);
   if (tells)
-    members_tell (m, FIRST (legs), NOTICE_DATA_UNVERIFIED,
-                  ": %" PRIu64 " bytes at offset %" PRIu64 " %s; %s", BYTES (count), BYTES (sector),
-                  texts[cause],
-                  COUNT (legs) == 1 ? "check that data" : "another region has the same");
+    members_notify (m, FIRST (legs), NOTICE_DATA_UNVERIFIED,
+                    ": %" PRIu64 " bytes at offset %" PRIu64 " %s; %s", BYTES (count),
+                    BYTES (sector), texts[cause],
+                    COUNT (legs) == 1 ? "check that data" : "another region has the same");
 }
 
 void
@@ -121,7 +121,7 @@ unverified_forget (struct dm_mirror *m, sector_t sector, sector_t count)
 }
 
 void
-unverified_tell (struct dm_mirror *m)
+unverified_report (struct dm_mirror *m)
 {
   struct unverified *u = m->unverified;
 

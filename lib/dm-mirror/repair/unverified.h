@@ -29,7 +29,7 @@ extern void unverified_add (struct dm_mirror *m, enum unverified_cause cause, un
 extern void unverified_forget (struct dm_mirror *m, sector_t sector, sector_t count);
 
 /* Every second: tell of the places that were too many for an event each. */
-extern void unverified_tell (struct dm_mirror *m);
+extern void unverified_report (struct dm_mirror *m);
 
 extern uint64_t unverified_bytes (const struct dm_mirror *m);
 

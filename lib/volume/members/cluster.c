@@ -217,7 +217,7 @@ cluster_abandon (struct cluster *c, const struct cluster_member *member)
 }
 
 bool
-cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct dialogue *dialogue,
+cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct command_context *cmd,
                    char **error)
 {
   if (c == NULL)
@@ -225,12 +225,11 @@ cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct d
   if (cluster_has_vote (c, to))
     to = NULL;
   if (from != NULL && to == NULL && dm_log_voters (c->options.log) <= DM_LOG_LEAST_VOTERS) {
-    remark (c->options.owner, dialogue, G_LOG_LEVEL_MESSAGE,
+    remark (c->options.owner, cmd, G_LOG_LEVEL_MESSAGE,
             "%s keeps its vote, as a witness, since of fewer than %d voters none could fail; "
             "'dmioctl replace' with its address gives that to another machine",
             from, DM_LOG_LEAST_VOTERS);
     return true;
   }
-  return (from == NULL && to == NULL) ||
-         log_files_change (c->options.files, from, to, dialogue, error);
+  return (from == NULL && to == NULL) || log_files_change (c->options.files, from, to, cmd, error);
 }

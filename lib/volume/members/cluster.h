@@ -56,6 +56,6 @@ extern void cluster_abandon (struct cluster *c, const struct cluster_member *mem
 /* Give the copy of the log at the SPEC TO a vote, unless it has one; and take that of the voter
  * FROM, unless too few would be left.  Either may be NULL. */
 extern bool cluster_pass_vote (struct cluster *c, const char *from, const char *to,
-                               struct dialogue *dialogue, char **error);
+                               struct command_context *cmd, char **error);
 
 #endif /* DMIO_VOLUME_MEMBERS_CLUSTER_H */

@@ -65,9 +65,9 @@ hold_disks (const struct labels *l)
 static bool
 is_in_sync (const struct labels *l, const struct identity *disk)
 {
-  g_autoptr (Roster) log = roster_of_log (l->log);
+  g_autoptr (Membership) log = membership_of_log (l->log);
 
-  return (roster_slots_of (log, disk) & dm_mirror_get_slots (l->mirror).in_sync) != 0;
+  return (membership_slots_of (log, disk) & dm_mirror_get_slots (l->mirror).in_sync) != 0;
 }
 
 void

@@ -204,7 +204,7 @@ find_or_append (struct legs *legs, const char *text, bool *is_new, char **error)
   if (slot < 0 && g_path_is_absolute (text) && (slot = legs_find_slot (legs, text)) >= 0 &&
       row_of (legs, slot) != NULL)
     slot = -1;
-  if (slot >= 0 && g_str_has_suffix (dm_mirror_leg_id (legs->mirror, slot), ROSTER_NOWHERE)) {
+  if (slot >= 0 && g_str_has_suffix (dm_mirror_leg_id (legs->mirror, slot), MEMBERSHIP_NOWHERE)) {
     refuse (error, "leg '%s' has no place; name the file or disk that is to be that leg", text);
     return NULL;
   }
@@ -272,7 +272,7 @@ may_move (struct legs *legs, struct inspections *all, struct leg_row *row, unsig
 {
   struct dm_mirror_leg leg;
 
-  row->dev.warrant = warrant_of_user (inspect (all, row->dev.spec));
+  row->dev.permit = permit_of_user (inspect (all, row->dev.spec));
   device_begin (legs->devices, &row->dev, 0);
   const int err = device_end (legs->devices, &row->dev, 0, old, error);
   if (err == EBUSY && old != NULL && !bdev_is_released (old))
@@ -391,8 +391,8 @@ may_overwrite (const struct adding *s, char **lost, char **error)
     return true;
   if (s->slot >= 0 && (s->source == NULL || t->region.bdev == NULL))
     return overwrite_is_unused (t, dm_log_uuid (s->legs->log), error);
-  return overwrite_may_add_leg (t, s->slot >= 0 ? s->source : NULL, s->legs->log, s->a->dialogue,
-                                lost, error);
+  return overwrite_may_add_leg (t, s->slot >= 0 ? s->source : NULL, s->legs->log, s->a->cmd, lost,
+                                error);
 }
 
 static bool
@@ -417,7 +417,7 @@ is_new (const struct adding *s, char **error)
   const struct identity *identity = &legs_inspect (s->all, spec, s->row->dev.region.bdev)->identity;
   const int replaced =
     s->a->replaces != NULL ? dm_mirror_find_leg (s->legs->mirror, s->a->replaces) : -1;
-  g_autoptr (Roster) log = roster_of_log (s->legs->log);
+  g_autoptr (Membership) log = membership_of_log (s->legs->log);
 
   FOR_EACH_SLOT (i, log) {
     const struct log_leg_description *leg = &log->log.legs[i];
@@ -448,7 +448,7 @@ discard_sidecar (const struct legs *legs, const struct spec *region)
 {
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, region), *sidecar = inspect (all, seen->own_log);
-  const struct warrant warrant = warrant_of_user (sidecar);
+  const struct permit permit = permit_of_user (sidecar);
   const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED };
   g_autofree char *whose = NULL;
   struct stat st;
@@ -456,7 +456,7 @@ discard_sidecar (const struct legs *legs, const struct spec *region)
   if (!inspection_is (seen, LOCATION_FILE) || !inspection_is (sidecar, LOCATION_FILE))
     return;
 
-  struct block_device *bdev = write_gate_open (seen->own_log, &warrant, &options, NULL);
+  struct block_device *bdev = write_gate_open (seen->own_log, &permit, &options, NULL);
   const char *path = seen->own_log->absolute;
   const enum dm_log_content content =
     bdev != NULL ?
@@ -532,13 +532,13 @@ add_here (const struct adding *s, char **error)
   if (!s->was_open && (forced || lost != NULL) &&
       !overwrite_discard_rest (row->dev.spec, &row->dev.region, dm_mirror_sectors (legs->mirror),
                                lost != NULL, &why))
-    remark (legs->owner, s->a->dialogue, G_LOG_LEVEL_MESSAGE, "%s", why);
+    remark (legs->owner, s->a->cmd, G_LOG_LEVEL_MESSAGE, "%s", why);
 
   const int slot = give_to_mirror (
     s, &leg, j.is_claimed, s->was_open ? replica : bdev_replica (row->dev.region.bdev), error);
 
   if (slot >= 0)
-    overwrite_report (legs->owner, s->a->dialogue, row->dev.spec, lost);
+    overwrite_report (legs->owner, s->a->cmd, row->dev.spec, lost);
   return slot;
 }
 
@@ -549,7 +549,7 @@ find_moved (const struct adding *s)
   if (s->slot >= 0 || s->a->replaces != NULL || s->a->add != DM_MIRROR_ADD)
     return -1;
 
-  g_autoptr (Roster) log = roster_of_log (s->legs->log);
+  g_autoptr (Membership) log = membership_of_log (s->legs->log);
 
   return plan_recognise (s->all, log, ~dm_mirror_get_slots (s->legs->mirror).used,
                          s->row->dev.spec);
@@ -578,8 +578,8 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
     return -1;
   }
   if (!s.was_open)
-    row->dev.warrant =
-      a->recorded != NULL ? warrant_of_log (a->recorded, seen) : warrant_of_user (seen);
+    row->dev.permit =
+      a->recorded != NULL ? permit_of_log (a->recorded, seen) : permit_of_user (seen);
 
   g_autofree char *record = dm_log_record (legs->log);
   /* The number of a leg does not name what has got its place (L8). */
@@ -673,7 +673,7 @@ find_sizes (struct legs *legs, sector_t *sectors, char **error)
  * compares them.
  */
 static bool
-grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialogue *dialogue,
+grow (struct legs *legs, legs_make_room *make_room, void *context, struct command_context *cmd,
       char **error)
 {
   const sector_t unit = dm_mirror_block_size (legs->mirror) / DM_IO_SECTOR_SIZE;
@@ -687,7 +687,7 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
     return false;
   volume = MAX (legs_usable_sectors (smallest) / unit * unit, before);
   if (volume > before)
-    volume = make_room (context, volume, dialogue, &limit);
+    volume = make_room (context, volume, cmd, &limit);
   closing_suspend (legs->closing);
   r = dm_mirror_grow (legs->mirror, volume, sectors);
   closing_resume (legs->closing);
@@ -699,8 +699,8 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
   if (volume == before && limit != NULL)
     return refuse (error, "the volume cannot grow: %s", limit);
   if (limit != NULL)
-    remark (legs->owner, dialogue, G_LOG_LEVEL_CRITICAL,
-            "the volume stays smaller than its regions: %s", limit);
+    remark (legs->owner, cmd, G_LOG_LEVEL_CRITICAL, "the volume stays smaller than its regions: %s",
+            limit);
   if (volume == before &&
       (bdev_is_away (smallest->region.bdev) || bdev_is_given_up (smallest->region.bdev)))
     return refuse (error,
@@ -720,13 +720,13 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialog
 }
 
 bool
-legs_grow (struct legs *legs, legs_make_room *make_room, void *context, struct dialogue *dialogue,
+legs_grow (struct legs *legs, legs_make_room *make_room, void *context, struct command_context *cmd,
            char **error)
 {
   bool ok;
 
   begin_change (legs);
-  ok = grow (legs, make_room, context, dialogue, error);
+  ok = grow (legs, make_room, context, cmd, error);
   end_change (legs);
   return ok;
 }

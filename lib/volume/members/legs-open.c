@@ -192,7 +192,7 @@ legs_hold_source (struct legs *legs)
 char *
 legs_id_nowhere (const char *id, unsigned int number)
 {
-  return g_strdup_printf ("%s (leg %u" ROSTER_NOWHERE, id, number);
+  return g_strdup_printf ("%s (leg %u" MEMBERSHIP_NOWHERE, id, number);
 }
 
 /*----------------------------------------------------------------------
@@ -246,7 +246,7 @@ legs_judge (const struct legs *legs, struct inspections *all, struct candidate c
 
   inspect (all, seen->own_log);
 
-  g_autoptr (Roster) log = roster_of_log (legs->log);
+  g_autoptr (Membership) log = membership_of_log (legs->log);
 
   c.in_sidecars = legs->in_sidecars;
   return judge_region (log, all, &c, command);

@@ -127,14 +127,14 @@ legs_has_own_history (struct legs *legs, unsigned int slot)
   g_autoptr (Inspections) all = inspections_new ();
   AUTO_SPEC *spec = legs_find_spec (legs, dm_mirror_leg_id (legs->mirror, slot));
   const struct inspection *seen = inspect (all, spec);
-  const struct roster *own = inspect (all, seen->own_log)->log;
-  g_autoptr (Roster) log = roster_of_log (legs->log);
+  const struct membership *own = inspect (all, seen->own_log)->log;
+  g_autoptr (Membership) log = membership_of_log (legs->log);
 
   if (log->log.super.legs[slot].foreign)
     return inspection_exists (seen);
   return own != NULL && strcmp (own->log.uuid, log->log.uuid) == 0 &&
          (!log_description_knows_no_more (&own->log, &log->log) ||
-          roster_is_ahead (own, inspection_mtime (seen), log));
+          membership_is_ahead (own, inspection_mtime (seen), log));
 }
 
 /* Name what is overwritten in a file or disk, unless init=sync or a command has done so. */
@@ -203,7 +203,7 @@ open_missing (struct legs *legs, struct leg_row *row, unsigned int slot, char **
 
   const struct identity recorded = identity_parse (known.identity);
 
-  row->dev.warrant = warrant_of_log (&recorded, inspect (all, row->dev.spec));
+  row->dev.permit = permit_of_log (&recorded, inspect (all, row->dev.spec));
   if (!legs_open_row (legs, row, NULL, error) || !legs_claim_row (legs, row, false, error))
     return false;
   legs_identify (legs, row, all);
@@ -261,7 +261,7 @@ legs_reopen (struct legs *legs)
     if (!hold (legs, row))
       continue;
     if (row->dev.region.bdev == NULL && clock_now () >= row->retry_at &&
-        !g_str_has_suffix (row->dev.id, ROSTER_NOWHERE) && !claim_is_lost (legs->claim))
+        !g_str_has_suffix (row->dev.id, MEMBERSHIP_NOWHERE) && !claim_is_lost (legs->claim))
       reopen (legs, row, slot);
     legs_set (legs, &row->held, false);
   }

@@ -45,14 +45,14 @@ legs_get (const struct legs *legs, unsigned int i)
  */
 
 /* The plan has left alone what the user has not named in this very command. */
-static struct warrant
-warrant_for (const struct plan *plan, const struct planned_leg *leg, const struct inspection *seen)
+static struct permit
+permit_for (const struct plan *plan, const struct planned_leg *leg, const struct inspection *seen)
 {
   const struct identity *known = leg->slot >= 0 ? &plan->log->legs[leg->slot].identity : NULL;
 
   return known == NULL || (leg->is_named && known->kind != IDENTITY_LABEL) ?
-           warrant_of_user (seen) :
-           warrant_of_log (known, seen);
+           permit_of_user (seen) :
+           permit_of_log (known, seen);
 }
 
 /* A row that an earlier plan has opened for LEG, or NULL. */
@@ -91,7 +91,7 @@ legs_begin (struct legs *legs, const struct plan *plan, struct inspections *seen
     row->is_left_out =
       !leg->is_named && legs->params->state == NULL && legs->params->volume == NULL;
     if (kept[i] == NULL && !leg->is_left) {
-      row->dev.warrant = warrant_for (plan, leg, inspect (seen, leg->spec));
+      row->dev.permit = permit_for (plan, leg, inspect (seen, leg->spec));
       device_begin (legs->devices, &row->dev, OPEN_AS_GIVEN);
     }
   }
@@ -113,7 +113,7 @@ may_do_without (const struct plan *plan, const struct planned_leg *leg, const st
                 int err)
 {
   return device_may_return (d, err) || !leg->is_named ||
-         (leg->slot >= 0 && plan->degraded && err != EBUSY && d->warrant.kind != LOCATION_ABSENT);
+         (leg->slot >= 0 && plan->degraded && err != EBUSY && d->permit.kind != LOCATION_ABSENT);
 }
 
 /* With a log, a region that cannot be written is not used: it could not be kept in sync. */
@@ -158,7 +158,7 @@ struct adoption {
   struct legs *legs;
   const struct plan *plan;
   struct inspections *seen;
-  const struct roster *log;
+  const struct membership *log;
   char **error;
 };
 
@@ -393,7 +393,7 @@ bool
 legs_adopt (struct legs *legs, struct plan *plan, struct inspections *seen, struct dm_log *log,
             char **error)
 {
-  g_autoptr (Roster) loaded = roster_of_log (log);
+  g_autoptr (Membership) loaded = membership_of_log (log);
   const struct adoption a = { legs, plan, seen, loaded, error };
   unsigned long found = 0;
 

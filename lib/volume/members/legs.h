@@ -103,7 +103,7 @@ struct legs_addition {
   const char *text; /* its number, name or SPEC */
   enum dm_mirror_add add;
   const char *replaces; /* see struct dm_mirror_leg */
-  struct dialogue *dialogue;
+  struct command_context *cmd;
   const struct identity *recorded; /* NULL if the user has named it; else what it has to be */
 
   /* Called before a leg that the mirror knows, with this ID, is given to it again. */
@@ -142,13 +142,13 @@ extern bool legs_remove (struct legs *legs, unsigned int slot, char **error);
  * WANTED; or the size for which there is room, and then sets *LIMIT to the reason and its remedy,
  * to be freed with g_free.
  */
-typedef sector_t legs_make_room (void *context, sector_t wanted, struct dialogue *dialogue,
+typedef sector_t legs_make_room (void *context, sector_t wanted, struct command_context *cmd,
                                  char **limit);
 /* How large a volume the open LEG is good for: a labelled disk keeps slack (L10). */
 extern sector_t legs_usable_sectors (const struct device *leg);
 
 /* Make the volume as large as the smallest region is now.  DIALOGUE may be NULL. */
 extern bool legs_grow (struct legs *legs, legs_make_room *make_room, void *context,
-                       struct dialogue *dialogue, char **error);
+                       struct command_context *cmd, char **error);
 
 #endif /* DMIO_VOLUME_MEMBERS_LEGS_H */

@@ -101,13 +101,13 @@ prepare (struct log_files *f, struct copy *c, char **error)
   const struct spec *spec = c->dev.spec;
   g_autofree char *lost = NULL;
 
-  c->dev.warrant = warrant_of_user (NULL);
+  c->dev.permit = permit_of_user (NULL);
   if (!copy_open_or_create (f, c, error) ||
-      !overwrite_may_add_copy (&c->dev, f->log, f->dialogue, &lost, error) ||
-      !claim_device (f->claim, spec, c->dev.region.bdev, false,
-                     f->dialogue != NULL && f->dialogue->overwrite, error))
+      !overwrite_may_add_copy (&c->dev, f->log, f->cmd, &lost, error) ||
+      !claim_device (f->claim, spec, c->dev.region.bdev, false, f->cmd != NULL && f->cmd->overwrite,
+                     error))
     return false;
-  overwrite_report (f->owner, f->dialogue, spec, lost);
+  overwrite_report (f->owner, f->cmd, spec, lost);
   return lost == NULL || zero_start (&c->dev, error);
 }
 
@@ -217,7 +217,7 @@ find_occupant (const struct log_files *f, const struct copy *c)
     if ((int)other.number == seen->log->log.copy && other.bdev != c->dev.region.bdev)
       return OCCUPANT_OTHER;
 
-  g_autoptr (Roster) log = status_of (f, c).in_use ? NULL : roster_of_log (f->log);
+  g_autoptr (Membership) log = status_of (f, c).in_use ? NULL : membership_of_log (f->log);
 
   return log != NULL && !log_description_knows_no_more (&seen->log->log, &log->log) ?
            OCCUPANT_HISTORY :
@@ -247,7 +247,7 @@ make_link (const struct removal *r, const char *path)
   struct stat st = { 0 };
 
   /* A file gives way only if it is the copy. */
-  if (guard_path_hangs (path, NULL) || lstat (path, &st) == -1 ||
+  if (timeout_path_hangs (path, NULL) || lstat (path, &st) == -1 ||
       (!S_ISLNK (st.st_mode) && !r->may_erase))
     st = (struct stat){ 0 };
   err = write_gate_link (path, &st, target);
@@ -340,7 +340,7 @@ remove_files (struct log_files *f, struct copy *c, bool may_erase)
   const char *path = c->dev.spec->absolute;
   struct stat st;
 
-  if (guard_path_hangs (path, NULL)) {
+  if (timeout_path_hangs (path, NULL)) {
     shortfall (f,
                "log copy '%s': is removed, but does not answer, so it is not erased: do not start "
                "a server with it alone, since what it knows is old",
@@ -379,7 +379,7 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
   /* Only the user gives up what another history has written (L8). */
   const enum occupant occupant = find_occupant (f, c);
   const bool may_erase =
-    occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->dialogue != NULL);
+    occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->cmd != NULL);
 
   if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error, may_erase }))
     return false;
@@ -559,12 +559,12 @@ change (struct log_files *f, const char *from, const char *to, char **error)
 }
 
 bool
-log_files_change (struct log_files *f, const char *from, const char *to, struct dialogue *dialogue,
-                  char **error)
+log_files_change (struct log_files *f, const char *from, const char *to,
+                  struct command_context *cmd, char **error)
 {
   bool ok;
 
-  copies_lock (f, dialogue);
+  copies_lock (f, cmd);
   ok = change (f, from, to, error);
   copies_unlock (f);
   return ok;
@@ -593,12 +593,12 @@ remove_sidecar (struct log_files *f, const char *id, char **error)
 }
 
 bool
-log_files_remove_sidecar (struct log_files *f, const char *id, struct dialogue *dialogue,
+log_files_remove_sidecar (struct log_files *f, const char *id, struct command_context *cmd,
                           char **error)
 {
   bool ok;
 
-  copies_lock (f, dialogue);
+  copies_lock (f, cmd);
   ok = remove_sidecar (f, id, error);
   copies_unlock (f);
   return ok;
@@ -616,9 +616,9 @@ is_leg (struct dm_log *log, const char *id)
 }
 
 void
-log_files_remove_orphans (struct log_files *f, struct dialogue *dialogue)
+log_files_remove_orphans (struct log_files *f, struct command_context *cmd)
 {
-  copies_lock (f, dialogue);
+  copies_lock (f, cmd);
   FOR_EACH_COPY (c, f) {
     g_autofree char *id = g_strdup (c->leg), *why = NULL;
 
@@ -629,11 +629,11 @@ log_files_remove_orphans (struct log_files *f, struct dialogue *dialogue)
 }
 
 bool
-log_files_remove_left (struct log_files *f, const char *id, struct dialogue *dialogue)
+log_files_remove_left (struct log_files *f, const char *id, struct command_context *cmd)
 {
   bool found = false;
 
-  copies_lock (f, dialogue);
+  copies_lock (f, cmd);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 

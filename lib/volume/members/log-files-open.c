@@ -133,8 +133,8 @@ copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error
   const int err = device_end (f->devices, &c->dev, flags, NULL, error);
   const struct open_file *file = err == 0 && c->leg == NULL ? c->dev.region.bdev->file : NULL;
 
-  if (file != NULL && c->dev.warrant.seen.kind == IDENTITY_NONE) /* for the record, of a new one */
-    c->dev.warrant.seen = identity_of_path (c->dev.spec->absolute, &file->st, c->dev.spec->sector);
+  if (file != NULL && c->dev.permit.seen.kind == IDENTITY_NONE) /* for the record, of a new one */
+    c->dev.permit.seen = identity_of_path (c->dev.spec->absolute, &file->st, c->dev.spec->sector);
   return err;
 }
 
@@ -163,8 +163,8 @@ copy_create (struct copy *c, sector_t sectors, char **error)
   const int r = c->dev.remains != REMAINS_NONE ? extend_remains (c, size) :
                                                  write_gate_create (spec->absolute, size, &like);
   c->created = r == 0 && stat (spec->absolute, &c->made) == 0;
-  c->dev.warrant =
-    (struct warrant){ .kind = LOCATION_FILE, .device = c->made.st_dev, .inode = c->made.st_ino };
+  c->dev.permit =
+    (struct permit){ .kind = LOCATION_FILE, .device = c->made.st_dev, .inode = c->made.st_ino };
   return r == 0 || spec_refuse (error, spec,
                                 "%s: cannot be created: %s; make that possible, or name another "
                                 "place%s",
@@ -255,21 +255,21 @@ admitted_leg (const struct log_files *f, const char *id)
 /* The copy of a leg has to be on the disk that is open as that leg; any other on the recorded one.
  */
 static bool
-find_warrant (struct log_files *f, struct copy *c, char **error)
+find_permit (struct log_files *f, struct copy *c, char **error)
 {
   const struct admitted disk = admitted_leg (f, c->leg);
 
-  c->dev.warrant = (struct warrant){ .recorded = disk.identity,
-                                     .hardware = disk.hardware,
-                                     .is_no_disk = disk.identity.kind == IDENTITY_NONE };
+  c->dev.permit = (struct permit){ .recorded = disk.identity,
+                                   .hardware = disk.hardware,
+                                   .is_no_disk = disk.identity.kind == IDENTITY_NONE };
   if (c->leg != NULL || c->dev.spec->is_uri)
     return true;
 
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, c->dev.spec);
-  g_autoptr (Roster) log = roster_of_log (f->log);
+  g_autoptr (Membership) log = membership_of_log (f->log);
 
-  c->dev.warrant = warrant_of_log (&seen->identity, seen);
+  c->dev.permit = permit_of_log (&seen->identity, seen);
   c->is_other = identity_differs (&c->dev.known, &seen->identity);
   *error = judge_copy (log, c->dev.spec, &c->dev.known, seen,
                        judge_is_clone (log->log.record, seen), f->params->state == NULL);
@@ -280,7 +280,7 @@ find_warrant (struct log_files *f, struct copy *c, char **error)
 static int
 open_late (struct log_files *f, struct copy *c, char **error)
 {
-  int err = find_warrant (f, c, error) ? copy_open (f, c, 0, error) : EXDEV;
+  int err = find_permit (f, c, error) ? copy_open (f, c, 0, error) : EXDEV;
   g_autofree char *lost = NULL;
 
   if (err == 0 && ((c->is_other && !overwrite_may_start_copy (&c->dev, true, &lost, error)) ||
@@ -305,7 +305,7 @@ retry_named (struct log_files *f, struct copy *c)
   dm_log_copy_sizes (f->log, &least, &whole);
   if (c->is_other && c->dev.known.kind == IDENTITY_FILE) /* when that has gone, and none is back */
     c->mode = S_IRUSR | S_IWUSR;
-  if (c->mode != 0 && !guard_path_hangs (c->dev.spec->absolute, NULL) &&
+  if (c->mode != 0 && !timeout_path_hangs (c->dev.spec->absolute, NULL) &&
       (c->dev.remains != REMAINS_NONE || access (c->dev.spec->absolute, F_OK) == -1) &&
       copy_create (c, whole, &why))
     owner_message (
@@ -503,14 +503,14 @@ make_sidecar (struct log_files *f, struct copy *c)
   g_autofree char *why = NULL, *lost = NULL;
 
   c->mode = is_file ? sidecar_file_mode (leg) : 0;
-  if (find_warrant (f, c, &why) && copy_open_or_create (f, c, &why) &&
+  if (find_permit (f, c, &why) && copy_open_or_create (f, c, &why) &&
       overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
-    overwrite_report (f->owner, f->dialogue, c->dev.spec, lost);
+    overwrite_report (f->owner, f->cmd, c->dev.spec, lost);
     copy_give_to_log (f, c);
     c->told = 0;
   }
   else {
-    if (f->dialogue != NULL || g_str_hash (why) != c->told)
+    if (f->cmd != NULL || g_str_hash (why) != c->told)
       shortfall (f, "%s", why);
     c->told = g_str_hash (why);
     device_close (f->devices, &c->dev);
@@ -519,13 +519,13 @@ make_sidecar (struct log_files *f, struct copy *c)
 }
 
 void
-log_files_add_sidecar (struct log_files *f, const char *id, struct dialogue *dialogue)
+log_files_add_sidecar (struct log_files *f, const char *id, struct command_context *cmd)
 {
   AUTO_SPEC *region = legs_find_spec (f->legs, id);
   g_autofree char *why = NULL;
   struct copy *c;
 
-  copies_lock (f, dialogue);
+  copies_lock (f, cmd);
   c = region != NULL ? find_sidecar (f, id) : NULL;
   if (c != NULL && !IS_OPEN (c) && c->leg != NULL)
     make_sidecar (f, c);
@@ -654,7 +654,7 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
     all != NULL ? judge_find_disk (inspect, all, inspect_disks (all), c->dev.spec, &known, record) :
                   NULL;
   g_autofree char *why = NULL;
-  g_autoptr (Roster) log = spec != NULL && IS_OPEN (c) ? roster_of_log (f->log) : NULL;
+  g_autoptr (Membership) log = spec != NULL && IS_OPEN (c) ? membership_of_log (f->log) : NULL;
 
   if (spec == NULL || (log != NULL && judge_was_served_since (log, inspect (all, spec)->log)))
     return true;

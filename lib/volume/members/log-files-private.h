@@ -49,27 +49,27 @@ struct log_files {
   bool degraded;    /* see struct plan */
 
   pthread_mutex_t lock;
-  struct dialogue *dialogue; /* of who has the lock, or NULL */
-  uint64_t not_before;       /* clock_now: no copy that log= names is tried earlier */
+  struct command_context *cmd; /* of who has the lock, or NULL */
+  uint64_t not_before;         /* clock_now: no copy that log= names is tried earlier */
 };
 
 #define FOR_EACH_COPY(c, f) FOR_EACH_DEVICE (struct copy, c, (f)->devices, DEVICE_COPY)
 #define IS_OPEN(c) ((c)->dev.region.bdev != NULL)
 
 /* Tell the user of something that was not done as asked. */
-#define shortfall(f, ...) remark ((f)->owner, (f)->dialogue, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)
+#define shortfall(f, ...) remark ((f)->owner, (f)->cmd, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)
 
 static inline void
-copies_lock (struct log_files *f, struct dialogue *dialogue)
+copies_lock (struct log_files *f, struct command_context *cmd)
 {
   pthread_mutex_lock (&f->lock);
-  f->dialogue = dialogue;
+  f->cmd = cmd;
 }
 
 static inline void
 copies_unlock (struct log_files *f)
 {
-  f->dialogue = NULL;
+  f->cmd = NULL;
   pthread_mutex_unlock (&f->lock);
 }
 

@@ -163,7 +163,7 @@ extend (struct log_files *f, struct copy *c, sector_t sectors)
   g_autofree char *why = NULL;
   struct extension e = { bdev->file->fd, ETIMEDOUT, sectors * DM_IO_SECTOR_SIZE };
 
-  guard_use_device (bdev, &(struct guard_task){ extend_file, &e, .size = sizeof e });
+  timeout_use_device (bdev, &(struct timeout_task){ extend_file, &e, .size = sizeof e });
   int err = e.error;
   if (err == 0 && dm_io (&flush, 1, &c->dev.region, NULL) != 0)
     err = flushed.error;
@@ -241,13 +241,13 @@ copy_report_no_sums (struct log_files *f, struct copy *c)
   g_autofree char *why = why_no_sums (f, c, volume, volume);
 
   if (why != NULL)
-    remark (f->owner, f->dialogue, G_LOG_LEVEL_MESSAGE, "%s if it is to have a copy of them", why);
+    remark (f->owner, f->cmd, G_LOG_LEVEL_MESSAGE, "%s if it is to have a copy of them", why);
 }
 
 void
-log_files_report_no_sums (struct log_files *f, struct dialogue *dialogue)
+log_files_report_no_sums (struct log_files *f, struct command_context *cmd)
 {
-  copies_lock (f, dialogue);
+  copies_lock (f, cmd);
   FOR_EACH_COPY (c, f)
     if (IS_OPEN (c))
       copy_report_no_sums (f, c);
@@ -387,13 +387,13 @@ largest_with_sums (struct log_files *f, sector_t volume, sector_t wanted)
 }
 
 sector_t
-log_files_make_room (void *context, sector_t wanted, struct dialogue *dialogue, char **limit)
+log_files_make_room (void *context, sector_t wanted, struct command_context *cmd, char **limit)
 {
   struct log_files *f = context;
   const sector_t volume = dm_log_volume (f->log);
   sector_t most;
 
-  copies_lock (f, dialogue);
+  copies_lock (f, cmd);
   measure_all (f);
   most = make_room_for_log (f, volume, wanted, limit);
   if (most > volume && dm_sum_is_on (f->sums) && !have_room_for_sums (f, volume, most, limit))

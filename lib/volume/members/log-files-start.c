@@ -87,7 +87,7 @@ begin (struct log_files *f, const struct plan *plan, const struct planned_copy *
   const struct inspection *seen = inspect (all, planned->spec);
   const struct identity known = planned->known;
 
-  c->dev.warrant = warrant_of_log (&seen->identity, seen);
+  c->dev.permit = permit_of_log (&seen->identity, seen);
   c->dev.known = known.kind == IDENTITY_NONE && seen->log != NULL ? seen->identity : known;
   /* A file at a place that the log has never had is no copy that was destroyed. */
   c->is_other = identity_differs (&known, &seen->identity) ||

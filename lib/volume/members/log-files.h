@@ -100,29 +100,31 @@ extern void log_files_pair (struct dm_log *log);
  */
 extern bool log_files_check_sums (struct log_files *f, char **error);
 /* Tell the user of each copy that has no room for checksums. */
-extern void log_files_report_no_sums (struct log_files *f, struct dialogue *dialogue);
+extern void log_files_report_no_sums (struct log_files *f, struct command_context *cmd);
 /* For legs_grow, with F as CONTEXT: make files larger, and find out what other regions have now. */
 extern legs_make_room log_files_make_room;
 
 /* Without log=: bring the sidecar of a leg into use, and create it if need be.  If that fails it is
  * a remark, and no new file is left.
  */
-extern void log_files_add_sidecar (struct log_files *f, const char *id, struct dialogue *dialogue);
+extern void log_files_add_sidecar (struct log_files *f, const char *id,
+                                   struct command_context *cmd);
 /* The leg is being removed: remove its sidecar, unless that is the only copy in use. */
 extern bool log_files_remove_sidecar (struct log_files *f, const char *id,
-                                      struct dialogue *dialogue, char **error);
+                                      struct command_context *cmd, char **error);
 /* Do so for all that belong to no leg any more, as legs have moved. */
-extern void log_files_remove_orphans (struct log_files *f, struct dialogue *dialogue);
+extern void log_files_remove_orphans (struct log_files *f, struct command_context *cmd);
 /* A symbolic link in the name of the leg may lead to another file now: remove the sidecar of the
  * old file, unless it is still in use.  True if there was one.
  */
-extern bool log_files_remove_left (struct log_files *f, const char *id, struct dialogue *dialogue);
+extern bool log_files_remove_left (struct log_files *f, const char *id,
+                                   struct command_context *cmd);
 
 /* The user removes the copy FROM (its number, place or SPEC), adds one at TO (a SPEC), or both:
  * then it moves.  Durable if it returns true; else nothing has changed.
  */
 extern bool log_files_change (struct log_files *f, const char *from, const char *to,
-                              struct dialogue *dialogue, char **error);
+                              struct command_context *cmd, char **error);
 
 /* Remove the copies that have lost their votes by that, here or under the last server. */
 extern void log_files_remove_retired (struct log_files *f);

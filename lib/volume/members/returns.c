@@ -122,7 +122,7 @@ is_pulled (const struct returns *r, const char *id)
  * unable to record that.
  */
 static bool
-is_clone_of (const struct returns *r, const struct roster *log, unsigned int slot,
+is_clone_of (const struct returns *r, const struct membership *log, unsigned int slot,
              const struct inspection *seen)
 {
   struct device *d = devices_hold_id (r->options.devices, DEVICE_LEG, log->log.legs[slot].names.id);
@@ -158,18 +158,18 @@ find_away (const struct returns *r)
 /* Does OWN name another leg that has the identity of that in SLOT, as one was cloned from the other
  * (L1)? */
 static bool
-is_of_twin (const struct roster *log, unsigned int slot, const struct roster *own)
+is_of_twin (const struct membership *log, unsigned int slot, const struct membership *own)
 {
   return own != NULL && own->log.leg >= 0 && own->log.leg != (int)slot &&
-         roster_slots_of (log, &log->legs[slot].identity) & 1UL << own->log.leg;
+         membership_slots_of (log, &log->legs[slot].identity) & 1UL << own->log.leg;
 }
 
 /* The region on DISK that the leg in SLOT would be, to be released; or NULL. */
 static struct spec *
-region_on (struct inspections *all, const struct roster *log, unsigned int slot,
+region_on (struct inspections *all, const struct membership *log, unsigned int slot,
            const struct spec *disk)
 {
-  const struct roster_leg *leg = &log->legs[slot];
+  const struct membership_leg *leg = &log->legs[slot];
   const char *options = log->log.legs[slot].names.options;
   struct spec *region = leg->identity.kind == IDENTITY_LABEL ?
                           inspection_expand (inspect (all, disk), disk) :
@@ -202,8 +202,8 @@ is_unverifiable (const struct returns *r, const struct inspection *seen)
  * left to the user (L8).
  */
 static struct spec *
-find_disk (struct returns *r, struct inspections *all, const struct roster *log, unsigned int slot,
-           bool tells)
+find_disk (struct returns *r, struct inspections *all, const struct membership *log,
+           unsigned int slot, bool tells)
 {
   const GPtrArray *disks = inspect_disks (all);
   AUTO_SPEC *found = NULL;
@@ -212,7 +212,7 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
   for (guint i = 0; i < disks->len; i++) {
     AUTO_SPEC *region = region_on (all, log, slot, disks->pdata[i]);
     const struct inspection *seen = inspect (all, region);
-    const struct roster *own = inspect (all, seen->own_log)->log;
+    const struct membership *own = inspect (all, seen->own_log)->log;
     const bool is_clone = is_clone_of (r, log, slot, seen);
 
     if (region == NULL || is_of_twin (log, slot, own))
@@ -248,7 +248,7 @@ find_disk (struct returns *r, struct inspections *all, const struct roster *log,
 
 /* A name that still leads to the disk is kept, such as a link in /dev/disk/by-id. */
 static void
-follow (const struct returns *r, struct inspections *all, const struct roster *log,
+follow (const struct returns *r, struct inspections *all, const struct membership *log,
         unsigned int slot, struct spec *region, bool is_command)
 {
   const struct returns_options *o = &r->options;
@@ -274,7 +274,7 @@ search (struct returns *r, unsigned long away)
   g_autoptr (Inspections) all = inspections_new ();
 
   for (unsigned int slot = 0; slot < DM_IO_MAX_REGIONS; slot++) {
-    g_autoptr (Roster) log = away & 1UL << slot ? roster_of_log (r->options.log) : NULL;
+    g_autoptr (Membership) log = away & 1UL << slot ? membership_of_log (r->options.log) : NULL;
     AUTO_SPEC *region = log != NULL ? find_disk (r, all, log, slot, true) : NULL;
 
     if (region != NULL)
@@ -290,13 +290,13 @@ returns_find_last (struct returns *r, const struct spec *disk)
   devices_release_pulled (r->options.devices);
 
   g_autoptr (Inspections) all = inspections_new ();
-  g_autoptr (Roster) log = roster_of_log (r->options.log);
+  g_autoptr (Membership) log = membership_of_log (r->options.log);
   const unsigned long last = find_away (r) & dm_mirror_get_slots (r->options.mirror).in_sync;
 
   FOR_EACH_SLOT (i, log) {
     AUTO_SPEC *region = last & 1UL << i ? region_on (all, log, i, disk) : NULL;
     const struct inspection *seen = inspect (all, region);
-    const struct roster *own = inspect (all, seen->own_log)->log;
+    const struct membership *own = inspect (all, seen->own_log)->log;
 
     if (region != NULL && judge_disk (log, seen, own) == DISK_IS_LEG &&
         !is_unverifiable (r, seen) && !judge_was_served_since (log, own)) {
@@ -311,7 +311,7 @@ void
 returns_find (struct returns *r, int slot, const struct spec *spec)
 {
   g_autoptr (Inspections) all = inspections_new ();
-  g_autoptr (Roster) log = roster_of_log (r->options.log);
+  g_autoptr (Membership) log = membership_of_log (r->options.log);
   const unsigned long used = dm_mirror_get_slots (r->options.mirror).used;
 
   devices_release_pulled (r->options.devices);

@@ -118,16 +118,16 @@ has_room (const struct spares *s, const struct device *d, char **error)
 
 /* With s->opening. */
 static bool
-is_fit (const struct spares *s, struct spec *spec, struct warrant warrant, char **error)
+is_fit (const struct spares *s, struct spec *spec, struct permit permit, char **error)
 {
-  struct device *d = devices_try (s->options.devices, spec, warrant, error);
-  struct dialogue dialogue = { .ask = true };
+  struct device *d = devices_try (s->options.devices, spec, permit, error);
+  struct command_context cmd = { .ask = true };
   g_autofree char *lost = NULL;
 
   if (d == NULL)
     return false;
   if (has_room (s, d, error) &&
-      !overwrite_may_add_leg (d, NULL, s->options.log, &dialogue, &lost, error) && dialogue.asked)
+      !overwrite_may_add_leg (d, NULL, s->options.log, &cmd, &lost, error) && cmd.asked)
     refuse (error, "%s, and a spare is overwritten unasked; empty it first, or name another",
             *error);
   devices_drop (s->options.devices, d);
@@ -162,7 +162,7 @@ forget (struct spares *s, const char *spare, char **error)
 
 /* Returns whether there are any.  One that the user has made a leg is forgotten. */
 static bool
-check (struct spares *s, struct dialogue *dialogue, bool *are_fit)
+check (struct spares *s, struct command_context *cmd, bool *are_fit)
 {
   g_autoptr (Inspections) all = inspections_new ();
   g_autoptr (GString) text = g_string_new (NULL);
@@ -179,7 +179,7 @@ check (struct spares *s, struct dialogue *dialogue, bool *are_fit)
 
     if (spec != NULL && is_leg (s, spec) ?
           !forget (s, *spare, &why) :
-          spec == NULL || !is_fit (s, spec, warrant_of_log (&known, inspect (all, spec)), &why))
+          spec == NULL || !is_fit (s, spec, permit_of_log (&known, inspect (all, spec)), &why))
       g_string_append_printf (text, "%sa spare cannot be used: %s", text->len > 0 ? "; " : "", why);
   }
   *are_fit = text->len == 0;
@@ -187,8 +187,8 @@ check (struct spares *s, struct dialogue *dialogue, bool *are_fit)
     g_string_append (text, " ('dmioctl spare remove' forgets it)");
   dm_mirror_set_concern (s->options.mirror, DM_MIRROR_SPARE_UNUSABLE, *are_fit ? NULL : text->str);
   pthread_mutex_unlock (&s->opening);
-  if (!*are_fit && dialogue != NULL && dialogue->remarks != NULL)
-    g_ptr_array_add (dialogue->remarks, g_strdup (text->str));
+  if (!*are_fit && cmd != NULL && cmd->remarks != NULL)
+    g_ptr_array_add (cmd->remarks, g_strdup (text->str));
   return spares[0] != NULL;
 }
 
@@ -203,11 +203,11 @@ check_job (void *context)
 }
 
 void
-spares_check (struct spares *s, struct dialogue *dialogue)
+spares_check (struct spares *s, struct command_context *cmd)
 {
   bool are_fit;
 
-  if (check (s, dialogue, &are_fit))
+  if (check (s, cmd, &are_fit))
     job_schedule (s->check, clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC));
 }
 
@@ -228,7 +228,7 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   if (is_leg (s, spec))
     return spec_refuse (error, spec, "is a leg already");
   pthread_mutex_lock (&s->opening);
-  is_fit (s, spec, warrant_of_user (seen), error);
+  is_fit (s, spec, permit_of_user (seen), error);
   pthread_mutex_unlock (&s->opening);
   if (*error != NULL)
     return false;

@@ -41,7 +41,7 @@ extern void spares_wake (struct spares *s);
 extern bool spares_add (struct spares *s, struct spec *spec, char **error);
 /* Find out if all can be used; a job does so once a day.  DIALOGUE, which may be NULL, hears if
  * not. */
-extern void spares_check (struct spares *s, struct dialogue *dialogue);
+extern void spares_check (struct spares *s, struct command_context *cmd);
 
 /* False if TEXT, the SPEC of a copy of the log, is on a spare. */
 extern bool spares_allow_log (struct spares *s, const char *text, char **error);

@@ -140,7 +140,8 @@ scrub_files_reserve (const struct scrub_files *files)
   for (guint i = 0; i < paths->len; i++) {
     char *path = paths->pdata[i];
 
-    guard_use_path (path, &(struct guard_task){ reserve_file, path, .size = strlen (path) + 1 });
+    timeout_use_path (path,
+                      &(struct timeout_task){ reserve_file, path, .size = strlen (path) + 1 });
   }
 }
 
@@ -171,7 +172,7 @@ write_one (struct scrub_files *files, const char *path, const struct scrub_recor
   struct writing *w = g_malloc0 (size);
 
   g_stpcpy (g_stpcpy (w->strings, path) + 1, text);
-  if (guard_use_path (path, &(struct guard_task){ write_file, w, .size = size }) &&
+  if (timeout_use_path (path, &(struct timeout_task){ write_file, w, .size = size }) &&
       w->why[0] != '\0' && !files->warned) {
     remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
             "what scrub finds cannot be kept there, and is lost when the server ends: %s", w->why);
@@ -193,7 +194,7 @@ scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
 
   for (guint i = 0; i < old->len; i++)
     if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
-        !guard_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i], &st))
+        !timeout_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i], &st))
       write_gate_remove (old->pdata[i], &st);
 
   g_autofree char *text =

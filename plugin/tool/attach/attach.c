@@ -37,7 +37,7 @@
 #include "tool/dmioctl-value.h"
 
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
-#define KEEPER_SECONDS 120
+#define SUPERVISOR_SECONDS 120
 #define GLANCE_SECONDS 1 /* udev has a device open for a moment after each change */
 
 static int64_t
@@ -59,15 +59,15 @@ pause_until (int64_t end)
 static bool
 is_attached (const struct mirror *mirror)
 {
-  g_autofree char *link = keeper_link (mirror);
+  g_autofree char *link = supervisor_link (mirror);
 
-  return g_file_test (link, G_FILE_TEST_IS_SYMLINK) && keeper_is_there (mirror);
+  return g_file_test (link, G_FILE_TEST_IS_SYMLINK) && supervisor_is_there (mirror);
 }
 
 char *
 attach_find_device (const struct mirror *mirror)
 {
-  return is_attached (mirror) ? keeper_link (mirror) : NULL;
+  return is_attached (mirror) ? supervisor_link (mirror) : NULL;
 }
 
 /*----------------------------------------------------------------------
@@ -222,7 +222,7 @@ start_in_background (const struct mirror *mirror)
   const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD;
   const int messages = open_messages (mirror);
   const off_t from = lseek (messages, 0, SEEK_END);
-  const int64_t end = in_seconds (KEEPER_SECONDS);
+  const int64_t end = in_seconds (SUPERVISOR_SECONDS);
   g_autoptr (GError) error = NULL;
   GPid pid;
 
@@ -240,13 +240,13 @@ start_in_background (const struct mirror *mirror)
 }
 
 static void
-start_keeper (const struct mirror *mirror)
+start_supervisor (const struct mirror *mirror)
 {
-  if (keeper_is_there (mirror))
+  if (supervisor_is_there (mirror))
     die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
          mirror->name);
-  keeper_clean_up (mirror);
-  keeper_refuse_if_failed_in_use (mirror);
+  supervisor_clean_up (mirror);
+  supervisor_refuse_if_failed_in_use (mirror);
   service_start (mirror, false);
   if (mirrors_use_systemd ()) {
     g_free (try_systemctl ("reset-failed", mirror)); /* fails unless it is loaded */
@@ -285,16 +285,16 @@ void
 command_attach (char **arguments)
 {
   g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
-  g_autofree char *link = keeper_link (mirror);
+  g_autofree char *link = supervisor_link (mirror);
 
   if (options.foreground) {
-    keeper_run (mirror);
+    supervisor_run (mirror);
     return;
   }
   if (is_attached (mirror))
     review_device (mirror);
   if (!is_attached (mirror))
-    start_keeper (mirror);
+    start_supervisor (mirror);
   if (mirrors_use_systemd ())
     systemctl ("enable", mirror);
   else if (geteuid () == 0)
@@ -335,7 +335,7 @@ has_open (const char *pid, const char *device)
 
 /* Returns a process other than KEEPER that has DEVICE open, or 0. */
 static pid_t
-find_opener (const char *device, pid_t keeper)
+find_opener (const char *device, pid_t supervisor)
 {
   g_autoptr (GDir) processes = g_dir_open ("/proc", 0, NULL);
   const char *name;
@@ -343,7 +343,7 @@ find_opener (const char *device, pid_t keeper)
   while (processes != NULL && (name = g_dir_read_name (processes)) != NULL) {
     const pid_t pid = g_ascii_strtoll (name, NULL, 10);
 
-    if (pid > 0 && pid != keeper && has_open (name, device))
+    if (pid > 0 && pid != supervisor && has_open (name, device))
       return pid;
   }
   return 0;
@@ -358,11 +358,11 @@ refuse_if_in_use (const struct mirror *mirror, const char *link)
 
   if (device == NULL)
     return;
-  if (keeper_is_claimed (device))
+  if (supervisor_is_claimed (device))
     die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server hangs, "
          "use 'dmioctl restart %s'; if that will not return, 'dmioctl detach --force %s'",
          link, link, mirror->name, mirror->name);
-  while ((pid = find_opener (device, keeper_pid (mirror))) != 0)
+  while ((pid = find_opener (device, supervisor_pid (mirror))) != 0)
     if (!pause_until (end))
       die ("%s is in use: process %d has it open; if that waits for a server that will not return, "
            "use 'dmioctl detach --force %s'",
@@ -378,13 +378,15 @@ send_signal (pid_t pid, int signal)
 
 /* A keeper of an earlier release names no relay, but has it in its process group. */
 static void
-kill_relay (const struct mirror *mirror, pid_t keeper, const char *device)
+kill_relay (const struct mirror *mirror, pid_t supervisor, const char *device)
 {
   AUTO_ATTACHMENT a;
 
   attachment_read (mirror->control, &a);
   attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
-  send_signal (a.device == NULL && keeper != 0 && getpgid (keeper) == keeper ? -keeper : a.relay,
+  send_signal (a.device == NULL && supervisor != 0 && getpgid (supervisor) == supervisor ?
+                 -supervisor :
+                 a.relay,
                SIGKILL);
   if (a.device != NULL || device != NULL)
     kernel_disconnect (mirror->name, a.device ?: device);
@@ -399,28 +401,28 @@ is_unit_active (const struct mirror *mirror)
 }
 
 static void
-stop_keeper (const struct mirror *mirror, bool by_force)
+stop_supervisor (const struct mirror *mirror, bool by_force)
 {
-  g_autofree char *link = keeper_link (mirror), *device = realpath (link, NULL);
-  const int64_t end = in_seconds (KEEPER_SECONDS);
-  const pid_t pid = keeper_pid (mirror);
+  g_autofree char *link = supervisor_link (mirror), *device = realpath (link, NULL);
+  const int64_t end = in_seconds (SUPERVISOR_SECONDS);
+  const pid_t pid = supervisor_pid (mirror);
 
   send_signal (pid, SIGTERM);
   if (by_force)
     kill_relay (mirror, pid, device);
-  keeper_clean_up (mirror);
-  for (const int64_t soon = in_seconds (3); keeper_is_there (mirror) && pause_until (soon);)
+  supervisor_clean_up (mirror);
+  for (const int64_t soon = in_seconds (3); supervisor_is_there (mirror) && pause_until (soon);)
     continue;
-  if (keeper_is_there (mirror) && !by_force)
+  if (supervisor_is_there (mirror) && !by_force)
     note ("waiting for the last writes to the device of %s; if its server will not return, use "
           "'dmioctl detach --force %s'",
           mirror->name, mirror->name);
-  while (keeper_is_there (mirror))
+  while (supervisor_is_there (mirror))
     if (!pause_until (end))
       die ("the device of %s is still in use, or its last writes wait for 'dmioctl start %s'; it "
            "goes away after that, or with 'dmioctl detach --force %s'",
            mirror->name, mirror->name, mirror->name);
-  keeper_clean_up (mirror);
+  supervisor_clean_up (mirror);
   attach_state_remove (mirror);
   /* A start that follows must not find the unit active. */
   while (pid != 0 && mirrors_use_systemd () && is_unit_active (mirror) && pause_until (end))
@@ -431,7 +433,7 @@ void
 attach_suspend (const struct mirror *mirror)
 {
   attach_refuse_if_in_use (mirror);
-  stop_keeper (mirror, false);
+  stop_supervisor (mirror, false);
 }
 
 void
@@ -469,10 +471,10 @@ command_detach (char **arguments)
 
   if (!options.force)
     attach_refuse_if_in_use (mirror);
-  else if (keeper_is_there (mirror) && !options.yes)
+  else if (supervisor_is_there (mirror) && !options.yes)
     confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
              "End it?");
-  stop_keeper (mirror, options.force);
+  stop_supervisor (mirror, options.force);
   g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS); /* so that it looks */
   forget (mirror);
 }

@@ -49,7 +49,7 @@ own_file (const struct mirror *mirror, const char *name)
 }
 
 char *
-keeper_link (const struct mirror *mirror)
+supervisor_link (const struct mirror *mirror)
 {
   return geteuid () == 0 ? g_strdup (mirror->device) : own_file (mirror, "disk");
 }
@@ -98,7 +98,7 @@ take_lock (const struct mirror *mirror)
 }
 
 bool
-keeper_is_there (const struct mirror *mirror)
+supervisor_is_there (const struct mirror *mirror)
 {
   const int fd = open_lock (mirror, O_RDONLY);
   const bool is_locked = fd != -1 && flock (fd, LOCK_SH | LOCK_NB) == -1;
@@ -109,7 +109,7 @@ keeper_is_there (const struct mirror *mirror)
 }
 
 pid_t
-keeper_pid (const struct mirror *mirror)
+supervisor_pid (const struct mirror *mirror)
 {
   struct flock record = { .l_type = F_WRLCK };
   const int fd = open_lock (mirror, O_RDONLY);
@@ -124,7 +124,7 @@ keeper_pid (const struct mirror *mirror)
 static void
 remove_link (const struct mirror *mirror)
 {
-  g_autofree char *link = keeper_link (mirror);
+  g_autofree char *link = supervisor_link (mirror);
 
   if (unlink (link) == -1 && errno != ENOENT)
     die ("%s: %m", link);
@@ -134,7 +134,7 @@ remove_link (const struct mirror *mirror)
  * the kernel may give that to this one.
  */
 void
-keeper_remove_dead_links (const struct mirror *own)
+supervisor_remove_dead_links (const struct mirror *own)
 {
   g_autofree char *error = NULL;
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
@@ -156,7 +156,7 @@ keeper_remove_dead_links (const struct mirror *own)
 static void
 make_link (const struct mirror *mirror, const char *target)
 {
-  g_autofree char *link = keeper_link (mirror);
+  g_autofree char *link = supervisor_link (mirror);
 
   make_parents (link, 0755);
   if (symlink (target, link) == -1 && errno != EEXIST)
@@ -174,14 +174,14 @@ remove_files (const struct mirror *mirror)
 }
 
 void
-keeper_clean_up (const struct mirror *mirror)
+supervisor_clean_up (const struct mirror *mirror)
 {
   const int fd = open_lock (mirror, O_RDONLY);
 
   if (fd == -1)
     return;
   /* A file goes only when it is unmounted, which its keeper would have done. */
-  if (flock (fd, LOCK_SH | LOCK_NB) == 0 || (geteuid () != 0 && keeper_pid (mirror) == 0)) {
+  if (flock (fd, LOCK_SH | LOCK_NB) == 0 || (geteuid () != 0 && supervisor_pid (mirror) == 0)) {
     AUTO_ATTACHMENT a;
 
     attachment_read (mirror->control, &a);
@@ -193,7 +193,7 @@ keeper_clean_up (const struct mirror *mirror)
 }
 
 bool
-keeper_is_claimed (const char *device)
+supervisor_is_claimed (const char *device)
 {
   if (g_str_has_suffix (device, ".dmio-device"))
     return false; /* to open a file of FUSE waits for its writes */
@@ -207,14 +207,14 @@ keeper_is_claimed (const char *device)
 }
 
 void
-keeper_refuse_if_failed_in_use (const struct mirror *mirror)
+supervisor_refuse_if_failed_in_use (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
   attachment_read (mirror->control, &a);
   if (a.failure != NULL &&
       (kernel_is_device (mirror->name, a.device) || loop_is_device (mirror->name, a.device)) &&
-      keeper_is_claimed (a.device))
+      supervisor_is_claimed (a.device))
     die ("the device %s of %s has failed, and is still in use: unmount it first; 'lsblk %s' shows "
          "what is on it, and 'dmioctl detach --force %s' forgets it",
          a.device, mirror->name, a.device, mirror->name);
@@ -411,7 +411,7 @@ shield (sigset_t *signals)
 }
 
 void
-keeper_run (const struct mirror *mirror)
+supervisor_run (const struct mirror *mirror)
 {
   const enum way way = choose_way ();
   g_autofree char *path = NULL;
@@ -419,16 +419,16 @@ keeper_run (const struct mirror *mirror)
   int socket;
 
   take_lock (mirror);
-  keeper_refuse_if_failed_in_use (mirror);
+  supervisor_refuse_if_failed_in_use (mirror);
   remove_files (mirror);
-  keeper_remove_dead_links (mirror);
+  supervisor_remove_dead_links (mirror);
   shield (&signals);
 
   const pid_t relay = start_relay (mirror, way, &socket);
   const int device = make_device (mirror, way, socket, &path);
 
   close (socket);
-  keeper_remove_dead_links (mirror);
+  supervisor_remove_dead_links (mirror);
   attach_state_add (mirror, ATTACHMENT_DEVICE, path);
   make_link (mirror, path);
   if (device != -1) {

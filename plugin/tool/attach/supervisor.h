@@ -17,29 +17,29 @@
  * user has closed it and all is flushed; then this returns.  Exits with a message if anything
  * fails. The process must not have had other threads.
  */
-extern void keeper_run (const struct mirror *mirror);
+extern void supervisor_run (const struct mirror *mirror);
 
 /* Returns where the link to the device is while there is one, to be freed with g_free: for root
  * /dev/dmio/NAME.  The link of another user leads to a file.
  */
-extern char *keeper_link (const struct mirror *mirror);
+extern char *supervisor_link (const struct mirror *mirror);
 
 /* Remove the links of devices whose processes were killed.  OWN is NULL but in a keeper. */
-extern void keeper_remove_dead_links (const struct mirror *own);
+extern void supervisor_remove_dead_links (const struct mirror *own);
 
 /* Whether the device exists, or is being made or ended. */
-extern bool keeper_is_there (const struct mirror *mirror);
+extern bool supervisor_is_there (const struct mirror *mirror);
 
 /* The process that takes the signal; 0 if there is none, or it is in another PID namespace. */
-extern pid_t keeper_pid (const struct mirror *mirror);
+extern pid_t supervisor_pid (const struct mirror *mirror);
 
 /* Removes what processes that were killed have left. */
-extern void keeper_clean_up (const struct mirror *mirror);
+extern void supervisor_clean_up (const struct mirror *mirror);
 
 /* True if a file system, swap or another device has the block device at this path. */
-extern bool keeper_is_claimed (const char *device);
+extern bool supervisor_is_claimed (const char *device);
 
 /* Exits with a message while that is so of a device that has failed: a new one would hide it. */
-extern void keeper_refuse_if_failed_in_use (const struct mirror *mirror);
+extern void supervisor_refuse_if_failed_in_use (const struct mirror *mirror);
 
 #endif /* DMIO_TOOL_ATTACH_SUPERVISOR_H */

@@ -172,7 +172,7 @@ resolve (const char *text, const struct target_options *o)
 
   g_autofree char *name = g_strconcat (o->name != NULL ? o->name : o->uuid, MACHINE_BACKUP, NULL);
   char *spec = machine_spec (&m, name, REPLICA_LEG);
-  uint64_t size = backup_label_least_bytes (o->pieces);
+  uint64_t size = backup_label_least_bytes (o->extents);
   uint32_t token;
 
   if (!machine_create (spec, o->timeout, &size, &token, &why))
@@ -183,7 +183,7 @@ resolve (const char *text, const struct target_options *o)
 static void
 on_broken (void *run)
 {
-  source_tell_broken (((const struct run *)run)->source);
+  source_report_broken (((const struct run *)run)->source);
 }
 
 static bool
@@ -206,8 +206,8 @@ open_target (struct run *r, const char *text)
   const struct target_options o = {
     .uuid = value_get_string (status, "uuid"),
     .name = value_get_string (status, "name"),
-    .pieces = pieces_choose (value_get_number (status, "size") / DM_IO_SECTOR_SIZE,
-                             value_get_number (status, "chunk_size") / DM_IO_SECTOR_SIZE),
+    .extents = extents_choose (value_get_number (status, "size") / DM_IO_SECTOR_SIZE,
+                               value_get_number (status, "chunk_size") / DM_IO_SECTOR_SIZE),
     .timeout = r->timeout,
     .full = options.full,
     .overwrite = options.overwrite,
@@ -228,13 +228,13 @@ struct transfer {
 };
 
 static void
-put_piece (void *context, struct piece *piece)
+put_extent (void *context, struct extent *extent)
 {
   struct transfer *t = context;
 
   t->done +=
-    pieces_sectors (target_label (t->target)->header.pieces, piece->index) * DM_IO_SECTOR_SIZE;
-  target_put (t->target, piece);
+    extents_sectors (target_label (t->target)->header.extents, extent->index) * DM_IO_SECTOR_SIZE;
+  target_put (t->target, extent);
   progress_show (&t->bar, t->done, t->all, 0);
 }
 
@@ -246,7 +246,7 @@ copy_once (const struct run *r, uint64_t lacks)
 
   target_begin (r->target);
 
-  const uint64_t left = source_copy (r->source, put_piece, &t);
+  const uint64_t left = source_copy (r->source, put_extent, &t);
   target_flush (r->target);
   progress_clear (&t.bar);
   return left;
@@ -259,7 +259,7 @@ copy_ahead (const struct run *r)
   const struct backup_label *label = target_label (r->target);
   const bool is_whole = label->header.state == BACKUP_WHOLE;
   const uint64_t little = MIN (SPOOL_BYTES, spool_room (r->spool) / 2);
-  uint64_t left = source_compare (r->source, label->header.pieces, label->digests, is_whole);
+  uint64_t left = source_compare (r->source, label->header.extents, label->digests, is_whole);
 
   if (!is_whole)
     left = copy_once (r, left);
@@ -285,9 +285,9 @@ send_spool (const struct run *r)
 {
   struct progress bar = { stderr, .what = "backup" };
 
-  for (struct piece *piece; (piece = spool_get (r->spool)) != NULL;) {
+  for (struct extent *extent; (extent = spool_get (r->spool)) != NULL;) {
     target_begin (r->target);
-    target_put (r->target, piece);
+    target_put (r->target, extent);
     spool_show (r->spool, &bar);
   }
   progress_clear (&bar);

@@ -79,9 +79,9 @@ static int
 fill (const char *clone, const struct block_device *image)
 {
   AUTO_SPEC *spec = spec_of_path (clone, false);
-  const struct warrant warrant = warrant_of_user (NULL);
+  const struct permit permit = permit_of_user (NULL);
   struct block_device *bdev =
-    write_gate_open (spec, &warrant, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, NULL);
+    write_gate_open (spec, &permit, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, NULL);
   const int err =
     bdev == NULL || ioctl (bdev->file->fd, FICLONE, image->file->fd) == -1 ? errno : 0;
 

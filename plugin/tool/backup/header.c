@@ -24,28 +24,28 @@
 #define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
 
 static uint64_t
-table_blocks (struct pieces pieces)
+table_blocks (struct extents extents)
 {
-  return (pieces_count (pieces) + PER_BLOCK - 1) / PER_BLOCK;
+  return (extents_count (extents) + PER_BLOCK - 1) / PER_BLOCK;
 }
 
 static sector_t
-label_sectors (struct pieces pieces)
+label_sectors (struct extents extents)
 {
-  return (1 + table_blocks (pieces)) * BACKUP_SECTORS;
+  return (1 + table_blocks (extents)) * BACKUP_SECTORS;
 }
 
 uint64_t
-backup_label_least_bytes (struct pieces pieces)
+backup_label_least_bytes (struct extents extents)
 {
-  return (pieces.volume + label_sectors (pieces) + BACKUP_SECTORS - 1) / BACKUP_SECTORS *
+  return (extents.volume + label_sectors (extents) + BACKUP_SECTORS - 1) / BACKUP_SECTORS *
          BACKUP_BLOCK;
 }
 
 uint64_t
-backup_label_bytes (struct pieces pieces)
+backup_label_bytes (struct extents extents)
 {
-  return label_sectors (pieces) * DM_IO_SECTOR_SIZE;
+  return label_sectors (extents) * DM_IO_SECTOR_SIZE;
 }
 
 const char *
@@ -65,13 +65,13 @@ static sector_t
 table_at (const struct backup_label *l)
 {
   return l->is_sidecar ? BACKUP_SECTORS :
-                         header_at (l) - table_blocks (l->header.pieces) * BACKUP_SECTORS;
+                         header_at (l) - table_blocks (l->header.extents) * BACKUP_SECTORS;
 }
 
 static uint64_t
 hash_table (const struct backup_label *l)
 {
-  return XXH3_64bits (l->digests, pieces_count (l->header.pieces) * sizeof *l->digests);
+  return XXH3_64bits (l->digests, extents_count (l->header.extents) * sizeof *l->digests);
 }
 
 /*----------------------------------------------------------------------
@@ -87,7 +87,7 @@ read_header (const struct backup_label *l, struct backup_header *h)
   if (found == BACKUP_OF_LATER_RELEASE)
     die ("%s: is a backup of a later release of dmio; use that", l->region.bdev->name);
   return found == BACKUP_FOUND &&
-         label_sectors (h->pieces) + (l->is_sidecar ? 0 : h->pieces.volume) <= l->region.count;
+         label_sectors (h->extents) + (l->is_sidecar ? 0 : h->extents.volume) <= l->region.count;
 }
 
 bool
@@ -165,9 +165,9 @@ backup_label_find (struct backup_label *l, const struct spec *spec, const struct
 void
 backup_label_load (struct backup_label *l)
 {
-  const uint64_t blocks = table_blocks (l->header.pieces);
+  const uint64_t blocks = table_blocks (l->header.extents);
 
-  backup_label_resize (l, l->header.pieces);
+  backup_label_resize (l, l->header.extents);
   backup_io (&l->region, DM_IO_READ, table_at (l), blocks * BACKUP_SECTORS, l->digests);
   if (l->header.state == BACKUP_WHOLE && hash_table (l) != l->header.table_hash) {
     note ("%s: the digests in the label are damaged", l->region.bdev->name);
@@ -206,20 +206,20 @@ backup_label_close (struct backup_label *l)
  */
 
 void
-backup_label_resize (struct backup_label *l, struct pieces pieces)
+backup_label_resize (struct backup_label *l, struct extents extents)
 {
-  uint64_t *digests = g_try_malloc0_n (table_blocks (pieces), BACKUP_BLOCK);
+  uint64_t *digests = g_try_malloc0_n (table_blocks (extents), BACKUP_BLOCK);
 
   if (digests == NULL)
     die ("there is no memory for the digests of the backup");
-  if (l->digests != NULL && l->header.pieces.each == pieces.each)
+  if (l->digests != NULL && l->header.extents.each == extents.each)
     memcpy (digests, l->digests,
-            MIN (l->header.pieces.volume, pieces.volume) / pieces.each * sizeof *digests);
+            MIN (l->header.extents.volume, extents.volume) / extents.each * sizeof *digests);
   g_free (l->digests);
   g_free (l->unsaved);
   l->digests = digests;
-  l->unsaved = g_new0 (bool, table_blocks (pieces));
-  l->header.pieces = pieces;
+  l->unsaved = g_new0 (bool, table_blocks (extents));
+  l->header.extents = extents;
 }
 
 void
@@ -248,13 +248,13 @@ backup_label_attach (struct backup_label *l, const char *path, const struct io_r
     die ("%s: cannot be made: %s; name a place in another directory", sidecar, g_strerror (err));
 
   AUTO_SPEC *spec = spec_of_path (sidecar, false);
-  const struct warrant warrant = warrant_of_user (NULL);
+  const struct permit permit = permit_of_user (NULL);
 
   l->region.bdev =
-    write_gate_open (spec, &warrant, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, &why);
+    write_gate_open (spec, &permit, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, &why);
   if (l->region.bdev == NULL)
     die ("%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
-  backup_io_resize (&l->region, label_sectors (l->header.pieces));
+  backup_io_resize (&l->region, label_sectors (l->header.extents));
 }
 
 static void
@@ -280,30 +280,30 @@ backup_label_write_header (struct backup_label *l, enum backup_state state)
 void
 backup_label_write_table (struct backup_label *l)
 {
-  const uint64_t blocks = table_blocks (l->header.pieces);
+  const uint64_t blocks = table_blocks (l->header.extents);
   const struct io_region table = { l->region.bdev, l->region.sector + table_at (l),
                                    blocks * BACKUP_SECTORS };
   g_autoptr (GPtrArray) batch = g_ptr_array_new_with_free_func (g_free);
 
   for (uint64_t i = 0; i < blocks; i++)
     if (l->unsaved[i]) {
-      struct piece *block = piece_new (i, DIGEST_UNKNOWN, BACKUP_BLOCK);
+      struct extent *block = extent_new (i, DIGEST_UNKNOWN, BACKUP_BLOCK);
 
       memcpy (block->data, l->digests + i * PER_BLOCK, BACKUP_BLOCK);
       g_ptr_array_add (batch, block);
       l->unsaved[i] = false;
     }
   if (batch->len > 0) {
-    backup_io_write (&table, (struct pieces){ table.count, BACKUP_SECTORS }, batch);
+    backup_io_write (&table, (struct extents){ table.count, BACKUP_SECTORS }, batch);
     backup_io_flush (&l->region);
   }
 }
 
 void
-backup_label_write_anew (struct backup_label *l, enum backup_state state)
+backup_label_rewrite (struct backup_label *l, enum backup_state state)
 {
   backup_label_write_header (l, BACKUP_NEW);
-  memset (l->unsaved, true, table_blocks (l->header.pieces));
+  memset (l->unsaved, true, table_blocks (l->header.extents));
   backup_label_write_table (l);
   backup_label_write_header (l, state);
 }

@@ -22,9 +22,9 @@ struct backup_label {
 };
 
 /* The size of an image with its label at the end. */
-extern uint64_t backup_label_least_bytes (struct pieces pieces);
+extern uint64_t backup_label_least_bytes (struct extents extents);
 /* That of the label alone. */
-extern uint64_t backup_label_bytes (struct pieces pieces);
+extern uint64_t backup_label_bytes (struct extents extents);
 /* Not 0 if the leg server of IMAGE knows it as a member of a mirror (Q1). */
 extern uint64_t backup_label_replica (const struct io_region *image);
 /* Why the image is not whole. */
@@ -39,7 +39,7 @@ extern void backup_label_load (struct backup_label *l);
 extern void backup_label_close (struct backup_label *l);
 
 /* In memory.  Pieces that are new, or have another size, are not known. */
-extern void backup_label_resize (struct backup_label *l, struct pieces pieces);
+extern void backup_label_resize (struct backup_label *l, struct extents extents);
 extern void backup_label_set (struct backup_label *l, uint64_t index, uint64_t digest);
 
 /* From now on it is written to the sidecar of the file at PATH, which is made large enough; or,
@@ -49,7 +49,7 @@ extern void backup_label_attach (struct backup_label *l, const char *path,
 extern void backup_label_write_header (struct backup_label *l, enum backup_state state);
 extern void backup_label_write_table (struct backup_label *l);
 /* Both, where another label or none may have been. */
-extern void backup_label_write_anew (struct backup_label *l, enum backup_state state);
+extern void backup_label_rewrite (struct backup_label *l, enum backup_state state);
 extern void backup_label_erase (struct backup_label *l);
 
 /* False if another backup has written the header since. */

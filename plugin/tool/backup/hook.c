@@ -84,7 +84,7 @@ script_of (const char *command)
 }
 
 static void
-start_guard (struct hook *h, const char *script)
+start_timeouts (struct hook *h, const char *script)
 {
   const char *const argv[] = { "/bin/sh", "-c", guard, script, NULL };
   g_autoptr (GError) error = NULL;
@@ -128,7 +128,7 @@ hook_freeze (struct hook *h, const char *command)
     return;
 
   g_autofree char *script = script_of (command);
-  start_guard (h, script);
+  start_timeouts (h, script);
   if (!run_freeze (h, script))
     die ("--exec: '%s' has failed to freeze, so no new image is made", command);
 }

@@ -86,7 +86,7 @@ name_members (struct adoption *a, const struct mirror *mirror, struct registrati
     return;
   }
   g_ptr_array_add (r->legs,
-                   g_strdup_printf ("%s,count=%" PRIu64, id, a->label.header.pieces.volume));
+                   g_strdup_printf ("%s,count=%" PRIu64, id, a->label.header.extents.volume));
   g_ptr_array_add (r->logs, spec_quote (mirror->log, ""));
   a->log = place_new (r->logs->pdata[0], true);
   if (!a->log->is_missing)
@@ -109,7 +109,7 @@ undo (void *context)
   place_lock (a->image, a->devices);
   place_claim (a->image);
   backup_label_attach (&a->label, a->path, image);
-  backup_label_write_anew (&a->label, BACKUP_WHOLE);
+  backup_label_rewrite (&a->label, BACKUP_WHOLE);
 }
 
 /* The label goes first, so that no later backup overwrites the new volume. */

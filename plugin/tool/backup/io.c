@@ -83,7 +83,7 @@ take_slot (struct window *w)
 }
 
 void
-backup_io_write (const struct io_region *image, struct pieces pieces, const GPtrArray *batch)
+backup_io_write (const struct io_region *image, struct extents extents, const GPtrArray *batch)
 {
   struct dm_io_result *results = g_new0 (struct dm_io_result, batch->len);
   struct window w = { .has_failed = false };
@@ -91,9 +91,9 @@ backup_io_write (const struct io_region *image, struct pieces pieces, const GPtr
   sem_init (&w.free, 0, DEPTH);
   for (unsigned int i = 0; i < batch->len && !__atomic_load_n (&w.has_failed, __ATOMIC_RELAXED);
        i++) {
-    struct piece *piece = batch->pdata[i];
+    struct extent *extent = batch->pdata[i];
     const struct dm_io_request request = {
-      .op = piece->bytes > 0 ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
+      .op = extent->bytes > 0 ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
       .fn = on_done,
       .context = &w,
       .results = &results[i],
@@ -101,8 +101,8 @@ backup_io_write (const struct io_region *image, struct pieces pieces, const GPtr
 
     take_slot (&w);
     check (image, DM_IO_WRITE,
-           submit (image, request, piece->index * pieces.each,
-                   pieces_sectors (pieces, piece->index), piece->data));
+           submit (image, request, extent->index * extents.each,
+                   extents_sectors (extents, extent->index), extent->data));
   }
   for (unsigned int i = 0; i < DEPTH; i++)
     take_slot (&w);
@@ -113,17 +113,17 @@ backup_io_write (const struct io_region *image, struct pieces pieces, const GPtr
 }
 
 uint64_t
-backup_io_digest (const struct io_region *image, struct pieces pieces, uint64_t index)
+backup_io_digest (const struct io_region *image, struct extents extents, uint64_t index)
 {
-  const sector_t at = index * pieces.each, count = pieces_sectors (pieces, index);
+  const sector_t at = index * extents.each, count = extents_sectors (extents, index);
   const uint64_t bytes = count * DM_IO_SECTOR_SIZE;
-  struct bdev_extent extent;
+  struct bdev_extent status;
 
   if (at + count > image->count)
     return DIGEST_UNKNOWN;
-  if (bdev_extents (image->bdev, (image->sector + at) * DM_IO_SECTOR_SIZE, bytes, &extent, 1) ==
+  if (bdev_extents (image->bdev, (image->sector + at) * DM_IO_SECTOR_SIZE, bytes, &status, 1) ==
         1 &&
-      extent.zero && extent.length >= bytes)
+      status.zero && status.length >= bytes)
     return digest_of (NULL, count);
 
   void *data = g_malloc (bytes);

@@ -16,11 +16,11 @@ extern void backup_io (const struct io_region *region, enum dm_io_op op, sector_
 extern void backup_io_flush (const struct io_region *region);
 
 /* Write each struct piece of BATCH, several at a time. */
-extern void backup_io_write (const struct io_region *image, struct pieces pieces,
+extern void backup_io_write (const struct io_region *image, struct extents extents,
                              const GPtrArray *batch);
 
 /* The digest of what IMAGE has there; DIGEST_UNKNOWN if that is a bad sector, or beyond its end. */
-extern uint64_t backup_io_digest (const struct io_region *image, struct pieces pieces,
+extern uint64_t backup_io_digest (const struct io_region *image, struct extents extents,
                                   uint64_t index);
 
 /* Give the file of REGION at least that size, and make REGION all of it. */

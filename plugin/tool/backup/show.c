@@ -24,7 +24,7 @@ describe (const char *target, const struct backup_header *h, const uint64_t *sen
   message_put (&object, "target", message_name (target));
   message_put (&object, "backup_of", message_string (h->uuid));
   message_put (&object, "name", *h->name != '\0' ? message_string (h->name) : message_null ());
-  message_put (&object, "size", g_variant_new_uint64 (h->pieces.volume * DM_IO_SECTOR_SIZE));
+  message_put (&object, "size", g_variant_new_uint64 (h->extents.volume * DM_IO_SECTOR_SIZE));
   message_put (&object, "whole", g_variant_new_boolean (h->state == BACKUP_WHOLE));
   message_put (&object, "instant", h->instant != 0 ? message_time (h->instant) : message_null ());
   if (sent != NULL)
@@ -45,11 +45,12 @@ backup_show_result (const char *target, const struct backup_header *h, uint64_t 
 {
   g_autoptr (GVariant) object = describe (target, h, &sent);
   g_autofree char *line = escape_line (target), *time = text_time (object, "instant");
-  g_autofree char *part = text_size (sent), *all = text_size (h->pieces.volume * DM_IO_SECTOR_SIZE);
+  g_autofree char *part = text_size (sent),
+                  *all = text_size (h->extents.volume * DM_IO_SECTOR_SIZE);
 
   if (options.as_json)
     print_json (object);
-  else if (sent > h->pieces.volume * DM_IO_SECTOR_SIZE)
+  else if (sent > h->extents.volume * DM_IO_SECTOR_SIZE)
     printf ("backup %s: whole, as of %s; %s sent, as parts of the %s changed meanwhile\n", line,
             time, part, all);
   else
@@ -62,7 +63,7 @@ backup_show_label (const char *target, const struct backup_header *h)
   g_autoptr (GVariant) object = describe (target, h, NULL);
   g_autofree char *name = escape_line (*h->name != '\0' ? h->name : "(no name)");
   g_autofree char *time = text_time (object, "instant");
-  g_autofree char *size = text_size (h->pieces.volume * DM_IO_SECTOR_SIZE);
+  g_autofree char *size = text_size (h->extents.volume * DM_IO_SECTOR_SIZE);
 
   if (options.as_json) {
     print_json (object);

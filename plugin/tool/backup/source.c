@@ -16,12 +16,12 @@
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 
-#define FAREWELL_MSEC 2000
+#define SHUTDOWN_MSEC 2000
 
 struct source {
   int fd;
   int patience; /* msec */
-  struct pieces pieces;
+  struct extents extents;
 };
 
 static void __attribute__ ((__noreturn__))
@@ -37,21 +37,21 @@ tell_failure (void *context)
   const struct source *s = context;
 
   if (wire_send_text (s->fd, WIRE_FAILED, die_reason ()) && shutdown (s->fd, SHUT_RD) == 0)
-    poll (&(struct pollfd){ .fd = s->fd }, 1, FAREWELL_MSEC);
+    poll (&(struct pollfd){ .fd = s->fd }, 1, SHUTDOWN_MSEC);
 }
 
-static struct piece *
-receive_piece (const struct source *s, const struct wire_message *m)
+static struct extent *
+receive_extent (const struct source *s, const struct wire_message *m)
 {
-  const sector_t count = m->a < pieces_count (s->pieces) ? pieces_sectors (s->pieces, m->a) : 0;
+  const sector_t count = m->a < extents_count (s->extents) ? extents_sectors (s->extents, m->a) : 0;
 
   if (count == 0 || (m->bytes != 0 && m->bytes != count * DM_IO_SECTOR_SIZE))
     die ("the server has sent a piece that the volume does not have");
 
-  struct piece *piece = piece_new (m->a, m->b, m->bytes);
-  if (!wire_receive (s->fd, piece->data, piece->bytes))
+  struct extent *extent = extent_new (m->a, m->b, m->bytes);
+  if (!wire_receive (s->fd, extent->data, extent->bytes))
     die_of_server ();
-  return piece;
+  return extent;
 }
 
 static void
@@ -87,12 +87,12 @@ receive_answer (const struct source *s, source_sink *sink, void *context)
   while (await_message (s, &m)) {
     if (m.kind == WIRE_OK)
       return m;
-    if (m.kind != WIRE_PIECE || sink == NULL) {
+    if (m.kind != WIRE_EXTENT || sink == NULL) {
       const char *why = m.kind == WIRE_FAILED ? wire_receive_text (s->fd, &m) : NULL;
 
       die ("%s", why != NULL ? why : "the server's answer is not understood");
     }
-    sink (context, receive_piece (s, &m));
+    sink (context, receive_extent (s, &m));
   }
   die_of_server ();
 }
@@ -138,20 +138,20 @@ source_end (struct source *s, const char *failure)
 }
 
 void
-source_tell_broken (struct source *s)
+source_report_broken (struct source *s)
 {
   ask (s, (struct wire_message){ .kind = WIRE_BROKEN }, NULL);
 }
 
 uint64_t
-source_compare (struct source *s, struct pieces pieces, const uint64_t *digests, bool scan)
+source_compare (struct source *s, struct extents extents, const uint64_t *digests, bool scan)
 {
-  const struct wire_message table = { WIRE_TABLE, pieces.volume, pieces.each,
-                                      pieces_count (pieces) * sizeof *digests };
+  const struct wire_message table = { WIRE_TABLE, extents.volume, extents.each,
+                                      extents_count (extents) * sizeof *digests };
   const struct wire_message answer = ask (s, table, digests);
   const bool is_tracked = answer.b != 0;
 
-  s->pieces = pieces;
+  s->extents = extents;
   return is_tracked || !scan ? answer.a :
                                ask (s, (struct wire_message){ .kind = WIRE_SCAN }, NULL).a;
 }

@@ -17,17 +17,17 @@
 struct source;
 
 /* Gets a piece, and has to free it. */
-typedef void source_sink (void *context, struct piece *piece);
+typedef void source_sink (void *context, struct extent *extent);
 
 /* STREAM is good for nothing else afterwards. */
 extern struct source *source_begin (GIOStream *stream, const char *target, unsigned int timeout);
 /* The target is whole.  Frees S; or exits with FAILURE, unless that is empty. */
 extern void source_end (struct source *s, const char *failure);
 /* It is not, or is about to be written. */
-extern void source_tell_broken (struct source *s);
+extern void source_report_broken (struct source *s);
 
 /* Tell what the target has.  Returns how many bytes may differ; with SCAN, no rough guess. */
-extern uint64_t source_compare (struct source *s, struct pieces pieces, const uint64_t *digests,
+extern uint64_t source_compare (struct source *s, struct extents extents, const uint64_t *digests,
                                 bool scan);
 /* Get these, each as it is just then.  Returns how many may differ again. */
 extern uint64_t source_copy (struct source *s, source_sink *sink, void *context);

@@ -60,19 +60,19 @@ spool_room (const struct spool *s)
 }
 
 void
-spool_put (void *spool, struct piece *piece)
+spool_put (void *spool, struct extent *extent)
 {
   struct spool *s = spool;
-  const size_t bytes = sizeof *piece + piece->bytes;
+  const size_t bytes = sizeof *extent + extent->bytes;
 
   if (s->written == 0)
     s->room = spool_room (s);
   s->written += bytes;
 
-  const ssize_t n = s->written <= s->room ? write (s->fd, piece, bytes) : 0;
+  const ssize_t n = s->written <= s->room ? write (s->fd, extent, bytes) : 0;
   if (n != (ssize_t)bytes)
     die_of (s, n == -1 ? errno : ENOSPC);
-  g_free (piece);
+  g_free (extent);
 }
 
 static void
@@ -85,20 +85,20 @@ read_next (struct spool *s, void *data, size_t bytes)
   s->read += bytes;
 }
 
-struct piece *
+struct extent *
 spool_get (struct spool *s)
 {
-  struct piece head;
+  struct extent head;
 
   if (s->read == s->written)
     return NULL;
   read_next (s, &head, sizeof head);
-  if (head.bytes > PIECE_MAX_BYTES)
+  if (head.bytes > EXTENT_MAX_BYTES)
     die_of (s, EIO);
 
-  struct piece *piece = piece_new (head.index, head.digest, head.bytes);
-  read_next (s, piece->data, piece->bytes);
-  return piece;
+  struct extent *extent = extent_new (head.index, head.digest, head.bytes);
+  read_next (s, extent->data, extent->bytes);
+  return extent;
 }
 
 void

@@ -22,9 +22,9 @@ extern void spool_free (struct spool *s);
 extern uint64_t spool_room (const struct spool *s);
 
 /* A source_sink. */
-extern void spool_put (void *spool, struct piece *piece);
+extern void spool_put (void *spool, struct extent *extent);
 /* After the last of those: each piece, to be freed with g_free; then NULL. */
-extern struct piece *spool_get (struct spool *s);
+extern struct extent *spool_get (struct spool *s);
 
 /* Show how much of it has been got. */
 extern void spool_show (const struct spool *s, struct progress *bar);

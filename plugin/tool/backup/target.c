@@ -66,10 +66,10 @@ take_label (struct target *t, const char *path)
 /* A machine makes the export of a backup larger.  TAIL is the size of the label that it has, or 0.
  */
 static void
-make_room (struct target *t, struct pieces pieces, uint64_t tail)
+make_room (struct target *t, struct extents extents, uint64_t tail)
 {
   const struct spec *spec = t->place->dev.spec;
-  const uint64_t needed = backup_label_least_bytes (pieces);
+  const uint64_t needed = backup_label_least_bytes (extents);
   g_autofree char *name = machine_volume_of (spec->text, REPLICA_LEG), *why = NULL;
 
   if (t->place->size >= needed || name == NULL || !g_str_has_suffix (name, MACHINE_BACKUP) ||
@@ -86,10 +86,10 @@ make_room (struct target *t, struct pieces pieces, uint64_t tail)
 }
 
 static void
-check_room (const struct target *t, struct pieces pieces)
+check_room (const struct target *t, struct extents extents)
 {
-  const uint64_t bytes = pieces.volume * DM_IO_SECTOR_SIZE;
-  const uint64_t needed = backup_label_least_bytes (pieces);
+  const uint64_t bytes = extents.volume * DM_IO_SECTOR_SIZE;
+  const uint64_t needed = backup_label_least_bytes (extents);
   const unsigned int block = t->place->block_size;
 
   if (t->path != NULL)
@@ -138,8 +138,8 @@ why_foreign (const struct target *t)
   if (!t->o.has_made (t->o.context, h->instant) && t->o.name != NULL && h->name[0] != '\0' &&
       strcmp (h->name, t->o.name) != 0)
     return g_strdup_printf ("holds a backup of '%s', of which this mirror may be a copy", h->name);
-  if (h->pieces.volume > t->o.pieces.volume ||
-      (t->label.is_sidecar && t->place->size > t->o.pieces.volume * DM_IO_SECTOR_SIZE))
+  if (h->extents.volume > t->o.extents.volume ||
+      (t->label.is_sidecar && t->place->size > t->o.extents.volume * DM_IO_SECTOR_SIZE))
     return g_strdup ("is larger than the volume is now");
   return NULL;
 }
@@ -148,7 +148,7 @@ why_foreign (const struct target *t)
 static void
 start_afresh (struct target *t, char *holds)
 {
-  const uint64_t bytes = t->o.pieces.volume * DM_IO_SECTOR_SIZE;
+  const uint64_t bytes = t->o.extents.volume * DM_IO_SECTOR_SIZE;
   struct place *place = t->place;
 
   place_survey (place);
@@ -159,8 +159,8 @@ start_afresh (struct target *t, char *holds)
     place->holds = holds;
   }
   if (place->holds == NULL || t->o.overwrite)
-    make_room (t, t->o.pieces, 0);
-  check_room (t, t->o.pieces);
+    make_room (t, t->o.extents, 0);
+  check_room (t, t->o.extents);
   if (place->holds != NULL && !t->o.overwrite)
     die_of (t, "%s; " OR_OVERWRITE, place->holds);
 
@@ -174,9 +174,9 @@ start_afresh (struct target *t, char *holds)
     place_lock (place, t->devices);
   }
   t->watch = watch_new (t->image->bdev, t->path != NULL);
-  backup_label_resize (&t->label, t->o.pieces);
-  for (uint64_t i = 0; place->is_zero && i < pieces_count (t->o.pieces); i++)
-    backup_label_set (&t->label, i, digest_of (NULL, pieces_sectors (t->o.pieces, i)));
+  backup_label_resize (&t->label, t->o.extents);
+  for (uint64_t i = 0; place->is_zero && i < extents_count (t->o.extents); i++)
+    backup_label_set (&t->label, i, digest_of (NULL, extents_sectors (t->o.extents, i)));
 }
 
 /* S5: a server that knows no terms may still be doing writes of the last attempt. */
@@ -198,7 +198,7 @@ is_blank (const struct target *t)
 {
   struct io_region data = *t->image;
 
-  data.count = MIN (data.count, t->label.header.pieces.volume);
+  data.count = MIN (data.count, t->label.header.extents.volume);
   return contents_are_blank (&data);
 }
 
@@ -226,21 +226,21 @@ check_unchanged (struct target *t)
 static void
 go_on (struct target *t)
 {
-  const struct pieces pieces = { t->o.pieces.volume, t->label.header.pieces.each };
+  const struct extents extents = { t->o.extents.volume, t->label.header.extents.each };
 
   if (!t->label.is_sidecar)
     g_clear_pointer (&t->path, g_free);
-  make_room (t, pieces, backup_label_bytes (t->label.header.pieces));
-  check_room (t, pieces);
+  make_room (t, extents, backup_label_bytes (t->label.header.extents));
+  check_room (t, extents);
   if (t->path != NULL)
     clone_tidy (t->path);
   await_late_writes (t);
   t->watch = watch_new (t->image->bdev, t->path != NULL);
   backup_label_load (&t->label);
   check_unchanged (t);
-  t->is_resized = pieces.volume != t->label.header.pieces.volume;
+  t->is_resized = extents.volume != t->label.header.extents.volume;
   if (t->is_resized)
-    backup_label_resize (&t->label, pieces);
+    backup_label_resize (&t->label, extents);
 }
 
 struct target *
@@ -355,12 +355,12 @@ target_begin (struct target *t)
     t->o.broken (t->o.context);
   take_label (t, clone != NULL ? clone : t->path);
   if (clone != NULL || t->is_resized || state == BACKUP_NEW || state == BACKUP_CHANGED)
-    backup_label_write_anew (&t->label, BACKUP_WRITING);
+    backup_label_rewrite (&t->label, BACKUP_WRITING);
   else
     backup_label_write_header (&t->label, BACKUP_WRITING);
   watch_look (t->watch);
   if (t->path != NULL)
-    backup_io_resize (t->image, t->label.header.pieces.volume);
+    backup_io_resize (t->image, t->label.header.extents.volume);
   watch_resume (t->watch);
 }
 
@@ -385,13 +385,13 @@ target_flush (struct target *t)
   check_alone (t);
   backup_label_write_table (&t->label);
   watch_look (t->watch);
-  backup_io_write (t->image, t->label.header.pieces, t->batch);
+  backup_io_write (t->image, t->label.header.extents, t->batch);
   backup_io_flush (t->image);
   watch_resume (t->watch);
   for (unsigned int i = 0; i < t->batch->len; i++) {
-    const struct piece *piece = t->batch->pdata[i];
+    const struct extent *extent = t->batch->pdata[i];
 
-    backup_label_set (&t->label, piece->index, piece->digest);
+    backup_label_set (&t->label, extent->index, extent->digest);
   }
   g_ptr_array_set_size (t->batch, 0);
   t->sent += t->batch_bytes;
@@ -399,26 +399,26 @@ target_flush (struct target *t)
 }
 
 static bool
-is_intact (const struct piece *piece, struct pieces pieces)
+is_intact (const struct extent *extent, struct extents extents)
 {
-  if (piece->index >= pieces_count (pieces))
+  if (extent->index >= extents_count (extents))
     return false;
 
-  const sector_t count = pieces_sectors (pieces, piece->index);
-  return (piece->bytes == 0 || piece->bytes == count * DM_IO_SECTOR_SIZE) &&
-         piece->digest == digest_of (piece->bytes > 0 ? piece->data : NULL, count);
+  const sector_t count = extents_sectors (extents, extent->index);
+  return (extent->bytes == 0 || extent->bytes == count * DM_IO_SECTOR_SIZE) &&
+         extent->digest == digest_of (extent->bytes > 0 ? extent->data : NULL, count);
 }
 
 void
-target_put (void *target, struct piece *piece)
+target_put (void *target, struct extent *extent)
 {
   struct target *t = target;
 
-  if (!is_intact (piece, t->label.header.pieces))
+  if (!is_intact (extent, t->label.header.extents))
     die_of (t, "data was damaged on its way there; check the memory, and the disk of TMPDIR");
-  backup_label_set (&t->label, piece->index, DIGEST_UNKNOWN);
-  t->batch_bytes += piece->bytes;
-  g_ptr_array_add (t->batch, piece);
+  backup_label_set (&t->label, extent->index, DIGEST_UNKNOWN);
+  t->batch_bytes += extent->bytes;
+  g_ptr_array_add (t->batch, extent);
   if (t->batch_bytes >= BATCH_BYTES || t->batch->len >= BATCH_PIECES)
     target_flush (t);
 }

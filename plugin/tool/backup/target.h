@@ -16,7 +16,7 @@ struct target;
 
 struct target_options {
   const char *uuid, *name; /* of the volume; name may be NULL */
-  struct pieces pieces;    /* for a new backup */
+  struct extents extents;  /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool full, overwrite;
   /* True if the mirror has recorded a backup of that INSTANT. */
@@ -39,7 +39,7 @@ extern uint64_t target_sent (const struct target *t);
 /* Pieces will follow.  May be repeated. */
 extern void target_begin (struct target *t);
 /* A source_sink.  No piece may come twice between two calls of target_flush. */
-extern void target_put (void *target, struct piece *piece);
+extern void target_put (void *target, struct extent *extent);
 extern void target_flush (struct target *t);
 
 /* It has all of the volume at INSTANT. */

@@ -17,8 +17,8 @@
 static bool
 differs (const struct backup_label *l, const struct io_region *image, uint64_t index)
 {
-  return index < pieces_count (l->header.pieces) && l->digests[index] != DIGEST_UNKNOWN &&
-         l->digests[index] != backup_io_digest (image, l->header.pieces, index);
+  return index < extents_count (l->header.extents) && l->digests[index] != DIGEST_UNKNOWN &&
+         l->digests[index] != backup_io_digest (image, l->header.extents, index);
 }
 
 static bool
@@ -32,13 +32,13 @@ has_its_stamp (const struct backup_label *l, const struct io_region *image)
 bool
 backup_samples_differ (const struct backup_label *l, const struct io_region *image)
 {
-  const struct pieces pieces = l->header.pieces;
-  const double stride = (double)pieces_count (pieces) / RANDOM_SAMPLES;
+  const struct extents extents = l->header.extents;
+  const double stride = (double)extents_count (extents) / RANDOM_SAMPLES;
   /* Partition tables, and superblocks on the whole device or in its first partition. */
-  const sector_t telling[] = { 0, 128, 2048, 2048 + 128, pieces.volume - 1 };
+  const sector_t telling[] = { 0, 128, 2048, 2048 + 128, extents.volume - 1 };
 
   for (size_t i = 0; i < G_N_ELEMENTS (telling); i++)
-    if (differs (l, image, telling[i] / pieces.each))
+    if (differs (l, image, telling[i] / extents.each))
       return true;
   for (unsigned int i = 0; i < RANDOM_SAMPLES; i++)
     if (differs (l, image, (uint64_t)((i + g_random_double ()) * stride)))
@@ -59,11 +59,11 @@ backup_verify (struct backup_label *l, const struct io_region *image)
 {
   uint64_t bytes = 0;
 
-  for (uint64_t i = 0; i < pieces_count (l->header.pieces); i++) {
+  for (uint64_t i = 0; i < extents_count (l->header.extents); i++) {
     die_if_interrupted ();
     if (differs (l, image, i)) {
       backup_label_set (l, i, DIGEST_UNKNOWN);
-      bytes += pieces_sectors (l->header.pieces, i) * DM_IO_SECTOR_SIZE;
+      bytes += extents_sectors (l->header.extents, i) * DM_IO_SECTOR_SIZE;
     }
   }
   return bytes;

@@ -42,7 +42,7 @@ parse_image (const char *text, char **error)
   AUTO_SPEC *given = spec_parse_region (text, error);
   g_autoptr (Inspections) all = inspections_new ();
   AUTO_SPEC *leg = given != NULL ? member_expand (all, given) : NULL;
-  const struct roster *log =
+  const struct membership *log =
     leg != NULL && !leg->has_count ? inspect (all, inspect (all, leg)->own_log)->log : NULL;
 
   if (log != NULL) {
@@ -70,7 +70,7 @@ is_backup (struct image *image)
   if (flaw != NULL)
     note ("--from %s: is a backup that is not whole: %s", image->spec->text, flaw);
   if (found && !label.is_sidecar) {
-    image->region.count = label.header.pieces.volume;
+    image->region.count = label.header.extents.volume;
     image->size = image->region.count * DM_IO_SECTOR_SIZE;
   }
   backup_label_close (&label);
@@ -342,6 +342,6 @@ image_copy (const struct image *image, struct volume *volume, bool is_zero, char
   progress_clear (&bar);
   g_aligned_free (buffer);
   if (ok && image->source.volume != NULL)
-    source_leg_tell (&image->source, image->spec);
+    source_leg_report (&image->source, image->spec);
   return ok && pass_on_damage (&c);
 }

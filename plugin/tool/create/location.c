@@ -105,17 +105,17 @@ static bool
 open_device (struct place *place, struct devices *all, char **error)
 {
   const struct dm_bdev_options options = { .flags = DM_BDEV_BUFFERED };
-  const struct warrant warrant = warrant_of_user (NULL);
+  const struct permit permit = permit_of_user (NULL);
   g_autofree char *why = NULL;
 
   if (place->kind != PLACE_FILE) {
-    place->trial = devices_try (all, place->dev.spec, warrant, error);
+    place->trial = devices_try (all, place->dev.spec, permit, error);
     if (place->trial != NULL)
       place->dev.region = place->trial->region;
     return place->trial != NULL;
   }
 
-  struct block_device *bdev = write_gate_open (place->dev.spec, &warrant, &options, &why);
+  struct block_device *bdev = write_gate_open (place->dev.spec, &permit, &options, &why);
 
   if (bdev == NULL)
     return spec_refuse (error, place->dev.spec, "%s", why != NULL ? why : strerror (errno));

@@ -309,12 +309,12 @@ import_one (const struct machine *m, const char *name, GHashTable *silent)
   g_autoptr (Mirror) mirror = mirror_new (name);
 
   member_read (seed, log);
-  r.uuid = seed->roster->log.uuid;
-  ask_voters (&seed->roster->log, mirror, silent);
-  add_members (&seed->roster->log, &r);
-  if (seed->roster->log.voters == 0 || logs->len != seed->roster->log.voters)
+  r.uuid = seed->membership->log.uuid;
+  ask_voters (&seed->membership->log, mirror, silent);
+  add_members (&seed->membership->log, &r);
+  if (seed->membership->log.voters == 0 || logs->len != seed->membership->log.voters)
     die ("%s does not know all voters of '%s'; name another of its machines", m->address, name);
-  if (record_has (seed->roster->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN)) {
+  if (record_has (seed->membership->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN)) {
     note ("'%s' is incomplete, as 'dmioctl create' has not finished, so it is left out; run that "
           "command again",
           name);

@@ -68,7 +68,7 @@ source_leg_find_log (struct spec *leg, const struct block_device *bdev, bool sal
 /* If the leg IS_ALONE, no other member is looked at. */
 static bool
 assemble (struct own_volume *own, const struct spec *leg, const struct spec *log,
-          const struct roster *roster, bool is_alone)
+          const struct membership *membership, bool is_alone)
 {
   g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
   g_autofree char *region = spec_absolute_text (leg), *copy = spec_absolute_text (log);
@@ -82,11 +82,11 @@ assemble (struct own_volume *own, const struct spec *leg, const struct spec *log
     own_volume_add (parameters, "log", copy);
     own_volume_add (parameters, "degraded", "yes");
   }
-  if (roster->log.voters != 0)
+  if (membership->log.voters != 0)
     own_volume_add (parameters, "log-quorum", is_alone ? "any" : "majority");
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && leg->is_uri && !is_alone; i++)
-    if (roster->log.copies >> i & 1 && roster->log.places[i] != NULL)
-      own_volume_add (parameters, "log", roster->log.places[i]);
+    if (membership->log.copies >> i & 1 && membership->log.places[i] != NULL)
+      own_volume_add (parameters, "log", membership->log.places[i]);
   if (leg->is_uri)
     own_volume_add (parameters, "timeout", G_STRINGIFY (REGISTER_SHARED_TIMEOUT));
   return own_volume_open (own, parameters, false);
@@ -103,13 +103,13 @@ is_in_sync (struct volume *volume, const struct spec *leg)
 
 /* True if the leg in SLOT of its own LOG has missed nothing that another copy of that knows. */
 static bool
-is_current (const struct roster *log, int slot)
+is_current (const struct membership *log, int slot)
 {
   bool is = slot >= 0 && log->log.legs[slot].state == DM_LOG_IN_SYNC;
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && is; i++) {
     const bool is_other = log->log.copies >> i & 1 && log->copies[i] != NULL;
-    g_autoptr (Roster) other = is_other ? member_read_roster (log->copies[i]) : NULL;
+    g_autoptr (Membership) other = is_other ? member_read_membership (log->copies[i]) : NULL;
 
     is = other == NULL || log_description_knows_no_more (&other->log, &log->log);
   }
@@ -118,7 +118,7 @@ is_current (const struct roster *log, int slot)
 
 /* The slot of LEG in its own LOG, or -1. */
 static int
-find_slot (const struct roster *log, const struct spec *leg)
+find_slot (const struct membership *log, const struct spec *leg)
 {
   g_autoptr (Inspections) all = inspections_new ();
   g_autofree char *id = spec_id (leg);
@@ -141,7 +141,8 @@ text_of_date (uint64_t nsec)
 
 /* True if a leg of LOG is among the PLACES, and so will be overwritten. */
 static bool
-loses_leg (const struct spec *source, const struct roster *log, char *const *places, bool salvage)
+loses_leg (const struct spec *source, const struct membership *log, char *const *places,
+           bool salvage)
 {
   g_autoptr (Inspections) all = inspections_new ();
   bool any = false;
@@ -150,9 +151,9 @@ loses_leg (const struct spec *source, const struct roster *log, char *const *pla
     AUTO_SPEC *place = spec_parse_region (*places, NULL);
     AUTO_SPEC *leg = place != NULL ? inspection_expand (inspect (all, place), place) : NULL;
     const struct inspection *seen = inspect (all, leg != NULL ? leg : place);
-    const struct roster *own = inspect (all, seen->own_log)->log;
+    const struct membership *own = inspect (all, seen->own_log)->log;
 
-    if (roster_slots_of (log, &seen->identity) == 0)
+    if (membership_slots_of (log, &seen->identity) == 0)
       continue;
     if (own != NULL && !salvage && strcmp (own->log.uuid, log->log.uuid) == 0 &&
         !log_description_knows_no_more (&own->log, &log->log))
@@ -188,7 +189,7 @@ check_whole (struct volume *volume, const struct spec *source)
 
 /* Without checksums the other legs would be read in the place of one that is write-mostly. */
 static bool
-may_use_others (const struct roster *log, int slot)
+may_use_others (const struct membership *log, int slot)
 {
   return slot < 0 || log->log.super.sums != 0 || log->log.legs[slot].names.options == NULL ||
          strstr (log->log.legs[slot].names.options, "write-mostly") == NULL;
@@ -198,32 +199,33 @@ bool
 source_leg_open (struct own_volume *own, const struct spec *leg, const struct spec *log,
                  char *const *places, bool salvage)
 {
-  g_autoptr (Roster) roster = member_read_roster (log);
-  const int slot = roster != NULL ? find_slot (roster, leg) : -1;
-  g_autofree char *date = text_of_date (roster != NULL ? roster->log.date : 0);
+  g_autoptr (Membership) membership = member_read_membership (log);
+  const int slot = membership != NULL ? find_slot (membership, leg) : -1;
+  g_autofree char *date = text_of_date (membership != NULL ? membership->log.date : 0);
   const char *flaw = NULL;
 
-  if (roster != NULL && record_has (roster->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+  if (membership != NULL && record_has (membership->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
     flaw = "'dmioctl create' has not finished it";
-  else if (slot >= 0 ? roster->log.super.legs[slot].is_new : leg->is_uri)
+  else if (slot >= 0 ? membership->log.super.legs[slot].is_new : leg->is_uri)
     flaw = "the log beside it does not know it as a leg that has been in sync";
   if (flaw != NULL && !salvage)
     die ("--from %s: %s, so any part of the volume may be old or missing; name another leg, "
          "or " SALVAGE,
          leg->text, flaw);
-  if (flaw == NULL && slot >= 0 && member_was_changed (leg, &roster->log.legs[slot]))
+  if (flaw == NULL && slot >= 0 && member_was_changed (leg, &membership->log.legs[slot]))
     flaw = "its size or time has changed since a server had it";
 
-  const bool is_last = roster != NULL && loses_leg (leg, roster, places, salvage);
+  const bool is_last = membership != NULL && loses_leg (leg, membership, places, salvage);
 
   /* A current leg on a machine is taken out if a sample of it has rotted: the others stand in. */
-  const bool may_have_rot = roster != NULL && leg->is_uri && is_current (roster, slot);
+  const bool may_have_rot = membership != NULL && leg->is_uri && is_current (membership, slot);
 
-  if (flaw == NULL && roster != NULL && !is_last && may_use_others (roster, slot) &&
-      assemble (own, leg, log, roster, false) && (may_have_rot || is_in_sync (own->volume, leg)) &&
+  if (flaw == NULL && membership != NULL && !is_last && may_use_others (membership, slot) &&
+      assemble (own, leg, log, membership, false) &&
+      (may_have_rot || is_in_sync (own->volume, leg)) &&
       volume_start_jobs (own->volume, &own->error))
     return true;
-  if (flaw == NULL && roster != NULL && assemble (own, leg, log, roster, true) &&
+  if (flaw == NULL && membership != NULL && assemble (own, leg, log, membership, true) &&
       volume_start_jobs (own->volume, &own->error)) {
     if (is_last && !salvage)
       check_whole (own->volume, leg);
@@ -232,7 +234,7 @@ source_leg_open (struct own_volume *own, const struct spec *leg, const struct sp
           leg->text, date);
     return true;
   }
-  if (flaw == NULL && slot >= 0 && roster->log.legs[slot].state != DM_LOG_IN_SYNC)
+  if (flaw == NULL && slot >= 0 && membership->log.legs[slot].state != DM_LOG_IN_SYNC)
     note ("--from %s: it last took part in its mirror at %s, and it was out of sync then: it lacks "
           "older writes, too, and may "
           "be a mixture of several times; it is copied as it is, unverified",
@@ -248,7 +250,7 @@ source_leg_open (struct own_volume *own, const struct spec *leg, const struct sp
 }
 
 void
-source_leg_tell (const struct own_volume *own, const struct spec *leg)
+source_leg_report (const struct own_volume *own, const struct spec *leg)
 {
   g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
 

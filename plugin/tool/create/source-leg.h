@@ -26,7 +26,7 @@ extern bool source_leg_open (struct own_volume *own, const struct spec *leg, con
 
 /* All has been read: say which legs have not taken part, and what did not match checksums that were
  * in doubt (E8). */
-extern void source_leg_tell (const struct own_volume *own, const struct spec *leg);
+extern void source_leg_report (const struct own_volume *own, const struct spec *leg);
 
 /* True if the block at OFFSET, which could not be read, is in the list of damage. */
 extern bool source_leg_has_damage (struct volume *volume, uint64_t offset);

@@ -22,8 +22,8 @@
 
 /* The copy of the log that a place has or is. */
 struct copy {
-  struct roster *log; /* NULL: none that is valid */
-  bool is_begun;      /* there is none, but only zeroes, or the first blocks of one */
+  struct membership *log; /* NULL: none that is valid */
+  bool is_begun;          /* there is none, but only zeroes, or the first blocks of one */
 };
 
 static struct copy
@@ -45,7 +45,7 @@ read_copy (const struct place *place)
     region.count -= region.sector;
   }
 
-  struct copy copy = { .log = roster_read (&region) };
+  struct copy copy = { .log = membership_read (&region) };
 
   if (copy.log == NULL && dm_log_identify (&region, uuid) == 0)
     copy.is_begun = uuid[0] != '\0' || (bdev_size (region.bdev) % DM_IO_SECTOR_SIZE == 0 &&
@@ -64,7 +64,7 @@ is_marked (const struct copy *copy)
 /* Has the leg in SLOT of LOG been written by nobody else?  Of an export only a leg server can tell
  * that. */
 static bool
-is_untouched (struct inspections *all, const struct place *place, const struct roster *log,
+is_untouched (struct inspections *all, const struct place *place, const struct membership *log,
               unsigned int slot, const char *image)
 {
   if (place->is_zero)
@@ -88,7 +88,7 @@ is_untouched (struct inspections *all, const struct place *place, const struct r
 }
 
 static bool
-is_leg_of (struct inspections *all, const struct place *place, const struct roster *log,
+is_leg_of (struct inspections *all, const struct place *place, const struct membership *log,
            const char *image)
 {
   const struct spec *spec = place->dev.spec;
@@ -149,5 +149,5 @@ unfinished_give_up (const GPtrArray *places, const char *image, bool on_machines
       g_clear_pointer (&place->holds, g_free);
   }
   for (guint i = 0; i < places->len; i++)
-    roster_free (copies[i].log);
+    membership_free (copies[i].log);
 }

@@ -30,7 +30,7 @@
 
 struct examination {
   struct member member;
-  const struct roster *newest; /* that of the member, or a copy that rules over it */
+  const struct membership *newest; /* that of the member, or a copy that rules over it */
   char *newest_place;
   uint64_t unread; /* the copies in use that could not be read: a bit for each */
 };
@@ -43,8 +43,8 @@ struct examination {
 static void
 read_copy (struct examination *e, unsigned int number, const char *place)
 {
-  const struct roster *own = e->member.roster;
-  const struct roster *copy =
+  const struct membership *own = e->member.membership;
+  const struct membership *copy =
     place != NULL ? inspect (e->member.seen, own->copies[number])->log : NULL;
   const bool is_ours = copy != NULL && strcmp (copy->log.uuid, own->log.uuid) == 0;
 
@@ -60,7 +60,7 @@ read_copy (struct examination *e, unsigned int number, const char *place)
 static void
 read_copies (struct examination *e)
 {
-  const struct log_description *own = &e->member.roster->log;
+  const struct log_description *own = &e->member.membership->log;
   const char *places[DM_IO_MAX_REGIONS];
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
@@ -79,7 +79,7 @@ is_leg (const struct log_leg_description *leg)
 
 /* The slot of the leg with that IDENTITY, or else of one without at the place ID; or -1. */
 static int
-find_leg (const struct roster *r, const struct identity *identity, const char *id)
+find_leg (const struct membership *r, const struct identity *identity, const char *id)
 {
   int found = -1, best = 0;
 
@@ -106,8 +106,8 @@ own_leg (const struct member *m, const struct identity *identity, const char *id
 
   if (slot >= 0 && inspect (m->seen, m->leg)->link == NULL)
     return slot;
-  slot = find_leg (m->roster, identity, id);
-  return slot >= 0 ? slot : find_leg (m->roster, &(struct identity){ IDENTITY_NONE }, id);
+  slot = find_leg (m->membership, identity, id);
+  return slot >= 0 ? slot : find_leg (m->membership, &(struct identity){ IDENTITY_NONE }, id);
 }
 
 /*----------------------------------------------------------------------
@@ -155,15 +155,15 @@ static JsonObject *
 describe_leg (const struct examination *e)
 {
   const struct spec *region = e->member.leg;
-  const struct roster *roster = e->member.roster;
+  const struct membership *membership = e->member.membership;
   const struct identity *identity = &inspect (e->member.seen, region)->identity;
   g_autofree char *id = spec_id (region);
   const int slot = own_leg (&e->member, identity, id);
-  const struct log_leg_description *own = slot >= 0 ? &roster->log.legs[slot] : NULL;
+  const struct log_leg_description *own = slot >= 0 ? &membership->log.legs[slot] : NULL;
   const int slot_now =
-    slot >= 0 ? find_leg (e->newest, &roster->legs[slot].identity, own->names.id) : -1;
+    slot >= 0 ? find_leg (e->newest, &membership->legs[slot].identity, own->names.id) : -1;
   const struct log_leg_description *now = slot_now >= 0 ? &e->newest->log.legs[slot_now] : NULL;
-  const bool is_copy = slot >= 0 && identity_differs (identity, &roster->legs[slot].identity);
+  const bool is_copy = slot >= 0 && identity_differs (identity, &membership->legs[slot].identity);
   JsonObject *object = json_object_new ();
 
   if (own != NULL)
@@ -184,11 +184,12 @@ describe (const struct examination *e)
   const struct member *m = &e->member;
   g_autofree char *name = record_get (e->newest->log.record, "name");
   g_autofree char *log = spec_absolute_text (m->log), *path = spec_quote (m->given->absolute, "");
-  g_autoptr (Mirror) known = register_find (m->roster->log.uuid, path, inspect (m->seen, m->leg));
+  g_autoptr (Mirror) known =
+    register_find (m->membership->log.uuid, path, inspect (m->seen, m->leg));
   JsonObject *object = json_object_new ();
 
   value_put_name (object, "name", name);
-  value_put_name (object, "uuid", m->roster->log.uuid);
+  value_put_name (object, "uuid", m->membership->log.uuid);
   value_put_name (object, "known_as", known != NULL ? known->name : NULL);
   json_object_set_int_member (object, "size", (int64_t)(e->newest->log.volume * DM_IO_SECTOR_SIZE));
   if (m->leg != NULL)
@@ -196,7 +197,7 @@ describe (const struct examination *e)
   else
     json_object_set_null_member (object, "leg");
   value_put_name (object, "log", log);
-  put_time (object, "written", m->roster->log.date);
+  put_time (object, "written", m->membership->log.date);
   value_put_name (object, "newer_log", e->newest_place);
   put_time (object, "newer_written", e->newest_place != NULL ? e->newest->log.date : 0);
   json_object_set_int_member (object, "unread_copies",
@@ -285,12 +286,12 @@ print_text (const struct examination *e, JsonObject *all)
   g_autofree char *name = line_of (all, "name"), *known = line_of (all, "known_as");
   g_autofree char *log = line_of (all, "log"), *newer = line_of (all, "newer_log");
   g_autofree char *size = text_size (json_object_get_int_member (all, "size"));
-  g_autofree char *written = text_of_date (e->member.roster->log.date);
+  g_autofree char *written = text_of_date (e->member.membership->log.date);
   g_autofree char *newer_written = text_of_date (e->newest->log.date);
   const int64_t unread = json_object_get_int_member (all, "unread_copies");
 
-  printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)", e->member.roster->log.uuid,
-          size);
+  printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)",
+          e->member.membership->log.uuid, size);
   if (known != NULL)
     printf ("         known here as '%s'\n", known);
   if (record_has (e->newest->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
@@ -313,7 +314,7 @@ examine_member (const char *text)
   g_autoptr (JsonNode) node = NULL;
 
   member_read (&e->member, text);
-  e->newest = e->member.roster;
+  e->newest = e->member.membership;
   read_copies (e);
   all = describe (e);
   node = json_node_init_object (json_node_alloc (), all);

@@ -89,18 +89,18 @@ die_of_stranger (const struct member *member, const struct io_region *region)
     text, holds != NULL ? ", and holds " : "", holds != NULL ? holds : "");
 }
 
-struct roster *
-member_read_roster (const struct spec *log)
+struct membership *
+member_read_membership (const struct spec *log)
 {
   const struct dm_bdev_options options = { .flags =
                                              log->is_uri ? 0 : DM_BDEV_BUFFERED | BDEV_NO_LOCK };
   struct block_device *bdev = inspect_open_with (log->absolute, options, NULL);
   const sector_t size = bdev != NULL ? dm_bdev_sectors (bdev) : 0, at = MIN (log->sector, size);
-  struct roster *roster =
-    bdev != NULL ? roster_read (&(struct io_region){ bdev, at, size - at }) : NULL;
+  struct membership *membership =
+    bdev != NULL ? membership_read (&(struct io_region){ bdev, at, size - at }) : NULL;
 
   dm_bdev_close (bdev);
-  return roster;
+  return membership;
 }
 
 /* A disk that has only a copy of the log stands for that. */
@@ -128,12 +128,12 @@ member_read (struct member *member, const char *text)
   if ((member->log = find_log_alone (member)) == NULL)
     member->log = member_find_log (member->seen, member->given, &member->leg);
   if (member->log != NULL)
-    member->roster = member_read_roster (member->log);
-  else if (region.count > 0 && (member->roster = roster_read (&region)) != NULL) {
+    member->membership = member_read_membership (member->log);
+  else if (region.count > 0 && (member->membership = membership_read (&region)) != NULL) {
     g_clear_pointer (&member->leg, spec_unref);
     member->log = spec_ref (member->given);
   }
-  if (member->roster == NULL)
+  if (member->membership == NULL)
     die_of_stranger (member, &region);
   dm_bdev_close (region.bdev);
 }
@@ -144,14 +144,14 @@ member_clear (struct member *member)
   spec_unref (member->given);
   spec_unref (member->leg);
   spec_unref (member->log);
-  roster_free (member->roster);
+  membership_free (member->membership);
   inspections_free (member->seen);
 }
 
 int
 member_slot (const struct member *member)
 {
-  struct roster r = *member->roster;
+  struct membership r = *member->membership;
   const char *ids[DM_IO_MAX_REGIONS] = { NULL };
 
   /* Only for a log before version 4 are paths followed. */

@@ -13,9 +13,9 @@
 struct member {
   struct inspections *seen;
   struct spec *given;
-  struct spec *leg;      /* the region; NULL if GIVEN is a copy of the log */
-  struct spec *log;      /* its own copy of the log, or GIVEN */
-  struct roster *roster; /* of LOG */
+  struct spec *leg;              /* the region; NULL if GIVEN is a copy of the log */
+  struct spec *log;              /* its own copy of the log, or GIVEN */
+  struct membership *membership; /* of LOG */
 };
 
 /* As inspection_expand; but a disk that has been given to something else is no leg. */
@@ -34,7 +34,7 @@ extern void member_read (struct member *member, const char *text);
 extern void member_clear (struct member *member);
 
 /* What the copy at LOG says, or NULL. */
-extern struct roster *member_read_roster (const struct spec *log);
+extern struct membership *member_read_membership (const struct spec *log);
 
 /* As inspection_own_slot, among the legs that answer. */
 extern int member_slot (const struct member *member);

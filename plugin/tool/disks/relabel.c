@@ -26,7 +26,7 @@ struct disk {
   struct inspections *all;
   struct devices *devices;
   const struct medium *medium;
-  const struct roster *log; /* the copy on it, or NULL */
+  const struct membership *log; /* the copy on it, or NULL */
   struct block_device *bdev;
 };
 
@@ -49,7 +49,7 @@ open_disk (const char *text)
     die ("%s: is no whole disk, and only those have such a label; a file has FILE.dmlog beside it",
          text);
 
-  const struct device *d = devices_try (disk.devices, spec, warrant_of_user (seen), &error);
+  const struct device *d = devices_try (disk.devices, spec, permit_of_user (seen), &error);
 
   if (d == NULL)
     die ("%s; while its mirror runs, 'dmioctl scrub start' repairs its labels, and 'dmioctl "

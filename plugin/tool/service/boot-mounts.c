@@ -54,7 +54,7 @@ append_members (GString *text, const char *kind, GVariant *object, const char *l
 }
 
 void
-boot_places_record (const struct mirror *mirror, GVariant *status)
+boot_mounts_record (const struct mirror *mirror, GVariant *status)
 {
   g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
   g_autoptr (GString) text = g_string_new ("# Written by dmioctl, for the order of the boot.\n");

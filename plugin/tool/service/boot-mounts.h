@@ -17,6 +17,6 @@
 /* Record the legs, copies of the log and spares of STATUS, unless MIRROR is NULL.  A failure is
  * only reported.
  */
-extern void boot_places_record (const struct mirror *mirror, GVariant *status);
+extern void boot_mounts_record (const struct mirror *mirror, GVariant *status);
 
 #endif /* DMIO_TOOL_SERVICE_BOOT_MOUNTS_H */

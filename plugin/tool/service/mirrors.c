@@ -69,7 +69,7 @@ plan_start (const struct mirror *mirror)
 static void
 start (const struct mirror *mirror)
 {
-  keeper_remove_dead_links (NULL);
+  supervisor_remove_dead_links (NULL);
   if (!service_start (mirror, options.takeover))
     note ("mirror '%s' is running already", mirror->name);
   if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
@@ -79,7 +79,7 @@ start (const struct mirror *mirror)
 
   if (status != NULL) {
     attach_follow_size (mirror->control, status);
-    boot_places_record (mirror, status);
+    boot_mounts_record (mirror, status);
   }
   register_print_uri (mirror);
 }
@@ -170,7 +170,7 @@ read_seed (struct member *seed, const char *text)
 static char *
 choose_name (const struct member *seed, const char *given)
 {
-  char *recorded = given == NULL ? record_get (seed->roster->log.record, "name") : NULL;
+  char *recorded = given == NULL ? record_get (seed->membership->log.record, "name") : NULL;
   const char *why = recorded != NULL ? mirror_check_name (recorded) : NULL;
 
   if (given != NULL)
@@ -186,7 +186,7 @@ choose_name (const struct member *seed, const char *given)
 static bool
 is_copied_log (const struct member *seed)
 {
-  const struct roster *log = seed->roster;
+  const struct membership *log = seed->membership;
   const struct inspection *seen = inspect (seed->seen, seed->log);
   const struct inspection *first =
     inspect (seed->seen, log->log.copy >= 0 ? log->copies[log->log.copy] : NULL);
@@ -214,9 +214,9 @@ is_copied_log (const struct member *seed)
  * without labels are known only by these.
  */
 static void
-add_seeds (struct registration *r, const struct member *seed)
+add_named (struct registration *r, const struct member *seed)
 {
-  const struct log_description *d = &seed->roster->log;
+  const struct log_description *d = &seed->membership->log;
 
   if (!seed->given->is_uri)
     register_check_path (seed->given->absolute);
@@ -272,7 +272,7 @@ check_not_known (const struct member *seed, const struct spec *member, const str
 
   for (size_t i = 0; i < G_N_ELEMENTS (paths); i++) {
     g_autofree char *path = spec_quote (paths[i], "");
-    g_autoptr (Mirror) known = register_find (seed->roster->log.uuid, path, seen);
+    g_autoptr (Mirror) known = register_find (seed->membership->log.uuid, path, seen);
 
     if (known != NULL && member->sector == DISK_LABEL_LOG_SECTOR && seed->leg != NULL)
       die ("%s: would use the log of mirror '%s' at %s; for a copy, take that away; if the legs "
@@ -311,11 +311,11 @@ import_member (char **arguments)
   g_autofree char *name = NULL;
 
   read_seed (seed, arguments[0]);
-  registration.uuid = seed->roster->log.uuid;
+  registration.uuid = seed->membership->log.uuid;
   check_not_known (seed, seed->given, seed->leg);
   name = choose_name (seed, arguments[1] != NULL ? arguments[1] : mirror_option);
   mirror = register_reserve (name);
-  add_seeds (&registration, seed);
+  add_named (&registration, seed);
   check_is_copy (seed, mirror, &registration);
   if (options.dry_run) {
     g_autoptr (GPtrArray) parameters = parameters_of (mirror, &registration);

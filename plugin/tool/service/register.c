@@ -205,7 +205,7 @@ register_finish (const struct mirror *mirror)
 
   die_if_interrupted ();
   if (status != NULL)
-    boot_places_record (mirror, status);
+    boot_mounts_record (mirror, status);
   service_enable (mirror);
   die_forget_undo ();
   register_print_uri (mirror);

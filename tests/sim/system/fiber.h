@@ -117,7 +117,7 @@ struct sim_fiber;
 
 /* What each fiber has for itself; zero at first. */
 struct sim_locals {
-  struct guard_deputy *deputy;
+  struct timeout_handler *deputy;
   struct nbdkit_call *call;
   struct sim_request *request;
 };

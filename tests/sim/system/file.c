@@ -285,7 +285,7 @@ run_errand (void *arg)
 static void *
 relieve (void *deputy)
 {
-  ((struct guard_deputy *)deputy)->take_over (deputy);
+  ((struct timeout_handler *)deputy)->take_over (deputy);
   return NULL;
 }
 
@@ -324,7 +324,7 @@ hang (struct file *f, struct bdev_io *io, uint64_t until)
   sim_join (sim_spawn (f->process, relieve, sim_locals ()->deputy, "deputy"));
   while (!e->has_ended)
     sim_block (f, SIM_NEVER, "an errand");
-  guard_set_deputy (NULL)->has_taken_over = true;
+  timeout_set_handler (NULL)->has_taken_over = true;
   return BDEV_CAUGHT;
 }
 
@@ -387,7 +387,7 @@ unexcused_of (const struct file *f)
 }
 
 static struct bdev_silence
-guard_silence (struct block_device *bdev, uint64_t timeout)
+timeout_stall_time (struct block_device *bdev, uint64_t timeout)
 {
   const struct file *f = file_of (bdev);
   struct bdev_silence s = { age_of (f), unexcused_of (f), f->timeout != 0 ? f->timeout : timeout,
@@ -400,13 +400,13 @@ guard_silence (struct block_device *bdev, uint64_t timeout)
 }
 
 static void
-guard_excuse (struct block_device *bdev)
+timeout_excuse (struct block_device *bdev)
 {
   file_of (bdev)->excused_at = sim_monotonic ();
 }
 
 static void
-guard_give_up (struct block_device *bdev)
+timeout_abandon (struct block_device *bdev)
 {
   sim_trace ("%s: is given up", bdev->name);
   bdev->given_up = true;
@@ -415,18 +415,18 @@ guard_give_up (struct block_device *bdev)
 }
 
 void
-guard_attach (struct block_device *bdev, unsigned int timeout)
+timeout_attach (struct block_device *bdev, unsigned int timeout)
 {
   struct file *f = file_of (bdev);
 
   f->timeout = timeout * SECOND;
-  f->ops.silence = guard_silence;
-  f->ops.excuse = guard_excuse;
-  f->ops.give_up = guard_give_up;
+  f->ops.silence = timeout_stall_time;
+  f->ops.excuse = timeout_excuse;
+  f->ops.give_up = timeout_abandon;
 }
 
 bool
-guard_path_hangs (const char *path, char **real)
+timeout_path_hangs (const char *path, char **real)
 {
   for (const struct file *f = files; f != NULL; f = f->next)
     if (f->process == sim_process () && f->bdev.given_up && f->errands != NULL &&

@@ -127,12 +127,12 @@ ring_end (struct ring_batch *batch)
 }
 
 void
-guard_submit (void)
+timeout_submit (void)
 {
 }
 
 void
-guard_await (void)
+timeout_await (void)
 {
 }
 
@@ -146,31 +146,31 @@ run_unattended (void *arg)
 }
 
 void
-guard_start_unattended (struct bdev_io *io)
+timeout_start_unattended (struct bdev_io *io)
 {
   sim_detach (sim_spawn (sim_process (), run_unattended, io, "runner"));
 }
 
-struct guard_deputy *
-guard_set_deputy (struct guard_deputy *deputy)
+struct timeout_handler *
+timeout_set_handler (struct timeout_handler *deputy)
 {
-  struct guard_deputy *former = sim_locals ()->deputy;
+  struct timeout_handler *former = sim_locals ()->deputy;
 
   sim_locals ()->deputy = deputy;
   return former;
 }
 
 bool
-guard_use_path (const char *path, const struct guard_task *task)
+timeout_use_path (const char *path, const struct timeout_task *task)
 {
-  if (guard_path_hangs (path, NULL))
+  if (timeout_path_hangs (path, NULL))
     return false;
   task->run (task->data);
   return true;
 }
 
 bool
-guard_use_device (struct block_device *bdev, const struct guard_task *task)
+timeout_use_device (struct block_device *bdev, const struct timeout_task *task)
 {
   if (bdev_is_given_up (bdev))
     return false;
@@ -179,23 +179,23 @@ guard_use_device (struct block_device *bdev, const struct guard_task *task)
 }
 
 struct patrol *
-guard_patrol_begin (unsigned int timeout)
+timeout_watchdog_begin (unsigned int timeout)
 {
   return NULL;
 }
 
 void
-guard_patrol_end (struct patrol *p)
+timeout_watchdog_end (struct patrol *p)
 {
 }
 
 void
-probe_set_patience (unsigned int seconds, bool will_write)
+probe_set_timeout (unsigned int seconds, bool will_write)
 {
 }
 
 void
-guard_note_stuck_thread (bool is_stuck)
+timeout_note_stuck_thread (bool is_stuck)
 {
 }
 

@@ -180,7 +180,7 @@ run (const struct probe *like, uint64_t patience)
 static bool
 is_overdue (const struct probe *like, uint64_t patience)
 {
-  bool is_silent;
+  bool is_stalled;
 
   pthread_mutex_lock (&lock);
   if (find (like) == NULL)
@@ -188,20 +188,20 @@ is_overdue (const struct probe *like, uint64_t patience)
   for (;;) {
     const struct probe *p = find (like);
 
-    is_silent = p != NULL && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0;
-    if (!is_silent || clock_now () >= p->since + patience)
+    is_stalled = p != NULL && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0;
+    if (!is_stalled || clock_now () >= p->since + patience)
       break;
     pthread_mutex_unlock (&lock);
     g_usleep (LOOK_USEC);
     pthread_mutex_lock (&lock);
   }
   pthread_mutex_unlock (&lock);
-  __atomic_add_fetch (&hangs, is_silent, __ATOMIC_RELAXED);
-  return is_silent;
+  __atomic_add_fetch (&hangs, is_stalled, __ATOMIC_RELAXED);
+  return is_stalled;
 }
 
 void
-probe_set_patience (unsigned int seconds, bool will_write)
+probe_set_timeout (unsigned int seconds, bool will_write)
 {
   __atomic_store_n (&path_patience, seconds, __ATOMIC_RELAXED);
   __atomic_store_n (&writes, will_write, __ATOMIC_RELAXED);
@@ -228,7 +228,7 @@ probe_loop_hangs (const char *device, const char *file)
 }
 
 void
-probe_tell_hangs (void (*tell) (void))
+probe_report_hangs (void (*tell) (void))
 {
   __atomic_store_n (&on_hang, tell, __ATOMIC_RELAXED);
 }

@@ -16,7 +16,7 @@
 /* For the whole process, which probes no path until then.  If it WILL_WRITE, a frozen file system
  * hangs, too.
  */
-extern void probe_set_patience (unsigned int seconds, bool will_write);
+extern void probe_set_timeout (unsigned int seconds, bool will_write);
 
 extern bool probe_path_hangs (const char *path);
 /* A question to the loop device DEVICE is one to the server of its FILE.  Waits for two seconds. */
@@ -25,7 +25,7 @@ extern bool probe_loop_hangs (const char *device, const char *file);
 extern unsigned int probe_count_hangs (void);
 
 /* TELL is called whenever a thread is left behind; it is under way until its path has answered. */
-extern void probe_tell_hangs (void (*tell) (void));
+extern void probe_report_hangs (void (*tell) (void));
 extern bool probe_is_under_way (void);
 
 /* Sidecars are named like their leg, the stem, with a suffix such as ".dmlog". */

@@ -62,7 +62,7 @@ struct arguments {
 };
 
 static int64_t
-find_extents (const struct guard *g, struct arguments *a)
+find_extents (const struct timeout_layer *g, struct arguments *a)
 {
   a->output = calloc (a->max, sizeof (struct bdev_extent));
   return a->output == NULL ?
@@ -72,7 +72,7 @@ find_extents (const struct guard *g, struct arguments *a)
 
 /* No cache answers that. */
 static void
-probe (const struct guard *g)
+probe (const struct timeout_layer *g)
 {
   struct statfs fs;
 
@@ -80,7 +80,7 @@ probe (const struct guard *g)
 }
 
 static int64_t
-perform (const struct guard *g, struct arguments *a)
+perform (const struct timeout_layer *g, struct arguments *a)
 {
   struct block_device *bdev = &g->file->common;
   const struct bdev_ops *ops = g->inner;
@@ -148,7 +148,7 @@ perform (const struct guard *g, struct arguments *a)
  */
 
 struct call {
-  struct errand errand;
+  struct timed_request timed_request;
   struct arguments arguments;
 };
 
@@ -158,20 +158,20 @@ struct caller {
 };
 
 static void
-run_call (struct errand *e)
+run_call (struct timed_request *e)
 {
   struct arguments *a = &((struct call *)e)->arguments;
-  struct request_age *age = &e->guard->file->common.age;
+  struct request_age *age = &e->timeout_layer->file->common.age;
   const unsigned int generation = request_age_begin (age);
 
-  a->result = perform (e->guard, a);
+  a->result = perform (e->timeout_layer, a);
   e->buffer = a->output;
   if (a->operation != CLOSE)
     request_age_end (age, generation);
 }
 
 static void
-answer_call (struct errand *e, bool is_done)
+answer_call (struct timed_request *e, bool is_done)
 {
   struct caller *caller = e->waiter;
 
@@ -184,11 +184,13 @@ answer_call (struct errand *e, bool is_done)
 
 /* With the lock.  0: until it ends or is given up.  Nobody may be watching for the others. */
 static uint64_t
-patience_for (const struct guard *g, enum operation operation)
+patience_for (const struct timeout_layer *g, enum operation operation)
 {
   if (operation != CLOSE && operation != LOCKED_OUT && operation != PROBE)
     return 0;
-  return guard_neighbour_hangs (g) ? BRIEF_NSEC / 10 : operation == CLOSE ? CLOSE_NSEC : BRIEF_NSEC;
+  return timeout_neighbour_hangs (g) ? BRIEF_NSEC / 10 :
+         operation == CLOSE          ? CLOSE_NSEC :
+                                       BRIEF_NSEC;
 }
 
 static void
@@ -201,9 +203,9 @@ await_answer (struct caller *caller, uint64_t patience)
       if (sem_timedwait (&caller->answered, &until) == 0)
         return;
     while (errno == EINTR);
-    pthread_mutex_lock (&guard_lock);
-    const bool is_left = guard_leave_behind (caller);
-    pthread_mutex_unlock (&guard_lock);
+    pthread_mutex_lock (&timeout_lock);
+    const bool is_left = timeout_abandon_request (caller);
+    pthread_mutex_unlock (&timeout_lock);
     if (is_left)
       return;
   }
@@ -213,14 +215,14 @@ await_answer (struct caller *caller, uint64_t patience)
 
 /* With the lock, which it releases. */
 static int64_t
-call_by_errand (struct guard *g, struct arguments *a)
+call_by_request (struct timeout_layer *g, struct arguments *a)
 {
   const uint64_t patience = patience_for (g, a->operation);
   struct caller caller = { .arguments = a };
   struct call *c = g_new (struct call, 1);
 
   sem_init (&caller.answered, 0, 0);
-  *c = (struct call){ { .guard = g,
+  *c = (struct call){ { .timeout_layer = g,
                         .run = run_call,
                         .answer = answer_call,
                         .undo = a->undo,
@@ -230,9 +232,9 @@ call_by_errand (struct guard *g, struct arguments *a)
                                       a->operation == UNCACHE || a->operation == TASK },
                       *a };
   if (a->operation == CLOSE)
-    guard_close (&c->errand);
-  else if (guard_admit (&c->errand))
-    guard_dispatch (&c->errand);
+    timeout_close (&c->timed_request);
+  else if (timeout_admit (&c->timed_request))
+    timeout_dispatch (&c->timed_request);
   await_answer (&caller, patience);
   sem_destroy (&caller.answered);
   return a->result;
@@ -241,29 +243,29 @@ call_by_errand (struct guard *g, struct arguments *a)
 static int64_t
 call (struct block_device *bdev, struct arguments *a)
 {
-  struct guard *g = guard_of (bdev);
+  struct timeout_layer *g = layer_of (bdev);
 
-  if (guard_is_on_errand || (g->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
+  if (timeout_is_io_thread || (g->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
     return perform (g, a);
-  pthread_mutex_lock (&guard_lock);
-  return call_by_errand (g, a);
+  pthread_mutex_lock (&timeout_lock);
+  return call_by_request (g, a);
 }
 
 #define CALL(bdev, what, otherwise, ...)                                                           \
   call (bdev, &(struct arguments){ .operation = (what), .result = (otherwise), __VA_ARGS__ })
 
 bool
-guard_path_hangs (const char *path, char **real)
+timeout_path_hangs (const char *path, char **real)
 {
   g_autofree char *known = NULL;
   bool hangs;
 
-  pthread_mutex_lock (&guard_lock);
-  struct guard *g = guard_find (path, &hangs, &known);
+  pthread_mutex_lock (&timeout_lock);
+  struct timeout_layer *g = timeout_find (path, &hangs, &known);
   if (g != NULL && !hangs && !g->is_local)
-    hangs = call_by_errand (g, &(struct arguments){ PROBE, .result = -ETIMEDOUT }) < 0;
+    hangs = call_by_request (g, &(struct arguments){ PROBE, .result = -ETIMEDOUT }) < 0;
   else
-    pthread_mutex_unlock (&guard_lock);
+    pthread_mutex_unlock (&timeout_lock);
   hangs = hangs || (g == NULL && probe_path_hangs (path));
   if (hangs && real != NULL)
     *real = g_strdup (known != NULL ? known : path);
@@ -272,12 +274,12 @@ guard_path_hangs (const char *path, char **real)
 
 /* With the lock, which it releases. */
 static bool
-run_task (struct guard *g, const struct guard_task *t)
+run_task (struct timeout_layer *g, const struct timeout_task *t)
 {
   struct arguments a = { TASK, -ETIMEDOUT, .use = t->run, .undo = t->undo,
                          .output = g_memdup2 (t->data, t->size) };
 
-  if (call_by_errand (g, &a) < 0)
+  if (call_by_request (g, &a) < 0)
     return false;
   memcpy (t->data, a.output, t->size);
   free (a.output);
@@ -285,16 +287,16 @@ run_task (struct guard *g, const struct guard_task *t)
 }
 
 bool
-guard_use_path (const char *path, const struct guard_task *task)
+timeout_use_path (const char *path, const struct timeout_task *task)
 {
   g_autofree char *known = NULL;
   bool hangs;
 
-  pthread_mutex_lock (&guard_lock);
-  struct guard *g = guard_find (path, &hangs, &known);
+  pthread_mutex_lock (&timeout_lock);
+  struct timeout_layer *g = timeout_find (path, &hangs, &known);
   if (g != NULL && !hangs)
     return run_task (g, task);
-  pthread_mutex_unlock (&guard_lock);
+  pthread_mutex_unlock (&timeout_lock);
   if (hangs || probe_path_hangs (path))
     return false;
   task->run (task->data);
@@ -302,11 +304,11 @@ guard_use_path (const char *path, const struct guard_task *task)
 }
 
 bool
-guard_use_device (struct block_device *bdev, const struct guard_task *task)
+timeout_use_device (struct block_device *bdev, const struct timeout_task *task)
 {
   if (bdev_is_guarded (bdev)) {
-    pthread_mutex_lock (&guard_lock);
-    return run_task (guard_of (bdev), task);
+    pthread_mutex_lock (&timeout_lock);
+    return run_task (layer_of (bdev), task);
   }
   task->run (task->data);
   return true;
@@ -317,7 +319,7 @@ guard_use_device (struct block_device *bdev, const struct guard_task *task)
  */
 
 #define PLAIN(type, name, what, otherwise)                                                         \
-  static type guarded_##name (struct block_device *bdev)                                           \
+  static type timed_##name (struct block_device *bdev)                                             \
   {                                                                                                \
     return (type)CALL (bdev, what, otherwise);                                                     \
   }
@@ -333,31 +335,31 @@ PLAIN (bool, try_punch, TRY_PUNCH, false)
 PLAIN (bool, untruncate, UNTRUNCATE, false)
 
 static void
-guarded_grown (struct block_device *bdev)
+timed_grown (struct block_device *bdev)
 {
   CALL (bdev, GROWN, 0);
 }
 
 static bool
-guarded_touched (struct block_device *bdev, uint64_t date)
+timed_touched (struct block_device *bdev, uint64_t date)
 {
   return CALL (bdev, TOUCHED, true, .date = date);
 }
 
 static int
-guarded_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
+timed_prefetch (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
   return (int)CALL (bdev, PREFETCH, 0, .offset = offset, .length = length);
 }
 
 static bool
-guarded_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
+timed_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
   return CALL (bdev, UNCACHE, false, .offset = offset, .length = length);
 }
 
 static void
-guarded_glance (struct block_device *bdev, struct bdev_stamp *stamp)
+timed_glance (struct block_device *bdev, struct bdev_stamp *stamp)
 {
   struct arguments a = { .operation = GLANCE };
 
@@ -366,7 +368,7 @@ guarded_glance (struct block_device *bdev, struct bdev_stamp *stamp)
 }
 
 static struct bdev_space
-guarded_space (struct block_device *bdev)
+timed_space (struct block_device *bdev)
 {
   struct arguments a = { .operation = SPACE };
 
@@ -375,7 +377,7 @@ guarded_space (struct block_device *bdev)
 }
 
 static int
-guarded_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
+timed_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 {
   struct arguments a = { STAMP, .result = -ETIMEDOUT };
   const int r = (int)call (bdev, &a);
@@ -385,7 +387,7 @@ guarded_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 }
 
 static bool
-guarded_look (struct block_device *bdev, struct bdev_look *look)
+timed_look (struct block_device *bdev, struct bdev_look *look)
 {
   struct arguments a = { .operation = LOOK };
   const bool ok = call (bdev, &a);
@@ -395,8 +397,8 @@ guarded_look (struct block_device *bdev, struct bdev_look *look)
 }
 
 static int
-guarded_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
-                 struct bdev_extent *extents, int max)
+timed_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
+               struct bdev_extent *extents, int max)
 {
   struct arguments a = { EXTENTS, -ETIMEDOUT, offset, length, .max = max };
   const int n = (int)call (bdev, &a);
@@ -408,7 +410,7 @@ guarded_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
 }
 
 static int
-guarded_reopen (struct block_device *bdev, char **error)
+timed_reopen (struct block_device *bdev, char **error)
 {
   struct arguments a = { REOPEN, .result = -ETIMEDOUT };
   const int r = (int)call (bdev, &a);
@@ -422,27 +424,27 @@ guarded_reopen (struct block_device *bdev, char **error)
 }
 
 static void
-guarded_quiesce (struct block_device *bdev)
+timed_quiesce (struct block_device *bdev)
 {
-  pthread_mutex_lock (&guard_lock);
-  const bool is_in_vain = guard_is_any_stuck ();
-  pthread_mutex_unlock (&guard_lock);
-  guard_ring_quiesce ();
-  runners_quiesce (is_in_vain ? BRIEF_NSEC / 10 : CLOSE_NSEC);
+  pthread_mutex_lock (&timeout_lock);
+  const bool is_in_vain = timeout_is_any_stuck ();
+  pthread_mutex_unlock (&timeout_lock);
+  timeout_ring_quiesce ();
+  io_threads_quiesce (is_in_vain ? BRIEF_NSEC / 10 : CLOSE_NSEC);
 }
 
 /* The library keeps no thread when it has no device. */
 static void
-guarded_close (struct block_device *bdev)
+timed_close (struct block_device *bdev)
 {
-  guard_patrol_remove (guard_of (bdev));
+  timeout_watchdog_remove (layer_of (bdev));
   CALL (bdev, CLOSE, 0);
-  pthread_mutex_lock (&guard_lock);
-  const bool was_last = guard_are_all_closed ();
-  pthread_mutex_unlock (&guard_lock);
+  pthread_mutex_lock (&timeout_lock);
+  const bool was_last = timeout_are_all_closed ();
+  pthread_mutex_unlock (&timeout_lock);
   if (was_last) {
-    guard_ring_quiesce ();
-    runners_quiesce (BRIEF_NSEC);
+    timeout_ring_quiesce ();
+    io_threads_quiesce (BRIEF_NSEC);
   }
 }
 
@@ -450,7 +452,7 @@ guarded_close (struct block_device *bdev)
 static void
 replace_operations (struct bdev_ops *ops)
 {
-#define REPLACE(name) (ops->name = ops->name != NULL ? guarded_##name : NULL)
+#define REPLACE(name) (ops->name = ops->name != NULL ? timed_##name : NULL)
   REPLACE (cache_id);
   REPLACE (close);
   REPLACE (extents);
@@ -471,37 +473,37 @@ replace_operations (struct bdev_ops *ops)
   REPLACE (try_punch);
   REPLACE (uncache);
   REPLACE (untruncate);
-  ops->quiesce = guarded_quiesce;
-  ops->way = guard_way;
-  ops->run = guard_run;
-  ops->start = guard_start;
-  ops->silence = guard_silence;
-  ops->excuse = guard_excuse;
-  ops->give_up = guard_give_up;
+  ops->quiesce = timed_quiesce;
+  ops->way = timeout_way;
+  ops->run = timeout_run;
+  ops->start = timeout_start;
+  ops->silence = timeout_stall_time;
+  ops->excuse = timeout_excuse;
+  ops->give_up = timeout_abandon;
 }
 
 void
-guard_attach (struct block_device *bdev, unsigned int timeout)
+timeout_attach (struct block_device *bdev, unsigned int timeout)
 {
   struct file_bdev *f = (struct file_bdev *)bdev;
 
   if (f->file == NULL || fd_is_in_memory (f->fd))
     return;
-  struct guard *g = g_new (struct guard, 1);
+  struct timeout_layer *g = g_new (struct timeout_layer, 1);
   const struct stat *st = &f->file->st;
 
-  *g = (struct guard){ .ops = *bdev->ops,
-                       .inner = bdev->ops,
-                       .file = f,
-                       .medium = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
-                       .is_disk = S_ISBLK (st->st_mode),
-                       .is_local = fd_has_local_cache (f->fd),
-                       .timeout = timeout * NSEC_PER_SEC };
-  pthread_cond_init (&g->seat_is_free, NULL);
+  *g = (struct timeout_layer){ .ops = *bdev->ops,
+                               .inner = bdev->ops,
+                               .file = f,
+                               .medium = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
+                               .is_disk = S_ISBLK (st->st_mode),
+                               .is_local = fd_has_local_cache (f->fd),
+                               .timeout = timeout * NSEC_PER_SEC };
+  pthread_cond_init (&g->slot_is_free, NULL);
   replace_operations (&g->ops);
   f->must_not_seek = g->is_local;
   bdev->always_waits |= !g->is_local;
   bdev->ops = &g->ops;
-  guard_enlist (g);
-  guard_patrol_add (g);
+  timeout_enlist (g);
+  timeout_watchdog_add (g);
 }

@@ -37,7 +37,7 @@
 extern int __clone (int (*run) (void *), void *stack, int flags, void *argument, ...);
 #define UNSEEN __attribute__ ((no_sanitize ("address", "thread", "undefined")))
 
-/* guard_lock owns it.  The closer reads it when no thread is left to write. */
+/* timeout_lock owns it.  The closer reads it when no thread is left to write. */
 static struct {
   bool is_wanted, is_started;
   unsigned int stuck_threads; /* but for probes */
@@ -100,12 +100,12 @@ is_held (void)
 static bool
 update_kept (void)
 {
-  pthread_mutex_lock (&guard_lock);
-  closer.num_kept = guard_list_silent (closer.kept, MOST_KEPT);
+  pthread_mutex_lock (&timeout_lock);
+  closer.num_kept = timeout_list_stalled (closer.kept, MOST_KEPT);
 
   const bool is_needed = closer.is_started = closer.num_kept > 0 || is_held ();
 
-  pthread_mutex_unlock (&guard_lock);
+  pthread_mutex_unlock (&timeout_lock);
   return is_needed;
 }
 
@@ -129,7 +129,7 @@ keep_closer (void *unused)
 }
 
 void
-guard_closer_start (void)
+timeout_closer_start (void)
 {
   struct rlimit limit = { .rlim_cur = MOST_DESCRIPTORS };
   pthread_t thread;
@@ -147,27 +147,27 @@ guard_closer_start (void)
 static void
 start_if_held (void)
 {
-  pthread_mutex_lock (&guard_lock);
+  pthread_mutex_lock (&timeout_lock);
   if (is_held ())
-    guard_closer_start ();
-  pthread_mutex_unlock (&guard_lock);
+    timeout_closer_start ();
+  pthread_mutex_unlock (&timeout_lock);
 }
 
 void
-guard_let_go_at_death (void)
+timeout_let_go_at_death (void)
 {
-  pthread_mutex_lock (&guard_lock);
+  pthread_mutex_lock (&timeout_lock);
   closer.is_wanted = true;
-  pthread_mutex_unlock (&guard_lock);
-  probe_tell_hangs (start_if_held);
+  pthread_mutex_unlock (&timeout_lock);
+  probe_report_hangs (start_if_held);
   start_if_held ();
 }
 
 void
-guard_note_stuck_thread (bool is_stuck)
+timeout_note_stuck_thread (bool is_stuck)
 {
-  pthread_mutex_lock (&guard_lock);
+  pthread_mutex_lock (&timeout_lock);
   closer.stuck_threads += is_stuck ? 1 : -1;
-  pthread_mutex_unlock (&guard_lock);
+  pthread_mutex_unlock (&timeout_lock);
   start_if_held ();
 }

@@ -16,132 +16,132 @@
 #include "base/clock.h"
 #include "block-device/file/timeout/timeout-private.h"
 
-struct guard_sitter {
+struct inline_writer {
   struct work work;
-  struct guard_deputy *deputy;
+  struct timeout_handler *handler;
   sem_t relieved; /* from when it is caught */
-  bool has_runner;
+  bool has_io_thread;
 };
 
 /* In the seat of a thread that is caught. */
-static struct guard_sitter caught;
+static struct inline_writer blocked;
 
-static __thread struct guard_deputy *own_deputy;
+static __thread struct timeout_handler *own_handler;
 
-struct guard_deputy *
-guard_set_deputy (struct guard_deputy *deputy)
+struct timeout_handler *
+timeout_set_handler (struct timeout_handler *handler)
 {
-  struct guard_deputy *former = own_deputy;
+  struct timeout_handler *former = own_handler;
 
-  own_deputy = deputy;
+  own_handler = handler;
   return former;
 }
 
 bool
-guard_has_deputy (void)
+timeout_has_handler (void)
 {
-  return own_deputy != NULL;
+  return own_handler != NULL;
 }
 
 static bool
-swap_sitter (struct guard_seat *seat, struct guard_sitter *from, struct guard_sitter *to)
+swap_writer (struct inline_slot *slot, struct inline_writer *from, struct inline_writer *to)
 {
-  return __atomic_compare_exchange_n (&seat->sitter, &from, to, false, __ATOMIC_SEQ_CST,
+  return __atomic_compare_exchange_n (&slot->writer, &from, to, false, __ATOMIC_SEQ_CST,
                                       __ATOMIC_SEQ_CST);
 }
 
 /* The number of the seat; or -1. */
 static int
-try_seats (struct guard *g, struct guard_sitter *sitter)
+try_slots (struct timeout_layer *g, struct inline_writer *writer)
 {
-  for (int i = 0; i < GUARD_SEATS; i++)
-    if (swap_sitter (&g->seats[i], NULL, sitter))
+  for (int i = 0; i < INLINE_SLOTS; i++)
+    if (swap_writer (&g->slots[i], NULL, writer))
       return i;
   return -1;
 }
 
 /* -1 if the device is given up. */
 static int
-await_seat (const struct block_device *bdev, struct guard_sitter *sitter)
+await_slot (const struct block_device *bdev, struct inline_writer *writer)
 {
-  struct guard *g = guard_of (bdev);
+  struct timeout_layer *g = layer_of (bdev);
   int number = -1;
 
-  pthread_mutex_lock (&guard_lock);
-  __atomic_add_fetch (&g->standing, 1, __ATOMIC_SEQ_CST);
-  while (!bdev_is_given_up (bdev) && (number = try_seats (g, sitter)) < 0)
-    pthread_cond_wait (&g->seat_is_free, &guard_lock);
-  __atomic_sub_fetch (&g->standing, 1, __ATOMIC_SEQ_CST);
-  pthread_mutex_unlock (&guard_lock);
+  pthread_mutex_lock (&timeout_lock);
+  __atomic_add_fetch (&g->waiting, 1, __ATOMIC_SEQ_CST);
+  while (!bdev_is_given_up (bdev) && (number = try_slots (g, writer)) < 0)
+    pthread_cond_wait (&g->slot_is_free, &timeout_lock);
+  __atomic_sub_fetch (&g->waiting, 1, __ATOMIC_SEQ_CST);
+  pthread_mutex_unlock (&timeout_lock);
   return number;
 }
 
 static void
 relieve (struct work *work)
 {
-  struct guard_sitter *sitter = (struct guard_sitter *)work;
+  struct inline_writer *writer = (struct inline_writer *)work;
 
-  sitter->deputy->take_over (sitter->deputy);
-  sem_post (&sitter->relieved);
+  writer->handler->take_over (writer->handler);
+  sem_post (&writer->relieved);
 }
 
 void
-guard_call_deputies (struct guard *g)
+timeout_call_handlers (struct timeout_layer *g)
 {
-  for (unsigned int i = 0; i < GUARD_SEATS; i++) {
-    struct guard_sitter *sitter = __atomic_load_n (&g->seats[i].sitter, __ATOMIC_SEQ_CST);
+  for (unsigned int i = 0; i < INLINE_SLOTS; i++) {
+    struct inline_writer *writer = __atomic_load_n (&g->slots[i].writer, __ATOMIC_SEQ_CST);
 
-    if (sitter == NULL || sitter == &caught || !swap_sitter (&g->seats[i], sitter, &caught))
+    if (writer == NULL || writer == &blocked || !swap_writer (&g->slots[i], writer, &blocked))
       continue;
-    sem_init (&sitter->relieved, 0, 0);
-    sitter->work.run = relieve;
-    sitter->has_runner = runner_start (&sitter->work);
+    sem_init (&writer->relieved, 0, 0);
+    writer->work.run = relieve;
+    writer->has_io_thread = io_thread_start (&writer->work);
   }
-  pthread_cond_broadcast (&g->seat_is_free);
+  pthread_cond_broadcast (&g->slot_is_free);
 }
 
 /* The thread was caught, and is back.  Returns the result of its write. */
 static int
-await_deputy (struct guard_seat *seat, struct guard_sitter *sitter)
+await_handler (struct inline_slot *slot, struct inline_writer *writer)
 {
-  pthread_mutex_lock (&guard_lock);
-  const bool has_runner = sitter->has_runner;
-  pthread_mutex_unlock (&guard_lock);
-  while (has_runner && sem_wait (&sitter->relieved) == -1)
+  pthread_mutex_lock (&timeout_lock);
+  const bool has_io_thread = writer->has_io_thread;
+  pthread_mutex_unlock (&timeout_lock);
+  while (has_io_thread && sem_wait (&writer->relieved) == -1)
     continue;
-  sem_destroy (&sitter->relieved);
-  __atomic_store_n (&seat->sitter, NULL, __ATOMIC_SEQ_CST);
-  if (!has_runner)
+  sem_destroy (&writer->relieved);
+  __atomic_store_n (&slot->writer, NULL, __ATOMIC_SEQ_CST);
+  if (!has_io_thread)
     return ETIMEDOUT;
-  guard_set_deputy (NULL)->has_taken_over = true;
+  timeout_set_handler (NULL)->has_taken_over = true;
   return BDEV_CAUGHT;
 }
 
 int
-guard_write_here (struct bdev_io *io, uint64_t *now)
+timeout_write_inline (struct bdev_io *io, uint64_t *now)
 {
-  struct guard *g = guard_of (io->bdev);
-  struct guard_sitter sitter;
+  struct timeout_layer *g = layer_of (io->bdev);
+  struct inline_writer writer;
 
-  sitter.deputy = own_deputy;
-  int number = try_seats (g, &sitter);
+  writer.handler = own_handler;
+  int number = try_slots (g, &writer);
   if (number < 0) {
-    number = await_seat (io->bdev, &sitter);
+    number = await_slot (io->bdev, &writer);
     *now = clock_now ();
   }
   if (number < 0)
     return ETIMEDOUT;
-  struct guard_seat *seat = &g->seats[number];
+  struct inline_slot *slot = &g->slots[number];
 
-  __atomic_store_n (&seat->since, *now, __ATOMIC_RELAXED);
+  __atomic_store_n (&slot->since, *now, __ATOMIC_RELAXED);
   const int error = bdev_is_given_up (io->bdev) ? ETIMEDOUT : bdev_run_here (io, now);
-  __atomic_store_n (&seat->since, 0, __ATOMIC_RELAXED);
-  if (!swap_sitter (seat, &sitter, NULL))
-    return await_deputy (seat, &sitter);
-  if (__atomic_load_n (&g->standing, __ATOMIC_SEQ_CST) > 0) {
-    pthread_mutex_lock (&guard_lock); /* who has not seen the seat is waiting after this */
-    pthread_mutex_unlock (&guard_lock);
-    pthread_cond_signal (&g->seat_is_free);
+  __atomic_store_n (&slot->since, 0, __ATOMIC_RELAXED);
+  if (!swap_writer (slot, &writer, NULL))
+    return await_handler (slot, &writer);
+  if (__atomic_load_n (&g->waiting, __ATOMIC_SEQ_CST) > 0) {
+    pthread_mutex_lock (&timeout_lock); /* who has not seen the seat is waiting after this */
+    pthread_mutex_unlock (&timeout_lock);
+    pthread_cond_signal (&g->slot_is_free);
   }
   return error;
 }

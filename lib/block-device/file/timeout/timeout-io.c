@@ -22,16 +22,16 @@ has_data (const struct bdev_io *io)
 }
 
 static void
-run_transfer (struct errand *e)
+run_transfer (struct timed_request *e)
 {
-  struct transfer_errand *t = (struct transfer_errand *)e;
+  struct transfer_request *t = (struct transfer_request *)e;
   uint64_t now = clock_now ();
 
   t->error = bdev_run_here (&t->io, &now);
 }
 
 static void
-answer_transfer (struct errand *e, bool is_done)
+answer_transfer (struct timed_request *e, bool is_done)
 {
   struct bdev_io *io = e->waiter;
 
@@ -39,29 +39,30 @@ answer_transfer (struct errand *e, bool is_done)
     memory_copy_in (io->data, e->buffer, io->length);
   else if (io->op == DM_IO_READ)
     memory_clear (io->data, io->length);
-  io->done (io, is_done ? ((const struct transfer_errand *)e)->error : ETIMEDOUT);
+  io->done (io, is_done ? ((const struct transfer_request *)e)->error : ETIMEDOUT);
 }
 
 /* NULL: there is no memory. */
-static struct transfer_errand *
+static struct transfer_request *
 new_transfer (struct bdev_io *io)
 {
   const size_t align = io->bdev->mem_align > 1 ? DM_IO_PAGE_SIZE : sizeof (void *);
-  struct transfer_errand *t = g_try_new (struct transfer_errand, 1);
+  struct transfer_request *t = g_try_new (struct transfer_request, 1);
   void *buffer = NULL;
 
   if (t == NULL || (has_data (io) && posix_memalign (&buffer, align, io->length) != 0)) {
     g_free (t);
     return NULL;
   }
-  *t = (struct transfer_errand){ .errand = { .guard = guard_of (io->bdev),
-                                             .run = run_transfer,
-                                             .answer = answer_transfer,
-                                             .waiter = io,
-                                             .buffer = buffer,
-                                             .may_queue = true,
-                                             .takes_long = !has_data (io) || io->flags != 0 },
-                                 .io = *io };
+  *t =
+    (struct transfer_request){ .timed_request = { .timeout_layer = layer_of (io->bdev),
+                                                  .run = run_transfer,
+                                                  .answer = answer_transfer,
+                                                  .waiter = io,
+                                                  .buffer = buffer,
+                                                  .may_queue = true,
+                                                  .takes_long = !has_data (io) || io->flags != 0 },
+                               .io = *io };
   t->io.data = (struct memory_cursor){ .type = DM_IO_VM, .at.vm = buffer };
   if (io->op == DM_IO_WRITE)
     memory_copy_out (io->data, buffer, io->length);
@@ -75,40 +76,40 @@ run_unguarded (struct bdev_io *io)
   uint64_t now = clock_now ();
 
   if (bdev_is_given_up (io->bdev)) {
-    answer_transfer (&(struct errand){ .waiter = io }, false);
+    answer_transfer (&(struct timed_request){ .waiter = io }, false);
     return;
   }
-  guard_is_on_errand = true;
+  timeout_is_io_thread = true;
   const int error = bdev_run_here (io, &now);
-  guard_is_on_errand = false;
+  timeout_is_io_thread = false;
   io->done (io, error);
 }
 
 static void
 start (struct bdev_io *io, bool with_ring)
 {
-  struct transfer_errand *t = new_transfer (io);
+  struct transfer_request *t = new_transfer (io);
 
   if (t == NULL) {
     run_unguarded (io);
     return;
   }
-  pthread_mutex_lock (&guard_lock);
-  if (guard_admit (&t->errand) && !(with_ring && guard_ring_add (t)))
-    guard_dispatch (&t->errand);
+  pthread_mutex_lock (&timeout_lock);
+  if (timeout_admit (&t->timed_request) && !(with_ring && timeout_ring_add (t)))
+    timeout_dispatch (&t->timed_request);
 }
 
 /* Even with io_uring a file system may let the submitter wait, as for its journal. */
 void
-guard_start (struct bdev_io *io)
+timeout_start (struct bdev_io *io)
 {
-  const struct guard *g = guard_of (io->bdev);
+  const struct timeout_layer *g = layer_of (io->bdev);
 
   start (io, g->is_disk && g->file->direct && has_data (io) && io->flags == 0);
 }
 
 void
-guard_start_unattended (struct bdev_io *io)
+timeout_start_unattended (struct bdev_io *io)
 {
   start (io, false);
 }
@@ -118,15 +119,15 @@ guard_start_unattended (struct bdev_io *io)
  */
 
 enum bdev_way
-guard_way (const struct bdev_io *io)
+timeout_way (const struct bdev_io *io)
 {
-  const struct guard *g = guard_of (io->bdev);
+  const struct timeout_layer *g = layer_of (io->bdev);
 
   if (!g->is_local || g->file->direct || !has_data (io) || io->flags != 0)
     return BDEV_START;
   if (io->op == DM_IO_READ)
     return BDEV_COPY;
-  return guard_has_deputy () && __atomic_load_n (&g->timeout, __ATOMIC_RELAXED) == 0 &&
+  return timeout_has_handler () && __atomic_load_n (&g->timeout, __ATOMIC_RELAXED) == 0 &&
              !__atomic_load_n (&g->is_wary, __ATOMIC_RELAXED) && !bdev_writes_are_slow (io->bdev) ?
            BDEV_SEATED :
            BDEV_START;
@@ -134,7 +135,7 @@ guard_way (const struct bdev_io *io)
 
 /* False unless all of it is in the page cache. */
 static bool
-try_read (struct guard *g, const struct bdev_io *io)
+try_read (struct timeout_layer *g, const struct bdev_io *io)
 {
   if (io->data.type != DM_IO_VM || __atomic_load_n (&g->cannot_try, __ATOMIC_RELAXED) ||
       bdev_is_given_up (io->bdev))
@@ -161,7 +162,7 @@ wake_reader (struct bdev_io *io, int error)
 }
 
 static int
-read_by_errand (const struct bdev_io *io)
+read_by_request (const struct bdev_io *io)
 {
   struct waited w = { .io = *io };
 
@@ -175,11 +176,11 @@ read_by_errand (const struct bdev_io *io)
 }
 
 int
-guard_run (struct bdev_io *io, uint64_t *now)
+timeout_run (struct bdev_io *io, uint64_t *now)
 {
   if (io->op == DM_IO_WRITE)
-    return guard_write_here (io, now);
-  const int error = try_read (guard_of (io->bdev), io) ? 0 : read_by_errand (io);
+    return timeout_write_inline (io, now);
+  const int error = try_read (layer_of (io->bdev), io) ? 0 : read_by_request (io);
 
   *now = clock_now ();
   return error;

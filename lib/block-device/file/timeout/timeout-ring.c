@@ -23,10 +23,10 @@
 /* How long a thread does without a ring when it could not have one. */
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
 
-struct errand_ring {
+struct request_ring {
   struct work work;
   struct io_uring uring;
-  GQueue errands; /* in the order of submission */
+  GQueue requests; /* in the order of submission */
 };
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -35,14 +35,14 @@ static bool has_key;
 /* Atomic; ThreadSanitizer does not see that a ring is mapped where another was. */
 static unsigned int order;
 
-static __thread struct errand_ring *own;
+static __thread struct request_ring *own;
 static __thread uint64_t not_before;
 
 static void
 free_ring (void *ring)
 {
   __atomic_add_fetch (&order, 1, __ATOMIC_RELEASE);
-  io_uring_queue_exit (&((struct errand_ring *)ring)->uring);
+  io_uring_queue_exit (&((struct request_ring *)ring)->uring);
   g_free (ring);
 }
 
@@ -56,7 +56,7 @@ make_key (void)
 static void
 make_own (void)
 {
-  struct errand_ring *r = g_new0 (struct errand_ring, 1);
+  struct request_ring *r = g_new0 (struct request_ring, 1);
 
   pthread_once (&once, make_key);
   not_before = clock_now () + RETRY_NSEC;
@@ -72,7 +72,7 @@ make_own (void)
     free_ring (r);
 }
 
-static struct errand_ring *
+static struct request_ring *
 disown (void)
 {
   pthread_setspecific (key, NULL);
@@ -80,7 +80,7 @@ disown (void)
 }
 
 void
-guard_ring_quiesce (void)
+timeout_ring_quiesce (void)
 {
   if (own != NULL)
     free_ring (disown ());
@@ -88,7 +88,7 @@ guard_ring_quiesce (void)
 }
 
 bool
-guard_ring_add (struct transfer_errand *t)
+timeout_ring_add (struct transfer_request *t)
 {
   if (own == NULL && clock_now () >= not_before)
     make_own ();
@@ -98,33 +98,34 @@ guard_ring_add (struct transfer_errand *t)
   if (sqe == NULL)
     return false;
   io_uring_prep_rw (t->io.op == DM_IO_READ ? IORING_OP_READ : IORING_OP_WRITE, sqe,
-                    t->errand.guard->file->fd, t->errand.buffer, t->io.length, t->io.offset);
+                    t->timed_request.timeout_layer->file->fd, t->timed_request.buffer, t->io.length,
+                    t->io.offset);
   io_uring_sqe_set_data (sqe, t);
   t->io.generation = request_age_begin (&t->io.bdev->age);
   t->in_ring.data = t;
-  g_queue_push_tail_link (&own->errands, &t->in_ring);
+  g_queue_push_tail_link (&own->requests, &t->in_ring);
   return true;
 }
 
 static void
-take_result (struct errand_ring *r, struct transfer_errand *t, int32_t result)
+take_result (struct request_ring *r, struct transfer_request *t, int32_t result)
 {
-  g_queue_unlink (&r->errands, &t->in_ring);
+  g_queue_unlink (&r->requests, &t->in_ring);
   request_age_end (&t->io.bdev->age, t->io.generation);
   if (result < 0 ? result == -EAGAIN || result == -EINTR || result == -ECANCELED :
                    (uint64_t)result < t->io.length) {
-    guard_dispatch (&t->errand);
+    timeout_dispatch (&t->timed_request);
     return;
   }
   t->error = result < 0 ? -transfer_error (result) : 0;
   if (t->error != 0 && t->io.op == DM_IO_READ)
     memory_clear (t->io.data, t->io.length);
-  guard_finish (&t->errand);
+  timeout_finish (&t->timed_request);
 }
 
 /* False if no result has arrived. */
 static bool
-reap (struct errand_ring *r)
+reap (struct request_ring *r)
 {
   bool any = false;
 
@@ -138,9 +139,9 @@ reap (struct errand_ring *r)
 static void
 inherit (struct work *work)
 {
-  struct errand_ring *r = (struct errand_ring *)work;
+  struct request_ring *r = (struct request_ring *)work;
 
-  for (struct io_uring_cqe *cqe; r->errands.length > 0; reap (r))
+  for (struct io_uring_cqe *cqe; r->requests.length > 0; reap (r))
     if (io_uring_wait_cqe (&r->uring, &cqe) < 0)
       g_usleep (NOTICE_NSEC / 1000);
   free_ring (r);
@@ -149,38 +150,38 @@ inherit (struct work *work)
 static void
 bequeath (void)
 {
-  struct errand_ring *r = disown ();
+  struct request_ring *r = disown ();
 
   for (unsigned int n = io_uring_sq_ready (&r->uring); n > 0; n--)
-    take_result (r, r->errands.tail->data, -EAGAIN);
+    take_result (r, r->requests.tail->data, -EAGAIN);
   r->work.run = inherit;
-  if (!runner_start (&r->work))
+  if (!io_thread_start (&r->work))
     inherit (&r->work);
 }
 
 static bool
-is_any_wanted (const struct errand_ring *r)
+is_any_wanted (const struct request_ring *r)
 {
   bool any = false;
 
-  pthread_mutex_lock (&guard_lock);
-  for (const GList *l = r->errands.head; l != NULL; l = l->next)
-    any = any || ((const struct errand *)l->data)->waiter != NULL;
-  pthread_mutex_unlock (&guard_lock);
+  pthread_mutex_lock (&timeout_lock);
+  for (const GList *l = r->requests.head; l != NULL; l = l->next)
+    any = any || ((const struct timed_request *)l->data)->waiter != NULL;
+  pthread_mutex_unlock (&timeout_lock);
   return any;
 }
 
 void
-guard_submit (void)
+timeout_submit (void)
 {
   if (own != NULL && io_uring_sq_ready (&own->uring) > 0)
-    io_uring_submit (&own->uring); /* guard_await notices if that has failed */
+    io_uring_submit (&own->uring); /* timeout_await notices if that has failed */
 }
 
 void
-guard_await (void)
+timeout_await (void)
 {
-  while (own != NULL && own->errands.length > 0) {
+  while (own != NULL && own->requests.length > 0) {
     struct __kernel_timespec limit = { .tv_nsec = NOTICE_NSEC };
     struct io_uring_cqe *cqe;
     const int r = io_uring_submit_and_wait_timeout (&own->uring, &cqe, 1, &limit, NULL);

@@ -12,70 +12,70 @@
 
 #define ROUND_NSEC (NSEC_PER_SEC / 10)
 
-struct patrol {
+struct start_watchdog {
   pthread_t thread;
   pthread_cond_t ended;
   uint64_t timeout;
-  GSList *guards;
+  GSList *layers;
 };
 
-/* Owns the patrol, and keeps its guards open.  It is taken before guard_lock. */
+/* Owns the patrol, and keeps its guards open.  It is taken before timeout_lock. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct patrol *current;
+static struct start_watchdog *current;
 
 void
-guard_patrol_add (struct guard *g)
+timeout_watchdog_add (struct timeout_layer *g)
 {
   pthread_mutex_lock (&lock);
   if (current != NULL)
-    current->guards = g_slist_prepend (current->guards, g);
+    current->layers = g_slist_prepend (current->layers, g);
   pthread_mutex_unlock (&lock);
 }
 
 void
-guard_patrol_remove (struct guard *g)
+timeout_watchdog_remove (struct timeout_layer *g)
 {
   pthread_mutex_lock (&lock);
   if (current != NULL)
-    current->guards = g_slist_remove (current->guards, g);
+    current->layers = g_slist_remove (current->layers, g);
   pthread_mutex_unlock (&lock);
 }
 
 static bool
-another_answers (const struct patrol *p, const struct guard *g)
+another_answers (const struct start_watchdog *p, const struct timeout_layer *g)
 {
-  for (const GSList *l = p->guards; l != NULL; l = l->next) {
-    const struct guard *other = l->data;
+  for (const GSList *l = p->layers; l != NULL; l = l->next) {
+    const struct timeout_layer *other = l->data;
 
     if (other->medium != g->medium &&
-        !guard_silence (&other->file->common, p->timeout).neighbour_hangs)
+        !timeout_stall_time (&other->file->common, p->timeout).neighbour_hangs)
       return true;
   }
   return false;
 }
 
 static void
-check (const struct patrol *p, const struct guard *g, bool has_slept)
+check (const struct start_watchdog *p, const struct timeout_layer *g, bool has_slept)
 {
   struct block_device *bdev = &g->file->common;
 
   if (has_slept)
-    guard_excuse (bdev);
-  const struct bdev_silence s = guard_silence (bdev, p->timeout);
+    timeout_excuse (bdev);
+  const struct bdev_silence s = timeout_stall_time (bdev, p->timeout);
 
   if (s.neighbour_hangs && s.unexcused >= ROUND_NSEC && !bdev_is_given_up (bdev) &&
       another_answers (p, g))
-    guard_give_up (bdev);
+    timeout_abandon (bdev);
 }
 
 static void *
-patrol_main (void *patrol)
+watchdog_main (void *start_watchdog)
 {
-  struct patrol *p = patrol;
+  struct start_watchdog *p = start_watchdog;
 
   pthread_mutex_lock (&lock);
   for (uint64_t due = clock_now (); current == p; clock_wait (&p->ended, &lock, due)) {
-    for (const GSList *l = p->guards; l != NULL; l = l->next)
+    for (const GSList *l = p->layers; l != NULL; l = l->next)
       check (p, l->data, clock_now () > due + NSEC_PER_SEC);
     due = clock_now () + ROUND_NSEC;
   }
@@ -84,31 +84,31 @@ patrol_main (void *patrol)
 }
 
 static void
-free_patrol (struct patrol *p)
+free_watchdog (struct start_watchdog *p)
 {
   pthread_cond_destroy (&p->ended);
-  g_slist_free (p->guards);
+  g_slist_free (p->layers);
   g_free (p);
 }
 
-struct patrol *
-guard_patrol_begin (unsigned int timeout)
+struct start_watchdog *
+timeout_watchdog_begin (unsigned int timeout)
 {
-  struct patrol *p = g_new0 (struct patrol, 1);
+  struct start_watchdog *p = g_new0 (struct start_watchdog, 1);
 
   p->timeout = timeout * NSEC_PER_SEC;
   clock_cond_init (&p->ended);
   pthread_mutex_lock (&lock);
-  if (current == NULL && create_thread (&p->thread, patrol_main, p) == 0)
+  if (current == NULL && create_thread (&p->thread, watchdog_main, p) == 0)
     current = p;
   else
-    g_clear_pointer (&p, free_patrol);
+    g_clear_pointer (&p, free_watchdog);
   pthread_mutex_unlock (&lock);
   return p;
 }
 
 void
-guard_patrol_end (struct patrol *p)
+timeout_watchdog_end (struct start_watchdog *p)
 {
   if (p == NULL)
     return;
@@ -117,5 +117,5 @@ guard_patrol_end (struct patrol *p)
   pthread_cond_signal (&p->ended);
   pthread_mutex_unlock (&lock);
   pthread_join (p->thread, NULL);
-  free_patrol (p);
+  free_watchdog (p);
 }
