@@ -85,7 +85,6 @@ libdmio_core_la_SOURCES = \
 	block-device/file/storage.c \
 	block-device/file/storage.h \
 	block-device/file/timeout/medium-work.c \
-	block-device/file/timeout/medium-work.h \
 	block-device/file/timeout/probe.c \
 	block-device/file/timeout/probe.h \
 	block-device/file/timeout/timeout-calls.c \
@@ -198,6 +197,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/digest.c \
 	dm-mirror/digest.h \
 	dm-mirror/dm-mirror.h \
+	dm-mirror/extents.c \
+	dm-mirror/extents.h \
 	dm-mirror/jobs.c \
 	dm-mirror/jobs.h \
 	dm-mirror/lifecycle.c \
@@ -207,17 +208,14 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/read-balance.c \
 	dm-mirror/read-balance.h \
 	dm-mirror/start.c \
-	dm-mirror/start.h \
 	dm-mirror/status.c \
 	dm-mirror/io/hold.c \
-	dm-mirror/io/hold.h \
+	dm-mirror/io/io-private.h \
 	dm-mirror/io/leg-io-burst.c \
-	dm-mirror/io/leg-io-private.h \
 	dm-mirror/io/leg-io.c \
 	dm-mirror/io/leg-io.h \
 	dm-mirror/io/read.c \
 	dm-mirror/io/undo.c \
-	dm-mirror/io/undo.h \
 	dm-mirror/io/verify.c \
 	dm-mirror/io/verify.h \
 	dm-mirror/io/write.c \
@@ -238,41 +236,35 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/members/slots.c \
 	dm-mirror/members/slots.h \
 	dm-mirror/members/wrong-ranges.c \
-	dm-mirror/members/wrong-ranges.h \
 	dm-mirror/monitor/checkpoint.c \
-	dm-mirror/monitor/checkpoint.h \
 	dm-mirror/monitor/free-space.c \
 	dm-mirror/monitor/free-space.h \
 	dm-mirror/monitor/health.c \
 	dm-mirror/monitor/health.h \
+	dm-mirror/monitor/monitor-private.h \
 	dm-mirror/monitor/monitor.c \
-	dm-mirror/monitor/monitor.h \
 	dm-mirror/monitor/outside-check.c \
-	dm-mirror/monitor/outside-check.h \
 	dm-mirror/monitor/outside-writes.c \
 	dm-mirror/monitor/outside-writes.h \
 	dm-mirror/monitor/probation.c \
-	dm-mirror/monitor/probation.h \
 	dm-mirror/monitor/slow-legs.c \
 	dm-mirror/monitor/slow-legs.h \
 	dm-mirror/monitor/watchdog.c \
-	dm-mirror/monitor/watchdog.h \
 	dm-mirror/repair/compare.c \
 	dm-mirror/repair/compare.h \
 	dm-mirror/repair/evidence.c \
-	dm-mirror/repair/evidence.h \
 	dm-mirror/repair/mirror-damage.c \
 	dm-mirror/repair/mirror-damage.h \
 	dm-mirror/repair/recent-set.c \
 	dm-mirror/repair/recent-set.h \
 	dm-mirror/repair/reclaim.c \
-	dm-mirror/repair/reclaim.h \
 	dm-mirror/repair/reconcile.c \
 	dm-mirror/repair/reconcile.h \
 	dm-mirror/repair/remote-compare.c \
 	dm-mirror/repair/remote-compare.h \
 	dm-mirror/repair/repair-io.c \
 	dm-mirror/repair/repair-io.h \
+	dm-mirror/repair/repair-private.h \
 	dm-mirror/repair/repair.c \
 	dm-mirror/repair/repair.h \
 	dm-mirror/repair/resync.c \
@@ -328,13 +320,9 @@ libdmio_volume_la_SOURCES = \
 	assemble/plan.c \
 	assemble/plan.h \
 	assemble/recognise.c \
-	assemble/recognise.h \
 	assemble/scan.c \
 	assemble/scan.h \
-	backup/extents.c \
-	backup/extents.h \
 	backup/snapshot.c \
-	backup/snapshot.h \
 	backup/tracker.c \
 	backup/tracker.h \
 	cluster/claim.c \
@@ -368,7 +356,6 @@ libdmio_volume_la_SOURCES = \
 	devices/overwrite.c \
 	devices/overwrite.h \
 	devices/sum-files.c \
-	devices/sum-files.h \
 	devices/sum-store.c \
 	devices/sum-store.h \
 	devices/write-gate.c \
@@ -380,15 +367,14 @@ libdmio_volume_la_SOURCES = \
 	inspect/disk-label.c \
 	inspect/disk-label.h \
 	inspect/disks.c \
-	inspect/disks.h \
 	inspect/foreign.c \
 	inspect/foreign.h \
+	inspect/inspect-private.h \
 	inspect/inspect.c \
 	inspect/inspect.h \
 	inspect/membership.c \
 	inspect/membership.h \
 	inspect/partition-table.c \
-	inspect/partition-table.h \
 	inspect/sidecar.c \
 	inspect/sidecar.h \
 	inspect/stack.c \
@@ -396,19 +382,15 @@ libdmio_volume_la_SOURCES = \
 	inspect/state-file.c \
 	inspect/state-file.h \
 	volume/apply.c \
-	volume/apply.h \
 	volume/backup-delta.c \
-	volume/backup-delta.h \
 	volume/backup-targets.c \
 	volume/backup-targets.h \
 	volume/events.c \
 	volume/events.h \
 	volume/health-events.c \
-	volume/health-events.h \
 	volume/no-log.c \
-	volume/no-log.h \
 	volume/reader.c \
-	volume/reader.h \
+	volume/reconfigure-log.c \
 	volume/reconfigure.c \
 	volume/registry.c \
 	volume/registry.h \
@@ -421,7 +403,6 @@ libdmio_volume_la_SOURCES = \
 	volume/volume.c \
 	volume/volume.h \
 	volume/members/closing.c \
-	volume/members/closing.h \
 	volume/members/cluster.c \
 	volume/members/cluster.h \
 	volume/members/labels.c \
@@ -443,7 +424,6 @@ libdmio_volume_la_SOURCES = \
 	volume/members/spares.c \
 	volume/members/spares.h \
 	volume/scrub/scrub-file.c \
-	volume/scrub/scrub-file.h \
 	volume/scrub/scrub-record.c \
 	volume/scrub/scrub-record.h \
 	volume/scrub/scrub.c \

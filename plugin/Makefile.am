@@ -29,17 +29,16 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	$(in_both_plugins) \
 	dmio.c \
 	peer.c \
-	peer.h \
+	plugin-private.h \
 	shutdown.c \
-	shutdown.h \
 	control/attachment.c \
 	control/attachment.h \
 	control/backup-stream.c \
-	control/backup-stream.h \
 	control/backup-wire.c \
 	control/backup-wire.h \
 	control/clients.c \
 	control/clients.h \
+	control/control-private.h \
 	control/control-socket.c \
 	control/control-socket.h \
 	control/control.c \
@@ -59,11 +58,9 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/socket-owner.c \
 	control/socket-owner.h \
 	control/span.c \
-	control/span.h \
 	control/status.c \
 	control/status.h \
-	control/wait.c \
-	control/wait.h
+	control/wait.c
 nbdkit_dmio_plugin_la_LIBADD = $(volume_libs) $(JSON_GLIB_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
@@ -71,18 +68,14 @@ EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 nbdkit_dmio_leg_plugin_la_SOURCES = \
 	$(in_both_plugins) \
 	leg/digests.c \
-	leg/digests.h \
 	leg/directory.c \
-	leg/directory.h \
 	leg/export.c \
-	leg/export.h \
 	leg/fence.c \
 	leg/fence.h \
 	leg/label-file.c \
-	leg/label-file.h \
+	leg/leg-private.h \
 	leg/leg.c \
 	leg/options.c \
-	leg/options.h \
 	leg/recent-writes.c \
 	leg/recent-writes.h \
 	leg/written-sums.c \
@@ -99,7 +92,9 @@ uninstall-hook:
 	rm -f "$(DESTDIR)$(plugindir)/nbdkit-dmio-plugin.so" "$(DESTDIR)$(plugindir)/nbdkit-dmio-leg-plugin.so"
 
 bin_PROGRAMS = dmioctl
+include tool/offline.am
 dmioctl_SOURCES = \
+	$(offline_sources) \
 	control/attachment.c \
 	control/backup-wire.c \
 	control/message.c \
@@ -126,114 +121,40 @@ dmioctl_SOURCES = \
 	tool/dmioctl-value.c \
 	tool/dmioctl-value.h \
 	tool/dmioctl.c \
-	tool/names.c \
-	tool/names.h \
 	tool/options.c \
 	tool/options.h \
-	tool/probe.c \
-	tool/probe.h \
 	tool/progress.c \
 	tool/progress.h \
 	tool/rpc-client.c \
 	tool/rpc-client.h \
 	tool/terminal.c \
 	tool/terminal.h \
+	tool/tool-private.h \
 	tool/upgrade.c \
-	tool/upgrade.h \
-	tool/volume.c \
-	tool/volume.h \
+	tool/attach/attach-private.h \
 	tool/attach/attach.c \
 	tool/attach/attach.h \
 	tool/attach/fuse.c \
-	tool/attach/fuse.h \
 	tool/attach/kernel.c \
-	tool/attach/kernel.h \
 	tool/attach/relay.c \
-	tool/attach/relay.h \
 	tool/attach/samples.c \
-	tool/attach/samples.h \
 	tool/attach/state.c \
-	tool/attach/state.h \
 	tool/attach/supervisor.c \
 	tool/attach/supervisor.h \
 	tool/attach/upstream.c \
-	tool/attach/upstream.h \
-	tool/backup/backup.c \
-	tool/backup/backup.h \
-	tool/backup/clone.c \
-	tool/backup/clone.h \
-	tool/backup/header.c \
-	tool/backup/header.h \
-	tool/backup/hook.c \
-	tool/backup/hook.h \
-	tool/backup/import.c \
-	tool/backup/import.h \
-	tool/backup/io.c \
-	tool/backup/io.h \
-	tool/backup/show.c \
-	tool/backup/show.h \
-	tool/backup/source.c \
-	tool/backup/source.h \
-	tool/backup/spool.c \
-	tool/backup/spool.h \
-	tool/backup/target.c \
-	tool/backup/target.h \
-	tool/backup/verify.c \
-	tool/backup/verify.h \
-	tool/backup/watch.c \
-	tool/backup/watch.h \
-	tool/create/create.c \
-	tool/create/create.h \
-	tool/create/image.c \
-	tool/create/image.h \
-	tool/create/location.c \
-	tool/create/location.h \
-	tool/create/machines.c \
-	tool/create/machines.h \
-	tool/create/new-file.c \
-	tool/create/new-file.h \
-	tool/create/source-leg.c \
-	tool/create/source-leg.h \
-	tool/create/unfinished.c \
-	tool/create/unfinished.h \
-	tool/disks/examine.c \
-	tool/disks/examine.h \
-	tool/disks/label.c \
-	tool/disks/label.h \
-	tool/disks/relabel.c \
-	tool/disks/relabel.h \
-	tool/service/boot-mounts.c \
-	tool/service/boot-mounts.h \
-	tool/service/daemon.c \
-	tool/service/daemon.h \
-	tool/service/dry-run.c \
-	tool/service/dry-run.h \
-	tool/service/mirrors.c \
-	tool/service/mirrors.h \
-	tool/service/owner.c \
-	tool/service/owner.h \
-	tool/service/register.c \
-	tool/service/register.h \
-	tool/service/service.c \
-	tool/service/service.h \
 	tool/status/advice.c \
-	tool/status/advice.h \
 	tool/status/clients.c \
 	tool/status/clients.h \
 	tool/status/health.c \
 	tool/status/health.h \
 	tool/status/list.c \
-	tool/status/list.h \
 	tool/status/metrics-all.c \
-	tool/status/metrics-all.h \
 	tool/status/metrics-classic.c \
-	tool/status/metrics-classic.h \
 	tool/status/report.c \
-	tool/status/report.h \
 	tool/status/short-names.c \
 	tool/status/short-names.h \
-	tool/status/wait.c \
-	tool/status/wait.h
+	tool/status/status-private.h \
+	tool/status/wait.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
 dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBNBD_LIBS) \

@@ -20,7 +20,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "peer.h"
+#include "plugin-private.h"
 
 /* Of the fields of /proc/PID/stat that follow the name, counted from 0. */
 #define START_FIELD 19

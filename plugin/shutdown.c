@@ -14,7 +14,7 @@
 
 #include <glib.h>
 
-#include "shutdown.h"
+#include "plugin-private.h"
 #include "request/request.h"
 
 #define PAUSE_USEC 20000

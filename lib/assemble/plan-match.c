@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "assemble/plan-private.h"
-#include "assemble/recognise.h"
 
 /* The arguments and results of recognise. */
 struct matching {

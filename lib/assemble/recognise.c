@@ -17,7 +17,7 @@
 
 #include "dm-io.h"
 #include "inspect/identity.h"
-#include "assemble/recognise.h"
+#include "assemble/plan-private.h"
 
 G_STATIC_ASSERT (DM_IO_MAX_REGIONS <= 8 * sizeof (unsigned long));
 

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "config/owner.h"
-#include "backup/snapshot.h"
+#include "backup/tracker.h"
 
 #define MAX_SAVED_BYTES ((size_t)64 << 20)
 #define STALL_NSEC (2 * NSEC_PER_SEC)

@@ -14,7 +14,7 @@
 
 #include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
-#include "devices/sum-files.h"
+#include "devices/sum-store.h"
 #include "devices/write-gate.h"
 #include "dm-io/overlay.h"
 #include "dm-sum/sum-format.h"

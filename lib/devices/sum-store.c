@@ -14,7 +14,6 @@
 
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
-#include "devices/sum-files.h"
 #include "devices/sum-store.h"
 #include "dm-io/digests.h"
 #include "dm-io/window.h"

@@ -26,4 +26,13 @@ extern struct dm_sum_store sum_store_interface (struct sum_store *s);
 /* Remove the checksums of the copy of the log D, of any kind, unless they are open. */
 extern void sum_store_remove (struct device *d);
 
+/* sum-files.c: The stores of checksums for copies of the log that are files; they need no context.
+ */
+extern const struct dm_sum_store sum_files;
+/* With overlays on the files that exist (M4). */
+extern const struct dm_sum_store sum_files_to_read;
+
+/* Remove the checksums of the copy of the log at PLACE, where a symbolic link may be now. */
+extern void sum_files_remove (const char *place);
+
 #endif /* DMIO_DEVICES_SUM_STORE_H */

@@ -7,17 +7,14 @@
 
 #include <config.h>
 
-#include "dm-mirror/monitor/outside-check.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/start.h"
+#include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/monitor/checkpoint.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/monitor/monitor.h"
 #include "dm-mirror/monitor/slow-legs.h"
-#include "dm-mirror/monitor/probation.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/resync.h"
@@ -26,7 +23,6 @@
 #include "dm-mirror/members/slots.h"
 #include "dm-mirror/monitor/free-space.h"
 #include "dm-mirror/repair/unverified.h"
-#include "dm-mirror/monitor/watchdog.h"
 
 /* A mirror without a log has at most the first, and one that is read-only the first three. */
 static const struct mirror_job jobs[] = {

@@ -120,4 +120,12 @@ mirror_is_superseded (const struct dm_mirror *m)
 /* Sets *ERROR to a message for the user, to be freed with g_free, and is false. */
 #define REFUSE(error, ...) (*(error) = g_strdup_printf (__VA_ARGS__), false)
 
+/* start.c: The start of a mirror with a log: which legs can be used (S2, S4).  Has no state. */
+
+/* Compare LEGS with what the log has recorded, give each its first state, and record that.  False,
+ * with a message in *ERROR, if the mirror must not be started.
+ */
+extern bool assemble_mirror (struct dm_mirror *m, unsigned int num_legs,
+                             const struct dm_mirror_leg *legs, char **error);
+
 #endif /* DMIO_MIRROR_PRIVATE_H */

@@ -27,9 +27,9 @@
 #include <inttypes.h>
 
 #include "dm-io/samples.h"
-#include "dm-mirror/start.h"
+#include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/monitor/checkpoint.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/members/examine.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/io/verify.h"

@@ -10,13 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dm-mirror/monitor/outside-check.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/repair/scrub.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/monitor/monitor.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/repair/resync.h"
 #include "dm-mirror/repair/scan.h"

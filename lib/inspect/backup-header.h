@@ -11,7 +11,7 @@
 #ifndef DMIO_BACKUP_HEADER_H
 #define DMIO_BACKUP_HEADER_H
 
-#include "backup/extents.h"
+#include "dm-mirror/extents.h"
 #include "config/spec.h"
 
 #define BACKUP_SIDECAR ".dmbackup"

@@ -21,7 +21,7 @@
 #include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
 #include "inspect/contents.h"
-#include "inspect/partition-table.h"
+#include "inspect/inspect-private.h"
 #include "inspect/disk-label.h"
 
 #define MIB ((sector_t)2048)

@@ -9,7 +9,7 @@
 #include <xxhash.h>
 
 #include "inspect/disk-label.h"
-#include "inspect/partition-table.h"
+#include "inspect/inspect-private.h"
 #include "inspect/sidecar.h"
 
 #define VERSION_WITH_LEG 1

@@ -9,7 +9,7 @@
 #include <libudev.h>
 
 #include "config/disk-list.h"
-#include "inspect/disks.h"
+#include "inspect/inspect-private.h"
 
 /* Devices are stacked no deeper. */
 #define MAX_DEPTH 8

@@ -17,7 +17,7 @@
 #include "block-device/file/open-file.h"
 #include "config/record.h"
 #include "inspect/contents.h"
-#include "inspect/disks.h"
+#include "inspect/inspect-private.h"
 #include "inspect/inspect.h"
 #include "inspect/sidecar.h"
 

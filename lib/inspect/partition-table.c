@@ -9,7 +9,7 @@
 #include <zlib.h>
 #include <string.h>
 
-#include "inspect/partition-table.h"
+#include "inspect/inspect-private.h"
 
 #define DOS_ID_AT 440
 #define DOS_ENTRY_AT 446

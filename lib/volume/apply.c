@@ -13,7 +13,7 @@
 
 #include "assemble/scan.h"
 #include "block-device/file/timeout/timeout.h"
-#include "volume/apply.h"
+#include "volume/volume-private.h"
 
 /* A log that is still changing is another server's, and then the next steps refuse the start. */
 #define MOST_RENEWALS 2

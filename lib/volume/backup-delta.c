@@ -9,7 +9,7 @@
 
 #include <xxhash.h>
 
-#include "volume/backup-delta.h"
+#include "volume/backup-targets.h"
 #include "config/owner.h"
 
 struct delta {

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "dm-mirror/monitor/health.h"
-#include "volume/health-events.h"
+#include "volume/volume-private.h"
 
 #define NO_EVENT NOTICE_KINDS
 

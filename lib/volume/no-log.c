@@ -5,7 +5,7 @@
 
 #include <config.h>
 
-#include "volume/no-log.h"
+#include "volume/volume-private.h"
 
 /* The path of the sidecar, if it and REGION are files; else NULL. */
 static const char *

@@ -3,14 +3,14 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See reader.h.  Nothing here changes after reader_new. */
+/* See volume-private.h.  Nothing here changes after reader_new. */
 
 #include <config.h>
 
 #include <string.h>
 
 #include "dm-log/log-describe.h"
-#include "volume/reader.h"
+#include "volume/volume-private.h"
 
 #define SUPERS_BYTES ((size_t)2 * LOG_BLOCK)
 

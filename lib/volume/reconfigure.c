@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The commands that change a running volume.  They keep the legs and their sidecars in step, in
- * such an order that a start finds its log whenever the server dies.
+/* The commands that change the legs, spares and settings of a running volume.  They keep the legs
+ * and their sidecars in step, in such an order that a start finds its log whenever the server dies.
  */
 
 #include <config.h>
@@ -26,8 +26,8 @@
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
-static bool
-is_writable (const struct volume *v, char **error)
+bool
+volume_is_writable (const struct volume *v, char **error)
 {
   return !v->params.readonly ||
          refuse (error, "the server was started with readonly=yes, and changes nothing; start it "
@@ -39,7 +39,7 @@ volume_may_change (struct volume *v, bool needs_copy, char **error)
 {
   struct dm_log_copy_status copy;
 
-  if (!is_writable (v, error))
+  if (!volume_is_writable (v, error))
     return false;
   dm_mirror_rouse (v->mirror); /* for its watchdog */
   if (v->log == NULL)
@@ -81,9 +81,8 @@ begin (struct volume *v, const struct volume_change *c, char **error)
   return volume_may_change (v, true, error) ? volume_find_leg (v, c->what, error) : -1;
 }
 
-/* End a command: the jobs of an idle mirror have to follow it.  Returns OK. */
-static bool
-end (struct volume *v, bool ok)
+bool
+volume_end_change (struct volume *v, bool ok)
 {
   dm_mirror_rouse (v->mirror);
   return ok;
@@ -98,7 +97,7 @@ volume_leg_fail (struct volume *v, struct volume_change *c, char **error)
 {
   const int slot = begin (v, c, error);
 
-  return end (v, slot >= 0 && legs_fail (v->legs, slot, error));
+  return volume_end_change (v, slot >= 0 && legs_fail (v->legs, slot, error));
 }
 
 /* False if the leg or the region that TEXT means hangs: a look at it might never end (P2). */
@@ -194,9 +193,8 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
   return ok;
 }
 
-/* True if SPEC is all of a disk that has or is to get a label. */
-static bool
-is_for_label (const struct volume *v, const struct spec *spec)
+bool
+volume_labels_disk (const struct volume *v, const struct spec *spec)
 {
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen =
@@ -230,7 +228,7 @@ find_disk (struct volume *v, const char *text, const struct volume_change *c)
     spec_unref (spec);
     spec = is_wanted ? spec_parse_region (whole, NULL) : NULL;
   }
-  return c->recorded == NULL && is_for_label (v, spec) ? g_steal_pointer (&spec) : NULL;
+  return c->recorded == NULL && volume_labels_disk (v, spec) ? g_steal_pointer (&spec) : NULL;
 }
 
 /* A new disk may have the place of the leg that it replaces.  The user has been asked about all of
@@ -393,9 +391,9 @@ volume_leg_add (struct volume *v, struct volume_change *c, char **error)
     v->returns != NULL && c->what[0] == '/' ? spec_parse_region (c->what, NULL) : NULL;
 
   if (disk != NULL && returns_find_last (v->returns, disk))
-    return end (v, true);
-  return end (v,
-              volume_may_change (v, true, error) && add_member (v, c->what, NULL, NULL, c, error));
+    return volume_end_change (v, true);
+  return volume_end_change (v, volume_may_change (v, true, error) &&
+                                 add_member (v, c->what, NULL, NULL, c, error));
 }
 
 /* The sidecar goes first: if the server dies in between, the next one finds a leg without a copy,
@@ -433,7 +431,7 @@ volume_remove_replaced (void *context, unsigned int slot, char **error)
                   remove_slot (v, slot, NULL, error);
 
   __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
-  return end (v, ok);
+  return volume_end_change (v, ok);
 }
 
 bool
@@ -443,13 +441,13 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
   struct damage_list *damage;
 
   if (witness != NULL)
-    return end (v, volume_may_change (v, true, error) &&
-                     log_files_change (v->files, witness, NULL, &c->cmd, error));
+    return volume_end_change (v, volume_may_change (v, true, error) &&
+                                   log_files_change (v->files, witness, NULL, &c->cmd, error));
 
   const int slot = begin (v, c, error);
   const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
   if (slot < 0 || !leaves_quorum (v, slot, error) || !remove_slot (v, slot, &c->cmd, error))
-    return end (v, false);
+    return volume_end_change (v, false);
   remark_on_quorum (v, quorum, &c->cmd);
   damage = g_new (struct damage_list, 1);
   dm_mirror_get_damage (v->mirror, damage);
@@ -459,7 +457,7 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
             "keep it until a scrub has emptied the list",
             dm_mirror_leg_id (v->mirror, slot));
   g_free (damage);
-  return end (v, true);
+  return volume_end_change (v, true);
 }
 
 /* The leg keeps its place, and the region that was to take it is removed.  Not while the leg is
@@ -489,8 +487,8 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
   char number[16];
 
   if (witness != NULL)
-    return end (v, volume_may_change (v, true, error) &&
-                     add_member (v, c->to, NULL, witness, c, error));
+    return volume_end_change (v, volume_may_change (v, true, error) &&
+                                   add_member (v, c->to, NULL, witness, c, error));
 
   const int slot = begin (v, c, error);
   if (slot < 0)
@@ -499,8 +497,8 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
 
   g_autofree char *vote = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
   if (c->to != NULL)
-    return end (v, add_member (v, c->to, number, vote, c, error));
-  return end (v, cancel_replace (v, slot, &c->cmd, error));
+    return volume_end_change (v, add_member (v, c->to, number, vote, c, error));
+  return volume_end_change (v, cancel_replace (v, slot, &c->cmd, error));
 }
 
 /* For commands that would not take its vote along. */
@@ -530,7 +528,8 @@ volume_leg_move (struct volume *v, struct volume_change *c, char **error)
 
   if (slot >= 0)
     free_slots (v);
-  return end (v, slot >= 0 && follow_leg (v, legs_move (v->legs, slot, place, error), &c->cmd));
+  return volume_end_change (v, slot >= 0 &&
+                                 follow_leg (v, legs_move (v->legs, slot, place, error), &c->cmd));
 }
 
 bool
@@ -538,8 +537,8 @@ volume_leg_rename (struct volume *v, struct volume_change *c, char **error)
 {
   const int slot = begin (v, c, error);
 
-  return end (v, slot >= 0 && spec_is_name (c->to, error) &&
-                   dm_mirror_rename (v->mirror, slot, c->to, error) == 0);
+  return volume_end_change (v, slot >= 0 && spec_is_name (c->to, error) &&
+                                 dm_mirror_rename (v->mirror, slot, c->to, error) == 0);
 }
 
 /* Also if it cannot grow, disks may have a new size. */
@@ -553,7 +552,7 @@ volume_grow (struct volume *v, struct volume_change *c, char **error)
   const bool ok = legs_grow (v->legs, log_files_make_room, v->files, &c->cmd, error);
 
   spares_check (v->spares, &c->cmd);
-  return end (v, ok);
+  return volume_end_change (v, ok);
 }
 
 /*----------------------------------------------------------------------
@@ -582,10 +581,11 @@ volume_spare_add (struct volume *v, struct volume_change *c, char **error)
     return false;
 
   AUTO_SPEC *given = spec_parse_region (c->what, error);
-  AUTO_SPEC *spec =
-    given == NULL           ? NULL :
-    is_for_label (v, given) ? labelling_add (&labels, v->devices, v->log, given, &cmd, error) :
-                              spec_ref (given);
+  AUTO_SPEC *spec = given == NULL ?
+                      NULL :
+                    volume_labels_disk (v, given) ?
+                      labelling_add (&labels, v->devices, v->log, given, &cmd, error) :
+                      spec_ref (given);
 
   c->cmd.asked = cmd.asked && c->cmd.ask;
   if (cmd.asked && !c->cmd.asked)
@@ -633,170 +633,4 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
             "it: remove that before the next start",
             c->what, key, given);
   return true;
-}
-
-/*----------------------------------------------------------------------
- * The log, checksums and resync
- */
-
-/* A file or disk of this host would be missing on every other. */
-static bool
-may_be_log (struct volume *v, const char *text, char **error)
-{
-  if (v->cluster != NULL && !nbdev_is_uri (text))
-    return refuse (
-      error,
-      "log copy '%s': other hosts could not reach it; 'dmioctl add ADDRESS,witness' adds a voter",
-      text);
-  return spares_allow_log (v->spares, text, error);
-}
-
-/* As log_files_change.  A whole disk gets a label, unless only this release could read that (U1).
- */
-static bool
-change_log (struct volume *v, const char *from, const char *to, struct command_context *cmd,
-            char **error)
-{
-  struct labelling labels = { .undo = NULL };
-  AUTO_SPEC *given =
-    to != NULL && dm_log_features (v->log) & DM_LOG_DISK_LABELS ? spec_parse_log (to, NULL) : NULL;
-  const bool is_disk = v->params.label_disks && is_for_label (v, given);
-  AUTO_SPEC *part = is_disk ? labelling_add (&labels, v->devices, v->log, given, cmd, error) : NULL;
-  g_autofree char *place = part != NULL ? spec_absolute_text (part) : g_strdup (to);
-  const uint64_t named = registry_named_copies (v->registry);
-  const bool ok = *error == NULL && log_files_change (v->files, from, place, cmd, error);
-
-  if (ok) {
-    overwrite_report (&v->owner, cmd, given, labels.lost);
-    registry_retire_copies (v->registry, named);
-    registry_update (v->registry);
-    returns_review (v->returns);
-  }
-  labelling_end (&labels, ok, &v->owner);
-  return ok;
-}
-
-/* Another copy can be named also if none can be written. */
-bool
-volume_log_add (struct volume *v, struct volume_change *c, char **error)
-{
-  return end (v, volume_may_change (v, false, error) && may_be_log (v, c->what, error) &&
-                   change_log (v, NULL, c->what, &c->cmd, error));
-}
-
-bool
-volume_log_remove (struct volume *v, struct volume_change *c, char **error)
-{
-  return end (v,
-              volume_may_change (v, true, error) && change_log (v, c->what, NULL, &c->cmd, error));
-}
-
-bool
-volume_log_move (struct volume *v, struct volume_change *c, char **error)
-{
-  return end (v, volume_may_change (v, true, error) && may_be_log (v, c->to, error) &&
-                   change_log (v, c->what, c->to, &c->cmd, error));
-}
-
-static void
-keep_sums_failure (void *context, const struct event *event)
-{
-  if (event->kind == NOTICE_SUMS_COPY_FAILED)
-    g_string_printf (context, " (last report: %s)", event->message);
-}
-
-/* Checksums protect nothing without a copy.  The mirror tells of each place only once, so the cause
- * may be in an event of before this command.
- */
-static bool
-check_sums_have_copy (struct volume *v, bool were_on, char **error)
-{
-  g_autoptr (GString) cause = g_string_new (NULL);
-  struct dm_sum_status sums;
-  uint64_t last;
-
-  dm_sum_get_status (v->sums, &sums);
-  if (sums.copies > 0)
-    return true;
-  events_visit (v->events, 0, EVENTS_KEPT, keep_sums_failure, cause, &last);
-  if (!were_on)
-    return refuse (error,
-                   "checksums stay off, since no copy of them can be made%s; mend the cause, or "
-                   "give them another place with 'dmioctl log add FILE'",
-                   cause->str);
-  return refuse (
-    error,
-    "checksums are on, but no copy of them is in use%s; %s until one is: mend the "
-    "cause and give this command again, or use 'dmioctl log add FILE' or 'dmioctl integrity "
-    "off'",
-    cause->str, sums.refusing ? "writes fail" : "nothing is verified");
-}
-
-static bool
-set_integrity (struct volume *v, bool on, struct command_context *cmd, char **error)
-{
-  const bool were_on = dm_sum_is_on (v->sums);
-
-  if (on && !log_files_check_sums (v->files, error))
-    return refuse (error, "%s, or make another copy with 'dmioctl log add FILE'", *error);
-  if (on)
-    log_files_report_no_sums (v->files, cmd);
-  const int r = dm_mirror_set_integrity (v->mirror, on);
-  if (r == 0 && (!on || check_sums_have_copy (v, were_on, error)))
-    return true;
-  if (on && !were_on)
-    dm_mirror_set_integrity (v->mirror, false);
-  if (r == -EIO)
-    return refuse (error, "%s, since no copy of the log can be written; try again when one can",
-                   !on                    ? "checksums stay on" :
-                   dm_sum_is_on (v->sums) ? "checksums are on only until the server ends" :
-                                            "checksums stay off");
-  if (r < 0)
-    return refuse (error, "checksums cannot be turned on: %s; try again", g_strerror (-r));
-  return false;
-}
-
-bool
-volume_upgrade (struct volume *v, struct volume_change *c, char **error)
-{
-  if (!volume_may_change (v, true, error))
-    return false;
-  if (dm_log_upgrade (v->log) != 0)
-    return refuse (error, "the log cannot be written now; the upgrade is recorded when it can");
-  labels_verify (v->labels, true);
-  return true;
-}
-
-bool
-volume_integrity_on (struct volume *v, struct volume_change *c, char **error)
-{
-  return end (v, volume_may_change (v, true, error) && set_integrity (v, true, &c->cmd, error));
-}
-
-bool
-volume_integrity_off (struct volume *v, struct volume_change *c, char **error)
-{
-  return end (v, volume_may_change (v, true, error) && set_integrity (v, false, &c->cmd, error));
-}
-
-#define NO_RESYNC "this mirror has no log (log=none), so it never copies from one leg to another"
-
-bool
-volume_resync_rate (struct volume *v, uint64_t rate, char **error)
-{
-  if (!is_writable (v, error))
-    return false;
-  if (v->log != NULL)
-    dm_mirror_set_rate (v->mirror, rate);
-  return v->log != NULL || refuse (error, NO_RESYNC);
-}
-
-bool
-volume_resync_pause (struct volume *v, bool paused, char **error)
-{
-  if (!is_writable (v, error))
-    return false;
-  if (v->log != NULL)
-    dm_mirror_set_paused (v->mirror, paused);
-  return v->log != NULL || refuse (error, NO_RESYNC);
 }

@@ -23,17 +23,14 @@
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
 #include "inspect/mounted.h"
-#include "volume/apply.h"
+#include "volume/volume-private.h"
 #include "volume/events.h"
 #include "volume/members/labels.h"
-#include "volume/no-log.h"
-#include "volume/reader.h"
 #include "volume/registry.h"
 #include "volume/members/returns.h"
 #include "volume/run.h"
 #include "volume/members/spares.h"
 #include "backup/tracker.h"
-#include "volume/volume-private.h"
 #include "volume/volume.h"
 
 #define SPARE_AFTER_NSEC (600 * NSEC_PER_SEC)

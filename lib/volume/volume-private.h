@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What the files of struct volume share: volume.c (life and requests), assemble.c (the start,
+/* What the files of struct volume share: volume.c (life and requests), start.c (the start,
  * with apply.c) and reconfigure.c (the commands).  Each calls only those named after it.  The
  * fields do not change after volume_assemble; each module behind them has its own locks.
  */
@@ -11,10 +11,15 @@
 #ifndef DMIO_VOLUME_PRIVATE_H
 #define DMIO_VOLUME_PRIVATE_H
 
-#include "dm-mirror/dm-mirror.h"
-#include "volume/members/cluster.h"
+#include "cluster/claim.h"
 #include "config/owner.h"
 #include "config/params-source.h"
+#include "devices/labelling.h"
+#include "dm-mirror/dm-mirror.h"
+#include "inspect/inspect.h"
+#include "volume/events.h"
+#include "volume/members/cluster.h"
+#include "volume/scrub/scrub.h"
 
 struct volume {
   struct volume_owner owner;
@@ -54,6 +59,11 @@ struct volume {
 
 /* May a command begin?  NEEDS_COPY: only if a copy of the log can record it. */
 extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);
+extern bool volume_is_writable (const struct volume *v, char **error);
+/* End a command: the jobs of an idle mirror have to follow it.  Returns OK. */
+extern bool volume_end_change (struct volume *v, bool ok);
+/* True if SPEC is all of a disk that has or is to get a label. */
+extern bool volume_labels_disk (const struct volume *v, const struct spec *spec);
 /* The slot of the leg that the user calls TEXT, or -1. */
 extern int volume_find_leg (struct volume *v, const char *text, char **error);
 /* See log_files_open_for_leg. */
@@ -63,5 +73,73 @@ extern int volume_open_copies (struct volume *v, const char *id, char **error);
 extern bool volume_use_spare (void *context, unsigned int number, const struct spec *spare,
                               const struct identity *recorded, char **error);
 extern bool volume_remove_replaced (void *context, unsigned int slot, char **error);
+
+/* apply.c: The first half of a start (L6): the members are looked for, and opened as the plan says.
+ * What NBD servers then tell, or a log that has changed before it was locked, leads to a new plan.
+ * Nothing is written, except labels on the empty disks of a new mirror.
+ */
+
+/* All zero at first. */
+struct application {
+  struct seeds seeds;
+  struct inspections *seen;
+  struct plan *plan;
+  struct labelling labels;
+  struct start_watchdog *start_watchdog;
+};
+
+/* Sets the devices, legs and files of V.  *A is to be cleared in any case. */
+extern bool apply_open (struct application *a, struct volume *v, char **error);
+
+/* Q5: a term that is raised on leg servers ends the old server.  So what would refuse a start
+ * because of its regions is looked for before that, by a log that the old server may still change.
+ */
+extern bool apply_precheck (const struct application *a, struct volume *v, char **error);
+
+/* The term has been taken: what is on leg servers that have not taken it is missing. */
+extern void apply_close_unclaimed (const struct application *a, struct volume *v);
+
+/* Unless it HAS_STARTED, new files and labels are taken back, and all is closed for that. */
+extern void apply_end (struct application *a, struct volume *v, bool has_started);
+
+/* health-events.c: Turns changes of the mirror's health into events (H1), and has the scrub save a
+ * list of damage that has changed.
+ */
+struct health_events;
+
+/* Before dm_mirror_start.  TIMEOUT is timeout=, in seconds. */
+extern struct health_events *health_events_new (struct dm_mirror *mirror, struct events *events,
+                                                struct scrub *scrub, unsigned int timeout);
+/* After dm_mirror_free. */
+extern void health_events_free (struct health_events *h);
+
+/* no-log.c: A start with log=none must not serve regions of which a log says that they differ. */
+
+/* True if the N REGIONS have no log beside them, or it says that they are alike. */
+extern bool no_log_is_allowed (struct inspections *all, struct spec *const *regions, unsigned int n,
+                               const struct volume_owner *owner, char **error);
+
+/* reader.c: What a volume with readonly=yes needs besides overlays (M4).  It holds no term, and
+ * servers have no locks, so nothing keeps a writer away from a log that is on NBD servers.  But a
+ * writer records its start there before it writes a leg: a read is right if the superblocks are
+ * unchanged after it.
+ */
+struct reader;
+
+/* Before the log is loaded from these copies, which are overlays.  NULL if a writer has started
+ * since they were opened.  After that any thread can call the other functions.
+ */
+extern struct reader *reader_new (const struct volume_owner *owner, struct claim *claim,
+                                  unsigned int num_copies, const struct dm_log_copy *copies,
+                                  char **error);
+extern void reader_free (struct reader *reader);
+
+/* After a read.  False if that cannot be found out, or a writer has started: then the claim is
+ * lost.  True for NULL.
+ */
+extern bool reader_is_alone (struct reader *reader);
+
+/* The owner's sink, where notices of repairs say that nothing was written. */
+extern struct notice_sink reader_sink (struct reader *reader);
 
 #endif /* DMIO_VOLUME_PRIVATE_H */

@@ -14,16 +14,14 @@
 #include "volume/backup-targets.h"
 #include "config/record.h"
 #include "inspect/stack.h"
-#include "volume/health-events.h"
+#include "volume/volume-private.h"
 #include "volume/members/labels.h"
 #include "volume/members/log-files.h"
-#include "volume/reader.h"
 #include "volume/registry.h"
 #include "volume/members/returns.h"
 #include "volume/run.h"
 #include "volume/members/spares.h"
 #include "volume/stats.h"
-#include "volume/volume-private.h"
 #include "volume/volume.h"
 
 struct volume *

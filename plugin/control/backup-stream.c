@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/worker.h"
-#include "control/backup-stream.h"
+#include "control/control-private.h"
 #include "control/backup-wire.h"
 #include "volume/backup-targets.h"
 

@@ -11,7 +11,7 @@
 #ifndef DMIO_BACKUP_WIRE_H
 #define DMIO_BACKUP_WIRE_H
 
-#include "backup/extents.h"
+#include "dm-mirror/extents.h"
 
 #define WIRE_VERSION 1
 

@@ -28,7 +28,7 @@
 
 #include "base/escape.h"
 #include "base/worker.h"
-#include "control/backup-stream.h"
+#include "control/control-private.h"
 #include "control/control.h"
 #include "control/device.h"
 #include "control/message.h"
@@ -36,7 +36,6 @@
 #include "control/rpc.h"
 #include "control/socket-owner.h"
 #include "control/status.h"
-#include "control/wait.h"
 #include "volume/events.h"
 
 #define MOST_READERS 16

@@ -14,7 +14,7 @@
 #include "control/exchange.h"
 #include "control/frame.h"
 #include "control/message.h"
-#include "control/span.h"
+#include "control/control-private.h"
 
 struct exchange {
   char *text;

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "control/span.h"
+#include "control/control-private.h"
 
 struct scanner {
   const char *at, *end;

@@ -11,7 +11,7 @@
 
 #include "control/message.h"
 #include "control/status.h"
-#include "control/wait.h"
+#include "control/control-private.h"
 #include "dm-mirror/monitor/health.h"
 #include "volume/events.h"
 

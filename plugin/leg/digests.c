@@ -11,7 +11,7 @@
 #include <glib.h>
 
 #include "dm-sum/dm-sum.h"
-#include "leg/digests.h"
+#include "leg/leg-private.h"
 
 /* A sector of digests stands for so much data. */
 #define UNIT ((uint64_t)REPLICA_DIGEST_UNIT * DM_SUM_BYTES)

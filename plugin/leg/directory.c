@@ -19,8 +19,7 @@
 #include <unistd.h>
 
 #include "block-device/file/open-file.h"
-#include "leg/directory.h"
-#include "leg/label-file.h"
+#include "leg/leg-private.h"
 #include "text/log.h"
 #include "cluster/machine.h"
 

@@ -17,8 +17,7 @@
 
 #include <glib.h>
 
-#include "leg/export.h"
-#include "leg/label-file.h"
+#include "leg/leg-private.h"
 #include "text/log.h"
 #include "inspect/mounted.h"
 

@@ -13,7 +13,7 @@
 
 #include "base/small-file.h"
 #include "leg/fence.h"
-#include "leg/label-file.h"
+#include "leg/leg-private.h"
 #include "text/log.h"
 #include "inspect/identity.h"
 

@@ -21,8 +21,7 @@
 
 #include "base/failure-log.h"
 #include "base/worker.h"
-#include "leg/digests.h"
-#include "leg/options.h"
+#include "leg/leg-private.h"
 #include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"

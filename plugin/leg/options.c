@@ -9,7 +9,7 @@
 
 #include "base/path.h"
 #include "base/value.h"
-#include "leg/options.h"
+#include "leg/leg-private.h"
 #include "request/listener.h"
 #include "request/request.h"
 #include "text/log.h"

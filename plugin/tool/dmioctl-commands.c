@@ -29,7 +29,7 @@
 #include "tool/disks/label.h"
 #include "tool/dmioctl-metrics.h"
 #include "tool/create/new-file.h"
-#include "tool/status/report.h"
+#include "tool/status/status-private.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
 #include "tool/status/short-names.h"

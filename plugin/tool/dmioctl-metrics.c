@@ -19,8 +19,7 @@
 
 #include <microhttpd.h>
 
-#include "tool/status/metrics-classic.h"
-#include "tool/status/metrics-all.h"
+#include "tool/status/status-private.h"
 #include "tool/dmioctl-metrics.h"
 #include "tool/names.h"
 #include "tool/dmioctl-server.h"

@@ -20,19 +20,13 @@
 #include "base/path.h"
 #include "base/value.h"
 #include "tool/attach/attach.h"
-#include "tool/backup/backup.h"
+#include "tool/tool-private.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/create/create.h"
-#include "tool/disks/examine.h"
-#include "tool/status/list.h"
 #include "tool/create/machines.h"
-#include "tool/service/mirrors.h"
 #include "tool/names.h"
-#include "tool/disks/relabel.h"
 #include "tool/dmioctl-server.h"
 #include "tool/terminal.h"
-#include "tool/upgrade.h"
-#include "tool/status/wait.h"
 
 /* The streams of jsonrpc-glib use threads of GLib.  GLib is not built with
  * ThreadSanitizer, which therefore reports races where GLib passes data between

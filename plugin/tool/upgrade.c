@@ -13,7 +13,7 @@
 #include "tool/confirm.h"
 #include "tool/names.h"
 #include "tool/dmioctl-server.h"
-#include "tool/upgrade.h"
+#include "tool/tool-private.h"
 #include "tool/dmioctl-value.h"
 
 static void

@@ -16,7 +16,7 @@
 #include "fuzz.h"
 #include "control/exchange.h"
 #include "control/frame.h"
-#include "control/span.h"
+#include "control/control-private.h"
 
 static char *
 text_of (struct span value)

@@ -160,8 +160,8 @@ def check_text(top, files):
                 yield f"{path}: includes {name}, which is not there"
             elif is_above(other, path):
                 yield f"{path}: includes {name} from a layer above"
-            elif path.suffix == ".c" and other == path.with_name(f"{path.stem}-private.h"):
-                pass  # that is a part of the same module, and builds on its public header
+            elif path.suffix == ".c" and other.match(f"{path.parent}/*-private.h"):
+                pass  # that builds on the public headers of its directory; nm shows what is called
             elif other.with_suffix("") != path.with_suffix(""):
                 graph[str(path.with_suffix(""))][str(other.with_suffix(""))].add(path.name)
     yield from circles(graph, "includes")

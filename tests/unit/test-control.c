@@ -16,7 +16,7 @@
 #include "../fuzz/fuzz.h"
 #include "control/exchange.h"
 #include "control/frame.h"
-#include "control/span.h"
+#include "control/control-private.h"
 
 static GRand *dice;
 

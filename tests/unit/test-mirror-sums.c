@@ -9,7 +9,7 @@
 
 #include <config.h>
 
-#include "dm-mirror/monitor/checkpoint.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/repair/scrub.h"
 #include "dm-sum/sum-format.h"

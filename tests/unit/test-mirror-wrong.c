@@ -9,8 +9,8 @@
 
 #include <config.h>
 
-#include "dm-mirror/monitor/monitor.h"
-#include "dm-mirror/members/wrong-ranges.h"
+#include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/members/members-private.h"
 #include "volume.h"
 
 #define BLOCK ((sector_t)DM_SUM_SECTORS)

@@ -13,7 +13,7 @@
 
 #include <glib.h>
 
-#include "assemble/recognise.h"
+#include "assemble/plan-private.h"
 
 #define MOST 4                  /* legs or regions in an example */
 

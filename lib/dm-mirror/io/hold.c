@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "dm-mirror/io/hold.h"
+#include "dm-mirror/io/io-private.h"
 #include "dm-mirror/members/members.h"
 
 static bool

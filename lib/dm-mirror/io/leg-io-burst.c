@@ -11,7 +11,7 @@
 #include <semaphore.h>
 #include <string.h>
 
-#include "dm-mirror/io/leg-io-private.h"
+#include "dm-mirror/io/io-private.h"
 
 /* Each takes a worker.  All jobs of a resync together leave some for the log. */
 #define MOST_COPIES 16

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/io/leg-io-private.h"
+#include "dm-mirror/io/io-private.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/read-balance.h"
 #include "dm-mirror/monitor/free-space.h"

@@ -23,7 +23,7 @@
 #include <string.h>
 
 #include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/io/hold.h"
+#include "dm-mirror/io/io-private.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"

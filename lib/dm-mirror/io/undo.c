@@ -11,7 +11,7 @@
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/repair-io.h"
 #include "dm-mirror/monitor/free-space.h"
-#include "dm-mirror/io/undo.h"
+#include "dm-mirror/io/io-private.h"
 #include "dm-mirror/io/verify.h"
 
 #define PIECE_BLOCKS 64

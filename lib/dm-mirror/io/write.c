@@ -24,7 +24,7 @@
 #include <string.h>
 
 #include "block-device/file/timeout/timeout.h"
-#include "dm-mirror/io/hold.h"
+#include "dm-mirror/io/io-private.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/lapse.h"
 #include "dm-mirror/io/leg-io.h"
@@ -35,7 +35,6 @@
 #include "dm-mirror/repair/repair.h"
 #include "dm-mirror/repair/resync.h"
 #include "dm-mirror/monitor/free-space.h"
-#include "dm-mirror/io/undo.h"
 #include "dm-mirror/io/verify.h"
 
 /*----------------------------------------------------------------------

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See wrong-ranges.h. */
+/* See members-private.h. */
 
 #include <config.h>
 
@@ -12,7 +12,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "dm-mirror/members/wrong-ranges.h"
+#include "dm-mirror/members/members-private.h"
 
 #define REMEMBERED_NSEC (UINT64_C (24) * 3600 * NSEC_PER_SEC)
 /* Within a range that was overwritten, some blocks may be right by chance, such as zeroes. */

@@ -7,11 +7,10 @@
 
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/monitor/checkpoint.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/monitor/monitor.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/resync.h"

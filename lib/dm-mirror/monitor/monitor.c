@@ -13,9 +13,8 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/lapse.h"
 #include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/monitor/monitor.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/slow-legs.h"
-#include "dm-mirror/monitor/probation.h"
 #include "dm-mirror/repair/unverified.h"
 #include "dm-mirror/io/verify.h"
 

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "dm-mirror/monitor/outside-check.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"

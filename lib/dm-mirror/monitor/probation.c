@@ -15,7 +15,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/monitor/slow-legs.h"
-#include "dm-mirror/monitor/probation.h"
+#include "dm-mirror/monitor/monitor-private.h"
 
 /* So many writes have to be in time before as many are not. */
 #define VOTES 3

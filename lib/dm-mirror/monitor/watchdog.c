@@ -10,7 +10,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/members/slots.h"
-#include "dm-mirror/monitor/watchdog.h"
+#include "dm-mirror/monitor/monitor-private.h"
 
 /* Between two rounds; and while a device is silent. */
 #define ROUND_NSEC (NSEC_PER_SEC / 2)

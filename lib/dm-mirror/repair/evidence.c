@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-#include "dm-mirror/repair/evidence.h"
+#include "dm-mirror/repair/repair-private.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/remote-compare.h"

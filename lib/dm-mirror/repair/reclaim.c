@@ -8,7 +8,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/scan.h"
-#include "dm-mirror/repair/reclaim.h"
+#include "dm-mirror/repair/repair-private.h"
 #include "dm-mirror/monitor/free-space.h"
 
 /* Deal with the first of COUNT sectors, and return how many.  It is a step of the resync that is

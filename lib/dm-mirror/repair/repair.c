@@ -22,14 +22,14 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "dm-mirror/repair/evidence.h"
+#include "dm-mirror/repair/repair-private.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/repair.h"
 #include "dm-mirror/repair/remote-compare.h"
-#include "dm-mirror/io/undo.h"
+#include "dm-mirror/io/io-private.h"
 #include "dm-mirror/io/verify.h"
 
 /* How often a survey is tried while the legs keep changing. */

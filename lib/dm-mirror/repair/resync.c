@@ -20,7 +20,7 @@
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/resync.h"
 #include "dm-mirror/repair/scan.h"
-#include "dm-mirror/repair/reclaim.h"
+#include "dm-mirror/repair/repair-private.h"
 #include "dm-mirror/repair/remote-compare.h"
 
 /* How much one job takes at once: so many bytes, or this part of the volume if that is more.

@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "config/owner.h"
 #include "config/spec.h"
-#include "volume/members/closing.h"
+#include "volume/members/legs.h"
 
 /* How long closing_await waits for requests under way. */
 #define SOON_NSEC (2 * NSEC_PER_SEC)

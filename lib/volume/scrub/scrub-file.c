@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "block-device/file/timeout/timeout.h"
-#include "volume/scrub/scrub-file.h"
+#include "volume/scrub/scrub-record.h"
 #include "inspect/sidecar.h"
 
 struct scrub_files {

@@ -14,6 +14,9 @@
 #include <stdint.h>
 
 #include "base/damage.h"
+#include "config/owner.h"
+#include "dm-log/dm-log.h"
+#include "volume/members/labels.h"
 
 /* No text is longer, in bytes.  Full lists take a sixth of it. */
 #define SCRUB_RECORD_MAX (1 << 20)
@@ -69,5 +72,24 @@ extern char *scrub_record_compose (const struct scrub_record *record, const char
  */
 extern bool scrub_record_parse (const char *text, size_t length, const char *uuid, uint64_t sectors,
                                 struct scrub_record *record);
+
+/* scrub-file.c: Saves the record of the scrub in a sidecar file of each copy of the log that is a
+ * file: .dmscrub instead of .dmlog.  A file that is lost or damaged costs only the progress, and
+ * the detail of a long list of damage.  For one thread at a time.
+ */
+struct scrub_files;
+
+/* Set *RECORD to the newest that was saved for LOG, if there is any.  LOG NULL: there are no files.
+ */
+extern struct scrub_files *scrub_files_open (struct dm_log *log, struct labels *labels,
+                                             const struct volume_owner *owner,
+                                             struct scrub_record *record);
+extern void scrub_files_free (struct scrub_files *files);
+
+/* Make those that are missing, with no record: so that one can be saved when there is no room
+ * (E10). */
+extern void scrub_files_reserve (const struct scrub_files *files);
+/* Save RECORD durably for the copies that the log has now, and remove the files of former ones. */
+extern void scrub_files_write (struct scrub_files *files, const struct scrub_record *record);
 
 #endif /* DMIO_VOLUME_SCRUB_RECORD_H */

@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "volume/scrub/scrub-file.h"
+#include "volume/scrub/scrub-record.h"
 #include "volume/scrub/scrub.h"
 
 /* How long a difference, and progress, may stay unsaved. */

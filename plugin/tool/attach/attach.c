@@ -24,10 +24,8 @@
 #include <unistd.h>
 
 #include "control/attachment.h"
-#include "tool/attach/fuse.h"
+#include "tool/attach/attach-private.h"
 #include "tool/attach/supervisor.h"
-#include "tool/attach/kernel.h"
-#include "tool/attach/state.h"
 #include "tool/attach/attach.h"
 #include "tool/confirm.h"
 #include "tool/die.h"

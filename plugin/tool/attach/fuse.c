@@ -19,7 +19,7 @@
 #include <linux/loop.h>
 #include <linux/nbd.h>
 
-#include "tool/attach/fuse.h"
+#include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
 #define MOUNT_SECONDS 60

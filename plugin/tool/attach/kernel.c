@@ -17,7 +17,7 @@
 #include <linux/nbd-netlink.h>
 #include <linux/nbd.h>
 
-#include "tool/attach/kernel.h"
+#include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
 struct message {

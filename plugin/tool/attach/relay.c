@@ -24,7 +24,7 @@
 
 #include <linux/nbd.h>
 
-#include "tool/attach/relay.h"
+#include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
 #define CMD_WRITE_ZEROES 6

@@ -9,7 +9,7 @@
 
 #include <glib.h>
 
-#include "tool/attach/samples.h"
+#include "tool/attach/attach-private.h"
 
 #define BLOCK 4096
 #define MOST_BYTES (4 << 20)

@@ -12,7 +12,7 @@
 
 #include "config/record.h"
 #include "control/attachment.h"
-#include "tool/attach/state.h"
+#include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
 /* The relay's.  To close any other descriptor of the file would end its lock. */

@@ -28,11 +28,8 @@
 #include <unistd.h>
 
 #include "control/attachment.h"
-#include "tool/attach/fuse.h"
+#include "tool/attach/attach-private.h"
 #include "tool/attach/supervisor.h"
-#include "tool/attach/kernel.h"
-#include "tool/attach/relay.h"
-#include "tool/attach/state.h"
 #include "tool/service/daemon.h"
 #include "tool/die.h"
 #include "tool/rpc-client.h"

@@ -14,8 +14,7 @@
 #include <linux/nbd.h>
 
 #include "control/attachment.h"
-#include "tool/attach/state.h"
-#include "tool/attach/upstream.h"
+#include "tool/attach/attach-private.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 

@@ -23,7 +23,7 @@
 #include "tool/backup/source.h"
 #include "tool/backup/spool.h"
 #include "tool/backup/target.h"
-#include "tool/backup/backup.h"
+#include "tool/tool-private.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/probe.h"
 #include "tool/progress.h"

@@ -8,7 +8,7 @@
 #ifndef DMIO_TOOL_BACKUP_IO_H
 #define DMIO_TOOL_BACKUP_IO_H
 
-#include "backup/extents.h"
+#include "dm-mirror/extents.h"
 
 /* AT counts from the start of REGION. */
 extern void backup_io (const struct io_region *region, enum dm_io_op op, sector_t at,

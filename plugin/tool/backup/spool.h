@@ -10,7 +10,7 @@
 #ifndef DMIO_TOOL_BACKUP_SPOOL_H
 #define DMIO_TOOL_BACKUP_SPOOL_H
 
-#include "backup/extents.h"
+#include "dm-mirror/extents.h"
 #include "tool/progress.h"
 
 struct spool;

@@ -19,7 +19,7 @@
 #include "base/escape.h"
 #include "tool/backup/import.h"
 #include "tool/dmioctl-commands.h"
-#include "tool/disks/examine.h"
+#include "tool/tool-private.h"
 #include "tool/disks/label.h"
 #include "tool/probe.h"
 #include "tool/service/register.h"

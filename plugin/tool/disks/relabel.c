@@ -19,7 +19,7 @@
 #include "tool/confirm.h"
 #include "tool/die.h"
 #include "tool/probe.h"
-#include "tool/disks/relabel.h"
+#include "tool/tool-private.h"
 #include "tool/dmioctl-value.h"
 
 struct disk {

@@ -12,7 +12,7 @@
 
 #include "base/escape.h"
 #include "tool/dmioctl-commands.h"
-#include "tool/service/dry-run.h"
+#include "tool/tool-private.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/volume.h"

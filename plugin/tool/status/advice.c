@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "tool/status/advice.h"
+#include "tool/status/status-private.h"
 #include "tool/dmioctl-value.h"
 
 #define REPLACE "replace LEG NEW"

@@ -14,7 +14,7 @@
 #include "tool/dmioctl-commands.h"
 #include "tool/die.h"
 #include "tool/status/health.h"
-#include "tool/status/list.h"
+#include "tool/tool-private.h"
 #include "tool/create/machines.h"
 #include "tool/rpc-client.h"
 #include "tool/dmioctl-text.h"

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "tool/status/metrics-all.h"
+#include "tool/status/status-private.h"
 #include "tool/rpc-client.h"
 #include "tool/dmioctl-value.h"
 

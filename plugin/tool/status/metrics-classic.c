@@ -13,7 +13,7 @@
 
 #include <glib.h>
 
-#include "tool/status/metrics-classic.h"
+#include "tool/status/status-private.h"
 
 char *
 classic_from_openmetrics (const char *text)

@@ -13,11 +13,10 @@
 
 #include "base/escape.h"
 #include "control/attachment.h"
-#include "tool/status/advice.h"
+#include "tool/status/status-private.h"
 #include "tool/status/clients.h"
 #include "tool/status/health.h"
 #include "tool/progress.h"
-#include "tool/status/report.h"
 #include "tool/dmioctl-server.h"
 #include "tool/status/short-names.h"
 #include "tool/terminal.h"

@@ -17,7 +17,7 @@
 #include "tool/terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "tool/status/wait.h"
+#include "tool/tool-private.h"
 
 #define BAR_USEC (G_USEC_PER_SEC / 4)
 /* A script is told what it waits for when that has lasted so long. */

@@ -178,14 +178,14 @@ timeout_use_device (struct block_device *bdev, const struct timeout_task *task)
   return true;
 }
 
-struct patrol *
+struct start_watchdog *
 timeout_watchdog_begin (unsigned int timeout)
 {
   return NULL;
 }
 
 void
-timeout_watchdog_end (struct patrol *p)
+timeout_watchdog_end (struct start_watchdog *p)
 {
 }
 

@@ -11,7 +11,7 @@
 
 #include <glib.h>
 
-#include "block-device/file/timeout/medium-work.h"
+#include "block-device/file/timeout/timeout-private.h"
 
 #if !defined SYS_cachestat && (defined __x86_64__ || defined __aarch64__)
 #define SYS_cachestat 451 /* Linux 6.5 */

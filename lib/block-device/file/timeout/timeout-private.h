@@ -18,12 +18,27 @@
 #ifndef DMIO_TIMEOUT_PRIVATE_H
 #define DMIO_TIMEOUT_PRIVATE_H
 
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
 #include <glib.h>
 
 #include "base/io-thread.h"
 #include "block-device/file/file-bdev.h"
 #include "block-device/file/timeout/timeout.h"
-#include "block-device/file/timeout/medium-work.h"
+
+/* medium-work.c: Does the medium below a file or disk take data?  Asks only the kernel, and never
+ * waits. */
+
+/* What was seen last; zero at first. */
+struct medium_work {
+  uint64_t sectors;          /* that the disk has written or discarded */
+  uint64_t dirty, writeback; /* pages of the file */
+};
+
+/* True if it has since the LAST call.  MEDIUM is the disk, or the file system, that FD is on. */
+extern bool medium_has_worked (int fd, dev_t medium, struct medium_work *last);
 
 /* Threads that can be caught in one file. */
 #define INLINE_SLOTS 2

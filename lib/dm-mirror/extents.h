@@ -7,8 +7,8 @@
  * sends whole pieces.  Nothing here has state.
  */
 
-#ifndef DMIO_BACKUP_EXTENTS_H
-#define DMIO_BACKUP_EXTENTS_H
+#ifndef DMIO_MIRROR_EXTENTS_H
+#define DMIO_MIRROR_EXTENTS_H
 
 #include "dm-mirror/digest.h"
 
@@ -51,4 +51,4 @@ extern struct extent *extent_of_zeroes (struct extents p, uint64_t index);
 extern struct extent *extent_read (struct dm_mirror *m, struct extents p, uint64_t index,
                                    char **error);
 
-#endif /* DMIO_BACKUP_EXTENTS_H */
+#endif /* DMIO_MIRROR_EXTENTS_H */

@@ -3,14 +3,21 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Partition tables with one partition, of a type that nothing mounts.  They only show blkid, lsblk
- * and installers that a disk is in use (L10).
- */
+/* The parts of an inspection that only this directory uses. */
 
-#ifndef DMIO_INSPECT_PARTITION_TABLE_H
-#define DMIO_INSPECT_PARTITION_TABLE_H
+#ifndef DMIO_INSPECT_PRIVATE_H
+#define DMIO_INSPECT_PRIVATE_H
 
 #include <stdint.h>
+
+/* disks.c: The disks of this machine that a search may read.  Any thread can call this. */
+
+/* Their paths, to be freed with g_strfreev. */
+extern char **disks_to_search (void);
+
+/* partition-table.c: Partition tables with one partition, of a type that nothing mounts.  They only
+ * show blkid, lsblk and installers that a disk is in use (L10).
+ */
 
 /* Its type in a table of DOS, and in a GPT. */
 #define PARTITION_TYPE_DOS 0xda
@@ -29,4 +36,4 @@ extern void partition_table_dos (const struct partition_table *t, unsigned char 
 extern void partition_table_gpt (const struct partition_table *t, unsigned char *head,
                                  unsigned char *end);
 
-#endif /* DMIO_INSPECT_PARTITION_TABLE_H */
+#endif /* DMIO_INSPECT_PRIVATE_H */

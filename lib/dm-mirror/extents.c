@@ -8,7 +8,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "backup/extents.h"
+#include "dm-mirror/extents.h"
 
 /* Each backup reads the digests from its target: so many have 2 MiB. */
 #define FEW_PIECES (UINT64_C (1) << 18)

@@ -3,14 +3,17 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What is kept of the findings of a survey: checksums (E3) and the list of damage (H3).  Called
- * with the range still locked.  Has no state.
- */
+/* The steps of a repair that only this directory uses. */
 
-#ifndef DMIO_MIRROR_REPAIR_EVIDENCE_H
-#define DMIO_MIRROR_REPAIR_EVIDENCE_H
+#ifndef DMIO_REPAIR_PRIVATE_H
+#define DMIO_REPAIR_PRIVATE_H
 
+#include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/compare.h"
+
+/* evidence.c: What is kept of the findings of a survey: checksums (E3) and the list of damage (H3).
+ * Called with the range still locked.  Has no state.
+ */
 
 /* True if the data of the finding may replace other data on a leg in sync. */
 static inline bool
@@ -51,4 +54,12 @@ extern void evidence_report_lost (const struct comparison *s, const struct findi
 /* The legs that were wrong have got the data, though they may only have had a newer write. */
 extern void evidence_note_overruled (const struct comparison *s, const struct finding *f);
 
-#endif /* DMIO_MIRROR_REPAIR_EVIDENCE_H */
+/* reclaim.c: E10: a resync goes from the beginning of the volume to its end.  A leg that has found
+ * no room for that may still have data further on which the volume has given up.  So it sheds that
+ * first.
+ */
+
+/* Called by each job of the resync before it copies.  One does it, and the others wait. */
+extern void reclaim_trimmed (struct dm_mirror *m);
+
+#endif /* DMIO_REPAIR_PRIVATE_H */

@@ -1,0 +1,171 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The modules of the leg server, from the bottom up. */
+
+#ifndef DMIO_LEG_PRIVATE_H
+#define DMIO_LEG_PRIVATE_H
+
+#include <glib.h>
+
+#include "block-device/block-device.h"
+#include "leg/fence.h"
+#include "leg/recent-writes.h"
+#include "leg/written-sums.h"
+
+/* label-file.c: Keeps the label of a leg server (replica.h) in a file beside that of its term.  A
+ * label holds only for the file or disk that it was given to, and only if nobody has changed that
+ * while this server did not run (L1).  By one thread at a time; false after report_error.
+ */
+#define LABEL_FILE_SUFFIX ".dmlabel"
+
+struct label_file;
+
+/* TERMS is the file of the term, SERVED what BDEV has open.  Sets *LABEL, to none unless HAS_TERM.
+ * NULL after report_error.
+ */
+extern struct label_file *label_file_open (const char *terms, bool has_term, const char *served,
+                                           struct block_device *bdev, struct replica *label);
+extern void label_file_free (struct label_file *file);
+
+/* Durably.  A label whose id is 0 removes the one that is there. */
+extern bool label_file_set (struct label_file *file, const struct replica *label, uint64_t mark);
+
+/* See bdev_mark. */
+extern uint64_t label_file_mark (const struct label_file *file);
+/* True if it could not be written last time, as its file system is full. */
+extern bool label_file_lacks_room (const struct label_file *file);
+
+/* After the last request: record how BDEV is left. */
+extern bool label_file_seal (struct label_file *file, const struct replica *label,
+                             struct block_device *bdev);
+
+/* export.c: One file or disk of a leg server, and who may write there: first the label is looked at
+ * (Q1), and then the term (T1).  Any thread can call these functions, but for the first three.
+ */
+struct export;
+
+/* PATH and TERMS, the file of the term, are absolute; TERMS NULL: beside PATH.  DIRECT: flags of
+ * dm_bdev_open.  NULL after report_error. */
+extern struct export *export_open (const char *path, const char *terms, unsigned int direct);
+
+/* After the last request: record how it is left. */
+extern void export_seal (struct export *e);
+
+/* E may be NULL. */
+extern void export_close (struct export *e);
+
+extern struct block_device *export_bdev (const struct export *e);
+extern struct fence *export_fence (const struct export *e);
+extern struct recent_writes *export_recent (const struct export *e);
+extern struct written_sums *export_written (const struct export *e);
+
+/* The content of REPLICA_RECENT. */
+extern GBytes *export_list_recent (struct export *e);
+
+/* As fence_connect. */
+extern bool export_connect (struct export *e, const struct replica_wish *wish,
+                            const struct term *term, fence_pass *pass);
+
+/* For a connection with this PASS: see REPLICA_MARK.  Its client sees the result in the report. */
+extern void export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark);
+
+/* A flush has failed: the export no longer passes for one that has kept its cache (Q3). */
+extern void export_note_loss (struct export *e);
+
+extern void export_report (struct export *e, struct term_report *report);
+
+/* directory.c: dir=: the replicas of many volumes.  That of the volume NAME is the directory NAME,
+ * whose files leg.img and log.img are the exports NAME/leg and NAME/log.  Any thread can call these
+ * functions, but for the first three.
+ */
+#define DIRECTORY_MAX_REPLICAS 1000
+#define DIRECTORY_MAX_SIZE (UINT64_C (64) << 40)
+
+struct directory;
+
+struct directory_options {
+  char *path; /* absolute */
+  unsigned int direct, max_replicas;
+  uint64_t max_size; /* of a leg, in bytes */
+};
+
+/* OPTIONS must live as long as the result.  NULL after report_error. */
+extern struct directory *directory_open (const struct directory_options *options);
+
+/* As for each export.  D may be NULL. */
+extern void directory_seal (struct directory *d);
+extern void directory_close (struct directory *d);
+
+/* The export NAME, to be given back with directory_put; NULL if there is none, or after
+ * report_error.  It stays open, so that it keeps its cache (Q3). */
+extern struct export *directory_get (struct directory *d, const char *name);
+extern void directory_put (struct directory *d, const char *name);
+
+/* The names of all exports, in order. */
+extern GPtrArray *directory_names (struct directory *d);
+
+/* If the export NAME is a question (replica.h), the answer, to be freed with g_free; else NULL.
+ * MAY_CHANGE: the client may write. */
+extern char *directory_answer (struct directory *d, const char *name, bool may_change);
+
+/* options.c: The parameters of a leg server: see nbdkit-dmio-leg-plugin(1). */
+#define OPTIONS_HELP                                                                               \
+  "[file=]PATH    The file or block device; or\n"                                                  \
+  "dir=DIRECTORY  the replicas of any number of volumes.\n"                                        \
+  "direct=on|off  Past the page cache or through it; default on for block\n"                       \
+  "               devices, off for files.\n"                                                       \
+  "terms=FILE     Where the highest term is kept (default PATH" FENCE_SUFFIX ";\n"                 \
+  "               required for a block device).\n"                                                 \
+  "trusted-network=yes\n"                                                                          \
+  "               With dir=: serve on TCP without TLS.\n"                                          \
+  "max-replicas=N With dir=: make no more replicas (default 1000),\n"                              \
+  "max-size=SIZE  and no larger ones (default 64T)."
+
+/* All zero before the first parameter.  Paths are absolute. */
+struct options {
+  char *file, *terms;
+  struct directory_options dir; /* its direct holds for the file, too */
+  bool is_trusted;
+  char *only_for_dir; /* a parameter of that kind, if one was given */
+};
+
+/* Check and store one; check that they go together.  False after report_error. */
+extern bool options_set (struct options *o, const char *key, const char *value);
+extern bool options_complete (struct options *o);
+
+extern void options_clear (struct options *o);
+
+/* For .open: may this client be served?  False after report_error. */
+extern bool options_admit (const struct options *o);
+
+/* digests.c: The export REPLICA_DIGESTS: by it a mirror finds the blocks that differ without
+ * reading them. */
+
+/* The most that one request may ask for, in bytes. */
+#define DIGESTS_MAX_REQUEST 65536
+
+/* In bytes, of that export for BDEV. */
+extern uint64_t digests_size (const struct block_device *bdev);
+
+/* Read from it; with ONLY, blocks that are not recent get 0.  COUNT and OFFSET are multiples of a
+ * sector.  Returns 0 or an errno.
+ */
+extern int digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
+                         uint32_t count, uint64_t offset);
+
+/* The same for REPLICA_WRITTEN. */
+extern int digests_read_written (struct written_sums *written, void *data, uint32_t count,
+                                 uint64_t offset);
+
+/* These bytes of BDEV are about to be written with DATA, or with zeroes if that is NULL.  A block
+ * that is written in part is read for that.
+ */
+extern void digests_note_write (struct block_device *bdev, struct written_sums *written,
+                                const void *data, uint32_t count, uint64_t offset);
+/* They may hold anything, as after a write that has failed. */
+extern void digests_note_unknown (struct written_sums *written, uint32_t count, uint64_t offset);
+
+#endif /* DMIO_LEG_PRIVATE_H */

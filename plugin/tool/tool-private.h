@@ -1,0 +1,54 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The commands that have a file of their own.  ARGUMENTS ends with NULL. */
+
+#ifndef DMIO_TOOL_PRIVATE_H
+#define DMIO_TOOL_PRIVATE_H
+
+#include <glib.h>
+
+/* backup/backup.c: dmioctl backup SPEC, and dmioctl backup forget TARGET. */
+extern void command_backup (char **arguments);
+extern void command_backup_forget (char **arguments);
+
+/* disks/examine.c: dmioctl examine FILE-OR-DEVICE: whose leg is this?  It needs no server, and
+ * writes nothing. */
+extern void command_examine (char **arguments);
+
+/* disks/relabel.c: 'dmioctl label repair' and 'label clear', for disks that no server has open. */
+extern void command_label_repair (char **arguments);
+extern void command_label_clear (char **arguments);
+
+/* service/mirrors.c: The commands of dmioctl that start, stop, forget and import a named mirror.
+ * ARGUMENTS ends with NULL.  They end the process if they fail.
+ */
+extern void command_start (char **arguments);
+extern void command_stop (char **arguments);
+extern void command_restart (char **arguments);
+extern void command_destroy (char **arguments);
+extern void command_import (char **arguments);
+extern void command_uri (char **arguments);
+
+/* service/dry-run.c: --dry-run of 'dmioctl start' and 'import': assemble the volume read-only, and
+ * print what a start would do. */
+
+/* Of the mirror NAME with these PARAMETERS, to which more are added.  Sets the exit status. */
+extern void plan_print (const char *name, GPtrArray *parameters);
+
+/* The SPECs of the legs and copies of the log that such a start would open, in an array that frees
+ * them. */
+extern GPtrArray *plan_list_members (GPtrArray *parameters);
+
+/* status/list.c: dmioctl list: a line for each known mirror. */
+extern void command_list (char **arguments);
+
+/* status/wait.c: 'dmioctl wait'. */
+extern void command_wait (char **unused);
+
+/* upgrade.c: The command "upgrade" (U1). */
+extern void command_upgrade (char **arguments);
+
+#endif /* DMIO_TOOL_PRIVATE_H */
