@@ -40,7 +40,7 @@ class History:
         self.backups: list[tuple[int, Path]] = []
         self.vouched = 0
         self.mistreated: set[int] = set()
-        self.log_missing = self.crashed = False
+        self.log_missing = self.crashed = self.has_blank = False
         self.stranger: tuple[int, list[object]] | None = None
 
     def say(self, what: str, *details: object) -> None:
@@ -171,6 +171,7 @@ class History:
         label = self.chance(50) or isinstance(self.shelf, Disks)
         self.say("blank", slot, "with its label" * label)
         self.shelf.blank(slot, label)
+        self.has_blank = True
         self.log_missing |= label
 
     def touch(self, slot: int) -> None:
@@ -193,6 +194,9 @@ class History:
         self.log_missing = True
 
     def move_directory(self, _: int) -> None:
+        """A blank disk under a new name has never been a member, and a start refuses it (M2)."""
+        if isinstance(self.shelf, Disks) and self.has_blank:
+            return
         self.say("the directory is moved")
         self.shelf.directory = self.shelf.directory.rename(f"{self.shelf.directory}-moved")
         self.lines = [set(self.members)]
