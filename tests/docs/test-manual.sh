@@ -3,9 +3,9 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# The manual is true and safe: the commands of the README and of the pages for operating, backups,
-# troubleshooting and failover work as they stand there and print what the pages show; links lead
-# somewhere; and no example serves a volume to the whole network.
+# The manual is true and safe: the commands of the README and of the pages for choosing, operating,
+# backups, troubleshooting and failover work as they stand there and print what the pages show; links
+# lead somewhere; and no example serves a volume to the whole network.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -76,11 +76,15 @@ SCRIPT
 chmod +x bin/nbdkit
 PATH=$tmp/bin:$PATH
 
-mkdir -p "$tmp/readme/plugin/.libs"
+mkdir -p "$tmp/readme/plugin"
 cd "$tmp/readme"
-ln -s "$DMIO_PLUGIN" plugin/.libs/nbdkit-dmio-plugin.so
 ln -s "$tmp/bin/dmioctl" plugin/dmioctl
-bounded "${run_page[@]}" "$top/README.md" --omit examples/quickstart.sh tests/run.sh
+DMIO_ROOT=$PWD bounded "${run_page[@]}" "$top/README.md" --omit examples/quickstart.sh tests/run.sh
+holds b.img 0 1048576 7
+
+mkdir "$tmp/choosing"
+cd "$tmp/choosing"
+bounded "${run_page[@]}" "$top/docs/choosing.md"
 holds b.img 0 1048576 7
 
 mkdir "$tmp/operating"
