@@ -18,7 +18,7 @@ usage ()
 {
   cat <<EOF
 usage: tests/run.sh             the short run: at most 15 minutes on two cores
-       tests/run.sh long        all the rest, with virtual machines: one to two hours
+       tests/run.sh long        all the rest, with virtual machines: three to four hours
        tests/run.sh lint        only the linters
        tests/run.sh NAME...     only these tests, such as test-log or test-crash.sh
        tests/run.sh without-vm  what the long run does on the other release of Debian

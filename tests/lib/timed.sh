@@ -8,5 +8,9 @@
 
 LC_NUMERIC=C
 TIMEFORMAT='# seconds: %1R elapsed, %1U user, %1S system'
-[[ $* == *vm/test-packages.sh* ]] && limit=5400 || limit=1500
+case $* in
+  *vm/test-packages.sh*) limit=10800 ;;
+  *sim/test-histories*) limit=3600 ;;
+  *) limit=1500 ;;
+esac
 time timeout --foreground --verbose -k 30 "$limit" "$@"

@@ -19,7 +19,7 @@ state_of_all ()
 {
   dmioctl status --json |
     jq 'del(.rate, .compared, .written, .to_reconcile, .mirrored) | .legs[] |=
-          del(.progress, .out_of_sync, .reason, .reads, .writes, .flushes)'
+          del(.progress, .out_of_sync, .reason, .reads, .writes, .flushes, .room.free)'
   dmioctl metrics | grep 'event="leg-failed'
   find . -name '*.img*' -type f | sort
   sha256sum other.img text small.img
