@@ -38,7 +38,6 @@ PKG_CHECK_MODULES([LIBBLKID], [blkid >= 2.38])
 PKG_CHECK_MODULES([LIBUDEV], [libudev])
 PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([JSON_GLIB], [json-glib-1.0 >= 1.6])
-PKG_CHECK_MODULES([JSONRPC_GLIB], [jsonrpc-glib-1.0 >= 3.42])
 PKG_CHECK_MODULES([MICROHTTPD], [libmicrohttpd >= 0.9.75])
 
 dnl On x86, libxxhash can be built to choose vector instructions when it runs.

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) -I$(top_srcdir)/lib \
-	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) $(JSONRPC_GLIB_CFLAGS) \
+	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) \
 	$(LIBNBD_CFLAGS) $(LIBXXHASH_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 
@@ -97,6 +97,7 @@ dmioctl_SOURCES = \
 	$(offline_sources) \
 	control/attachment.c \
 	control/backup-wire.c \
+	control/frame.c \
 	control/message.c \
 	tool/confirm.c \
 	tool/confirm.h \
@@ -157,8 +158,7 @@ dmioctl_SOURCES = \
 	tool/status/wait.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
-dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBNBD_LIBS) \
-	$(MICROHTTPD_LIBS)
+dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(LIBNBD_LIBS) $(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 man_MANS = dmio-backup.5 dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1

@@ -56,20 +56,20 @@ has_json (const char *header, size_t n)
 }
 
 enum frame
-frame_find (const char *data, size_t n, size_t *begin, size_t *length)
+frame_find (const char *data, size_t n, size_t most, size_t *begin, size_t *length)
 {
   const char *end;
 
-  n = MIN (n, FRAME_MAX);
+  n = MIN (n, most);
   end = memmem (data, n, LINE_END LINE_END, 4);
   if (has_json (data, end != NULL ? (size_t) (end - data) : n))
     return FRAME_WRONG;
   if (end == NULL)
-    return n < FRAME_MAX ? FRAME_CUT : FRAME_TOO_LONG;
+    return n < most ? FRAME_CUT : FRAME_TOO_LONG;
   *begin = end - data + 4;
   if (!take_header (data, end - data, length))
     return FRAME_WRONG;
-  if (*length > FRAME_MAX - *begin)
+  if (*length > most - *begin)
     return FRAME_TOO_LONG;
   return *length <= n - *begin ? FRAME_COMPLETE : FRAME_CUT;
 }

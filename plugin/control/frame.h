@@ -14,7 +14,7 @@
 
 #include <glib.h>
 
-/* The most bytes of a message with its header. */
+/* The most bytes of a request with its header. */
 #define FRAME_MAX 65536
 
 enum frame {
@@ -25,10 +25,10 @@ enum frame {
   FRAME_WRONG,                  /* no header with a valid length */
 };
 
-/* Look for a message at the start of DATA, N bytes.  If it is complete its text is
- * LENGTH bytes from BEGIN on.
+/* Look for a message at the start of DATA, N bytes.  It may have MOST bytes with its header.
+ * Once the header is complete, the text is LENGTH bytes from BEGIN on.
  */
-extern enum frame frame_find (const char *data, size_t n, size_t *begin,
+extern enum frame frame_find (const char *data, size_t n, size_t most, size_t *begin,
                               size_t *length);
 
 /* Append a header and the message TEXT to STREAM. */

@@ -348,7 +348,7 @@ begin_exchange (struct connection *c)
 {
   size_t begin, length;
 
-  switch (frame_find (c->received->str, c->received->len, &begin, &length)) {
+  switch (frame_find (c->received->str, c->received->len, FRAME_MAX, &begin, &length)) {
   case FRAME_COMPLETE:
     c->exchange = exchange_new (c->received->str + begin, length, c->unsent);
     g_string_erase (c->received, 0, begin + length);

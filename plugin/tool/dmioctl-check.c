@@ -78,7 +78,7 @@ static int
 check_all (void)
 {
   g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
-  g_autoptr (GPtrArray) answers = survey (mirrors, "status", SURVEY_PATIENCE);
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", SURVEY_PATIENCE);
   g_autoptr (GString) line = g_string_new (NULL);
   enum level worst = OK;
   unsigned int well = answers->len;

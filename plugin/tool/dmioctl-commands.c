@@ -177,7 +177,7 @@ print_all_mirrors (void)
     g_ptr_array_set_size (mirrors, 0);
     g_ptr_array_add (mirrors, mirror_find (mirror_option));
   }
-  g_autoptr (GPtrArray) answers = survey (mirrors, "status", SURVEY_PATIENCE);
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", SURVEY_PATIENCE);
 
   for (guint i = 0; i < answers->len; i++) {
     const struct answer *answer = answers->pdata[i];

@@ -3,20 +3,16 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The connection of dmioctl to the server. */
+/* The connection of dmioctl to the server.  A GIOStream owns the socket, and holds its timeout and
+ * its path; rpc-client.c does the I/O.  From the first connection on, GLib ignores SIGPIPE.
+ */
 
 #include <config.h>
 
-#include <stdbool.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <gio/gunixsocketaddress.h>
-#include <jsonrpc-glib.h>
+#include <errno.h>
 
 #include "control/attachment.h"
-#include "control/control-socket.h"
-#include "tool/names.h"
+#include "tool/rpc-client.h"
 #include "tool/dmioctl-server.h"
 
 #define MIRROR_SECONDS 30
@@ -56,37 +52,41 @@ has_device (const struct mirror *mirror)
   return a.device != NULL && a.failure == NULL;
 }
 
+/* MIRROR, unless it is NULL, is the one to which CONTROL belongs, for the message. */
+static GIOStream *
+connect_to (const char *control, const struct mirror *mirror, unsigned int seconds, char **error)
+{
+  bool is_denied;
+  const int fd = rpc_client_connect (control, &is_denied);
+  g_autoptr (GSocket) socket = fd != -1 ? g_socket_new_from_fd (fd, NULL) : NULL;
+
+  if (socket != NULL) {
+    GSocketConnection *connection = g_socket_connection_factory_create_connection (socket);
+
+    g_socket_set_timeout (socket, seconds);
+    g_object_set_data_full (G_OBJECT (socket), "path", g_strdup (control), g_free);
+    return G_IO_STREAM (connection);
+  }
+
+  g_autofree char *why = g_strconcat ("Could not connect: ", g_strerror (is_denied ? EACCES : errno), NULL);
+
+  if (is_denied)
+    *error = g_strdup_printf ("%s: no server answers: %s; it is another user's, so use sudo", control, why);
+  else if (mirror != NULL)
+    *error = g_strdup_printf ("mirror '%s' is not running (%s: %s); 'dmioctl start %s' starts it, or "
+                              "says why not%s", mirror->name, control, why, mirror->name,
+                              has_device (mirror) ? "; requests to its device wait for that, or for 'dmioctl detach --force'" : "");
+  else
+    *error = g_strdup_printf ("%s: no server answers: %s; was nbdkit started with "
+                              "control=%s, and does it run?", control, why, control);
+  return NULL;
+}
+
 GIOStream *
 try_to_connect (unsigned int seconds, char **error)
 {
-  g_autoptr (GSocketAddress) address = NULL;
-  g_autoptr (GSocketClient) client = g_socket_client_new ();
-  g_autoptr (GError) problem = NULL;
-  GSocketConnection *connection;
-
   choose_server ();
-  g_autofree char *status = control_socket_status_path (socket_path);
-  g_socket_client_set_timeout (client, seconds);
-  address = g_unix_socket_address_new (socket_path);
-  connection = g_socket_client_connect (client, G_SOCKET_CONNECTABLE (address),
-                                        NULL, &problem);
-  if (g_error_matches (problem, G_IO_ERROR, G_IO_ERROR_PERMISSION_DENIED) && status != NULL) {
-    g_autoptr (GSocketAddress) other = g_unix_socket_address_new (status);
-
-    connection = g_socket_client_connect (client, G_SOCKET_CONNECTABLE (other), NULL, NULL);
-  }
-  if (connection == NULL && g_error_matches (problem, G_IO_ERROR, G_IO_ERROR_PERMISSION_DENIED))
-    *error = g_strdup_printf ("%s: no server answers: %s; it is another user's, so use sudo", socket_path,
-                              problem->message);
-  else if (connection == NULL && chosen != NULL)
-    *error = g_strdup_printf ("mirror '%s' is not running (%s: %s); 'dmioctl start %s' starts it, or "
-                              "says why not%s", chosen->name, socket_path, problem->message, chosen->name,
-                              has_device (chosen) ? "; requests to its device wait for that, or for 'dmioctl detach --force'" : "");
-  else if (connection == NULL)
-    *error = g_strdup_printf ("%s: no server answers: %s; was nbdkit started with "
-                              "control=%s, and does it run?", socket_path, problem->message,
-                              socket_path);
-  return (GIOStream *) connection;
+  return connect_to (socket_path, chosen, seconds, error);
 }
 
 GIOStream *
@@ -100,75 +100,22 @@ connect_to_server (unsigned int seconds)
   return stream;
 }
 
-static bool
-send_request (GIOStream *stream, const char *method, GVariant *params, GError **error)
-{
-  g_autoptr (JsonrpcOutputStream) out =
-    jsonrpc_output_stream_new (g_io_stream_get_output_stream (stream));
-  g_autoptr (GVariant) message = NULL;
-  GVariantDict dict;
-
-  g_variant_dict_init (&dict, NULL);
-  g_variant_dict_insert (&dict, "jsonrpc", "s", "2.0");
-  g_variant_dict_insert (&dict, "id", "x", G_GINT64_CONSTANT (1));
-  g_variant_dict_insert (&dict, "method", "s", method);
-  g_variant_dict_insert_value (&dict, "params", params);
-  message = g_variant_ref_sink (g_variant_dict_end (&dict));
-  g_filter_output_stream_set_close_base_stream
-    (G_FILTER_OUTPUT_STREAM (out), FALSE);
-  return jsonrpc_output_stream_write_message (out, message, NULL, error);
-}
-
-static GVariant *
-receive_answer (GIOStream *stream, GError **error)
-{
-  g_autoptr (JsonrpcInputStream) in =
-    jsonrpc_input_stream_new (g_io_stream_get_input_stream (stream));
-  GVariant *message = NULL;
-
-  g_filter_input_stream_set_close_base_stream (G_FILTER_INPUT_STREAM (in),
-                                               FALSE);
-  return jsonrpc_input_stream_read_message (in, NULL, &message, error) ? message : NULL;
-}
-
 GVariant *
 try_to_call (GIOStream *stream, const char *method, GVariant *params, char **error)
 {
-  g_autoptr (GVariant) answer = NULL, problem = NULL;
-  g_autoptr (GError) failure = NULL;
-  GVariant *result = NULL;
-  const char *text;
+  GSocket *socket = g_socket_connection_get_socket (G_SOCKET_CONNECTION (stream));
 
-  if (send_request (stream, method, params, &failure))
-    answer = receive_answer (stream, &failure);
-  else if (g_error_matches (failure, G_IO_ERROR, G_IO_ERROR_BROKEN_PIPE))
-    answer = receive_answer (stream, NULL); /* a server that refuses a client says why */
-  if (answer != NULL && g_variant_is_of_type (answer, G_VARIANT_TYPE_VARDICT)) {
-    problem = g_variant_lookup_value (answer, "error", G_VARIANT_TYPE_VARDICT);
-    result = g_variant_lookup_value (answer, "result", G_VARIANT_TYPE_VARDICT);
-  }
-  if (problem != NULL && g_variant_lookup (problem, "message", "&s", &text))
-    *error = g_strdup (text);
-  else if (answer == NULL)
-    *error = g_strdup_printf ("%s: the server has ended the connection: %s", socket_path,
-                              failure != NULL ? failure->message : "no answer");
-  else if (result == NULL)
-    *error = g_strdup_printf ("%s: the server has answered something else than an object",
-                              socket_path);
-  return result;
+  return rpc_client_call (g_socket_get_fd (socket), g_object_get_data (G_OBJECT (socket), "path"),
+                          g_socket_get_timeout (socket), method, params, error);
 }
 
 GVariant *
 try_to_call_mirror (const struct mirror *mirror, const char *method, GVariant *params, char **error)
 {
   g_autoptr (GVariant) owned = g_variant_ref_sink (params);
-  char *const before = socket_path;
+  g_autoptr (GIOStream) stream = connect_to (mirror->control, NULL, MIRROR_SECONDS, error);
 
-  socket_path = mirror->control;
-  g_autoptr (GIOStream) stream = try_to_connect (MIRROR_SECONDS, error);
-  GVariant *result = stream != NULL ? try_to_call (stream, method, owned, error) : NULL;
-  socket_path = before;
-  return result;
+  return stream != NULL ? try_to_call (stream, method, owned, error) : NULL;
 }
 
 GVariant *

@@ -10,15 +10,21 @@
 #include "base/escape.h"
 #include "tool/dmioctl-value.h"
 
+GVariant *
+value_get_object (GVariant *dict, const char *key)
+{
+  return dict != NULL ? g_variant_lookup_value (dict, key, G_VARIANT_TYPE_VARDICT) : NULL;
+}
+
 double
 value_get_double (GVariant *dict, const char *key)
 {
   gint64 integer;
   double number;
 
-  if (g_variant_lookup (dict, key, "d", &number))
+  if (dict != NULL && g_variant_lookup (dict, key, "d", &number))
     return number;
-  return g_variant_lookup (dict, key, "x", &integer) ? integer : 0;
+  return dict != NULL && g_variant_lookup (dict, key, "x", &integer) ? integer : 0;
 }
 
 uint64_t
@@ -34,7 +40,7 @@ value_get_string (GVariant *dict, const char *key)
 {
   const char *string;
 
-  return g_variant_lookup (dict, key, "&s", &string) ? string : NULL;
+  return dict != NULL && g_variant_lookup (dict, key, "&s", &string) ? string : NULL;
 }
 
 bool
@@ -42,7 +48,7 @@ value_get_bool (GVariant *dict, const char *key)
 {
   gboolean value;
 
-  return g_variant_lookup (dict, key, "b", &value) && value;
+  return dict != NULL && g_variant_lookup (dict, key, "b", &value) && value;
 }
 
 char *
@@ -58,7 +64,7 @@ value_get_list (GVariant *dict, const char *key)
 {
   GPtrArray *list =
     g_ptr_array_new_with_free_func ((GDestroyNotify) g_variant_unref);
-  g_autoptr (GVariant) value = g_variant_lookup_value (dict, key, NULL);
+  g_autoptr (GVariant) value = dict != NULL ? g_variant_lookup_value (dict, key, NULL) : NULL;
   size_t i;
 
   for (i = 0; value != NULL && g_variant_is_container (value) &&

@@ -5,6 +5,7 @@
 
 /* Reading what the server has answered.  The JSON parser makes a number an int64 or a double, whatever it
  * was in the server, and a server of another version may not send it at all: then it is 0, or false.
+ * A DICT that is NULL counts as empty.
  */
 
 #ifndef DMIOCTL_VALUE_H
@@ -15,6 +16,8 @@
 
 #include <json-glib/json-glib.h>
 
+/* Returns an object of DICT, to be unreferenced; or NULL. */
+extern GVariant *value_get_object (GVariant *dict, const char *key);
 extern double value_get_double (GVariant *dict, const char *key);
 extern uint64_t value_get_number (GVariant *dict, const char *key);
 extern bool value_get_bool (GVariant *dict, const char *key);

@@ -28,9 +28,8 @@
 #include "tool/dmioctl-server.h"
 #include "tool/terminal.h"
 
-/* The streams of jsonrpc-glib use threads of GLib.  GLib is not built with
- * ThreadSanitizer, which therefore reports races where GLib passes data between
- * threads.
+/* GLib is not built with ThreadSanitizer, which therefore reports races where GLib passes data
+ * between threads.
  */
 #ifdef __SANITIZE_THREAD__
 const char *__tsan_default_suppressions (void);
@@ -39,8 +38,7 @@ const char *
 __tsan_default_suppressions (void)
 {
   return "called_from_lib:libgio-2.0.so\n"
-    "called_from_lib:libglib-2.0.so\n"
-    "called_from_lib:libjsonrpc-glib-1.0.so\n";
+    "called_from_lib:libglib-2.0.so\n";
 }
 
 /* Nor is there a race to wait for at the end, for 1 s: dmioctl itself has one thread. */

@@ -3,30 +3,200 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* One thread polls sockets that do not block.  A request fits into the buffer of a new socket, so
- * only answers are waited for.
+/* The calling thread polls non-blocking sockets, and waits only for answers.  A request fits into
+ * the buffer of a socket; if it does not, the server refuses it after reading its header.
  */
 
 #include <config.h>
 
 #include <errno.h>
 #include <poll.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-#include <json-glib/json-glib.h>
-
 #include "control/control-socket.h"
-#include "tool/rpc-client.h"
+#include "control/frame.h"
 #include "tool/dmioctl-value.h"
+#include "tool/rpc-client.h"
 
-#define LENGTH_HEADER "Content-Length:"
-#define HEADER_END "\r\n\r\n"
 #define LONGEST_ANSWER ((size_t)16 << 20)
+
+/* One call of a method. */
+struct request {
+  int fd; /* -1: nothing is sent */
+  GString *received;
+  enum frame frame;  /* what has been received so far */
+  GVariant *message; /* the answer, if it is JSON */
+  char *failure;     /* else why not; NULL if the time ran out */
+};
+
+static int
+connect_to (const char *path)
+{
+  struct sockaddr_un address = { .sun_family = AF_UNIX };
+
+  if (g_strlcpy (address.sun_path, path, sizeof address.sun_path) >= sizeof address.sun_path) {
+    errno = ENOENT; /* no socket can have such a path */
+    return -1;
+  }
+
+  const int fd = socket (AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+  if (fd == -1 || connect (fd, (struct sockaddr *)&address, sizeof address) == 0)
+    return fd;
+
+  const int err = errno;
+
+  close (fd);
+  errno = err;
+  return -1;
+}
+
+int
+rpc_client_connect (const char *control, bool *is_denied)
+{
+  g_autofree char *status = control_socket_status_path (control);
+  int fd = connect_to (control);
+
+  *is_denied = fd == -1 && errno == EACCES;
+  if (*is_denied && status != NULL && (fd = connect_to (status)) == -1 && errno == ENOENT)
+    errno = EACCES;
+  return fd;
+}
+
+/* A server that refuses a client says why and closes, so a failed send can have an answer. */
+static struct request
+send_request (int fd, const char *method, GVariant *params)
+{
+  g_autofree char *json = json_gvariant_serialize_data (params, NULL);
+  g_autofree char *text =
+    g_strdup_printf ("{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"%s\",\"params\":%s}", method, json);
+  g_autoptr (GString) frame = g_string_new (NULL);
+  struct request request = { fd, g_string_new (NULL), .frame = FRAME_CUT };
+
+  frame_append (frame, text, strlen (text));
+  if (fd != -1 && send (fd, frame->str, frame->len, MSG_NOSIGNAL) == -1) {
+    request.failure = g_strdup_printf ("Error sending data: %m");
+    shutdown (fd, SHUT_RD); /* what has arrived can still be read, but nothing is waited for */
+  }
+  return request;
+}
+
+static void
+parse (struct request *request, const char *text, size_t length)
+{
+  g_autoptr (GError) error = NULL;
+  GVariant *message = json_gvariant_deserialize_data (text, (gssize)length, NULL, &error);
+
+  if (message != NULL)
+    request->message = g_variant_take_ref (message);
+  else if (request->failure == NULL)
+    request->failure = g_strdup (error != NULL ? error->message : "no answer");
+}
+
+/* Read what has arrived.  False if more is to come. */
+static bool
+receive (struct request *request)
+{
+  char buffer[16384];
+  const ssize_t n = recv (request->fd, buffer, sizeof buffer, 0);
+  const int err = errno;
+  GString *const received = g_string_append_len (request->received, buffer, MAX (n, 0));
+  size_t begin, length = 0;
+
+  request->frame = frame_find (received->str, received->len, LONGEST_ANSWER, &begin, &length);
+  if (request->frame == FRAME_CUT && (n > 0 || (n == -1 && (err == EAGAIN || err == EINTR))))
+    return false;
+  if (request->frame == FRAME_COMPLETE)
+    parse (request, received->str + begin, length);
+  else if (request->failure != NULL)
+    return true;
+  else if (request->frame == FRAME_WRONG)
+    request->failure = g_strdup ("Invalid or missing Content-Length header from peer");
+  else if (request->frame == FRAME_TOO_LONG)
+    request->failure = g_strdup ("Invalid Content-Length received from peer");
+  else if (n == -1)
+    request->failure = g_strdup_printf ("Error receiving data: %s", g_strerror (err));
+  else if (length > 0)
+    request->failure = g_strdup_printf ("Failed to read %zu bytes", length);
+  else
+    request->failure = g_strdup ("No data to read from peer");
+  return true;
+}
+
+/* Receive answers until END (g_get_monotonic_time).  An answer that has arrived in time counts,
+ * however long this process takes to read it.
+ */
+static void
+collect (struct request *requests, unsigned int n, int64_t end)
+{
+  g_autofree struct pollfd *fds = g_new0 (struct pollfd, n + 1);
+  unsigned int waiting = 0;
+
+  for (unsigned int i = 0; i < n; i++) {
+    fds[i] = (struct pollfd){ requests[i].fd, .events = POLLIN };
+    waiting += fds[i].fd != -1;
+  }
+  while (waiting > 0) {
+    const int64_t left = MAX (end - g_get_monotonic_time (), 0);
+    const int ready = poll (fds, n, end == INT64_MAX ? -1 : (int)MIN ((left + 999) / 1000, INT_MAX));
+
+    if (ready == 0 || (ready == -1 && errno != EINTR))
+      break;
+    for (unsigned int i = 0; i < n && ready > 0; i++)
+      if (fds[i].revents != 0 && receive (&requests[i])) {
+        fds[i].fd = -1;
+        waiting--;
+      }
+  }
+}
+
+/* Returns the result, or NULL; *REFUSAL is the message of the server's error, or NULL. */
+static GVariant *
+get_result (const struct request *request, char **refusal)
+{
+  GVariant *const message = request->message;
+  const bool is_object = message != NULL && g_variant_is_of_type (message, G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) error = is_object ? value_get_object (message, "error") : NULL;
+
+  *refusal = g_strdup (value_get_string (error, "message"));
+  return is_object ? value_get_object (message, "result") : NULL;
+}
+
+static void
+request_clear (struct request *request)
+{
+  g_string_free (request->received, TRUE);
+  g_clear_pointer (&request->message, g_variant_unref);
+  g_free (request->failure);
+}
+
+GVariant *
+rpc_client_call (int fd, const char *control, unsigned int seconds, const char *method,
+                 GVariant *params, char **error)
+{
+  g_autoptr (GVariant) owned = g_variant_ref_sink (params);
+  struct request request = send_request (fd, method, owned);
+
+  collect (&request, 1,
+           seconds == 0 ? INT64_MAX : g_get_monotonic_time () + seconds * G_TIME_SPAN_SECOND);
+
+  GVariant *const result = get_result (&request, error);
+
+  if (request.message == NULL)
+    *error = g_strdup_printf ("%s: the server has ended the connection: %s", control,
+                              request.failure ?: "Socket I/O timed out");
+  else if (result == NULL && *error == NULL)
+    *error = g_strdup_printf ("%s: the server has answered something else than an object", control);
+  request_clear (&request);
+  return result;
+}
+
+/*----------------------------------------------------------------------
+ * Many servers at once
+ */
 
 static void
 answer_free (void *data)
@@ -38,135 +208,38 @@ answer_free (void *data)
   g_free (answer);
 }
 
+/* Returns a socket; or -1, and completes ANSWER. */
 static int
-send_to (const char *path, const char *request)
+connect_for (struct answer *answer)
 {
-  struct sockaddr_un address = { .sun_family = AF_UNIX };
-  int fd, err;
+  bool is_denied;
+  const int fd = rpc_client_connect (answer->mirror->control, &is_denied);
 
-  if (g_strlcpy (address.sun_path, path, sizeof address.sun_path) >= sizeof address.sun_path) {
-    errno = ENAMETOOLONG;
-    return -1;
-  }
-  fd = socket (AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd == -1)
-    return -1;
-  /* A server that refuses a client says why, and closes. */
-  if (connect (fd, (struct sockaddr *)&address, sizeof address) == 0 &&
-      (send (fd, request, strlen (request), MSG_NOSIGNAL) != -1 || errno == EPIPE))
-    return fd;
-  err = errno;
-  close (fd);
-  errno = err;
-  return -1;
-}
-
-/* Returns a socket, or -1 with errno.  Another user's server may have one for its status. */
-static int
-send_request (const char *control, const char *request)
-{
-  g_autofree char *status = control_socket_status_path (control);
-  int fd = send_to (control, request);
-
-  if (fd == -1 && errno == EACCES && status != NULL && (fd = send_to (status, request)) == -1 &&
-      errno == ENOENT)
-    errno = EACCES;
+  answer->is_stopped = fd == -1 && (errno == ENOENT || errno == ECONNREFUSED);
+  if (answer->is_stopped)
+    answer->error = g_strdup ("is not running");
+  else if (fd == -1)
+    answer->error = g_strdup_printf ("does not answer: %s: %m", answer->mirror->control);
   return fd;
 }
 
-static bool
-is_nobody_there (int err)
-{
-  return err == ENOENT || err == ECONNREFUSED || err == ENAMETOOLONG;
-}
-
-static int
-ask (struct answer *answer, const char *request)
-{
-  const int fd = send_request (answer->mirror->control, request);
-
-  if (fd != -1)
-    return fd;
-  answer->is_stopped = is_nobody_there (errno);
-  answer->error = answer->is_stopped ?
-                    g_strdup ("is not running") :
-                    g_strdup_printf ("does not answer: %s: %m", answer->mirror->control);
-  return -1;
-}
-
 static void
-parse (struct answer *answer, const char *text, size_t length)
+complete (struct answer *answer, const struct request *request, double seconds)
 {
-  GVariant *floating = json_gvariant_deserialize_data (text, (gssize)length, "a{sv}", NULL);
-  g_autoptr (GVariant) message = floating != NULL ? g_variant_take_ref (floating) : NULL;
-  g_autoptr (GVariant) problem = NULL;
-  const char *why;
+  g_autofree char *refusal = NULL;
 
-  if (message != NULL) {
-    answer->result = g_variant_lookup_value (message, "result", G_VARIANT_TYPE_VARDICT);
-    problem = g_variant_lookup_value (message, "error", G_VARIANT_TYPE_VARDICT);
-  }
-  why = problem != NULL ? value_get_string (problem, "message") : NULL;
-  if (answer->result == NULL)
-    answer->error = g_strdup_printf ("gives no answer: %s", why != NULL ? why : "no JSON-RPC");
-}
-
-/* Append what has come to RECEIVED.  False if more is to come. */
-static bool
-receive (struct answer *answer, int fd, GString *received)
-{
-  char buffer[16384];
-  const ssize_t n = recv (fd, buffer, sizeof buffer, 0);
-  const char *header, *body;
-  uint64_t length;
-
-  if (n == -1 && (errno == EAGAIN || errno == EINTR))
-    return false;
-  if (n <= 0 || received->len > LONGEST_ANSWER) {
-    answer->error = g_strdup (n <= 0 ? "has ended the connection" : "answers without an end");
-    return true;
-  }
-  g_string_append_len (received, buffer, n);
-  header = strstr (received->str, LENGTH_HEADER);
-  body = header != NULL ? strstr (header, HEADER_END) : NULL;
-  if (body == NULL)
-    return false;
-  body += strlen (HEADER_END);
-  length = g_ascii_strtoull (header + strlen (LENGTH_HEADER), NULL, 10);
-  if (length > received->len - (body - received->str))
-    return false;
-  parse (answer, body, length);
-  return true;
-}
-
-/* Take answers until END (g_get_monotonic_time), and close the sockets of those that are complete.
- * What has come in time counts, however long this process takes to read it.
- */
-static void
-collect (GPtrArray *answers, struct pollfd *fds, int64_t end)
-{
-  g_autoptr (GPtrArray) received = g_ptr_array_new ();
-  unsigned int waiting = 0;
-
-  for (unsigned int i = 0; i < answers->len; i++) {
-    g_ptr_array_add (received, g_string_new (NULL));
-    waiting += fds[i].fd != -1;
-  }
-  while (waiting > 0) {
-    const int64_t left = MAX (end - g_get_monotonic_time (), 0);
-    const int ready = poll (fds, answers->len, (int)MIN ((left + 999) / 1000, INT32_MAX));
-
-    if (ready == 0 || (ready == -1 && errno != EINTR))
-      break;
-    for (unsigned int i = 0; i < answers->len && ready > 0; i++)
-      if (fds[i].revents != 0 && receive (answers->pdata[i], fds[i].fd, received->pdata[i])) {
-        close (fds[i].fd);
-        fds[i].fd = -1;
-        waiting--;
-      }
-  }
-  for (unsigned int i = 0; i < answers->len; i++)
-    g_string_free (received->pdata[i], TRUE);
+  answer->result = get_result (request, &refusal);
+  if (answer->result != NULL || answer->error != NULL)
+    return;
+  if (request->frame == FRAME_TOO_LONG)
+    answer->error = g_strdup ("answers without an end");
+  else if (request->frame != FRAME_CUT)
+    answer->error = g_strdup_printf ("gives no answer: %s", refusal ?: "no JSON-RPC");
+  else if (request->failure != NULL)
+    answer->error = g_strdup ("has ended the connection");
+  else
+    answer->error =
+      g_strdup_printf ("does not answer within %g s: it hangs, or is starting", seconds);
 }
 
 /* The usual limit is 1024 open files, for the sake of select. */
@@ -182,15 +255,12 @@ allow_sockets (unsigned int n)
 }
 
 GPtrArray *
-survey (GPtrArray *mirrors, const char *method, double seconds)
+rpc_client_ask_all (GPtrArray *mirrors, const char *method, double seconds)
 {
   const int64_t end =
     g_get_monotonic_time () + (int64_t)(MIN (seconds, INT32_MAX) * G_USEC_PER_SEC);
-  g_autofree char *message =
-    g_strdup_printf ("{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"%s\",\"params\":{}}", method);
-  g_autofree char *request =
-    g_strdup_printf (LENGTH_HEADER " %zu" HEADER_END "%s", strlen (message), message);
-  struct pollfd *fds = g_new0 (struct pollfd, mirrors->len + 1);
+  g_autoptr (GVariant) params = g_variant_ref_sink (g_variant_new ("a{sv}", NULL));
+  g_autofree struct request *requests = g_new0 (struct request, mirrors->len + 1);
   GPtrArray *answers = g_ptr_array_new_with_free_func (answer_free);
 
   allow_sockets (mirrors->len);
@@ -198,19 +268,16 @@ survey (GPtrArray *mirrors, const char *method, double seconds)
     struct answer *answer = g_new0 (struct answer, 1);
 
     answer->mirror = mirrors->pdata[i];
-    fds[i] = (struct pollfd){ .fd = ask (answer, request), .events = POLLIN };
+    requests[i] = send_request (connect_for (answer), method, params);
     g_ptr_array_add (answers, answer);
   }
-  collect (answers, fds, end);
-  for (unsigned int i = 0; i < answers->len; i++)
-    if (fds[i].fd != -1) {
-      struct answer *answer = answers->pdata[i];
-
-      answer->error =
-        g_strdup_printf ("does not answer within %g s: it hangs, or is starting", seconds);
-      close (fds[i].fd);
-    }
-  g_free (fds);
+  collect (requests, mirrors->len, end);
+  for (unsigned int i = 0; i < mirrors->len; i++) {
+    complete (answers->pdata[i], &requests[i], seconds);
+    if (requests[i].fd != -1)
+      close (requests[i].fd);
+    request_clear (&requests[i]);
+  }
   return answers;
 }
 
@@ -220,16 +287,18 @@ survey_status (const struct mirror *mirror, double seconds)
   g_autoptr (GPtrArray) one = g_ptr_array_new (), answers = NULL;
 
   g_ptr_array_add (one, (void *)mirror);
-  answers = survey (one, "status", seconds);
+  answers = rpc_client_ask_all (one, "status", seconds);
   return g_steal_pointer (&((struct answer *)answers->pdata[0])->result);
 }
 
 bool
 survey_is_stopped (const struct mirror *mirror)
 {
-  const int fd = send_request (mirror->control, "");
+  struct answer answer = { .mirror = mirror };
+  const int fd = connect_for (&answer);
 
   if (fd != -1)
     close (fd);
-  return fd == -1 && is_nobody_there (errno);
+  g_free (answer.error);
+  return answer.is_stopped;
 }

@@ -3,9 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Asks the servers of many mirrors at the same time, so that those that hang cost one timeout in
- * all.  Any thread can call these functions.
- */
+/* The JSON-RPC client of dmioctl.  Any thread can call these functions. */
 
 #ifndef DMIO_TOOL_RPC_CLIENT_H
 #define DMIO_TOOL_RPC_CLIENT_H
@@ -15,17 +13,29 @@
 /* Seconds; less than Nagios and Prometheus wait by default, so that they hear of the others. */
 #define SURVEY_PATIENCE 5
 
+/* Connect to the socket CONTROL.  If that *IS_DENIED, try the status socket that another user's
+ * server may have.  Returns a non-blocking socket, or -1 with errno.
+ */
+extern int rpc_client_connect (const char *control, bool *is_denied);
+
+/* Call METHOD on FD, a connection to CONTROL, and wait for at most SECONDS; 0: for ever.  PARAMS,
+ * an object, may be floating.  Returns the result, an object; or NULL with a message in *ERROR.
+ */
+extern GVariant *rpc_client_call (int fd, const char *control, unsigned int seconds,
+                                  const char *method, GVariant *params, char **error);
+
 struct answer {
   const struct mirror *mirror;
   GVariant *result; /* an object; NULL if there is none */
-  char *error;      /* then why not, as what follows the mirror's name */
+  char *error;      /* then why not, worded to follow the name of the mirror */
   bool is_stopped;  /* no server listens */
 };
 
-/* Call METHOD, which has no parameters, of all MIRRORS, and wait for at most SECONDS.  Returns a
- * struct answer for each, in their order, in an array that frees them.  MIRRORS must outlive it.
+/* Call METHOD, which has no parameters, of all MIRRORS at once, so that servers that hang cost one
+ * timeout of SECONDS in all.  Returns a struct answer for each mirror, in their order, in an array
+ * that frees them.  MIRRORS must outlive the array.
  */
-extern GPtrArray *survey (GPtrArray *mirrors, const char *method, double seconds);
+extern GPtrArray *rpc_client_ask_all (GPtrArray *mirrors, const char *method, double seconds);
 
 /* Returns the status of one mirror, or NULL. */
 extern GVariant *survey_status (const struct mirror *mirror, double seconds);

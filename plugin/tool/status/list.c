@@ -109,7 +109,7 @@ list_mirrors (void)
     g_ptr_array_set_size (mirrors, 0);
     g_ptr_array_add (mirrors, mirror_find (mirror_option));
   }
-  answers = survey (mirrors, "status", options.timeout != FOREVER ? options.timeout : PATIENCE);
+  answers = rpc_client_ask_all (mirrors, "status", options.timeout != FOREVER ? options.timeout : PATIENCE);
   if (options.as_json)
     print_array (answers);
   else if (answers->len > 0)

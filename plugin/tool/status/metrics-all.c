@@ -101,7 +101,7 @@ merge_metrics (char **error)
 {
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (error);
   g_autoptr (GPtrArray) answers =
-    mirrors != NULL ? survey (mirrors, "metrics", SURVEY_PATIENCE) : NULL;
+    mirrors != NULL ? rpc_client_ask_all (mirrors, "metrics", SURVEY_PATIENCE) : NULL;
 
   return answers != NULL ? merge (answers) : NULL;
 }
