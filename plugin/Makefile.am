@@ -52,14 +52,12 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/message.c \
 	control/message.h \
 	control/metrics.c \
-	control/metrics.h \
 	control/rpc.c \
 	control/rpc.h \
 	control/socket-owner.c \
 	control/socket-owner.h \
 	control/span.c \
 	control/status.c \
-	control/status.h \
 	control/wait.c
 nbdkit_dmio_plugin_la_LIBADD = $(volume_libs) $(JSON_GLIB_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)

@@ -39,7 +39,9 @@ last_value (char *const *lines, const char *key)
   return value;
 }
 
-/* The lock is looked at first: all that is said of an orderly end is said before that goes. */
+/* The lock is tested before the file is read, because the relay records an orderly end before it
+ * releases the lock.
+ */
 void
 attachment_read (const char *control, struct attachment *a)
 {

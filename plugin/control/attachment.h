@@ -4,9 +4,9 @@
  */
 
 /* What is known of the device of 'dmioctl attach'.  Its processes write that to a file, which
- * outlives them, and which the server and dmioctl read.  For the control socket DIR/control it is
- * DIR@attach/state.  It has lines KEY=VALUE, of which the last counts, and a record lock of the
- * relay.
+ * outlives them, and which the server and dmioctl read.  For the control socket DIR/control the
+ * file is DIR@attach/state.  It has lines KEY=VALUE; the last line of a key counts.  The relay
+ * holds a record lock on the file.
  */
 
 #ifndef DMIO_CONTROL_ATTACHMENT_H
@@ -36,7 +36,7 @@ struct attachment {
 /* Returns the path of the file, to be freed with g_free; NULL if CONTROL has another name. */
 extern char *attachment_path (const char *control);
 
-/* Not for the relay, which would lose its lock. */
+/* The relay must not call this: closing the file would release its lock. */
 extern void attachment_read (const char *control, struct attachment *a);
 extern void attachment_clear (struct attachment *a);
 #define AUTO_ATTACHMENT __attribute__ ((cleanup (attachment_clear))) struct attachment

@@ -28,7 +28,7 @@ struct stream {
 
   enum { NEW, BEGUN, TRACKING, DRAINED, DONE } stage;
   struct backup *backup;
-  uint64_t instant;
+  uint64_t snapshot_time;
 };
 
 struct backup_streams {
@@ -52,7 +52,8 @@ break_off (const struct stream *s, const struct wire_message *message, char **er
   return refuse (error, "%s", why != NULL ? why : "the client does not follow the protocol");
 }
 
-/* A dmioctl that fails says why, and stops reading. */
+/* A dmioctl that fails sends the reason, and stops reading.  Without EXTENT, only check for that.
+ */
 static bool
 send_extent (void *context, const struct extent *extent, char **error)
 {
@@ -119,9 +120,9 @@ freeze (struct stream *s, char **error)
 {
   struct delta *delta = backup_delta (s->backup);
 
-  s->instant = clock_date ();
+  s->snapshot_time = clock_date ();
   s->stage = DRAINED;
-  return delta_freeze (delta, error) && answer (s, s->instant, 0, error) &&
+  return delta_freeze (delta, error) && answer (s, s->snapshot_time, 0, error) &&
          delta_drain (delta, send_extent, s, error) && answer (s, 0, 0, error);
 }
 
@@ -131,7 +132,7 @@ finish (struct stream *s, const struct wire_message *message, char **error)
   g_autofree char *failure = wire_receive_text (s->fd, message);
 
   s->stage = DONE;
-  return backup_record (s->backup, s->instant, error) &&
+  return backup_record (s->backup, s->snapshot_time, error) &&
          (message->bytes == 0 || refuse (error, "%s", failure != NULL ? failure : CUT_OFF));
 }
 
@@ -157,7 +158,7 @@ serve_one (struct stream *s, char **error)
   return break_off (s, &m, error);
 }
 
-/* The last answer comes when the status shows the result. */
+/* The last answer is sent only when the status shows the result. */
 static void *
 stream_thread (void *context)
 {

@@ -21,12 +21,12 @@ enum wire_kind {
   WIRE_EXTENT, /* a: index; b: digest; data: none if it is zero */
 
   WIRE_BEGIN,  /* data: the target */
-  WIRE_TABLE,  /* a, b: struct pieces; data: digests.  OK: a: marked bytes; b: see delta_begin */
+  WIRE_TABLE,  /* a, b: struct extents; data: digests.  OK: a: marked bytes; b: see delta_begin */
   WIRE_SCAN,   /* OK: a: marked bytes */
-  WIRE_COPY,   /* pieces, then the same */
-  WIRE_FREEZE, /* OK: a: the instant.  Then its pieces, and another OK */
-  WIRE_BROKEN, /* the target has no whole image any more */
-  WIRE_DONE,   /* it has that of the instant; data: what has failed nevertheless */
+  WIRE_COPY,   /* extents, then an OK as for WIRE_SCAN */
+  WIRE_FREEZE, /* OK: a: the snapshot time.  Then its extents, and another OK */
+  WIRE_BROKEN, /* the target has no consistent image any more */
+  WIRE_DONE,   /* the target has the image of the snapshot; data: what has failed nevertheless */
 };
 
 struct wire_message {

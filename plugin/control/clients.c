@@ -100,9 +100,8 @@ text_or_null (const char *text)
 GVariant *
 clients_as_variant (pid_t except)
 {
-  GVariantBuilder list, object;
+  GVariantBuilder list = MESSAGE_LIST;
 
-  g_variant_builder_init (&list, G_VARIANT_TYPE ("aa{sv}"));
   pthread_mutex_lock (&lock);
   for (const GList *l = connections.head; l != NULL; l = l->next) {
     const struct connection *c = l->data;
@@ -111,7 +110,8 @@ clients_as_variant (pid_t except)
 
     if (n == 0 || (who->pid != 0 && who->pid == except))
       continue;
-    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    GVariantBuilder object = MESSAGE_OBJECT;
+
     message_put (&object, "program", text_or_null (who->program));
     message_put (&object, "pid", who->pid != 0 ? g_variant_new_int64 (who->pid) : message_null ());
     message_put (&object, "uid", who->uid >= 0 ? g_variant_new_int64 (who->uid) : message_null ());

@@ -20,7 +20,7 @@ struct client {
   char address[64]; /* of its host, over TCP; or empty */
 };
 
-/* HANDLE stands for the connection, and is the module's: it is freed with free. */
+/* HANDLE identifies the connection.  This module takes it over, and frees it with free. */
 extern void clients_add (void *handle, const struct client *client);
 extern void clients_remove (void *handle);
 extern void clients_remove_all (void);

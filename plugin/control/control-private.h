@@ -22,12 +22,26 @@
 struct backup_streams;
 
 extern struct backup_streams *backup_streams_new (struct volume *volume);
-/* Cuts off those that are running, and waits for their threads. */
+/* Cuts off the backups that are running, and waits for their threads. */
 extern void backup_streams_free (struct backup_streams *all);
 
 /* The method backup_stream. */
 extern void backup_streams_add (struct backup_streams *all, struct rpc_call *call,
                                 GVariant *params);
+
+/* status.c: The status of a mirror; an object, floating. */
+extern GVariant *status_as_variant (struct volume *volume);
+
+/* The result of the method scrub; or, without FINDINGS, a part of the status, which is null if
+ * there was no scrub yet.  Floating.
+ */
+extern GVariant *status_scrub_as_variant (struct volume *volume, bool findings);
+
+/* True if the leg is used, and its device answers. */
+extern bool status_is_reachable (const struct dm_mirror_leg_status *leg);
+
+/* metrics.c: The metrics in the text format of OpenMetrics 1.0, to be freed with g_free. */
+extern char *metrics_as_text (struct volume *volume);
 
 /* wait.c: Calls of the methods wait and events that have no answer yet.  All functions have to be
  * called by the thread that answers them, which iterates its thread-default main context.
@@ -46,7 +60,7 @@ extern void waits_add_in_sync (struct waits *waits, struct rpc_call *call, GVari
  */
 extern void waits_add_events (struct waits *waits, struct rpc_call *call, GVariant *params);
 
-/* Answer those that can be, and all whose client has gone.  To be called after each event. */
+/* Answer the calls that are due, and those whose client has gone.  Call it after each event. */
 extern void waits_poll (struct waits *waits);
 
 /* span.c: Reads JSON (RFC 8259) in place: a span is the text of one value.

@@ -32,10 +32,8 @@
 #include "control/control.h"
 #include "control/device.h"
 #include "control/message.h"
-#include "control/metrics.h"
 #include "control/rpc.h"
 #include "control/socket-owner.h"
-#include "control/status.h"
 #include "volume/events.h"
 
 #define MOST_READERS 16
@@ -91,11 +89,9 @@ static void
 method_metrics (struct control *control, struct rpc_call *call,
                 GVariant *params)
 {
-  GVariantBuilder object;
+  g_autofree char *text = metrics_as_text (control->volume);
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
-  message_put (&object, "text", g_variant_new_take_string (metrics_as_text (control->volume)));
-  rpc_reply (call, g_variant_builder_end (&object));
+  rpc_reply (call, g_variant_new_parsed ("{'text': <%s>}", text));
 }
 
 static void
@@ -198,25 +194,15 @@ free_job (struct job *job)
 static GVariant *
 result_of (const struct job *job)
 {
-  g_autoptr (GVariant) status = g_variant_ref_sink (status_as_variant (job->control->volume));
-  GVariantBuilder object, remarks;
-  GVariant *member;
-  GVariantIter iter;
+  GVariant *result = status_as_variant (job->control->volume);
+  GVariantBuilder remarks = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE_STRING_ARRAY);
   guint i;
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
-  for (g_variant_iter_init (&iter, status); (member = g_variant_iter_next_value (&iter)) != NULL;
-       g_variant_unref (member))
-    g_variant_builder_add_value (&object, member);
   if (job->change.cmd.asked)
-    message_put (&object, "would_overwrite", message_string (job->error));
-  if (job->change.cmd.remarks->len > 0) {
-    g_variant_builder_init (&remarks, G_VARIANT_TYPE ("av"));
-    for (i = 0; i < job->change.cmd.remarks->len; i++)
-      g_variant_builder_add (&remarks, "v", message_string (job->change.cmd.remarks->pdata[i]));
-    message_put (&object, "remarks", g_variant_builder_end (&remarks));
-  }
-  return g_variant_builder_end (&object);
+    result = message_with (result, "would_overwrite", message_string (job->error));
+  for (i = 0; i < job->change.cmd.remarks->len; i++)
+    g_variant_builder_add_value (&remarks, message_string (job->change.cmd.remarks->pdata[i]));
+  return i > 0 ? message_with (result, "remarks", g_variant_builder_end (&remarks)) : result;
 }
 
 static void
@@ -246,26 +232,11 @@ parse_string (GVariant *params, const char *key)
   return NULL;
 }
 
-/* Set *FLAG if there is a parameter of that name.  False if that is neither true nor false. */
-static bool
-parse_flag (GVariant *params, const char *name, gboolean *flag)
-{
-  g_autoptr (GVariant) value = g_variant_lookup_value (params, name, NULL);
-
-  if (value == NULL)
-    return true;
-  if (!g_variant_is_of_type (value, G_VARIANT_TYPE_BOOLEAN))
-    return false;
-  *flag = g_variant_get_boolean (value);
-  return true;
-}
-
 /* False, with an answer, if the parameters are not those of the method. */
 static bool
 parse_change (const struct change_method *method, struct rpc_call *call, GVariant *params,
               struct volume_change *change)
 {
-  gboolean ask = FALSE, full = FALSE, overwrite = FALSE, repair = FALSE;
   g_autoptr (GVariant) value = g_variant_lookup_value (params, "rate", NULL);
   gint64 rate = value == NULL ? 0 :
     g_variant_is_of_type (value, G_VARIANT_TYPE_INT64) ? g_variant_get_int64 (value) : -1;
@@ -281,20 +252,17 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
   else if (change->to == NULL ? method->to == CHANGE_NEEDS_TO : method->to == CHANGE_NO_TO)
     rpc_error (call, RPC_INVALID_PARAMS, "%s %s the parameter to, a string", method->name,
                method->to == CHANGE_NEEDS_TO ? "needs" : "does not have");
-  else if (!parse_flag (params, "full", &full) || !parse_flag (params, "overwrite", &overwrite))
+  else if (!message_get_flag (params, "full", &change->full) ||
+           !message_get_flag (params, "overwrite", &change->cmd.overwrite))
     rpc_error (call, RPC_INVALID_PARAMS, "full and overwrite must be true or false");
-  else if (!parse_flag (params, "ask", &ask))
+  else if (!message_get_flag (params, "ask", &change->cmd.ask))
     rpc_error (call, RPC_INVALID_PARAMS, "ask must be true or false");
-  else if (!parse_flag (params, "repair", &repair))
+  else if (!message_get_flag (params, "repair", &change->repair))
     rpc_error (call, RPC_INVALID_PARAMS, "repair must be true or false");
   else if (rate < 0)
     rpc_error (call, RPC_INVALID_PARAMS, "rate must be a number of bytes per second; 0 is no limit");
   else {
-    change->full = full;
-    change->cmd.overwrite = overwrite;
-    change->cmd.ask = ask;
     change->rate = rate;
-    change->repair = repair;
     return true;
   }
   return false;

@@ -14,7 +14,7 @@
 #include "volume/run.h"
 
 /* Two hosts can have one name, and containers share a boot; but each has its own /run/dmio.  The
- * directory of the socket is new for each server.
+ * digest has the inode of /run/dmio, since each server makes the directory of its socket again.
  */
 char *
 device_place (const struct volume *volume)
@@ -98,16 +98,14 @@ device_review (struct volume *volume)
 GVariant *
 device_as_variant (const struct volume *volume, pid_t *relay)
 {
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
   AUTO_ATTACHMENT a;
 
   read_attachment (volume, &a);
   *relay = a.relay;
   if (a.device == NULL)
     return message_null ();
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "path", message_name (a.device));
-  message_put (&object, "failure",
-               a.failure != NULL ? message_string (a.failure) : message_null ());
+  message_put (&object, "failure", message_string (a.failure));
   return g_variant_builder_end (&object);
 }

@@ -15,10 +15,10 @@
 
 #include "volume/volume.h"
 
-/* The PLACE for volume_begin_run, to be freed with g_free. */
+/* Identifies this host and control socket, for volume_begin_run.  To be freed with g_free. */
 extern char *device_place (const struct volume *volume);
 
-/* Look at the device, and bring the health of VOLUME up to date. */
+/* Check the device, and bring the health of VOLUME up to date. */
 extern void device_review (struct volume *volume);
 
 /* For the status: an object or null, floating.  *RELAY is set to the process that is its client. */

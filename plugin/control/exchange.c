@@ -40,9 +40,8 @@ append_response (GString *responses, const char *id, const char *key, GVariant *
 static GVariant *
 new_error (int code, const char *text)
 {
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "code", g_variant_new_int32 (code));
   message_put (&object, "message", message_string (text));
   return g_variant_builder_end (&object);

@@ -7,7 +7,7 @@
 
 #include <config.h>
 
-#include <stdbool.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/escape.h"
@@ -35,16 +35,26 @@ message_get_end (GVariant *params, gint64 *end)
   return true;
 }
 
+bool
+message_get_flag (GVariant *params, const char *key, bool *flag)
+{
+  gboolean value = FALSE;
+  const bool is_valid = g_variant_lookup (params, key, "b", &value) || !g_variant_lookup (params, key, "*", NULL);
+
+  *flag = value;
+  return is_valid;
+}
+
 GVariant *
 message_string (const char *s)
 {
-  return g_variant_new_take_string (escape_line (s));
+  return s != NULL ? g_variant_new_take_string (escape_line (s)) : message_null ();
 }
 
 GVariant *
 message_name (const char *name)
 {
-  return g_variant_new_take_string (escape_name (name));
+  return name != NULL ? g_variant_new_take_string (escape_name (name)) : message_null ();
 }
 
 GVariant *
@@ -67,4 +77,21 @@ void
 message_put (GVariantBuilder *object, const char *key, GVariant *value)
 {
   g_variant_builder_add (object, "{sv}", key, value);
+}
+
+GVariant *
+message_with (GVariant *object, const char *key, GVariant *value)
+{
+  g_autoptr (GVariant) owned = g_variant_ref_sink (object);
+  GVariantBuilder copy = MESSAGE_OBJECT;
+  GVariantIter iter;
+  GVariant *old;
+  const char *name;
+
+  g_variant_iter_init (&iter, owned);
+  while (g_variant_iter_loop (&iter, "{&sv}", &name, &old))
+    message_put (&copy, name, strcmp (name, key) == 0 ? value : old);
+  if (!g_variant_lookup (owned, key, "*", NULL))
+    message_put (&copy, key, value);
+  return g_variant_builder_end (&copy);
 }

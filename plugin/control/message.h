@@ -19,8 +19,15 @@
  */
 extern bool message_get_end (GVariant *params, gint64 *end);
 
+/* Set *FLAG to the parameter KEY; to false if there is none.  False if that is neither true nor false. */
+extern bool message_get_flag (GVariant *params, const char *key, bool *flag);
+
+/* Initializers of a GVariantBuilder: an object, and a list of objects. */
+#define MESSAGE_OBJECT G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE_VARDICT)
+#define MESSAGE_LIST G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE ("aa{sv}"))
+
 /* Floating values for a message.  S and NAME need not be UTF-8: S is escaped for people
- * (escape_line), NAME so that the other side can restore it (escape_name).
+ * (escape_line), NAME so that the other side can restore it (escape_name).  NULL becomes null.
  */
 extern GVariant *message_string (const char *s);
 extern GVariant *message_name (const char *name);
@@ -32,5 +39,8 @@ extern GVariant *message_null (void);
  * this order, for people who read the JSON.
  */
 extern void message_put (GVariantBuilder *object, const char *key, GVariant *value);
+
+/* Returns a floating copy of OBJECT in which KEY is set; a new key comes last.  OBJECT and VALUE may be floating. */
+extern GVariant *message_with (GVariant *object, const char *key, GVariant *value);
 
 #endif /* DMIO_MESSAGE_H */

@@ -13,9 +13,9 @@
 
 #include "base/clock.h"
 #include "control/clients.h"
+#include "control/control-private.h"
 #include "control/device.h"
 #include "control/message.h"
-#include "control/status.h"
 #include "dm-mirror/monitor/health.h"
 #include "volume/backup-targets.h"
 #include "config/params.h"
@@ -37,9 +37,9 @@ progress (const struct dm_mirror_leg_status *leg)
 }
 
 static GVariant *
-string_or_null (const char *s)
+number_or_null (int number)
 {
-  return s != NULL ? message_string (s) : message_null ();
+  return number >= 0 ? g_variant_new_uint32 (number) : message_null ();
 }
 
 /* How the leg has done lately, and its errors since the start.  Times are in seconds. */
@@ -47,9 +47,8 @@ static GVariant *
 work_as_variant (struct stats *stats, unsigned int slot, enum stats_op op)
 {
   const struct stats_recent recent = stats_recent (stats, slot, op);
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "rate", g_variant_new_double (round (recent.bytes_per_second)));
   message_put (&object, "per_second", g_variant_new_double (round (10 * recent.per_second) / 10));
   message_put (&object, "mean", g_variant_new_double (recent.mean));
@@ -67,11 +66,10 @@ status_is_reachable (const struct dm_mirror_leg_status *leg)
 static GVariant *
 room_as_variant (const struct bdev_space *space, uint64_t size)
 {
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
   if (space->size == 0)
     return message_null ();
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "used", g_variant_new_uint64 (space->used ?: size - MIN (space->wanted, size)));
   message_put (&object, "free", g_variant_new_uint64 (space->free));
   return g_variant_builder_end (&object);
@@ -81,23 +79,21 @@ static GVariant *
 leg_as_variant (struct volume *volume, const struct dm_mirror_leg_status *leg, uint64_t size)
 {
   struct stats *stats = volume_stats (volume);
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "number", g_variant_new_uint32 (leg->number));
-  message_put (&object, "name", string_or_null (leg->label));
+  message_put (&object, "name", message_string (leg->label));
   message_put (&object, "spec", message_name (leg->name));
   message_put (&object, "state",
        g_variant_new_string (dm_mirror_state_name (leg->state)));
   message_put (&object, "out_of_sync", g_variant_new_uint64 (leg->out_of_sync));
   message_put (&object, "progress", g_variant_new_double (progress (leg)));
   message_put (&object, "since", message_time (leg->since));
-  message_put (&object, "reason", string_or_null (leg->reason));
+  message_put (&object, "reason", message_string (leg->reason));
   message_put (&object, "labelled", g_variant_new_boolean (volume_is_labelled (volume, leg->slot)));
   message_put (&object, "by_user", g_variant_new_boolean (leg->by_user));
   message_put (&object, "stuck", g_variant_new_boolean (leg->stuck));
-  message_put (&object, "replaces", leg->replaces < 0 ? message_null () :
-       g_variant_new_uint32 (leg->replaces));
+  message_put (&object, "replaces", number_or_null (leg->replaces));
   message_put (&object, "repaired", g_variant_new_uint64 (leg->repaired));
   message_put (&object, "wrong", g_variant_new_uint64 (leg->wrong));
   message_put (&object, "reachable", g_variant_new_boolean (status_is_reachable (leg)));
@@ -113,30 +109,21 @@ leg_as_variant (struct volume *volume, const struct dm_mirror_leg_status *leg, u
 static GVariant *
 legs_as_variant (struct volume *volume, const struct dm_mirror_status *status)
 {
-  GVariantBuilder array;
+  GVariantBuilder array = MESSAGE_LIST;
   unsigned int i;
 
-  g_variant_builder_init (&array, G_VARIANT_TYPE ("aa{sv}"));
   for (i = 0; i < status->num_legs; i++)
     g_variant_builder_add_value (&array, leg_as_variant (volume, &status->legs[i], status->size));
   return g_variant_builder_end (&array);
 }
 
 static GVariant *
-number_or_null (int number)
-{
-  return number >= 0 ? g_variant_new_uint32 (number) : message_null ();
-}
-
-static GVariant *
 copy_as_variant (const struct dm_log_copy_status *copy)
 {
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "number", g_variant_new_uint32 (copy->number));
-  message_put (&object, "place", copy->place != NULL ? message_name (copy->place) :
-       message_null ());
+  message_put (&object, "place", message_name (copy->place));
   message_put (&object, "leg", number_or_null (copy->leg_number));
   message_put (&object, "in_use", g_variant_new_boolean (copy->in_use));
   message_put (&object, "reachable", g_variant_new_boolean (copy->in_use && copy->reachable));
@@ -146,14 +133,12 @@ copy_as_variant (const struct dm_log_copy_status *copy)
 static GVariant *
 log_as_variant (const struct dm_mirror_status *status)
 {
-  GVariantBuilder object, places;
+  GVariantBuilder object = MESSAGE_OBJECT, places = MESSAGE_LIST;
   unsigned int i;
 
-  g_variant_builder_init (&places, G_VARIANT_TYPE ("aa{sv}"));
   for (i = 0; i < status->log_copies_all; i++)
     g_variant_builder_add_value (&places,
                                  copy_as_variant (&status->copies[i]));
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "copies", g_variant_new_uint32 (status->log_copies));
   message_put (&object, "all", g_variant_new_uint32 (status->log_copies_all + status->log_copies_unopened));
   message_put (&object, "majority", g_variant_new_boolean (status->log_voters != 0));
@@ -164,11 +149,10 @@ log_as_variant (const struct dm_mirror_status *status)
 static GVariant *
 integrity_as_variant (const struct dm_mirror_status *status)
 {
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
   if (!status->integrity)
     return message_null ();
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "copies", g_variant_new_uint32 (status->sum_copies));
   message_put (&object, "all", g_variant_new_uint32 (status->sum_copies_all));
   message_put (&object, "to_fill", g_variant_new_uint64 (status->to_sum));
@@ -178,26 +162,28 @@ integrity_as_variant (const struct dm_mirror_status *status)
 }
 
 static GVariant *
+problem_as_variant (const struct health_problem *problem)
+{
+  GVariantBuilder object = MESSAGE_OBJECT;
+
+  message_put (&object, "cause", g_variant_new_string (health_cause_name (problem->cause)));
+  message_put (&object, "level", g_variant_new_string (health_level_name (health_cause_level (problem->cause))));
+  message_put (&object, "leg", number_or_null (problem->leg));
+  message_put (&object, "copy", number_or_null (problem->copy));
+  message_put (&object, "text", message_string (problem->text));
+  message_put (&object, "holds_wait", g_variant_new_boolean (health_cause_holds_wait (problem->cause)));
+  return g_variant_builder_end (&object);
+}
+
+static GVariant *
 health_as_variant (const struct dm_mirror_status *status)
 {
-  GVariantBuilder object, problems;
+  GVariantBuilder object = MESSAGE_OBJECT, problems = MESSAGE_LIST;
   struct health health;
 
   health_assess (status, &health);
-  g_variant_builder_init (&problems, G_VARIANT_TYPE ("aa{sv}"));
-  for (unsigned int i = 0; i < health.problems->len; i++) {
-    const struct health_problem *problem = health_problem (&health, i);
-
-    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
-    message_put (&object, "cause", g_variant_new_string (health_cause_name (problem->cause)));
-    message_put (&object, "level", g_variant_new_string (health_level_name (health_cause_level (problem->cause))));
-    message_put (&object, "leg", number_or_null (problem->leg));
-    message_put (&object, "copy", number_or_null (problem->copy));
-    message_put (&object, "text", message_string (problem->text));
-    message_put (&object, "holds_wait", g_variant_new_boolean (health_cause_holds_wait (problem->cause)));
-    g_variant_builder_add_value (&problems, g_variant_builder_end (&object));
-  }
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+  for (unsigned int i = 0; i < health.problems->len; i++)
+    g_variant_builder_add_value (&problems, problem_as_variant (health_problem (&health, i)));
   message_put (&object, "level", g_variant_new_string (health_level_name (health.level)));
   message_put (&object, "complete", g_variant_new_boolean (health.complete));
   message_put (&object, "problems", g_variant_builder_end (&problems));
@@ -209,14 +195,13 @@ static GVariant *
 damage_as_variant (struct dm_mirror *mirror)
 {
   g_autofree struct damage_list *list = g_new (struct damage_list, 1);
-  GVariantBuilder object, places;
+  GVariantBuilder places = MESSAGE_LIST;
 
   dm_mirror_get_damage (mirror, list);
-  g_variant_builder_init (&places, G_VARIANT_TYPE ("aa{sv}"));
   for (unsigned int i = 0; i < list->n; i++) {
     const struct damage_range *range = &list->ranges[i];
+    GVariantBuilder object = MESSAGE_OBJECT;
 
-    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
     message_put (&object, "offset", g_variant_new_uint64 (range->sector * DM_IO_SECTOR_SIZE));
     message_put (&object, "length", g_variant_new_uint64 (range->count * DM_IO_SECTOR_SIZE));
     message_put (&object, "kind", g_variant_new_string (damage_kind_name (range->kind)));
@@ -230,13 +215,12 @@ damage_as_variant (struct dm_mirror *mirror)
 static GVariant *
 scrub_result_as_variant (const struct scrub_result *r, uint64_t size)
 {
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
   if (r->began == 0)
     return message_null ();
   if (r->ended != 0)
     size = r->size;
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "began", message_time (r->began));
   message_put (&object, "ended", r->ended != 0 ? message_time (r->ended) : message_null ());
   message_put (&object, "progress",
@@ -251,9 +235,8 @@ scrub_result_as_variant (const struct scrub_result *r, uint64_t size)
 static GVariant *
 numbers_as_variant (uint64_t numbers)
 {
-  GVariantBuilder list;
+  GVariantBuilder list = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE ("au"));
 
-  g_variant_builder_init (&list, G_VARIANT_TYPE ("au"));
   for (; numbers != 0; numbers &= numbers - 1)
     g_variant_builder_add (&list, "u", __builtin_ctzll (numbers));
   return g_variant_builder_end (&list);
@@ -262,11 +245,11 @@ numbers_as_variant (uint64_t numbers)
 static GVariant *
 differences_as_variant (const struct scrub_record *record)
 {
-  GVariantBuilder list, object;
+  GVariantBuilder list = MESSAGE_LIST;
 
-  g_variant_builder_init (&list, G_VARIANT_TYPE ("aa{sv}"));
   for (const struct scrub_difference *d = record->list; d < record->list + record->n; d++) {
-    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    GVariantBuilder object = MESSAGE_OBJECT;
+
     message_put (&object, "offset", g_variant_new_uint64 (d->offset));
     message_put (&object, "length", g_variant_new_uint64 (d->length));
     message_put (&object, "legs", numbers_as_variant (d->legs));
@@ -286,11 +269,10 @@ status_scrub_as_variant (struct volume *volume, bool findings)
   const uint64_t size = dm_mirror_sectors (volume_mirror (volume)) * DM_IO_SECTOR_SIZE;
   const char *state = r->state == SCRUB_PAUSED ? "paused" :
     r->state == SCRUB_NONE ? "none" : waiting ? "waiting" : "running";
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
   if (!findings && !scrub_record_has_scrub (r))
     return message_null ();
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "state", g_variant_new_string (state));
   message_put (&object, "rate_limit", g_variant_new_uint64 (r->rate));
   message_put (&object, "rate", g_variant_new_uint64 (scrub_rate (volume_scrub (volume))));
@@ -307,19 +289,18 @@ static GVariant *
 backups_as_variant (struct volume *volume)
 {
   g_autoptr (GArray) all = backups_list (volume_backups (volume));
-  GVariantBuilder list, object;
+  GVariantBuilder list = MESSAGE_LIST;
 
-  g_variant_builder_init (&list, G_VARIANT_TYPE ("aa{sv}"));
   for (unsigned int i = 0; i < all->len; i++) {
     const struct backup_status *b = &g_array_index (all, struct backup_status, i);
+    GVariantBuilder object = MESSAGE_OBJECT;
 
-    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
     message_put (&object, "target", message_name (b->target));
     message_put (&object, "whole", g_variant_new_boolean (b->is_whole));
     message_put (&object, "instant", b->instant != 0 ? message_time (b->instant) : message_null ());
     message_put (&object, "age", b->instant != 0 ? g_variant_new_uint64 (b->age) : message_null ());
     message_put (&object, "running", g_variant_new_boolean (b->is_running));
-    message_put (&object, "failure", string_or_null (b->failure));
+    message_put (&object, "failure", message_string (b->failure));
     g_variant_builder_add_value (&list, g_variant_builder_end (&object));
   }
   return g_variant_builder_end (&list);
@@ -331,19 +312,17 @@ put_record (GVariantBuilder *object, struct volume *volume)
 {
   g_autofree char *record = volume_log (volume) != NULL ? dm_log_record (volume_log (volume)) : NULL;
   g_auto (GStrv) spares = record_spares (record);
-  GVariantBuilder list, settings;
+  GVariantBuilder list = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE ("av")), settings = MESSAGE_OBJECT;
 
-  g_variant_builder_init (&list, G_VARIANT_TYPE ("av"));
   for (char **spare = spares; *spare != NULL; spare++)
     g_variant_builder_add (&list, "v", message_name (*spare));
-  g_variant_builder_init (&settings, G_VARIANT_TYPE_VARDICT);
   for (unsigned int i = 0; params_setting (i) != NULL; i++) {
     g_autofree char *value = record_get (record, params_setting (i));
 
     if (value != NULL)
       message_put (&settings, params_setting (i), message_string (value));
   }
-  message_put (object, "name", string_or_null (volume_name (volume)));
+  message_put (object, "name", message_string (volume_name (volume)));
   message_put (object, "spares", g_variant_builder_end (&list));
   message_put (object, "settings", g_variant_builder_end (&settings));
 }
@@ -363,14 +342,14 @@ count_old_servers (const struct dm_mirror_status *status)
 static GVariant *
 missing_features_as_variant (struct dm_log *log)
 {
-  GVariantBuilder list, object;
+  GVariantBuilder list = MESSAGE_LIST;
 
-  g_variant_builder_init (&list, G_VARIANT_TYPE ("av"));
   for (uint32_t left = log != NULL ? DM_LOG_FEATURES & ~dm_log_features (log) : 0; left != 0; left &= left - 1) {
-    g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
+    GVariantBuilder object = MESSAGE_OBJECT;
+
     message_put (&object, "feature", g_variant_new_string (dm_log_feature_name (left & -left)));
     message_put (&object, "brings", g_variant_new_string (dm_log_feature_text (left & -left)));
-    g_variant_builder_add (&list, "v", g_variant_builder_end (&object));
+    g_variant_builder_add_value (&list, g_variant_builder_end (&object));
   }
   return g_variant_builder_end (&list);
 }
@@ -380,12 +359,11 @@ status_as_variant (struct volume *volume)
 {
   struct dm_mirror *mirror = volume_mirror (volume);
   struct dm_mirror_status status;
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
   pid_t relay;
 
   dm_mirror_get_status (mirror, &status);
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
-  message_put (&object, "uuid", string_or_null (status.uuid));
+  message_put (&object, "uuid", message_string (status.uuid));
   message_put (&object, "term", g_variant_new_uint64 (volume_term (volume)));
   message_put (&object, "size", g_variant_new_uint64 (status.size));
   message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
@@ -398,7 +376,7 @@ status_as_variant (struct volume *volume)
        g_variant_new_boolean (status.in_sync < status.num_legs));
   message_put (&object, "mirrored",
        g_variant_new_boolean (dm_mirror_is_in_sync (mirror)));
-  message_put (&object, "writes_refused", string_or_null (status.refusing));
+  message_put (&object, "writes_refused", message_string (status.refusing));
   message_put (&object, "to_reconcile", g_variant_new_uint64 (status.to_reconcile));
   message_put (&object, "compared", g_variant_new_uint64 (status.compared));
   message_put (&object, "written", g_variant_new_uint64 (status.copied));
@@ -412,7 +390,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "damage", damage_as_variant (mirror));
   put_record (&object, volume);
   message_put (&object, "backups", backups_as_variant (volume));
-  message_put (&object, "run_id", string_or_null (run_id (volume_run (volume))));
+  message_put (&object, "run_id", message_string (run_id (volume_run (volume))));
   message_put (&object, "run_term", g_variant_new_uint64 (run_first_term (volume_run (volume))));
   message_put (&object, "device", device_as_variant (volume, &relay));
   message_put (&object, "clients", clients_as_variant (relay));

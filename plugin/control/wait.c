@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "control/message.h"
-#include "control/status.h"
 #include "control/control-private.h"
 #include "dm-mirror/monitor/health.h"
 #include "volume/events.h"
@@ -18,12 +17,12 @@
 /* How often the timer checks whether the mirror is in sync. */
 #define POLL_INTERVAL (150 * G_TIME_SPAN_MILLISECOND)
 
-/* In one answer, so that it does not get too long. */
+/* The most events in one answer, so that it does not get too long. */
 #define MOST_EVENTS 64
 
 struct waits {
   struct volume *volume;
-  char *run;    /* tells the numbers of this server's events from those of the next */
+  char *run;    /* distinguishes the event numbers of this server from those of the next */
   GList *calls; /* struct wait */
   GSource *timer;
 };
@@ -31,16 +30,15 @@ struct waits {
 struct wait {
   struct rpc_call *call;
   gint64 until;              /* g_get_monotonic_time; G_MAXINT64: for ever */
-  bool for_events, for_legs; /* else for all members */
+  bool for_events, for_legs; /* if neither: until all members are complete */
   uint64_t since;            /* the number of an event */
 };
 
 static void
 append_event (void *list, const struct event *event)
 {
-  GVariantBuilder object;
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "number", g_variant_new_uint64 (event->number));
   message_put (&object, "time", message_time (event->date));
   message_put (&object, "event", g_variant_new_string (notice_name (event->kind)));
@@ -48,7 +46,7 @@ append_event (void *list, const struct event *event)
                g_variant_new_boolean (notice_level (event->kind) == G_LOG_LEVEL_WARNING));
   message_put (&object, "leg",
                event->leg >= 0 ? g_variant_new_int32 (event->leg) : message_null ());
-  message_put (&object, "name", event->name != NULL ? message_name (event->name) : message_null ());
+  message_put (&object, "name", message_name (event->name));
   message_put (&object, "message", message_string (event->message));
   g_variant_builder_add_value (list, g_variant_builder_end (&object));
 }
@@ -56,14 +54,12 @@ append_event (void *list, const struct event *event)
 static void
 reply_events (const struct waits *waits, struct rpc_call *call, uint64_t since)
 {
-  GVariantBuilder object, list;
+  GVariantBuilder object = MESSAGE_OBJECT, list = MESSAGE_LIST;
   uint64_t last;
 
-  g_variant_builder_init (&list, G_VARIANT_TYPE ("aa{sv}"));
   const unsigned int n =
     events_visit (volume_events (waits->volume), since, MOST_EVENTS, append_event, &list, &last);
 
-  g_variant_builder_init (&object, G_VARIANT_TYPE_VARDICT);
   message_put (&object, "run", g_variant_new_string (waits->run));
   message_put (&object, "gone", g_variant_new_boolean (since < last - n));
   message_put (&object, "last", g_variant_new_uint64 (last));
@@ -92,7 +88,7 @@ why_incomplete (struct dm_mirror *mirror)
   return why;
 }
 
-/* True if it has an answer now.  *WHY caches why_incomplete for all calls of a round. */
+/* True if the call has been answered.  *WHY caches why_incomplete for all calls of a round. */
 static bool
 try_to_answer (const struct waits *waits, const struct wait *wait, char **why)
 {
@@ -152,10 +148,9 @@ add_wait (struct waits *waits, struct wait wait, GVariant *params)
 void
 waits_add_in_sync (struct waits *waits, struct rpc_call *call, GVariant *params)
 {
-  gboolean legs = FALSE;
+  bool legs;
 
-  if (g_variant_lookup (params, "legs", "*", NULL) &&
-      !g_variant_lookup (params, "legs", "b", &legs))
+  if (!message_get_flag (params, "legs", &legs))
     rpc_error (call, RPC_INVALID_PARAMS, "legs must be true or false");
   else
     add_wait (waits, (struct wait){ .call = call, .for_legs = legs }, params);
