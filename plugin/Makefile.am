@@ -101,16 +101,11 @@ dmioctl_SOURCES = \
 	tool/confirm.h \
 	tool/die.c \
 	tool/die.h \
-	tool/dmioctl-check.c \
-	tool/dmioctl-check.h \
 	tool/dmioctl-commands.c \
 	tool/dmioctl-commands.h \
 	tool/dmioctl-events.c \
-	tool/dmioctl-events.h \
 	tool/dmioctl-log.c \
 	tool/dmioctl-log.h \
-	tool/dmioctl-metrics.c \
-	tool/dmioctl-metrics.h \
 	tool/dmioctl-scrub.c \
 	tool/dmioctl-scrub.h \
 	tool/dmioctl-server.c \
@@ -145,14 +140,12 @@ dmioctl_SOURCES = \
 	tool/status/clients.c \
 	tool/status/clients.h \
 	tool/status/health.c \
-	tool/status/health.h \
 	tool/status/list.c \
-	tool/status/metrics-all.c \
-	tool/status/metrics-classic.c \
+	tool/status/metrics.c \
 	tool/status/report.c \
 	tool/status/short-names.c \
-	tool/status/short-names.h \
 	tool/status/status-private.h \
+	tool/status/status.c \
 	tool/status/wait.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The server looks, and dmioctl asks.  A server that does not know the parameter "ask" ignores it,
- * and makes the change at once.
+/* The server checks what a change would overwrite, and dmioctl asks the user.  A server that does
+ * not know the parameter "ask" ignores it, and makes the change at once.
  */
 
 #include <config.h>
@@ -14,8 +14,10 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "control/message.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
 
 /* Where a person would see a question that can be answered; NULL in a script.  A job in the
  * background, as under timeout(1), would be stopped when it reads the terminal.
@@ -61,37 +63,25 @@ confirm (const char *warning, const char *question)
 static void
 print_remarks (GVariant *result)
 {
-  g_autoptr (GVariant) remarks = g_variant_lookup_value (result, "remarks", G_VARIANT_TYPE ("av"));
-  gsize i;
+  g_autoptr (GPtrArray) remarks = value_get_list (result, "remarks");
 
-  for (i = 0; remarks != NULL && i < g_variant_n_children (remarks); i++) {
-    g_autoptr (GVariant) remark = NULL;
-    g_autofree char *line = NULL;
-
-    g_variant_get_child (remarks, i, "v", &remark);
-    if (!g_variant_is_of_type (remark, G_VARIANT_TYPE_STRING))
-      continue;
-    line = escape_line (g_variant_get_string (remark, NULL));
-    fprintf (stderr, "dmioctl: %s\n", line);
-  }
+  for (guint i = 0; i < remarks->len; i++)
+    if (g_variant_is_of_type (remarks->pdata[i], G_VARIANT_TYPE_STRING))
+      note ("%s", g_variant_get_string (remarks->pdata[i], NULL));
 }
 
 /* FLAG, unless it is NULL, is a further parameter, and true. */
 static GVariant *
 call_with (GIOStream *stream, const char *method, GVariant *params, const char *flag)
 {
-  GVariantDict all;
-
-  g_variant_dict_init (&all, params);
-  if (flag != NULL)
-    g_variant_dict_insert (&all, flag, "b", TRUE);
-  return call (stream, method, g_variant_dict_end (&all));
+  return call (stream, method,
+               flag != NULL ? message_with (params, flag, g_variant_new_boolean (TRUE)) : params);
 }
 
 GVariant *
-call_confirmed (GIOStream *stream, const char *method, GVariantDict *params, const char *yes_means)
+call_confirmed (GIOStream *stream, const char *method, GVariant *params, const char *yes_means)
 {
-  g_autoptr (GVariant) given = g_variant_ref_sink (g_variant_dict_end (params));
+  g_autoptr (GVariant) given = g_variant_ref_sink (params);
   FILE *terminal = find_terminal ();
   GVariant *result = call_with (stream, method, given, terminal != NULL ? "ask" : NULL);
   const char *finding;

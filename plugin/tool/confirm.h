@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Changes of the mirror, with the question before something is overwritten. */
+/* Asks the user before a change overwrites something. */
 
 #ifndef DMIO_TOOL_CONFIRM_H
 #define DMIO_TOOL_CONFIRM_H
@@ -19,9 +19,9 @@ extern bool confirm (const char *warning, const char *question);
 
 /* Like call, and prints the server's remarks on stderr.  If a person is at the terminal and the
  * server finds something that METHOD would overwrite, it asks, and exits unless the answer is yes.
- * Then the parameter YES_MEANS, unless that is NULL, is set to true.  PARAMS is cleared.
+ * Then the parameter YES_MEANS, unless that is NULL, is set to true.  PARAMS may be floating.
  */
-extern GVariant *call_confirmed (GIOStream *stream, const char *method, GVariantDict *params,
+extern GVariant *call_confirmed (GIOStream *stream, const char *method, GVariant *params,
                                  const char *yes_means);
 
 #endif /* DMIO_TOOL_CONFIRM_H */

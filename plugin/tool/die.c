@@ -3,8 +3,6 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See die.h. */
-
 #include <config.h>
 
 #include <signal.h>
@@ -103,19 +101,14 @@ die_if_interrupted (void)
     die ("interrupted");
 }
 
-static void G_GNUC_PRINTF (2, 0) print_line (bool for_check, const char *fmt, va_list args)
+void
+print_check_line (const char *level, const char *message)
 {
-  g_autofree char *message = g_strdup_vprintf (fmt, args), *line = escape_line (message);
+  g_autofree char *line = escape_line (message);
   g_autoptr (GString) text = g_string_new (line);
 
-  if (for_check) {
-    g_string_replace (text, "|", "\\x7c", 0); /* it would begin performance data */
-    printf ("DMIO UNKNOWN - %s\n", text->str);
-  }
-  else {
-    fflush (stdout);
-    fprintf (stderr, "%sdmioctl: %s\n", has_bar ? "\r\033[K" : "", text->str);
-  }
+  g_string_replace (text, "|", "\\x7c", 0); /* it would begin performance data */
+  printf ("DMIO %s - %s\n", level, text->str);
 }
 
 void
@@ -124,11 +117,12 @@ die (const char *fmt, ...)
   va_list args;
 
   va_start (args, fmt);
-  print_line (is_check, fmt, args);
-  va_end (args);
-  va_start (args, fmt);
   reason = g_strdup_vprintf (fmt, args);
   va_end (args);
+  if (is_check)
+    print_check_line ("UNKNOWN", reason);
+  else
+    note ("%s", reason);
   undo_all ();
   exit (is_check ? EXIT_UNKNOWN : EXIT_FAILURE);
 }
@@ -139,8 +133,12 @@ note (const char *fmt, ...)
   va_list args;
 
   va_start (args, fmt);
-  print_line (false, fmt, args);
+
+  g_autofree char *message = g_strdup_vprintf (fmt, args), *line = escape_line (message);
+
   va_end (args);
+  fflush (stdout);
+  fprintf (stderr, "%sdmioctl: %s\n", has_bar ? "\r\033[K" : "", line);
 }
 
 static void

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What dmioctl says on stderr, and its end when something is wrong. */
+/* The messages of dmioctl on stderr, and its exit after an error. */
 
 #ifndef DMIO_TOOL_DIE_H
 #define DMIO_TOOL_DIE_H
@@ -21,6 +21,9 @@ extern bool has_bar;
  */
 extern void die (const char *fmt, ...) G_GNUC_PRINTF (1, 2) __attribute__ ((__noreturn__));
 
+/* Print the line for a monitoring system on stdout.  LEVEL is such as "OK". */
+extern void print_check_line (const char *level, const char *message);
+
 /* Have die call UNDO after it has printed its line, the last one first; until die_forget_undo.  If
  * UNDO dies, too, the others are not called.
  */
@@ -30,7 +33,7 @@ extern void die_forget_undo (void);
 extern const char *die_reason (void);
 
 /* From now on a signal that would end the process, such as SIGINT, is only remembered.  Work
- * that takes long has to ask for it, and die.
+ * that takes long has to check for it, and die.
  */
 extern void die_defer_signals (void);
 extern bool die_is_interrupted (void);

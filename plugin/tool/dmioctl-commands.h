@@ -10,35 +10,23 @@
 
 #include "tool/options.h"
 
-/* ARGUMENTS ends with NULL. */
-extern void command_status (char **arguments);
-extern void command_events (char **arguments);
-extern void command_metrics (char **arguments);
-extern void command_fail (char **arguments);
-extern void command_add (char **arguments);
+/* ARGUMENTS ends with NULL.  Those that serve several commands call options.method. */
+extern void command_change_leg (char **arguments); /* fail, add, move */
 extern void command_remove (char **arguments);
 extern void command_replace (char **arguments);
-extern void command_move (char **arguments);
 extern void command_rename (char **arguments);
 extern void command_grow (char **arguments);
 extern void command_rate (char **arguments);
-extern void command_pause (char **arguments);
-extern void command_resume (char **arguments);
+extern void command_control_resync (char **arguments); /* pause, resume */
 extern void command_log (char **arguments);
 extern void command_log_list (char **arguments);
-extern void command_log_add (char **arguments);
-extern void command_log_remove (char **arguments);
-extern void command_log_move (char **arguments);
-extern void command_spare_add (char **arguments);
-extern void command_spare_remove (char **arguments);
+extern void command_change_log (char **arguments); /* log add, remove, move */
+extern void command_change_spare (char **arguments); /* spare add, remove */
 extern void command_set (char **arguments);
-extern void command_integrity_on (char **arguments);
-extern void command_integrity_off (char **arguments);
+extern void command_integrity (char **arguments);
 extern void command_scrub (char **arguments);
 extern void command_scrub_start (char **arguments);
-extern void command_scrub_pause (char **arguments);
-extern void command_scrub_resume (char **arguments);
-extern void command_scrub_stop (char **arguments);
+extern void command_control_scrub (char **arguments); /* scrub pause, resume, stop */
 extern void command_scrub_status (char **arguments);
 
 #endif /* DMIO_DMIOCTL_COMMANDS_H */

@@ -12,16 +12,16 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <json-glib/json-glib.h>
 
 #include "base/escape.h"
-#include "tool/dmioctl-events.h"
 #include "tool/dmioctl-server.h"
-#include "tool/status/short-names.h"
+#include "tool/status/status-private.h"
+#include "tool/options.h"
 #include "tool/terminal.h"
+#include "tool/tool-private.h"
 #include "tool/dmioctl-value.h"
 
 /* Between two attempts to reach a server that has gone, in microseconds. */
@@ -105,7 +105,6 @@ lead_group (gpointer unused)
 static bool
 await (pid_t pid, int *status)
 {
-  const struct timespec pause = { .tv_nsec = 10000000 };
   gint64 end = g_get_monotonic_time () + PROGRAM_SECONDS * G_USEC_PER_SEC;
 
   while (waitpid (pid, status, WNOHANG) == 0) {
@@ -114,7 +113,7 @@ await (pid_t pid, int *status)
       waitpid (pid, status, 0);
       return false;
     }
-    nanosleep (&pause, NULL);
+    g_usleep (10 * G_TIME_SPAN_MILLISECOND);
   }
   return true;
 }
@@ -148,17 +147,17 @@ run_program (char *program, GVariant *event)
 }
 
 static void
-tell (char *program, GVariant *event)
+tell (GVariant *event)
 {
-  if (program != NULL)
-    run_program (program, event);
+  if (options.exec != NULL)
+    run_program (options.exec, event);
   else
     print_event (event);
 }
 
 /* Tell what only this process knows. */
 static void
-tell_own (char *program, const char *name, bool warning, const char *message)
+tell_own (const char *name, bool warning, const char *message)
 {
   g_autoptr (GDateTime) now = g_date_time_new_now_utc ();
   g_autofree char *time = g_date_time_format (now, "%FT%T.000Z");
@@ -171,7 +170,7 @@ tell_own (char *program, const char *name, bool warning, const char *message)
   g_variant_dict_insert (&dict, "warning", "b", warning);
   g_variant_dict_insert (&dict, "message", "s", message);
   event = g_variant_ref_sink (g_variant_dict_end (&dict));
-  tell (program, event);
+  tell (event);
 }
 
 /*----------------------------------------------------------------------
@@ -188,28 +187,24 @@ seconds_left (void)
 static GVariant *
 ask (GIOStream *stream, const struct place *place, char **error)
 {
-  GVariantDict params;
+  GVariant *params = place->run == NULL ? no_params () :
+    g_variant_new_parsed ("{'run': <%s>, 'since': <%x>, 'timeout': <%d>}", place->run, (gint64) place->last,
+                          MIN (seconds_left (), (double) ANSWER));
 
-  g_variant_dict_init (&params, NULL);
-  if (place->run != NULL) {
-    g_variant_dict_insert (&params, "run", "s", place->run);
-    g_variant_dict_insert (&params, "since", "x", (gint64) place->last);
-    g_variant_dict_insert (&params, "timeout", "d", MIN (seconds_left (), ANSWER));
-  }
-  return try_to_call (stream, "events", g_variant_dict_end (&params), error);
+  return try_to_call (stream, "events", params, error);
 }
 
 /* Tell the events of an answer, and go on after them.  False if there are none and time is up. */
 static bool
-take (char *program, GVariant *answer, struct place *place)
+take (GVariant *answer, struct place *place)
 {
   g_autoptr (GPtrArray) events = value_get_list (answer, "events");
   guint i;
 
   if (value_get_bool (answer, "gone"))
-    tell_own (program, "events-gone", true, "some events are no longer kept by the server");
+    tell_own ("events-gone", true, "some events are no longer kept by the server");
   for (i = 0; i < events->len; i++)
-    tell (program, events->pdata[i]);
+    tell (events->pdata[i]);
   g_free (place->run);
   place->run = g_strdup (value_get_string (answer, "run"));
   place->last = value_get_number (answer, "last");
@@ -235,7 +230,7 @@ connect_again (void)
  * is back only when it does.
  */
 static void
-follow (char *program, GIOStream *stream, struct place *place)
+follow (GIOStream *stream, struct place *place)
 {
   bool gone = false, more = true;
 
@@ -244,12 +239,12 @@ follow (char *program, GIOStream *stream, struct place *place)
     g_autoptr (GVariant) answer = ask (stream, place, &error);
 
     if (answer != NULL && gone)
-      tell_own (program, "server-back", false, "the server answers again");
+      tell_own ("server-back", false, "the server answers again");
     if (answer == NULL && !gone)
-      tell_own (program, "server-gone", true, error);
+      tell_own ("server-gone", true, error);
     gone = answer == NULL;
     if (!gone)
-      more = take (program, answer, place);
+      more = take (answer, place);
     else {
       g_object_unref (stream);
       stream = connect_again ();
@@ -259,24 +254,21 @@ follow (char *program, GIOStream *stream, struct place *place)
 }
 
 void
-follow_events (char *program, gint64 since, double seconds, bool for_people)
+command_events (char **unused)
 {
   GIOStream *stream = connect_to_server (PATIENCE);
   struct place place = { .run = NULL };
-  g_autofree char *error = NULL;
-  g_autoptr (GVariant) first = ask (stream, &place, &error);
+  g_autoptr (GVariant) first = call (stream, "events", no_params ());
 
-  if (first == NULL)
-    die ("%s", error);
-  as_table = for_people && program == NULL;
+  as_table = terminal_is_there () && !options.as_json && options.exec == NULL;
   if (as_table)
     terminal_put (COLOUR_BOLD, HEADING "\n");
   end_at = G_MAXINT64;
-  take (program, first, &place);
-  if (seconds < INT32_MAX)
-    end_at = g_get_monotonic_time () + (gint64) (seconds * G_USEC_PER_SEC);
-  if (since >= 0)
-    place.last = since;
-  follow (program, stream, &place);
+  take (first, &place);
+  if (options.timeout < INT32_MAX)
+    end_at = g_get_monotonic_time () + (gint64) (options.timeout * G_USEC_PER_SEC);
+  if (options.since >= 0)
+    place.last = options.since;
+  follow (stream, &place);
   g_free (place.run);
 }

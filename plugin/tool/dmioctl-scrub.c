@@ -63,8 +63,8 @@ print_last (GVariant *last)
 static void
 print_summary (GVariant *scrub, bool both)
 {
-  g_autoptr (GVariant) now = g_variant_lookup_value (scrub, "now", G_VARIANT_TYPE_VARDICT);
-  g_autoptr (GVariant) last = g_variant_lookup_value (scrub, "last", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) now = value_get_object (scrub, "now");
+  g_autoptr (GVariant) last = value_get_object (scrub, "last");
 
   if (now != NULL)
     print_now (scrub, now);
@@ -75,9 +75,12 @@ print_summary (GVariant *scrub, bool both)
 }
 
 void
-scrub_print (GVariant *scrub)
+scrub_print (GVariant *status)
 {
-  print_summary (scrub, false);
+  g_autoptr (GVariant) scrub = value_get_object (status, "scrub");
+
+  if (scrub != NULL)
+    print_summary (scrub, false);
 }
 
 /* Print "region 1" or "regions 0, 2". */
@@ -119,7 +122,7 @@ scrub_print_all (GVariant *scrub)
 void
 scrub_print_integrity (GVariant *status, bool also_off)
 {
-  g_autoptr (GVariant) integrity = g_variant_lookup_value (status, "integrity", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
   g_autofree char *to_fill = NULL;
   uint64_t copies, lost;
 
@@ -151,27 +154,27 @@ scrub_print_integrity (GVariant *status, bool also_off)
 static GVariant *
 get_result (GVariant *status, const char *key)
 {
-  g_autoptr (GVariant) scrub = g_variant_lookup_value (status, "scrub", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) scrub = value_get_object (status, "scrub");
 
-  return scrub != NULL ? g_variant_lookup_value (scrub, key, G_VARIANT_TYPE_VARDICT) : NULL;
+  return value_get_object (scrub, key);
 }
 
 static bool
 is_in_state (GVariant *status, const char *state)
 {
-  g_autoptr (GVariant) scrub = g_variant_lookup_value (status, "scrub", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) scrub = value_get_object (status, "scrub");
 
-  return scrub != NULL && g_strcmp0 (value_get_string (scrub, "state"), state) == 0;
+  return g_strcmp0 (value_get_string (scrub, "state"), state) == 0;
 }
 
 /* Returns the rate, and sets *DONE to the bytes that the scrub in progress has compared. */
 static uint64_t
 get_pace (GVariant *status, uint64_t *done)
 {
-  g_autoptr (GVariant) scrub = g_variant_lookup_value (status, "scrub", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) scrub = value_get_object (status, "scrub");
   g_autoptr (GVariant) now = get_result (status, "now");
 
-  *done = now != NULL ? value_get_double (now, "progress") / 100 * value_get_number (status, "size") : 0;
+  *done = value_get_double (now, "progress") / 100 * value_get_number (status, "size");
   return now != NULL ? value_get_number (scrub, "rate") : 0;
 }
 
@@ -213,7 +216,7 @@ scrub_await_end (GIOStream *stream, GVariant *status, double seconds)
   if (is_in_state (status, "paused"))
     die ("the scrub is paused until 'dmioctl scrub resume'");
   last = get_result (status, "last");
-  if (last == NULL || value_get_double (last, "progress") < 100)
+  if (value_get_double (last, "progress") < 100)
     die ("the scrub was stopped before its end; see 'dmioctl scrub status'");
   return status;
 }

@@ -12,8 +12,8 @@
 
 #include <gio/gio.h>
 
-/* One line: how far it is, or what the last one has found. */
-extern void scrub_print (GVariant *scrub);
+/* One line: how far it is, or what the last one has found; nothing if STATUS has no scrub. */
+extern void scrub_print (GVariant *status);
 
 /* Both, and where legs differ. */
 extern void scrub_print_all (GVariant *scrub);

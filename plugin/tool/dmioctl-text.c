@@ -150,12 +150,6 @@ get_rate (GVariant *status)
   return text_is_paused (status) || text_is_in_sync (status) ? 0 : value_get_number (status, "rate");
 }
 
-char *
-text_leg (GVariant *leg, GVariant *status)
-{
-  return describe_leg (leg, get_rate (status), 0, 0);
-}
-
 /*----------------------------------------------------------------------
  * How fast the legs are
  */
@@ -176,45 +170,38 @@ get_duration (GVariant *work, const char *key)
 static void
 print_work (GVariant *leg, const char *kind)
 {
-  g_autoptr (GVariant) work = g_variant_lookup_value (leg, kind, G_VARIANT_TYPE_VARDICT);
-  g_autofree char *rate = NULL, *mean = NULL, *most = NULL;
+  g_autoptr (GVariant) work = value_get_object (leg, kind);
+  g_autofree char *rate = text_size (value_get_number (work, "rate"));
+  g_autofree char *mean = get_duration (work, "mean"), *most = get_duration (work, "most");
 
-  if (work == NULL)
-    return;
-  rate = text_size (value_get_number (work, "rate"));
-  mean = get_duration (work, "mean");
-  most = get_duration (work, "most");
-  printf ("  %8s/s %8s %8s", rate, mean, most);
+  if (work != NULL)
+    printf ("  %8s/s %8s %8s", rate, mean, most);
+}
+
+uint64_t
+text_count_errors (GVariant *leg, const char *kind)
+{
+  g_autoptr (GVariant) work = value_get_object (leg, kind);
+
+  return value_get_number (work, "errors");
 }
 
 static uint64_t
 count_errors (GVariant *leg)
 {
-  static const char *const kinds[] = { "reads", "writes", "flushes" };
-  uint64_t errors = 0;
-  size_t i;
-
-  for (i = 0; i < G_N_ELEMENTS (kinds); i++) {
-    g_autoptr (GVariant) work = g_variant_lookup_value (leg, kinds[i], G_VARIANT_TYPE_VARDICT);
-
-    if (work != NULL)
-      errors += value_get_number (work, "errors");
-  }
-  return errors;
+  return text_count_errors (leg, "reads") + text_count_errors (leg, "writes") + text_count_errors (leg, "flushes");
 }
 
 /* Returns how fast the leg was lately with one kind of requests; empty if there were none. */
 static char *
 get_speed (GVariant *leg, const char *kind)
 {
-  g_autoptr (GVariant) work = g_variant_lookup_value (leg, kind, G_VARIANT_TYPE_VARDICT);
-  g_autofree char *rate = NULL, *mean = NULL, *most = NULL;
+  g_autoptr (GVariant) work = value_get_object (leg, kind);
+  g_autofree char *rate = text_size (value_get_number (work, "rate"));
+  g_autofree char *mean = get_duration (work, "mean"), *most = get_duration (work, "most");
 
-  if (work == NULL || value_get_double (work, "mean") == 0)
+  if (value_get_double (work, "mean") == 0)
     return g_strdup ("");
-  rate = text_size (value_get_number (work, "rate"));
-  mean = get_duration (work, "mean");
-  most = get_duration (work, "most");
   return g_strdup_printf ("; %s %s/s, %s (99 %%: %s)", kind, rate, mean, most);
 }
 
@@ -284,10 +271,9 @@ copies_in_line (GVariant *log, bool in_use)
 static void
 print_log (GVariant *status, bool places)
 {
-  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log",
-                                                     G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) log = value_get_object (status, "log");
   g_autofree char *uuid = value_get_line (status, "uuid");
-  g_autofree char *used = NULL, *unused = NULL;
+  g_autofree char *used = copies_in_line (log, true), *unused = copies_in_line (log, false);
 
   if (log == NULL || *uuid == '\0') {
     printf ("no log: nothing that fails is remembered\n");
@@ -298,11 +284,8 @@ print_log (GVariant *status, bool places)
   if (value_get_bool (log, "majority"))
     printf (" (term %" PRIu64 ", %" PRIu64 " are needed)", value_get_number (status, "term"),
             value_get_number (log, "all") / 2 + 1);
-  if (places) {
-    used = copies_in_line (log, true);
-    unused = copies_in_line (log, false);
+  if (places)
     printf ("%s%s%s%s", *used != '\0' ? ": " : "", used, *unused != '\0' ? "; not in use: " : "", unused);
-  }
   printf ("\n");
 }
 
@@ -315,8 +298,7 @@ text_print_log (GVariant *status)
 void
 text_print_copies (GVariant *status)
 {
-  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log",
-                                                     G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) log = value_get_object (status, "log");
   g_autoptr (GPtrArray) copies = value_get_list (log, "places");
   guint i;
 
@@ -372,8 +354,8 @@ text_volume (GVariant *status)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status);
   g_autofree char *size = text_size (value_get_number (status, "size"));
-  g_autoptr (GVariant) health = g_variant_lookup_value (status, "health", G_VARIANT_TYPE_VARDICT);
-  const bool is_planned = health != NULL && g_strcmp0 (value_get_string (health, "level"), "ok") == 0;
+  g_autoptr (GVariant) health = value_get_object (status, "health");
+  const bool is_planned = g_strcmp0 (value_get_string (health, "level"), "ok") == 0;
   const bool is_degraded = value_get_bool (status, "degraded") && !(is_planned && terminal_is_there ());
 
   return g_strdup_printf ("volume %s, %" PRIu64 " of %u legs in sync%s", size,
@@ -421,7 +403,7 @@ text_print_spares (GVariant *status)
 void
 text_print_settings (GVariant *status)
 {
-  g_autoptr (GVariant) settings = g_variant_lookup_value (status, "settings", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) settings = value_get_object (status, "settings");
   const gsize n = settings != NULL ? g_variant_n_children (settings) : 0;
 
   printf ("recorded settings:%s", n == 0 ? " none" : "");
@@ -531,42 +513,37 @@ text_draw_status (GVariant *status)
  * What has been changed, in one line
  */
 
-static bool
-is_called (GVariant *leg, const char *text)
+/* Returns the one of LEGS that has this number, name or SPEC; or NULL. */
+static GVariant *
+find_leg (GPtrArray *legs, const char *text)
 {
-  g_autofree char *number = g_strdup_printf ("%" PRIu64, value_get_number (leg, "number"));
+  for (guint i = 0; i < legs->len; i++) {
+    GVariant *leg = legs->pdata[i];
+    g_autofree char *number = g_strdup_printf ("%" PRIu64, value_get_number (leg, "number"));
 
-  return strcmp (number, text) == 0 || g_strcmp0 (value_get_string (leg, "name"), text) == 0 ||
-    g_strcmp0 (value_get_string (leg, "spec"), text) == 0;
+    if (strcmp (number, text) == 0 || g_strcmp0 (value_get_string (leg, "name"), text) == 0 ||
+        g_strcmp0 (value_get_string (leg, "spec"), text) == 0)
+      return leg;
+  }
+  return NULL;
 }
 
 void
 text_print_leg (GVariant *status, const char *text)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status);
-  g_autofree char *volume = text_volume (status);
-  guint i;
+  GVariant *leg = find_leg (legs, text); /* NULL: the server knows it by another name */
+  g_autofree char *line = leg != NULL ? describe_leg (leg, get_rate (status), 0, 0) : text_volume (status);
 
-  for (i = 0; i < legs->len; i++)
-    if (is_called (legs->pdata[i], text)) {
-      g_autofree char *line = text_leg (legs->pdata[i], status);
-
-      printf ("%s\n", line);
-      return;
-    }
-  printf ("%s\n", volume);      /* the server knows it by another name */
+  printf ("%s\n", line);
 }
 
 bool
 text_has_failed (GVariant *status, const char *text)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status);
-  guint i;
 
-  for (i = 0; i < legs->len; i++)
-    if (is_called (legs->pdata[i], text))
-      return g_strcmp0 (value_get_string (legs->pdata[i], "state"), "failed") == 0;
-  return false;
+  return g_strcmp0 (value_get_string (find_leg (legs, text), "state"), "failed") == 0;
 }
 
 void

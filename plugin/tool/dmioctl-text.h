@@ -37,13 +37,14 @@ extern void text_print_pace (GVariant *status);
 /* Likewise the spares; the settings that the log has recorded. */
 extern void text_print_spares (GVariant *status);
 extern void text_print_settings (GVariant *status);
-/* The same line about one of the legs of STATUS, without its end, to be freed with g_free. */
-extern char *text_leg (GVariant *leg, GVariant *status);
 /* Returns the first line of a status, to be freed with g_free. */
 extern char *text_volume (GVariant *status);
 
 /* Returns the legs, each a dictionary (GVariant), to be freed with g_ptr_array_unref. */
 extern GPtrArray *text_get_legs (GVariant *status);
+
+/* The errors of a leg in one KIND of requests, such as "reads". */
+extern uint64_t text_count_errors (GVariant *leg, const char *kind);
 
 /* True if the leg with this number, name or SPEC has failed. */
 extern bool text_has_failed (GVariant *status, const char *text);

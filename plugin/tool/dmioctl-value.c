@@ -91,6 +91,15 @@ value_print_node (JsonNode *node)
 }
 
 void
+value_print (GVariant *value)
+{
+  g_autoptr (GVariant) owned = g_variant_ref_sink (value);
+  g_autoptr (JsonNode) node = json_gvariant_serialize (owned);
+
+  value_print_node (node);
+}
+
+void
 value_put_name (JsonObject *object, const char *key, const char *name)
 {
   g_autofree char *text = name != NULL ? escape_name (name) : NULL;

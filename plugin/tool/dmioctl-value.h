@@ -28,7 +28,8 @@ extern char *value_get_line (GVariant *dict, const char *key);
 /* Returns the elements of a list, to be freed with g_ptr_array_unref; empty if there is none. */
 extern GPtrArray *value_get_list (GVariant *dict, const char *key);
 
-/* Print JSON on stdout. */
+/* Print JSON on stdout.  VALUE may be floating. */
+extern void value_print (GVariant *value);
 extern void value_print_node (JsonNode *node);
 
 /* Set KEY to NAME, with escapes; or to null. */

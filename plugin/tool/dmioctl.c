@@ -99,6 +99,14 @@ static void command_help (char **arguments);
  * The table of commands.  --help, 'help', messages and the completion of bash are made from it.
  */
 
+#define YES_OPTION \
+  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes, "Do not ask", NULL }
+#define TIMEOUT_OPTION \
+  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout, "Wait no longer than that", "SECONDS" }
+#define NEW_FILE_OPTIONS \
+  { "create", 0, 0, G_OPTION_ARG_NONE, &options.create, "Make the file if it is missing, as large as the volume", NULL }, \
+  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size, "The same, with this size", "SIZE" }
+
 static const GOptionEntry create_options[] = {
   { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
     "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
@@ -134,8 +142,7 @@ static const GOptionEntry import_options[] = {
 static const GOptionEntry label_options[] = {
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Also if something else has been put over the label", NULL },
-  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
-    "Do not ask", NULL },
+  YES_OPTION,
   G_OPTION_ENTRY_NULL
 };
 
@@ -168,8 +175,7 @@ static const GOptionEntry metrics_options[] = {
 };
 
 static const GOptionEntry wait_options[] = {
-  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
-    "Wait no longer than that", "SECONDS" },
+  TIMEOUT_OPTION,
   { "legs", 0, 0, G_OPTION_ARG_NONE, &options.legs,
     "Only until the legs are in sync", NULL },
   G_OPTION_ENTRY_NULL
@@ -180,10 +186,7 @@ static const GOptionEntry add_options[] = {
     "Copy everything, not only what the log says that it lacks", NULL },
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "The same, also if it has changes that the mirror has not", NULL },
-  { "create", 0, 0, G_OPTION_ARG_NONE, &options.create,
-    "Make the file if it is missing, as large as the volume", NULL },
-  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
-    "The same, with this size", "SIZE" },
+  NEW_FILE_OPTIONS,
   G_OPTION_ENTRY_NULL
 };
 
@@ -192,10 +195,7 @@ static const GOptionEntry replace_options[] = {
     "Give up the new region, and keep the old one", NULL },
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Take the new region although it may be part of another mirror", NULL },
-  { "create", 0, 0, G_OPTION_ARG_NONE, &options.create,
-    "Make the file if it is missing, as large as the volume", NULL },
-  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
-    "The same, with this size", "SIZE" },
+  NEW_FILE_OPTIONS,
   G_OPTION_ENTRY_NULL
 };
 
@@ -214,8 +214,7 @@ static const GOptionEntry scrub_options[] = {
     "The same; where no leg has the checksum, this one is right", "LEG" },
   { "wait", 0, 0, G_OPTION_ARG_NONE, &options.wait,
     "Wait for its end; the exit status is 2 if damage is left", NULL },
-  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
-    "Wait no longer than that", "SECONDS" },
+  TIMEOUT_OPTION,
   G_OPTION_ENTRY_NULL
 };
 
@@ -234,8 +233,7 @@ static const GOptionEntry backup_options[] = {
 static const GOptionEntry upgrade_options[] = {
   { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
     "Only say what it would bring", NULL },
-  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
-    "Do not ask", NULL },
+  YES_OPTION,
   G_OPTION_ENTRY_NULL
 };
 
@@ -246,32 +244,26 @@ static const GOptionEntry attach_options[] = {
 };
 
 static const GOptionEntry list_options[] = {
-  { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
-    "Wait no longer than that", "SECONDS" },
+  TIMEOUT_OPTION,
   G_OPTION_ENTRY_NULL
 };
 
 static const GOptionEntry spare_options[] = {
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Take the place although it holds data, even of another mirror", NULL },
-  { "create", 0, 0, G_OPTION_ARG_NONE, &options.create,
-    "Make the file if it is missing, as large as the volume", NULL },
-  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
-    "The same, with this size", "SIZE" },
+  NEW_FILE_OPTIONS,
   G_OPTION_ENTRY_NULL
 };
 
 static const GOptionEntry stop_options[] = {
-  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
-    "Do not ask", NULL },
+  YES_OPTION,
   G_OPTION_ENTRY_NULL
 };
 
 static const GOptionEntry detach_options[] = {
   { "force", 0, 0, G_OPTION_ARG_NONE, &options.force,
     "Also if it is in use: all its requests fail from now on", NULL },
-  { "yes", 0, 0, G_OPTION_ARG_NONE, &options.yes,
-    "Do not ask", NULL },
+  YES_OPTION,
   G_OPTION_ENTRY_NULL
 };
 
@@ -357,11 +349,11 @@ static const struct command {
     "until all legs are in sync",
     "Wait until every leg, and every copy of the log and of the checksums, is complete and in\n"
     "use, and a replace has ended.  Damage and other warnings do not hold it." },
-  { "fail", "LEG", command_fail, NULL,
+  { "fail", "LEG", command_change_leg, NULL,
     "use a leg no more",
     "Stop using a leg, until 'add'.  The log records what is written meanwhile.\n"
     "LEG is the number of a leg, or its SPEC, as 'status' shows them." },
-  { "add", "LEG|SPEC", command_add, add_options,
+  { "add", "LEG|SPEC", command_change_leg, add_options,
     "use a leg again, or a new one, and recover it",
     "Use a leg again that has failed or was missing: where it may differ it is compared,\n"
     "and the blocks that differ are written.\n"
@@ -375,14 +367,14 @@ static const struct command {
     "put another region in the place of a leg",
     "Copy the volume to another region, while the leg is still used.  When that is in sync\n"
     "it gets the number of the leg, which is removed.  This goes on after a restart." },
-  { "move", "LEG SPEC", command_move, NULL,
+  { "move", "LEG SPEC", command_change_leg, NULL,
     "a leg is at another place now",
     "The data of a leg is at another place now: its file was moved, or its disk copied.  That is\n"
     "checked, and only what the leg has missed is resynced." },
-  { "spare add", "SPEC", command_spare_add, spare_options,
+  { "spare add", "SPEC", command_change_spare, spare_options,
     "keep a region ready to replace a leg that fails",
     "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten." },
-  { "spare remove", "SPARE", command_spare_remove, NULL,
+  { "spare remove", "SPARE", command_change_spare, NULL,
     "forget a spare",
     "Forget a spare, named as 'status' shows it or by another SPEC.  It is not changed." },
   { "set", "KEY=VALUE", command_set, NULL,
@@ -405,11 +397,11 @@ static const struct command {
     "limit the speed of recovery",
     "Change how many bytes per second are compared at most between legs, from now on until\n"
     "the server ends.  SIZE is such as 50M, 50MiB/s or 50MB/s.  'none' or 0 is no limit." },
-  { "pause", "[MIRROR]", command_pause, NULL,
+  { "pause", "[MIRROR]", command_control_resync, NULL,
     "stop recovery for now",
     "Compare and copy nothing for recovery until 'resume', or until the server ends, except\n"
     "what requests of clients need." },
-  { "resume", "[MIRROR]", command_resume, NULL,
+  { "resume", "[MIRROR]", command_control_resync, NULL,
     "go on after 'pause'",
     "Let recovery go on after 'pause'." },
   { "log", "FILE", command_log, NULL,
@@ -419,21 +411,21 @@ static const struct command {
   { "log list", "[MIRROR]", command_log_list, NULL,
     "where the copies of the log are",
     "List the copies of the log, with their numbers and places." },
-  { "log add", "SPEC", command_log_add, log_options,
+  { "log add", "SPEC", command_change_log, log_options,
     "keep another copy of the log there",
     "Keep another copy of the log in a file, on a device or on an NBD server." },
-  { "log remove", "COPY", command_log_remove, NULL,
+  { "log remove", "COPY", command_change_log, NULL,
     "keep a copy of the log no more",
     "Stop keeping a copy of the log, and erase it.  COPY is its number or place, as 'log list' shows\n"
     "them.  The last one cannot be removed." },
-  { "log move", "COPY SPEC", command_log_move, log_options,
+  { "log move", "COPY SPEC", command_change_log, log_options,
     "keep a copy of the log there instead",
     "Make a copy of the log at another place, and then remove the one that is named." },
-  { "integrity on", "[MIRROR]", command_integrity_on, NULL,
+  { "integrity on", "[MIRROR]", command_integrity, NULL,
     "keep checksums, and verify all that is read",
     "Keep a checksum of each block of 4 KiB, also after a restart.  They are taken from the legs\n"
     "in the background.  A leg that returns wrong data is repaired from another." },
-  { "integrity off", "[MIRROR]", command_integrity_off, NULL,
+  { "integrity off", "[MIRROR]", command_integrity, NULL,
     "keep checksums no more",
     "Verify nothing any more, and remove the checksums." },
   { "scrub", "[MIRROR]", command_scrub, scrub_options,
@@ -444,13 +436,13 @@ static const struct command {
     "Read all legs in sync, and compare them with each other and with the checksums, to find\n"
     "what a disk has changed by itself.  Without --repair nothing is written where they differ.\n"
     "This goes on after a restart." },
-  { "scrub pause", "[MIRROR]", command_scrub_pause, NULL,
+  { "scrub pause", "[MIRROR]", command_control_scrub, NULL,
     "compare nothing until 'scrub resume'",
     "Compare nothing until 'scrub resume', also after a restart." },
-  { "scrub resume", "[MIRROR]", command_scrub_resume, NULL,
+  { "scrub resume", "[MIRROR]", command_control_scrub, NULL,
     "go on after 'scrub pause'",
     "Let the scrub go on after 'scrub pause'." },
-  { "scrub stop", "[MIRROR]", command_scrub_stop, NULL,
+  { "scrub stop", "[MIRROR]", command_control_scrub, NULL,
     "end the scrub",
     "End the scrub.  What it has found is kept." },
   { "scrub status", "[MIRROR]", command_scrub_status, NULL,
@@ -689,6 +681,7 @@ run_command (int argc, char **argv)
     take_mirror (command, argv[0]);
   expand_home (&socket_path);
   expand_home (&options.exec);
+  options.method = g_strdelimit (g_strdup (command->name), " ", '_');
   command->run (argv);
 }
 

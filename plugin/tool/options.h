@@ -20,7 +20,8 @@ struct dmioctl_options {
   gint64 since;   /* number of an event */
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;
-  int exit_status; /* set by a command that has succeeded, in its way */
+  char *method;    /* the command as the server calls it: "log_add" for 'log add' */
+  int exit_status; /* for a command that returns */
 };
 extern struct dmioctl_options options;
 

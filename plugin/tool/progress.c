@@ -16,7 +16,7 @@
 #include "tool/dmioctl-text.h"
 
 #define REDRAW_USEC (G_USEC_PER_SEC / 5)
-/* Of the columns, so many are not for the bar itself. */
+/* The columns that the text around the bar takes. */
 #define TEXT_COLUMNS 56
 #define LEAST_BAR 5
 #define MOST_BAR 40
@@ -47,9 +47,9 @@ progress_show (struct progress *p, uint64_t done, uint64_t all, uint64_t rate)
   const int width = CLAMP (columns - TEXT_COLUMNS, LEAST_BAR, MOST_BAR);
   const double share = done < all ? (double)done / (double)all : 1;
   g_autofree char *full = g_strnfill ((gsize)(share * width), '#');
-  g_autofree char *pace = progress_describe (all - done, done < all ? rate : 0);
+  g_autofree char *rest = progress_describe (all - done, done < all ? rate : 0);
   g_autofree char *line =
-    g_strdup_printf ("%s [%-*s] %3d %%  %s", p->what, width, full, (int)(share * 100), pace);
+    g_strdup_printf ("%s [%-*s] %3d %%  %s", p->what, width, full, (int)(share * 100), rest);
 
   fprintf (p->stream, "\r%.*s\033[K", columns - 1, line);
   fflush (p->stream);

@@ -18,7 +18,7 @@ struct progress {
   const char *what; /* one word */
 
   int64_t begun_at, drawn_at;
-  uint64_t first; /* what was done then */
+  uint64_t first; /* the bytes that were done at begun_at */
 };
 
 /* DONE and ALL are bytes.  RATE is in bytes per second; 0: as it has been since the first call. */

@@ -71,8 +71,8 @@ static struct request
 send_request (int fd, const char *method, GVariant *params)
 {
   g_autofree char *json = json_gvariant_serialize_data (params, NULL);
-  g_autofree char *text =
-    g_strdup_printf ("{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"%s\",\"params\":%s}", method, json);
+  g_autofree char *text = g_strdup_printf (
+    "{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"%s\",\"params\":%s}", method, json);
   g_autoptr (GString) frame = g_string_new (NULL);
   struct request request = { fd, g_string_new (NULL), .frame = FRAME_CUT };
 
@@ -141,7 +141,8 @@ collect (struct request *requests, unsigned int n, int64_t end)
   }
   while (waiting > 0) {
     const int64_t left = MAX (end - g_get_monotonic_time (), 0);
-    const int ready = poll (fds, n, end == INT64_MAX ? -1 : (int)MIN ((left + 999) / 1000, INT_MAX));
+    const int ready =
+      poll (fds, n, end == INT64_MAX ? -1 : (int)MIN ((left + 999) / 1000, INT_MAX));
 
     if (ready == 0 || (ready == -1 && errno != EINTR))
       break;

@@ -58,7 +58,7 @@ width_of (const char *text)
   return width;
 }
 
-/* A word that is too long, such as a path, stays whole. */
+/* A word that is too long, such as a path, is not broken. */
 void
 terminal_wrap (unsigned int indent, enum colour colour, const char *text)
 {

@@ -42,13 +42,18 @@ extern void plan_print (const char *name, GPtrArray *parameters);
  * them. */
 extern GPtrArray *plan_list_members (GPtrArray *parameters);
 
+/* dmioctl-events.c, status/metrics.c, status/status.c. */
+extern void command_events (char **unused);
+extern void command_metrics (char **unused);
+extern void command_status (char **unused);
+
 /* status/list.c: dmioctl list: a line for each known mirror. */
 extern void command_list (char **arguments);
 
 /* status/wait.c: 'dmioctl wait'. */
 extern void command_wait (char **unused);
 
-/* upgrade.c: The command "upgrade" (U1). */
+/* upgrade.c: 'dmioctl upgrade' gives a volume the features of this release (U1). */
 extern void command_upgrade (char **arguments);
 
 #endif /* DMIO_TOOL_PRIVATE_H */

@@ -9,9 +9,8 @@
 
 #include <stdio.h>
 
-#include "tool/dmioctl-commands.h"
+#include "tool/options.h"
 #include "tool/confirm.h"
-#include "tool/names.h"
 #include "tool/dmioctl-server.h"
 #include "tool/tool-private.h"
 #include "tool/dmioctl-value.h"
@@ -50,10 +49,9 @@ command_upgrade (char **arguments)
 
   g_autoptr (GVariant) status =
     options.dry_run ? g_variant_ref (before) : call (stream, "upgrade", no_params ());
-  g_autoptr (JsonNode) node = json_gvariant_serialize (status);
 
   if (options.as_json)
-    value_print_node (node);
+    value_print (status);
   else if (features->len > 0)
     printf ("%s\n", options.dry_run ? "nothing was changed" : "the volume is upgraded");
 }

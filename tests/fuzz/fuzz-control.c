@@ -180,7 +180,8 @@ receive (const char *data, size_t size, size_t most, GString *found)
 
   while (frame == FRAME_CUT && received < size) {
     received += most == 0 ? size : MIN (1 + (guchar)data[received] % most, size - received);
-    while ((frame = frame_find (data + done, received - done, FRAME_MAX, &begin, &length)) == FRAME_COMPLETE) {
+    while ((frame = frame_find (data + done, received - done, FRAME_MAX, &begin, &length)) ==
+           FRAME_COMPLETE) {
       g_assert_cmpuint (begin + length, <=, MIN (received - done, FRAME_MAX));
       frame_append (found, data + done + begin, length);
       if (most == 0)

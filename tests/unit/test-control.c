@@ -196,8 +196,8 @@ test_frames (void)
   size_t begin, length;
 
   for (size_t i = 0; i < G_N_ELEMENTS (cases); i++)
-    g_assert_cmpint (frame_find (cases[i].data, strlen (cases[i].data), FRAME_MAX, &begin, &length), ==,
-                     cases[i].frame);
+    g_assert_cmpint (frame_find (cases[i].data, strlen (cases[i].data), FRAME_MAX, &begin, &length),
+                     ==, cases[i].frame);
   g_assert_cmpint (frame_find (endless, FRAME_MAX - 1, FRAME_MAX, &begin, &length), ==, FRAME_CUT);
   g_assert_cmpint (frame_find (endless, FRAME_MAX, FRAME_MAX, &begin, &length), ==, FRAME_TOO_LONG);
 }

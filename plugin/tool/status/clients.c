@@ -16,8 +16,8 @@
 #include "tool/terminal.h"
 #include "tool/dmioctl-value.h"
 
-/* For a server that hangs, which is a reason to stop it. */
-#define PATIENCE 2
+/* Short, because the server may be stopped just because it hangs. */
+#define STATUS_SECONDS 2
 
 static void
 append_client (GString *line, GVariant *client)
@@ -51,7 +51,7 @@ clients_describe (GVariant *status)
 void
 clients_confirm_cut (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, PATIENCE);
+  g_autoptr (GVariant) status = survey_status (mirror, STATUS_SECONDS);
   g_autofree char *clients = status != NULL ? clients_describe (status) : NULL;
 
   if (clients == NULL)

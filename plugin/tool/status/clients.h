@@ -16,7 +16,7 @@
 extern char *clients_describe (GVariant *status);
 
 /* Before the server of MIRROR is stopped: if it has clients, ask the person at the terminal, and
- * exit unless the answer is yes.  A script is only told.
+ * exit unless the answer is yes.  A script only gets a warning.
  */
 extern void clients_confirm_cut (const struct mirror *mirror);
 

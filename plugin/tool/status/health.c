@@ -3,25 +3,23 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See status/health.h. */
-
 #include <config.h>
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "tool/status/health.h"
+#include "tool/status/status-private.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
-/* So many places of damage are printed. */
+/* At most so many damaged ranges are printed. */
 #define MOST_PRINTED 20
 
 /* NULL from a server of an earlier release, which may still be running after an upgrade. */
 static GVariant *
 get_health (GVariant *status)
 {
-  return g_variant_lookup_value (status, "health", G_VARIANT_TYPE_VARDICT);
+  return value_get_object (status, "health");
 }
 
 /* A level that this program does not know is critical. */
@@ -36,22 +34,21 @@ get_level (GVariant *object)
   return level;
 }
 
-/* What the dmioctl of such a server made of its status. */
+/* For a server without "health": the level that the dmioctl of its release derives. */
 static enum health_level
 level_of_old_server (GVariant *status)
 {
-  g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
-  g_autoptr (GVariant) sums = g_variant_lookup_value (status, "integrity", G_VARIANT_TYPE_VARDICT);
+  g_autoptr (GVariant) log = value_get_object (status, "log");
+  g_autoptr (GVariant) sums = value_get_object (status, "integrity");
   g_autoptr (GPtrArray) legs = text_get_legs (status);
 
   for (guint i = 0; i < legs->len; i++)
     if (value_get_bool (legs->pdata[i], "stuck"))
       return HEALTH_CRITICAL;
-  if (value_get_string (status, "writes_refused") != NULL ||
-      (sums != NULL && value_get_number (sums, "lost") > 0))
+  if (value_get_string (status, "writes_refused") != NULL || value_get_number (sums, "lost") > 0)
     return HEALTH_CRITICAL;
   if (!text_is_in_sync (status) || (sums != NULL && value_get_number (sums, "copies") == 0) ||
-      (log != NULL && value_get_number (log, "copies") != value_get_number (log, "all")))
+      value_get_number (log, "copies") != value_get_number (log, "all"))
     return HEALTH_WARNING;
   return HEALTH_OK;
 }
@@ -72,49 +69,51 @@ status_is_complete (GVariant *status)
   return health != NULL ? value_get_bool (health, "complete") : text_is_in_sync (status);
 }
 
-void
-status_append_problems (GVariant *status, GString *line)
+char *
+status_summarize (GVariant *status)
 {
   g_autoptr (GVariant) health = get_health (status);
-  g_autoptr (GPtrArray) problems = health != NULL ? value_get_list (health, "problems") : NULL;
+  g_autoptr (GPtrArray) problems = value_get_list (health, "problems");
+  g_autofree char *volume = text_volume (status);
+  GString *line = g_string_new (volume);
 
-  if (problems == NULL && level_of_old_server (status) != HEALTH_OK)
+  if (health == NULL && level_of_old_server (status) != HEALTH_OK)
     g_string_append (line, "; 'dmioctl status' says why");
-  for (guint i = 0; problems != NULL && i < problems->len; i++) {
+  for (guint i = 0; i < problems->len; i++) {
     g_autofree char *text = value_get_line (problems->pdata[i], "text");
 
     if (get_level (problems->pdata[i]) != HEALTH_OK)
       g_string_append_printf (line, "; %s", text);
   }
+  return g_string_free (line, FALSE);
 }
 
 static void
 print_damage (GVariant *status)
 {
-  g_autoptr (GPtrArray) places = value_get_list (status, "damage");
+  g_autoptr (GPtrArray) ranges = value_get_list (status, "damage");
 
-  for (guint i = 0; i < MIN (places->len, MOST_PRINTED); i++) {
-    GVariant *const place = places->pdata[i];
-    g_autofree char *kind = value_get_line (place, "kind");
+  for (guint i = 0; i < MIN (ranges->len, MOST_PRINTED); i++) {
+    GVariant *const range = ranges->pdata[i];
+    g_autofree char *kind = value_get_line (range, "kind");
 
     printf ("damage: offset %" PRIu64 ", %s%" PRIu64 " bytes: %s\n",
-            value_get_number (place, "offset"), value_get_bool (place, "exact") ? "" : "parts of ",
-            value_get_number (place, "length"), kind);
+            value_get_number (range, "offset"), value_get_bool (range, "exact") ? "" : "parts of ",
+            value_get_number (range, "length"), kind);
   }
-  if (places->len > MOST_PRINTED)
+  if (ranges->len > MOST_PRINTED)
     printf ("damage: %u more places; 'dmioctl status --json' lists all\n",
-            places->len - MOST_PRINTED);
+            ranges->len - MOST_PRINTED);
 }
 
 void
 status_print_health (GVariant *status)
 {
   g_autoptr (GVariant) health = get_health (status);
-  g_autoptr (GPtrArray) problems = NULL;
+  g_autoptr (GPtrArray) problems = value_get_list (health, "problems");
 
   if (health == NULL)
     return;
-  problems = value_get_list (health, "problems");
   printf ("health: %s\n", health_level_name (get_level (health)));
   for (guint i = 0; i < problems->len; i++) {
     g_autofree char *text = value_get_line (problems->pdata[i], "text");

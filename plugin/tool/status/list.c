@@ -3,25 +3,23 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See status/list.h. */
-
 #include <config.h>
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "tool/dmioctl-commands.h"
+#include "control/message.h"
+#include "tool/options.h"
 #include "tool/die.h"
-#include "tool/status/health.h"
+#include "tool/status/status-private.h"
 #include "tool/tool-private.h"
 #include "tool/create/machines.h"
-#include "tool/rpc-client.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
-/* Seconds, so that the list is there within one. */
-#define PATIENCE 0.7
+/* The default timeout, so that the list is printed within a second. */
+#define LIST_SECONDS 0.7
 
 static const char *
 state_of (const struct answer *answer)
@@ -67,36 +65,34 @@ print_table (GPtrArray *answers)
     print_row (answers->pdata[i], (int)width);
 }
 
-static void
-add_object (JsonArray *list, const struct answer *answer)
+static GVariant *
+describe (const struct answer *answer)
 {
   GVariant *const status = answer->result;
-  JsonObject *const object = json_object_new ();
-  g_autofree char *uri = mirror_uri (answer->mirror);
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  json_object_set_string_member (object, "name", answer->mirror->name);
-  json_object_set_string_member (object, "state", state_of (answer));
-  json_object_set_string_member (object, "uri", uri);
+  message_put (&object, "name", message_string (answer->mirror->name));
+  message_put (&object, "state", message_string (state_of (answer)));
+  message_put (&object, "uri", g_variant_new_take_string (mirror_uri (answer->mirror)));
   if (status != NULL) {
-    json_object_set_string_member (object, "uuid", value_get_string (status, "uuid"));
-    json_object_set_string_member (object, "health",
-                                   health_level_name (status_health_level (status)));
-    json_object_set_int_member (object, "size", (int64_t)value_get_number (status, "size"));
-    json_object_set_int_member (object, "in_sync", (int64_t)value_get_number (status, "in_sync"));
-    json_object_set_int_member (object, "legs", count_legs (status));
+    message_put (&object, "uuid", message_string (value_get_string (status, "uuid")));
+    message_put (&object, "health",
+                 message_string (health_level_name (status_health_level (status))));
+    message_put (&object, "size", g_variant_new_uint64 (value_get_number (status, "size")));
+    message_put (&object, "in_sync", g_variant_new_uint64 (value_get_number (status, "in_sync")));
+    message_put (&object, "legs", g_variant_new_uint32 (count_legs (status)));
   }
-  json_array_add_object_element (list, object);
+  return g_variant_builder_end (&object);
 }
 
 static void
 print_array (GPtrArray *answers)
 {
-  g_autoptr (JsonArray) list = json_array_new ();
-  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+  GVariantBuilder list = MESSAGE_LIST;
 
   for (unsigned int i = 0; i < answers->len; i++)
-    add_object (list, answers->pdata[i]);
-  value_print_node (node);
+    g_variant_builder_add_value (&list, describe (answers->pdata[i]));
+  value_print (g_variant_builder_end (&list));
 }
 
 static void
@@ -109,7 +105,8 @@ list_mirrors (void)
     g_ptr_array_set_size (mirrors, 0);
     g_ptr_array_add (mirrors, mirror_find (mirror_option));
   }
-  answers = rpc_client_ask_all (mirrors, "status", options.timeout != FOREVER ? options.timeout : PATIENCE);
+  answers = rpc_client_ask_all (mirrors, "status",
+                                options.timeout != FOREVER ? options.timeout : LIST_SECONDS);
   if (options.as_json)
     print_array (answers);
   else if (answers->len > 0)

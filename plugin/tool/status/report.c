@@ -15,15 +15,13 @@
 #include "control/attachment.h"
 #include "tool/status/status-private.h"
 #include "tool/status/clients.h"
-#include "tool/status/health.h"
 #include "tool/progress.h"
 #include "tool/dmioctl-server.h"
-#include "tool/status/short-names.h"
 #include "tool/terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
-/* The texts begin in this column, behind their keys. */
+/* The texts begin in this column, after their keys. */
 #define INDENT 9
 
 struct report {
@@ -46,19 +44,13 @@ static void G_GNUC_PRINTF (3, 4)
   terminal_wrap (INDENT, colour, text);
 }
 
-static GVariant *
-get_object (GVariant *object, const char *key)
-{
-  return object != NULL ? g_variant_lookup_value (object, key, G_VARIANT_TYPE_VARDICT) : NULL;
-}
-
 static enum colour
 colour_of (enum health_level level)
 {
   return level == HEALTH_OK ? COLOUR_GOOD : level == HEALTH_WARNING ? COLOUR_WARNING : COLOUR_BAD;
 }
 
-/* It is not broken, so that it can be copied. */
+/* The command is not wrapped, so that it can be copied. */
 static void
 print_command (const char *name, const char *command)
 {
@@ -100,20 +92,17 @@ count_unused (GVariant *copies)
   return value_get_number (copies, "all") - value_get_number (copies, "copies");
 }
 
-/* A disk or machine that is away takes its copy of the log with it, and each copy of the log one of
- * the checksums.
+/* True if PROBLEM is only a consequence of another.  When a disk or machine is away, so is its copy
+ * of the log, and with each copy of the log a copy of the checksums.
  */
 static bool
 follows_from_others (const struct report *r, GVariant *problem)
 {
   const char *cause = value_get_string (problem, "cause") ?: "";
-  g_autoptr (GVariant) log = get_object (r->status, "log");
-  g_autoptr (GVariant) sums = get_object (r->status, "integrity");
-  g_autoptr (GPtrArray) copies = log != NULL ? value_get_list (log, "places") : NULL;
+  g_autoptr (GVariant) log = value_get_object (r->status, "log");
+  g_autoptr (GVariant) sums = value_get_object (r->status, "integrity");
+  g_autoptr (GPtrArray) copies = value_get_list (log, "places");
   gint64 number = -1;
-
-  if (log == NULL)
-    return false;
 
   /* Without a majority no copy is in use, and only its leg shows whether a machine is away. */
   const bool are_all_unused = value_get_number (log, "copies") == 0;
@@ -121,8 +110,7 @@ follows_from_others (const struct report *r, GVariant *problem)
   if (are_all_unused && !value_get_bool (log, "majority"))
     return false;
   if (strcmp (cause, "checksum-copy-unused") == 0)
-    return sums != NULL && value_get_number (sums, "copies") > 0 &&
-           count_unused (sums) <= count_unused (log);
+    return value_get_number (sums, "copies") > 0 && count_unused (sums) <= count_unused (log);
   g_variant_lookup (problem, "copy", "x", &number);
   for (guint i = 0; g_str_has_prefix (cause, "log-copy-") && i < copies->len; i++) {
     GVariant *leg = find_leg (r, copies->pdata[i], "leg");
@@ -133,7 +121,7 @@ follows_from_others (const struct report *r, GVariant *problem)
   return false;
 }
 
-/* The problem "replacing" says that, too. */
+/* The problem "replacing" covers such a leg. */
 static bool
 is_recovering_replacement (const struct report *r, GVariant *problem)
 {
@@ -171,11 +159,11 @@ static void
 print_health (const struct report *r)
 {
   const enum health_level level = status_health_level (r->status);
-  g_autoptr (GVariant) health = get_object (r->status, "health");
-  g_autoptr (GPtrArray) problems = health != NULL ? value_get_list (health, "problems") : NULL;
+  g_autoptr (GVariant) health = value_get_object (r->status, "health");
+  g_autoptr (GPtrArray) problems = value_get_list (health, "problems");
 
   print_field ("health", colour_of (level), "%s", health_level_name (level));
-  for (guint i = 0; problems != NULL && i < problems->len; i++)
+  for (guint i = 0; i < problems->len; i++)
     if (!follows_from_others (r, problems->pdata[i]) &&
         !is_recovering_replacement (r, problems->pdata[i]))
       print_problem (r, problems->pdata[i]);
@@ -202,14 +190,6 @@ add_state (struct table *table, const struct report *r, GVariant *leg)
     table_add (table, is_in_sync (leg) ? COLOUR_GOOD : COLOUR_BAD, "%s", state);
 }
 
-static uint64_t
-errors_of (GVariant *leg, const char *kind)
-{
-  g_autoptr (GVariant) work = get_object (leg, kind);
-
-  return work != NULL ? value_get_number (work, "errors") : 0;
-}
-
 static void
 add_count (struct table *table, uint64_t count)
 {
@@ -219,7 +199,7 @@ add_count (struct table *table, uint64_t count)
 static void
 add_room (struct table *table, GVariant *leg, const char *key)
 {
-  g_autoptr (GVariant) room = get_object (leg, "room");
+  g_autoptr (GVariant) room = value_get_object (leg, "room");
   g_autofree char *size = room != NULL ? text_size (value_get_number (room, key)) : NULL;
 
   table_add (table, COLOUR_NONE, "%s", size ?: "-");
@@ -246,8 +226,8 @@ print_legs (const struct report *r)
     table_add (table, COLOUR_NONE, "%" PRIu64, value_get_number (leg, "number"));
     table_add (table, COLOUR_NONE, "%s", (const char *)r->names->pdata[i]);
     add_state (table, r, leg);
-    add_count (table, errors_of (leg, "reads"));
-    add_count (table, errors_of (leg, "writes") + errors_of (leg, "flushes"));
+    add_count (table, text_count_errors (leg, "reads"));
+    add_count (table, text_count_errors (leg, "writes") + text_count_errors (leg, "flushes"));
     add_count (table, (value_get_number (leg, "wrong") + DM_IO_PAGE_SIZE - 1) / DM_IO_PAGE_SIZE);
     if (has_room) {
       add_room (table, leg, "used");
@@ -267,10 +247,10 @@ static void
 print_resync (GVariant *status)
 {
   const uint64_t left = text_left_to_do (status), rate = value_get_number (status, "rate");
-  g_autofree char *size = text_size (left), *pace = progress_describe (left, rate);
+  g_autofree char *size = text_size (left), *speed = progress_describe (left, rate);
 
   if (left > 0 && rate > 0 && !text_is_paused (status))
-    print_field ("resync", COLOUR_NONE, "%s to compare, %s", size, pace);
+    print_field ("resync", COLOUR_NONE, "%s to compare, %s", size, speed);
 }
 
 static void
@@ -294,14 +274,14 @@ print_mount (const char *path)
 static void
 print_device (const struct report *r)
 {
-  g_autoptr (GVariant) device = get_object (r->status, "device");
+  g_autoptr (GVariant) device = value_get_object (r->status, "device");
   g_autoptr (Mirror) mirror = r->name != NULL ? mirror_new (r->name) : NULL;
   g_autofree char *real = mirror != NULL ? realpath (mirror->device, NULL) : NULL;
   g_autofree char *path = device != NULL ? value_get_line (device, "path") : g_strdup (real);
 
   if (path == NULL)
     return;
-  if (device != NULL && value_get_string (device, "failure") != NULL)
+  if (value_get_string (device, "failure") != NULL)
     print_field ("device", COLOUR_BAD, "%s, failed", path);
   else if (mirror != NULL && g_strcmp0 (real, path) == 0)
     print_field ("device", COLOUR_NONE, "%s (%s)", mirror->device, strrchr (path, '/') + 1);
@@ -333,8 +313,9 @@ describe_findings (GVariant *result)
 static void
 print_scrub (GVariant *status)
 {
-  g_autoptr (GVariant) scrub = get_object (status, "scrub"), now = get_object (scrub, "now");
-  g_autoptr (GVariant) last = get_object (scrub, "last");
+  g_autoptr (GVariant) scrub = value_get_object (status, "scrub"),
+                       now = value_get_object (scrub, "now");
+  g_autoptr (GVariant) last = value_get_object (scrub, "last");
 
   if (now == NULL && last == NULL) {
     print_field ("scrub", COLOUR_NONE, "none yet");
@@ -345,12 +326,12 @@ print_scrub (GVariant *status)
   const double left = (double)value_get_number (status, "size") * (1 - percent / 100);
   g_autofree char *found = describe_findings (now ?: last),
                   *state = value_get_line (scrub, "state");
-  g_autofree char *pace = progress_describe ((uint64_t)left, value_get_number (scrub, "rate"));
+  g_autofree char *speed = progress_describe ((uint64_t)left, value_get_number (scrub, "rate"));
   g_autofree char *ended = text_time (now ?: last, "ended");
 
   if (now != NULL)
     print_field ("scrub", COLOUR_NONE, "%.0f %% done, %s, %s", percent,
-                 *pace != '\0' ? pace : state, found);
+                 *speed != '\0' ? speed : state, found);
   else if (percent < 100)
     print_field ("scrub", COLOUR_NONE, "stopped at %.0f %% at %s, %s", percent, ended, found);
   else
@@ -369,10 +350,10 @@ print_backups (GVariant *status)
     g_autofree char *target = value_get_line (backup, "target");
     g_autofree char *failure = value_get_line (backup, "failure");
     g_autofree char *age = text_age (value_get_number (backup, "age"));
-    const bool is_whole = value_get_bool (backup, "whole");
+    const bool is_consistent = value_get_bool (backup, "whole");
 
     print_field ("backup", *failure != '\0' ? COLOUR_WARNING : COLOUR_NONE, "%s, %s%s%s%s%s",
-                 target, is_whole ? age : "not whole", is_whole ? " old" : "",
+                 target, is_consistent ? age : "not whole", is_consistent ? " old" : "",
                  value_get_bool (backup, "running") ? ", running" : "",
                  *failure != '\0' ? "; the last attempt failed: " : "", failure);
   }
@@ -397,7 +378,7 @@ report_status (const char *name, GVariant *status)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status), names = short_names_new (status);
   g_autoptr (GPtrArray) features = value_get_list (status, "missing_features");
-  g_autoptr (GVariant) integrity = get_object (status, "integrity");
+  g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
   g_autofree char *recorded = value_get_line (status, "name"), *clients = clients_describe (status);
   g_autofree char *size = text_size (value_get_number (status, "size"));
   const struct report r = { name, status, legs, names };
@@ -420,7 +401,7 @@ report_status (const char *name, GVariant *status)
 }
 
 void
-report_silence (const struct answer *answer)
+report_no_answer (const struct answer *answer)
 {
   const char *name = answer->mirror->name;
   g_autofree char *error = escape_line (answer->error);

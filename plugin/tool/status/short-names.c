@@ -11,14 +11,14 @@
 
 #include "base/escape.h"
 #include "tool/die.h"
-#include "tool/status/short-names.h"
+#include "tool/status/status-private.h"
 #include "tool/terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
 /* The path of a SPEC without its options; or of a URI the host and export, or the socket. */
 static char *
-place_of (GVariant *leg)
+location_of (GVariant *leg)
 {
   g_autofree char *spec = value_get_line (leg, "spec");
   char *options = spec;
@@ -37,22 +37,22 @@ place_of (GVariant *leg)
   return g_strndup (host, strcspn (host, "/?"));
 }
 
-/* The last DEPTH parts of PLACE. */
+/* The last DEPTH parts of LOCATION. */
 static const char *
-tail_of (const char *place, unsigned int depth)
+tail_of (const char *location, unsigned int depth)
 {
-  for (const char *at = place + strlen (place); at > place; at--)
+  for (const char *at = location + strlen (location); at > location; at--)
     if (at[-1] == '/' && --depth == 0)
       return at;
-  return place;
+  return location;
 }
 
 static bool
-is_unique (const GPtrArray *places, guint one, unsigned int depth)
+is_unique (const GPtrArray *locations, guint one, unsigned int depth)
 {
-  for (guint i = 0; i < places->len; i++)
-    if (strcmp (places->pdata[i], places->pdata[one]) != 0 &&
-        strcmp (tail_of (places->pdata[i], depth), tail_of (places->pdata[one], depth)) == 0)
+  for (guint i = 0; i < locations->len; i++)
+    if (strcmp (locations->pdata[i], locations->pdata[one]) != 0 &&
+        strcmp (tail_of (locations->pdata[i], depth), tail_of (locations->pdata[one], depth)) == 0)
       return false;
   return true;
 }
@@ -61,18 +61,19 @@ GPtrArray *
 short_names_new (GVariant *status)
 {
   g_autoptr (GPtrArray) legs = text_get_legs (status);
-  g_autoptr (GPtrArray) places = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) locations = g_ptr_array_new_with_free_func (g_free);
   GPtrArray *names = g_ptr_array_new_with_free_func (g_free);
 
   for (guint i = 0; i < legs->len; i++)
-    g_ptr_array_add (places, place_of (legs->pdata[i]));
+    g_ptr_array_add (locations, location_of (legs->pdata[i]));
   for (guint i = 0; i < legs->len; i++) {
     g_autofree char *given = value_get_line (legs->pdata[i], "name");
     unsigned int depth = 1;
 
-    while (!is_unique (places, i, depth))
+    while (!is_unique (locations, i, depth))
       depth++;
-    g_ptr_array_add (names, g_strdup (*given != '\0' ? given : tail_of (places->pdata[i], depth)));
+    g_ptr_array_add (names,
+                     g_strdup (*given != '\0' ? given : tail_of (locations->pdata[i], depth)));
   }
   return names;
 }
@@ -80,10 +81,10 @@ short_names_new (GVariant *status)
 static bool
 is_file_of (GVariant *leg, const struct stat *st)
 {
-  g_autofree char *place = place_of (leg);
+  g_autofree char *location = location_of (leg);
   struct stat own;
 
-  return stat (place, &own) == 0 && own.st_dev == st->st_dev && own.st_ino == st->st_ino;
+  return stat (location, &own) == 0 && own.st_dev == st->st_dev && own.st_ino == st->st_ino;
 }
 
 char *
@@ -102,11 +103,12 @@ short_names_find (GVariant *status, const char *text, bool is_to_be_made)
 
   const bool exists = stat (text, &st) == 0;
   const uint64_t number = value_get_number (legs->pdata[i], "number");
-  g_autofree char *here = g_canonicalize_filename (text, NULL), *place = place_of (legs->pdata[i]);
+  g_autofree char *here = g_canonicalize_filename (text, NULL),
+                  *location = location_of (legs->pdata[i]);
 
   if (!exists && !is_to_be_made)
     return g_strdup (value_get_string (legs->pdata[i], "spec"));
-  if (terminal_is_there () && strcmp (here, place) != 0 &&
+  if (terminal_is_there () && strcmp (here, location) != 0 &&
       !(exists && is_file_of (legs->pdata[i], &st)))
     die ("'%s' is the name of leg %" PRIu64 ", and of another file here; say %" PRIu64 " or ./%s",
          text, number, number, text);

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The output of 'status' on a terminal, and of 'metrics'. */
+/* Reads the status of a server, and shows it. */
 
 #ifndef DMIO_STATUS_PRIVATE_H
 #define DMIO_STATUS_PRIVATE_H
@@ -12,7 +12,11 @@
 
 #include <glib.h>
 
+#include "dm-mirror/monitor/health.h"
 #include "tool/rpc-client.h"
+
+/* How long one server may take to answer a monitoring system. */
+#define SERVER_SECONDS 10
 
 /* advice.c: What a problem of the health means for the user, and what to do about it. */
 struct advice {
@@ -21,7 +25,7 @@ struct advice {
   const char *command; /* of dmioctl; LEG stands for the number of the leg */
 };
 
-/* PROBLEM is one of those of STATUS, and LEG the one that it is about, or NULL. */
+/* PROBLEM is a problem of STATUS, and LEG the leg that it is about, or NULL. */
 extern struct advice advice_for (GVariant *status, GVariant *problem, GVariant *leg);
 
 /* report.c: 'dmioctl status' for a person at a terminal. */
@@ -30,22 +34,37 @@ extern struct advice advice_for (GVariant *status, GVariant *problem, GVariant *
 extern void report_status (const char *name, GVariant *status);
 
 /* For a mirror that has given no status. */
-extern void report_silence (const struct answer *answer);
+extern void report_no_answer (const struct answer *answer);
 
-/* metrics-all.c: The metrics of all mirrors as one text. */
+/* health.c: The server's answer on health and its list of damage (H1, H3), read from a status. */
+extern enum health_level status_health_level (GVariant *status);
 
-/* Asks all known mirrors.  Returns OpenMetrics in which each sample has the label "mirror", and
- * dmio_up says which have answered; or NULL with a message in *ERROR.  Both are to be freed with
- * g_free.  Any thread can call it.
+/* True if every leg and copy is complete and in use. */
+extern bool status_is_complete (GVariant *status);
+
+/* Returns a line with the volume and each problem that is at least a warning, for g_free. */
+extern char *status_summarize (GVariant *status);
+
+/* The lines of 'dmioctl status'. */
+extern void status_print_health (GVariant *status);
+
+/* short-names.c: Short names for the legs of a status, and texts that use them. */
+
+/* Returns a name for each leg, in their order, in an array that frees them: the name that the user
+ * has given, or else the host, or the shortest end of the path that no other leg has.
  */
-extern char *merge_metrics (char **error);
+extern GPtrArray *short_names_new (GVariant *status);
 
-/* metrics-classic.c: Metrics in the classic text format of Prometheus, version 0.0.4. */
+/* Returns the SPEC of the leg that has the short name TEXT, to be freed with g_free; or NULL.  If
+ * TEXT also names another file, or a file that IS_TO_BE_MADE, a script is taken to mean that file,
+ * and a person at a terminal has to choose.
+ */
+extern char *short_names_find (GVariant *status, const char *text, bool is_to_be_made);
 
-/* TEXT is OpenMetrics from the server.  Returns the same samples, to be freed with g_free. */
-extern char *classic_from_openmetrics (const char *text);
-
-/* True if a client with this Accept header, which may be NULL, prefers that format. */
-extern bool classic_is_preferred (const char *accept);
+/* Return a text of the server with "leg" for "region", sizes with units and no sectors; the second
+ * also with these NAMES.  To be freed with g_free.
+ */
+extern char *short_names_tidy (const char *text);
+extern char *short_names_apply (GVariant *status, const GPtrArray *names, const char *text);
 
 #endif /* DMIO_STATUS_PRIVATE_H */

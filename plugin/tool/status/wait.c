@@ -6,27 +6,24 @@
 #include <config.h>
 
 #include <stdio.h>
-#include <string.h>
 
-#include "tool/dmioctl-commands.h"
-#include "tool/die.h"
-#include "tool/status/health.h"
+#include "tool/options.h"
+#include "tool/status/status-private.h"
 #include "tool/progress.h"
 #include "tool/dmioctl-server.h"
-#include "tool/status/short-names.h"
 #include "tool/terminal.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/tool-private.h"
 
 #define BAR_USEC (G_USEC_PER_SEC / 4)
-/* A script is told what it waits for when that has lasted so long. */
+/* In a script, the reasons for waiting are reported after so many seconds. */
 #define QUIET_SECONDS 5.0
 
 struct waiting {
   GIOStream *stream;
   int64_t begun_at;
-  GHashTable *told; /* the causes and subjects of what has been said */
+  GHashTable *reported; /* the causes and subjects of the reported problems */
   struct progress bar;
   uint64_t most, done; /* bytes to compare: the bar never goes back */
 };
@@ -54,21 +51,22 @@ try_to_wait (const struct waiting *w, double seconds, char **error)
 }
 
 static void
-tell_reasons (struct waiting *w, GVariant *status)
+report_reasons (struct waiting *w, GVariant *status)
 {
-  g_autoptr (GVariant) health = g_variant_lookup_value (status, "health", G_VARIANT_TYPE_VARDICT);
-  g_autoptr (GPtrArray) problems = health != NULL ? value_get_list (health, "problems") : NULL;
+  g_autoptr (GVariant) health = value_get_object (status, "health");
+  g_autoptr (GPtrArray) problems = value_get_list (health, "problems");
   g_autoptr (GPtrArray) names = short_names_new (status);
 
-  for (guint i = 0; problems != NULL && i < problems->len; i++) {
+  for (guint i = 0; i < problems->len; i++) {
     GVariant *problem = problems->pdata[i];
     g_autofree char *text =
       short_names_apply (status, names, value_get_string (problem, "text") ?: "");
 
     if (value_get_bool (problem, "holds_wait") &&
-        g_hash_table_add (w->told, g_strdup_printf ("%s %g %g", value_get_string (problem, "cause"),
-                                                    value_get_double (problem, "leg"),
-                                                    value_get_double (problem, "copy"))))
+        g_hash_table_add (w->reported,
+                          g_strdup_printf ("%s %g %g", value_get_string (problem, "cause"),
+                                           value_get_double (problem, "leg"),
+                                           value_get_double (problem, "copy"))))
       note ("waiting, as %s", text);
   }
 }
@@ -82,8 +80,8 @@ is_over (GVariant *status)
 static void
 draw_bar (struct waiting *w, GVariant *status)
 {
-  g_autoptr (GVariant) sums = g_variant_lookup_value (status, "integrity", G_VARIANT_TYPE_VARDICT);
-  const uint64_t to_fill = sums != NULL && !options.legs ? value_get_number (sums, "to_fill") : 0;
+  g_autoptr (GVariant) sums = value_get_object (status, "integrity");
+  const uint64_t to_fill = options.legs ? 0 : value_get_number (sums, "to_fill");
   const uint64_t left = is_over (status) ? 0 : text_left_to_do (status) + to_fill;
 
   w->most = MAX (w->most, left);
@@ -99,7 +97,7 @@ watch (struct waiting *w)
     g_autoptr (GVariant) status = call (w->stream, "status", no_params ());
 
     if (!is_over (status))
-      tell_reasons (w, status);
+      report_reasons (w, status);
     draw_bar (w, status);
     if (is_over (status) || (text_is_paused (status) && !text_is_in_sync (status)) ||
         seconds_left (w) == 0)
@@ -122,15 +120,16 @@ wait_quietly (struct waiting *w)
   if (status == NULL)
     die ("%s", error);
   if (!text_is_paused (status))
-    tell_reasons (w, status);
+    report_reasons (w, status);
 }
 
 void
 command_wait (char **unused)
 {
   g_autoptr (GIOStream) stream = connect_to_server (0);
-  g_autoptr (GHashTable) told = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
-  struct waiting w = { stream, g_get_monotonic_time (), told, .bar = { stdout, .what = "resync" } };
+  g_autoptr (GHashTable) reported = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+  struct waiting w = { stream, g_get_monotonic_time (), reported,
+                       .bar = { stdout, .what = "resync" } };
   g_autofree char *error = NULL;
 
   if (terminal_is_there ())

@@ -1,0 +1,222 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* 'dmioctl status': chooses the mirrors, and the form of the output. */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/escape.h"
+#include "control/message.h"
+#include "tool/attach/supervisor.h"
+#include "tool/dmioctl-scrub.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/options.h"
+#include "tool/status/clients.h"
+#include "tool/status/status-private.h"
+#include "tool/terminal.h"
+#include "tool/tool-private.h"
+
+/* Show the status again each second, until the process is ended. */
+static void
+watch_status (void)
+{
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+
+  if (!isatty (STDOUT_FILENO))
+    die ("status --watch: this is no terminal; 'dmioctl events' is for programs");
+  for (;;) {
+    g_autoptr (GVariant) status = call (stream, "status", no_params ());
+
+    text_draw_status (status);
+    status_print_health (status);
+    fflush (stdout);
+    g_usleep (G_USEC_PER_SEC);
+  }
+}
+
+static void
+print_status (GVariant *status)
+{
+  g_autoptr (GVariant) device = value_get_object (status, "device");
+  g_autofree char *path = device != NULL ? value_get_line (device, "path") : NULL;
+  g_autofree char *clients = clients_describe (status);
+
+  text_print_status (status);
+  scrub_print_integrity (status, false);
+  scrub_print (status);
+  if (path != NULL)
+    printf ("device: %s\n", path);
+  if (clients != NULL)
+    printf ("clients: %s\n", clients);
+  status_print_health (status);
+}
+
+/* NAME is NULL for a server that was named by its socket. */
+static void
+print_for_people (const char *name, GVariant *status)
+{
+  report_status (name, status);
+  if (options.verbose ||
+      !g_variant_lookup (status, "health", "*", NULL)) { /* 0.1.0 names no problems */
+    printf ("\n");
+    print_status (status);
+  }
+}
+
+/* The status that -m would show, under the name by which dmioctl knows the mirror. */
+static void
+print_answer_as_json (const struct answer *answer)
+{
+  GVariant *object =
+    message_with (answer->result ?: no_params (), "name", message_string (answer->mirror->name));
+
+  if (answer->result == NULL)
+    object = message_with (object, "error",
+                           g_variant_new_take_string (g_utf8_make_valid (answer->error, -1)));
+  value_print (object);
+}
+
+static void
+print_answer (const struct answer *answer)
+{
+  const char *name = answer->mirror->name;
+  g_autofree char *error = answer->error != NULL ? escape_line (answer->error) : NULL;
+
+  if (terminal_is_there () && answer->result != NULL)
+    print_for_people (name, answer->result);
+  else if (terminal_is_there ())
+    report_no_answer (answer);
+  else if (answer->is_stopped)
+    printf ("mirror %s %s; 'dmioctl start %s' starts it, or says why not\n", name, error, name);
+  else if (answer->result == NULL)
+    printf ("mirror %s %s\n", name, error);
+  else {
+    printf ("mirror %s\n", name);
+    print_status (answer->result);
+  }
+  if (!terminal_is_there () && answer->result == NULL && supervisor_is_there (answer->mirror))
+    printf ("requests to its device wait; 'dmioctl detach --force %s' lets them fail\n", name);
+}
+
+static void
+print_all_mirrors (void)
+{
+  g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
+  unsigned int silent = 0;
+
+  if (mirror_option != NULL) {
+    g_ptr_array_set_size (mirrors, 0);
+    g_ptr_array_add (mirrors, mirror_find (mirror_option));
+  }
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", SURVEY_PATIENCE);
+
+  for (guint i = 0; i < answers->len; i++) {
+    const struct answer *answer = answers->pdata[i];
+
+    if (i > 0 && !options.as_json)
+      printf ("\n");
+    (options.as_json ? print_answer_as_json : print_answer) (answer);
+    silent += answer->result == NULL;
+  }
+  if (silent > 0 && terminal_is_there () && !options.as_json)
+    options.exit_status = EXIT_FAILURE;
+  else if (silent > 0)
+    die ("no status of %u of %u mirrors", silent, answers->len);
+}
+
+static void
+print_one_server (void)
+{
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  g_autofree char *name = value_get_line (status, "name");
+
+  if (options.as_json)
+    value_print (status);
+  else if (terminal_is_there ())
+    print_for_people (NULL, status);
+  else {
+    if (*name != '\0')
+      printf ("mirror %s\n", name);
+    print_status (status);
+  }
+}
+
+/*----------------------------------------------------------------------
+ * --check: one line and an exit status, as Nagios, Icinga and scripts expect them.  If there is no
+ * answer, die prints the line.
+ */
+
+static void
+print_check (enum health_level level, const char *text)
+{
+  static const char *const names[] = {
+    [HEALTH_OK] = "OK", [HEALTH_WARNING] = "WARNING", [HEALTH_CRITICAL] = "CRITICAL"
+  };
+
+  print_check_line (names[level], text);
+  options.exit_status = (int)level;
+}
+
+static void
+check_server (void)
+{
+  g_autoptr (GIOStream) stream = connect_to_server (SERVER_SECONDS);
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  g_autofree char *line = status_summarize (status);
+
+  print_check (status_health_level (status), line);
+}
+
+/* The line names the mirrors that are not well, the worst first.  A mirror that is known and does
+ * not answer serves nobody, so it is critical.
+ */
+static void
+check_all (void)
+{
+  g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", SURVEY_PATIENCE);
+  g_autoptr (GString) line = g_string_new (NULL);
+  enum health_level worst = HEALTH_OK;
+  unsigned int well = answers->len;
+
+  for (enum health_level level = HEALTH_CRITICAL; level > HEALTH_OK; level--)
+    for (unsigned int i = 0; i < answers->len; i++) {
+      const struct answer *answer = answers->pdata[i];
+      GVariant *const status = answer->result;
+      g_autofree char *summary = status != NULL ? status_summarize (status) : NULL;
+
+      if ((status != NULL ? status_health_level (status) : HEALTH_CRITICAL) != level)
+        continue;
+      g_string_append_printf (line, "%s%s %s. ", answer->mirror->name, status != NULL ? ":" : "",
+                              summary ?: answer->error);
+      worst = MAX (worst, level);
+      well--;
+    }
+  g_string_append_printf (line, "%u of %u mirrors ok", well, answers->len);
+  print_check (worst, line->str);
+}
+
+void
+command_status (char **unused)
+{
+  if (socket_path == NULL && geteuid () == 0)
+    supervisor_remove_dead_links (NULL);
+  mirrors_show_roots ();
+  if (options.check)
+    (server_is_named () ? check_server : check_all) ();
+  else if (options.watch)
+    watch_status ();
+  else if (server_is_named () &&
+           !(mirror_option != NULL && terminal_is_there () && !options.as_json))
+    print_one_server ();
+  else
+    print_all_mirrors ();
+}
