@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) -I$(top_srcdir)/lib \
-	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) $(JSONRPC_GLIB_CFLAGS) \
+	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) \
 	$(LIBNBD_CFLAGS) $(LIBXXHASH_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 
@@ -52,14 +52,12 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/message.c \
 	control/message.h \
 	control/metrics.c \
-	control/metrics.h \
 	control/rpc.c \
 	control/rpc.h \
 	control/socket-owner.c \
 	control/socket-owner.h \
 	control/span.c \
 	control/status.c \
-	control/status.h \
 	control/wait.c
 nbdkit_dmio_plugin_la_LIBADD = $(volume_libs) $(JSON_GLIB_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
@@ -97,21 +95,17 @@ dmioctl_SOURCES = \
 	$(offline_sources) \
 	control/attachment.c \
 	control/backup-wire.c \
+	control/frame.c \
 	control/message.c \
 	tool/confirm.c \
 	tool/confirm.h \
 	tool/die.c \
 	tool/die.h \
-	tool/dmioctl-check.c \
-	tool/dmioctl-check.h \
 	tool/dmioctl-commands.c \
 	tool/dmioctl-commands.h \
 	tool/dmioctl-events.c \
-	tool/dmioctl-events.h \
 	tool/dmioctl-log.c \
 	tool/dmioctl-log.h \
-	tool/dmioctl-metrics.c \
-	tool/dmioctl-metrics.h \
 	tool/dmioctl-scrub.c \
 	tool/dmioctl-scrub.h \
 	tool/dmioctl-server.c \
@@ -146,19 +140,16 @@ dmioctl_SOURCES = \
 	tool/status/clients.c \
 	tool/status/clients.h \
 	tool/status/health.c \
-	tool/status/health.h \
 	tool/status/list.c \
-	tool/status/metrics-all.c \
-	tool/status/metrics-classic.c \
+	tool/status/metrics.c \
 	tool/status/report.c \
 	tool/status/short-names.c \
-	tool/status/short-names.h \
 	tool/status/status-private.h \
+	tool/status/status.c \
 	tool/status/wait.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
-dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(JSONRPC_GLIB_LIBS) $(LIBNBD_LIBS) \
-	$(MICROHTTPD_LIBS)
+dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(LIBNBD_LIBS) $(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 man_MANS = dmio-backup.5 dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1
