@@ -20,15 +20,13 @@ dm_log_get_damage (struct dm_log *log, struct damage_summary *damage)
 int
 dm_log_set_damage (struct dm_log *log, const struct damage_summary *damage, uint64_t version)
 {
-  int r;
-
   pthread_mutex_lock (&log->lock);
   if (version > log->damage_version) {
     log->damage = *damage;
     log->damage_version = version;
     log->super_wanted++;
   }
-  r = log_commit (log, false);
+  const int r = log_commit (log, false);
   pthread_mutex_unlock (&log->lock);
   return r;
 }

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include <glib.h>
 #include <xxhash.h>
 
 #include "base/clock.h"

@@ -9,8 +9,6 @@
 
 #include <config.h>
 
-#include <glib.h>
-
 #include "block-device/hangs.h"
 #include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"

@@ -12,8 +12,6 @@
 
 #include <config.h>
 
-#include <glib.h>
-
 #include "base/notice.h"
 #include "dm-log/log-private.h"
 

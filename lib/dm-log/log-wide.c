@@ -5,8 +5,6 @@
 
 #include <config.h>
 
-#include <glib.h>
-
 #include "base/clock.h"
 #include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"

@@ -5,19 +5,16 @@
 
 #include <config.h>
 
-#include <errno.h>
 #include <inttypes.h>
 
-#include "dm-mirror/members/members.h"
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/members/examine.h"
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/members/examine.h"
+#include "dm-mirror/members/members.h"
+#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
-#include "dm-mirror/members/slots.h"
-#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/scrub.h"
 
 int
 dm_mirror_fail (struct dm_mirror *m, unsigned int leg)
@@ -46,21 +43,6 @@ dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
 {
   outside_writes_stat (m);
   return members_remove (m, leg, error) ? 0 : -1;
-}
-
-int
-dm_mirror_free_slot (struct dm_mirror *m, unsigned long kept)
-{
-  const int slot = slots_find_unused (m, kept);
-
-  if (slot >= 0) {
-    outside_writes_clear (m, 1UL << slot, UINT64_MAX);
-    leg_io_forget (m, slot);
-    slow_legs_forget (m, slot);
-    space_forget (m, slot);
-    slots_recycle (m);
-  }
-  return slot;
 }
 
 /*----------------------------------------------------------------------
@@ -194,7 +176,7 @@ may_be_leg (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
 static bool
 can_be_spared (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
 {
-  const unsigned long bit = 1UL << leg, usable = members_in_sync (m) & ~members_offline (m);
+  const unsigned long bit = 1UL << leg, usable = members_reachable (m);
   const char *name = members_leg (m, leg)->name;
 
   if (members_written (m) & bit && dm_mirror_is_paused (m))
@@ -266,7 +248,7 @@ touch_after_growth (struct dm_mirror *m)
 
   if (!dm_log_is_dirty (m->log) || dm_log_begin (m->log, last, 1, &absent) < 0)
     return;
-  leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
+  leg_io_touch (m, members_reachable (m) & ~members_unflushed (m),
                 "after a crash it may be taken for an old copy");
   dm_log_end (m->log, last, 1);
 }

@@ -8,10 +8,10 @@
 #include <xxhash.h>
 
 #include "dm-mirror/digest.h"
-#include "dm-mirror/members/members.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/members/members.h"
 
-#define MAX_BLOCKS (DIGEST_MAX_SECTORS / DM_SUM_SECTORS)
+G_STATIC_ASSERT (DIGEST_MAX_SECTORS <= COMPARE_SECTORS);
 
 static uint64_t
 combine (uint64_t *sums, uint64_t n)
@@ -27,9 +27,9 @@ uint64_t
 digest_of (const void *data, sector_t count)
 {
   const uint64_t n = dm_sum_blocks (count);
-  uint64_t sums[MAX_BLOCKS];
+  uint64_t sums[COMPARE_BLOCKS];
 
-  g_assert (n <= MAX_BLOCKS);
+  g_assert (n <= COMPARE_BLOCKS);
   if (data != NULL)
     verify_sum_blocks (data, count, sums);
   else
@@ -41,21 +41,10 @@ digest_of (const void *data, sector_t count)
 uint64_t
 digest_by_sums (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  const uint64_t n = dm_sum_blocks (count);
-  struct dm_sum_entry entries[MAX_BLOCKS];
-  uint64_t sums[MAX_BLOCKS];
+  uint64_t sums[COMPARE_BLOCKS];
 
-  g_assert (n <= MAX_BLOCKS);
-  if (!verify_has_sums (m, sector, count) || members_unflushed (m) != 0 ||
-      members_count_equal (m, sector, count) != count)
-    return DIGEST_UNKNOWN;
-  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, n, entries);
-  for (uint64_t i = 0; i < n; i++) {
-    if (entries[i].trust != DM_SUM_SURE)
-      return DIGEST_UNKNOWN;
-    sums[i] = entries[i].sum;
-  }
-  return combine (sums, n);
+  return verify_get_sure_sums (m, sector, count, sums) ? combine (sums, dm_sum_blocks (count)) :
+                                                         DIGEST_UNKNOWN;
 }
 
 unsigned int

@@ -7,21 +7,21 @@
 
 #include <config.h>
 
-#include "dm-mirror/monitor/monitor-private.h"
-#include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/mirror-private.h"
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/monitor/slow-legs.h"
-#include "dm-mirror/repair/recent-set.h"
-#include "dm-mirror/repair/reconcile.h"
-#include "dm-mirror/repair/resync.h"
-#include "dm-mirror/repair/scan.h"
-#include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/members/slots.h"
 #include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/recent-set.h"
+#include "dm-mirror/repair/reconcile.h"
+#include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/repair/repair.h"
+#include "dm-mirror/repair/resync.h"
+#include "dm-mirror/repair/scan.h"
+#include "dm-mirror/repair/scrub.h"
 #include "dm-mirror/repair/unverified.h"
 
 /* A mirror without a log has at most the first, and one that is read-only the first three. */
@@ -58,28 +58,68 @@ set_geometry (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror
 }
 
 static void
+init_parts (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_leg *legs)
+{
+  range_locks_init (m->ranges);
+  range_locks_init (m->held);
+  m->jobs = jobs_new ();
+  members_init (m, num_legs, legs);
+  m->outside_writes = outside_writes_new ();
+  m->slow_legs = slow_legs_new ();
+  m->leg_io = leg_io_new ();
+  mirror_damage_init (m);
+  m->throttle = scan_throttle_new (m->options.resync_rate);
+  m->reconcile = reconcile_new ();
+  m->resync = resync_new ();
+  m->space = space_new ();
+  m->repair_counts = g_new0 (struct repair_counts, 1);
+  m->repair_io = g_new0 (struct repair_io, 1);
+  m->unverified = g_new0 (struct unverified, 1);
+  m->recent = g_new0 (struct recent, 1);
+  m->remote_compare = g_new0 (struct remote_compare, 1);
+  m->outside_check = g_new0 (struct outside_check, 1);
+  m->slots = g_new0 (struct slots, 1);
+  m->probations = g_new0 (struct probations, 1);
+  m->watchdog = g_new0 (struct watchdog, 1);
+  m->monitor = g_new0 (struct monitor, 1);
+  m->checkpoint = g_new0 (struct checkpoint, 1);
+  pthread_mutex_init (&m->repair_counts->lock, NULL);
+  pthread_mutex_init (&m->repair_io->lock, NULL);
+  pthread_mutex_init (&m->unverified->lock, NULL);
+  pthread_mutex_init (&m->recent->lock, NULL);
+  pthread_mutex_init (&m->remote_compare->lock, NULL);
+}
+
+static void
 free_parts (struct dm_mirror *m)
 {
   jobs_free (m->jobs);
-  checkpoint_free (m->checkpoint);
-  monitor_free (m->monitor);
+  remote_compare_disconnect (m);
+  pthread_mutex_destroy (&m->remote_compare->lock);
+  pthread_mutex_destroy (&m->recent->lock);
+  pthread_mutex_destroy (&m->unverified->lock);
+  pthread_mutex_destroy (&m->repair_io->lock);
+  pthread_mutex_destroy (&m->repair_counts->lock);
+  g_clear_pointer (&m->recent->blocks, g_array_unref);
+  g_free (m->unverified->seen);
+  g_free (m->checkpoint);
+  g_free (m->monitor);
+  g_free (m->watchdog);
+  g_free (m->probations);
+  g_free (m->slots);
+  g_free (m->outside_check);
+  g_free (m->sum_fill);
+  g_free (m->remote_compare);
+  g_free (m->recent);
+  g_free (m->unverified);
+  g_free (m->repair_io);
+  g_free (m->repair_counts);
   space_free (m->space);
-  watchdog_free (m->watchdog);
-  probations_free (m->probations);
-  slots_free (m->slots);
-  outside_check_free (m->outside_check);
-  fill_free (m->sum_fill);
   resync_free (m->resync);
   reconcile_free (m->reconcile);
   scan_throttle_free (m->throttle);
-  repair_counts_free (m->repair_counts);
-  remote_compare_disconnect (m);
-  remote_compare_free (m->remote_compare);
-  recent_free (m->recent);
-  unverified_free (m->unverified);
-  repair_io_free (m->repair_io);
   mirror_damage_fini (m);
-  leg_io_free (m->leg_io);
+  g_free (m->leg_io);
   slow_legs_free (m->slow_legs);
   outside_writes_free (m->outside_writes);
   members_fini (m);
@@ -104,29 +144,7 @@ dm_mirror_new (unsigned int num_legs, const struct dm_mirror_leg *legs,
     dm_log_set_quorum (m->log, options->quorum);
   set_geometry (m, num_legs, legs);
   m->sectors_at_start = m->sectors;
-  range_locks_init (m->ranges);
-  range_locks_init (m->held);
-  m->jobs = jobs_new ();
-  members_init (m, num_legs, legs);
-  m->outside_writes = outside_writes_new ();
-  m->slow_legs = slow_legs_new ();
-  m->leg_io = leg_io_new ();
-  mirror_damage_init (m);
-  m->repair_counts = repair_counts_new ();
-  m->repair_io = repair_io_new ();
-  m->unverified = unverified_new ();
-  m->recent = recent_new ();
-  m->remote_compare = remote_compare_new ();
-  m->throttle = scan_throttle_new (options->resync_rate);
-  m->reconcile = reconcile_new ();
-  m->resync = resync_new ();
-  m->outside_check = outside_check_new ();
-  m->slots = slots_new ();
-  m->probations = probations_new ();
-  m->watchdog = watchdog_new ();
-  m->monitor = monitor_new ();
-  m->space = space_new ();
-  m->checkpoint = checkpoint_new ();
+  init_parts (m, num_legs, legs);
   if (m->log != NULL && !assemble_mirror (m, num_legs, legs, error)) {
     free_parts (m);
     return NULL;

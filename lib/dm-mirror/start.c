@@ -27,12 +27,11 @@
 #include <inttypes.h>
 
 #include "dm-io/samples.h"
-#include "dm-mirror/mirror-private.h"
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/monitor/monitor-private.h"
-#include "dm-mirror/members/examine.h"
-#include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/members/examine.h"
+#include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/repair/recent-set.h"
+#include "dm-mirror/repair/scrub.h"
 
 /* After a crash the mtimes of legs differ as much as writes in flight did, and after a power cut
  * also by what file systems had not yet written.  A leg that is older than the newest by more than
@@ -417,7 +416,7 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
     return false;
   if (f->in_sync == 0)
     return refuse_all (m, f, copies, error);
-  if (*absent != '\0' && !m->options.degraded && !dm_log_is_vouched (m->log))
+  if (*absent != '\0' && !may_lack_legs (m))
     return REFUSE (error,
                    "%s: in sync, according to the log, but missing; bring it back, or say "
                    "degraded=yes to start without it (it is recovered when it is back)",

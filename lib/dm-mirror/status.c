@@ -10,16 +10,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/monitor/free-space.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/jobs.h"
-#include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/resync.h"
 #include "dm-mirror/repair/scan.h"
-#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/scrub.h"
 #include "dm-mirror/repair/unverified.h"
 
 static void
@@ -80,7 +80,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->rate_limit = scan_rate_limit (m);
   s->timeout = m->watcher.timeout;
   s->reconciling = members_may_differ (m);
-  s->unverified = unverified_bytes (m);
+  s->unverified = LOAD (m->unverified->bytes);
   mirror_damage_get_status (m, s);
   if (m->log != NULL)
     get_log_status (m, s);

@@ -343,7 +343,7 @@ fail_unreadable (struct dm_sum *s)
 void
 sum_end_pending (struct dm_sum *s)
 {
-  GList *indexes = g_hash_table_get_keys (s->pending);
+  g_autoptr (GList) indexes = g_hash_table_get_keys (s->pending);
 
   for (const GList *l = indexes; l != NULL && sum_usable (s) != 0; l = l->next) {
     const uint64_t index = GPOINTER_TO_SIZE (l->data);
@@ -354,7 +354,6 @@ sum_end_pending (struct dm_sum *s)
     if (sum_usable (s) != 0 && sum_get_page (s, index) == NULL)
       give_up (s, index);
   }
-  g_list_free (indexes);
 }
 
 /*----------------------------------------------------------------------

@@ -69,15 +69,13 @@ sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error
                      (c->held_open || s->failing & 1UL << copy);
 
   c->held_open = false;
-  c->users++;
-  pthread_mutex_unlock (&s->lock);
+  sum_begin_use (s, c);
   if (again && bdev_revive (region.bdev) == 0)
     bdev_flush_again (region.bdev);
   const int r =
     s->store.open (s->store.context, sum_place (s, c), pages * SUM_PAGE_SECTORS, &region, error);
   const uint64_t cache = r == 0 ? bdev_cache_id (region.bdev) : c->cache;
-  pthread_mutex_lock (&s->lock);
-  c->users--;
+  sum_end_use (s, c);
   c->region = region;
   c->cache = cache;
   c->impossible = r == -ENOTSUP;
@@ -90,12 +88,11 @@ static bool
 prepare (struct dm_sum *s, unsigned int copy)
 {
   const struct sum_copy *c = &s->copies[copy];
-  char *error = NULL;
+  g_autofree char *error = NULL;
   const int r = sum_open_copy (s, copy, c->base + sum_end_at (s->blocks), &error);
 
   if (r < 0 || clock_now () < __atomic_load_n (&c->region.bdev->late_until, __ATOMIC_ACQUIRE)) {
     sum_fail_copy (s, copy, error);
-    g_free (error);
     return false;
   }
   s->copies[copy].journal_at = s->copies[copy].journal_version = 0;
@@ -110,14 +107,12 @@ close_copy (struct dm_sum *s, struct sum_copy *c)
   const bool remove = !s->on;
   bool hold = s->on && !c->displaced && has_place (s->log, c->place);
 
-  c->users++;
   c->closing = true;
-  pthread_mutex_unlock (&s->lock);
+  sum_begin_use (s, c);
   hold = hold && bdev_is_locked_out (region.bdev);
   if (!hold)
     s->store.close (s->store.context, &region, remove);
-  pthread_mutex_lock (&s->lock);
-  c->users--;
+  sum_end_use (s, c);
   c->closing = false;
   c->held_open = hold;
   if (!hold)
@@ -222,11 +217,9 @@ find_displaced (struct dm_sum *s)
       continue;
     const unsigned long whole = sum_usable (s) & ~s->headless;
 
-    c->users++;
-    pthread_mutex_unlock (&s->lock);
+    sum_begin_use (s, c);
     const char *why = why_displaced (c->region, whole & 1UL << i && whole != 1UL << i);
-    pthread_mutex_lock (&s->lock);
-    c->users--;
+    sum_end_use (s, c);
     if (why == NULL)
       continue;
     sum_fail_copy (s, i, why);
@@ -263,12 +256,10 @@ count_journal_data (struct dm_sum *s, struct sum_copy *c)
   struct bdev_extent extents[16];
   uint64_t at = 0, end = 0;
 
-  c->users++;
-  pthread_mutex_unlock (&s->lock);
+  sum_begin_use (s, c);
   const int n = bdev_extents (where.bdev, where.sector * DM_IO_SECTOR_SIZE, length, extents,
                               G_N_ELEMENTS (extents));
-  pthread_mutex_lock (&s->lock);
-  c->users--;
+  sum_end_use (s, c);
   for (int i = 0; i < n; i++) {
     at += extents[i].length;
     end = extents[i].zero ? end : at;
@@ -452,8 +443,8 @@ sum_maintain (struct dm_sum *s)
 bool
 sum_make_ready (struct dm_sum *s)
 {
-  struct timeout_handler *deputy =
-    timeout_set_handler (NULL); /* it could not take over the locks */
+  /* A takeover handler could not take over the locks. */
+  struct timeout_handler *handler = timeout_set_handler (NULL);
 
   pthread_mutex_unlock (&s->lock);
   sum_lock_both (s);
@@ -465,6 +456,6 @@ sum_make_ready (struct dm_sum *s)
     more = sum_usable (s) != 0 ? s->lapses != lapses : sum_maintain (s) || await_closing (s);
   }
   pthread_mutex_unlock (&s->maintenance);
-  timeout_set_handler (deputy);
+  timeout_set_handler (handler);
   return s->current == 0 || sum_is_ready (s);
 }

@@ -57,11 +57,9 @@ sum_digests_fetch (struct dm_sum *s, unsigned int copy, uint64_t page)
 
   const struct io_region where = sum_locate (c, d->first, d->n);
 
-  c->users++;
-  pthread_mutex_unlock (&s->lock);
+  sum_begin_use (s, c);
   const bool ok = s->store.digest (s->store.context, &where, d->of);
-  pthread_mutex_lock (&s->lock);
-  c->users--;
+  sum_end_use (s, c);
   if (!ok)
     sum_digests_end (s);
 }

@@ -16,8 +16,6 @@
 
 #include <config.h>
 
-#include <string.h>
-
 #include "dm-sum/sum-private.h"
 
 /* So many blocks are settled at once, or one chunk. */

@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <string.h>
 
-#include <glib.h>
 #include <xxhash.h>
 #ifdef HAVE_XXH3_64BITS_DISPATCH
 #include <xxh_x86dispatch.h> /* the same functions, with the processor's vector instructions */

@@ -237,11 +237,9 @@ sum_drop_cache (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n)
   struct sum_copy *c = &s->copies[copy];
   const struct io_region where = sum_locate (c, at, n);
 
-  c->users++;
-  pthread_mutex_unlock (&s->lock);
+  sum_begin_use (s, c);
   bdev_uncache (where.bdev, where.sector * DM_IO_SECTOR_SIZE, where.count * DM_IO_SECTOR_SIZE);
-  pthread_mutex_lock (&s->lock);
-  c->users--;
+  sum_end_use (s, c);
 }
 
 /* The request to one copy. */
@@ -265,14 +263,6 @@ struct sum_transfer {
   unsigned int unfinished;   /* posts that are still to come */
   struct sum_transfer *next; /* in given_up */
 };
-
-static struct part *
-get_part (const struct sum_transfer *t, unsigned int i)
-{
-  struct part *parts = (void *)t->parts->data;
-
-  return &parts[i];
-}
 
 struct sum_transfer *
 sum_transfer_new (enum dm_io_op op, unsigned int flags, size_t pages)
@@ -334,13 +324,13 @@ part_ended (unsigned long error, void *context)
   sem_post (&t->ended);
 }
 
-void
-sum_transfer_start (struct dm_sum *s, struct sum_transfer *t)
+static void
+start_transfer (struct dm_sum *s, struct sum_transfer *t)
 {
   t->unfinished = t->parts->len;
   pthread_mutex_unlock (&s->lock);
   for (unsigned int i = 0; i < t->parts->len; i++) {
-    struct part *part = get_part (t, i);
+    struct part *part = &g_array_index (t->parts, struct part, i);
     struct dm_io_request request =
       make_request (t->op, t->flags, &part->where, part->data, &part->result);
 
@@ -375,7 +365,7 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
   unsigned long left = 0;
 
   for (unsigned int i = 0; i < t->parts->len; i++) {
-    struct part *part = get_part (t, i);
+    struct part *part = &g_array_index (t->parts, struct part, i);
 
     if (!__atomic_load_n (&part->ended, __ATOMIC_ACQUIRE))
       left |= 1UL << part->copy;
@@ -402,7 +392,7 @@ note_times (const struct dm_sum *s, const struct sum_transfer *t)
   unsigned long done = 0;
 
   for (unsigned int i = 0; i < t->parts->len; i++) {
-    const struct part *part = get_part (t, i);
+    const struct part *part = &g_array_index (t->parts, struct part, i);
 
     if (part->result.error != 0 ||
         (done & 1UL << part->copy && nsec[part->copy] <= part->result.nsec))
@@ -438,7 +428,7 @@ sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
 void
 sum_transfer_run (struct dm_sum *s, struct sum_transfer *t)
 {
-  sum_transfer_start (s, t);
+  start_transfer (s, t);
   sum_transfer_end (s, t);
 }
 
@@ -450,7 +440,7 @@ sum_start_flush (struct dm_sum *s, unsigned long copies)
   FOR_EACH_COPY (i, copies)
     s->copies[i].unflushed = false;
   sum_transfer_add (s, t, copies, 0, 0, 0);
-  sum_transfer_start (s, t);
+  start_transfer (s, t);
   return t;
 }
 

@@ -28,7 +28,7 @@ static void
 look_at (struct dm_sum *s, struct found *f, unsigned int copy)
 {
   unsigned char page[SUM_PAGE];
-  char *error = NULL;
+  g_autofree char *error = NULL;
   const int r = sum_open_copy (s, copy, 0, &error);
 
   s->opening |= 1UL << copy;
@@ -36,7 +36,6 @@ look_at (struct dm_sum *s, struct found *f, unsigned int copy)
     return;
   if (r < 0 && f->in_use & 1UL << copy)
     sum_fail_copy (s, copy, error);
-  g_free (error);
   if (r < 0 || sum_io (s, copy, DM_IO_READ, SUM_HEADER, 1, page) != 0)
     f->unread |= r != -ENOTSUP ? f->in_use & 1UL << copy : 0;
   else if (sum_decode_header (page, dm_log_uuid (s->log), &f->headers[copy]))
@@ -150,7 +149,7 @@ take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
     const struct sum_header *h = &f->headers[i];
     const bool is_short =
       c->region.count / SUM_PAGE_SECTORS < h->base + sum_end_at (MIN (h->blocks, s->blocks));
-    char *error = NULL;
+    g_autofree char *error = NULL;
 
     c->base = h->base;
     s->written = s->current |= 1UL << i;
@@ -158,7 +157,6 @@ take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
       sum_report_damage (s, i);
     if (sum_open_copy (s, i, c->base + sum_end_at (s->blocks), &error) < 0)
       sum_fail_copy (s, i, error);
-    g_free (error);
     if (h->cache != 0 && h->cache == c->cache && h->journal_seed == header->journal_seed &&
         !is_short)
       kept = 1UL << i;
@@ -316,10 +314,9 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
 bool
 sum_load (struct dm_sum *s, const struct dm_sum_past *past, char **error)
 {
-  struct found *f = g_new0 (struct found, 1);
+  g_autofree struct found *f = g_new0 (struct found, 1);
   const bool ok = load (s, f, *past, error);
 
   s->opening = 0;
-  g_free (f);
   return ok;
 }

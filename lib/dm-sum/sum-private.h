@@ -130,7 +130,7 @@ struct dm_sum {
   unsigned long written;  /* those in current, and at most one that is being filled */
   unsigned long current;  /* copies that had all pages at the last sync */
   unsigned long failing;  /* of these, those that have missed something since.  They are dropped
-                           * when a sync has succeeded on another (E5). */
+                           * when a sync has succeeded on another copy (E5). */
   unsigned long headless; /* of those in current, one that has no header yet */
   unsigned long opening;  /* copies that are open, and may be about to be used */
   unsigned long lead;     /* the one of them whose journal each write enters first */
@@ -216,6 +216,21 @@ sum_unlock_both (struct dm_sum *s)
   pthread_mutex_unlock (&s->maintenance);
 }
 
+/* Release the lock for I/O to a copy, which is not closed meanwhile; and take the lock again. */
+static inline void
+sum_begin_use (struct dm_sum *s, struct sum_copy *c)
+{
+  c->users++;
+  pthread_mutex_unlock (&s->lock);
+}
+
+static inline void
+sum_end_use (struct dm_sum *s, struct sum_copy *c)
+{
+  pthread_mutex_lock (&s->lock);
+  c->users--;
+}
+
 /* How many of N blocks from FIRST on are in the same page. */
 static inline unsigned int
 sum_in_page (uint64_t first, uint64_t n)
@@ -265,9 +280,11 @@ extern void sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned
                               uint64_t at, size_t from, size_t n);
 /* Copies whose file system is full do not fail, but are added to *FULL by sum_transfer_end. */
 extern void sum_transfer_excuse (struct sum_transfer *t, unsigned long *full);
-extern void sum_transfer_start (struct dm_sum *s, struct sum_transfer *t);
+/* I/O.  Wait for a flush that has begun, and free T.  Each request has then succeeded, or its copy
+ * has failed.
+ */
 extern void sum_transfer_end (struct dm_sum *s, struct sum_transfer *t);
-/* I/O: both. */
+/* I/O.  Start the requests, and end them in the same way. */
 extern void sum_transfer_run (struct dm_sum *s, struct sum_transfer *t);
 /* I/O.  Begin to flush these copies. */
 extern struct sum_transfer *sum_start_flush (struct dm_sum *s, unsigned long copies);
@@ -443,8 +460,6 @@ extern bool sum_sync_tables (struct dm_sum *s);
 extern bool sum_sync_headers (struct dm_sum *s, bool new_token);
 /* All that, so that writes can go on unless another copy fails meanwhile. */
 extern bool sum_sync (struct dm_sum *s);
-/* If the log has the token, the headers lose the one before. */
-extern void sum_confirm (struct dm_sum *s);
 /* It is time for a sync.  Needs no tending, and does no I/O. */
 extern bool sum_is_crowded (const struct dm_sum *s);
 

@@ -65,11 +65,9 @@ reserve (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n)
 
   if (!where.bdev->may_fill)
     return n;
-  c->users++;
-  pthread_mutex_unlock (&s->lock);
+  sum_begin_use (s, c);
   n = region_reserve (&where) / SUM_PAGE_SECTORS;
-  pthread_mutex_lock (&s->lock);
-  c->users--;
+  sum_end_use (s, c);
   c->unflushed = true;
   return n;
 }
@@ -183,14 +181,12 @@ find_holes (struct dm_sum *s, uint64_t first, uint64_t n)
     const struct io_region where = sum_locate (c, sum_page_at (first), n);
     struct bdev_extent extent;
 
-    c->users++;
-    pthread_mutex_unlock (&s->lock);
-    if (bdev_extents (where.bdev, where.sector * DM_IO_SECTOR_SIZE, n * SUM_PAGE, &extent, 1) ==
-          1 &&
-        (extent.hole || extent.length < n * SUM_PAGE))
+    sum_begin_use (s, c);
+    const int r =
+      bdev_extents (where.bdev, where.sector * DM_IO_SECTOR_SIZE, n * SUM_PAGE, &extent, 1);
+    sum_end_use (s, c);
+    if (r == 1 && (extent.hole || extent.length < n * SUM_PAGE))
       copies |= 1UL << i;
-    pthread_mutex_lock (&s->lock);
-    c->users--;
   }
   return copies;
 }

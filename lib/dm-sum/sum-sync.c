@@ -205,9 +205,11 @@ is_log_alive (struct dm_sum *s)
   return dm_log_copies (s->log, &all) > 0;
 }
 
-/* After a start, this also names the lead for the first time: by then it has a journal. */
-void
-sum_confirm (struct dm_sum *s)
+/* If the log has the token, the headers lose the token before it.  After a start, this also names
+ * the lead for the first time: by then it has a journal.
+ */
+static void
+confirm (struct dm_sum *s)
 {
   if (sum_usable (s) == 0 || s->token == s->token_before || dm_log_sums (s->log) != s->token ||
       !is_log_alive (s))
@@ -239,7 +241,7 @@ sum_sync (struct dm_sum *s)
   s->lapses_mended = lapses;
   note_durable (s, changes);
   s->token_is_stale = s->token_is_stale && !sum_is_ready (s);
-  sum_confirm (s);
+  confirm (s);
   return true;
 }
 
@@ -247,7 +249,7 @@ void
 dm_sum_confirm (struct dm_sum *s)
 {
   sum_lock_both (s);
-  sum_confirm (s);
+  confirm (s);
   sum_unlock_both (s);
 }
 
@@ -287,7 +289,7 @@ dm_sum_clean_end (struct dm_sum *s)
   ok = ok && dm_log_clean_end (s->log) == 0;
   pthread_mutex_lock (&s->lock);
   if (ok)
-    sum_confirm (s);
+    confirm (s);
   if (ok && s->num_doubtful == 0 && !dm_log_is_dirty (s->log))
     sum_suspects_reset (s);
   sum_unlock_both (s);

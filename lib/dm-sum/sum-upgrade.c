@@ -172,7 +172,7 @@ store (struct dm_sum *s, struct upgrade *u, uint64_t blocks)
 static bool
 convert (struct dm_sum *s, struct upgrade *u, enum dm_sum_trust trust)
 {
-  struct step *step = g_new (struct step, 1);
+  g_autofree struct step *step = g_new (struct step, 1);
   bool ok = true;
 
   for (uint64_t at = 0, n; ok && at < s->blocks; at += n) {
@@ -187,7 +187,6 @@ convert (struct dm_sum *s, struct upgrade *u, enum dm_sum_trust trust)
       store_step (s, at, n, step, trust);
     ok = ok && (s->num_dirty < s->max_pages || store (s, u, at + n));
   }
-  g_free (step);
   return ok;
 }
 
@@ -199,14 +198,13 @@ sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *he
 
   FOR_EACH_COPY (i, copies) {
     struct sum_copy *c = &s->copies[i];
-    char *why = NULL;
+    g_autofree char *why = NULL;
 
     c->base = 1 + old_pages (s->blocks);
     if (sum_open_copy (s, i, c->base + sum_end_at (s->blocks), &why) < 0)
       sum_fail_copy (s, i, why);
     else
       s->written = s->current |= 1UL << i;
-    g_free (why);
   }
   s->id = sum_random ();
   s->filled = MIN (header->filled, s->blocks);

@@ -122,7 +122,7 @@ test_spare_source (struct volume *v, unsigned int unused)
   struct repair resync = { v->mirror, REPAIR_RESYNC, .targets = BIT (2) };
   g_assert_cmpint (repair_range (&resync, 0, 1), ==, 0); /* as if the job ran */
   repair_clear (&resync);
-  leg_io_free (v->mirror->leg_io); /* it has latencies from the comparison of the legs */
+  g_free (v->mirror->leg_io); /* it has latencies from the comparison of the legs */
   v->mirror->leg_io = leg_io_new ();
   resync_measure_rate (v->mirror, NSEC_PER_SEC);
   volume_clear_traces (v);

@@ -30,8 +30,8 @@ fill_in (struct volume *v)
 static void
 clean (struct volume *v)
 {
-  checkpoint_clean (v->mirror);
-  checkpoint_clean (v->mirror);
+  checkpoint_clean (v->mirror, true);
+  checkpoint_clean (v->mirror, true);
 }
 
 /* A mirror of so many legs that runs, has 1 everywhere, all checksums, and nothing dirty. */

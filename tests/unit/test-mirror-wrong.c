@@ -177,7 +177,7 @@ test_all_wrong (struct volume *v, unsigned int unused)
 static void
 test_places (struct volume *v, unsigned int unused)
 {
-  struct wrong_ranges *places = wrong_ranges_new ();
+  struct wrong_range places[WRONG_RANGES_LIMIT] = { 0 };
 
   wrong_ranges_add (places, 0, BLOCK, HOUR);
   wrong_ranges_add (places, APART, BLOCK, HOUR);
@@ -189,7 +189,6 @@ test_places (struct volume *v, unsigned int unused)
   g_assert_cmpuint (wrong_ranges_count (places, 24 * HOUR), ==, 2);
   g_assert_cmpuint (wrong_ranges_count (places, 26 * HOUR), ==, 1);
   g_assert_cmpuint (wrong_ranges_count (places, 28 * HOUR), ==, 0);
-  wrong_ranges_free (places);
 }
 
 static const struct volume_test tests[] = {

@@ -8,14 +8,12 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "dm-mirror/io/io-private.h"
-#include "dm-mirror/members/members.h"
 
 static bool
 can_write (struct dm_mirror *m)
 {
-  const unsigned long legs = members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m);
+  const unsigned long legs = members_reachable (m) & ~members_unflushed (m);
   struct dm_sum_status sums = { 0 };
 
   if (dm_sum_is_on (m->sums))

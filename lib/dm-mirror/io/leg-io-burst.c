@@ -41,15 +41,12 @@ copy_has_ended (unsigned long error, void *context)
 static void
 begin_copy (struct dm_mirror *m, struct burst *b, struct copy *c)
 {
-  const struct dm_io_request request = {
-    .op = DM_IO_WRITE,
-    .mem = { .type = DM_IO_VM, .length = BYTES (c->count), .ptr.vm = c->data },
-    .fn = copy_has_ended,
-    .context = b,
-    .results = c->results,
-  };
+  struct dm_io_request request = leg_io_request (DM_IO_WRITE, 0, c->data, c->count);
   struct io_region where[DM_IO_MAX_REGIONS];
 
+  request.fn = copy_has_ended;
+  request.context = b;
+  request.results = c->results;
   c->targets &= members_written (m);
   if (c->targets == 0) {
     copy_has_ended (0, b);
@@ -91,11 +88,11 @@ send_burst (struct dm_mirror *m, struct burst *b)
 int
 leg_io_end_burst (struct dm_mirror *m, struct burst **burst)
 {
-  struct burst *b = g_steal_pointer (burst);
-  const int r = b == NULL ? 0 : dm_log_keep_lease (m->log) < 0 ? -EIO : send_burst (m, b);
+  g_autofree struct burst *b = g_steal_pointer (burst);
 
-  g_free (b);
-  return r;
+  if (b == NULL)
+    return 0;
+  return dm_log_keep_lease (m->log) < 0 ? -EIO : send_burst (m, b);
 }
 
 int

@@ -8,11 +8,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/io/io-private.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/read-balance.h"
-#include "dm-mirror/monitor/free-space.h"
 
 #define MAX_EXTENTS 16
 /* How much later than the others a part of a request may have begun. */
@@ -33,12 +33,6 @@ leg_io_new (void)
 
   read_balance_init (&io->balance);
   return io;
-}
-
-void
-leg_io_free (struct leg_io *io)
-{
-  g_free (io);
 }
 
 static struct io_region
@@ -128,12 +122,9 @@ leg_io_read (struct dm_mirror *m, unsigned int leg, void *data, sector_t sector,
 {
   struct io_region where = on_leg (m, leg, sector, count);
   struct dm_io_result own;
-  const struct dm_io_request req = {
-    .op = DM_IO_READ,
-    .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = data },
-    .results = result != NULL ? result : &own,
-  };
+  struct dm_io_request req = leg_io_request (DM_IO_READ, 0, data, count);
 
+  req.results = result != NULL ? result : &own;
   read_balance_begin (&m->leg_io->balance, leg);
   dm_io (&req, 1, &where, NULL);
   read_balance_end (&m->leg_io->balance, leg, req.results->error == 0, req.results->nsec);
@@ -235,9 +226,9 @@ leg_io_flush (struct dm_mirror *m, unsigned long legs)
   struct leg_failure failure = { .op = DM_IO_FLUSH };
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 
-  return legs == 0 || drop (m, &failure, leg_io_run (m, &req, legs, 0, 0, results), results) == 0 ?
-           0 :
-           -EIO;
+  if (legs != 0 && drop (m, &failure, leg_io_run (m, &req, legs, 0, 0, results), results) != 0)
+    return -EIO;
+  return 0;
 }
 
 int
@@ -295,6 +286,16 @@ leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
   return can;
 }
 
+bool
+leg_io_stamp (struct dm_mirror *m, unsigned int leg, struct bdev_stamp *stamp)
+{
+  const int r = bdev_stamp (members_bdev (m, leg), stamp);
+
+  if (r < 0)
+    members_drop_unflushed (m, leg, -r);
+  return r == 0;
+}
+
 void
 leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 {
@@ -305,7 +306,7 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 
     outside_writes_examine (m, 1UL << i, 0);
     outside_writes_begin_own (m, 1UL << i);
-    int r = bdev_touch (leg->region.bdev);
+    const int r = bdev_touch (leg->region.bdev);
     outside_writes_end_own (m, 1UL << i);
     if (bdev_is_released (leg->region.bdev) || bdev_is_given_up (leg->region.bdev))
       continue;
@@ -313,9 +314,7 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
         !(__atomic_fetch_or (&m->leg_io->untouchable, 1UL << i, __ATOMIC_RELAXED) & 1UL << i))
       g_warning ("region %u (%s): its time of modification cannot be set: %s; %s",
                  dm_mirror_leg_number (m, i), leg->name, g_strerror (-r), advice);
-    r = bdev_stamp (leg->region.bdev, &stamp);
-    if (r < 0)
-      members_drop_unflushed (m, i, -r);
+    leg_io_stamp (m, i, &stamp);
   }
 }
 
@@ -335,11 +334,9 @@ int
 leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
                    unsigned int flags, const void *data, sector_t sector, sector_t count)
 {
-  const struct dm_io_request req = {
-    .op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
-    .flags = flags,
-    .mem = { .type = DM_IO_VM, .length = data != NULL ? BYTES (count) : 0, .ptr.vm = (void *)data },
-  };
+  const struct dm_io_request req = data != NULL ?
+                                     leg_io_request (DM_IO_WRITE, flags, data, count) :
+                                     leg_io_request (DM_IO_WRITE_ZEROES, flags, NULL, 0);
   struct leg_failure failure = { req.op, sector, count, .source = source };
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 

@@ -13,7 +13,17 @@
 #include "dm-mirror/members/members.h"
 
 extern struct leg_io *leg_io_new (void);
-extern void leg_io_free (struct leg_io *io);
+
+/* A request of OP for COUNT sectors of DATA. */
+static inline struct dm_io_request
+leg_io_request (enum dm_io_op op, unsigned int flags, const void *data, sector_t count)
+{
+  const struct dm_io_memory mem = { .type = DM_IO_VM,
+                                    .length = BYTES (count),
+                                    .ptr.vm = (void *)data };
+
+  return (struct dm_io_request){ .op = op, .flags = flags, .mem = mem };
+}
 
 /* Run one request on LEGS, a set that is not empty.  Sets RESULTS for all slots, to 0 for other
  * legs.  Returns the legs that failed: the caller has to drop them.
@@ -61,6 +71,8 @@ extern int leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs);
  * so if only the new connection for that has failed. */
 extern bool leg_io_mark (struct dm_mirror *m, unsigned long legs);
 
+/* Flush a leg, and set *STAMP.  False if the leg has failed. */
+extern bool leg_io_stamp (struct dm_mirror *m, unsigned int leg, struct bdev_stamp *stamp);
 /* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the
  * warning if that is not possible.
  */

@@ -22,16 +22,15 @@
 
 #include <string.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/io/io-private.h"
+#include "dm-mirror/io/verify.h"
 #include "dm-mirror/jobs.h"
-#include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/repair.h"
 #include "dm-mirror/repair/resync.h"
-#include "dm-mirror/io/verify.h"
 
 /* How often a read is tried at most while the set of legs used in part keeps changing. */
 #define READ_TRIES 10
@@ -217,13 +216,12 @@ read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
   if (all == count)
     return read_settled (m, data, sector, count, true, results);
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
-  unsigned char *blocks = g_try_malloc (BYTES (all));
+  g_autofree unsigned char *blocks = g_try_malloc (BYTES (all));
   if (blocks == NULL)
     g_warning ("no memory to read whole blocks, which could be verified");
   const bool ok = blocks != NULL && read_settled (m, blocks, first, all, true, results);
   if (ok)
     memcpy (data, blocks + BYTES (sector - first), BYTES (count));
-  g_free (blocks);
   return ok;
 }
 

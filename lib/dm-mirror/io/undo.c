@@ -8,11 +8,10 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/repair-io.h"
-#include "dm-mirror/monitor/free-space.h"
 #include "dm-mirror/io/io-private.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/repair-io.h"
 
 #define PIECE_BLOCKS 64
 #define PIECE_SECTORS ((sector_t)PIECE_BLOCKS * DM_SUM_SECTORS)
@@ -130,10 +129,7 @@ put (const struct undo *u, unsigned int leg, sector_t sector, sector_t count)
   struct dm_mirror *m = u->mirror;
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   const struct dm_io_request zero = { .op = DM_IO_WRITE_ZEROES };
-  const struct dm_io_request write = {
-    .op = DM_IO_WRITE,
-    .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = wanted_at (u, sector) },
-  };
+  const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, wanted_at (u, sector), count);
 
   if (memory_is_zero (wanted_at (u, sector), BYTES (count)) &&
       !bdev_is_thick (members_bdev (m, leg)) &&
@@ -308,13 +304,11 @@ find_sparse (struct dm_mirror *m, const struct finding *f)
 {
   unsigned long legs = 0;
 
-  FOR_EACH_LEG (i, f->wrong & members_in_sync (m) & ~members_offline (m)) {
-    const struct io_region *region = &members_leg (m, i)->region;
+  FOR_EACH_LEG (i, f->wrong & members_reachable (m)) {
     struct bdev_extent extent;
 
-    if (region->bdev->may_fill &&
-        bdev_extents (region->bdev, BYTES (region->sector + f->sector), BYTES (f->count), &extent,
-                      1) == 1 &&
+    if (members_bdev (m, i)->may_fill &&
+        leg_io_extents (m, i, f->sector, f->count, &extent, 1) == 1 &&
         (extent.hole || extent.length < BYTES (f->count)))
       legs |= 1UL << i;
   }
@@ -332,10 +326,7 @@ are_needed (struct dm_mirror *m, unsigned long legs, const struct finding *f)
 static bool
 undo_finding (struct dm_mirror *m, const struct finding *f, unsigned long sparse)
 {
-  const struct dm_io_request write = {
-    .op = DM_IO_WRITE,
-    .mem = { .type = DM_IO_VM, .length = BYTES (f->count), .ptr.vm = (void *)f->data },
-  };
+  const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, f->data, f->count);
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   unsigned long absent, full = 0;
 

@@ -5,9 +5,9 @@
 
 #include <config.h>
 
+#include "dm-mirror/io/verify.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/io/verify.h"
 
 /* So many checksums are got at once. */
 #define BATCH 256
@@ -95,6 +95,25 @@ verify_ticket (struct dm_mirror *m, sector_t sector, sector_t count)
     if (dm_log_in_doubt (m->log, 1UL << i, sector, count))
       return DM_SUM_NO_TICKET;
   return ticket;
+}
+
+bool
+verify_get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *sums)
+{
+  const uint64_t n = dm_sum_blocks (count);
+  struct dm_sum_entry entries[COMPARE_BLOCKS];
+
+  g_assert (n <= COMPARE_BLOCKS);
+  if (!verify_has_sums (m, sector, count) || members_unflushed (m) != 0 ||
+      members_count_equal (m, sector, count) != count)
+    return false;
+  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, n, entries);
+  for (uint64_t i = 0; i < n; i++) {
+    if (entries[i].trust != DM_SUM_SURE)
+      return false;
+    sums[i] = entries[i].sum;
+  }
+  return true;
 }
 
 void

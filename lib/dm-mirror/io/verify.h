@@ -39,6 +39,11 @@ extern sector_t verify_count_unsure (struct dm_mirror *m, sector_t sector, secto
  * if these sectors can have none, or an old write may still change them (S5).
  */
 extern uint64_t verify_ticket (struct dm_mirror *m, sector_t sector, sector_t count);
+/* Set SUMS to the stored checksums of at most COMPARE_BLOCKS blocks.  False unless all are sure,
+ * and the legs in sync are known to be equal there.
+ */
+extern bool verify_get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count,
+                                  uint64_t *sums);
 /* Set SUMS to the checksums of the blocks of DATA. */
 extern void verify_sum_blocks (const void *data, sector_t count, uint64_t *sums);
 

@@ -25,17 +25,16 @@
 
 #include "block-device/file/timeout/timeout.h"
 #include "dm-mirror/io/io-private.h"
+#include "dm-mirror/io/verify.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/lapse.h"
-#include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/unverified.h"
-#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/monitor/free-space.h"
 #include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/repair.h"
 #include "dm-mirror/repair/resync.h"
-#include "dm-mirror/monitor/free-space.h"
-#include "dm-mirror/io/verify.h"
+#include "dm-mirror/repair/unverified.h"
 
 /*----------------------------------------------------------------------
  * Checksums
@@ -502,11 +501,8 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
 {
   JOBS_VISIT (m);
   /* A discard has to say if it does nothing, for the checksums and the list of damage. */
-  const struct dm_io_request req = {
-    .op = op,
-    .flags = op == DM_IO_DISCARD ? flags | BDEV_FAST_ZERO : flags,
-    .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = (void *)data },
-  };
+  const struct dm_io_request req =
+    leg_io_request (op, op == DM_IO_DISCARD ? flags | BDEV_FAST_ZERO : flags, data, count);
   struct write w = { { .take_over = take_over }, m, &req, sector, count, .results = results };
   struct write_sums sums;
 

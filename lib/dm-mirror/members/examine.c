@@ -9,11 +9,11 @@
 #include <inttypes.h>
 
 #include "dm-io/samples.h"
-#include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/members/examine.h"
 #include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/members/examine.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/repair/mirror-damage.h"
 
 bool
 examine_geometry (struct dm_mirror *m, const char *name, const struct io_region *region,
@@ -143,7 +143,7 @@ int
 examine_likeness (struct dm_mirror *m, unsigned int leg, const struct io_region *region)
 {
   const struct samples_filter filter = { is_quiet, &(struct sampled_leg){ m, leg, 0 } };
-  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  const unsigned long sources = members_reachable (m);
   struct samples_tally n;
 
   if (sources == 0)

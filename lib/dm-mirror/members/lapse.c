@@ -11,10 +11,9 @@
 
 #include <config.h>
 
-#include "base/clock.h"
 #include "block-device/file/timeout/timeout.h"
-#include "dm-mirror/members/lapse.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/members/lapse.h"
 #include "dm-mirror/members/members.h"
 
 #define LAPSED_LABEL "the copy of the log in its label cannot be written"
@@ -101,11 +100,11 @@ lapse_before_write (struct dm_mirror *m, unsigned long legs)
   if ((legs & members_written (m)) == 0)
     return LAPSE_REFUSED;
 
-  struct timeout_handler *deputy =
-    timeout_set_handler (NULL); /* it could not take over the locks */
+  /* A takeover handler could not take over the locks. */
+  struct timeout_handler *handler = timeout_set_handler (NULL);
   const enum lapse_verdict verdict = deal_with (m, lapsed);
 
-  timeout_set_handler (deputy);
+  timeout_set_handler (handler);
   return verdict;
 }
 

@@ -323,19 +323,18 @@ members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
       dm_log_set_all_out_of_sync (m->log, leg);
   }
   members_unlock (m);
-  if (leaves) {
-    dm_log_set_away (m->log, leg, true);
-    dm_log_commit (m->log);
-  }
-  if (leaves && pulled)
+  if (!leaves)
+    return !is_last;
+  dm_log_set_away (m->log, leg, true);
+  dm_log_commit (m->log);
+  if (pulled)
     members_report (m, leg, NOTICE_LEG_FAILED, "has failed, as " MEMBERS_PULLED);
-  else if (leaves) {
+  else
     members_report (m, leg, NOTICE_LEG_FAILED,
                     "has failed, as its file was %s while it was in use%s",
                     moved ? "moved" : "deleted or replaced",
                     moved ? " ('dmioctl move' uses it where it is now)" : "");
-  }
-  return !is_last;
+  return true;
 }
 
 bool
@@ -445,10 +444,10 @@ members_resume_kept (struct dm_mirror *m, unsigned int leg)
     members_set_failed (m, others, "another was back before it");
     if (m->sums != NULL)
       dm_sum_doubt (m->sums);
-  }
-  if (resumes && !is_whole) {
-    members_note_loss (m);
-    set_unflushed (ms, 1UL << leg);
+    if (!is_whole) {
+      members_note_loss (m);
+      set_unflushed (ms, 1UL << leg);
+    }
   }
   members_unlock (m);
   if (!resumes)

@@ -15,7 +15,6 @@
 
 #include <inttypes.h>
 
-#include "base/clock.h"
 #include "dm-mirror/members/members-private.h"
 
 /* While a client has not been told, the date in the log is kept up to so much ahead. */

@@ -34,15 +34,15 @@
 /* So many are too many.  No more are kept. */
 #define WRONG_RANGES_LIMIT 128
 
-struct wrong_ranges;
+struct wrong_range {
+  sector_t begin, end;
+  uint64_t forget_at; /* 0: the entry is free */
+};
 
-extern struct wrong_ranges *wrong_ranges_new (void);
-extern void wrong_ranges_free (struct wrong_ranges *places);
-
-extern void wrong_ranges_add (struct wrong_ranges *places, sector_t sector, sector_t count,
+/* RANGES has WRONG_RANGES_LIMIT elements, at first zero.  For counting it may be NULL. */
+extern void wrong_ranges_add (struct wrong_range *ranges, sector_t sector, sector_t count,
                               uint64_t now);
-/* PLACES may be NULL. */
-extern unsigned int wrong_ranges_count (const struct wrong_ranges *places, uint64_t now);
+extern unsigned int wrong_ranges_count (const struct wrong_range *ranges, uint64_t now);
 
 #define REASON_CONDEMNED "it has returned wrong data too often"
 
@@ -73,7 +73,7 @@ struct leg {
   unsigned int tenths;      /* of these, copied: what was told last */
   uint64_t repaired, wrong; /* see struct dm_mirror_leg_status */
   struct day_count faults;
-  struct wrong_ranges *wrong_ranges; /* or NULL */
+  struct wrong_range *wrong_ranges; /* or NULL */
 };
 
 struct members {

@@ -324,12 +324,6 @@ dm_mirror_set_unopened_copies (struct dm_mirror *m, unsigned int copies)
     dm_mirror_rouse (m);
 }
 
-unsigned int
-members_unopened_copies (const struct dm_mirror *m)
-{
-  return LOAD (m->members->unopened_copies);
-}
-
 struct dm_mirror_slots
 dm_mirror_get_slots (struct dm_mirror *m)
 {

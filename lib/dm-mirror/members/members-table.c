@@ -36,7 +36,7 @@ clear_leg (struct leg *l)
   g_clear_pointer (&l->label, g_free);
   g_clear_pointer (&l->reason, g_free);
   g_clear_pointer (&l->why_not_replaced, g_free);
-  g_clear_pointer (&l->wrong_ranges, wrong_ranges_free);
+  g_clear_pointer (&l->wrong_ranges, g_free);
 }
 
 static void

@@ -25,7 +25,7 @@ members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector, sec
 
   if (l->state == DM_MIRROR_IN_SYNC) {
     if (l->wrong_ranges == NULL)
-      l->wrong_ranges = wrong_ranges_new ();
+      l->wrong_ranges = g_new0 (struct wrong_range, WRONG_RANGES_LIMIT);
     wrong_ranges_add (l->wrong_ranges, sector, count, clock_now ());
     if (wrong_ranges_count (l->wrong_ranges, clock_now ()) == WRONG_RANGES_LIMIT)
       jobs_wake (m, JOB_WATCH);
@@ -67,8 +67,7 @@ condemn (struct dm_mirror *m, unsigned int leg)
 
   members_set_failed (m, 1UL << leg, REASON_CONDEMNED);
   l->stuck = l->by_user = true;
-  wrong_ranges_free (l->wrong_ranges);
-  l->wrong_ranges = NULL;
+  g_clear_pointer (&l->wrong_ranges, g_free);
   dm_log_condemn (m->log, leg);
 }
 

@@ -191,6 +191,7 @@ GETTER (unsigned long, kept_cache)
 GETTER (unsigned long, lost_cache)
 GETTER (unsigned int, losses)
 GETTER (unsigned int, differences)
+GETTER (unsigned int, unopened_copies)
 GETTER (bool, may_differ)
 
 inline unsigned long
@@ -247,13 +248,13 @@ members_count_equal (const struct dm_mirror *m, sector_t sector, sector_t count)
 bool
 members_is_outage (const struct dm_mirror *m)
 {
-  return (members_in_sync (m) & ~members_offline (m)) == 0;
+  return members_reachable (m) == 0;
 }
 
 bool
 members_is_last (const struct dm_mirror *m, unsigned int leg)
 {
-  const unsigned long others = with (members_in_sync (m) & ~members_offline (m), leg, false);
+  const unsigned long others = with (members_reachable (m), leg, false);
   const unsigned long suspect = members_suspect (m);
 
   return m->members->legs[leg].state == DM_MIRROR_IN_SYNC &&
@@ -323,8 +324,8 @@ members_snapshot (struct dm_mirror *m)
 unsigned long
 members_changed_since (struct dm_mirror *m, uint64_t version)
 {
-  members_lock (m);
-  const unsigned long legs = members_changed (m->members, version);
+  const unsigned long legs = members_changed (members_lock (m), version);
+
   members_unlock (m);
   return legs;
 }

@@ -75,6 +75,13 @@ extern unsigned int members_given_first (const struct dm_mirror *m, unsigned lon
 
 extern const struct member *members_leg (const struct dm_mirror *m, unsigned int leg);
 
+/* The legs in sync that are not offline. */
+static inline unsigned long
+members_reachable (const struct dm_mirror *m)
+{
+  return members_in_sync (m) & ~members_offline (m);
+}
+
 static inline struct block_device *
 members_bdev (const struct dm_mirror *m, unsigned int leg)
 {

@@ -8,10 +8,12 @@
 #include <errno.h>
 #include <string.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/members/slots.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/monitor/slow-legs.h"
 
 /* How long a new leg waits for a slot if there is no other. */
 #define WAIT_NSEC (2 * NSEC_PER_SEC)
@@ -19,26 +21,6 @@
  * slots, so many stay retired.
  */
 #define KEPT_SLOTS 4
-
-/* Those of removed legs that are closed, and that no new visit looks at; the oldest first. */
-struct slots {
-  unsigned long retired; /* atomic to read */
-  struct {
-    unsigned int slot, era;
-  } queue[DM_IO_MAX_REGIONS];
-};
-
-struct slots *
-slots_new (void)
-{
-  return g_new0 (struct slots, 1);
-}
-
-void
-slots_free (struct slots *s)
-{
-  g_free (s);
-}
 
 bool
 slots_is_retired (const struct dm_mirror *m, unsigned int leg)
@@ -80,8 +62,9 @@ dm_mirror_is_closed (struct dm_mirror *m, unsigned int leg)
                           clock_now () >= LOAD (bdev->late_until));
 }
 
-int
-slots_find_unused (struct dm_mirror *m, unsigned long kept)
+/* Returns the slot of a removed leg, not one of KEPT, that nothing refers to any more; or -1. */
+static int
+find_unused (struct dm_mirror *m, unsigned long kept)
 {
   struct slots *s = m->slots;
   const bool is_short =
@@ -104,13 +87,20 @@ slots_find_unused (struct dm_mirror *m, unsigned long kept)
   return s->queue[0].slot;
 }
 
-void
-slots_recycle (struct dm_mirror *m)
+int
+dm_mirror_free_slot (struct dm_mirror *m, unsigned long kept)
 {
   struct slots *s = m->slots;
-  const unsigned int slot = s->queue[0].slot;
+  const int slot = find_unused (m, kept);
 
+  if (slot < 0)
+    return -1;
+  outside_writes_clear (m, 1UL << slot, UINT64_MAX);
+  leg_io_forget (m, slot);
+  slow_legs_forget (m, slot);
+  space_forget (m, slot);
   members_free_slot (m, slot);
   STORE (s->retired, s->retired & ~(1UL << slot));
   memmove (s->queue, s->queue + 1, COUNT (s->retired) * sizeof s->queue[0]);
+  return slot;
 }

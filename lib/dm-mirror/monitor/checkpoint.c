@@ -5,16 +5,16 @@
 
 #include <config.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/monitor/monitor-private.h"
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/resync.h"
-#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/scrub.h"
 
 /* The delay between two rounds while the mirror is idle. */
 #define IDLE_NSEC (10 * NSEC_PER_SEC)
@@ -27,27 +27,6 @@
 #define WORTHWHILE_PART 8
 #define THOROUGH_ROUNDS 15
 
-/* It belongs to the job. */
-struct checkpoint {
-  unsigned int round;
-  unsigned long displaced; /* legs of which it has warned that their files are not in place */
-  /* outside_writes_version and outside_writes_unstamped when stamps were recorded last. */
-  uint64_t outside_writes;
-  unsigned long unstamped;
-};
-
-struct checkpoint *
-checkpoint_new (void)
-{
-  return g_new0 (struct checkpoint, 1);
-}
-
-void
-checkpoint_free (struct checkpoint *c)
-{
-  g_free (c);
-}
-
 /* The look comes after the stamps, so that these include no edit that it has not seen. */
 bool
 checkpoint_stamp (struct dm_mirror *m)
@@ -57,13 +36,8 @@ checkpoint_stamp (struct dm_mirror *m)
   const uint64_t outside_writes = outside_writes_version (m), begun = clock_now ();
   bool ok = true;
 
-  FOR_EACH_LEG (i, before.written) {
-    const int r = bdev_stamp (members_bdev (m, i), &stamps[i]);
-
-    if (r < 0)
-      members_drop_unflushed (m, i, -r);
-    ok = ok && r == 0;
-  }
+  FOR_EACH_LEG (i, before.written)
+    ok = leg_io_stamp (m, i, &stamps[i]) && ok;
   if (!ok)
     return false;
   outside_writes_examine (m, before.written, begun);
@@ -89,27 +63,24 @@ follow_edits (struct dm_mirror *m)
     checkpoint_stamp (m);
 }
 
-static bool
-is_worthwhile (struct dm_mirror *m, uint64_t chosen)
-{
-  return !dm_log_is_busy (m->log) && chosen >= dm_log_count_dirty (m->log) / WORTHWHILE_PART;
-}
-
 /* Stamps are recorded also if chunks stay dirty.  So if a file is older than its stamp after a
  * crash, it is an old copy, which may miss writes to chunks that are clean.
  *
  * A flush that succeeds proves nothing for an unflushed leg: an earlier one has failed, or the leg
  * was revived in an outage.  After members_record_stamps all such legs are known.
  */
-static void
-clean (struct dm_mirror *m, bool thorough)
+void
+checkpoint_clean (struct dm_mirror *m, bool thorough)
 {
   if (reconcile_rewrite (m) < 0)
     return;
   const uint64_t chosen = dm_log_clean_begin (m->log);
   if (dm_sum_is_on (m->sums))
     fill_retake_sums (m);
-  if (chosen == 0 || (!thorough && !is_worthwhile (m, chosen)))
+  if (chosen == 0)
+    return;
+  if (!thorough &&
+      (dm_log_is_busy (m->log) || chosen < dm_log_count_dirty (m->log) / WORTHWHILE_PART))
     return;
 
   const unsigned long legs = members_snapshot (m).written;
@@ -120,12 +91,6 @@ clean (struct dm_mirror *m, bool thorough)
     dm_log_clean_end (m->log);
   else
     dm_sum_clean_end (m->sums);
-}
-
-void
-checkpoint_clean (struct dm_mirror *m)
-{
-  clean (m, true);
 }
 
 static void
@@ -199,7 +164,7 @@ checkpoint_job (struct dm_mirror *m)
   check_files (m); /* first, as a server may have returned that the log needs */
   follow_edits (m);
   mirror_damage_record (m);
-  clean (m, round % THOROUGH_ROUNDS == 0);
+  checkpoint_clean (m, round % THOROUGH_ROUNDS == 0);
   recent_checkpoint (m, round % THOROUGH_ROUNDS == 0);
   dm_log_narrow (m->log, round % THOROUGH_ROUNDS == 0);
   /* With a majority, one more copy that fails stops the volume: so none is kept waiting. */
@@ -235,14 +200,9 @@ end_leases (struct dm_mirror *m)
 {
   struct bdev_stamp now;
 
-  FOR_EACH_LEG (i, members_written (m)) {
-    const int r = bdev_stamp (members_bdev (m, i), &now);
-
-    if (r < 0)
-      members_drop_unflushed (m, i, -r);
-    else if (now.valid)
+  FOR_EACH_LEG (i, members_written (m))
+    if (leg_io_stamp (m, i, &now) && now.valid)
       dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, now.mtime);
-  }
 }
 
 void
@@ -251,8 +211,8 @@ checkpoint_final (struct dm_mirror *m)
   members_record_loss (m);
   leg_io_flush_with_sums (m, members_written (m));
   mirror_damage_record (m);
-  checkpoint_clean (m);
-  checkpoint_clean (m);
+  checkpoint_clean (m, true);
+  checkpoint_clean (m, true);
   if (dm_sum_is_on (m->sums) && dm_sum_sync (m->sums)) /* those that were taken of clean chunks */
     dm_sum_give_back (m->sums);
   if (dm_log_is_dirty (m->log))

@@ -10,7 +10,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
-#include "base/clock.h"
 #include "dm-mirror/monitor/health.h"
 
 static const struct {

@@ -13,8 +13,13 @@
 /* monitor.c: The jobs that look at the legs every second.  They are apart because a server that
  * does not answer can make the last two wait as long as timeout= says.
  */
-extern struct monitor *monitor_new (void);
-extern void monitor_free (struct monitor *monitor);
+struct monitor {
+  uint64_t outage_since; /* when the watch job saw an outage begin; or 0 */
+  /* The rest belongs to the retry job. */
+  unsigned long in_use_elsewhere;            /* legs that another program was using */
+  uint64_t waiting_since[DM_IO_MAX_REGIONS]; /* for a copy of the log */
+  unsigned int told[DM_IO_MAX_REGIONS];      /* a hash of why the leg does not return; or 0 */
+};
 
 /* Drops legs whose device has failed, ends outages (W4) and doubts (S5), and reports the health. */
 extern uint64_t monitor_watch_job (struct dm_mirror *m);
@@ -32,8 +37,13 @@ extern void monitor_report_health (struct dm_mirror *m);
  */
 #define CHECKPOINT_NSEC (2 * NSEC_PER_SEC)
 
-extern struct checkpoint *checkpoint_new (void);
-extern void checkpoint_free (struct checkpoint *c);
+struct checkpoint {
+  unsigned int round;
+  unsigned long displaced; /* legs whose files are gone; a warning was logged */
+  /* outside_writes_version and outside_writes_unstamped when stamps were recorded last. */
+  uint64_t outside_writes;
+  unsigned long unstamped;
+};
 
 /* A job.  It also notices files of legs and of log copies that are deleted or replaced while they
  * are in use, restores copies of the log that have failed, and finds out when the mirror is idle.
@@ -42,8 +52,10 @@ extern uint64_t checkpoint_job (struct dm_mirror *m);
 /* A job of its own, so that it never waits for a leg. */
 extern uint64_t checkpoint_lease_job (struct dm_mirror *m);
 
-/* One checkpoint.  It leaves dirty what was written since the last. */
-extern void checkpoint_clean (struct dm_mirror *m);
+/* One checkpoint.  Chunks that were written since the last stay dirty.  Unless it is THOROUGH, it
+ * does not flush the legs for only a few chunks.
+ */
+extern void checkpoint_clean (struct dm_mirror *m, bool thorough);
 /* Only record the stamps.  False if a leg cannot be flushed, the log cannot be written, or legs
  * have changed meanwhile.
  */
@@ -54,8 +66,13 @@ extern void checkpoint_final (struct dm_mirror *m);
 /* outside-check.c: The job that tells of legs that are questioned (outside-writes.h), and compares
  * all of them with the others.  One that is found wrong fails, and is then recovered in full.
  */
-extern struct outside_check *outside_check_new (void);
-extern void outside_check_free (struct outside_check *c);
+struct outside_check {
+  unsigned long told, told_last; /* legs reported as suspect; and as the last in sync */
+  unsigned long legs;            /* those that this pass compares */
+  uint64_t version;              /* outside_writes_version when this pass began */
+  sector_t at;                   /* atomic to read */
+  sector_t singly_until;         /* there is a bad sector before this */
+};
 
 extern uint64_t outside_check_job (struct dm_mirror *m);
 /* How many sectors are still to be compared.  Never waits. */
@@ -64,8 +81,10 @@ extern sector_t outside_check_left (const struct dm_mirror *m);
 /* probation.c: A leg that has held clients up proves itself with the mirror's own I/O, before they
  * wait for it again (P3).  That may take long, so it has a job of its own.
  */
-extern struct probations *probations_new (void);
-extern void probations_free (struct probations *p);
+struct probations {
+  unsigned long begun; /* atomic: the retry job sets a bit after the version; this job clears it */
+  uint64_t version[DM_IO_MAX_REGIONS];
+};
 
 /* These two are for the retry job.  True if the leg has to be left alone: its proof is under way,
  * or not due yet.
@@ -82,8 +101,10 @@ extern uint64_t probation_job (struct dm_mirror *m);
  * Every other thread may be waiting for such a device, so this job never waits for one, nor for a
  * commit.  It runs until the mirror is freed.
  */
-extern struct watchdog *watchdog_new (void);
-extern void watchdog_free (struct watchdog *w);
+struct watchdog {
+  uint64_t due;
+  unsigned long hung; /* legs that this job has abandoned, as opposed to the start */
+};
 
 extern uint64_t watchdog_job (struct dm_mirror *m);
 /* Makes durable what that has done. */

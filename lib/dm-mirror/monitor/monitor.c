@@ -8,15 +8,15 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/members/examine.h"
-#include "dm-mirror/jobs.h"
-#include "dm-mirror/members/lapse.h"
-#include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/monitor/monitor-private.h"
-#include "dm-mirror/monitor/slow-legs.h"
-#include "dm-mirror/repair/unverified.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/members/examine.h"
+#include "dm-mirror/members/lapse.h"
+#include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/unverified.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 /* How long a leg that has only lost its connection gets to be the first back after an outage. */
@@ -25,26 +25,6 @@
 #define UNREACHED_NSEC (30 * NSEC_PER_SEC)
 /* Between two looks at a leg that somebody else uses. */
 #define IN_USE_NSEC (3 * NSEC_PER_SEC)
-
-struct monitor {
-  uint64_t outage_since; /* the watch job's: when it saw an outage begin; or 0 */
-  /* The retry job's: legs that somebody else used; since when each waits for a copy of the log. */
-  unsigned long in_use_elsewhere;
-  uint64_t waiting_since[DM_IO_MAX_REGIONS];
-  unsigned int told[DM_IO_MAX_REGIONS]; /* a hash of why it does not return; or 0 */
-};
-
-struct monitor *
-monitor_new (void)
-{
-  return g_new0 (struct monitor, 1);
-}
-
-void
-monitor_free (struct monitor *monitor)
-{
-  g_free (monitor);
-}
 
 /*----------------------------------------------------------------------
  * Legs in use
@@ -106,7 +86,7 @@ watch_legs (struct dm_mirror *m)
 static void
 watch_caches (struct dm_mirror *m)
 {
-  FOR_EACH_LEG (i, m->options.read_only ? 0 : members_in_sync (m) & ~members_offline (m))
+  FOR_EACH_LEG (i, m->options.read_only ? 0 : members_reachable (m))
     if (members_has_other_cache (m, i)) {
       members_accept_cache (m, i);
       jobs_wake (m, JOB_LEASE);
@@ -176,7 +156,7 @@ static int
 find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
 {
   const uint64_t version = members_snapshot (m).version;
-  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  const unsigned long sources = members_reachable (m);
   sector_t at;
 
   if (sources == 0)
@@ -319,7 +299,7 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
   outside_writes_restart (m, leg, dm_log_out_of_sync (m->log, leg) == mirror_chunks (m));
   if (stamp.valid && !check_returning (m, leg, version))
     return false;
-  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  const unsigned long sources = members_reachable (m);
   const bool all = sources != 0 && dm_log_out_of_sync (m->log, leg) == mirror_chunks (m);
   if (m->options.before_recovery != NULL)
     m->options.before_recovery (m->options.context, l->id, &l->region,
@@ -403,7 +383,7 @@ static uint64_t
 admit (struct dm_mirror *m, unsigned int leg)
 {
   const struct member *l = members_leg (m, leg);
-  const unsigned long sources = members_in_sync (m) & ~members_offline (m);
+  const unsigned long sources = members_reachable (m);
   struct dm_mirror_admission a = { .in_use = NULL };
 
   if (m->options.admit != NULL)

@@ -8,33 +8,12 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/jobs.h"
-#include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/scan.h"
-
-/* It belongs to the job. */
-struct outside_check {
-  unsigned long told, told_last; /* legs of which it has told; and that they are the last */
-  unsigned long legs;            /* those that this pass compares, */
-  uint64_t version;              /* and outside_writes_version when it began */
-  sector_t at;                   /* atomic to read */
-  sector_t singly_until;         /* there is a bad sector before this */
-};
-
-struct outside_check *
-outside_check_new (void)
-{
-  return g_new0 (struct outside_check, 1);
-}
-
-void
-outside_check_free (struct outside_check *c)
-{
-  g_free (c);
-}
 
 sector_t
 outside_check_left (const struct dm_mirror *m)

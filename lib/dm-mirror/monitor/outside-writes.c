@@ -13,9 +13,9 @@
 
 #include <stdlib.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/members.h"
+#include "dm-mirror/monitor/outside-writes.h"
 
 /* The longest tick of the clock by which files get their times. */
 #define TICK_NSEC (NSEC_PER_SEC / 100)

@@ -12,30 +12,13 @@
 
 #include <errno.h>
 
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/monitor/slow-legs.h"
 
 /* So many writes have to be in time before as many are not. */
 #define VOTES 3
-
-struct probations {
-  unsigned long begun; /* atomic: set by the retry job, after the rest; cleared by this one */
-  uint64_t version[DM_IO_MAX_REGIONS];
-};
-
-struct probations *
-probations_new (void)
-{
-  return g_new0 (struct probations, 1);
-}
-
-void
-probations_free (struct probations *p)
-{
-  g_free (p);
-}
 
 /* One at a time, so that no leg is written long after its checks. */
 bool
@@ -93,10 +76,7 @@ time_writes (struct dm_mirror *m, unsigned int leg, const struct probation_terms
              void *data)
 {
   const struct dm_io_request flush = { .op = DM_IO_FLUSH };
-  const struct dm_io_request write = {
-    .op = DM_IO_WRITE,
-    .mem = { .type = DM_IO_VM, .length = BYTES (probation->count), .ptr.vm = data }
-  };
+  const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, data, probation->count);
   const int error = leg_io_read (m, leg, data, 0, probation->count, NULL);
   unsigned int in_time = 0, late = 0;
   uint64_t write_nsec, flush_nsec;
@@ -121,10 +101,9 @@ passes (struct dm_mirror *m, unsigned int leg, struct probation_terms *probation
   probation->count = MIN ((probation->count + block - 1) / block * block, mirror_sectors (m));
   if (dm_log_begin_lone (m->log, 0, probation->count, &absent) < 0)
     return false;
-  void *data = g_malloc (BYTES (probation->count));
+  g_autofree void *data = g_malloc (BYTES (probation->count));
   const bool ok = absent & 1UL << leg && time_writes (m, leg, probation, data);
 
-  g_free (data);
   dm_log_end (m->log, 0, probation->count);
   return ok;
 }

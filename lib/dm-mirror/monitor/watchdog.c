@@ -6,35 +6,17 @@
 #include <config.h>
 
 #include "block-device/hangs.h"
-#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/jobs.h"
-#include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/members/slots.h"
 #include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/monitor/outside-writes.h"
+#include "dm-mirror/monitor/slow-legs.h"
 
 /* Between two rounds; and while a device is silent. */
 #define ROUND_NSEC (NSEC_PER_SEC / 2)
 #define ALERT_NSEC (NSEC_PER_SEC / 10)
 /* If a round is so late, the process or its machine was stopped, or the mirror was idle. */
 #define SLEPT_NSEC NSEC_PER_SEC
-
-/* It belongs to the job. */
-struct watchdog {
-  uint64_t due;
-  unsigned long hung; /* legs that it has given up itself, unlike the start */
-};
-
-struct watchdog *
-watchdog_new (void)
-{
-  return g_new0 (struct watchdog, 1);
-}
-
-void
-watchdog_free (struct watchdog *w)
-{
-  g_free (w);
-}
 
 /* What was left behind may change a file at any time until it has ended.  That is no edit (S4, S6).
  */

@@ -33,12 +33,12 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/io/verify.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/repair/compare.h"
-#include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/remote-compare.h"
-#include "dm-mirror/io/verify.h"
 
 unsigned int
 compare_choose_source (const struct dm_mirror *m, unsigned long legs)

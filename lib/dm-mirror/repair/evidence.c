@@ -7,12 +7,12 @@
 
 #include <inttypes.h>
 
-#include "dm-mirror/repair/repair-private.h"
+#include "dm-mirror/io/verify.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/repair/repair-private.h"
 #include "dm-mirror/repair/unverified.h"
-#include "dm-mirror/io/verify.h"
 
 /*----------------------------------------------------------------------
  * Checksums

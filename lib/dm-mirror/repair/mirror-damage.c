@@ -10,8 +10,6 @@
 
 #include <config.h>
 
-#include <glib.h>
-
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/repair/mirror-damage.h"
 
@@ -98,12 +96,10 @@ bool
 mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int kinds,
                     struct damage_range *found)
 {
-  bool any;
-
   if (is_empty (m))
     return false;
   pthread_mutex_lock (&m->damage->lock);
-  any = damage_find (&m->damage->list, sector, count, kinds, found);
+  const bool any = damage_find (&m->damage->list, sector, count, kinds, found);
   pthread_mutex_unlock (&m->damage->lock);
   return any;
 }
@@ -182,14 +178,12 @@ mirror_damage_record (struct dm_mirror *m)
 {
   struct mirror_damage *const damage = m->damage;
   struct damage_summary summary;
-  uint64_t version;
-  bool shrunk;
 
   if (damage == NULL || LOAD (damage->version) == LOAD (damage->recorded))
     return true;
   pthread_mutex_lock (&damage->lock);
-  version = damage->version;
-  shrunk = damage->shrunk > damage->recorded;
+  const uint64_t version = damage->version;
+  const bool shrunk = damage->shrunk > damage->recorded;
   damage_summarize (&damage->list, &summary);
   pthread_mutex_unlock (&damage->lock);
 

@@ -12,7 +12,6 @@
 
 #include <config.h>
 
-#include <pthread.h>
 #include <string.h>
 
 #include "base/block-list.h"
@@ -20,34 +19,6 @@
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/remote-compare.h"
-
-struct recent {
-  pthread_mutex_t lock; /* owns the next two; a leaf */
-  GArray *blocks;       /* or NULL */
-  unsigned int losses;  /* members_losses when it was loaded */
-
-  /* These belong to recent_checkpoint. */
-  uint64_t checkpoint;                /* the number of the last one */
-  bool is_due;                        /* legs may have been written since that began */
-  uint64_t caches[DM_IO_MAX_REGIONS]; /* bdev_cache_id of each leg when it heard of an end */
-};
-
-struct recent *
-recent_new (void)
-{
-  struct recent *r = g_new0 (struct recent, 1);
-
-  pthread_mutex_init (&r->lock, NULL);
-  return r;
-}
-
-void
-recent_free (struct recent *r)
-{
-  g_clear_pointer (&r->blocks, g_array_unref);
-  pthread_mutex_destroy (&r->lock);
-  g_free (r);
-}
 
 /*----------------------------------------------------------------------
  * The start

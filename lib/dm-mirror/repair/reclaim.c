@@ -5,11 +5,11 @@
 
 #include <config.h>
 
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/scan.h"
-#include "dm-mirror/repair/repair-private.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/repair-private.h"
+#include "dm-mirror/repair/scan.h"
 
 /* Deal with the first of COUNT sectors, and return how many.  It is a step of the resync that is
  * not recorded.
@@ -39,7 +39,7 @@ may_go_on (const struct repair *r)
 }
 
 static void
-shed (struct dm_mirror *m, unsigned long legs)
+reclaim (struct dm_mirror *m, unsigned long legs)
 {
   const sector_t chunk = dm_log_chunk (m->log);
   struct repair r = { m, REPAIR_RESYNC, .targets = legs };
@@ -64,6 +64,6 @@ reclaim_trimmed (struct dm_mirror *m)
   const unsigned long legs = space_begin_shedding (m, members_recovering (m));
 
   if (legs != 0)
-    shed (m, legs);
+    reclaim (m, legs);
   space_end_shedding (m);
 }

@@ -6,9 +6,10 @@
 #include <config.h>
 
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/io/verify.h"
+#include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/repair.h"
-#include "dm-mirror/io/verify.h"
 
 /* So many sectors are compared at once for a read. */
 #define AGREE_SECTORS 512
@@ -242,12 +243,8 @@ reconcile_chunks (struct dm_mirror *m, sector_t sector, sector_t count)
 static bool
 is_only_unflushed (struct dm_mirror *m, sector_t sector, sector_t count)
 {
-  const sector_t chunk = dm_log_chunk (m->log);
-
-  for (uint64_t i = sector / chunk; i * chunk < sector + count; i++)
-    if (dm_log_differs (m->log, i) != 0)
-      return false;
-  return (members_in_sync (m) & ~members_kept_cache (m)) == 0 && members_unflushed (m) == 0;
+  return recent_count_inherited (m, sector, count) == count &&
+         (members_in_sync (m) & ~members_kept_cache (m)) == 0 && members_unflushed (m) == 0;
 }
 
 /* True if no reconcile will change this piece.  What the last server has failed to flush leaves the

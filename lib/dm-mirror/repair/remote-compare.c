@@ -5,41 +5,12 @@
 
 #include <config.h>
 
-#include <pthread.h>
-#include <string.h>
-
 #include "dm-io/digests.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/io/verify.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/remote-compare.h"
-#include "dm-mirror/io/verify.h"
-
-enum scope { ALL_BLOCKS, RECENT_BLOCKS, AS_WRITTEN, SCOPES };
-
-struct remote_compare {
-  pthread_mutex_t lock; /* owns the rest; held while a connection is made */
-  unsigned int users;   /* threads that may use the connections */
-  bool is_resting;      /* the last of them closes these */
-  unsigned long tried[SCOPES];
-  struct block_device *digests[SCOPES][DM_IO_MAX_REGIONS]; /* or NULL */
-};
-
-struct remote_compare *
-remote_compare_new (void)
-{
-  struct remote_compare *remote_compare = g_new0 (struct remote_compare, 1);
-
-  pthread_mutex_init (&remote_compare->lock, NULL);
-  return remote_compare;
-}
-
-void
-remote_compare_free (struct remote_compare *remote_compare)
-{
-  pthread_mutex_destroy (&remote_compare->lock);
-  g_free (remote_compare);
-}
 
 static struct dm_mirror *
 enter (struct dm_mirror *m)
@@ -57,15 +28,15 @@ leave (struct dm_mirror *const *mirror)
   struct remote_compare *remote_compare = m->remote_compare;
 
   pthread_mutex_lock (&remote_compare->lock);
-  const bool closes = --remote_compare->users == 0 && remote_compare->is_resting;
+  const bool closes = --remote_compare->users == 0 && remote_compare->is_closing;
 
-  for (enum scope scope = 0; closes && scope < SCOPES; scope++) {
+  for (enum digest_scope scope = 0; closes && scope < DIGEST_SCOPES; scope++) {
     FOR_EACH_LEG (i, remote_compare->tried[scope])
       if (remote_compare->digests[scope][i] != NULL)
         dm_bdev_close (g_steal_pointer (&remote_compare->digests[scope][i]));
     remote_compare->tried[scope] = 0;
   }
-  remote_compare->is_resting = remote_compare->is_resting && !closes;
+  remote_compare->is_closing = remote_compare->is_closing && !closes;
   pthread_mutex_unlock (&remote_compare->lock);
 }
 
@@ -79,7 +50,7 @@ remote_compare_disconnect (struct dm_mirror *m)
   USE_CONNECTIONS (m);
 
   pthread_mutex_lock (&m->remote_compare->lock);
-  m->remote_compare->is_resting = true;
+  m->remote_compare->is_closing = true;
   pthread_mutex_unlock (&m->remote_compare->lock);
 }
 
@@ -95,10 +66,11 @@ remote_compare_legs (struct dm_mirror *m, unsigned long legs)
 
 /* NULL unless they are those of the very replica that the leg is. */
 static struct block_device *
-digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
+digests_of (struct dm_mirror *m, unsigned int leg, enum digest_scope scope)
 {
-  static const char *const suffixes[SCOPES] = { REPLICA_DIGESTS, REPLICA_RECENT REPLICA_DIGESTS,
-                                                REPLICA_WRITTEN REPLICA_DIGESTS };
+  static const char *const suffixes[DIGEST_SCOPES] = { REPLICA_DIGESTS,
+                                                       REPLICA_RECENT REPLICA_DIGESTS,
+                                                       REPLICA_WRITTEN REPLICA_DIGESTS };
   const struct member *l = members_leg (m, leg);
   struct remote_compare *remote_compare = m->remote_compare;
 
@@ -116,17 +88,15 @@ digests_of (struct dm_mirror *m, unsigned int leg, enum scope scope)
   return is_same ? bdev : NULL;
 }
 
-/* Returns ROOM, or NULL. */
-static const uint64_t *
-fetch (struct dm_mirror *m, unsigned int leg, enum scope scope, bool of_medium, sector_t sector,
-       sector_t count, uint64_t room[COMPARE_BLOCKS])
+/* False if the leg's server has no such digests. */
+static bool
+fetch (struct dm_mirror *m, unsigned int leg, enum digest_scope scope, bool of_medium,
+       sector_t sector, sector_t count, uint64_t digests[COMPARE_BLOCKS])
 {
   struct block_device *bdev = digests_of (m, leg, scope);
   const uint64_t first = (members_leg (m, leg)->region.sector + sector) / DM_SUM_SECTORS;
 
-  return bdev != NULL && digests_fetch (bdev, of_medium, first, dm_sum_blocks (count), room) ?
-           room :
-           NULL;
+  return bdev != NULL && digests_fetch (bdev, of_medium, first, dm_sum_blocks (count), digests);
 }
 
 /* Leave in DIGESTS those that a leg has among its OWN, too; all of these if it IS_FIRST. */
@@ -142,13 +112,10 @@ remote_compare_written (struct dm_mirror *m, unsigned long legs, sector_t sector
                         uint64_t *sums)
 {
   USE_CONNECTIONS (m);
-  uint64_t room[COMPARE_BLOCKS];
+  uint64_t own[COMPARE_BLOCKS];
 
   FOR_EACH_LEG (i, legs) {
-    const uint64_t *own =
-      fetch (m, i, AS_WRITTEN, false, sector, (sector_t)n * DM_SUM_SECTORS, room);
-
-    if (own == NULL)
+    if (!fetch (m, i, AS_WRITTEN, false, sector, (sector_t)n * DM_SUM_SECTORS, own))
       return false;
     keep_common (sums, own, n, i == FIRST (legs));
   }
@@ -158,41 +125,41 @@ remote_compare_written (struct dm_mirror *m, unsigned long legs, sector_t sector
 static bool
 are_all_known (const uint64_t *digests, sector_t count)
 {
-  for (uint64_t k = 0; digests != NULL && k < count / DM_SUM_SECTORS; k++)
+  for (uint64_t k = 0; k < count / DM_SUM_SECTORS; k++)
     if (digests[k] == 0)
       return false;
-  return digests != NULL;
+  return true;
 }
 
-/* What is not yet written keeps a server from reading its medium, so then the leg is flushed. */
-static const uint64_t *
+/* Dirty pages keep a server from reading its medium, so then the leg is flushed. */
+static bool
 fetch_of_medium (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
-                 uint64_t room[COMPARE_BLOCKS])
+                 uint64_t digests[COMPARE_BLOCKS])
 {
-  const uint64_t *digests = fetch (m, leg, ALL_BLOCKS, true, sector, count, room);
-
-  if (digests == NULL || are_all_known (digests, count) || members_unflushed (m) & 1UL << leg)
-    return digests;
-  return leg_io_flush (m, 1UL << leg) == 0 ? fetch (m, leg, ALL_BLOCKS, true, sector, count, room) :
-                                             NULL;
+  if (!fetch (m, leg, ALL_BLOCKS, true, sector, count, digests))
+    return false;
+  if (are_all_known (digests, count) || members_unflushed (m) & 1UL << leg)
+    return true;
+  return leg_io_flush (m, 1UL << leg) == 0 &&
+         fetch (m, leg, ALL_BLOCKS, true, sector, count, digests);
 }
 
 unsigned long
 remote_compare_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
   USE_CONNECTIONS (m);
-  uint64_t room[COMPARE_BLOCKS];
+  uint64_t digests[COMPARE_BLOCKS];
 
   FOR_EACH_LEG (i, legs)
-    if (count % DM_SUM_SECTORS != 0 ||
-        !are_all_known (fetch_of_medium (m, i, sector, count, room), count))
+    if (count % DM_SUM_SECTORS != 0 || !fetch_of_medium (m, i, sector, count, digests) ||
+        !are_all_known (digests, count))
       legs &= ~(1UL << i);
   return legs;
 }
 
 /* True if digests can say anything of so many sectors on LEGS. */
 static bool
-can_compare (struct dm_mirror *m, unsigned long legs, enum scope scope, sector_t count)
+can_compare (struct dm_mirror *m, unsigned long legs, enum digest_scope scope, sector_t count)
 {
   if (remote_compare_legs (m, legs) != legs || count % DM_SUM_SECTORS != 0)
     return false;
@@ -221,40 +188,18 @@ remote_compare_agree (struct dm_mirror *m, unsigned long legs, bool only_recent,
                       sector_t count, uint64_t *digests)
 {
   USE_CONNECTIONS (m);
-  const enum scope scope = only_recent ? RECENT_BLOCKS : ALL_BLOCKS;
-  uint64_t room[COMPARE_BLOCKS];
+  const enum digest_scope scope = only_recent ? RECENT_BLOCKS : ALL_BLOCKS;
+  uint64_t own[COMPARE_BLOCKS];
 
   if (!can_compare (m, legs, scope, count))
     return false;
   FOR_EACH_LEG (i, legs) {
-    const uint64_t *own = members_kept_cache (m) & 1UL << i ?
-                            fetch (m, i, scope, false, sector, count, room) :
-                            fetch_of_medium (m, i, sector, count, room);
-
-    if (own == NULL)
+    if (members_kept_cache (m) & 1UL << i ? !fetch (m, i, scope, false, sector, count, own) :
+                                            !fetch_of_medium (m, i, sector, count, own))
       return false;
     keep_common (digests, own, count / DM_SUM_SECTORS, i == FIRST (legs));
   }
   leave_out_damage (m, sector, count, digests);
-  return true;
-}
-
-/* Checksums that are sure say what a block must hold, so no leg in sync need be asked. */
-static bool
-get_sure_sums (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *sums)
-{
-  struct dm_sum_entry entries[COMPARE_BLOCKS];
-  const unsigned int n = count / DM_SUM_SECTORS;
-
-  if (!verify_has_sums (m, sector, count) || members_unflushed (m) != 0 ||
-      members_count_equal (m, sector, count) != count)
-    return false;
-  dm_sum_get (m->sums, sector / DM_SUM_SECTORS, n, entries);
-  for (unsigned int k = 0; k < n; k++) {
-    if (entries[k].trust != DM_SUM_SURE)
-      return false;
-    sums[k] = entries[k].sum;
-  }
   return true;
 }
 
@@ -263,34 +208,28 @@ remote_compare_run (struct dm_mirror *m, unsigned long targets, sector_t sector,
                     unsigned long *lacking)
 {
   USE_CONNECTIONS (m);
-  const unsigned long in_sync = members_in_sync (m) & ~members_offline (m);
+  const unsigned long in_sync = members_reachable (m);
   const uint64_t n = count / DM_SUM_SECTORS;
-  uint64_t source[COMPARE_BLOCKS], room[COMPARE_BLOCKS];
+  uint64_t source[COMPARE_BLOCKS], other[COMPARE_BLOCKS];
 
   if (in_sync == 0 || !can_compare (m, targets, ALL_BLOCKS, count))
     return false;
 
-  const bool is_sure = get_sure_sums (m, sector, count, source);
+  /* Checksums that are sure say what a block must hold, so no leg in sync need be asked. */
+  const bool is_sure = verify_get_sure_sums (m, sector, count, source);
 
-  if (!is_sure) {
-    const uint64_t *first = can_compare (m, in_sync, ALL_BLOCKS, count) ?
-                              fetch (m, FIRST (in_sync), ALL_BLOCKS, false, sector, count, room) :
-                              NULL;
-
-    if (first == NULL)
-      return false;
-    memcpy (source, first, n * sizeof *source);
-  }
+  if (!is_sure && (!can_compare (m, in_sync, ALL_BLOCKS, count) ||
+                   !fetch (m, FIRST (in_sync), ALL_BLOCKS, false, sector, count, source)))
+    return false;
   leave_out_damage (m, sector, count, source);
   for (uint64_t k = 0; k < n; k++)
     lacking[k] = source[k] != 0 ? 0 : REMOTE_COMPARE_UNKNOWN;
   FOR_EACH_LEG (i, (is_sure ? 0 : in_sync & (in_sync - 1)) | targets) {
-    const bool is_suspect =
+    const bool has_stale_cache =
       targets & (members_stale_cache (m) | members_failed_flush (m)) & 1UL << i;
-    const uint64_t *other = is_suspect ? fetch_of_medium (m, i, sector, count, room) :
-                                         fetch (m, i, ALL_BLOCKS, false, sector, count, room);
 
-    if (other == NULL)
+    if (has_stale_cache ? !fetch_of_medium (m, i, sector, count, other) :
+                          !fetch (m, i, ALL_BLOCKS, false, sector, count, other))
       return false;
     for (uint64_t k = 0; k < n; k++)
       if (other[k] != source[k])

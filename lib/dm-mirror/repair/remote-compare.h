@@ -12,8 +12,16 @@
 
 #include "dm-mirror/mirror-private.h"
 
-extern struct remote_compare *remote_compare_new (void);
-extern void remote_compare_free (struct remote_compare *remote_compare);
+/* The kinds of digests that a leg server exports. */
+enum digest_scope { ALL_BLOCKS, RECENT_BLOCKS, AS_WRITTEN, DIGEST_SCOPES };
+
+struct remote_compare {
+  pthread_mutex_t lock; /* owns the rest; held while a connection is made */
+  unsigned int users;   /* threads that may use the connections */
+  bool is_closing;      /* the last user closes them */
+  unsigned long tried[DIGEST_SCOPES];
+  struct block_device *digests[DIGEST_SCOPES][DM_IO_MAX_REGIONS]; /* or NULL */
+};
 
 /* For each block of a piece: the targets that lack what its checksum says, or else what all legs in
  * sync have; or, if these do not agree or something cannot be read, REMOTE_COMPARE_UNKNOWN. */

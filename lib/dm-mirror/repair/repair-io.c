@@ -5,37 +5,15 @@
 
 #include <config.h>
 
-#include <errno.h>
 #include <string.h>
 
 #include "base/memory.h"
 #include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/repair-io.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/repair/repair-io.h"
 
 /* How long a new time of the files counts. */
 #define TOUCH_NSEC (10 * NSEC_PER_SEC)
-
-struct repair_io {
-  pthread_mutex_t lock; /* owns the rest; a leaf */
-  uint64_t touched_at, touched_version;
-};
-
-struct repair_io *
-repair_io_new (void)
-{
-  struct repair_io *repair_io = g_new0 (struct repair_io, 1);
-
-  pthread_mutex_init (&repair_io->lock, NULL);
-  return repair_io;
-}
-
-void
-repair_io_free (struct repair_io *repair_io)
-{
-  pthread_mutex_destroy (&repair_io->lock);
-  g_free (repair_io);
-}
 
 /* A file that has all its space keeps it, unless the source has given up its own there. */
 static bool
@@ -155,7 +133,7 @@ repair_io_touch_others (struct dm_mirror *m, unsigned long legs)
   pthread_mutex_unlock (&repair_io->lock);
   if (lasts || (members_in_sync (m) & ~legs) == 0 || dm_log_keep_lease (m->log) < 0)
     return;
-  leg_io_touch (m, members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m),
+  leg_io_touch (m, members_reachable (m) & ~members_unflushed (m),
                 "after a crash it may be taken for an old copy");
   pthread_mutex_lock (&repair_io->lock);
   repair_io->touched_version = version;
@@ -170,7 +148,7 @@ static bool
 read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
 {
   struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = 1UL << f->source };
-  unsigned char *buffer = g_try_malloc (BYTES (f->count));
+  g_autofree unsigned char *buffer = g_try_malloc (BYTES (f->count));
 
   if (buffer == NULL)
     return false;
@@ -188,7 +166,6 @@ read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
     else
       members_report_rewritten (m, i, f->sector, f->count);
   }
-  g_free (buffer);
   if (failure.legs != 0)
     members_drop (m, &failure);
   return (failure.legs & members_written (m)) == 0;

@@ -14,8 +14,11 @@
 
 #include "dm-mirror/repair/compare.h"
 
-extern struct repair_io *repair_io_new (void);
-extern void repair_io_free (struct repair_io *repair_io);
+/* When repair_io_touch_others last gave the legs a new mtime. */
+struct repair_io {
+  pthread_mutex_t lock; /* owns the rest; a leaf */
+  uint64_t touched_at, touched_version;
+};
 
 /* Without a flush.  Returns as leg_io_write_copy. */
 extern int repair_io_write (const struct comparison *s, const struct finding *f,

@@ -22,15 +22,14 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "dm-mirror/repair/repair-private.h"
-#include "dm-mirror/jobs.h"
-#include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/mirror-damage.h"
-#include "dm-mirror/repair/recent-set.h"
-#include "dm-mirror/repair/repair.h"
-#include "dm-mirror/repair/remote-compare.h"
 #include "dm-mirror/io/io-private.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/recent-set.h"
+#include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/repair/repair-private.h"
+#include "dm-mirror/repair/repair.h"
 
 /* How often a survey is tried while the legs keep changing. */
 #define TRIES 10
@@ -38,28 +37,6 @@
 #define ALL_SECTORS (8 * COMPARE_SECTORS)
 /* With checksums, so many sectors of holes are passed under one lock. */
 #define HOLE_SECTORS (UINT64_C (1) << 27)
-
-struct repair_counts {
-  uint64_t compared;    /* atomic */
-  pthread_mutex_t lock; /* owns the rest; a leaf */
-  sector_t chosen, first_chosen;
-};
-
-struct repair_counts *
-repair_counts_new (void)
-{
-  struct repair_counts *counts = g_new0 (struct repair_counts, 1);
-
-  pthread_mutex_init (&counts->lock, NULL);
-  return counts;
-}
-
-void
-repair_counts_free (struct repair_counts *counts)
-{
-  pthread_mutex_destroy (&counts->lock);
-  g_free (counts);
-}
 
 uint64_t
 repair_compared (const struct dm_mirror *m)

@@ -13,15 +13,15 @@
 
 #include <config.h>
 
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/reconcile.h"
+#include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/repair/repair-private.h"
 #include "dm-mirror/repair/resync.h"
 #include "dm-mirror/repair/scan.h"
-#include "dm-mirror/repair/repair-private.h"
-#include "dm-mirror/repair/remote-compare.h"
 
 /* How much one job takes at once: so many bytes, or this part of the volume if that is more.
  * Otherwise the holes of a large volume would fill thousands of batches, each with its flushes.
@@ -413,10 +413,7 @@ try_to_join (struct dm_mirror *m, unsigned int leg)
   reconcile_rewrite (m); /* or the join would drop legs that can be repaired */
   if (members_get (m, leg).is_new && !bump_in_sync_mtimes (m))
     return;
-  const int r = bdev_stamp (members_bdev (m, leg), &stamp);
-  if (r < 0)
-    members_drop_unflushed (m, leg, -r);
-  else
+  if (leg_io_stamp (m, leg, &stamp))
     members_join (m, leg, version, &stamp);
 }
 

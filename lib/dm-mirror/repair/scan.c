@@ -5,8 +5,8 @@
 
 #include <config.h>
 
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/scan.h"
 

@@ -7,15 +7,15 @@
 
 #include <inttypes.h>
 
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/io/verify.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/resync.h"
 #include "dm-mirror/repair/scan.h"
-#include "dm-mirror/io/verify.h"
+#include "dm-mirror/repair/scrub.h"
 
 /* The delay of the job if it can do nothing; how long its progress may wait until it is durable;
  * and how long a checkpoint retakes checksums.
@@ -111,12 +111,6 @@ fill_new (struct dm_sum *sums, sector_t sectors)
   fill->keep_at = clock_now () + KEEP_NSEC;
   fill->resumed = filled > 0 && filled < sectors;
   return fill;
-}
-
-void
-fill_free (struct sum_fill *fill)
-{
-  g_free (fill);
 }
 
 /* True if checksums that were taken from one leg alone can be made sure now (E3). */
@@ -218,7 +212,7 @@ reserve_next (struct dm_mirror *m)
 
   if (!dm_sum_may_reserve (m->sums))
     return false;
-  FOR_EACH_LEG (i, members_in_sync (m) & ~members_offline (m))
+  FOR_EACH_LEG (i, members_reachable (m))
     is_thick = is_thick || bdev_is_thick (members_bdev (m, i));
   dm_sum_reserve_some (m->sums, is_thick);
   return is_thick;

@@ -12,8 +12,8 @@
 
 #include "dm-mirror/mirror-private.h"
 
+/* To be freed with g_free. */
 extern struct sum_fill *fill_new (struct dm_sum *sums, sector_t sectors);
-extern void fill_free (struct sum_fill *fill);
 
 /* A job.  It tends the copies of the checksums, and takes the next checksums that have not been
  * filled in yet; after a restart it goes on where it was.

@@ -10,7 +10,6 @@
 #include <config.h>
 
 #include <inttypes.h>
-#include <pthread.h>
 
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/unverified.h"
@@ -18,38 +17,6 @@
 /* So many places get an event each: of those that one leg has, and of the others. */
 #define LONE_PLACES 1000
 #define AGREED_PLACES 32
-
-struct unverified {
-  uint64_t bytes; /* atomic */
-
-  pthread_mutex_t lock;        /* owns the rest; a leaf */
-  unsigned int lone, agreed;   /* places that have had an event */
-  sector_t untold, first, end; /* how many sectors have had none, and between which they are */
-  struct damage_list *seen;    /* the places so far, as some are met again; or NULL */
-};
-
-struct unverified *
-unverified_new (void)
-{
-  struct unverified *u = g_new0 (struct unverified, 1);
-
-  pthread_mutex_init (&u->lock, NULL);
-  return u;
-}
-
-void
-unverified_free (struct unverified *u)
-{
-  pthread_mutex_destroy (&u->lock);
-  g_free (u->seen);
-  g_free (u);
-}
-
-uint64_t
-unverified_bytes (const struct dm_mirror *m)
-{
-  return LOAD (m->unverified->bytes);
-}
 
 /* Called with the lock. */
 static bool

@@ -12,8 +12,14 @@
 
 #include "dm-mirror/mirror-private.h"
 
-extern struct unverified *unverified_new (void);
-extern void unverified_free (struct unverified *u);
+struct unverified {
+  uint64_t bytes; /* atomic: for the status */
+
+  pthread_mutex_t lock;        /* owns the rest; a leaf */
+  unsigned int lone, agreed;   /* ranges that have had an event */
+  sector_t untold, first, end; /* how many sectors have had none, and between which they are */
+  struct damage_list *seen;    /* the ranges so far, as some are met again; or NULL */
+};
 
 enum unverified_cause {
   UNVERIFIED_IN_DOUBT, /* a write that was not flushed, or has failed, may be the reason */
@@ -30,7 +36,5 @@ extern void unverified_forget (struct dm_mirror *m, sector_t sector, sector_t co
 
 /* Every second: tell of the places that were too many for an event each. */
 extern void unverified_report (struct dm_mirror *m);
-
-extern uint64_t unverified_bytes (const struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_REPAIR_UNVERIFIED_H */
