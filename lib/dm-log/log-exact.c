@@ -15,8 +15,8 @@
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
-/* The record is where the last slot would have its bitmap.  It ends one leg before that is needed,
- * so that no write of it is still under way then.
+/* The record is where the last slot would have its bitmap.  It ends one leg before that slot is
+ * needed, so that no write of the record is still under way then.
  */
 #define SLOT (LOG_MAX_LEGS - 1)
 
@@ -48,7 +48,9 @@ checksum_of (const struct block *b, uint64_t seed, unsigned int index)
   return GUINT64_TO_LE (XXH3_64bits_withSeed (b->words, sizeof b->words, seed + index));
 }
 
-/* What names the page caches of all COPIES, in any order; 0 if one has none.  Without the lock. */
+/* A hash that identifies the page caches of all COPIES, in any order; 0 if a copy has none.  Called
+ * without the lock.
+ */
 static uint64_t
 name_caches (const struct dm_log *log, unsigned long copies)
 {
@@ -211,7 +213,7 @@ log_exact_begin (struct dm_log *log)
   return true;
 }
 
-/* Also true if it has released the lock, since the write has to look at the log again then. */
+/* Also true if the lock was released, since the write then has to check the log again. */
 bool
 log_exact_needs_commit (struct dm_log *log)
 {
@@ -241,8 +243,8 @@ log_exact_note (struct dm_log *log, uint64_t first, uint64_t end)
   return true;
 }
 
-/* A chunk leaves the record only after the commit: that also has the bits of absent legs, and the
- * token of the checksums.
+/* A chunk leaves the record only after the commit, which also stores the bits of absent legs and
+ * the token of the checksums.
  */
 void
 log_exact_cleaned (struct dm_log *log)
@@ -278,7 +280,7 @@ log_exact_drain (struct dm_log *log)
  * Reading
  */
 
-/* Set WORDS to what any copy has.  False if one has no valid block. */
+/* Set WORDS to the union of what the copies have.  False if a copy has no valid block. */
 static bool
 read_block (const struct dm_log *log, uint64_t seed, unsigned int index, struct block *b,
             uint64_t *words)

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Q7: a majority rules out split brain only while no voter goes back in time.  If one is restored
+/* A majority rules out split brain only while no voter goes back in time.  If a voter is restored
  * from an image, a start may read a majority that lacks commits which counted.  The history has
- * *forked* then, and the voters that have those commits must not be overwritten.
+ * forked then, and the voters that have those commits must not be overwritten (Q7).
  *
  * These functions do no I/O and take no locks.
  */
@@ -18,8 +18,9 @@
 /* True if the log has a majority, and each of the two has recorded what the other has not. */
 extern bool log_have_forked (const struct log_super *a, const struct log_super *b);
 
-/* Of N copies, of which RULING has the newest superblock, the one that a start believes: another
- * one if most voters have forked from RULING. */
+/* Of N copies, RULING has the newest superblock.  Returns the copy that a start believes: RULING,
+ * unless most voters have forked from it.
+ */
 extern struct log_find *log_choose_side (struct log_find *finds, unsigned int n,
                                          struct log_find *ruling);
 

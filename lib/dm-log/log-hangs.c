@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Copies of the log that hang (P2).  One that is given up fails the next commit, and so goes out of
- * use like any other that fails.
+/* Copies of the log that hang (P2).  An abandoned copy fails the next commit, and so goes out of
+ * use like any other copy that fails.
  */
 
 #include <config.h>
@@ -14,7 +14,7 @@
 #include "dm-log/log-private.h"
 
 static bool
-is_beside_failed_leg (const struct dm_log *log, const struct log_copy *copy)
+belongs_to_failed_leg (const struct dm_log *log, const struct log_copy *copy)
 {
   const int leg = log_leg_of (log, copy);
 
@@ -31,7 +31,7 @@ dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch)
 
   for (unsigned int i = 0; i < log->num_copies; i++) {
     copies.bdevs[i] = log->copies[i].region.bdev;
-    if (copies.bdevs[i] != NULL && is_beside_failed_leg (log, &log->copies[i]))
+    if (copies.bdevs[i] != NULL && belongs_to_failed_leg (log, &log->copies[i]))
       copies.unwanted |= 1UL << i & ~log->current;
   }
   const struct hang_verdict verdict = hangs_find (watch, &copies);

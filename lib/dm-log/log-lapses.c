@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which legs must not be written, as their own copies of the log would not know (E6).  log->lock
- * owns what the copies have for that.
+/* Finds the legs that must not be written, because their own log copies are out of use and would
+ * not know of the write (E6).  log->lock owns the fields of the copies for that.
  */
 
 #include <config.h>
@@ -14,7 +14,7 @@
 #include "dm-log/log-read.h"
 
 static uint64_t
-last_lease (const struct log_super *super)
+last_window_end (const struct log_super *super)
 {
   uint64_t until = 0;
 
@@ -26,7 +26,7 @@ last_lease (const struct log_super *super)
 void
 log_note_leases (struct dm_log *log, unsigned long copies)
 {
-  const uint64_t until = last_lease (&log->super);
+  const uint64_t until = last_window_end (&log->super);
 
   for (; copies != 0; copies &= copies - 1) {
     struct log_copy *copy = &log->copies[__builtin_ctzl (copies)];
@@ -40,13 +40,13 @@ log_note_leases (struct dm_log *log, unsigned long copies)
 void
 log_note_found (struct log_copy *copy, const struct log_find *found)
 {
-  copy->lease_end = found->what == LOG_FIND_VALID      ? last_lease (&found->super) :
+  copy->lease_end = found->what == LOG_FIND_VALID      ? last_window_end (&found->super) :
                     found->what == LOG_FIND_UNREADABLE ? clock_date () + DM_LOG_LEASE :
                                                          0;
   copy->has_sums = found->what == LOG_FIND_VALID && found->super.sums != 0;
 }
 
-/* Locked.  While no copy can be written, no leg is; those that were in use last still know all. */
+/* Locked.  While no copy can be written, no leg is, so the copies last in use still know all. */
 static unsigned long
 find_in_use (const struct dm_log *log)
 {

@@ -3,7 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The state of wide marks (log-wide.h) and of the exact record (log-exact.h).  log->lock owns it.
+/* The state of coarse dirty regions (log-wide.h) and of the exact record (log-exact.h).  log->lock
+ * owns it.
  */
 
 #ifndef DMIO_LOG_MARKS_H
@@ -11,18 +12,18 @@
 
 #include <stdint.h>
 
-/* So many commits for first writes in one round widen the spans, and so many first writes keep
- * them.
+/* This many commits for first writes in one round widen the spans, and this many first writes keep
+ * them wide.
  */
 #define LOG_WIDE_OFTEN 32
 
 /* A round ends with dm_log_narrow. */
 struct log_wide {
-  uint64_t *marks;           /* for each chunk */
-  unsigned int shift;        /* a span has 2^shift chunks; 0: there are no marks */
+  uint64_t *marks;           /* a bit for each chunk in a coarse dirty region */
+  unsigned int shift;        /* a span has 2^shift chunks; 0: there are no spans */
   unsigned int often;        /* LOG_WIDE_OFTEN, but in tests with few chunks */
   unsigned int first_writes; /* in this round, until there are enough */
-  unsigned int commits;      /* for them, in this round and with this shift */
+  unsigned int commits;      /* for first writes, in this round and with this shift */
   uint64_t counted;          /* the number of the last of these */
 };
 

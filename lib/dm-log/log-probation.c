@@ -3,17 +3,18 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A vote that rests shows that it is quick again before a commit waits for it (P3). */
+/* A voter that is excluded as slow has to pass a probation before commits wait for it again (P3).
+ */
 
 #include <config.h>
 
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
-#define PROOF_WRITES 3
+#define PROBATION_WRITES 3
 #define PAUSE_NSEC (5 * NSEC_PER_SEC)
 
-/* Its label is written back as it is. */
+/* The probation writes the copy's label block back as it is. */
 static bool
 is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
 {
@@ -22,14 +23,14 @@ is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
             log_read_blocks (&log->copies[i].region, LOG_LABEL_AT, 1, writer.buffer) == 0;
   unsigned int in_time = 0;
 
-  for (unsigned int n = 0; ok && n < PROOF_WRITES; n++) {
+  for (unsigned int n = 0; ok && n < PROBATION_WRITES; n++) {
     const uint64_t begun = clock_now ();
 
     ok = log_copies_io (log, &writer, 1UL << i, DM_IO_WRITE, DM_IO_FUA, LOG_LABEL_AT, 1) == 0;
     in_time += clock_now () - begun <= limit;
   }
   log_writer_fini (&writer);
-  return ok && in_time > PROOF_WRITES / 2;
+  return ok && in_time > PROBATION_WRITES / 2;
 }
 
 bool

@@ -5,10 +5,10 @@
 
 /* The quorum of the data (Q2): with a majority, the log never records fewer legs in sync than that.
  *
- * A leg that is dropped while too few others are left is *kept*: it is absent, but superblocks go
- * on saying that it is in sync.  That is true.  No write is acknowledged without a leg before a
- * commit has recorded it as out of sync (W3), and no chunk becomes clean meanwhile; so it has all
- * that was acknowledged, and differs from the others only in dirty chunks, as after a crash.
+ * A leg that is dropped while too few others are left is kept: it is absent, but superblocks go on
+ * saying that it is in sync.  That is true.  No write is acknowledged without a leg before a commit
+ * has recorded the leg as out of sync (W3), and no chunk becomes clean meanwhile.  So the leg has
+ * all that was acknowledged, and differs from the others only in dirty chunks, as after a crash.
  */
 
 #include <config.h>

@@ -55,7 +55,7 @@ log_rivals_have_won (const struct log_rivals *r, struct dm_log *log)
   return 2 * theirs >= log_count_voters (log);
 }
 
-/* So many numbers after that of the term. */
+/* Reserve this many term numbers after the server's own. */
 static bool
 reserve (struct dm_log *log, uint32_t count)
 {
@@ -75,7 +75,7 @@ reserve (struct dm_log *log, uint32_t count)
 }
 
 enum log_contest
-log_rivals_settle (struct log_rivals *r, struct dm_log *log, uint64_t patience)
+log_rivals_settle (struct log_rivals *r, struct dm_log *log, uint64_t timeout)
 {
   const uint64_t highest = __atomic_load_n (&r->highest, __ATOMIC_ACQUIRE), now = clock_now ();
 
@@ -88,7 +88,7 @@ log_rivals_settle (struct log_rivals *r, struct dm_log *log, uint64_t patience)
   if (r->since == 0 || r->is_cut_off != is_cut_off)
     r->since = now;
   r->is_cut_off = is_cut_off;
-  if (now - r->since < patience)
+  if (now - r->since < timeout)
     return LOG_CONTEST_OPEN;
   if (is_cut_off)
     return have_a_voter (r, log) ? LOG_CONTEST_LOST : LOG_CONTEST_OPEN;

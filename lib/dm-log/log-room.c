@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* E10: a copy in a sparse file gets the room for its next changes ahead of them, so that commits go
- * on when its file system is full.  Bitmaps and superblocks are overwritten in place.  What is new
- * is a description, the slot of a leg, the place of a copy, and the exact record.
+/* A copy in a sparse file reserves the room for its next changes ahead of them, so that commits go
+ * on when its file system is full (E10).  Bitmaps and superblocks are overwritten in place.  New
+ * room is needed for a description, the slot of a leg, the location of a copy, and the exact
+ * record.
  */
 
 #include <config.h>
@@ -13,8 +14,8 @@
 #include "dm-io/reserve.h"
 #include "dm-log/log-private.h"
 
-/* So many slots and places beyond those in use.  Two slots have the descriptions of the record and
- * of its successor.
+/* Room is kept for this many slots and locations beyond those in use.  Two slots hold the
+ * descriptions of the volume's record and of its successor.
  */
 #define SPARE 4
 /* The next leg has room for its bitmap, too, if that has at most so many blocks. */
@@ -51,15 +52,16 @@ reserve_slots (const struct log_copy *copy, unsigned int slots)
 
 /* What is needed most comes first. */
 static void
-reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int places)
+reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int locations)
 {
   const struct log_geometry *g = &copy->layout;
   bool ok = true;
 
   for (unsigned int i = slots; ok && i < MIN (slots + SPARE, LOG_MAX_LEGS); i++)
     ok = reserve_description (copy, i);
-  ok = ok && reserve_slots (copy, slots + (g->map_blocks <= SMALL_MAP)) &&
-       reserve (copy, log_where_at (g, 0), log_where_at (g, MIN (places + SPARE, LOG_MAX_COPIES)));
+  ok =
+    ok && reserve_slots (copy, slots + (g->map_blocks <= SMALL_MAP)) &&
+    reserve (copy, log_where_at (g, 0), log_where_at (g, MIN (locations + SPARE, LOG_MAX_COPIES)));
   for (unsigned int i = 0; ok && i < log_least_blocks (g->volume, g->chunk); i++) {
     const unsigned int at =
       log_block_at (g, (struct log_place){ LOG_OUT_OF_SYNC, LOG_MAX_LEGS - 1, i });
@@ -71,11 +73,12 @@ reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int pla
 void
 log_reserve (struct dm_log *log, unsigned long copies)
 {
-  const unsigned int slots = log->num_legs, places = MAX (log->num_copies, log_fresh_number (log));
+  const unsigned int slots = log->num_legs,
+                     locations = MAX (log->num_copies, log_fresh_number (log));
 
   pthread_mutex_unlock (&log->lock);
   for (; copies != 0; copies &= copies - 1)
-    reserve_ahead (&log->copies[__builtin_ctzl (copies)], slots, places);
+    reserve_ahead (&log->copies[__builtin_ctzl (copies)], slots, locations);
   pthread_mutex_lock (&log->lock);
 }
 

@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Votes that hold commits and flushes up (P3).  A vote on the machine of a leg in use stays as long
- * as that leg.  Any other *rests* while it is much slower than the rest, and these are a majority:
- * it is out of use, and comes back when it has been quick (log-probation.c), or the log has died.
+/* Voters that hold up commits and flushes (P3).  A voter on the machine of a leg in use stays as
+ * long as that leg does.  Any other voter is excluded while it is much slower than the rest, and
+ * the rest is a majority.  It comes back when it has passed its probation (log-probation.c), or the
+ * log cannot be written without it.
  *
  * log->lock owns the field pace of each copy.
  */

@@ -3,12 +3,12 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a server with a majority owes to the one before it, and leaves to the next: the lease for
- * reads (Q6), and word of a loss (Q3).
+/* What a server with a majority owes to its predecessor, and leaves to its successor: the read
+ * lease (Q6), and the date of a loss of writes (Q3).
  *
- * A leg server answers a request only while it obeys the term of that.  So if a majority of the
- * voters has answered requests that were sent after some time, nobody had taken over by then; and
- * whoever does so later writes nothing for the length of the lease.
+ * A leg server answers a request only while it obeys the request's term.  So if a majority of the
+ * voters has answered requests that were sent after some time, nobody had taken over by then; and a
+ * server that does so later writes nothing for the length of the lease.
  */
 
 #include <config.h>
@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "dm-log/log-private.h"
 
-/* Locked.  A local copy is locked, so no other server has it. */
+/* Locked.  A local copy is under a file lock, so no other server has it. */
 static bool
 has_lease (const struct dm_log *log, uint64_t now)
 {

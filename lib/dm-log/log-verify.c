@@ -5,10 +5,10 @@
 
 /* Reads the copies in use back, and rewrites the blocks that their disks have damaged (E5).
  *
- * The thread sets restoring, so no copy is added, closed or removed.  It reads without leading, so
- * writes go on even if a read hangs; then it leads, to compare what it has read with the state in
- * memory and to repair it.  A block that a commit has written in between (log->missed) is new, and
- * is not compared.
+ * The thread sets log->restoring, so no copy is added, closed or removed.  It reads without leading
+ * the log's I/O, so writes go on even if a read hangs.  Then it leads, to compare what it has read
+ * with the state in memory and to repair it.  A block that a commit has written in between
+ * (log->missed) is new, and is not compared.
  */
 
 #include <config.h>
@@ -18,7 +18,7 @@
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
-/* How often the superblocks are read, if commits keep coming between.  Two rewrite both. */
+/* How often the superblocks are read if commits keep coming between.  Two commits rewrite both. */
 #define HEAD_ATTEMPTS 2
 
 /* One pass over one copy. */
@@ -47,7 +47,7 @@ may_go_on (const struct pass *p)
          !__atomic_load_n (&copy->region.bdev->offline, __ATOMIC_RELAXED);
 }
 
-/* Locked, but for the I/O.  What cannot be read is no valid block afterwards. */
+/* Locked, but for the I/O.  A block that cannot be read is filled so that it is not valid. */
 static void
 read_blocks (const struct pass *p, unsigned int at, unsigned int n)
 {
@@ -156,8 +156,8 @@ verify_head (struct pass *p)
  * Bitmaps and descriptions.  Blocks have the numbers of log->g, except in the copy.
  */
 
-/* Locked.  False for a block that has just been written, or is about to be; and for one that
- * nothing depends on, which may never have been.
+/* Locked.  False for a block that has just been written, or is about to be; and for a block that
+ * nothing depends on, which may never have been written.
  */
 static bool
 is_to_compare (const struct dm_log *log, struct log_place place)
@@ -290,8 +290,8 @@ run_pass (struct pass *p)
   verify_extension (p);
 }
 
-/* Locked, but for the I/O.  Returns true if the copy was damaged.  One that cannot be written goes
- * out of use, as in a commit, and is written anew when it can.
+/* Locked, but for the I/O.  Returns true if the copy was damaged.  A copy that cannot be written
+ * goes out of use, as in a commit, and is written again when that is possible.
  */
 static bool
 verify_copy (struct dm_log *log, struct log_writer *reader, unsigned int copy)

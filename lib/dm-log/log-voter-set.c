@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The user adds, removes or moves a voter while the mirror runs (Q4).  A seat that is added or
- * moved is vacant at its new place, until the copy there takes it: see log-voters.c.
+/* The user adds, removes or moves a voter while the mirror runs (Q4).  A voter that is added or
+ * moved is vacant until the copy at its new location takes its number: see log-voters.c.
  */
 
 #include <config.h>
@@ -15,9 +15,9 @@
 
 #define BIT(number) (UINT64_C (1) << (number))
 
-/* Locked.  The seat at PLACE, or -1. */
+/* Locked.  The number of the voter at LOCATION, or -1. */
 static int
-find_seat (const struct dm_log *log, const char *place)
+find_voter (const struct dm_log *log, const char *place)
 {
   for (uint64_t left = log->seats; left != 0; left &= left - 1)
     if (g_strcmp0 (log_place_of (log, __builtin_ctzll (left)), place) == 0)
@@ -27,7 +27,7 @@ find_seat (const struct dm_log *log, const char *place)
 
 /* Locked, but for the I/O; restoring is set. */
 static int
-set_place (struct dm_log *log, unsigned int number, const char *place)
+set_location (struct dm_log *log, unsigned int number, const char *place)
 {
   const unsigned long copies = log->current;
   struct log_writer writer = { 0 };
@@ -64,12 +64,12 @@ check (const struct dm_log *log, uint64_t seats)
 static int
 change (struct dm_log *log, const char *from, const char *to, bool only_check)
 {
-  const int old = from != NULL ? find_seat (log, from) : -1;
+  const int old = from != NULL ? find_voter (log, from) : -1;
 
   if (from != NULL && old < 0)
     return log->seats == 0 ? -EBUSY : -ENODEV;
-  if (to != NULL && find_seat (log, to) >= 0 && find_seat (log, to) != old)
-    to = NULL; /* its seat is waiting for it */
+  if (to != NULL && find_voter (log, to) >= 0 && find_voter (log, to) != old)
+    to = NULL; /* a vacant voter is waiting for it */
   log_wait_to_lead (log);
   const unsigned int fresh = log_fresh_number (log);
   log_end_to_lead (log);
@@ -79,7 +79,7 @@ change (struct dm_log *log, const char *from, const char *to, bool only_check)
   int r = check (log, seats);
 
   if (r == 0 && !only_check && to != NULL)
-    r = set_place (log, fresh, to);
+    r = set_location (log, fresh, to);
   if (r < 0 || only_check)
     return r;
 

@@ -3,15 +3,16 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which copies have a vote (Q4).  A *seat* is the number in the label of a copy, and the superblock
- * lists the seats.  So a vote goes with the disk, not with its address.
+/* Which copies have a vote (Q4).  A voter is known by the number in the label block of its copy,
+ * and the superblock lists these numbers (log->seats).  So a vote goes with the disk, not with its
+ * address.
  *
- * A copy without a seat takes that of a voter which is gone, under a new number, in the commit that
- * brings it into use.  That commit needs a majority of the old seats and of the new ones.  The
- * newcomer has no vote at a start before it has a superblock, and gets that only when the old
- * majority has (write_super).  So any majority meets one that knows of the change.
+ * A copy without a vote takes over from a voter which is gone, under a new number, in the commit
+ * that brings the copy into use.  That commit needs a majority of the old voters and of the new.
+ * The newcomer has no vote at a start before it has a superblock, and gets that only after the old
+ * majority has (write_super).  So any majority includes a voter that knows of the change.
  *
- * A log whose seats are not known counts copies, until all of them are in use at once.
+ * A log whose voters are not known counts copies, until all of them are in use at once.
  */
 
 #include <config.h>
@@ -19,7 +20,7 @@
 #include "dm-log/log-private.h"
 
 /* With more voters there would be too few numbers to go round. */
-#define MOST_SEATS (LOG_MAX_COPIES / 2)
+#define MOST_VOTERS (LOG_MAX_COPIES / 2)
 
 #define BIT(number) (UINT64_C (1) << (number))
 
@@ -59,7 +60,7 @@ log_oldest_needed (const struct dm_log *log, unsigned long copies)
   return chosen;
 }
 
-/* Numbers go round, so that a disk which has lost its seat does not find it again. */
+/* Numbers go round, so that a disk which has lost its vote does not find it again. */
 unsigned int
 log_fresh_number (const struct dm_log *log)
 {
@@ -71,7 +72,7 @@ log_fresh_number (const struct dm_log *log)
   return number;
 }
 
-/* Its seat, if it had one, is vacant, and stays at its place. */
+/* If the copy was a voter, that voter becomes vacant, and keeps its location. */
 static void
 renumber (struct dm_log *log, struct log_copy *copy, unsigned int number)
 {
@@ -116,8 +117,9 @@ log_identify (struct dm_log *log, struct log_copy *copy, int number)
   log_trade_places (log->places, log->seats, copy->number, copy->place);
 }
 
-/* The seat that COPY would take, or -1: one that no copy has; the one at its place, or any
- * as long as log= names the voters. */
+/* The vacant voter that COPY would replace, or -1: the one at its location, or any as long as log=
+ * names the voters.
+ */
 static int
 find_vacant (const struct dm_log *log, const struct log_copy *copy)
 {
@@ -130,26 +132,26 @@ find_vacant (const struct dm_log *log, const struct log_copy *copy)
 }
 
 static bool
-may_seat (const struct dm_log *log, const struct log_copy *copy, unsigned long seated)
+may_admit (const struct dm_log *log, const struct log_copy *copy, unsigned long voting)
 {
   return log->former_seats == 0 && find_vacant (log, copy) >= 0 &&
-         log_are_enough (log, log->current | seated);
+         log_are_enough (log, log->current | voting);
 }
 
 unsigned long
 log_nominate (struct dm_log *log, unsigned long copies)
 {
-  const unsigned long seated = log_seated (log, copies);
+  const unsigned long voting = log_seated (log, copies);
 
-  for (unsigned long others = copies & ~seated; others != 0; others &= others - 1) {
+  for (unsigned long others = copies & ~voting; others != 0; others &= others - 1) {
     struct log_copy *copy = &log->copies[__builtin_ctzl (others)];
 
-    if (may_seat (log, copy, seated)) {
+    if (may_admit (log, copy, voting)) {
       renumber (log, copy, log_fresh_number (log));
-      return seated | (others & -others);
+      return voting | (others & -others);
     }
   }
-  return seated;
+  return voting;
 }
 
 void
@@ -167,12 +169,12 @@ log_set_seats (struct dm_log *log, uint64_t seats)
 unsigned long
 log_seat (struct dm_log *log, unsigned long copies)
 {
-  const unsigned long seated = log_seated (log, copies), newcomer = copies & ~seated;
+  const unsigned long voting = log_seated (log, copies), newcomer = copies & ~voting;
   const struct log_copy *copy = newcomer != 0 ? &log->copies[__builtin_ctzl (newcomer)] : NULL;
-  const int vacant = copy != NULL && may_seat (log, copy, seated) ? find_vacant (log, copy) : -1;
+  const int vacant = copy != NULL && may_admit (log, copy, voting) ? find_vacant (log, copy) : -1;
 
   if (vacant < 0)
-    return seated;
+    return voting;
   log_set_seats (log, (log->seats & ~BIT (vacant)) | BIT (copy->number));
   return copies;
 }
@@ -181,7 +183,7 @@ void
 log_seats_done (struct dm_log *log, unsigned long copies)
 {
   log->former_seats = 0;
-  if (log->seats != 0 || log->voters == 0 || log->voters > MOST_SEATS ||
+  if (log->seats != 0 || log->voters == 0 || log->voters > MOST_VOTERS ||
       (unsigned int)__builtin_popcountl (copies) != log->voters)
     return;
 

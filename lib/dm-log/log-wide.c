@@ -12,7 +12,8 @@
 
 /* Spans become four times as large at a time. */
 #define STEP 2
-/* A commit counts once more for each such time that it takes: few fit into a round on a slow copy.
+/* A commit counts once more for each such period that it takes, since few commits fit into a round
+ * on a slow copy.
  */
 #define SLOW_NSEC (NSEC_PER_SEC / LOG_WIDE_OFTEN)
 
@@ -57,7 +58,9 @@ mark_spans (struct dm_log *log, uint64_t first, uint64_t end)
   log_exact_begin (log);
 }
 
-/* Writes that share a commit count once.  One that hangs counts for no more than a quarter. */
+/* Writes that share a commit count once.  A commit that hangs counts as at most a quarter of the
+ * limit.
+ */
 void
 log_wide_step (struct dm_log *log, uint64_t first, uint64_t end)
 {
@@ -100,7 +103,7 @@ log_wide_end (struct dm_log *log)
   log->wide.shift = 0;
 }
 
-/* Make the spans smaller by so many halves, and keep those that have a dirty chunk. */
+/* Halve the spans so many times, and keep those that have a dirty chunk. */
 static void
 shrink_spans (struct dm_log *log, unsigned int halves)
 {
@@ -137,7 +140,7 @@ dm_log_is_busy (struct dm_log *log)
   return busy;
 }
 
-/* The legs need no flush for this: a chunk that only has a mark is clean. */
+/* The legs need no flush for this: a chunk that is dirty only by its span is clean. */
 void
 dm_log_narrow (struct dm_log *log, bool thorough)
 {
@@ -153,6 +156,6 @@ dm_log_narrow (struct dm_log *log, bool thorough)
       log_exact_cleaned (log);
   }
   if (w->shift != 0 && log_exact_begin (log))
-    log_commit (log, false); /* if that fails, the log tells of it */
+    log_commit (log, false); /* the log reports a failure itself */
   pthread_mutex_unlock (&log->lock);
 }

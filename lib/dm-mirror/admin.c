@@ -49,7 +49,7 @@ dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
  * Adding
  */
 
-/* Find out if how->region can be a leg that has none open. */
+/* If the leg is not open, check how->region for it.  A changed one is resynced in full. */
 static bool
 check_region (struct dm_mirror *m, unsigned int leg, struct readmission *how, char **error)
 {
@@ -90,15 +90,14 @@ dm_mirror_end_return (struct dm_mirror *m, unsigned int leg)
   members_end_resume (m, leg);
 }
 
-/* If a copy of the log cannot be read now there is no message: the retry of the leg waits for it.
- */
+/* A copy of the log that cannot be read now is no error here: the retry job waits for it. */
 static bool
 add_again (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *given, char **error)
 {
   struct readmission how = { given->region, .add = given->add,
                              .replaces = given->replaces != NULL };
 
-  if (given->was_closed && examine_was_edited (m, leg))
+  if (given->was_closed && examine_has_outside_write (m, leg))
     how.add = MAX (how.add, DM_MIRROR_ADD_FULL);
   if (!check_region (m, leg, &how, error))
     return false;
@@ -148,7 +147,7 @@ dm_mirror_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **erro
  * Moving
  */
 
-/* Samples only keep somebody's data from being overwritten.  They never spare a comparison. */
+/* Samples only protect foreign data from being overwritten.  They never replace a comparison. */
 static bool
 may_be_leg (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
 {
@@ -159,12 +158,12 @@ may_be_leg (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
   if (r < 0)
     return REFUSE (error, "region '%s' cannot be compared with the others: %s", to->name,
                    g_strerror (-r));
-  if (r == REGION_UNTOLD && !to->verdict.is_same)
+  if (r == REGION_UNDECIDED && !to->verdict.is_same)
     return REFUSE (error,
                    "nothing that region %u (%s) had is known to be good and is found at '%s', so "
                    "nothing shows that it is there now; 'dmioctl replace' copies all to that",
                    number, name, to->name);
-  return r <= REGION_UNTOLD ||
+  return r <= REGION_UNDECIDED ||
          REFUSE (error,
                  "region '%s' does not hold what region %u (%s) had: %s; 'dmioctl replace' copies "
                  "all to it",
@@ -172,7 +171,7 @@ may_be_leg (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *t
                  r == REGION_BLANK ? "it is blank" : "most samples have other data");
 }
 
-/* A leg in use is out of sync after a move; a copy of it for as long as all of it is compared. */
+/* A leg in use is out of sync after a move.  A copy of the leg stays so until all is compared. */
 static bool
 can_be_spared (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to, char **error)
 {
@@ -210,9 +209,9 @@ dm_mirror_may_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirro
          may_be_leg (m, leg, to, error) && can_be_spared (m, leg, to, error);
 }
 
-/* What has no stamp is sampled before its recovery, as any leg that returns. */
+/* A device without a stamp is sampled before its resync, like any leg that returns. */
 static bool
-is_vouched (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to)
+is_verified (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *to)
 {
   g_autofree char *why = NULL;
   enum leg_change change;
@@ -228,7 +227,7 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
 {
   struct leg_move how = { to, .date = clock_date () };
 
-  how.vouched = is_vouched (m, leg, to);
+  how.verified = is_verified (m, leg, to);
   how.busy = leg_io_is_busy (m, leg);
   return members_move (m, leg, &how, error);
 }
@@ -237,8 +236,9 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
  * The volume
  */
 
-/* Files got new times when they were enlarged, and comparing them may write nothing.  A start after
- * a crash would take one that was enlarged long before the others, or not at all, for an old copy.
+/* Enlarging a file changes its mtime, and the comparison afterwards may write nothing.  After a
+ * crash, a file that was enlarged long before the others, or not at all, would look like an old
+ * copy.  So all files get a new mtime.
  */
 static void
 touch_after_growth (struct dm_mirror *m)
@@ -253,8 +253,8 @@ touch_after_growth (struct dm_mirror *m)
   dm_log_end (m->log, last, 1);
 }
 
-/* No leg is added meanwhile that has only the old size.  If the last block was short, it gets
- * another checksum when it is made equal.
+/* No leg of the old size can be added meanwhile.  If the last block was short, it gets a new
+ * checksum when it is reconciled.
  */
 int
 dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)

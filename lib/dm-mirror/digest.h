@@ -16,10 +16,10 @@
 #define DIGEST_UNKNOWN 0
 #define DIGEST_MAX_SECTORS 2048
 
-/* DATA NULL: zeroes. */
+/* Returns the digest of DATA, or of zeroes if DATA is NULL. */
 extern uint64_t digest_of (const void *data, sector_t count);
 
-/* That of what a read would return, or DIGEST_UNKNOWN if the checksums are not sure of it. */
+/* Returns the digest of what a read would return, or DIGEST_UNKNOWN if a checksum is not sure. */
 extern uint64_t digest_by_sums (struct dm_mirror *m, sector_t sector, sector_t count);
 
 /* Grows when digests may have changed because writes were lost (F1). */

@@ -10,15 +10,15 @@
 #include "base/memory.h"
 #include "dm-mirror/extents.h"
 
-/* Each backup reads the digests from its target: so many have 2 MiB. */
-#define FEW_PIECES (UINT64_C (1) << 18)
+/* Each backup reads all digests from its target.  This many take 2 MiB. */
+#define FEW_EXTENTS (UINT64_C (1) << 18)
 
 struct extents
 extents_choose (sector_t volume, sector_t chunk)
 {
   struct extents p = { volume, EXTENT_MIN_SECTORS };
 
-  while (p.each < MIN (chunk, EXTENT_MAX_SECTORS) && extents_count (p) > FEW_PIECES)
+  while (p.each < MIN (chunk, EXTENT_MAX_SECTORS) && extents_count (p) > FEW_EXTENTS)
     p.each *= 2;
   return p;
 }

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A backup divides the volume into pieces of one size; the last may be shorter.  It compares and
- * sends whole pieces.  Nothing here has state.
+/* A backup divides the volume into extents of one size; the last may be shorter.  It compares and
+ * sends whole extents.  Nothing here has state.
  */
 
 #ifndef DMIO_MIRROR_EXTENTS_H
@@ -23,7 +23,7 @@ struct extents {
 /* To be freed with g_free. */
 struct extent {
   uint64_t index, digest;
-  size_t bytes; /* of data; 0: the piece is all zero */
+  size_t bytes; /* of data; 0: the extent is all zero */
   unsigned char data[];
 };
 
@@ -39,7 +39,7 @@ extents_sectors (struct extents p, uint64_t index)
   return MIN (p.each, p.volume - index * p.each);
 }
 
-/* For a new backup of a volume with chunks of that size. */
+/* Choose the size of the extents for a new backup. */
 extern struct extents extents_choose (sector_t volume, sector_t chunk);
 extern bool extents_are_valid (struct extents p);
 

@@ -27,7 +27,7 @@ struct jobs {
   bool stopping;
   bool requested; /* by a client, since this was reset */
   uint64_t active_until;
-  unsigned int era, visitors[2]; /* those that came in an even era, and in an odd one */
+  unsigned int era, visitors[2]; /* visits that began in an even era, and in an odd one */
 };
 
 struct jobs *
@@ -63,7 +63,7 @@ jobs_era (const struct dm_mirror *m)
   return LOAD (m->jobs->era);
 }
 
-/* After two steps each of the counts has been seen to be zero. */
+/* After the era has advanced twice, both counts of visitors have been seen at zero. */
 bool
 jobs_have_left (struct dm_mirror *m, unsigned int era)
 {

@@ -5,9 +5,9 @@
 
 /* When the mirror's background jobs run, and whether the mirror is in use.
  *
- * A mirror that is whole, clean and unused is idle: only its checkpoint is scheduled, so a machine
- * can have hundreds.  Whatever may bring work calls dm_mirror_rouse; work that nobody has announced
- * is found by the next checkpoint.  Only jobs_stop waits.
+ * A mirror that is complete, clean and unused is idle: only its checkpoint is scheduled, so a
+ * machine can have hundreds.  Code that may cause work calls dm_mirror_rouse, and the next
+ * checkpoint finds any other work.  Only jobs_stop waits.
  */
 
 #ifndef DMIO_JOBS_H
@@ -42,25 +42,25 @@ extern void jobs_free (struct jobs *jobs);
 extern int jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsigned int n);
 /* Set the flag for jobs_are_stopping, call INTERRUPT, and wait until no job runs. */
 extern void jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m));
-/* Also after a takeover. */
+/* True after jobs_stop, and after another server has taken over. */
 extern bool jobs_are_stopping (const struct dm_mirror *m);
 
 /* Run the jobs of these kinds at once. */
 extern void jobs_wake (struct dm_mirror *m, unsigned int kinds);
-/* Run them at WHEN, even if the mirror is idle. */
+/* Run the jobs of these kinds at WHEN, even if the mirror is idle. */
 extern void jobs_schedule (struct dm_mirror *m, unsigned int kinds, uint64_t when);
 /* How often jobs_wake was called for JOB_RESYNC. */
 extern unsigned int jobs_resync_wakeups (const struct dm_mirror *m);
 
-/* A checkpoint has found nothing to do.  If the last one did so, too, and nobody has called
- * dm_mirror_rouse since, the mirror is idle.
+/* A checkpoint has found nothing to do.  If the previous checkpoint did so, too, and nobody has
+ * called dm_mirror_rouse since, the mirror is idle.
  */
 extern void jobs_mark_quiet (struct dm_mirror *m);
 extern bool jobs_are_idle (const struct dm_mirror *m);
 
-/* Each job and each request is a visit, until the end of the block that says JOBS_VISIT: it may use
- * the slots of legs that are removed meanwhile.  jobs_have_left is true if all visits have ended
- * that had begun when jobs_era returned ERA.  One thread at a time may call these two.
+/* Each job and each request begins with JOBS_VISIT.  Until the end of that block it may use the
+ * slots of legs that are removed meanwhile.  jobs_have_left is true if all visits have ended that
+ * had begun when jobs_era returned ERA.  Only one thread at a time may call these two functions.
  */
 extern unsigned int *jobs_enter (const struct dm_mirror *m);
 static inline void

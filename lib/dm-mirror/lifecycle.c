@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Makes a mirror of its modules, starts its jobs, and ends it. */
+/* Builds a mirror from its modules, starts its jobs, and shuts it down. */
 
 #include <config.h>
 
@@ -24,7 +24,7 @@
 #include "dm-mirror/repair/scrub.h"
 #include "dm-mirror/repair/unverified.h"
 
-/* A mirror without a log has at most the first, and one that is read-only the first three. */
+/* Without a log only the first job may run.  A read-only mirror runs the first three. */
 static const struct mirror_job jobs[] = {
   { JOB_WATCH, monitor_watch_job, 0 },
   { JOB_RETRY, monitor_retry_job, 0 },
@@ -173,7 +173,7 @@ dm_mirror_start (struct dm_mirror *m)
       return r;
     on_server = on_server || bdev_is_on_server (members_bdev (m, i));
   }
-  /* Local legs without a log change their state only in a request, which tells of it. */
+  /* Local legs without a log change their state only in a request, which reports that. */
   if (m->log == NULL)
     return on_server && m->watcher.look != NULL ? jobs_start (m, jobs, 1) : 0;
   mirror_damage_follow_sums (m);

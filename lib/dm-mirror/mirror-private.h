@@ -3,8 +3,12 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a mirror consists of: its settings, and the modules, each of which has a struct that only it
- * sees.  docs/design.md has their order and their locks.
+/* A mirror consists of its settings and the states of its modules.  Each state is used only by its
+ * own module.  docs/design.md has the order of the modules and their locks.
+ *
+ * A stamp (struct bdev_stamp) is the size and mtime of a leg's file; it shows whether another
+ * program has written to the file.  The mtime window (dm_log_keep_lease) is the time up to which a
+ * newer mtime may still be the mirror's own.
  */
 
 #ifndef DMIO_MIRROR_PRIVATE_H
@@ -27,7 +31,7 @@ struct dm_mirror {
   sector_t sectors, sectors_at_start;
 
   struct range_locks ranges[1]; /* sectors that are being written or copied (W5, S1) */
-  struct range_locks held[1];   /* the same of clients' writes, while they wait: see hold.h */
+  struct range_locks held[1];   /* the same for clients' writes that may wait (hold.c) */
   struct jobs *jobs;
   struct members *members;
   struct outside_writes *outside_writes;
@@ -69,7 +73,7 @@ struct dm_mirror {
        i##_left &= i##_left - 1)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-/* The legs of A that are not in B; or A, if there are none. */
+/* Returns the legs of A that are not in B, or all of A if there are none. */
 static inline unsigned long
 preferably_not (unsigned long a, unsigned long b)
 {
@@ -82,7 +86,7 @@ mirror_sectors (const struct dm_mirror *m)
   return LOAD (m->sectors);
 }
 
-/* With a majority it follows the number of legs (Q2). */
+/* With a majority log, the quorum follows the number of legs (Q2). */
 static inline unsigned int
 mirror_quorum (const struct dm_mirror *m)
 {
@@ -120,7 +124,7 @@ mirror_is_superseded (const struct dm_mirror *m)
 /* Sets *ERROR to a message for the user, to be freed with g_free, and is false. */
 #define REFUSE(error, ...) (*(error) = g_strdup_printf (__VA_ARGS__), false)
 
-/* start.c: The start of a mirror with a log: which legs can be used (S2, S4).  Has no state. */
+/* start.c, which has no state, decides which legs a mirror with a log can use (S2, S4). */
 
 /* Compare LEGS with what the log has recorded, give each its first state, and record that.  False,
  * with a message in *ERROR, if the mirror must not be started.

@@ -3,22 +3,22 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Nothing is written before all checks have passed.
+/* The start of a mirror with a log.  Nothing is written before all checks have passed.
  *
- * A leg can be read if it is in sync according to the log, is there, and is vouched: by its label
- * and identity (L3), and as it has not been changed since (S4).  At least one such leg is needed.
- * If another leg in sync is missing, it may be the only one that got the last writes, so the user
- * has to agree to a start without it (degraded=yes).
+ * A leg can be read if the log has it in sync, it is present, and it is verified: its own log copy
+ * and its identity match (L3), and it has not been changed since (S4).  At least one such leg is
+ * needed.  If another leg in sync is missing, it may be the only one that got the last writes, so
+ * the user has to agree to a start without it (degraded=yes).
  *
- * The same holds if a copy of the log that was in use is missing: a leg that is out of sync
- * according to the other copies may have been written alone meanwhile, and only the missing copy
- * shows that. There is one exception: if all legs, in whatever state, are files whose stamps show
- * that nobody has written them since.
+ * The same holds if a copy of the log that was in use is missing: a leg that the other copies list
+ * as out of sync may have been written alone meanwhile, and only the missing copy shows that.  The
+ * exception is when all legs, in whatever state, are files whose stamps show that nobody has
+ * written them since.
  *
- * Neither needs the user's word if a majority of the copies vouches for the log (T4).
+ * Neither case needs the user's consent if a majority of the copies confirms the log (T4).
  *
- * If no leg is vouched, those in sync may be read all the same, each chunk after it has been
- * compared (L4).  Where samples differ, checksums decide if they can.
+ * If no leg is verified, the legs in sync may still be read, each chunk after it has been compared
+ * (L4).  Where samples differ, checksums decide if they can.
  */
 
 #include <config.h>
@@ -38,13 +38,13 @@
  * this has missed writes.
  */
 #define BEHIND_NSEC (60 * NSEC_PER_SEC)
-/* Legs that were stamped together differ by less, unless one was slow. */
+/* The mtimes of legs that were stamped together differ by less than this, unless one was slow. */
 #define ALIKE_NSEC NSEC_PER_SEC
 
 /* If more samples than this are wrong on both legs, they are taken for other disks. */
 #define DAMAGED_SAMPLES 8
 
-/* What is found out about the legs; mostly sets of them. */
+/* What the start has found out about the legs.  Most fields are sets of legs. */
 struct findings {
   unsigned long given;      /* named by the caller */
   unsigned long new;        /* never in sync, says the caller */
@@ -53,19 +53,19 @@ struct findings {
   unsigned long in_sync;    /* of these, those that can be believed */
   unsigned long lost;       /* changed while they were not served (S4), or perhaps */
   unsigned long changed;    /* of these: its stamp shows that */
-  unsigned long suspect;    /* of these: only as the last server has not finished comparing (S6) */
+  unsigned long suspect;    /* of these: only because the last server's check is unfinished (S6) */
   unsigned long set_back;   /* of these: the leg's copy of the log is older than it can be */
   unsigned long foreign;    /* of these: written after the copies of the log that are there */
   unsigned long unchanged;  /* stamps show that nobody has written them */
   unsigned long stamped;    /* with a stamp in the log */
   unsigned long distrusted; /* perhaps written without the copies of the log that are there */
-  bool sums_lapsed;         /* the source may have been, too, and so without the checksums (E6) */
+  bool sums_lapsed;         /* the source, too, and so without its checksums (E6) */
   bool sums_loaded;
-  unsigned long unproven;               /* in sync although nothing vouches for them */
-  unsigned long outvoted;               /* of the lost ones: a sample has not had its checksum */
+  unsigned long unverified;             /* in sync although they are unverified */
+  unsigned long outvoted;               /* of the lost ones: a sample did not match its checksum */
   unsigned long unreadable;             /* no sample could be read */
   unsigned long kept_cache, lost_cache; /* since the last server used them (Q3) */
-  unsigned long know_recent;            /* they make the recent set (E7) */
+  unsigned long know_recent;            /* their servers supply the recent set (E7) */
   unsigned long in_doubt;               /* writes of the last server may still land there (S5) */
   uint64_t late;                        /* how long after the start they may */
   unsigned long behind;                 /* last written earlier than other legs */
@@ -84,7 +84,7 @@ names_of (const struct dm_mirror *m, unsigned long legs)
 }
 
 /*----------------------------------------------------------------------
- * Looking at the legs, and choosing those in sync
+ * Examining the legs, and choosing those in sync
  */
 
 char *
@@ -122,7 +122,7 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct finding
   return true;
 }
 
-/* P2: while no copy of the log is missing, a leg that hangs can have nothing that others lack. */
+/* While no copy of the log is missing, a leg that hangs has no data that the others lack (P2). */
 static bool
 may_leave_hung (const struct dm_mirror *m, unsigned int leg)
 {
@@ -131,16 +131,14 @@ may_leave_hung (const struct dm_mirror *m, unsigned int leg)
   return copies == NULL && bdev_is_given_up (members_bdev (m, leg));
 }
 
-/* A leg that fails during the start is no more in the way than one that is missing (Q5). */
+/* If legs may be missing, a leg that fails during the start does not stop it either (Q5). */
 static bool
 may_lack_legs (const struct dm_mirror *m)
 {
   return m->options.degraded || dm_log_is_vouched (m->log);
 }
 
-/* If a leg that is there is unfit the start fails, so that the user sees it before anything is
- * recorded.
- */
+/* An unfit leg fails the start, so that the user sees it before anything is recorded. */
 static bool
 check_legs (struct dm_mirror *m, struct findings *f, char **error)
 {
@@ -205,17 +203,17 @@ is_blank (struct dm_mirror *m, unsigned int leg)
   return samples_count (region, region, mirror_sectors (m), NULL, &n) == 0 && n.with_data == 0;
 }
 
-/* True if the leg cannot have been written without the copy of the log that is beside it (E6). */
+/* True if the leg cannot have been written without its own log copy and checksums (E6). */
 static bool
 has_own_sums (struct dm_mirror *m, const struct findings *f, unsigned int leg)
 {
   return (dm_log_features (m->log) & DM_LOG_OWN_CHECKSUMS || m->options.log_is_last) &&
-         !(f->unproven & 1UL << leg) && dm_log_has_own_copy (m->log, leg);
+         !(f->unverified & 1UL << leg) && dm_log_has_own_copy (m->log, leg);
 }
 
 /* The user has agreed to a start without some copy of the log, which may have recorded later
- * writes. That only chooses the source.  All other legs are distrusted, since they may have been
- * written without the source, unless their own copies or their stamps show that they were not.
+ * writes.  That consent only chooses the source.  All other legs may have been written without the
+ * source, and are distrusted unless their own log copies or their stamps rule that out.
  */
 static void
 trust_one (struct dm_mirror *m, struct findings *f)
@@ -254,7 +252,7 @@ load_sums (struct dm_mirror *m, struct findings *f, char **error)
 
   const struct dm_sum_past past = { .lapsed = f->sums_lapsed,
                                     .none_stale = f->recorded == members_all (m) &&
-                                                  (f->unproven | f->lost) == 0,
+                                                  (f->unverified | f->lost) == 0,
                                     .degraded = m->options.degraded,
                                     .recent = recent_blocks (m) };
 
@@ -267,7 +265,7 @@ has_sums (const struct dm_mirror *m)
   return m->sums != NULL && m->options.integrity && dm_log_sums (m->log) != 0;
 }
 
-/* Do they, for each block?  False with a message if they cannot be loaded. */
+/* True if the checksums can judge every block.  Sets *ERROR if they cannot be loaded. */
 static bool
 sums_decide (struct dm_mirror *m, struct findings *f, char **error)
 {
@@ -275,7 +273,7 @@ sums_decide (struct dm_mirror *m, struct findings *f, char **error)
          dm_sum_is_exact (m->sums);
 }
 
-/* Would it make no difference which of LEGS is which, and could they be the same but for times? */
+/* True if LEGS are all the legs, and none of them is blank, resized or older than its stamp. */
 static bool
 are_peers (struct dm_mirror *m, const struct findings *f, unsigned long legs)
 {
@@ -288,7 +286,7 @@ are_peers (struct dm_mirror *m, const struct findings *f, unsigned long legs)
   return legs == members_all (m);
 }
 
-/* Could LEG, by its stamp, be no leg that is stale? */
+/* True if the stamp of LEG is unchanged, and cannot be mistaken for that of a stale leg. */
 static bool
 has_own_stamp (struct dm_mirror *m, const struct findings *f, unsigned int leg)
 {
@@ -302,15 +300,15 @@ has_own_stamp (struct dm_mirror *m, const struct findings *f, unsigned int leg)
   return f->unchanged & 1UL << leg;
 }
 
-/* No leg in sync is vouched (L4).  Those are taken whose stamps tell them from the others, as in a
- * copy that has kept its times; else those that the last server would have gone on with; else all,
- * if they are peers, or if checksums decide.  IS_WHOLE: no copy of the log is missing.  False if
- * the checksums cannot be loaded.
+/* No leg in sync is verified (L4).  Take the legs that their stamps identify, as in a copy that has
+ * kept its mtimes; else the legs that the last server would have gone on with; else all legs, if
+ * they are peers or if checksums decide.  IS_COMPLETE: no copy of the log is missing.  False if the
+ * checksums cannot be loaded.
  */
 static bool
-take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **error)
+take_unverified (struct dm_mirror *m, struct findings *f, bool is_complete, char **error)
 {
-  unsigned long legs = f->recorded & f->there & ~f->set_back, told = 0;
+  unsigned long legs = f->recorded & f->there & ~f->set_back, taken = 0;
 
   FOR_EACH_LEG (i, legs)
     if (f->verdicts[i].is_no_source)
@@ -320,14 +318,14 @@ take_unproven (struct dm_mirror *m, struct findings *f, bool is_whole, char **er
     else if (f->verdicts[i].is_twin      ? has_own_stamp (m, f, i) :
              f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i :
                                            !(f->changed & 1UL << i))
-      told |= 1UL << i;
-  FOR_EACH_LEG (i, told == 0 ? legs & f->suspect : 0)
-    told |= f->verdicts[i].kind == DM_MIRROR_VOUCHED ? 1UL << i : 0;
-  if (told == 0 && legs != 0 && is_whole && (f->recorded & ~f->there) == 0 &&
+      taken |= 1UL << i;
+  FOR_EACH_LEG (i, taken == 0 ? legs & f->suspect : 0)
+    taken |= f->verdicts[i].kind == DM_MIRROR_VOUCHED ? 1UL << i : 0;
+  if (taken == 0 && legs != 0 && is_complete && (f->recorded & ~f->there) == 0 &&
       (are_peers (m, f, legs) || sums_decide (m, f, error)))
-    told = legs;
-  f->in_sync = f->unproven = told;
-  f->lost &= ~told;
+    taken = legs;
+  f->in_sync = f->unverified = taken;
+  f->lost &= ~taken;
   return *error == NULL;
 }
 
@@ -340,7 +338,7 @@ name_in_log (struct dm_mirror *m, unsigned int leg)
   return known.name != NULL ? known.name : known.id;
 }
 
-/* No leg can be read.  COPIES: those of the log that are missing, or NULL. */
+/* Refuse the start, since no leg can be read.  COPIES names the missing log copies, or is NULL. */
 static bool
 refuse_all (struct dm_mirror *m, const struct findings *f, const char *copies, char **error)
 {
@@ -386,7 +384,7 @@ choose_behind (struct dm_mirror *m, struct findings *f)
   unsigned long stamped = 0, written = 0;
   uint64_t newest = 0;
 
-  if (!dm_log_is_dirty (m->log) || f->unproven & f->changed)
+  if (!dm_log_is_dirty (m->log) || f->unverified & f->changed)
     return;
   FOR_EACH_LEG (i, f->in_sync & f->stamped) {
     stamped |= f->now[i].valid ? 1UL << i : 0;
@@ -412,7 +410,7 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
   g_autofree char *absent = names_of (m, f->recorded & ~f->there);
 
   f->in_sync = f->recorded & f->there & ~f->lost;
-  if (f->in_sync == 0 && !take_unproven (m, f, copies == NULL, error))
+  if (f->in_sync == 0 && !take_unverified (m, f, copies == NULL, error))
     return false;
   if (f->in_sync == 0)
     return refuse_all (m, f, copies, error);
@@ -434,13 +432,13 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
   return true;
 }
 
-/* SOURCE and LEG differ at *AT.  If both or neither have the checksum there, that is damage which
- * reads find, and says nothing of the rest: so go on behind it.  Returns what examine_samples does,
- * and sets *RIGHT if a checksum is for one of them.
+/* SOURCE and LEG differ at *AT.  If both or neither match the checksum there, that is local damage
+ * which reads will find, so go on with the next sample.  Returns what examine_samples does, and
+ * sets *RIGHT to the leg that alone matches its checksum, if there is one.
  */
 static int
-find_telling_sample (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t *at,
-                     unsigned long *right)
+find_decisive_sample (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t *at,
+                      unsigned long *right)
 {
   int r = 1;
 
@@ -467,7 +465,7 @@ static bool
 leave_unreadable (struct dm_mirror *m, struct findings *f, unsigned int source, unsigned int leg)
 {
   if (!(may_lack_legs (m) || may_leave_hung (m, source) || may_leave_hung (m, leg)) ||
-      f->unproven != 0)
+      f->unverified != 0)
     return false;
   const unsigned long bad = 1UL << (is_unreadable (m, source) ? source : leg);
   f->unreadable |= bad;
@@ -475,9 +473,9 @@ leave_unreadable (struct dm_mirror *m, struct findings *f, unsigned int source, 
   return true;
 }
 
-/* Compare samples of the legs in sync: one may have been restored from a backup, or be another disk
- * in its place.  Legs whose stamps show that nobody has written them are not compared with each
- * other.  A bad sector is repaired when it is read.
+/* Compare samples of the legs in sync: one may have been restored from a backup, or be another
+ * disk.  Legs whose stamps show that nobody has written them are not compared with each other.  A
+ * bad sector is repaired when it is read.
  */
 static bool
 legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
@@ -495,7 +493,7 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
     if (r > 0 && has_sums (m) && !load_sums (m, f, error))
       return false;
     if (r > 0 && has_sums (m))
-      r = find_telling_sample (m, source, i, &at, &right);
+      r = find_decisive_sample (m, source, i, &at, &right);
     if (r < 0 && r != -EIO && leave_unreadable (m, f, source, i))
       return legs_are_alike (m, f, error);
     if (r < 0 && r != -EIO)
@@ -509,8 +507,8 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
       f->in_sync &= ~f->outvoted;
       return legs_are_alike (m, f, error);
     }
-    if (r > 0 && f->unproven & f->changed) {
-      f->lost |= f->unproven;
+    if (r > 0 && f->unverified & f->changed) {
+      f->lost |= f->unverified;
       return refuse_all (m, f, NULL, error);
     }
     if (r > 0)
@@ -525,7 +523,9 @@ legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
   return true;
 }
 
-/* E7.  Legs of which nobody knows what they hold may differ anywhere. */
+/* After a crash, ask the leg servers which blocks were written last (E7).  That is of no use while
+ * the legs are unverified, since they may differ anywhere.
+ */
 static void
 find_recent (struct dm_mirror *m, struct findings *f)
 {
@@ -533,8 +533,8 @@ find_recent (struct dm_mirror *m, struct findings *f)
     f->know_recent = recent_load (m, f->recorded & f->kept_cache & ~f->lost);
 }
 
-/* A leg that has lost its cache would have to be trusted after the next crash (Q3); and the others
- * would have to be compared with it in all dirty chunks (E9).
+/* Take legs that have lost their caches out of sync, if others have kept theirs.  Else they would
+ * be trusted after the next crash (Q3), and all their dirty chunks would be compared (E9).
  */
 static void
 prefer_kept_caches (const struct dm_mirror *m, struct findings *f)
@@ -544,7 +544,7 @@ prefer_kept_caches (const struct dm_mirror *m, struct findings *f)
     f->in_sync &= ~f->lost_cache;
 }
 
-/* A leg in sync that has no part in the set may have a write that nobody else has seen. */
+/* A leg in sync that did not contribute to the recent set may have a write that no other has. */
 static void
 check_recent (struct dm_mirror *m, const struct findings *f)
 {
@@ -635,9 +635,9 @@ start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
     members_start_leg (m, i, DM_MIRROR_OUT_OF_SYNC, why_out_of_sync (f, i), is_new);
 }
 
-/* A leg that has lost its cache keeps the old one in the log until the legs are equal, for another
- * crash.  One that left at an orderly stop, or has never been written, has nothing in its cache
- * that its medium lacks.
+/* Record the cache ids of the legs.  The log keeps the old id of a lost cache until the legs are
+ * reconciled, in case of another crash.  A leg that left at an orderly stop, or has never been
+ * written, has nothing in its cache that its medium lacks.
  */
 static void
 note_caches (struct dm_mirror *m, const struct findings *f)
@@ -651,10 +651,11 @@ note_caches (struct dm_mirror *m, const struct findings *f)
                       f->lost_cache & crashed);
 }
 
-/* What is left of the last server: its clients may have lost writes (Q3), and it may still be
- * reading a leg that does not obey this one (Q6). */
+/* Take over from the last server.  Its clients may have lost writes (Q3), and it may still be
+ * reading a leg that does not obey the new term (Q6).
+ */
 static void
-succeed (struct dm_mirror *m, const struct findings *f)
+take_over (struct dm_mirror *m, const struct findings *f)
 {
   unsigned long unfenced = members_all (m);
 
@@ -675,8 +676,8 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   if (m->sums != NULL)
     dm_sum_start (m->sums);
   note_caches (m, f);
-  succeed (m, f);
-  if (f->unproven != 0)
+  take_over (m, f);
+  if (f->unverified != 0)
     dm_log_set_unproven (m->log);
   FOR_EACH_LEG (i, f->foreign)
     dm_log_disown (m->log, i);
@@ -716,7 +717,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
   FOR_EACH_LEG (i, members_all (m))
     start_leg (m, f, i);
   members_start (m, f->in_doubt, f->late);
-  FOR_EACH_LEG (i, f->unproven & f->in_sync)
+  FOR_EACH_LEG (i, f->unverified & f->in_sync)
     members_notify (
       m, i, NOTICE_LEG_CHANGED,
       " is unverified (%s), as all regions in sync are: each chunk is compared before "
@@ -726,7 +727,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
         "; the checksums decide: blocks that were edited on all of them cannot be read "
         "until 'dmioctl scrub start --repair-from LEG' takes them" :
         "");
-  if (!dm_log_is_dirty (m->log) || f->unproven & f->changed)
+  if (!dm_log_is_dirty (m->log) || f->unverified & f->changed)
     checkpoint_stamp (m);
   return true;
 }

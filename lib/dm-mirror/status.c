@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a mirror says of itself and its legs: gathered from the modules, without waiting for I/O. */
+/* The status of a mirror and its legs, gathered from the modules without waiting for I/O. */
 
 #include <config.h>
 
@@ -29,7 +29,7 @@ get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)
   uint64_t differing = 0;
   unsigned int n = 0;
 
-  s->log_copies_unopened = members_unopened_copies (m); /* before the open ones */
+  s->log_copies_unopened = members_unopened_copies (m); /* read before the open copies */
   for (uint64_t i = 0; i < end && (i = dm_log_next_unreconciled (m->log, i, end)) < end; i++)
     differing++;
   s->to_reconcile = MAX (mirror_chunk_bytes (m, differing), BYTES (outside_check_left (m)));
@@ -85,7 +85,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   if (m->log != NULL)
     get_log_status (m, s);
   members_get_status (m, s);
-  if (m->sums != NULL) /* after the legs, as one that joins leaves checksums to be taken */
+  if (m->sums != NULL) /* after the legs, as a leg that joins may lack checksums */
     get_sums_status (m, s);
   for (struct dm_mirror_leg_status *l = s->legs; l < s->legs + s->num_legs; l++) {
     space_get_status (m, l);
@@ -109,7 +109,7 @@ dm_mirror_status_clear (struct dm_mirror_status *s)
   }
 }
 
-/* Unflushed legs are asked for first: they may leave when a leg joins. */
+/* The unflushed legs are read first, because they may be dropped when a leg joins. */
 bool
 dm_mirror_is_in_sync (struct dm_mirror *m)
 {

@@ -3,18 +3,18 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The checksums of a volume: one 64-bit XXH3 for each block of 4 KiB.  They are of the volume, not
- * of a leg, since legs in sync are equal.  dmio-sum(5) describes the format.
+/* The checksums of a volume: one 64-bit XXH3 for each block of 4 KiB.  They belong to the volume,
+ * not to a leg, since legs in sync are equal.  dmio-sum(5) describes the format.
  *
- * There is a copy of them with each copy of the log that is in use, and a cache in memory.  A copy
- * has a table and a journal.  A write enters the journal before it reaches a leg, and the journal
- * is flushed with the legs (E4).  A copy is up to date if it has the token that the log has
- * recorded (dm_log_sums); any other is filled from those that are.  While none of those can be
- * written, writes and flushes fail (E5).
+ * Each copy of the log that is in use has a copy of the checksums, and there is a cache in memory.
+ * A copy has a table and a journal.  A write enters the journal before it reaches a leg, and the
+ * journal is flushed with the legs (E4).  A copy is up to date if it has the token that the log has
+ * recorded (dm_log_sums); any other copy is filled from those.  While no copy that is up to date
+ * can be written, writes and flushes fail (E5).
  *
- * Blocks are counted from the beginning of the volume.  All functions but those of the start
- * and dm_sum_free can be called by many threads at once.  They may wait for I/O to the copies,
- * unless their comment says that they do not.
+ * Blocks are counted from the beginning of the volume.  All functions but those of the start and
+ * dm_sum_free can be called by many threads at once.  They may wait for I/O to the copies, unless
+ * their comment says that they do not.
  */
 
 #ifndef DMIO_DM_SUM_H
@@ -36,8 +36,7 @@ struct dm_sum;
 /* It takes no room to record that so many blocks are zero, from a multiple of this on. */
 #define DM_SUM_SPAN 480
 
-/* The memory for the cache, in bytes, if the user says nothing: at least this, and more on a
- * machine that has much.
+/* The default size of the cache, in bytes: at least this, and more on a machine with much memory.
  */
 #define DM_SUM_CACHE (UINT64_C (64) * 1024 * 1024)
 extern uint64_t dm_sum_default_cache (void);
@@ -65,21 +64,21 @@ enum dm_sum_trust {
 /* The size that a copy needs for a volume of so many sectors. */
 extern sector_t dm_sum_sectors (sector_t volume);
 
-/* Where the copies are.  PLACE is that of a copy of the log.
+/* Where the copies are.  LOCATION is that of a copy of the log.
  *
  * open: open the copy of the checksums that belongs to it, or create it, and set *REGION to all of
  *   it.  If it has less than SECTORS, make it that large.  If REGION->bdev is not NULL the copy is
- *   open already.  Returns 0; -ENOTSUP if there can be none for this place; -ENOENT if SECTORS is 0
- *   and it would have to be created; or another negative errno and a message in *ERROR, to be freed
- *   with g_free.
+ *   open already.  Returns 0; -ENOTSUP if this location can have no checksums; -ENOENT if SECTORS
+ *   is 0 and the copy would have to be created; or another negative errno and a message in *ERROR,
+ *   to be freed with g_free.
  *
  * close: close such a region.  REMOVE: checksums have been turned off, so it is not needed again.
  *
  * digest: set DIGESTS to dm_sum_of each block of WHERE, a part of such a region, as its medium has
- *   it; or to 0.  False if its server does not tell.  May be NULL.
+ *   it; or to 0.  False if its server has no digests.  May be NULL.
  */
 struct dm_sum_store {
-  int (*open) (void *context, const char *place, sector_t sectors, struct io_region *region,
+  int (*open) (void *context, const char *location, sector_t sectors, struct io_region *region,
                char **error);
   void (*close) (void *context, struct io_region *region, bool remove);
   void *context;
@@ -94,11 +93,11 @@ extern struct dm_sum *dm_sum_new (struct dm_log *log, const struct dm_sum_store 
 /* Close the copies, and free SUMS, which may be NULL.  Writes nothing. */
 extern void dm_sum_free (struct dm_sum *sums);
 
-/* What a start knows of the time before it. */
+/* What the start knows about the time before it. */
 struct dm_sum_past {
   bool lapsed;     /* the legs may have been written without these checksums: all are weak (E6) */
   bool none_stale; /* all legs were in sync until now */
-  bool degraded;   /* the start is not refused if no copy is up to date, and one cannot be read */
+  bool degraded;   /* start even if no copy is up to date while one cannot be read */
   /* A block-list.h of all that was written since checksums were last made durable (E7); or NULL. */
   const GArray *recent;
 };
@@ -108,9 +107,9 @@ struct dm_sum_past {
  */
 extern bool dm_sum_load (struct dm_sum *sums, bool on, const struct dm_sum_past *past,
                          char **error);
-/* Before dm_sum_start: a leg is read that may have had other writes than the recent ones. */
+/* Before dm_sum_start: a leg will be read that may have had writes outside the recent set. */
 extern void dm_sum_forget_recent (struct dm_sum *sums);
-/* Then, just before dm_log_start. */
+/* Call this after dm_sum_load, just before dm_log_start. */
 extern void dm_sum_start (struct dm_sum *sums);
 /* Call this when dm_log_start has succeeded.  From then on the copies are not up to date for an
  * older state of the log, which may be restored from a backup with its legs.
@@ -144,12 +143,13 @@ struct dm_sum_entry {
 extern void dm_sum_get (struct dm_sum *sums, uint64_t first, unsigned int n,
                         struct dm_sum_entry *entries);
 
-/* How many of N blocks from FIRST on may be zero: none of them has another checksum. */
+/* How many of N blocks from FIRST on may be zero, as no checksum contradicts that. */
 extern uint64_t dm_sum_may_be_zero (struct dm_sum *sums, uint64_t first, uint64_t n);
 /* How many of them have a checksum with at LEAST that trust, which is EARLIER or SURE. */
 extern uint64_t dm_sum_count_trusted (struct dm_sum *sums, uint64_t first, uint64_t n,
                                       enum dm_sum_trust least);
-/* How many of N blocks from FIRST on, at least one, all have sure checksums (*SURE), or have none.
+/* How many of N blocks from FIRST on, at least one, have only sure checksums, or only others.
+ * *SURE says which.
  */
 extern uint64_t dm_sum_count_alike (struct dm_sum *sums, uint64_t first, uint64_t n, bool *sure);
 
@@ -174,35 +174,36 @@ extern bool dm_sum_learn (struct dm_sum *sums, uint64_t ticket, const struct dm_
 extern void dm_sum_distrust (struct dm_sum *sums, uint64_t first, uint64_t n,
                              enum dm_sum_trust trust);
 
-/* Writes that were not flushed may be lost: their checksums are not sure; nor any of a chunk that
- * is dirty now, if the journal has had no room for them all.  Does not wait.
+/* Writes that were not flushed may be lost, so their checksums are no longer sure.  If the journal
+ * had no room for all those writes, that holds for all dirty chunks.  Does not wait.
  */
 extern void dm_sum_doubt (struct dm_sum *sums);
-/* True if that has concerned this block, which is in a dirty chunk.  Does not wait. */
+/* True if dm_sum_doubt has concerned this block, which is in a dirty chunk.  Does not wait. */
 extern bool dm_sum_was_doubted (struct dm_sum *sums, uint64_t block);
-/* Grows whenever a copy fails, or the others have got over that.  SUMS may be NULL. */
+/* Grows whenever a copy fails, or the other copies have made up for that.  SUMS may be NULL. */
 extern uint64_t dm_sum_version (struct dm_sum *sums);
 /* True if the start has found a journal with every write of the last server.  SUMS may be NULL. */
 extern bool dm_sum_was_kept (const struct dm_sum *sums);
 /* True if no checksum has had to be doubted since the last server began to write. */
 extern bool dm_sum_is_exact (struct dm_sum *sums);
-/* True if the checksums are not known to have lapsed, and all legs were in sync when they became
- * weak. So a leg that has a weak one is not just as outdated as that is (E6).
+/* True if the checksums are not known to have missed writes, and all legs were in sync when they
+ * became weak.  Then a leg that matches a weak checksum is not simply as outdated as that (E6).
  */
 extern bool dm_sum_none_was_stale (struct dm_sum *sums);
 
 /* A chunk lacks checksums from the moment that one of them may have stopped being sure.
  * dm_sum_next_lacking returns the next such chunk from FIRST on, or DM_SUM_NONE, and sets *SINCE.
- * dm_sum_retaken: all that can be taken anew there has been since then.  They do not wait.
+ * dm_sum_retaken says that the chunk's checksums have been computed again since then, as far as
+ * possible.  Neither waits.
  */
 #define DM_SUM_NONE UINT64_MAX
 extern uint64_t dm_sum_next_lacking (struct dm_sum *sums, uint64_t first, uint64_t *since);
 extern void dm_sum_retaken (struct dm_sum *sums, uint64_t chunk, uint64_t since);
 
-/* Checksums that are not sure are taken from the legs, from the first block to the last.  These do
- * not wait.  dm_sum_filled returns how many blocks have been dealt with.  dm_sum_fill: those from
- * FIRST to END have been since TICKET was taken.  dm_sum_note_alone: some were taken without a
- * second leg; if so, dm_sum_fill_again begins again.
+/* Checksums that are not sure are filled in from the legs, from the first block to the last.
+ * dm_sum_filled returns how many blocks are done.  dm_sum_fill says that those from FIRST to END
+ * have been done since TICKET was taken.  dm_sum_note_alone says that some were taken without a
+ * second leg; if so, dm_sum_fill_again restarts at the first block.  None of these waits.
  */
 extern uint64_t dm_sum_filled (struct dm_sum *sums);
 extern void dm_sum_fill (struct dm_sum *sums, uint64_t ticket, uint64_t first, uint64_t end);
@@ -226,7 +227,7 @@ enum dm_sum_outcome {
   DM_SUM_DONE,    /* by all legs in sync */
   DM_SUM_DURABLE, /* and with FUA, which does not cover the rest of a block */
   DM_SUM_FAILED,  /* any part of it may have been done */
-  DM_SUM_REFUSED, /* nothing was */
+  DM_SUM_REFUSED, /* no part of it was done */
 };
 
 /* Call these around a write to the legs, with its blocks locked, between dm_log_begin and
@@ -245,9 +246,9 @@ struct dm_sum_flush {
 };
 extern void dm_sum_begin_flush (struct dm_sum *sums, struct dm_sum_flush *flush);
 extern int dm_sum_end_flush (struct dm_sum *sums, struct dm_sum_flush *flush, bool flushed);
-/* Only the checksums. */
+/* Flush only the checksums. */
 extern int dm_sum_flush (struct dm_sum *sums);
-/* The same; true if the copies then also know of each doubt. */
+/* The same; true if the copies then also record every checksum that is in doubt. */
 extern bool dm_sum_flush_doubts (struct dm_sum *sums);
 
 /*----------------------------------------------------------------------
@@ -256,13 +257,14 @@ extern bool dm_sum_flush_doubts (struct dm_sum *sums);
 
 /* Write all checksums to the tables, durably.  False if no copy can be written. */
 extern bool dm_sum_sync (struct dm_sum *sums);
-/* After the last of that: free the room that the journal has reserved, and not used. */
+/* After the last sync: free the room that the journal has reserved, and not used. */
 extern void dm_sum_give_back (struct dm_sum *sums);
-/* While the first is true, the second reserves the next part of the table; or none, unless
- * IS_WANTED. */
+/* While the first function is true, the second reserves room for the next part of the table.  If
+ * that is not IS_WANTED, it skips the rest.
+ */
 extern bool dm_sum_may_reserve (struct dm_sum *sums);
 extern void dm_sum_reserve_some (struct dm_sum *sums, bool is_wanted);
-/* In place of dm_log_clean_end, which it calls if that has succeeded (I1). */
+/* Make the checksums durable, and then call dm_log_clean_end (I1).  Use this in its place. */
 extern void dm_sum_clean_end (struct dm_sum *sums);
 
 /* Do a part of what is needed so that each copy of the log in use has a copy of the checksums, and
@@ -278,18 +280,18 @@ extern bool dm_sum_wants_maintenance (struct dm_sum *sums);
  */
 extern void dm_sum_verify (struct dm_sum *sums, uint64_t first, uint64_t n);
 
-/* The copy of the log at PLACE is about to be removed.  If it has the only checksums that are up to
- * date, give them to the others first.  Returns false if no other can take them.
+/* The copy of the log at LOCATION is about to be removed.  If it has the only checksums that are up
+ * to date, give them to the others first.  Returns false if no other can take them.
  */
-extern bool dm_sum_hand_over (struct dm_sum *sums, const char *place);
+extern bool dm_sum_hand_over (struct dm_sum *sums, const char *location);
 
-/* Close the copies that are no longer used, since their copies of the log are not.  Returns false
- * if one is still needed, or a request is under way on it.  Does not wait for it.  A copy that
- * could not be opened again stays open as long as the log has its place.
+/* Close the copies whose copies of the log are no longer used.  Returns false if such a copy is
+ * still needed, or has a request under way, which is not waited for.  A copy that could not be
+ * opened again stays open as long as the log has its location.
  */
 extern bool dm_sum_close_unused (struct dm_sum *sums);
-/* True if the copy beside this PLACE of the log has stayed open for that reason. */
-extern bool dm_sum_is_held_open (struct dm_sum *sums, const char *place);
+/* True if the copy for this LOCATION of the log has stayed open for that reason. */
+extern bool dm_sum_is_held_open (struct dm_sum *sums, const char *location);
 
 struct dm_sum_status {
   bool on;
@@ -303,7 +305,7 @@ struct dm_sum_status {
 /* Does not wait. */
 extern void dm_sum_get_status (struct dm_sum *sums, struct dm_sum_status *status);
 
-/* Give up the copies that hang: see block-device/hangs.h.  Never waits. */
+/* Abandon the copies that hang: see block-device/hangs.h.  Never waits. */
 extern void dm_sum_watch_hangs (struct dm_sum *s, struct hang_watch *watch);
 
 #endif /* DMIO_DM_SUM_H */

@@ -4,13 +4,13 @@
  */
 
 /* The cache: pages are read when they are needed, and replaced by the clock algorithm.  Only a sync
- * writes them, and one that has changed stays until a sync has succeeded: so a copy that fails for
- * a while loses nothing (E5).  For the same reason, changes of a page that cannot be read are kept
+ * writes them, and a changed page stays until a sync has succeeded, so a copy that fails for a
+ * while loses nothing (E5).  For the same reason, changes to a page that cannot be read are kept
  * apart until it can.
  *
- * A page is read from all copies that are current, and the newest of each record counts: a disk
- * that loses a write of data without a word can lose that of its checksum, too, and then both would
- * fit.
+ * A page is read from all current copies, and the newest version of each record counts.  A disk
+ * that silently loses a write of data can lose that of its checksum, too, and then the two would
+ * match.
  */
 
 #include <config.h>
@@ -22,7 +22,7 @@
 
 /* So many pages are written at once. */
 #define BATCH 64
-/* Reads that fail for so long, with no longer pause than half of it, are no passing error. */
+/* A read error is permanent if reads fail for this long, with no pause of more than half of it. */
 #define UNREAD_NSEC (60 * NSEC_PER_SEC)
 
 static struct sum_page *
@@ -211,7 +211,7 @@ conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
   return true;
 }
 
-/* False if it cannot be read.  Else it is cached, unless a copy has failed meanwhile. */
+/* False if the page cannot be read.  Else it is cached, unless a copy has failed meanwhile. */
 static bool
 read_page (struct dm_sum *s, uint64_t index)
 {
@@ -235,7 +235,7 @@ read_page (struct dm_sum *s, uint64_t index)
 }
 
 static struct sum_page *
-give_up (struct dm_sum *s, uint64_t index)
+discard_page (struct dm_sum *s, uint64_t index)
 {
   struct sum_page *page = make_page (s, index, DM_SUM_UNKNOWN);
 
@@ -245,7 +245,7 @@ give_up (struct dm_sum *s, uint64_t index)
   return page;
 }
 
-/* A page cannot be read.  A server that is away still has it. */
+/* A page cannot be read.  A server that is away still has it, so that error is not permanent. */
 static bool
 is_lasting_error (struct dm_sum *s)
 {
@@ -269,13 +269,12 @@ are_all_truncated (const struct dm_sum *s)
   return true;
 }
 
-/* Like give_up, for any number of pages: it needs no room in the cache unless changes are pending.
- */
+/* Like discard_page, but for any number of pages: it takes room only if changes are pending. */
 static void
 unlist (struct dm_sum *s, uint64_t index)
 {
   if (g_hash_table_contains (s->pending, GSIZE_TO_POINTER (index))) {
-    give_up (s, index);
+    discard_page (s, index);
     return;
   }
   sum_report_lost (s, index * SUM_PER_PAGE);
@@ -299,7 +298,7 @@ sum_get_page (struct dm_sum *s, uint64_t index)
     else {
       sum_follow_log (s);
       if (!read_page (s, index))
-        return is_lasting_error (s) ? give_up (s, index) : NULL;
+        return is_lasting_error (s) ? discard_page (s, index) : NULL;
     }
   }
   return NULL;
@@ -339,7 +338,7 @@ fail_unreadable (struct dm_sum *s)
   }
 }
 
-/* A page that cannot be read from copies that otherwise can is lost. */
+/* A page is lost if it cannot be read from copies that are otherwise readable. */
 void
 sum_end_pending (struct dm_sum *s)
 {
@@ -352,7 +351,7 @@ sum_end_pending (struct dm_sum *s)
       continue;
     fail_unreadable (s);
     if (sum_usable (s) != 0 && sum_get_page (s, index) == NULL)
-      give_up (s, index);
+      discard_page (s, index);
   }
 }
 
@@ -395,7 +394,7 @@ begin_writing (struct dm_sum *s, struct sum_page *page)
   page->stored = hash_page (page);
 }
 
-/* Neighbours are written by one request.  Returns the copies that have no room for some. */
+/* Neighbours are written by one request.  Returns the copies that have no room for some pages. */
 static unsigned long
 write_batch (struct dm_sum *s, struct sum_page *const *pages, size_t n)
 {
@@ -418,7 +417,7 @@ write_batch (struct dm_sum *s, struct sum_page *const *pages, size_t n)
   return full;
 }
 
-/* Once one finds no room again, the others are not tried. */
+/* Once a page finds no room again, the others are not tried. */
 static void
 write_unstored (struct dm_sum *s, const GPtrArray *pages)
 {

@@ -5,12 +5,12 @@
 
 /* Each copy of the log in use gets a copy of the checksums.
  *
- * One that is not up to date loses its header first.  From then on it gets all pages that are
- * written, and by and by the others, from the cache.  A sync gives it the directory, the journal
+ * A copy that is not up to date loses its header first.  From then on it gets all pages that are
+ * written, and step by step the others, from the cache.  A sync gives it the directory, the journal
  * and its header.
  *
  * The last copies that are up to date are never dropped (E5).  If they fail they are tried again,
- * and are still read, also to fill another.
+ * and are still read, also to fill another copy.
  */
 
 #include <config.h>
@@ -27,32 +27,32 @@
 #define STEP 64
 /* The delay between tries of the last copies. */
 #define RETRY_NSEC NSEC_PER_SEC
-/* And between those of pages that have found no room. */
+/* The delay between tries of pages that have found no room. */
 #define UNSTORED_NSEC (5 * NSEC_PER_SEC)
 
 /*----------------------------------------------------------------------
  * Opening and closing
  */
 
-/* True if the log has a copy whose first place is PLACE, whether in use or not. */
+/* True if the log has a copy whose first location is LOCATION, whether in use or not. */
 static bool
-has_place (struct dm_log *log, const char *place)
+has_location (struct dm_log *log, const char *location)
 {
-  return dm_log_place_now (log, place) != NULL;
+  return dm_log_place_now (log, location) != NULL;
 }
 
 int
-sum_find_copy (struct dm_sum *s, const char *place)
+sum_find_copy (struct dm_sum *s, const char *location)
 {
   for (int i = 0; i < (int)SUM_MAX_COPIES; i++)
-    if (s->copies[i].place == place && !s->copies[i].displaced)
+    if (s->copies[i].location == location && !s->copies[i].displaced)
       return i;
   for (int i = 0; i < (int)SUM_MAX_COPIES; i++) {
     struct sum_copy *c = &s->copies[i];
 
     if (c->region.bdev == NULL && c->users == 0 &&
-        (c->place == NULL || c->displaced || !has_place (s->log, c->place))) {
-      *c = (struct sum_copy){ .place = place };
+        (c->location == NULL || c->displaced || !has_location (s->log, c->location))) {
+      *c = (struct sum_copy){ .location = location };
       return i;
     }
   }
@@ -64,7 +64,7 @@ sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error
 {
   struct sum_copy *c = &s->copies[copy];
   struct io_region region = c->region;
-  /* As if it were opened anew: an old error does not count. */
+  /* As if the copy were opened again: an old error does not count. */
   const bool again = region.bdev != NULL && !(sum_usable (s) & 1UL << copy) &&
                      (c->held_open || s->failing & 1UL << copy);
 
@@ -73,7 +73,7 @@ sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error
   if (again && bdev_revive (region.bdev) == 0)
     bdev_flush_again (region.bdev);
   const int r =
-    s->store.open (s->store.context, sum_place (s, c), pages * SUM_PAGE_SECTORS, &region, error);
+    s->store.open (s->store.context, sum_location (s, c), pages * SUM_PAGE_SECTORS, &region, error);
   const uint64_t cache = r == 0 ? bdev_cache_id (region.bdev) : c->cache;
   sum_end_use (s, c);
   c->region = region;
@@ -82,7 +82,7 @@ sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error
   return r;
 }
 
-/* Open it for the whole volume.  False if it has failed, or old writes may still land there (S5).
+/* Open a copy for the whole volume.  False if that fails, or old writes may still land there (S5).
  */
 static bool
 prepare (struct dm_sum *s, unsigned int copy)
@@ -99,13 +99,13 @@ prepare (struct dm_sum *s, unsigned int copy)
   return true;
 }
 
-/* Unless it may be needed again, and could not be opened then. */
+/* The copy stays open if it may be needed again, and could not be opened then. */
 static void
 close_copy (struct dm_sum *s, struct sum_copy *c)
 {
   struct io_region region = c->region;
   const bool remove = !s->on;
-  bool hold = s->on && !c->displaced && has_place (s->log, c->place);
+  bool hold = s->on && !c->displaced && has_location (s->log, c->location);
 
   c->closing = true;
   sum_begin_use (s, c);
@@ -120,7 +120,9 @@ close_copy (struct dm_sum *s, struct sum_copy *c)
   pthread_cond_broadcast (&s->idle);
 }
 
-/* A copy that another thread is closing can be opened after that.  False if there is none. */
+/* Wait for a copy that another thread is closing, so that it can be opened.  False if there is
+ * none.
+ */
 static bool
 await_closing (struct dm_sum *s)
 {
@@ -145,25 +147,26 @@ sum_close_unused (struct dm_sum *s)
       continue;
     if (c->users == 0)
       close_copy (s, c);
-    else if (!c->held_open || !has_place (s->log, c->place))
+    else if (!c->held_open || !has_location (s->log, c->location))
       all = false;
   }
   return all;
 }
 
-/* The first copy that is not used and should be, or -1.  Not one that is about to leave, unless no
- * other is usable: until a sync has made up for that, the journal is not certain.
+/* The first copy that is not used and should be, or -1.  A copy that is about to leave is skipped
+ * while another is usable, since the journal is not certain from its leaving until the next sync.
  */
 static int
 find_wanted (struct dm_sum *s)
 {
-  const char *places[SUM_MAX_COPIES];
+  const char *locations[SUM_MAX_COPIES];
 
-  dm_log_current_places (s->log, places);
+  dm_log_current_places (s->log, locations);
   for (unsigned int n = 0; n < SUM_MAX_COPIES; n++) {
-    if (places[n] == NULL || (sum_usable (s) != 0 && dm_log_place_is_leaving (s->log, places[n])))
+    if (locations[n] == NULL ||
+        (sum_usable (s) != 0 && dm_log_place_is_leaving (s->log, locations[n])))
       continue;
-    const int i = sum_find_copy (s, places[n]);
+    const int i = sum_find_copy (s, locations[n]);
 
     if (i >= 0 && !(s->written & 1UL << i) && s->copies[i].users == 0 &&
         (s->copies[i].region.bdev == NULL || s->copies[i].held_open) &&
@@ -183,16 +186,16 @@ is_overwritten (struct io_region region)
          !sum_has_magic (header);
 }
 
-/* Why the file of REGION is of no use any more, or NULL.  One that was deleted or replaced can
- * still be read, until another has been filled in its place.  One that was truncated cannot, and is
- * let go, so that it can be opened as a new one.  So is one that has lost its header, if it
- * IS_SPARE: another has all that it had.  Called without the lock.
+/* Why the file of REGION is of no use any more, or NULL.  A file that was deleted or replaced can
+ * still be read, until its successor has been filled.  A truncated file cannot, and is released, so
+ * that it can be opened as a new copy.  So is a file that has lost its header, if it IS_SPARE:
+ * another copy has all that it had.  Called without the lock.
  */
 static const char *
 why_displaced (struct io_region region, bool is_spare)
 {
   struct block_device *bdev = region.bdev;
-  const enum bdev_place place = bdev_place (bdev); /* which also looks at the size */
+  const enum bdev_place place = bdev_place (bdev); /* this also checks the size */
 
   if (bdev_is_truncated (bdev)) {
     bdev_release (bdev);
@@ -215,18 +218,18 @@ find_displaced (struct dm_sum *s)
 
     if (!(s->written & 1UL << i) || c->displaced)
       continue;
-    const unsigned long whole = sum_usable (s) & ~s->headless;
+    const unsigned long complete = sum_usable (s) & ~s->headless;
 
     sum_begin_use (s, c);
-    const char *why = why_displaced (c->region, whole & 1UL << i && whole != 1UL << i);
+    const char *why = why_displaced (c->region, complete & 1UL << i && complete != 1UL << i);
     sum_end_use (s, c);
     if (why == NULL)
       continue;
     sum_fail_copy (s, i, why);
     c->displaced = true;
-    const int next = sum_find_copy (s, c->place);
+    const int next = sum_find_copy (s, c->location);
     if (next >= 0)
-      s->copies[next].told = true;
+      s->copies[next].reported = true;
   }
 }
 
@@ -267,7 +270,7 @@ count_journal_data (struct dm_sum *s, struct sum_copy *c)
   return at < length ? SUM_JOURNAL_PAGES : (MIN (end, length) + SUM_PAGE - 1) / SUM_PAGE;
 }
 
-/* A scrub would take what the place has held before for damage. */
+/* A scrub would take old data in the journal's room for damage. */
 static void
 erase_journal (struct dm_sum *s, unsigned int copy)
 {
@@ -284,7 +287,7 @@ erase_journal (struct dm_sum *s, unsigned int copy)
   sum_transfer_run (s, t);
 }
 
-/* If no copy is current, all checksums are taken anew, and this one has all that is known. */
+/* If no copy is current, all checksums are computed again, and this copy has all that is known. */
 static void
 begin_copy (struct dm_sum *s, unsigned int copy)
 {
@@ -306,7 +309,7 @@ begin_copy (struct dm_sum *s, unsigned int copy)
   s->id = sum_random ();
   s->filled = s->weak_below = s->earlier_below = 0;
   s->none_stale = false;
-  s->journal.tail = s->journal.head; /* what it has is of other checksums */
+  s->journal.tail = s->journal.head; /* its entries are of other checksums */
   sum_directory_renew (s, true);
 }
 
@@ -329,7 +332,7 @@ end_copy (struct dm_sum *s, unsigned int copy)
   sum_sync (s);
 }
 
-/* As page I of the transfer.  One that has changed is not what the other copies have. */
+/* Add PAGE as page I of the transfer.  If it has changed, the other copies do not have it yet. */
 static void
 add_page (struct dm_sum *s, struct sum_transfer *t, size_t i, unsigned int copy,
           struct sum_page *page)
@@ -356,7 +359,7 @@ fill_copy (struct dm_sum *s, unsigned int copy)
     sum_digests_fetch (s, copy, s->cursor);
     struct sum_page *page = sum_get_page (s, s->cursor);
     ok = page != NULL || sum_listed (s, s->cursor) != SUM_PAGE_STORED;
-    if (page != NULL && !page->unstored) /* else it gets that with the others */
+    if (page != NULL && !page->unstored) /* else all copies get it together later */
       add_page (s, t, i, copy, page);
     s->cursor += page != NULL;
   }
@@ -367,7 +370,7 @@ fill_copy (struct dm_sum *s, unsigned int copy)
 }
 
 /*----------------------------------------------------------------------
- * Tending
+ * Maintenance
  */
 
 /* All copies that are up to date have failed: use those again that can be opened. */
@@ -398,9 +401,9 @@ sync_if_needed (struct dm_sum *s)
          sum_sync (s) && sum_is_ready (s);
 }
 
-/* A server that goes away with writes that are not flushed has failed (W6).  So once the checksums
- * have stopped changing, nothing is left in a cache of which nothing is known (Q3).  A copy whose
- * server has been restarted fails here, and is filled again before the next one is.
+/* A server that goes away with unflushed writes has failed (W6).  So once the checksums have
+ * stopped changing, they are flushed wherever nothing is known about the cache (Q3).  A copy whose
+ * server has been restarted fails here, and is filled again before the next server is restarted.
  */
 static void
 flush_if_idle (struct dm_sum *s)

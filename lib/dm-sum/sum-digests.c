@@ -12,11 +12,11 @@
 
 #include "dm-sum/sum-private.h"
 
-/* The server reads so many pages for one question. */
+/* The server reads this many pages for one request. */
 #define WINDOW 1024
 
 struct sum_digests {
-  uint64_t first, n; /* places, as for sum_locate */
+  uint64_t first, n; /* positions, as for sum_locate */
   uint64_t of[WINDOW];
 };
 

@@ -5,13 +5,14 @@
 
 /* Getting and setting checksums, and how much each is trusted (E3).
  *
- * After a power cut or a loss of writes, checksums of dirty chunks are not sure.  That has to
- * take effect at once, and without I/O: so these chunks are only noted as doubtful.  Whoever sets a
- * checksum of such a chunk first settles it, by marking those checksums in their pages.
+ * After a power cut or a loss of writes, checksums of dirty chunks are not sure.  That has to take
+ * effect at once, and without I/O, so these chunks are only noted as doubtful.  A thread that sets
+ * a checksum of such a chunk first settles the chunk, by lowering the trust of its checksums in
+ * their pages.
  *
- * Where leg servers know the recent set, they keep it until all is settled, so a doubt outlives
- * another crash without any mark.  A chunk is then settled when it is reconciled, which makes most
- * of its checksums sure again at once: their pages have not changed, and are not written (E9).
+ * Leg servers keep their recent set until all is settled, so with them a doubt survives another
+ * crash without being stored.  A chunk is then settled when it is reconciled, which makes most of
+ * its checksums sure again at once: their pages have not changed, and are not written (E9).
  */
 
 #include <config.h>
@@ -29,7 +30,7 @@ test_bit (const uint64_t *bits, uint64_t i)
   return bits[i / 64] >> i % 64 & 1;
 }
 
-/* Returns 1 if that has changed it. */
+/* Returns 1 if the bit has changed. */
 static unsigned int
 put_bit (uint64_t *bits, uint64_t i, bool value)
 {
@@ -128,8 +129,8 @@ change_page (struct dm_sum *s, struct sum_page *page, const struct sum_change *c
   }
 }
 
-/* A doubt may come during any I/O.  Returns false if one has, or a page cannot be read: then with
- * INSIST the rest is set, and is not sure.
+/* dm_sum_doubt may be called during any I/O.  Returns false if it was, or a page cannot be read.
+ * With INSIST the remaining checksums are still set, but are not sure.
  */
 static bool
 apply (struct dm_sum *s, const struct sum_change *change, uint64_t ticket, bool insist)
@@ -283,8 +284,8 @@ dm_sum_none_was_stale (struct dm_sum *s)
   return none;
 }
 
-/* Settle the doubtful chunks from FIRST on that follow each other.  One thread at a time does that:
- * a second could mark checksums that have been set since the first was done.
+/* Settle the consecutive doubtful chunks from FIRST on.  Only one thread at a time does that: a
+ * second could lower the trust of checksums that have been set since the first was done.
  */
 static void
 settle (struct dm_sum *s, uint64_t first)
@@ -356,8 +357,8 @@ sum_change (struct dm_sum *s, const struct sum_change *change, uint64_t ticket)
   s->journal.changes++;
 }
 
-/* What is not in the journal is safe to lose, and to be undone by a replay: it has only confirmed a
- * checksum, or filled one in.
+/* A change that is not in the journal has only confirmed or filled in a checksum.  So it is safe to
+ * lose, and to be undone by a replay.
  */
 bool
 dm_sum_learn (struct dm_sum *s, uint64_t ticket, const struct dm_sum_run *run, bool replaces)
@@ -539,7 +540,7 @@ dm_sum_fill (struct dm_sum *s, uint64_t ticket, uint64_t first, uint64_t end)
   pthread_mutex_lock (&s->lock);
   if (ticket == s->ticket && first == s->filled && s->current != 0)
     s->filled = end;
-  s->told_lost = s->told_lost && s->filled < s->blocks;
+  s->reported_lost = s->reported_lost && s->filled < s->blocks;
   pthread_mutex_unlock (&s->lock);
 }
 

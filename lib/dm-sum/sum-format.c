@@ -19,7 +19,7 @@
 
 #include "dm-sum/sum-format.h"
 
-/* A header and a record are one sector each, of numbers of 64 bits.  These are their places. */
+/* A header and a record are one sector each, of numbers of 64 bits.  These are their positions. */
 enum { AT_MAGIC = 0, AT_UUID = 6, AT_SEQUENCE = SUM_WORDS, AT_CHECKSUM };
 
 static const struct {

@@ -34,7 +34,7 @@
 /* What the directory says of a page of the table. */
 enum sum_listing {
   SUM_PAGE_UNKNOWN = DM_SUM_UNKNOWN,
-  SUM_PAGE_STORED,                        /* only then does it count what is in its place */
+  SUM_PAGE_STORED,                        /* only then does the stored page count */
   SUM_PAGE_ZERO_EARLIER = DM_SUM_EARLIER, /* all its blocks are zero, with this trust */
   SUM_PAGE_ZERO = DM_SUM_SURE,
 };
@@ -51,7 +51,7 @@ sum_groups (uint64_t blocks)
   return (sum_pages (blocks) + SUM_GROUP - 1) / SUM_GROUP;
 }
 
-/* Where things are in a copy, in pages from its base on.  The journal is at 0. */
+/* Positions in a copy, in pages from its base on.  The journal is at 0. */
 static inline uint64_t
 sum_directory_at (uint64_t group)
 {
@@ -70,12 +70,14 @@ sum_end_at (uint64_t blocks)
   return SUM_JOURNAL_PAGES + sum_groups (blocks) + sum_pages (blocks);
 }
 
-/* Each server has a run, above that of the last.  The sequences of its records begin with that. */
+/* Each start begins a run, with a higher number than the last.  That number is in the upper bits of
+ * the sequences of its records.
+ */
 #define SUM_RUN_SHIFT 32
 
 struct sum_header {
   uint64_t version;
-  uint64_t id;            /* random; new whenever all checksums are taken anew */
+  uint64_t id;            /* random; new whenever all checksums are computed again */
   uint64_t token, before; /* the copy is up to date if dm_log_sums is one of them */
   uint64_t filled;        /* see dm_sum_filled */
   /* Not in version 1: */
@@ -85,7 +87,7 @@ struct sum_header {
   uint64_t weak_below, earlier_below; /* records of runs below these have at most that trust */
   uint64_t journal_pages;             /* how much of its room this run uses */
   uint64_t tail;                      /* the position from which on it has to be replayed */
-  uint64_t cache;                     /* bdev_cache_id, if each write enters this journal first */
+  uint64_t cache;                     /* bdev_cache_id, if this copy is the lead (sum-journal.c) */
   uint64_t journal_seed;              /* random for each run: added to the sequences there */
   uint64_t alone;                     /* see dm_sum_note_alone */
   uint64_t head;                      /* the journal is durable at least up to here */
@@ -106,8 +108,8 @@ extern uint64_t sum_hash (const void *data, size_t length, uint64_t seed);
 /* True if a sector begins like a header. */
 extern bool sum_has_magic (const void *sector);
 
-/* The seeds of the checksums of records make each invalid in any other place, and among any other
- * checksums.  PAGE is where it is, from the base on.
+/* The seed of its checksum makes a record invalid at any other position, and in a table with
+ * another id.  PAGE counts from the base on.
  */
 static inline uint64_t
 sum_seed (uint64_t id, uint64_t page, unsigned int record)
@@ -115,8 +117,8 @@ sum_seed (uint64_t id, uint64_t page, unsigned int record)
   return id + page * SUM_RECORDS + record;
 }
 
-/* A record of the journal is valid in its place whichever run has written it, so that a scrub can
- * tell an old one from damage.  Its sequence says whether it is of this run.
+/* A record of the journal is valid at its position whichever run has written it, so that a scrub
+ * can distinguish an old record from damage.  Its sequence says whether it is of this run.
  */
 static inline uint64_t
 sum_journal_record_seed (uint64_t record)
@@ -124,8 +126,8 @@ sum_journal_record_seed (uint64_t record)
   return record;
 }
 
-/* WORDS has SUM_WORDS elements.  SEQUENCE is at least 1.  Decoding returns that; or 0 if the record
- * is not valid, and then WORDS stays as it was.  WORDS may be NULL for it.
+/* WORDS has SUM_WORDS elements.  SEQUENCE is at least 1.  Decoding returns the sequence; or 0 if
+ * the record is not valid, and then WORDS stays as it was.  For decoding, WORDS may be NULL.
  */
 extern void sum_encode_record (void *record, uint64_t seed, uint64_t sequence,
                                const uint64_t *words);

@@ -3,9 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* I/O to the copies of the checksums, and what follows if it fails.  Each request counts among the
- * users of its copy, so that nobody closes that, or fills it again, while the request may still
- * land.
+/* I/O to the copies of the checksums, and what follows if it fails.  Each request counts as a user
+ * of its copy, so that nobody closes or refills the copy while the request may still land.
  */
 
 #include <config.h>
@@ -85,19 +84,19 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
 {
   struct sum_copy *c = &s->copies[copy];
 
-  if (why != NULL && !c->told && c->region.bdev != NULL && window_is_stale (c->region.bdev))
-    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_place (s, c),
+  if (why != NULL && !c->reported && c->region.bdev != NULL && window_is_stale (c->region.bdev))
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_location (s, c),
             "the checksums beside log copy %s: they are written again, as that copy was out of use",
-            sum_place (s, c));
-  else if (why != NULL && !c->told)
-    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_place (s, c),
-            "the checksums beside log copy %s: %s; %s", sum_place (s, c), why,
+            sum_location (s, c));
+  else if (why != NULL && !c->reported)
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_location (s, c),
+            "the checksums beside log copy %s: %s; %s", sum_location (s, c), why,
             sum_usable (s) == 1UL << copy ?
               "no other copy of them is up to date, so writes fail until they can be written "
               "again, or 'dmioctl log add' gives them another place, or 'dmioctl integrity off' "
               "gives them up" :
               "they are not used until they can be written again");
-  c->told = c->told || why != NULL;
+  c->reported = c->reported || why != NULL;
   c->retry_at = clock_now () + RETRY_NSEC;
   if (s->current & 1UL << copy)
     set_failing (s, 1UL << copy);
@@ -110,24 +109,24 @@ sum_report_damage (struct dm_sum *s, unsigned int copy)
 {
   struct sum_copy *c = &s->copies[copy];
 
-  if (!c->told_damage)
-    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_place (s, c),
+  if (!c->reported_damage)
+    notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_location (s, c),
             "the checksums beside log copy %s: a part of them is damaged or cannot be read, and is "
             "written again; check that disk, and look for more with 'dmioctl scrub start'",
-            sum_place (s, c));
-  c->told_damage = s->repairs = true;
+            sum_location (s, c));
+  c->reported_damage = s->repairs = true;
 }
 
 void
 sum_report_lost (struct dm_sum *s, uint64_t block)
 {
-  if (!s->told_lost)
+  if (!s->reported_lost)
     notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
             "checksums of blocks from offset %" PRIu64 " of the volume on are damaged in all of "
             "their copies: reads of those blocks are not verified until the checksums have been "
             "taken anew from the regions",
             block * DM_SUM_BYTES);
-  s->told_lost = true;
+  s->reported_lost = true;
   s->filled = MIN (s->filled, block);
   sum_void_tickets (s);
 }
@@ -135,13 +134,13 @@ sum_report_lost (struct dm_sum *s, uint64_t block)
 unsigned long
 sum_follow_log (struct dm_sum *s)
 {
-  const char *places[SUM_MAX_COPIES];
+  const char *locations[SUM_MAX_COPIES];
   unsigned long orphans = s->written;
 
-  dm_log_current_places (s->log, places);
+  dm_log_current_places (s->log, locations);
   FOR_EACH_COPY (i, s->written)
     for (unsigned int n = 0; n < SUM_MAX_COPIES && orphans & 1UL << i; n++)
-      if (places[n] == s->copies[i].place && !s->copies[i].displaced)
+      if (locations[n] == s->copies[i].location && !s->copies[i].displaced)
         orphans &= ~(1UL << i);
   if (orphans == 0)
     return 0;
@@ -150,8 +149,8 @@ sum_follow_log (struct dm_sum *s)
   return orphans & s->current;
 }
 
-/* A write that is caught reports no error, so its copy fails here.  The device below a window may
- * have been given up by the log.
+/* A write that is blocked reports no error, so its copy fails here.  The device below a window
+ * (dm-io/window.h) may have been abandoned by the log.
  */
 void
 dm_sum_watch_hangs (struct dm_sum *s, struct hang_watch *watch)
@@ -261,7 +260,7 @@ struct sum_transfer {
   unsigned long *full;       /* see sum_transfer_excuse; or NULL */
   sem_t ended;               /* posted by each part */
   unsigned int unfinished;   /* posts that are still to come */
-  struct sum_transfer *next; /* in given_up */
+  struct sum_transfer *next; /* in the list of abandoned transfers */
 };
 
 struct sum_transfer *
@@ -343,7 +342,7 @@ start_transfer (struct dm_sum *s, struct sum_transfer *t)
 }
 
 /* Wait until all parts have ended, or none has for a while.  Called without the lock, unless all
- * are about to post.
+ * parts are about to post.
  */
 static void
 await_parts (struct sum_transfer *t)
@@ -360,7 +359,7 @@ await_parts (struct sum_transfer *t)
 
 /* Returns the copies with parts that have not ended. */
 static unsigned long
-count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
+count_parts (struct dm_sum *s, struct sum_transfer *t, bool abandoned)
 {
   unsigned long left = 0;
 
@@ -372,7 +371,7 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
     else if (!part->counted) {
       part->counted = true;
       end_request (&s->copies[part->copy], t->op, t->flags);
-      if (part->result.error == 0 || given_up)
+      if (part->result.error == 0 || abandoned)
         continue;
       if (t->full != NULL && bdev_lacks_room (part->result.error) && part->where.bdev->may_fill)
         *t->full |= 1UL << part->copy;
@@ -383,11 +382,11 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool given_up)
   return left;
 }
 
-/* All parts have ended.  The quickest on each copy has met no queue. */
+/* All parts have ended.  The quickest part on each copy has met no queue, so its time counts. */
 static void
 note_times (const struct dm_sum *s, const struct sum_transfer *t)
 {
-  const char *places[SUM_MAX_COPIES];
+  const char *locations[SUM_MAX_COPIES];
   uint64_t nsec[SUM_MAX_COPIES];
   unsigned long done = 0;
 
@@ -398,10 +397,10 @@ note_times (const struct dm_sum *s, const struct sum_transfer *t)
         (done & 1UL << part->copy && nsec[part->copy] <= part->result.nsec))
       continue;
     done |= 1UL << part->copy;
-    places[part->copy] = s->copies[part->copy].place;
+    locations[part->copy] = s->copies[part->copy].location;
     nsec[part->copy] = part->result.nsec;
   }
-  dm_log_note_times (s->log, done, places, nsec);
+  dm_log_note_times (s->log, done, locations, nsec);
 }
 
 void
@@ -416,8 +415,8 @@ sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
       break;
     const unsigned long orphans = sum_follow_log (s);
     if (left != 0 && (left & s->written & ~orphans) == 0) {
-      t->next = s->given_up;
-      s->given_up = t;
+      t->next = s->abandoned;
+      s->abandoned = t;
       return;
     }
   }
@@ -447,7 +446,7 @@ sum_start_flush (struct dm_sum *s, unsigned long copies)
 void
 sum_reap (struct dm_sum *s, bool wait)
 {
-  for (struct sum_transfer **p = &s->given_up, *t; (t = *p) != NULL;)
+  for (struct sum_transfer **p = &s->abandoned, *t; (t = *p) != NULL;)
     if (count_parts (s, t, true) != 0 && !wait)
       p = &t->next;
     else {

@@ -5,12 +5,13 @@
 
 /* The journal is a ring of records with the changes of checksums, in their order (E4).  A write
  * enters it twice: before it reaches a leg, with checksums that are not sure, and when it has
- * ended.  All of the ring is in memory.  The lead copy gets it before each write to the legs, so
- * that it is whole after a crash of the process alone; the others get it before each flush.
+ * ended.  The whole ring is in memory.  One copy, the lead, gets it before each write to the legs,
+ * so that it is complete after a crash of the process alone.  The other copies get it before each
+ * flush.
  *
- * Each record says up to where the legs had flushed when it was written.  A replay takes no
- * checksum behind that for sure, as the leg may have lost the write.  It also says whether the
- * tables and the journal together are certain: then no other checksum is in doubt.
+ * Each record says up to where the legs had flushed when it was written.  A replay takes no later
+ * checksum for sure, as the leg may have lost the write.  A record also says whether the tables and
+ * the journal together are certain: then no other checksum is in doubt.
  */
 
 #include <config.h>
@@ -63,7 +64,7 @@ sum_journal_settled (const struct dm_sum *s)
  * Appending
  */
 
-/* True if it has every write that the legs have not flushed. */
+/* True if the journal has every write that the legs have not flushed. */
 static bool
 has_unflushed (const struct dm_sum *s)
 {
@@ -142,7 +143,7 @@ sum_journal_add (struct dm_sum *s, const struct sum_change *change)
  * Writing
  */
 
-/* Write the next pages to COPIES, which are not busy; HERE: it is one. */
+/* Write the next pages to COPIES, which are not busy.  With HERE there is only one copy. */
 static void
 write_once (struct dm_sum *s, unsigned long copies, bool here)
 {
@@ -255,7 +256,9 @@ merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
   return ok;
 }
 
-/* The number of the first record that is missing, or follows an open one: then *LAST is that. */
+/* Returns the number of the first record that is missing, or follows an open record.  In the second
+ * case *LAST is that open record.
+ */
 static uint64_t
 find_end (const struct replay *r, const struct record **last)
 {
@@ -274,7 +277,7 @@ struct bounds {
 
 /* False if the record has something that no server can have written. */
 static bool
-replay_record (struct dm_sum *s, const struct record *record, struct bounds bounds, bool whole,
+replay_record (struct dm_sum *s, const struct record *record, struct bounds bounds, bool complete,
                void (*apply) (struct dm_sum *s, const struct sum_change *change))
 {
   const uint64_t base = (record->number - 1) * STRIDE, used = record->words[AT_USED];
@@ -293,8 +296,8 @@ replay_record (struct dm_sum *s, const struct record *record, struct bounds boun
       continue;
     change.run.n = MIN (change.run.n, s->blocks - change.run.first);
     change.unflushed = base + at >= bounds.flushed && !(words[0] & ENTRY_DURABLE);
-    change.synced = whole && base + at < bounds.synced;
-    if (!whole) /* a change that is lost may have replaced it, also in a chunk that is clean */
+    change.synced = complete && base + at < bounds.synced;
+    if (!complete) /* a lost change may have replaced it, even in a clean chunk */
       change.run.trust = MIN (change.run.trust, DM_SUM_WEAK);
     apply (s, &change);
   }
@@ -323,8 +326,8 @@ sum_journal_unflushed (struct dm_sum *s,
   return ok;
 }
 
-/* A power cut leaves gaps only behind what was flushed.  Any other is damage, and then checksums
- * may be older than flushed data.
+/* A power cut leaves gaps only behind what was flushed.  Any other gap is damage, and then
+ * checksums may be older than flushed data.
  */
 enum dm_sum_trust
 sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned long kept,
@@ -333,31 +336,32 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   struct replay r = { header, header->journal_pages * SUM_RECORDS, NULL };
   const struct record *last;
   uint64_t flushed = 0;
-  bool whole = false;
+  bool complete = false;
 
   r.records = g_new0 (struct record, r.size);
   FOR_EACH_COPY (i, kept)
-    whole = merge_copy (s, &r, i);
+    complete = merge_copy (s, &r, i);
   find_end (&r, &last);
   const bool is_kept = last != NULL;
   const bool certain = is_kept && last->words[AT_FLAGS] & FLAG_CERTAIN;
 
   FOR_EACH_COPY (i, s->current & ~kept)
-    whole = merge_copy (s, &r, i) || whole;
+    complete = merge_copy (s, &r, i) || complete;
   const uint64_t end = find_end (&r, &last);
   /* The lead has a record before its header names it; other copies get theirs with a flush. */
-  whole = whole && (kept != s->current || end > header->tail / STRIDE);
+  complete = complete && (kept != s->current || end > header->tail / STRIDE);
   for (uint64_t i = 0; i < r.size; i++)
     flushed = MAX (flushed, r.records[i].words[AT_FLUSHED]);
-  whole = (whole || last != NULL) &&
-          MAX (flushed, header->head) <= (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
-                                                         MAX (end * STRIDE, header->tail));
+  complete =
+    (complete || last != NULL) &&
+    MAX (flushed, header->head) <=
+      (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] : MAX (end * STRIDE, header->tail));
   g_assert (r.size > 0); /* see sum_decode_header */
   const struct bounds bounds = { header->tail, flushed, header->synced };
 
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
-    whole = replay_record (s, &r.records[i % r.size], bounds, whole, apply) && whole;
+    complete = replay_record (s, &r.records[i % r.size], bounds, complete, apply) && complete;
   g_free (r.records);
-  s->was_kept = is_kept && whole;
-  return !whole ? DM_SUM_WEAK : certain ? DM_SUM_SURE : DM_SUM_EARLIER;
+  s->was_kept = is_kept && complete;
+  return !complete ? DM_SUM_WEAK : certain ? DM_SUM_SURE : DM_SUM_EARLIER;
 }

@@ -5,10 +5,11 @@
 
 /* What a start believes of the copies of the checksums (E3, E4).
  *
- * Those that have the log's token are up to date.  Their journal is replayed; unless the lead has
- * kept its cache, and was certain, the checksums of what may have been written lately are in doubt
- * (E7).  Checksums that have lapsed, as when no copy is up to date, are still evidence, but weak
- * (E6).  Then a new run begins, with a new token.
+ * The copies that have the log's token are up to date, and their journal is replayed.  The
+ * checksums of blocks that may have been written lately are in doubt (E7), unless the lead copy has
+ * kept its cache and its journal was certain.  Checksums that may have missed writes (lapsed), as
+ * when no copy is up to date, are still evidence, but weak (E6).  Then a new run begins, with a new
+ * token.
  */
 
 #include <config.h>
@@ -20,12 +21,12 @@
 
 struct found {
   unsigned long valid, unread; /* copies with a header; those that may have one */
-  unsigned long in_use;        /* their copies of the log are */
+  unsigned long in_use;        /* their copies of the log are in use */
   struct sum_header headers[SUM_MAX_COPIES];
 };
 
 static void
-look_at (struct dm_sum *s, struct found *f, unsigned int copy)
+read_header (struct dm_sum *s, struct found *f, unsigned int copy)
 {
   unsigned char page[SUM_PAGE];
   g_autofree char *error = NULL;
@@ -42,9 +43,9 @@ look_at (struct dm_sum *s, struct found *f, unsigned int copy)
     f->valid |= 1UL << copy;
 }
 
-/* Look at those whose copies of the log are IN_USE, or at the others. */
+/* Read the headers of the copies whose copies of the log are IN_USE, or of the other copies. */
 static void
-look_at_all (struct dm_sum *s, struct found *f, bool in_use)
+read_headers (struct dm_sum *s, struct found *f, bool in_use)
 {
   struct dm_log_copy_status status;
 
@@ -55,7 +56,7 @@ look_at_all (struct dm_sum *s, struct found *f, bool in_use)
     if (copy < 0)
       continue;
     f->in_use |= in_use ? 1UL << copy : 0;
-    look_at (s, f, copy);
+    read_header (s, f, copy);
   }
 }
 
@@ -89,8 +90,8 @@ find_newest (const struct found *f, unsigned long copies)
   return newest;
 }
 
-/* Those of COPIES that belong to HEADER.  One of version 1 that has lost its end would say that
- * those blocks are zero.
+/* Returns the COPIES that belong to HEADER.  A truncated copy of version 1 is left out, since it
+ * would say that the missing blocks are zero.
  */
 static unsigned long
 find_alike (const struct dm_sum *s, const struct found *f, unsigned long copies,
@@ -173,7 +174,7 @@ next_run (uint64_t last, bool lapsed)
   return (last / 3 + 1) * 3 + (lapsed ? 2 : 0);
 }
 
-/* False if they cannot be read. */
+/* False if the tables cannot be read. */
 static bool
 load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
              const struct sum_header *header, const struct dm_sum_past *past)
@@ -240,7 +241,7 @@ refuse_unread (struct dm_sum *s, unsigned long unread, char **error)
     "the checksums beside log copy %s cannot be read, and no other copy of them is up to date; see "
     "to that disk or file, or say degraded=yes to start without them (they are taken anew from "
     "the regions), or integrity=off",
-    s->copies[__builtin_ctzl (unread)].place);
+    s->copies[__builtin_ctzl (unread)].location);
   return false;
 }
 
@@ -255,7 +256,7 @@ sum_begin_run (struct dm_sum *s)
   const uint64_t lapses = s->lapses;
 
   if (sum_usable (s) != 0 && sum_sync_headers (s, true)) {
-    s->lapses_mended = lapses;
+    s->lapses_repaired = lapses;
     s->token_is_stale = !sum_is_ready (s);
     if (s->upgraded)
       sum_end_upgrade (s);
@@ -265,7 +266,7 @@ sum_begin_run (struct dm_sum *s)
 }
 
 static void
-tell_none (struct dm_sum *s, const char *what)
+report_none (struct dm_sum *s, const char *what)
 {
   notice (dm_log_sink (s->log), NOTICE_SUMS_LOST, -1, NULL,
           "no copy of the checksums %s: reads are not verified until the checksums have been taken "
@@ -278,9 +279,9 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
 {
   const uint64_t token = dm_log_sums (s->log);
 
-  look_at_all (s, f, true);
+  read_headers (s, f, true);
   if (having_token (f, token) == 0)
-    look_at_all (s, f, false);
+    read_headers (s, f, false);
   unsigned long copies = having_token (f, token);
   const bool is_outdated = copies == 0;
 
@@ -296,7 +297,7 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
 
   copies = header == NULL ? 0 : find_alike (s, f, copies, header);
   if (is_outdated || copies == 0)
-    tell_none (s, "is up to date");
+    report_none (s, "is up to date");
   if (copies == 0)
     return true;
   if (is_old && !upgrade (s, copies, header, past.lapsed, error))
@@ -304,7 +305,7 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
   if (!is_old && !load_tables (s, f, copies, header, &past)) {
     sum_drop_copies (s, s->written);
     if (past.degraded)
-      tell_none (s, "that is up to date can be read");
+      report_none (s, "that is up to date can be read");
     return past.degraded || refuse_unread (s, copies, error);
   }
   s->limited = past.lapsed;

@@ -21,10 +21,10 @@
  * sum-load.c       what a start believes
  * sum-start.c      the start and the end; on and off; growth
  *
- * Locks, in this order: tending, lock, and the log's own.  Functions here are called and return
- * with lock; "I/O" in a comment means that they release it meanwhile.  A client takes tending only
- * if a copy has failed, or the journal or the cache is full.  Who has it gives up requests to a
- * copy that goes out of use, so that a disk which hangs can be failed.
+ * Locks, in this order: maintenance, lock, and the log's own.  Functions here are called and return
+ * with lock; "I/O" in a comment means that they release it meanwhile.  A client takes maintenance
+ * only if a copy has failed, or the journal or the cache is full.  Its holder abandons requests to
+ * a copy that goes out of use, so that a disk which hangs can be failed.
  */
 
 #ifndef DMIO_SUM_PRIVATE_H
@@ -47,35 +47,35 @@
 struct sum_page {
   uint64_t index;
   bool cached;       /* it is in the table; else it is free, unless it is being read */
-  bool reading;      /* the thread that does that owns the rest */
+  bool reading;      /* the reading thread owns the other fields */
   bool used;         /* lately: it is not the next to be replaced */
   bool dirty;        /* it has to be written */
-  bool unsynced;     /* it has been, but not durably: so it stays in memory */
+  bool unsynced;     /* it was written, but is not durable: so it stays in memory */
   bool is_new;       /* no sync has stored it yet */
   bool unstored;     /* it is new, and has found no room: so it stays in memory */
   uint64_t sequence; /* the highest of its records on any copy */
-  uint64_t stored;   /* a hash of the rest as all copies have it; 0: some may have another */
+  uint64_t stored;   /* a hash of the contents that all copies have; 0: they may differ */
   uint64_t values[SUM_PER_PAGE];
   uint8_t trust[SUM_PER_PAGE];
 };
 
 struct sum_copy {
-  const char *place;       /* of its copy of the log, the log's own string */
+  const char *location;    /* of its copy of the log, the log's own string */
   struct io_region region; /* bdev NULL: it is not open */
   uint64_t base, cache;    /* see struct sum_header */
   unsigned int users;      /* requests to it, and threads that open or close it */
   uint64_t retry_at;       /* clock_now: it is not opened again before that */
-  bool closing;            /* by a thread that need not have tending */
+  bool closing;            /* by a thread that need not hold maintenance */
   bool held_open;          /* it is not used, but open: see bdev_is_locked_out */
-  bool impossible;         /* the store can have none for this place */
+  bool impossible;         /* the store can have no copy at this location */
   bool displaced;          /* its file was deleted, replaced or truncated */
   bool unflushed;          /* a change without FUA has ended since its last flush began */
-  bool told;               /* that it has failed; it has not been up to date since */
-  bool told_damage;        /* that it is damaged; it has not been repaired since */
+  bool reported;           /* its failure was reported, and it has not been up to date since */
+  bool reported_damage;    /* its damage was reported, and has not been repaired since */
 
   bool journal_busy;        /* a thread is writing its journal */
-  uint64_t journal_version; /* that it has; */
-  uint64_t journal_at;      /* and the record from which on it lacks something */
+  uint64_t journal_version; /* the version of the journal that it has */
+  uint64_t journal_at;      /* the first record of which it lacks something */
 };
 
 /* A position is 64 times the number of a record, counted from the start of the run, plus a word. */
@@ -88,11 +88,11 @@ struct sum_journal {
   bool live;        /* the headers are of this run, so it may be stored */
   bool overflowed;  /* a change has found no room */
 
-  uint64_t durable;   /* all copies have flushed it up to here */
-  uint64_t flushed;   /* the legs have flushed all writes that had ended here */
-  uint64_t forced_at; /* the tail has passed writes, up to here, that were not flushed; */
-  uint64_t forced, forced_flushed; /* how often; and how often before the last flush of the legs */
-  uint64_t changes, durable_changes; /* of those that a flush has to cover: all, and durable ones */
+  uint64_t durable;                  /* all copies have flushed it up to here */
+  uint64_t flushed;                  /* the legs have flushed all writes that had ended here */
+  uint64_t forced_at;                /* the tail has passed unflushed writes up to here */
+  uint64_t forced, forced_flushed;   /* how often; and how often before the legs' last flush */
+  uint64_t changes, durable_changes; /* that a flush has to cover: all, and the durable ones */
   GQueue writes;                     /* that are in flight, the oldest first */
 };
 
@@ -106,7 +106,7 @@ struct dm_sum {
    */
   pthread_mutex_t maintenance;
   uint64_t cursor;           /* the next page for the copy that is being filled */
-  struct sum_digests *found; /* of pages that it has already; or NULL */
+  struct sum_digests *found; /* digests of the pages that it has already; or NULL */
   uint64_t token, token_before;
   uint64_t idle_head;       /* of the journal, at the last sync or sum_maintain */
   struct sum_header header; /* of the last sync, but for the tokens */
@@ -114,7 +114,7 @@ struct dm_sum {
   pthread_mutex_t lock; /* owns the rest; never held over I/O */
   pthread_cond_t idle;  /* a page or a journal is no longer busy, or a copy has failed */
   uint64_t ticket;      /* atomic to read: see dm_sum_ticket */
-  uint64_t blocks;      /* of the volume; changed also under tending */
+  uint64_t blocks;      /* of the volume; changed under both locks */
   uint64_t id, filled, run, weak_below, earlier_below; /* see struct sum_header */
   uint64_t sequence;                                   /* of the records that this sync writes */
   bool on;                                             /* atomic to read */
@@ -122,7 +122,7 @@ struct dm_sum {
   bool alone, exact;                                   /* see dm_sum_note_alone, dm_sum_is_exact */
   bool upgraded, limited; /* by this start: from version 1; to less trust */
   bool none_stale;        /* see dm_sum_none_was_stale */
-  bool token_is_stale;    /* one of the lapses was of a copy, not only of the room in the journal */
+  bool token_is_stale;    /* a lapse was of a copy, not only of room in the journal */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
   bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
 
@@ -133,44 +133,44 @@ struct dm_sum {
                            * when a sync has succeeded on another copy (E5). */
   unsigned long headless; /* of those in current, one that has no header yet */
   unsigned long opening;  /* copies that are open, and may be about to be used */
-  unsigned long lead;     /* the one of them whose journal each write enters first */
+  unsigned long lead;     /* the current copy whose journal each write enters first */
   /* How often copies that have the token may have missed something, and for how many of these a
    * sync has made up.  Writes wait while they differ.
    */
-  uint64_t lapses, lapses_mended;
+  uint64_t lapses, lapses_repaired;
   uint64_t retry_at;  /* clock_now: the next try while all copies are failing */
   uint64_t synced_at; /* clock_now: when the last sync began */
-  struct sum_transfer *given_up;
+  struct sum_transfer *abandoned;
   struct sum_journal journal;
 
-  /* A bit for each chunk: its checksums may seem sure, and are not.  They are marked before any of
-   * them is used, and before the chunk becomes clean.
+  /* A bit for each chunk whose checksums may seem sure in the table, and are not.  The chunk is
+   * settled, by lowering their trust, before any of them is used, and before it becomes clean.
    */
   uint64_t *doubtful;
   uint64_t num_doubtful;
   GArray *suspects;         /* which blocks of them: see sum-suspects.c */
   bool suspects_are_recent; /* they are the recent set of the start */
   bool defers;       /* chunks that are not reconciled are settled only when they have to be */
-  bool settling;     /* a thread is marking some */
+  bool settling;     /* a thread is settling chunks */
   uint64_t *lacking; /* a bit for each chunk: see dm_sum_next_lacking */
   uint64_t num_lacking;
-  uint64_t lacks;     /* how often one was set */
+  uint64_t lacks;     /* how often a bit was set */
   GHashTable *before; /* see struct dm_sum_entry; by block */
 
   uint64_t *directory;    /* an enum sum_listing for each page */
-  uint8_t *group_changed; /* for each of its pages: it has to be written */
+  uint8_t *group_changed; /* for each page of the directory: it has to be written */
 
   GPtrArray *pages;                   /* more than max_pages only while all have to be written */
   unsigned int max_pages;             /* does not change */
-  unsigned int hand;                  /* where the search for one to replace goes on */
+  unsigned int hand;                  /* where the search for a page to replace goes on */
   unsigned int held;                  /* so many, from the first on, are dirty or unsynced */
   unsigned int num_dirty;             /* pages that are dirty */
-  bool told_lost;                     /* since all were last filled in */
-  bool repairs;                       /* some are so since a copy is damaged */
+  bool reported_lost;                 /* a loss was reported since all were last filled in */
+  bool repairs;                       /* a sync is due, since a copy is damaged */
   uint64_t unread_since, unread_last; /* clock_now: reads of pages have kept failing */
   GHashTable *table;                  /* pages that are cached, by their index */
-  /* Changes of pages that could not be read, as dirty pages, by their index.  Where one has no
-   * value, its trust is the most that the stored checksum keeps.
+  /* Changes to pages that could not be read, as dirty pages, by their index.  For a block without a
+   * value, the trust is an upper limit for the stored checksum.
    */
   GHashTable *pending;
 
@@ -179,8 +179,8 @@ struct dm_sum {
   uint64_t reserved;      /* pages that dm_sum_reserve_some has dealt with */
   uint64_t unstored_from; /* no block before it has been unstored since all had room */
   unsigned int num_unstored;
-  bool lacks_room;            /* one that is needed has found none twice */
-  bool has_dropped;           /* some such pages were forgotten */
+  bool lacks_room;            /* a page that is needed has twice found no room */
+  bool has_dropped;           /* some unstored pages were forgotten */
   uint64_t unstored_retry_at; /* clock_now */
 };
 
@@ -193,7 +193,7 @@ sum_usable (const struct dm_sum *s)
 static inline bool
 sum_is_ready (const struct dm_sum *s)
 {
-  return s->lapses == s->lapses_mended;
+  return s->lapses == s->lapses_repaired;
 }
 
 static inline void
@@ -239,7 +239,7 @@ sum_in_page (uint64_t first, uint64_t n)
 }
 
 /*----------------------------------------------------------------------
- * sum-io.c.  Places are in pages from the base of a copy on, or SUM_HEADER.
+ * sum-io.c.  Positions are in pages from the base of a copy on, or SUM_HEADER.
  */
 
 #define SUM_HEADER (UINT64_MAX / 2)
@@ -248,16 +248,16 @@ sum_in_page (uint64_t first, uint64_t n)
 extern uint64_t sum_random (void);
 /* Take a page out of the table.  A thread that is reading it finds that out afterwards. */
 extern void sum_uncache (struct dm_sum *s, struct sum_page *page);
-/* A copy has missed something.  WHY is told, unless it is NULL. */
+/* A copy has missed a change.  WHY is reported, unless it is NULL. */
 extern void sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why);
-/* Stop using these copies.  Another has to be current, unless none of them is. */
+/* Stop using these copies.  If any of them is current, another copy has to be current, too. */
 extern void sum_drop_copies (struct dm_sum *s, unsigned long copies);
 /* Part of a copy is not valid, and will be written again. */
 extern void sum_report_damage (struct dm_sum *s, unsigned int copy);
 /* Checksums from this block on are valid on no copy, and have to be taken from the legs. */
 extern void sum_report_lost (struct dm_sum *s, uint64_t block);
-/* Stop writing the copies whose copies of the log are not in use, and return those that stay as
- * they are the last.  The log there would not know that a chunk is dirty.
+/* Stop writing the copies whose copies of the log are not in use, since those would not know that a
+ * chunk is dirty.  Returns such copies that stay because they are the last.
  */
 extern unsigned long sum_follow_log (struct dm_sum *s);
 
@@ -270,9 +270,8 @@ extern int sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64
 /* I/O.  The next read of these pages comes from the medium. */
 extern void sum_drop_cache (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n);
 
-/* Requests that run at once, in other threads, on a buffer of so many PAGES.  sum_transfer_add
- * makes one for each of COPIES, of N pages from page FROM of the buffer on.  The last two do I/O.
- * sum_transfer_end frees it; by then each request has succeeded or its copy has failed.
+/* A transfer is a set of requests that run at once, in other threads, on a buffer of so many PAGES.
+ * sum_transfer_add adds a request for each of COPIES, of N pages from page FROM of the buffer on.
  */
 extern struct sum_transfer *sum_transfer_new (enum dm_io_op op, unsigned int flags, size_t pages);
 extern unsigned char *sum_transfer_page (struct sum_transfer *t, size_t page);
@@ -288,7 +287,7 @@ extern void sum_transfer_end (struct dm_sum *s, struct sum_transfer *t);
 extern void sum_transfer_run (struct dm_sum *s, struct sum_transfer *t);
 /* I/O.  Begin to flush these copies. */
 extern struct sum_transfer *sum_start_flush (struct dm_sum *s, unsigned long copies);
-/* Free the transfers that were given up and have ended.  With WAIT, which does I/O, all. */
+/* Free the abandoned transfers that have ended.  With WAIT, which does I/O, free all. */
 extern void sum_reap (struct dm_sum *s, bool wait);
 
 /*----------------------------------------------------------------------
@@ -307,16 +306,16 @@ extern uint64_t sum_count_listed (const struct dm_sum *s, uint64_t first, uint64
                                   unsigned int listings);
 /* Make room for so many blocks, whose new pages are UNKNOWN.  False: no memory. */
 extern bool sum_directory_resize (struct dm_sum *s, uint64_t blocks);
-/* All of it has to be written; with FORGET, all pages become UNKNOWN first. */
+/* The whole directory has to be written.  With FORGET, all pages become UNKNOWN first. */
 extern void sum_directory_renew (struct dm_sum *s, bool forget);
-/* I/O.  Read what the copies have for so many blocks; if they have LAPSED, no page is surely zero.
- * False if a part can be read on none.
+/* I/O.  Read the directory for so many blocks.  If the checksums have LAPSED, no page is surely
+ * zero.  False if a part can be read on no copy.
  */
 extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed);
-/* What has changed, to be written by the second function, which does I/O and frees it. */
+/* Take a snapshot of the changed pages.  The second function writes it (I/O), and frees it. */
 extern GArray *sum_directory_snapshot (struct dm_sum *s);
 extern void sum_directory_write (struct dm_sum *s, GArray *snapshot);
-/* Give a page another listing in that alone. */
+/* Give a page another listing in the snapshot alone. */
 extern void sum_directory_amend (struct dm_sum *s, GArray *snapshot, uint64_t page,
                                  enum sum_listing listing);
 
@@ -324,23 +323,26 @@ extern void sum_directory_amend (struct dm_sum *s, GArray *snapshot, uint64_t pa
  * sum-room.c
  */
 
-/* I/O, with tending, for copies whose journal nobody writes.  The first two return false if there
- * is no room: for the directory of so many BLOCKS; for that and one page of the journal.
- * MAY_SHORTEN: the journal has no changes, and gets as many pages as there is room for.
+/* I/O, with maintenance, for copies whose journal nobody writes.  Reserve room for the directory of
+ * so many BLOCKS; for the directory and one page of the journal; and for the journal.  The first
+ * two return false if there is none.  MAY_SHORTEN: the journal has no changes, and may be cut to
+ * the room that there is.
  */
 extern bool sum_reserve_directory (struct dm_sum *s, unsigned int copy, uint64_t blocks);
 extern bool sum_reserve_least (struct dm_sum *s, unsigned int copy);
 extern void sum_reserve_journal (struct dm_sum *s, unsigned long copies, bool may_shorten);
 /* I/O.  Reserve the pages that a write is going to need, if there is room. */
 extern void sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run);
-/* I/O.  Until that cannot overwrite a page any more that is STORED now. */
+/* I/O.  Wait until no reservation can overwrite a page that is STORED now. */
 extern void sum_await_reservations (struct dm_sum *s);
-/* PAGE was written, but the copies in FULL had no room: they fail, or it is unstored. */
+/* PAGE was written, but the copies in FULL had no room: they fail, or the page becomes unstored. */
 extern void sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full);
-/* Before a snapshot of the directory, with NULL; and with it, once the pages are written. */
+/* Call this with NULL before a snapshot of the directory, and with the snapshot once the pages are
+ * written.
+ */
 extern void sum_relist_unstored (struct dm_sum *s, GArray *snapshot);
-/* With tending, after a sync.  Forget unstored pages if they are too many; and have those taken
- * anew when there is room.
+/* With maintenance, after a sync.  Forget unstored pages if they are too many, and have their
+ * checksums computed again when there is room.
  */
 extern void sum_limit_unstored (struct dm_sum *s);
 
@@ -348,24 +350,24 @@ extern void sum_limit_unstored (struct dm_sum *s);
  * sum-cache.c.  A page that is returned stays until the lock is released.
  */
 
-/* I/O.  A page that is STORED; NULL if no copy can be read.  If that goes on for a minute, its
- * checksums are given up.  If all copies were truncated that is at once, and it may be UNKNOWN
- * then.
+/* I/O.  Returns a page that is STORED; NULL if no copy can be read.  If that lasts for a minute,
+ * its checksums are discarded.  If all copies were truncated they are at once, and the page may be
+ * UNKNOWN then.
  */
 extern struct sum_page *sum_get_page (struct dm_sum *s, uint64_t index);
-/* I/O.  Any page, which is STORED from now on.  If it cannot be read: with INSIST the result is
- * a page of pending, else NULL.  So it is if no copy is current.
+/* I/O.  Returns any page, which is STORED from now on.  If it cannot be read, the result is a page
+ * of s->pending with INSIST, and else NULL.  It is also NULL if no copy is current.
  */
 extern struct sum_page *sum_store_page (struct dm_sum *s, uint64_t index, bool insist);
-/* It has to be written; with the second, unless it changes back before the next sync. */
+/* The page has to be written; after sum_set_changed only if it still differs at the next sync. */
 extern void sum_set_dirty (struct dm_sum *s, struct sum_page *page);
 extern void sum_set_changed (struct dm_sum *s, struct sum_page *page);
 /* Encode a page for SUM_PAGE bytes at DATA. */
 extern void sum_encode_page (const struct dm_sum *s, const struct sum_page *page,
                              unsigned char *data);
-/* I/O, with tending.  Afterwards no change is pending that was before, unless no copy is usable. */
+/* I/O, with maintenance.  Apply the changes that are pending, unless no copy is usable. */
 extern void sum_end_pending (struct dm_sum *s);
-/* I/O, with tending.  Write all pages that are dirty; and then say whether they are durable. */
+/* I/O, with maintenance.  Write all dirty pages; afterwards, say whether they are durable. */
 extern void sum_write_dirty (struct dm_sum *s);
 extern void sum_end_writing (struct dm_sum *s, bool durable);
 extern void sum_forget_pages (struct dm_sum *s);
@@ -374,12 +376,14 @@ extern void sum_forget_pages (struct dm_sum *s);
  * sum-journal.c
  */
 
-/* A change of checksums.  With LIMIT the run has no values, and their trust is at most its own. */
+/* A change of checksums.  With LIMIT the run has no values, and only limits the trust of its
+ * blocks.
+ */
 struct sum_change {
   struct dm_sum_run run;
   bool limit;
-  bool durable; /* the legs have it so */
-  /* Only in a replay: the legs may not have it so; the tables have it already. */
+  bool durable; /* the data is durable on the legs */
+  /* Only in a replay: the legs may have lost the data; the tables have the change already. */
   bool unflushed, synced;
 };
 
@@ -388,19 +392,18 @@ struct sum_change {
  */
 extern bool sum_journal_try (struct dm_sum *s, const struct sum_change *change);
 extern void sum_journal_add (struct dm_sum *s, const struct sum_change *change);
-/* How many of its records are in use, and how many there are room for. */
+/* How many records of the journal are in use, and how many it has room for. */
 extern uint64_t sum_journal_used (const struct dm_sum *s, uint64_t tail);
 extern uint64_t sum_journal_size (const struct dm_sum *s);
-/* The position before which all writes that had begun have ended; and the legs have flushed them.
- */
+/* The position before which all writes have ended; and that before which they are also flushed. */
 extern uint64_t sum_journal_ended (const struct dm_sum *s);
 extern uint64_t sum_journal_settled (const struct dm_sum *s);
-/* Call APPLY for the changes from there on.  False if the journal does not have them all. */
+/* Call APPLY for the changes from the settled position on.  False if the journal lacks some. */
 extern bool sum_journal_unflushed (struct dm_sum *s,
                                    void (*apply) (struct dm_sum *s,
                                                   const struct sum_change *change));
-/* I/O.  When it returns, COPIES have all that is appended now, not durably, or have failed.  With
- * HERE local ones are written in this thread, which is quicker, and cannot be given up.
+/* I/O.  On return, COPIES have all that is appended now, not durably, or have failed.  With HERE,
+ * local copies are written in this thread, which is quicker, but cannot be abandoned.
  */
 extern void sum_journal_write (struct dm_sum *s, unsigned long copies, bool here);
 /* I/O.  Call APPLY for each change that the copies have from the tail of HEADER on.  KEPT: the
@@ -417,19 +420,19 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
 /* I/O.  Make a change in memory, not in the journal.  If TICKET is void, what is set is not sure.
  */
 extern void sum_apply (struct dm_sum *s, const struct sum_change *change, uint64_t ticket);
-/* I/O.  The same in both. */
+/* I/O.  The same in memory and in the journal. */
 extern void sum_change (struct dm_sum *s, const struct sum_change *change, uint64_t ticket);
 /* I/O.  Remember the checksums that the blocks of RUN have now: see struct dm_sum_entry. */
 extern void sum_keep_before (struct dm_sum *s, const struct dm_sum_run *run);
 /* I/O, at a start.  The checksums of dirty chunks may be older than flushed data. */
 extern void sum_weaken_dirty (struct dm_sum *s);
-/* At a start.  Those of the suspects in dirty chunks are not sure, nor those of the RECENT blocks
- * there, unless that is NULL.
+/* At a start.  In dirty chunks, the checksums of the suspect blocks are not sure, nor those of the
+ * RECENT blocks, which may be NULL.
  */
 extern void sum_doubt_recent (struct dm_sum *s, const GArray *recent);
 /* See dm_sum_doubt and sum_suspects_add. */
 extern void sum_doubt_dirty (struct dm_sum *s, bool unflushed_only);
-/* I/O.  Mark the checksums of some doubtful chunks.  False if there are none, or all can wait. */
+/* I/O.  Settle some doubtful chunks.  False if there are none, or all can wait. */
 extern bool sum_settle_some (struct dm_sum *s);
 /* I/O.  The volume had so many blocks, and has s->blocks now. */
 extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
@@ -442,7 +445,8 @@ extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
  * UNFLUSHED_ONLY is set and the journal knows them.
  */
 extern void sum_suspects_add (struct dm_sum *s, bool unflushed_only);
-/* Set *FIRST and *N to the next of them from *FIRST on and before END.  False if there are none. */
+/* Set *FIRST and *N to the next suspects from *FIRST on and before END.  False if there are none.
+ */
 extern bool sum_suspects_next (const struct dm_sum *s, uint64_t *first, uint64_t *n, uint64_t end);
 /* At a start: add the blocks of a change; and at last the RECENT ones, which may be NULL. */
 extern void sum_suspects_add_change (struct dm_sum *s, const struct sum_change *change);
@@ -451,44 +455,45 @@ extern void sum_suspects_reset (struct dm_sum *s);
 extern void sum_suspects_free (struct dm_sum *s);
 
 /*----------------------------------------------------------------------
- * sum-sync.c.  With tending; I/O.  They return false if no copy has taken it.
+ * sum-sync.c.  With maintenance; I/O.  They return false if no copy could be written.
  */
 
 /* Only the pages and the directory. */
 extern bool sum_sync_tables (struct dm_sum *s);
 /* The headers, too, with a new token if NEW_TOKEN is set: the caller gives that to the log. */
 extern bool sum_sync_headers (struct dm_sum *s, bool new_token);
-/* All that, so that writes can go on unless another copy fails meanwhile. */
+/* A complete sync.  Writes can then go on, unless another copy has failed meanwhile. */
 extern bool sum_sync (struct dm_sum *s);
-/* It is time for a sync.  Needs no tending, and does no I/O. */
+/* True if it is time for a sync.  Does not need maintenance, and does no I/O. */
 extern bool sum_is_crowded (const struct dm_sum *s);
 
 /*----------------------------------------------------------------------
- * sum-digests.c.  With tending, for the copy that is being filled.
+ * sum-digests.c.  With maintenance, for the copy that is being filled.
  */
 
-/* I/O.  Does it still have the header of these checksums, of whatever age? */
+/* I/O.  True if the copy still has a header of these checksums, of whatever age. */
 extern bool sum_digests_begin (struct dm_sum *s, unsigned int copy);
-/* I/O.  Ask it for the digest of this PAGE of the table, unless that is known or cannot be. */
+/* I/O.  Ask the copy for the digest of this PAGE of the table, unless that is known or impossible.
+ */
 extern void sum_digests_fetch (struct dm_sum *s, unsigned int copy, uint64_t page);
-/* True if it surely has DATA there. */
+/* True if the copy surely has DATA in that page. */
 extern bool sum_digests_match (const struct dm_sum *s, uint64_t page, const unsigned char *data);
 extern void sum_digests_end (struct dm_sum *s);
 
 /*----------------------------------------------------------------------
- * sum-copies.c.  I/O; with tending, but for the last two.
+ * sum-copies.c.  I/O; with maintenance, but for the last two.
  */
 
-/* The number of the copy for this place of the log, or -1 if there are too many. */
-extern int sum_find_copy (struct dm_sum *s, const char *place);
+/* The number of the copy for this location of the log, or -1 if there are too many. */
+extern int sum_find_copy (struct dm_sum *s, const char *location);
 
-/* Where the copy of the log beside C is now. */
+/* The present location of the copy of the log to which C belongs. */
 static inline const char *
-sum_place (const struct dm_sum *s, const struct sum_copy *c)
+sum_location (const struct dm_sum *s, const struct sum_copy *c)
 {
-  const char *now = dm_log_place_now (s->log, c->place);
+  const char *now = dm_log_place_now (s->log, c->location);
 
-  return now != NULL ? now : c->place;
+  return now != NULL ? now : c->location;
 }
 /* Open a copy if it is not open, and make it large enough for so many PAGES.  Returns what the
  * store does.
@@ -503,7 +508,7 @@ extern bool sum_make_ready (struct dm_sum *s);
 extern void sum_erase_headers (struct dm_sum *s, unsigned long copies);
 
 /*----------------------------------------------------------------------
- * sum-upgrade.c, sum-load.c.  With tending; I/O.  False with a message in *ERROR.
+ * sum-upgrade.c, sum-load.c.  With maintenance; I/O.  False with a message in *ERROR.
  */
 
 /* COPIES, which are open, are up to date and of version 1, with this HEADER: give them tables of

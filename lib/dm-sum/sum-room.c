@@ -3,16 +3,16 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* E10: the checksums go on while the file system of their copies is full.
+/* The checksums go on working while the file system of their copies is full (E10).
  *
  * The journal and the directory get their room when a copy is made, or at a start.  A page of the
- * table gets it just before the first write of data to its blocks: so a thin volume has a thin
- * table, and its data cannot take the room of its checksums.  A volume that has all of its room has
- * all pages reserved, in the background.
+ * table gets its room just before the first write of data to its blocks: so a thin volume has a
+ * thin table, and its data cannot take the room of its checksums.  For a fully allocated volume all
+ * pages are reserved, in the background.
  *
- * A page that finds no room all the same is *unstored*.  It stays in memory, and the directory on
- * the copies claims no more of it than it can without the page.  If the server ends meanwhile, the
- * next one takes those checksums from the legs.
+ * A page that still finds no room is unstored.  It stays in memory, and the directory on the copies
+ * claims only what it can without the page.  If the server ends meanwhile, the next server takes
+ * those checksums from the legs.
  */
 
 #include <config.h>
@@ -29,7 +29,7 @@
 /* So many pages are reserved by one request. */
 #define BATCH 16
 #define STEP 256 /* in the background */
-/* The journal keeps so many for the next start. */
+/* The journal keeps this many pages for the next start. */
 #define KEPT_PAGES 4
 
 /* As for the data: the full copies do not count if enough others have room. */
@@ -252,8 +252,8 @@ set_unstored (struct dm_sum *s, struct sum_page *page, bool unstored)
   page->unstored = unstored;
 }
 
-/* The page may be of a write that is refused, and then is not needed.  So it is tried twice.  Then
- * one copy with room is better than none, and the full ones fail.
+/* The page may belong to a write that is refused, and then is not needed.  So it is tried twice.
+ * After that, one copy with room is better than none, and the full copies fail.
  */
 void
 sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full)

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Making the checksums of a mirror, their start and their end, turning them on and off, growth, and
- * what others ask of their copies.
+/* Creating, starting and freeing the checksums of a mirror; turning them on and off; growth; and
+ * queries about their copies.
  */
 
 #include <config.h>
@@ -16,14 +16,14 @@
 #include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
-/* The journal has at least so many pages; at most so many times those of the table, and this part
- * of the cache.
+/* The journal has at least LEAST_JOURNAL pages.  It has at most JOURNAL_TIMES as many as the table,
+ * and at most this fraction of the cache.
  */
 #define LEAST_JOURNAL 4
 #define JOURNAL_TIMES 32
 #define JOURNAL_PART 8
 
-/* Scattered writes are twice as fast if their pages fit. */
+/* Scattered writes are twice as fast if their pages fit into the cache. */
 uint64_t
 dm_sum_default_cache (void)
 {
@@ -88,7 +88,7 @@ dm_sum_free (struct dm_sum *s)
   g_free (s);
 }
 
-/* Give *BITS one for each chunk of so many blocks. */
+/* Give *BITS a bit for each chunk of so many blocks. */
 static bool
 resize_bits (const struct dm_sum *s, uint64_t **bits, uint64_t blocks)
 {
@@ -125,7 +125,7 @@ dm_sum_version (struct dm_sum *s)
   if (s == NULL)
     return 0;
   pthread_mutex_lock (&s->lock);
-  const uint64_t version = s->lapses + s->lapses_mended;
+  const uint64_t version = s->lapses + s->lapses_repaired;
   pthread_mutex_unlock (&s->lock);
   return version;
 }
@@ -159,7 +159,7 @@ dm_sum_start (struct dm_sum *s)
   sum_begin_run (s);
   sum_unlock_both (s);
   if (s->token != dm_log_sums (s->log))
-    dm_log_set_sums (s->log, s->token); /* if the log cannot be written, dm_log_start tells */
+    dm_log_set_sums (s->log, s->token); /* dm_log_start reports a failure */
 }
 
 static void
@@ -179,8 +179,8 @@ record_token (struct dm_sum *s, uint64_t token)
   return r;
 }
 
-/* Writes go on meanwhile.  The log has the new token before any chunk becomes clean: so a crash
- * finds the old copies true, or does not believe them.
+/* Writes go on meanwhile.  The log has the new token before any chunk becomes clean, so after a
+ * crash the old copies are either still right, or not believed.
  */
 static int
 turn (struct dm_sum *s, bool on)
@@ -237,7 +237,7 @@ grow_copies (struct dm_sum *s, uint64_t blocks)
     if (ok)
       sum_fail_copy (s, i, errors[i]);
     else if (errors[i] != NULL)
-      g_warning ("the checksums beside log copy %s: %s", s->copies[i].place, errors[i]);
+      g_warning ("the checksums beside log copy %s: %s", s->copies[i].location, errors[i]);
     g_free (errors[i]);
   }
   if (ok)
@@ -286,13 +286,13 @@ dm_sum_wants_maintenance (struct dm_sum *s)
 }
 
 static bool
-is_only_copy (struct dm_sum *s, const char *place)
+is_only_copy (struct dm_sum *s, const char *location)
 {
   unsigned long others = sum_usable (s) & ~s->headless;
   bool is_current = false;
 
   FOR_EACH_COPY (i, s->current)
-    if (g_strcmp0 (sum_place (s, &s->copies[i]), place) == 0) {
+    if (g_strcmp0 (sum_location (s, &s->copies[i]), location) == 0) {
       is_current = true;
       others &= ~(1UL << i);
     }
@@ -300,22 +300,22 @@ is_only_copy (struct dm_sum *s, const char *place)
 }
 
 bool
-dm_sum_hand_over (struct dm_sum *s, const char *place)
+dm_sum_hand_over (struct dm_sum *s, const char *location)
 {
   pthread_mutex_lock (&s->lock);
   retry_now (s);
-  for (bool more = true; more && is_only_copy (s, place);) {
+  for (bool more = true; more && is_only_copy (s, location);) {
     pthread_mutex_unlock (&s->lock);
     more = dm_sum_maintain (s);
     pthread_mutex_lock (&s->lock);
   }
-  const bool ok = !is_only_copy (s, place);
+  const bool ok = !is_only_copy (s, location);
   pthread_mutex_unlock (&s->lock);
   return ok;
 }
 
-/* If the lead leaves, no journal counts as whole after a crash until a sync has named the next. Who
- * has tending may hang on another copy, and is not waited for.
+/* If the lead leaves, no journal counts as complete after a crash until a sync has named the next
+ * lead.  The holder of the maintenance lock may hang on another copy, and is not waited for.
  */
 bool
 dm_sum_close_unused (struct dm_sum *s)
@@ -336,15 +336,15 @@ dm_sum_close_unused (struct dm_sum *s)
 static unsigned int
 count_wanted (const struct dm_sum *s)
 {
-  const char *places[SUM_MAX_COPIES];
+  const char *locations[SUM_MAX_COPIES];
   unsigned int n = 0;
 
-  dm_log_current_places (s->log, places);
+  dm_log_current_places (s->log, locations);
   for (unsigned int i = 0; i < SUM_MAX_COPIES; i++) {
-    bool wanted = places[i] != NULL;
+    bool wanted = locations[i] != NULL;
 
     for (unsigned int copy = 0; wanted && copy < SUM_MAX_COPIES; copy++)
-      wanted = !s->copies[copy].impossible || s->copies[copy].place != places[i];
+      wanted = !s->copies[copy].impossible || s->copies[copy].location != locations[i];
     n += wanted;
   }
   return n;
@@ -360,7 +360,7 @@ dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
 
   sum_follow_log (s); /* a copy that is no longer wanted must not make up for one that is missing */
   FOR_EACH_COPY (i, sum_usable (s) & ~s->headless)
-    copies += !s->copies[i].told && !window_is_stale (s->copies[i].region.bdev);
+    copies += !s->copies[i].reported && !window_is_stale (s->copies[i].region.bdev);
   *status = (struct dm_sum_status){ .on = s->on,
                                     .refusing = s->current != 0 && copies == 0 &&
                                                 (sum_usable (s) & s->headless) == 0,
@@ -373,13 +373,13 @@ dm_sum_get_status (struct dm_sum *s, struct dm_sum_status *status)
 }
 
 bool
-dm_sum_is_held_open (struct dm_sum *s, const char *place)
+dm_sum_is_held_open (struct dm_sum *s, const char *location)
 {
   bool held = false;
 
   pthread_mutex_lock (&s->lock);
   for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
-    held = held || (s->copies[i].held_open && s->copies[i].place == place);
+    held = held || (s->copies[i].held_open && s->copies[i].location == location);
   pthread_mutex_unlock (&s->lock);
   return held;
 }

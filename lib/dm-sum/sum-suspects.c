@@ -3,10 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The blocks of doubtful chunks that the doubt is about (E7).
+/* The suspects are the blocks of doubtful chunks whose writes may really be lost (E7).
  *
  * A leg that loses its cache loses only writes that were not flushed.  If the journal knows those,
- * the other checksums of dirty chunks stay sure (E4).  After a crash the legs may know what was
+ * the other checksums of dirty chunks stay sure (E4).  After a crash, leg servers may know what was
  * written lately.  NULL stands for all blocks.  A leg whose flush has failed may lose its writes
  * later, so the list is kept until no chunk is dirty.
  */
@@ -45,7 +45,7 @@ sum_suspects_add_recent (struct dm_sum *s, const GArray *recent)
   s->suspects_are_recent = recent != NULL;
 }
 
-/* After a loss, a leg may go on that has had no part in the recent set. */
+/* After a loss, a leg may go on that has not contributed to the recent set. */
 void
 sum_suspects_add (struct dm_sum *s, bool unflushed_only)
 {

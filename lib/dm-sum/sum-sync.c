@@ -18,8 +18,8 @@
 #include "base/notice.h"
 #include "dm-sum/sum-private.h"
 
-/* A takeover writes the pages that are dirty (E9).  So on servers few are left so; but a busy
- * mirror would write the same ones again and again if it did not wait a while.
+/* A takeover has to write the pages that were dirty (E9), so on servers few are left dirty.  But a
+ * busy mirror would write the same pages again and again if it did not wait a while.
  */
 #define FEW_PAGES 2048
 #define WAIT_NSEC NSEC_PER_SEC
@@ -39,7 +39,7 @@ sum_is_crowded (const struct dm_sum *s)
                              2 * (uint64_t)s->num_dirty > s->max_pages || is_far_behind (s));
 }
 
-/* A local one, since writing its page cache costs little, and outlives the process. */
+/* Prefer a local copy, since writing its page cache costs little, and outlives the process. */
 static void
 choose_lead (struct dm_sum *s)
 {
@@ -108,8 +108,8 @@ write_headers (struct dm_sum *s, struct sum_header header)
   sum_transfer_run (s, t);
 }
 
-/* Writes that the legs have not flushed stay in the journal, so that a replay knows them; unless it
- * would be short of room.  Then it is not certain until they are flushed.
+/* Writes that the legs have not flushed stay in the journal, so that a replay knows them, unless
+ * room is short.  Then the journal is not certain until they are flushed.
  */
 static uint64_t
 choose_tail (struct dm_sum *s)
@@ -127,20 +127,22 @@ choose_tail (struct dm_sum *s)
 }
 
 static void
-tell_in_use (struct dm_sum *s)
+report_in_use (struct dm_sum *s)
 {
   FOR_EACH_COPY (i, sum_usable (s)) {
     struct sum_copy *c = &s->copies[i];
 
-    if (c->told)
-      notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, sum_place (s, c),
-              "the checksums beside log copy %s: they are in use again", sum_place (s, c));
-    c->told = false;
-    c->told_damage = c->told_damage && s->filled < s->blocks;
+    if (c->reported)
+      notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, sum_location (s, c),
+              "the checksums beside log copy %s: they are in use again", sum_location (s, c));
+    c->reported = false;
+    c->reported_damage = c->reported_damage && s->filled < s->blocks;
   }
 }
 
-/* Not while a copy that lacks them has the log's token: a start might find only that one. */
+/* Changes are not durable while a copy that lacks them has the log's token: a start might find only
+ * that copy.
+ */
 static void
 note_durable (struct dm_sum *s, uint64_t changes)
 {
@@ -192,7 +194,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   j->live = true;
   s->headless = 0;
   sum_limit_unstored (s);
-  tell_in_use (s);
+  report_in_use (s);
   return true;
 }
 
@@ -238,7 +240,7 @@ sum_sync (struct dm_sum *s)
     if (r < 0)
       return false;
   }
-  s->lapses_mended = lapses;
+  s->lapses_repaired = lapses;
   note_durable (s, changes);
   s->token_is_stale = s->token_is_stale && !sum_is_ready (s);
   confirm (s);
@@ -272,7 +274,7 @@ dm_sum_sync (struct dm_sum *s)
 }
 
 /* No other sync comes between the headers and the commit of the log.  If there is no copy, the log
- * gets a token that none has.
+ * gets a token that no copy has.
  */
 void
 dm_sum_clean_end (struct dm_sum *s)

@@ -5,7 +5,7 @@
 
 /* Copies of version 1 get the tables of version 2 behind their own, which stay valid until a header
  * of version 2 replaces theirs.  So a crash loses nothing.  But if the file system is full, the old
- * tables are given up as they are read, and the new ones get their room (E10).
+ * tables are discarded as they are read, and the new ones get their room (E10).
  *
  * Version 1 has records of 62 checksums behind its header, with the seed of the id plus their
  * number.  One that is all zero says that its blocks are zero, as far as they are filled in.  It
@@ -36,7 +36,7 @@ old_pages (uint64_t blocks)
   return (blocks + OLD_PER_PAGE - 1) / OLD_PER_PAGE;
 }
 
-/* Page N of version 1, as sum_io counts places.  It is before the base, so this wraps around. */
+/* The position of a PAGE of version 1, for sum_io.  It is before the base, so this wraps around. */
 static uint64_t
 old_page_at (const struct sum_copy *c, uint64_t page)
 {
@@ -140,7 +140,7 @@ find_full (struct dm_sum *s)
 
 /* Holes in an old table would say that those blocks are zero, so its header goes first. */
 static void
-give_up_old (struct dm_sum *s, struct upgrade *u, uint64_t blocks)
+discard_old (struct dm_sum *s, struct upgrade *u, uint64_t blocks)
 {
   sum_erase_headers (s, u->is_full ? 0 : sum_usable (s));
   u->is_full = true;
@@ -159,7 +159,7 @@ store (struct dm_sum *s, struct upgrade *u, uint64_t blocks)
     if (s->num_unstored == 0)
       return true;
   }
-  give_up_old (s, u, blocks);
+  discard_old (s, u, blocks);
 
   const unsigned long full = find_full (s);
   if (full == sum_usable (s))

@@ -19,7 +19,7 @@
 #define STEP 496
 G_STATIC_ASSERT (SUM_GROUP % STEP == 0);
 
-/* What cannot be read comes as zeroes. */
+/* Pages that cannot be read are returned as zeroes. */
 static void
 read_medium (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n, unsigned char *data)
 {
@@ -32,7 +32,7 @@ read_medium (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n, unsig
       memset (data + i * SUM_PAGE, 0, SUM_PAGE);
 }
 
-/* The lowest sequence in the page that belongs AT that place; 0 if it is damaged. */
+/* The lowest sequence in the page that belongs AT that position; 0 if it is damaged. */
 static uint64_t
 sequence_of (const struct dm_sum *s, uint64_t at, const unsigned char *data)
 {
@@ -91,7 +91,7 @@ repair_journal_page (struct dm_sum *s, unsigned int copy, uint64_t page)
   pthread_cond_broadcast (&s->idle);
 }
 
-/* The part that this run uses.  Damage there has cost nothing yet, but tells of the disk. */
+/* Verify the part that this run uses.  Damage there has cost nothing yet, but shows a bad disk. */
 static void
 verify_journal (struct dm_sum *s, unsigned int copy)
 {
@@ -106,8 +106,8 @@ verify_journal (struct dm_sum *s, unsigned int copy)
       repair_journal_page (s, copy, i);
 }
 
-/* Read N pages AT that place of each copy.  Sets WRONG[i] to the copies on which page i is damaged
- * or older than on another.
+/* Read N pages AT that position of each copy.  Sets WRONG[i] to the copies on which page i is
+ * damaged or older than on another.
  */
 static void
 compare_copies (struct dm_sum *s, uint64_t at, uint64_t n, unsigned long *wrong)
@@ -131,7 +131,7 @@ compare_copies (struct dm_sum *s, uint64_t at, uint64_t n, unsigned long *wrong)
 }
 
 static void
-tell (struct dm_sum *s, unsigned long wrong)
+report_wrong (struct dm_sum *s, unsigned long wrong)
 {
   FOR_EACH_COPY (i, wrong & sum_usable (s))
     sum_report_damage (s, i);
@@ -143,7 +143,7 @@ verify_directory (struct dm_sum *s, uint64_t group)
   unsigned long wrong = 0;
 
   compare_copies (s, sum_directory_at (group), 1, &wrong);
-  tell (s, wrong);
+  report_wrong (s, wrong);
   s->group_changed[group] = s->group_changed[group] || wrong != 0;
 }
 
@@ -162,7 +162,7 @@ verify_pages (struct dm_sum *s, uint64_t first, uint64_t n)
     struct sum_page *page = sum_store_page (s, first + i, true);
 
     if (page != NULL && !page->dirty && !page->unstored) {
-      tell (s, wrong[i]);
+      report_wrong (s, wrong[i]);
       sum_set_dirty (s, page);
     }
   }

@@ -5,8 +5,8 @@
 
 /* The checksums follow writes and flushes of the volume (E4).
  *
- * A write of data announces its checksums in the journal.  One that writes zeroes only announces
- * that the old ones are not sure, since it may be refused; so it has to be in the journal again
+ * A write of data announces its checksums in the journal.  A write of zeroes only announces that
+ * the old checksums are not sure, since it may be refused.  So it has to enter the journal again
  * before it is acknowledged.
  */
 
@@ -26,7 +26,7 @@ is_ready (struct dm_sum *s)
   return s->current == 0 || sum_is_ready (s) || sum_make_ready (s);
 }
 
-/* The lead gets what has been appended.  If it fails, the sync that follows gives it to the next.
+/* Write the journal to the lead.  If that fails, the sync that follows writes it to the next lead.
  */
 static int
 write_lead (struct dm_sum *s)
@@ -37,8 +37,8 @@ write_lead (struct dm_sum *s)
   return is_ready (s) ? 0 : -EIO;
 }
 
-/* The trust in the checksums of a write that not all legs may have.  A weak one would say that no
- * write was in flight: see dm_sum_is_exact.
+/* The trust in the checksums of a write that not all legs may have.  A weak checksum would say that
+ * no write was in flight: see dm_sum_is_exact.
  */
 static enum dm_sum_trust
 trust_in_flight (const struct dm_sum_run *run)
@@ -101,12 +101,12 @@ dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
     r = write_lead (s);
   }
   pthread_mutex_unlock (&s->lock);
-  if (r < 0 && w->link.data != NULL) /* else this thread was caught, and its deputy has ended it */
+  if (r < 0 && w->link.data != NULL) /* else the takeover handler has ended the write */
     dm_sum_end_write (s, w, DM_SUM_REFUSED);
   return r;
 }
 
-/* The journal may have announced other checksums than the blocks keep: it gets theirs again. */
+/* The journal may have announced new checksums for a refused write: give it the old ones again. */
 static void
 take_back (struct dm_sum *s, const struct dm_sum_run *run)
 {
@@ -173,8 +173,8 @@ dm_sum_begin_flush (struct dm_sum *s, struct dm_sum_flush *f)
   pthread_mutex_unlock (&s->lock);
 }
 
-/* If a copy fails, the sync that follows makes everything durable.  One that was under way when the
- * flush began may have passed the journal already.
+/* If a copy fails, the sync that follows makes everything durable.  A sync that was under way when
+ * the flush began may have passed the journal already.
  */
 int
 dm_sum_end_flush (struct dm_sum *s, struct dm_sum_flush *f, bool flushed)

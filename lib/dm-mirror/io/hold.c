@@ -22,7 +22,7 @@ can_write (struct dm_mirror *m)
          COUNT (legs) >= mirror_quorum (m);
 }
 
-/* With readonly=yes no kept leg is ever recovered, so reads do not wait for one. */
+/* With readonly=yes no leg is ever resynced, so reads do not wait for a leg that is kept (Q2). */
 bool
 hold_is_ready (struct hold *h)
 {
@@ -88,7 +88,7 @@ pause_once (struct hold *h)
 }
 
 static void
-await_old_lease (const struct dm_mirror *m)
+await_old_read_lease (const struct dm_mirror *m)
 {
   const uint64_t end = dm_log_old_lease_ends (m->log);
 
@@ -102,7 +102,7 @@ hold_next_try (struct hold *h)
   struct dm_mirror *m = h->mirror;
 
   if (m->has_majority && h->op != DM_IO_READ && h->op != DM_IO_FLUSH)
-    await_old_lease (m);
+    await_old_read_lease (m);
   if (!m->has_majority || m->options.pause == NULL)
     return h->tries++ == 0;
   if (h->tries > 0 && (has_failed_for_good (h) || !pause_once (h)))

@@ -12,12 +12,12 @@
 #include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/compare.h"
 
-/* hold.c: With a majority log, a client's request waits while the server lacks the majority, the
- * quorum or the lease, and is tried again if it has failed for that (Q2, Q6).  Without one it is
- * tried once.
+/* hold.c: with a majority log, a client's request waits while the server lacks the majority, the
+ * quorum or the read lease, and is tried again if it has failed for such a reason (Q2, Q6).
+ * Without a majority log it is tried once.
  *
- * A write that waits holds no range in m->ranges, so it holds up no recovery.  It has its range in
- * m->held, which is taken first: no other write comes between two of its tries.
+ * A write that waits holds no range in m->ranges, so it does not hold up a resync.  It holds its
+ * range in m->held, which is taken first, so that no other write comes between two of its tries.
  */
 
 /* The caller sets the fields up to the empty line, and the others to zero. */
@@ -28,39 +28,39 @@ struct hold {
   struct dm_io_result *results; /* of the last try */
 
   unsigned int tries;
-  bool is_excused;              /* the last try has failed for a reason that passes */
-  uint64_t version, generation; /* of the legs and the log before it */
+  bool is_excused;              /* the last try has failed for a temporary reason */
+  uint64_t version, generation; /* of the legs and the log before that try */
   uint64_t sums_version;
 };
 
-/* Call this before the first try, and after each that has failed.  False: the request has failed.
- */
+/* Call this before the first try, and after each failed try.  False: the request has failed. */
 extern bool hold_next_try (struct hold *h);
 
-/* True if the request would not have to wait now.  A read asks that when it has its data. */
+/* True if the request would not have to wait now.  A read checks this once it has its data. */
 extern bool hold_is_ready (struct hold *h);
 
-/* undo.c: E10: too few legs had room for a client's write.  None of them is to blame, but each has
- * taken another part.  What not all have is undone, which needs no room: so each block ends as it
- * was, or as the client wanted it, on all legs and with the checksum of that.  Has no state.
+/* undo.c, which has no state, handles a client's write for which too few legs had room (E10).  No
+ * leg is at fault, but each may have taken a different part.  The parts that not all legs have are
+ * undone, which needs no room.  So each block ends up old or new on all legs alike, with the
+ * matching checksum.
  */
 
-/* Called with the blocks locked, after DATA was sent to the legs; NULL: zeroes.  RUNS, or NULL, are
- * those of the write, which has begun in the checksums: they are set for the blocks that end new,
- * and the caller takes back the rest.  False if the legs may still differ.
+/* Called with the blocks locked, after DATA (NULL: zeroes) was sent to the legs.  RUNS, or NULL,
+ * are the checksums of the write, for which dm_sum_begin_write was called.  They are set for the
+ * blocks that end up new, and the caller takes back the rest.  False if the legs may still differ.
  */
 extern bool undo_write (struct dm_mirror *m, const void *data, sector_t sector, sector_t count,
                         const struct dm_sum_run *runs);
 
-/* Called like that, for a write that LEGS have done.  Its blocks that surely were zero are made
- * holes again there.  True if there are any.
+/* Called in the same way, for a write that LEGS have done.  Its blocks that were surely zero before
+ * become holes again on these legs.  True if there are any.
  */
 extern bool undo_first_writes (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                sector_t count);
 
-/* The same as undo_write, after a crash.  If a finding is of a write that may not have ended, and
- * legs that the quorum needs have no room for it, it is undone.  True if so: the survey is to be
- * made again.
+/* Like undo_write, after a crash.  A finding is undone if it is of a write that may not have ended,
+ * and legs that the quorum needs have no room for it.  True if so: the comparison has to be made
+ * again.
  */
 extern bool undo_unfinished (const struct comparison *s);
 
@@ -69,7 +69,7 @@ extern bool undo_unfinished (const struct comparison *s);
 /* Sets the regions for dm_io, and returns their number. */
 extern unsigned int leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
                                   sector_t sector, sector_t count, struct io_region *where);
-/* SOME are the results of dm_io.  Sets RESULTS and returns as leg_io_run does. */
+/* SOME are the results of dm_io.  Sets RESULTS, and returns what leg_io_run does. */
 extern unsigned long leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned long legs,
                                  const struct dm_io_result *some, struct dm_io_result *results);
 /* The copy that FAILURE describes has FAILED on these legs.  Returns as leg_io_write_copy does. */

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Blocks that differ are often scattered.  A *burst* of them takes one round trip to a server. */
+/* Blocks that differ are often scattered.  A burst writes several in one round trip to a server. */
 
 #include <config.h>
 
@@ -13,7 +13,7 @@
 
 #include "dm-mirror/io/io-private.h"
 
-/* Each takes a worker.  All jobs of a resync together leave some for the log. */
+/* Each copy takes a worker thread.  All resync jobs together must leave some for the log. */
 #define MOST_COPIES 16
 #define MOST_SECTORS 64
 

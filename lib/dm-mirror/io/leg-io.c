@@ -21,9 +21,9 @@
 /* All fields are atomic. */
 struct leg_io {
   unsigned int in_flight[DM_IO_MAX_REGIONS]; /* requests of leg_io_run */
-  struct read_balance balance;               /* has those of leg_io_read */
+  struct read_balance balance;               /* counts those of leg_io_read */
   uint64_t copied;
-  unsigned long untouchable; /* legs whose time cannot be set, as a warning has said */
+  unsigned long untouchable; /* legs whose mtime cannot be set; a warning was logged */
 };
 
 struct leg_io *
@@ -61,8 +61,8 @@ leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs, sector_
   return n;
 }
 
-/* A leg that has left may have answered long before one that hangs.  What has happened to its file
- * since then is an edit (S4).  Only the watchdog sees the end of what was given up.
+/* A leg that has left may have answered long before a leg that hangs.  Any change of its file since
+ * then is an outside write (S4).  Only the watchdog sees the end of an abandoned request.
  */
 static void
 note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result *some)
@@ -72,11 +72,11 @@ note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result
   for (int i = 0; i < __builtin_popcountl (legs); i++)
     longest = MAX (longest, some[i].nsec);
   FOR_EACH_LEG (i, legs) {
-    const bool was_given_up = some->error == ETIMEDOUT && bdev_is_guarded (members_bdev (m, i));
+    const bool was_abandoned = some->error == ETIMEDOUT && bdev_is_guarded (members_bdev (m, i));
     const uint64_t ended = some++->nsec + SKEW_NSEC;
 
     if (!(members_written (m) & 1UL << i))
-      members_note_changed (m, i, was_given_up ? UINT64_MAX : longest - MIN (longest, ended));
+      members_note_changed (m, i, was_abandoned ? UINT64_MAX : longest - MIN (longest, ended));
   }
 }
 
@@ -249,7 +249,7 @@ leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
 }
 
 bool
-leg_io_mark (struct dm_mirror *m, unsigned long legs)
+leg_io_advance_generation (struct dm_mirror *m, unsigned long legs)
 {
   struct dm_log_leg known;
   bool ok = true;
@@ -261,10 +261,10 @@ leg_io_mark (struct dm_mirror *m, unsigned long legs)
       continue;
     dm_log_get_leg (m->log, i, &known);
 
-    const uint64_t mark = MAX (bdev_mark (bdev), known.label) + 1;
-    const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, mark);
+    const uint64_t generation = MAX (bdev_mark (bdev), known.label) + 1;
+    const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, generation);
     if (r == 0)
-      dm_log_set_label (m->log, i, mark);
+      dm_log_set_label (m->log, i, generation);
     else if (r == -ESTALE || members_recovering (m) & 1UL << i)
       members_drop_unflushed (m, i, r == -ESTALE ? ENOTCONN : -r);
     ok = ok && r == 0;
@@ -272,7 +272,7 @@ leg_io_mark (struct dm_mirror *m, unsigned long legs)
   return ok;
 }
 
-/* Finding that out changes the times of a file for a moment. */
+/* The first test changes the mtime of a file for a moment. */
 bool
 leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
 {
@@ -343,7 +343,7 @@ leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long sou
   targets &= members_written (m);
   if (targets == 0)
     return 0;
-  /* Reading may have taken longer than the lease, and no job renews that while the mirror ends. */
+  /* Reading may have outlasted the mtime window, and no job extends that during a shutdown. */
   if (dm_log_keep_lease (m->log) < 0)
     return -EIO;
   return leg_io_end_copy (m, &failure, leg_io_run (m, &req, targets, sector, count, results),

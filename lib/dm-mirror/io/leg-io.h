@@ -35,8 +35,8 @@ extern unsigned long leg_io_run (struct dm_mirror *m, const struct dm_io_request
 /* Returns 0 or an errno, positive.  RESULT may be NULL. */
 extern int leg_io_read (struct dm_mirror *m, unsigned int leg, void *data, sector_t sector,
                         sector_t count, struct dm_io_result *result);
-/* The leg of LEGS from which an answer can be expected first.  SPARE is -1, or a leg that is left
- * alone if another is nearly as quick.
+/* Choose the leg of LEGS that is likely to answer first.  SPARE is -1, or a leg that is left alone
+ * if another is nearly as quick.
  */
 extern unsigned int leg_io_balance (struct dm_mirror *m, unsigned long legs, int spare,
                                     sector_t sector, sector_t count);
@@ -47,12 +47,13 @@ extern int leg_io_extents (struct dm_mirror *m, unsigned int leg, sector_t secto
 /* How many of COUNT sectors, from SECTOR on, are zero on all LEGS according to their extents. */
 extern sector_t leg_io_count_zero (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                    sector_t count);
-/* Let the next read of these sectors come from the media of LEGS.  Returns those where it will. */
+/* Make the next read of these sectors come from the media of LEGS.  Returns the legs that can. */
 extern unsigned long leg_io_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                      sector_t count);
 
-/* True if a request is under way, or was left behind.  One may still begin on a leg that has been
- * dropped just now. */
+/* True if a request is under way, or was abandoned.  A request may still begin on a leg that has
+ * only just been dropped.
+ */
 extern bool leg_io_is_busy (const struct dm_mirror *m, unsigned int leg);
 /* Bytes that leg_io_write_copy has written since the start. */
 extern uint64_t leg_io_copied (const struct dm_mirror *m);
@@ -63,18 +64,21 @@ extern uint64_t leg_io_copied (const struct dm_mirror *m);
 
 /* Returns 0, or -EIO if any leg has failed. */
 extern int leg_io_flush (struct dm_mirror *m, unsigned long legs);
-/* The same, and the journal of the checksums at the same time, which learns that writes are durable
- * if these are all legs in sync. */
+/* The same, together with the journal of the checksums.  If LEGS include all legs in sync, the
+ * journal records that the writes are durable.
+ */
 extern int leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs);
-/* LEGS have been flushed, and the log is about to forget what they had lacked: advance the labels
- * of those on leg servers (L2).  For dm_log_commit.  False if any cannot be; a leg in sync stays
- * so if only the new connection for that has failed. */
-extern bool leg_io_mark (struct dm_mirror *m, unsigned long legs);
+/* LEGS have been flushed, and the log is about to forget what they lacked.  Advance the generation
+ * in the replica labels of those on leg servers, so that an old image can be recognised (L2).  The
+ * caller commits the log.  False if a generation cannot be advanced; a leg in sync stays so if only
+ * the extra connection for that has failed.
+ */
+extern bool leg_io_advance_generation (struct dm_mirror *m, unsigned long legs);
 
 /* Flush a leg, and set *STAMP.  False if the leg has failed. */
 extern bool leg_io_stamp (struct dm_mirror *m, unsigned int leg, struct bdev_stamp *stamp);
-/* Give the files of LEGS a new time, durably; a chunk has to be dirty meanwhile.  ADVICE is for the
- * warning if that is not possible.
+/* Give the files of LEGS a new mtime, durably; a chunk has to be dirty meanwhile.  ADVICE is for
+ * the warning if that is not possible.
  */
 extern void leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice);
 /* With the range locked: write DATA that was read from a leg, or zeroes if it is NULL, to those
@@ -85,8 +89,9 @@ extern int leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsign
                               unsigned int flags, const void *data, sector_t sector,
                               sector_t count);
 
-/* The same for DATA that is not NULL; but small writes to servers are gathered in *BURST, at first
- * NULL, and sent together.  leg_io_end_burst sends the rest, before the range is unlocked. */
+/* The same for DATA that is not NULL, except that small writes to servers are gathered in *BURST,
+ * at first NULL, and sent together.  leg_io_end_burst sends the rest, before the range is unlocked.
+ */
 struct burst;
 extern int leg_io_burst_copy (struct dm_mirror *m, struct burst **burst, unsigned long targets,
                               unsigned long source, const void *data, sector_t sector,

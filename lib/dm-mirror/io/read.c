@@ -10,12 +10,12 @@
  * read first waits for the writes to its sectors that are in flight, and so finds what they wrote,
  * the same on every leg in sync.  If another write begins during the read, the old and the new
  * value are both right, and a read that begins later waits for that write.  Chunks that may differ
- * since a crash, or since a write that failed on all legs, are made equal and flushed before they
+ * since a crash, or since a write that failed on all legs, are reconciled and flushed before they
  * are read (R2), so that a second crash does not change them either.  If only the process has died,
  * it is enough that the legs agree.
  *
- * A read locks no range unless a block seems wrong.  That may be due to a write that came between,
- * so it then locks the range, and surveys the legs.
+ * A read locks no range unless a block seems wrong.  That may be due to a concurrent write, so the
+ * read then locks the range, and compares the legs.
  */
 
 #include <config.h>
@@ -34,8 +34,8 @@
 
 /* How often a read is tried at most while the set of legs used in part keeps changing. */
 #define READ_TRIES 10
-/* From a block that seems wrong on, so many sectors are surveyed. */
-#define SURVEYED_SECTORS 512
+/* This many sectors are compared, from a block that seems wrong on. */
+#define COMPARED_SECTORS 512
 
 static unsigned int
 choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
@@ -50,9 +50,9 @@ choose_leg (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t c
     m, legs, copying ? (int)compare_choose_source (m, members_in_sync (m)) : -1, sector, count);
 }
 
-/* Read from one readable leg after another, until one succeeds.  Adds those that fail to *FAILED.
- * A leg that is no longer readable when it has answered may have shown wrong data; so may one whose
- * label could not be flushed, and which is about to fail.
+/* Read from one readable leg after another, until a read succeeds.  Adds the legs that fail to
+ * *FAILED.  A leg that is no longer readable when it has answered may have returned wrong data.  So
+ * may a leg whose disk label could not be flushed, and which is about to fail.
  */
 static bool
 read_once (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
@@ -106,13 +106,13 @@ failed_with (const struct dm_io_result *results, unsigned long legs, int error)
   return legs;
 }
 
-/* Legs that fail are repaired by rewriting (R1); but not those that have only lost their
- * connections: their data is good, and a write that fails would make them out of sync.  After a
- * repair all is read again.  The repair flushes the leg that it reads from, which may fail and so
- * show that the leg has lost writes; and the next leg may have a bad sector, too.
+/* Legs that fail are repaired by rewriting (R1), except those that have only lost their
+ * connections: their data is good, and a failed write would put them out of sync.  After a repair
+ * all is read again.  The repair flushes its source, which may fail and so show that the source has
+ * lost writes; and the next leg may have a bad sector, too.
  *
- * If no leg can be read, each may have a bad sector at another place: so the two halves are read on
- * their own.  One sector, or whatever is the least, that is bad on all legs in sync is damage.
+ * If no leg can be read, each may have a different bad sector, so the two halves are read
+ * separately.  If the smallest unit is bad on all legs in sync, it is listed as damage.
  */
 static bool
 read_parts (struct dm_mirror *m, unsigned char *data, sector_t sector, sector_t count,
@@ -148,7 +148,7 @@ verify (struct dm_mirror *m, unsigned char *data, sector_t sector, sector_t coun
     done += verify_count_right (m, data + BYTES (done), sector + done, count - done);
     if (done == count)
       return true;
-    n = MIN (SURVEYED_SECTORS, count - done);
+    n = MIN (COMPARED_SECTORS, count - done);
     if (repair_read (m, data + BYTES (done), sector + done, n, false) < 0)
       return false;
   }
@@ -225,7 +225,7 @@ read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
   return ok;
 }
 
-/* These sectors have been read.  Where the list of damage says that they cannot be, survey the legs
+/* These sectors have been read.  Where they are listed as unreadable or lost, compare the legs
  * again (H3).
  */
 static void
@@ -276,7 +276,7 @@ dm_mirror_read (struct dm_mirror *m, void *data, sector_t sector, sector_t count
   while (!ok && hold_next_try (&hold)) {
     const unsigned long in_sync = members_in_sync (m);
 
-    /* A kept leg that has been reinstated meanwhile lacks what only the others had. */
+    /* A kept leg (Q2) that has been reinstated meanwhile lacks data that only the others had. */
     ok = read_checked (m, data, sector, count, results) && hold_is_ready (&hold) &&
          (in_sync & members_in_sync (m)) != 0;
   }
@@ -294,8 +294,8 @@ all_data (struct bdev_extent *extents, sector_t count)
   return 1;
 }
 
-/* N extents begin at SECTOR: end them where they say zero of a block that is not.  Returns how many
- * are left.
+/* N extents begin at SECTOR.  Cut them off where they claim zeroes for a block that has data.
+ * Returns how many are left.
  */
 static int
 verify_extents (struct dm_mirror *m, sector_t sector, struct bdev_extent *extents, int n)

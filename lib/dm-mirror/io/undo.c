@@ -25,8 +25,8 @@ struct undo {
   /* A piece of whole blocks. */
   sector_t sector, count;
   unsigned long legs, in_sync;
-  unsigned char *read;   /* from each of the legs, one after another */
-  unsigned char *wanted; /* what they are to have */
+  unsigned char *read;   /* from each of the legs, one leg after another */
+  unsigned char *wanted; /* what the legs are to have */
   bool is_new[PIECE_BLOCKS];
 };
 
@@ -64,9 +64,9 @@ count_written (const struct undo *u, unsigned int leg, sector_t sector, sector_t
   return n;
 }
 
-/* Choose what the block is to hold.  It stays old if its old data is at hand: by its checksum, or
- * else on the leg that has taken least.  Rot must not spread, so otherwise the write is completed.
- * Returns true if the block ends new.
+/* Choose what the block is to hold.  It stays old if its old data is available: on a leg that
+ * matches the checksum, or else on the leg that has taken least of the write.  Corruption must not
+ * spread, so otherwise the write is completed.  Returns true if the block ends up new.
  */
 static bool
 choose (const struct undo *u, sector_t sector, sector_t count)
@@ -86,7 +86,7 @@ choose (const struct undo *u, sector_t sector, sector_t count)
     most = n > taken ? i : most;
     fewest = MIN (fewest, n);
     taken = MAX (taken, n);
-    /* One that is not sure may be of an earlier try of this write. */
+    /* A checksum that is not sure may be from an earlier try of this write. */
     if ((old.trust == DM_SUM_SURE || (old.trust != DM_SUM_UNKNOWN && n < whole)) &&
         dm_sum_of (read_from (u, i, sector), count) == old.sum)
       right = (int)i;
@@ -112,7 +112,7 @@ choose (const struct undo *u, sector_t sector, sector_t count)
   return true;
 }
 
-/* Other differences are not of this write, and stay for those who judge them (E2). */
+/* Other differences are not from this write, and are left for a comparison to judge (E2). */
 static bool
 must_change (const struct undo *u, unsigned int leg, sector_t sector)
 {
@@ -139,7 +139,7 @@ put (const struct undo *u, unsigned int leg, sector_t sector, sector_t count)
   return results[leg].error;
 }
 
-/* In whole blocks of the device.  Returns as put does. */
+/* Works in whole blocks of the device.  Returns 0 or an errno, positive. */
 static int
 correct_leg (const struct undo *u, unsigned int leg)
 {
@@ -159,7 +159,7 @@ correct_leg (const struct undo *u, unsigned int leg)
   return error;
 }
 
-/* A leg that cannot follow is dropped.  False if the quorum needs it, or that fails. */
+/* Drop a leg that cannot follow.  False if the quorum needs the leg, or the drop fails. */
 static bool
 do_without (struct undo *u, unsigned int leg, int error)
 {
@@ -173,7 +173,7 @@ do_without (struct undo *u, unsigned int leg, int error)
   return members_drop (u->mirror, &failure) == 0;
 }
 
-/* These blocks are what the client wanted. */
+/* These blocks have the client's data: set their checksums. */
 static bool
 keep_new (const struct undo *u, sector_t sector, sector_t count)
 {
@@ -322,7 +322,7 @@ are_needed (struct dm_mirror *m, unsigned long legs, const struct finding *f)
                                             f->sector, f->count);
 }
 
-/* Only a try tells.  What else goes wrong with it, the caller finds again. */
+/* Only a write shows whether there is room.  The caller will meet any other error again. */
 static bool
 undo_finding (struct dm_mirror *m, const struct finding *f, unsigned long sparse)
 {

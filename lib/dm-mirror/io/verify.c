@@ -9,7 +9,7 @@
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/mirror-damage.h"
 
-/* So many checksums are got at once. */
+/* This many checksums are fetched at once. */
 #define BATCH 256
 
 void
@@ -56,7 +56,7 @@ verify_count_right (struct dm_mirror *m, const void *data, sector_t sector, sect
     if (entry == entries)
       dm_sum_get (m->sums, (sector + done) / DM_SUM_SECTORS,
                   MIN (dm_sum_blocks (count - done), BATCH), entries);
-    if (entry->trust == DM_SUM_EARLIER) /* a survey makes it sure */
+    if (entry->trust == DM_SUM_EARLIER) /* a comparison makes it sure */
       return done;
     if (entry->trust == DM_SUM_UNKNOWN ?
           entry->unread :

@@ -17,22 +17,21 @@ extern void verify_whole_blocks (const struct dm_mirror *m, sector_t *sector, se
 /* True if there are checksums, and these sectors are whole blocks. */
 extern bool verify_has_sums (const struct dm_mirror *m, sector_t sector, sector_t count);
 
-/* How many of any COUNT sectors come before the first block that has another checksum than that of
- * zeroes, or is listed as damaged.
+/* How many of COUNT sectors, aligned or not, come before the first block that has a checksum other
+ * than that of zeroes, or is listed as damaged.
  */
 extern sector_t verify_count_zero (struct dm_mirror *m, sector_t sector, sector_t count);
 /* How many sectors of DATA, which are whole blocks, come before the first block for which the legs
- * have to be compared: it has another checksum, or one from before a crash or a failed write; or
- * they are known to differ there.
+ * have to be compared: it does not match its checksum, the checksum is from before a crash or a
+ * failed write, or the legs are known to differ there.
  */
 extern sector_t verify_count_right (struct dm_mirror *m, const void *data, sector_t sector,
                                     sector_t count);
-/* How many of these whole blocks come before the first whose checksum is trusted less than LEAST.
- */
+/* How many sectors of whole blocks come before the first checksum with less trust than LEAST. */
 extern sector_t verify_count_trusted (struct dm_mirror *m, sector_t sector, sector_t count,
                                       enum dm_sum_trust least);
 
-/* How many of them, at least one block, come before the first whose checksum is sure. */
+/* How many sectors, at least one block, come before the first checksum that is sure. */
 extern sector_t verify_count_unsure (struct dm_mirror *m, sector_t sector, sector_t count);
 
 /* dm_sum_ticket, for checksums of what is about to be read from the legs in sync; DM_SUM_NO_TICKET

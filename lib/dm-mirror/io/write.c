@@ -40,7 +40,7 @@
  * Checksums
  */
 
-/* So many checksums of a write need no memory of their own. */
+/* Up to this many checksums of a write are kept on the stack. */
 #define FEW_SUMS 64
 
 struct write_sums {
@@ -50,9 +50,9 @@ struct write_sums {
   uint64_t head, tail, *values, few[FEW_SUMS];
 };
 
-/* Read a block, and return the trust of its checksum; UNKNOWN also if it has a bad sector.  Sets
- * *IS_LOST if what can be read is wrong, or an error may pass: that must not cost the checksum
- * (E3).
+/* Read a block, and return the trust of its checksum, which is UNKNOWN if the block has a bad
+ * sector.  Sets *IS_LOST if the data is wrong, or the error may be temporary: then the block must
+ * keep its checksum (E3).
  */
 static enum dm_sum_trust
 read_block (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool *is_lost)
@@ -194,8 +194,8 @@ end_sums (struct dm_mirror *m, struct write_sums *sums, unsigned long done, bool
   return dm_sum_end_write (m->sums, &sums->write, outcome) == 0;
 }
 
-/* A write may have waited long for the journal.  On a leg that has left meanwhile, its time would
- * hide an edit (S4); and its chunks were dirty then, so they are out of sync there.
+/* A write may have waited long for the journal.  On a leg that has left meanwhile, its mtime would
+ * hide an outside write (S4).  Its chunks were dirty then, so they are out of sync there.
  */
 static unsigned long
 without_dropped (struct dm_mirror *m, unsigned long legs)
@@ -206,11 +206,12 @@ without_dropped (struct dm_mirror *m, unsigned long legs)
   return dm_log_await_drops (m->log) == 0 ? preferably_not (legs, ~written) : legs;
 }
 
-/* dm_log_begin and dm_log_keep_lease leave more than this of the lease. */
-#define LEASED_NSEC (3 * NSEC_PER_SEC)
+/* dm_log_begin and dm_log_keep_lease leave more than this of the mtime window. */
+#define WINDOW_LEFT_NSEC (3 * NSEC_PER_SEC)
 
-/* A write under its range lock.  Its thread may be caught in the log, in the journal or on a leg
- * (P2).  Then a deputy goes on from that step, and unlocks the range; the thread only answers late.
+/* A write under its range lock.  Its thread may be blocked in the log, in the journal or on a leg
+ * that hangs (P2).  Then the takeover handler goes on from that step in another thread, and unlocks
+ * the range; the blocked thread only answers late.
  */
 struct write {
   struct timeout_handler handler;
@@ -222,7 +223,7 @@ struct write {
   bool is_lone; /* see slow_legs_wants_lone_write */
   unsigned int losses;
   unsigned long legs, absent;
-  uint64_t leased_at; /* a date, like the lease */
+  uint64_t window_checked_at; /* clock_date when the mtime window was last checked */
   enum { STEP_LOG, STEP_JOURNAL, STEP_LEGS } step;
   bool ok;
   bool is_refused; /* for want of room: it is not tried again */
@@ -238,11 +239,11 @@ begin_write (struct write *w)
   if (w->step == STEP_LOG) {
     if (dm_log_begin (m->log, w->sector, w->count, &w->absent) < 0)
       return false;
-    if (w->handler.has_taken_over) { /* it has begun anew */
+    if (w->handler.has_taken_over) { /* the handler has begun the write again */
       dm_log_end (m->log, w->sector, w->count);
       return false;
     }
-    w->leased_at = clock_date ();
+    w->window_checked_at = clock_date ();
     w->step = STEP_JOURNAL;
   }
   const bool ok = w->sums == NULL || dm_sum_begin_write (m->sums, &w->sums->write) == 0;
@@ -253,8 +254,8 @@ begin_write (struct write *w)
   return ok && !w->handler.has_taken_over;
 }
 
-/* Of the LEGS to which it was sent, those that had no room for it, if they are needed for the
- * quorum (E10); else none.  What all refuse with various errors is a case of W4.
+/* Returns the LEGS that had no room for the write, if the quorum needs them (E10); else none.  A
+ * write that all legs refuse with various errors is a common failure instead (W4).
  */
 static unsigned long
 find_needed_full (const struct write *w, unsigned long legs, unsigned long failed)
@@ -274,8 +275,8 @@ find_needed_full (const struct write *w, unsigned long legs, unsigned long faile
   return full;
 }
 
-/* The FULL legs stay, and the others that have FAILED are dropped.  False if the legs cannot be
- * made equal: then the write has not ended.
+/* The FULL legs stay, and the other FAILED legs are dropped.  False if the write cannot be undone:
+ * then it has not ended.
  */
 static bool
 refuse_write (const struct write *w, unsigned long full, unsigned long failed)
@@ -304,9 +305,10 @@ refuse_write (const struct write *w, unsigned long full, unsigned long failed)
   return true;
 }
 
-/* A leg that the quorum needs has gone away during the write, which will be tried again.  If it
- * comes back without room for what the others have taken, nothing can be written any more, not even
- * a trim. So that is withdrawn (E10).  True if so: then this try must not succeed.
+/* A leg that the quorum needs has gone away during the write, which will be tried again.  If that
+ * leg came back without room for what the others have taken, nothing could be written any more, not
+ * even a trim.  So the write is withdrawn from the others (E10).  True if so: this try must not
+ * succeed.
  */
 static bool
 withdraw (const struct write *w, unsigned long legs, unsigned long failed)
@@ -321,7 +323,7 @@ withdraw (const struct write *w, unsigned long legs, unsigned long failed)
          undo_first_writes (m, legs & ~failed, w->sector, w->count);
 }
 
-/* It was sent to LEGS, and has FAILED on these. */
+/* The write was sent to LEGS, and has FAILED on some of them. */
 static bool
 end_write (const struct write *w, unsigned long legs, unsigned long failed)
 {
@@ -339,7 +341,7 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
     ok = end_sums (m, w->sums, refused || !ok ? 0 : legs & ~failed, refused && failed == 0,
                    req->flags & DM_IO_FUA) &&
          ok;
-  if (w->sums != NULL && w->losses != members_losses (m)) /* it may be in the journal since */
+  if (w->sums != NULL && w->losses != members_losses (m)) /* the loss may have missed this write */
     dm_sum_doubt (m->sums);
   if (ok && !refused) {
     mirror_damage_remove (m, DAMAGE_ANY, w->sector, w->count);
@@ -354,8 +356,9 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
   return ok && w->losses == members_losses (m);
 }
 
-/* Returns none if the write has waited for long, and the lease cannot be renewed: the next start
- * would take it for an edit (S4).  Nor if a leg is needed whose label would not know of it (E6).
+/* Returns the legs to write.  Returns none if the write has waited long, and the mtime window
+ * cannot be extended: the next start would take it for an outside write (S4).  Also none if a leg
+ * is needed whose own log copy would not know of the write (E6).
  */
 static unsigned long
 find_legs (struct write *w)
@@ -363,21 +366,21 @@ find_legs (struct write *w)
   struct dm_mirror *m = w->mirror;
 
   for (;;) {
-    /* A leg may have joined before dm_log_begin: then it is not absent, and would miss this write.
-     */
+    /* A leg that has joined before dm_log_begin is not absent, and must not miss this write. */
     const unsigned long legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
 
     const enum lapse_verdict lapse = m->log != NULL ? lapse_before_write (m, legs) : LAPSE_NONE;
 
-    if (m->log == NULL || (lapse == LAPSE_NONE && clock_date () - w->leased_at < LEASED_NSEC))
+    if (m->log == NULL ||
+        (lapse == LAPSE_NONE && clock_date () - w->window_checked_at < WINDOW_LEFT_NSEC))
       return legs;
     if (lapse == LAPSE_REFUSED || dm_log_keep_lease (m->log) < 0)
       return 0;
-    w->leased_at = clock_date ();
+    w->window_checked_at = clock_date ();
   }
 }
 
-/* WAS_SENT: a thread that is caught may have written some legs. */
+/* WAS_SENT: a blocked thread may have written to some legs. */
 static void
 abandon_write (const struct write *w, bool was_sent)
 {
@@ -414,7 +417,7 @@ go_on (struct write *w)
 }
 
 static void
-tell_of_end (const struct dm_mirror *m, sector_t sector, sector_t count)
+report_end (const struct dm_mirror *m, sector_t sector, sector_t count)
 {
   if (m->options.track_write != NULL)
     m->options.track_write (m->options.context, sector, count, false);
@@ -428,11 +431,11 @@ take_over (struct timeout_handler *handler)
   if (w->step == STEP_JOURNAL)
     dm_sum_end_write (w->mirror->sums, &w->sums->write, DM_SUM_REFUSED);
   go_on (w);
-  tell_of_end (w->mirror, w->sector, w->count);
+  report_end (w->mirror, w->sector, w->count);
 }
 
-/* Called with the range locked, which it unlocks.  With a majority the thread also has its turn
- * among those that are held, so it must not be caught.
+/* Called with the range locked, and unlocks it.  With a majority log the thread also holds its
+ * range in m->held, so there is no takeover handler.
  */
 static void
 write_legs (struct write *w)
@@ -452,10 +455,10 @@ write_legs (struct write *w)
   go_on (w);
 }
 
-/* Lock the range when none of its chunks is in doubt on all legs in sync any more (S5).  The lock
- * is not held during the wait, so that reconcile_rewrite can write there.  Returns true if there
- * are checksums: then whole blocks are locked.  If they are turned on later, nobody takes those of
- * this range before it is unlocked.
+/* Lock the range once none of its chunks is in doubt on all legs in sync (S5).  The lock is not
+ * held during the wait, so that reconcile_rewrite can write there.  Returns true if there are
+ * checksums: then whole blocks are locked.  If checksums are turned on later, nobody computes those
+ * of this range before it is unlocked.
  */
 static bool
 lock_range (struct write *w)
@@ -480,8 +483,8 @@ lock_range (struct write *w)
   }
 }
 
-/* The rest of a block that is written in part is read first, so its chunk has to be equal (R2).  If
- * that fails, the read finds out what can be known.
+/* The rest of a block that is written in part is read first, so its chunk has to be reconciled
+ * (R2).  If that fails, the read finds out what can be known.
  */
 static void
 reconcile_ends (struct dm_mirror *m, sector_t sector, sector_t end)
@@ -493,10 +496,12 @@ reconcile_ends (struct dm_mirror *m, sector_t sector, sector_t end)
     reconcile_chunks (m, end - 1, 1);
 }
 
-/* Sets *IS_TOLD if a deputy has called tell_of_end, and *IS_REFUSED as in struct write. */
+/* Sets *IS_REPORTED if the takeover handler has called report_end, and *IS_REFUSED as in struct
+ * write.
+ */
 static bool
 write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
-            sector_t sector, sector_t count, struct dm_io_result *results, bool *is_told,
+            sector_t sector, sector_t count, struct dm_io_result *results, bool *is_reported,
             bool *is_refused)
 {
   JOBS_VISIT (m);
@@ -507,7 +512,7 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   struct write_sums sums;
 
   jobs_note_request (m);
-  /* It would do nothing but make chunks dirty, whose holes are written as zeroes after a crash. */
+  /* This trim would only make chunks dirty, whose holes are written as zeroes after a crash. */
   if (op == DM_IO_DISCARD && m->log != NULL && !dm_mirror_fast_zero (m)) {
     memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
     return true;
@@ -521,9 +526,9 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   sums.values = NULL;
   w.sums = with_sums ? &sums : NULL;
   write_legs (&w);
-  /* A thread that was caught answers long after its write was done (F1). */
+  /* A thread that was blocked answers long after its write, and a loss may have come since (F1). */
   const bool ok = w.ok && w.losses == members_losses (m);
-  *is_told = w.handler.has_taken_over;
+  *is_reported = w.handler.has_taken_over;
   *is_refused = w.is_refused;
   if (with_sums && sums.values != sums.few)
     g_free (sums.values);
@@ -542,24 +547,24 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
 {
   struct hold hold = { m, op, sector, count, .results = results };
   struct range_lock turn;
-  bool ok = false, is_told = false, is_refused = false;
+  bool ok = false, is_reported = false, is_refused = false;
 
   if (m->options.track_write != NULL)
     m->options.track_write (m->options.context, sector, count, true);
   if (!m->has_majority)
-    ok = write_once (m, op, flags, data, sector, count, results, &is_told, &is_refused);
+    ok = write_once (m, op, flags, data, sector, count, results, &is_reported, &is_refused);
   else {
     range_lock (m->held, &turn, sector, count);
     while (!ok && !is_refused && hold_next_try (&hold))
-      ok = write_once (m, op, flags, data, sector, count, results, &is_told, &is_refused);
+      ok = write_once (m, op, flags, data, sector, count, results, &is_reported, &is_refused);
     range_unlock (m->held, &turn);
   }
-  if (!is_told)
-    tell_of_end (m, sector, count);
+  if (!is_reported)
+    report_end (m, sector, count);
   return ok;
 }
 
-/* A flush that is caught in the journal holds nothing. */
+/* A flush that is blocked in the journal holds no lock, so there is nothing to take over. */
 static void
 let_wait (struct timeout_handler *handler)
 {
@@ -607,7 +612,7 @@ dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm
 
   while (!ok && hold_next_try (&hold))
     ok = flush_once (m, results);
-  /* One that has given up waiting gets no answer, so it has not been told. */
+  /* A client that has stopped waiting gets no answer, so it has not been notified of the loss. */
   return (ok || !hold.is_excused) && !members_report_loss (m, client) && ok;
 }
 

@@ -44,8 +44,8 @@ examine_geometry (struct dm_mirror *m, const char *name, const struct io_region 
 }
 
 /* If nothing is dirty, the mirror has not written a leg in sync since its stamp, so any difference
- * shows a change.  Else the mirror may have written it until its lease ended (known->until), and an
- * mtime up to then shows nothing.
+ * shows an outside write.  Else the mirror may have written the leg until its mtime window ended
+ * (known->until), and an mtime up to then proves nothing.
  */
 static enum leg_change
 compare_stamps (struct dm_mirror *m, const struct dm_log_leg *known, const struct bdev_stamp *now)
@@ -89,8 +89,9 @@ examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
   if (r < 0)
     return REFUSE (error, "region '%s' cannot be flushed: %s", name, g_strerror (-r));
   *change = compare_stamps (m, &known, stamp);
-  /* The time of a file that was made larger shows nothing, unless the user vouches for it; or has
-   * done so by a grow just before a crash. */
+  /* The mtime of an enlarged file proves nothing.  So the file is suspect, unless the user has
+   * announced the new size, or has grown the volume just before a crash.
+   */
   const bool has_grown = region->count == known.sectors && stamp->mtime >= known.stamp.mtime &&
                          stamp->mtime <= known.until;
   if (known.stamp.valid && stamp->valid && stamp->size > known.stamp.size && !m->options.larger &&
@@ -100,7 +101,7 @@ examine_leg (struct dm_mirror *m, unsigned int leg, const char *name,
 }
 
 bool
-examine_was_edited (struct dm_mirror *m, unsigned int leg)
+examine_has_outside_write (struct dm_mirror *m, unsigned int leg)
 {
   struct block_device *bdev = members_bdev (m, leg);
 
@@ -154,7 +155,7 @@ examine_likeness (struct dm_mirror *m, unsigned int leg, const struct io_region 
     return r;
   if (n.different > n.equal)
     return n.with_data > 0 ? REGION_UNLIKE : REGION_BLANK;
-  return n.equal == 0 && n.excused > 0 ? REGION_UNTOLD : REGION_ALIKE;
+  return n.equal == 0 && n.excused > 0 ? REGION_UNDECIDED : REGION_ALIKE;
 }
 
 unsigned long
@@ -183,7 +184,7 @@ examine_log_copies (struct dm_mirror *m, unsigned int leg, const struct block_de
   const int r = dm_log_split_brain (m->log, leg, bdev, false, &copy);
   if (copy == NULL)
     return r == 0 ? RETURN_NOW : RETURN_LATER;
-  /* So it is not kept as in sync (Q2), and is compared in full even if that copy is removed. */
+  /* The leg must not be kept in sync (Q2), and is compared in full even if that copy is removed. */
   if (m->has_majority)
     members_write_off (m, leg);
   g_autofree char *keep =

@@ -3,10 +3,11 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A start that finds only one leg believes the checksums that have the token of that leg's copy of
- * the log.  While that copy is in use, it records when they lapse.  If it fails itself, the lapse
- * needs another record.  For a file that is its time, once this is later than any lease that the
- * copy has (S4).  A disk has no such record, so it fails with its label.
+/* A start that finds only one leg believes the checksums that have the token of that leg's own log
+ * copy.  While that copy is in use, it records when the checksums lapse, that is, miss a write.  If
+ * the copy itself fails, the lapse needs another record.  A file records it in its mtime, once that
+ * is later than any mtime window in the copy (S4).  A disk has no such record, so it fails together
+ * with its disk label.
  */
 
 #include <config.h>
@@ -22,7 +23,7 @@
 #define MARGIN_NSEC (NSEC_PER_SEC / 20)
 #define PAUSE_USEC (G_USEC_PER_SEC / 10)
 
-/* A lease that is further ahead than any can be is from before the clock was set back. */
+/* A window that ends further ahead than any can is from before the clock was set back. */
 static bool
 is_over (uint64_t until)
 {
@@ -55,8 +56,8 @@ record_in_files (struct dm_mirror *m, unsigned long legs)
   dm_log_note_lapse (m->log, legs & members_written (m), until);
 }
 
-/* All of a disk is likely to hang if its label does.  The watchdog has to find that out, so that
- * nobody else waits for the disk.
+/* If a disk label hangs, the whole disk probably does.  Flush the disk, so that the watchdog finds
+ * that out, and no other request waits for it.
  */
 static void
 try_hung_disks (struct dm_mirror *m, unsigned long disks)

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Keeps the checksums that lie with a leg as current as that leg (E6): a leg is not written behind
- * the back of its own copy of the log.  Has no state.
+/* Keeps the checksums that are stored with a leg as current as the leg (E6): a leg is not written
+ * unless its own log copy knows of that, or its mtime shows it.  Has no state.
  */
 
 #ifndef DMIO_MIRROR_MEMBERS_LAPSE_H
@@ -15,13 +15,13 @@
 enum lapse_verdict {
   LAPSE_NONE,    /* the legs may be written */
   LAPSE_CHANGED, /* something was done about it, or time has passed: ask again */
-  LAPSE_REFUSED, /* one must not be written, and is needed */
+  LAPSE_REFUSED, /* a leg that is needed must not be written */
 };
 
-/* Before a client's write is sent to LEGS.  May wait for I/O, and for a lease. */
+/* Call this before a client's write is sent to LEGS.  May wait for I/O or the mtime window. */
 extern enum lapse_verdict lapse_before_write (struct dm_mirror *m, unsigned long legs);
 
-/* False if the recovery of the leg must not begin yet. */
+/* False if the resync of the leg must not begin yet. */
 extern bool lapse_allows_recovery (struct dm_mirror *m, unsigned int leg);
 
 #endif /* DMIO_MIRROR_MEMBERS_LAPSE_H */

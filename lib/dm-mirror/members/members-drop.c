@@ -56,9 +56,9 @@ note_losses (struct dm_mirror *m, unsigned long legs, const struct leg_failure *
   return lost;
 }
 
-/* True if no leg in sync can be reached, and this request has made no difference between those that
- * will be back by themselves.  These have lost their connections with nothing in flight, so their
- * devices have not failed; ENOTCONN says that they were not sent the request.
+/* True if no leg in sync can be reached, and this request has caused no difference between the legs
+ * that will come back by themselves.  Those legs lost their connections with nothing in flight, so
+ * their devices have not failed; ENOTCONN says that they were not sent the request.
  */
 static bool
 all_are_lost (const struct dm_mirror *m, const struct leg_failure *f)
@@ -79,8 +79,8 @@ unreconcile (struct dm_mirror *m, sector_t sector, sector_t count)
   jobs_wake (m, JOB_RESYNC);
 }
 
-/* Legs in sync may have done a part of this change: its chunks are reconciled before they are read
- * (W4, R2).  If each may have LOST other writes, so are all dirty chunks.
+/* The legs in sync may have done a part of this write, so its chunks are reconciled before they are
+ * read (W4, R2).  If the legs may have LOST other writes, so are all dirty chunks.
  */
 static void
 note_difference (struct dm_mirror *m, const struct leg_failure *f, bool lost)
@@ -94,13 +94,13 @@ note_difference (struct dm_mirror *m, const struct leg_failure *f, bool lost)
 }
 
 /* Returns the legs that have to leave the sets:
- * - if a leg in sync has done the request: those that failed;
- * - if all legs in sync are lost in an outage, or all have refused a change: none of those in sync
- *   (W4).  After an outage the first that is back goes on; after a change none is better;
- * - if all have failed a flush, or the only one in sync has failed anything: all but one; or if all
- *   have refused to be written what one of them shows: all but that one.
- * Where no leg in sync has done the request, and it was something new, recovering legs leave too:
- * they may have done it, or may have what the legs in sync have lost.
+ * - if a leg in sync has done the request: the legs that failed;
+ * - if all legs in sync are lost in an outage, or all have refused a write: no leg in sync (W4).
+ *   After an outage the first that is back goes on; after a refused write no leg is better;
+ * - if all have failed a flush, or the only leg in sync has failed anything: all but one leg;
+ * - if all have refused data that was read from one of them: all but that source.
+ * If no leg in sync has done a request with new data, recovering legs leave too: they may have done
+ * it, or may have data that the legs in sync have lost.
  */
 static unsigned long
 choose_dropped (struct dm_mirror *m, const struct leg_failure *f)
@@ -120,9 +120,9 @@ choose_dropped (struct dm_mirror *m, const struct leg_failure *f)
     return failed & ~in_sync;
   unsigned long last = preferably_not (in_sync, members_offline (m));
   last = 1UL << FIRST (preferably_not (last & f->source ? f->source : last, members_unflushed (m)));
-  /* If a flush of this leg had failed before, it has since only been rewritten: so this is the same
-   * loss, not a new one.  Recovering legs stay: if this leg has lost what was copied from it, the
-   * rewrite has it copied again.
+  /* If a flush of this leg had failed before, the leg has since only been rewritten, so this is the
+   * same loss again.  Recovering legs stay: if this leg has lost data that was copied from it, the
+   * rewrite has that copied again.
    */
   if (f->source != 0 || (members_unflushed (m) & last && f->op == DM_IO_FLUSH))
     return failed & ~last;
@@ -130,10 +130,10 @@ choose_dropped (struct dm_mirror *m, const struct leg_failure *f)
   return members_written (m) & ~last;
 }
 
-/* When the connection to a leg ends, its server may still carry out changes that were in flight. So
- * their chunks are in doubt on that leg (S5).  If the leg is dropped they are copied to it after
- * that; if it stays in sync they are reconciled then.  The range of the change is still locked, so
- * nobody copies them before.
+/* When the connection to a leg ends, its server may still carry out writes that were in flight.  So
+ * their chunks are in doubt on that leg (S5).  When the doubt ends they are copied to the leg if it
+ * was dropped, and reconciled if it stayed in sync.  The range of the write is still locked, so
+ * nobody copies them earlier.
  */
 static void
 note_doubt (struct dm_mirror *m, const struct leg_failure *f)
@@ -169,7 +169,7 @@ log_failures (struct dm_mirror *m, const struct leg_failure *f, unsigned long dr
   }
 }
 
-/* Without a log no leg returns.  The last one stays, if possible one that can be reached. */
+/* Without a log no leg returns.  One leg stays, if possible a leg that can be reached. */
 static void
 drop_for_good (struct dm_mirror *m, const struct leg_failure *f)
 {
@@ -250,7 +250,7 @@ members_drop_unflushed (struct dm_mirror *m, unsigned int leg, int error)
   members_drop (m, &failure);
 }
 
-/* Whoever has taken a leg out of the sets has told the log before he gives the lock away. */
+/* A thread that takes a leg out of the sets updates the log before it releases the lock. */
 int
 members_await_drops (struct dm_mirror *m)
 {
@@ -262,8 +262,8 @@ members_await_drops (struct dm_mirror *m)
  * Other causes
  */
 
-/* The copies of the log beside the leg are left out of commits meanwhile: its disk may hang, and a
- * commit with it.  If the log cannot be written, the leg recovers when it can.
+/* The leg's own log copies are left out of commits meanwhile: its disk may hang, and a commit with
+ * it.  If the log cannot be written, the leg is resynced when that is possible again.
  */
 int
 members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
@@ -303,8 +303,7 @@ members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
   return r;
 }
 
-/* Unless the file was only moved, all chunks are out of sync: another is in its place or will be.
- */
+/* If the file was deleted or replaced, all chunks are out of sync on whatever comes instead. */
 bool
 members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
 {
@@ -413,7 +412,7 @@ members_has_other_cache (const struct dm_mirror *m, unsigned int leg)
   return compare_caches (m, leg, false);
 }
 
-/* With the lock, so that members_resume_alone does not find the new one. */
+/* Takes the lock, so that members_end_resume does not see the new cache id. */
 void
 members_accept_cache (struct dm_mirror *m, unsigned int leg)
 {
@@ -425,14 +424,15 @@ members_accept_cache (struct dm_mirror *m, unsigned int leg)
   members_unlock (m);
 }
 
-/* What only the others have was neither acknowledged nor read.  The log has the leg as in sync
- * already, so this need not wait for a commit. */
+/* Data that only the other legs have was neither acknowledged nor read.  The log has this leg as in
+ * sync already, so the change need not wait for a commit.
+ */
 bool
 members_resume_kept (struct dm_mirror *m, unsigned int leg)
 {
   STORE (members_bdev (m, leg)->has_old_changes, dm_log_is_dirty (m->log));
 
-  const bool is_whole = members_has_same_cache (m, leg) || !dm_log_is_dirty (m->log);
+  const bool is_complete = members_has_same_cache (m, leg) || !dm_log_is_dirty (m->log);
   struct members *ms = members_lock (m);
   const unsigned long others = members_written (m) & ~(1UL << leg);
   const bool resumes = members_is_outage (m) && !bdev_is_away (members_bdev (m, leg)) &&
@@ -444,7 +444,7 @@ members_resume_kept (struct dm_mirror *m, unsigned int leg)
     members_set_failed (m, others, "another was back before it");
     if (m->sums != NULL)
       dm_sum_doubt (m->sums);
-    if (!is_whole) {
+    if (!is_complete) {
       members_note_loss (m);
       set_unflushed (ms, 1UL << leg);
     }
@@ -456,7 +456,7 @@ members_resume_kept (struct dm_mirror *m, unsigned int leg)
   dm_log_await_drops (m->log);
   members_report_failed (m, others);
   members_report (m, leg, NOTICE_LEG_USED, "is used again, as no other in sync can be reached%s",
-                  is_whole ? "" : MAY_HAVE_LOST);
+                  is_complete ? "" : MAY_HAVE_LOST);
   return true;
 }
 
@@ -467,10 +467,10 @@ set_unverified (struct members *ms, unsigned int leg, unsigned long in_sync)
   ms->absent_peers = (ms->absent_peers | in_sync) & ~ms->unverified;
 }
 
-/* The other legs leave in_sync while the device is revived, so that none is read if it can be
- * reached again just then.  No request can succeed in an outage, so it costs nothing that those
- * which need the lock wait for the result: a flush that has just succeeded on this leg then finds
- * the loss (F1).  The status and members_fail do not wait.
+/* The other legs leave in_sync while the device is revived, so that none of them is read if it
+ * comes back just then.  No request can succeed in an outage, so requests that need the lock may as
+ * well wait for the result.  A flush that has just succeeded on this leg then sees the loss (F1).
+ * The status and members_fail do not wait.
  */
 bool
 members_begin_resume (struct dm_mirror *m, unsigned int leg)
@@ -495,19 +495,19 @@ members_end_resume (struct dm_mirror *m, unsigned int leg)
   STORE (members_bdev (m, leg)->has_old_changes, dm_log_is_dirty (m->log));
   const bool revived = bdev_revive (members_bdev (m, leg)) == 0;
 
-  const bool is_whole = revived && members_has_same_cache (m, leg);
+  const bool is_complete = revived && members_has_same_cache (m, leg);
 
   struct members *ms = members_lock_now (m);
   const unsigned long in_sync = ms->in_sync_before;
   const unsigned long others = (in_sync | ms->recovering) & ~(1UL << leg);
-  if (is_whole) {
+  if (is_complete) {
     members_mark_changed (ms, leg);
     members_set_failed (m, others, "another was back before it");
   }
   else if (revived) {
     members_note_loss (m);
     set_unverified (ms, leg, in_sync);
-    members_mark_changed (ms, leg); /* who compares others with it begins again */
+    members_mark_changed (ms, leg); /* comparisons with this leg have to begin again */
     members_set_failed (m, others, "another was back before it");
     set_unflushed (ms, 1UL << leg); /* its flush error may have been lost with the connection */
   }
@@ -523,7 +523,7 @@ members_end_resume (struct dm_mirror *m, unsigned int leg)
   dm_log_await_drops (m->log);
   members_report_failed (m, others);
   members_report (m, leg, NOTICE_LEG_USED, "is used again, the first in sync that is back%s",
-                  is_whole ? "" : MAY_HAVE_LOST);
+                  is_complete ? "" : MAY_HAVE_LOST);
 }
 
 void

@@ -3,12 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Every loss is heard by everyone it concerns (F1), also across a takeover (Q3).
+/* Every loss of writes is reported to each client that it concerns (F1), also across a takeover
+ * (Q3).
  *
- * NBD cannot tell a client that returns from a new one.  So with a majority the log has the last
- * date at which a client may have been connected that has not heard of a loss, and the next server
- * tells all that connect soon after that.  Only a process that is younger than that server's term
- * and its last loss is known to be new.
+ * NBD cannot distinguish a client that returns from a new one.  So a majority log records the last
+ * date at which a client may have been connected without knowing of a loss, and the next server
+ * notifies all clients that connect soon after that date.  Only a process that is younger than that
+ * server's term and its last loss is known to be new.
  */
 
 #include <config.h>
@@ -17,7 +18,7 @@
 
 #include "dm-mirror/members/members-private.h"
 
-/* While a client has not been told, the date in the log is kept up to so much ahead. */
+/* While a client has not been notified, the date in the log is kept up to this far ahead. */
 #define AHEAD_NSEC (6 * NSEC_PER_SEC)
 
 #define LOST "writes that were not flushed may be lost"
@@ -28,7 +29,7 @@ record (struct dm_mirror *m)
 {
   const uint64_t now = clock_date ();
 
-  if (m->members->untold > 0 && dm_log_loss (m->log) < now + AHEAD_NSEC / 3)
+  if (m->members->unnotified > 0 && dm_log_loss (m->log) < now + AHEAD_NSEC / 3)
     dm_log_set_loss (m->log, now + AHEAD_NSEC);
 }
 
@@ -39,7 +40,7 @@ knows_new_clients (const struct dm_mirror *m)
          dm_log_features (m->log) & DM_LOG_NEW_CLIENTS;
 }
 
-/* One client that has heard of it must not keep it from another that returns. */
+/* Notifying one client must not hide the loss from another client that returns. */
 void
 members_announce_loss (struct dm_mirror *m)
 {
@@ -49,18 +50,18 @@ members_announce_loss (struct dm_mirror *m)
 
   STORE (m->members->losses, m->members->losses + 1);
   if (m->has_majority) {
-    m->members->untold = m->members->clients;
+    m->members->unnotified = m->members->clients;
     dm_log_set_loss (m->log, clock_date ());
     record (m);
   }
   if (knows_new_clients (m) || (m->has_majority && m->options.new_clients_after == 0)) {
     m->members->lost_at = clock_read (CLOCK_BOOTTIME);
-    m->members->tell_until = clock_now () + m->options.reconnect_window;
+    m->members->notify_until = clock_now () + m->options.reconnect_window;
   }
   notice_tell (&m->options.sink, &lost);
 }
 
-/* The checksums are invalidated before the count is published, so no reader trusts a stale one. */
+/* The checksums are put in doubt before the count grows, so no reader trusts a stale checksum. */
 void
 members_note_loss (struct dm_mirror *m)
 {
@@ -83,10 +84,10 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
     return;
 
   const uint64_t left = MIN (date + window - now, window);
-  const bool is_told = members_lock_now (m)->tell_until != 0;
-  m->members->tell_until = clock_now () + left;
+  const bool is_notified = members_lock_now (m)->notify_until != 0;
+  m->members->notify_until = clock_now () + left;
   members_unlock (m);
-  if (!is_told)
+  if (!is_notified)
     notice (
       &m->options.sink, NOTICE_WRITES_LOST, -1, NULL,
       "before this start " LOST ": the first flush fails for each client that connects within "
@@ -95,7 +96,7 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
       knows_new_clients (m) ? ", unless it is a program on this host that starts from now on" : "");
 }
 
-/* The log forgets it once all legs are in sync, and so do the members of kept caches. */
+/* Once all legs are in sync the log forgets this record, and members_kept_cache becomes empty. */
 bool
 members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync)
 {
@@ -104,7 +105,8 @@ members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync)
     return true;
   if (dm_log_overrule (m->log, 0, mirror_sectors (m)) < 0)
     return false;
-  range_wait (m->ranges, 0, UINT64_MAX); /* a survey under way may yet overrule one, and says so */
+  range_wait (m->ranges, 0,
+              UINT64_MAX); /* a running comparison may still undo one, and reports it */
   STORE (m->members->has_adopted, true);
   return true;
 }
@@ -121,10 +123,10 @@ bool
 dm_mirror_asks_birth (struct dm_mirror *m)
 {
   const struct members *ms = members_lock_now (m);
-  const bool tells = clock_now () < ms->tell_until || ms->losses_told != ms->losses;
+  const bool notifies = clock_now () < ms->notify_until || ms->losses_notified != ms->losses;
 
   members_unlock (m);
-  return tells && knows_new_clients (m);
+  return notifies && knows_new_clients (m);
 }
 
 void
@@ -140,11 +142,11 @@ dm_mirror_client_init_born (struct dm_mirror *m, struct dm_mirror_client *client
   const bool is_new =
     knows_new_clients (m) && born > MAX (m->options.new_clients_after, ms->lost_at);
 
-  client->told = is_new                        ? ms->losses :
-                 clock_now () < ms->tell_until ? ms->losses - 1 :
-                                                 ms->losses_told;
+  client->told = is_new                          ? ms->losses :
+                 clock_now () < ms->notify_until ? ms->losses - 1 :
+                                                   ms->losses_notified;
   ms->clients++;
-  ms->untold += m->has_majority && client->told != ms->losses;
+  ms->unnotified += m->has_majority && client->told != ms->losses;
   record (m);
   members_unlock (m);
 }
@@ -155,7 +157,7 @@ dm_mirror_client_end (struct dm_mirror *m, const struct dm_mirror_client *client
   struct members *ms = members_lock_now (m);
 
   ms->clients--;
-  ms->untold -= m->has_majority && client->told != ms->losses;
+  ms->unnotified -= m->has_majority && client->told != ms->losses;
   members_unlock (m);
 }
 
@@ -168,8 +170,8 @@ members_report_loss (struct dm_mirror *m, struct dm_mirror_client *client)
   struct members *ms = members_lock_now (m);
   const bool is_news = client->told != ms->losses;
   STORE (client->told, ms->losses);
-  ms->losses_told = ms->losses;
-  ms->untold -= m->has_majority && is_news;
+  ms->losses_notified = ms->losses;
+  ms->unnotified -= m->has_majority && is_news;
   members_unlock (m);
   return is_news;
 }

@@ -5,14 +5,14 @@
 
 /* The state behind members.h, for members*.c alone.
  *
- * lock owns all that changes, and is never held over I/O.  The sets are read without it.  A change
- * is made in the log's memory under the same lock, so the two have one order; the commit is awaited
- * after that.  A leg that fails first leaves the sets, so that it is not read, and is durably out
- * of sync before a request that depends on it succeeds (W3); a leg that joins is recorded first,
- * and then enters in_sync (S1).
+ * lock owns all fields that change, and is never held over I/O.  The sets of legs are read without
+ * it.  A change is made in the log's memory under the same lock, so that both see one order; the
+ * commit is awaited afterwards.  A leg that fails first leaves the sets, so that it is not read,
+ * and is durably out of sync before a request that depends on it succeeds (W3).  A leg that joins
+ * is recorded first, and then enters in_sync (S1).
  *
- * admission is taken before lock, by all that lets a leg in, changes the table or records stamps,
- * and is held over their commits.  So only drops can come between such a commit and its result.
+ * admission is taken before lock by code that lets a leg in, changes the table or records stamps,
+ * and is held over its commits.  So only drops can come between such a commit and its result.
  */
 
 #ifndef DMIO_MIRROR_MEMBERS_PRIVATE_H
@@ -26,12 +26,12 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/members.h"
 
-/* wrong-ranges.c: The places where a leg has returned wrong data in the last 24 hours (I4).  Ranges
- * that touch or nearly touch are one place, since one stray write is one fault, however long it is.
- * The caller locks.  NOW is clock_now.
+/* wrong-ranges.c keeps the ranges where a leg has returned wrong data in the last 24 hours (I4).
+ * Ranges that touch or nearly touch count as one, since one stray write is one fault, however long
+ * it is.  The caller locks.  NOW is clock_now.
  */
 
-/* So many are too many.  No more are kept. */
+/* A leg with this many wrong ranges is failed.  No more are kept. */
 #define WRONG_RANGES_LIMIT 128
 
 struct wrong_range {
@@ -48,7 +48,7 @@ extern unsigned int wrong_ranges_count (const struct wrong_range *ranges, uint64
 
 struct leg {
   struct member member;
-  unsigned int number; /* atomic: by which the user knows it; it changes if it replaces another */
+  unsigned int number; /* atomic: as the user knows it; changes if it replaces another leg */
   unsigned int rank;   /* in the order in which legs were given */
   bool given;          /* the user named it, so a MISSING leg may be reopened */
   bool is_left_out;    /* see struct dm_mirror_leg */
@@ -69,8 +69,8 @@ struct leg {
   uint64_t left;               /* atomic: see struct member_state */
   bool unstamped;              /* atomic: the log has no stamp of the leg since it left */
 
-  uint64_t to_copy;         /* chunks out of sync when this recovery began */
-  unsigned int tenths;      /* of these, copied: what was told last */
+  uint64_t to_copy;         /* chunks out of sync when this resync began */
+  unsigned int tenths;      /* the progress that was reported last */
   uint64_t repaired, wrong; /* see struct dm_mirror_leg_status */
   struct day_count faults;
   struct wrong_range *wrong_ranges; /* or NULL */
@@ -83,26 +83,26 @@ struct members {
   unsigned long stale_cache, failed_flush, kept_cache, lost_cache;
   unsigned long partial; /* recovering legs on which only chunks in doubt are out of sync */
   unsigned int num_legs, partial_changes;
-  unsigned int losses, losses_told; /* the last, and the last that any client was told of */
+  unsigned int losses, losses_notified; /* the count, and the last that a client was notified of */
   unsigned int differences;
   bool may_differ;
-  bool told_refusal; /* the last that was told is that writes are refused */
+  bool reported_refusal; /* the last report was that writes are refused */
 
   pthread_mutex_t admission, lock;
-  pthread_cond_t changed;       /* a state has changed, or a doubt or resuming has ended */
-  unsigned int clients, untold; /* all; with a majority, those still to be told of a loss */
-  bool has_adopted;             /* atomic: see members_adopt_cached_writes */
-  uint64_t lost_at;             /* CLOCK_BOOTTIME of the last loss of this server */
-  uint64_t tell_until;          /* clock_now: who connects earlier is told of an inherited one */
-  uint64_t version;             /* counts changes of legs */
-  uint64_t join_barrier;        /* a leg that was stamped before this version must not join */
-  const char *concerns[DM_MIRROR_CONCERNS]; /* see dm_mirror_set_concern; among the strings */
+  pthread_cond_t changed;           /* a state has changed, or a doubt or resuming has ended */
+  unsigned int clients, unnotified; /* all; with a majority, those that a loss is still owed to */
+  bool has_adopted;                 /* atomic: see members_adopt_cached_writes */
+  uint64_t lost_at;                 /* CLOCK_BOOTTIME of the last loss of this server */
+  uint64_t notify_until;            /* clock_now: clients that connect earlier are notified */
+  uint64_t version;                 /* counts changes of legs */
+  uint64_t join_barrier;            /* a leg that was stamped before this version must not join */
+  const char *concerns[DM_MIRROR_CONCERNS]; /* see dm_mirror_set_concern; stored in strings */
   unsigned int unopened_copies;
-  bool resuming;                                /* see members_resume_alone */
+  bool resuming;                                /* see members_begin_resume */
   unsigned long in_sync_before, partial_before; /* while that is set */
-  /* The leg that went on after an outage, which may be another disk, and those copied from it; and
-   * its peers that were in sync, too, and still away.  A peer that differs is not overwritten
-   * without the user's word.
+  /* unverified: the leg that went on after an outage, which may be another disk, and the legs
+   * copied from it.  absent_peers: the legs that were in sync with it, and are still away.  A peer
+   * that differs is not overwritten without the user's consent.
    */
   unsigned long unverified, absent_peers;
   unsigned long removed; /* slots that are not free yet */
@@ -113,7 +113,7 @@ struct members {
   struct leg legs[DM_IO_MAX_REGIONS];
 };
 
-/* Take the lock, when no leg is resuming; or, for what must never wait, at once. */
+/* Take the lock, and wait until no leg is resuming.  members_lock_now does not wait for that. */
 extern struct members *members_lock (struct dm_mirror *m);
 
 static inline struct members *
@@ -156,7 +156,7 @@ members_commit (struct dm_mirror *m)
   return r;
 }
 
-/* The one place where the state of a leg changes, and the sets with it.  REASON is copied. */
+/* Only this function changes the state of a leg, and the sets with it.  REASON is copied. */
 extern void members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
                                const char *reason);
 /* LEGS become FAILED, also in the log, and are retried after a delay that grows each time. */
@@ -166,16 +166,17 @@ extern void members_set_partial (struct members *ms, unsigned long legs);
  * way fail, and so does the next flush of each client (F1).
  */
 extern void members_note_loss (struct dm_mirror *m);
-/* The same for a write of the last server: the legs have lost none of this one. */
+/* The same for a write of the last server.  No write of this server is lost. */
 extern void members_announce_loss (struct dm_mirror *m);
-/* The source from which recovering legs were copied may have lost data since: all dirty chunks are
- * out of sync on these legs again.
+/* The source of a resync may have lost data since it was read.  So all dirty chunks become out of
+ * sync on the recovering legs again.
  */
 extern void members_copy_again (struct dm_mirror *m);
 /* Until when old writes may land on the leg. */
 extern uint64_t members_late_until (const struct leg *l);
-/* True if the leg is in sync, and no other leg in sync can be reached; or only such as are
- * questioned, while it is not. */
+/* True if the leg is in sync, and no other leg in sync can be reached.  Suspect legs do not count,
+ * unless this leg is suspect, too.
+ */
 extern bool members_is_last (const struct dm_mirror *m, unsigned int leg);
 /* The leg that takes the place of this one when it is in sync, or -1. */
 extern int members_successor (const struct members *ms, unsigned int leg);
@@ -196,7 +197,7 @@ members_changed (const struct members *ms, uint64_t since)
   return legs;
 }
 
-/* Open but not written, and not left to the user. */
+/* True if the leg is open but not written, and does not wait for the user. */
 static inline bool
 members_may_return (const struct leg *l)
 {

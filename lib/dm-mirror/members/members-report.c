@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Tells what happens to legs, and whether there are enough of them.  A leg that keeps failing and
- * returning does not fill the log, but programs are told everything.
+/* Reports what happens to legs, and whether there are enough of them.  A leg that keeps failing and
+ * returning does not flood the server's log, but listeners get every event.
  */
 
 #include <config.h>
@@ -19,7 +19,7 @@
  * Whether writes are refused
  */
 
-/* Those of LEGS that are not written, as their labels would not know (E6). */
+/* The disks among LEGS that must not be written, as their own log copies are out of use (E6). */
 static unsigned long
 find_lapsed_disks (const struct dm_mirror *m, unsigned long legs)
 {
@@ -32,7 +32,7 @@ find_lapsed_disks (const struct dm_mirror *m, unsigned long legs)
   return legs;
 }
 
-/* Why a write to any place would fail now, or NULL. */
+/* Why every write would fail now, or NULL. */
 static const char *
 why_refusing (const struct dm_mirror *m)
 {
@@ -65,7 +65,7 @@ why_refusing (const struct dm_mirror *m)
   return NULL;
 }
 
-/* The log has the cause in other lines. */
+/* The cause has been logged elsewhere. */
 void
 members_report_refusal (struct dm_mirror *m)
 {
@@ -74,7 +74,7 @@ members_report_refusal (struct dm_mirror *m)
                                  .leg = -1, .message = why != NULL ? why : "writes are done again",
                                  .unlogged = true };
 
-  if (__atomic_exchange_n (&m->members->told_refusal, why != NULL, __ATOMIC_RELAXED) !=
+  if (__atomic_exchange_n (&m->members->reported_refusal, why != NULL, __ATOMIC_RELAXED) !=
       (why != NULL))
     notice_tell (&m->options.sink, &change);
 }
@@ -185,7 +185,7 @@ members_log_failure (struct dm_mirror *m, const struct leg_failure *f, unsigned 
                                    .error = f->errors[leg],
                                    .consequence = consequence };
 
-  /* Else it has been told already why the leg is not used. */
+  /* Else it has been reported already why the leg is not used. */
   if (!bdev_is_released (members_bdev (m, leg)) && !bdev_is_given_up (members_bdev (m, leg)))
     failure_log_add (m->members->failures, &failure);
 }

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Legs that return: when they are tried, the start and the end of their recovery (S1), the end of
- * doubts (S5), and the stamps that show whether somebody else has written to a leg (S4).
+/* Legs that return: when they are tried, the start and the end of their resync (S1), the end of
+ * doubts (S5), and the stamps that show outside writes (S4).
  */
 
 #include <config.h>
@@ -55,7 +55,7 @@ members_retry_later (struct dm_mirror *m, unsigned int leg, uint64_t delay)
 }
 
 /*----------------------------------------------------------------------
- * Recovery
+ * Resync
  */
 
 /* The leg enters the set before the log lets clients write to it: so each flush that covers such a
@@ -96,9 +96,10 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
   return recovers;
 }
 
-/* Not if its device has failed: it may have lost what was copied (W6).  Clients may write to the
- * leg after it has been stamped.  The old stamp does no harm while their chunks are dirty; but if a
- * checkpoint has stamped all legs since, these may be clean.  Nor does a leg join across a rewrite.
+/* A leg whose device has failed may have lost what was copied (W6).  Clients may write to the leg
+ * after it has been stamped.  The old stamp does no harm while their chunks are dirty; but if a
+ * checkpoint has stamped all legs since, these chunks may be clean.  Nor does a leg join across a
+ * rewrite.
  */
 static bool
 may_join (const struct dm_mirror *m, unsigned int leg, uint64_t version)
@@ -109,11 +110,11 @@ may_join (const struct dm_mirror *m, unsigned int leg, uint64_t version)
          m->members->join_barrier <= version && !members_device_has_failed (m, leg);
 }
 
-/* The leg had everything when the log took it for in sync, and is written all the time.  So no harm
- * is done if something happens during the commit, and the log has to take that back.
+/* The leg had all data when the log recorded it as in sync, and is written all the time.  So no
+ * harm is done if something happens during the commit, and the log has to take the change back.
  *
- * Unflushed legs are dropped when it has joined.  They may have lost data since it was copied from
- * them, so the new leg may differ from them; and so may other recovering legs.
+ * Unflushed legs are dropped when the leg has joined.  They may have lost data since it was copied
+ * from them, so the new leg may differ from them, and so may other recovering legs.
  */
 void
 members_join (struct dm_mirror *m, unsigned int leg, uint64_t version,
@@ -216,8 +217,9 @@ is_reconciled (const struct dm_mirror *m)
   return dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) == mirror_chunks (m);
 }
 
-/* Only then does the log hear of the new cache of a leg that has lost its old one.  The mirror is
- * not whole before that is durable, since the next crash would leave all dirty chunks in doubt.
+/* Only now does the log record the new cache id of a leg that has lost its old cache.  The mirror
+ * is not complete before that is durable, since the next crash would leave all dirty chunks in
+ * doubt.
  */
 void
 members_end_reconcile (struct dm_mirror *m)
@@ -230,7 +232,7 @@ members_end_reconcile (struct dm_mirror *m)
   members_lock (m);
   const bool has_ended = is_reconciled (m);
   FOR_EACH_LEG (i, has_ended ? lost : 0)
-    if (!bdev_is_away (members_bdev (m, i))) /* it may have lost that one, too */
+    if (!bdev_is_away (members_bdev (m, i))) /* it may have lost the new cache, too */
       dm_log_set_cache (m->log, i, caches[i]);
   members_unlock (m);
   if (has_ended && lost != 0)
@@ -244,7 +246,7 @@ members_end_reconcile (struct dm_mirror *m)
     STORE (ms->kept_cache, ms->in_sync == ms->all ? 0 : ms->kept_cache);
   }
   members_unlock (m);
-  if (has_ended && lost != 0) /* a leg server has no recent set before its first one (E7) */
+  if (has_ended && lost != 0) /* a leg server has no recent set before its first checkpoint (E7) */
     jobs_wake (m, JOB_CHECKPOINT);
 }
 
@@ -285,9 +287,9 @@ members_awaits_stamp (struct dm_mirror *m, unsigned int leg)
   return awaits;
 }
 
-/* When a leg has left, a change of its file is somebody else's.  A request that was sent before may
- * still change the file: then it is stamped again.  The leg is not flushed: what it has not made
- * durable is out of sync on it anyway.
+/* Once a leg has left, a change of its file is an outside write.  A request that was sent earlier
+ * may still change the file: then the leg is stamped again.  The leg is not flushed, since what it
+ * has not made durable is out of sync on it anyway.
  */
 void
 members_stamp_left (struct dm_mirror *m, unsigned int leg)
@@ -304,19 +306,19 @@ members_stamp_left (struct dm_mirror *m, unsigned int leg)
   const uint64_t left = LOAD (l->left);
   bdev_glance (bdev, &stamp);
   if (bdev_touched (bdev, left))
-    stamp.valid = false; /* perhaps by somebody else */
+    stamp.valid = false; /* it may have had an outside write */
   members_admit (m);
   const bool is_current = l->changed_at <= version;
-  const bool edited = is_current && members_suspect (m) & 1UL << leg &&
-                      dm_log_out_of_sync (m->log, leg) < mirror_chunks (m);
-  if (edited)
+  const bool has_outside_write = is_current && members_suspect (m) & 1UL << leg &&
+                                 dm_log_out_of_sync (m->log, leg) < mirror_chunks (m);
+  if (has_outside_write)
     dm_log_set_all_out_of_sync (m->log, leg);
   if (is_current)
     dm_log_left (m->log, leg, &stamp, left);
   if (!is_current || members_commit (m) < 0)
     STORE (l->unstamped, true);
   members_end_admit (m);
-  if (edited)
+  if (has_outside_write)
     members_notify (m, leg, NOTICE_LEG_CHANGED,
                     " was changed by somebody else, or may have been: all of it is compared");
 }

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Legs that leave although no request has failed on them, as they hold the others up (P3), or
- * their labels cannot be written (E6).
+/* Legs that leave although no request has failed on them, as they hold the others up (P3), or their
+ * disk labels cannot be written (E6).
  */
 
 #include <config.h>
@@ -12,7 +12,7 @@
 #include "block-device/hangs.h"
 #include "dm-mirror/members/members-private.h"
 
-/* With the lock.  Those of LEGS that could go on without this one. */
+/* Called with the lock.  Returns the LEGS that could go on without LEG. */
 static unsigned long
 find_stand_ins (const struct dm_mirror *m, unsigned int leg, unsigned long legs)
 {
@@ -21,7 +21,7 @@ find_stand_ins (const struct dm_mirror *m, unsigned int leg, unsigned long legs)
   return legs & members_in_sync (m) & ~members_unflushed (m) & ~members_offline (m) & ~(1UL << leg);
 }
 
-/* Under the lock, so that the leg cannot come back between the two. */
+/* Both steps are done under the lock, so that the leg cannot come back in between. */
 bool
 members_drop_hung (struct dm_mirror *m, unsigned int leg, unsigned long answering)
 {

@@ -3,10 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which legs there are: those of the start, and those that are added, removed, moved or renamed.
+/* The table of legs: those of the start, and those that are added, removed, moved or renamed.
  *
- * Requests and jobs that began earlier may still use what a slot has of a removed leg.  So a leg
- * that has moved gets another, and release.c decides when the old one is free.
+ * Requests and jobs that began earlier may still use the slot of a removed leg.  So a leg that has
+ * moved gets another slot, and slots.c decides when the old slot is free.
  */
 
 #include <config.h>
@@ -236,7 +236,7 @@ members_fini (struct dm_mirror *m)
 {
   struct members *ms = m->members;
 
-  ratelimit_tick (ms->lines, clock_now () + RATELIMIT_INTERVAL); /* what was left out */
+  ratelimit_tick (ms->lines, clock_now () + RATELIMIT_INTERVAL); /* logs the suppressed messages */
   ratelimit_free (ms->lines);
   ratelimit_free (ms->failures);
   for (struct leg *l = ms->legs; l < ms->legs + ms->num_legs; l++)
@@ -288,8 +288,8 @@ may_record (const struct dm_mirror *m, const struct dm_mirror_leg *leg, int move
   return check_recorded (leg, dm_log_may_add_leg (m->log, &names), error);
 }
 
-/* Called with the lock.  Sets *REPLACED, if the user has named none, to a leg that is missing and
- * that he has left out at the start, for example as its disk is dead.
+/* Called with the lock.  If the user has named no leg to replace, sets *REPLACED to a missing leg
+ * that was left out at the start, for example because its disk is dead.
  */
 static bool
 may_add (const struct dm_mirror *m, const struct dm_mirror_leg *leg, int *replaced, char **error)
@@ -316,7 +316,7 @@ may_add (const struct dm_mirror *m, const struct dm_mirror_leg *leg, int *replac
   return true;
 }
 
-/* Called with both locks, of which one is released meanwhile.  Returns the slot or -1. */
+/* Called with both locks; releases the inner one meanwhile.  Returns the slot or -1. */
 static int
 record_new (struct dm_mirror *m, const struct dm_mirror_leg *leg, const char *label, int replaced,
             char **error)
@@ -442,7 +442,7 @@ take_back (struct dm_mirror *m, unsigned int leg, const struct readmission *how)
   jobs_wake (m, JOB_RETRY);
 }
 
-/* If the user fails the leg during the commit, that is his last word. */
+/* If the user fails the leg during the commit, the leg stays failed. */
 bool
 members_readmit (struct dm_mirror *m, unsigned int leg, const struct readmission *how, char **error)
 {
@@ -595,7 +595,7 @@ dm_mirror_note_not_replaced (struct dm_mirror *m, unsigned int leg, const char *
   members_unlock (m);
 }
 
-/* Writes to the old place may land at the new one, if that is another way to the same disk (S5). */
+/* Writes to the old location may land at the new one, if both lead to the same disk (S5). */
 static bool
 may_move (const struct dm_mirror *m, unsigned int leg, bool busy, const struct dm_mirror_leg *to,
           char **error)
@@ -632,8 +632,7 @@ members_may_move (struct dm_mirror *m, unsigned int leg, bool busy, const struct
   return ok;
 }
 
-/* If only the second step cannot be recorded, the new leg replaces the old one as any other does:
- * all is copied to it.
+/* If only the second step cannot be recorded, this becomes an ordinary replace, which copies all.
  */
 int
 members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how, char **error)
@@ -647,12 +646,13 @@ members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how,
   const int slot = may ? record_new (m, to, label, leg, error) : -1;
 
   members_unlock (m);
-  const bool taken_over = slot >= 0 && (how->vouched ? dm_log_take_over (m->log, slot, leg) :
-                                                       dm_log_remove_leg (m->log, leg)) == 0;
+  const bool taken_over = slot >= 0 && (how->verified ? dm_log_take_over (m->log, slot, leg) :
+                                                        dm_log_remove_leg (m->log, leg)) == 0;
   members_lock (m);
   if (taken_over) {
     forget (m, leg);
-    take_new (m, to, slot, how->vouched ? "it has moved" : "it has moved, and is not compared yet");
+    take_new (m, to, slot,
+              how->verified ? "it has moved" : "it has moved, and is not compared yet");
     legs[slot].is_new = legs[leg].is_new;
     STORE (legs[slot].left, how->date);
   }
@@ -661,7 +661,7 @@ members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how,
   members_end_admit (m);
   if (slot >= 0)
     members_report (m, slot, NOTICE_LEG_MOVED, "has moved there from %s%s", legs[leg].member.name,
-                    how->vouched ? "" : " (it may be an old copy: all of it is compared)");
+                    how->verified ? "" : " (it may be an old copy: all of it is compared)");
   return slot;
 }
 
@@ -669,7 +669,7 @@ members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how,
  * Other changes
  */
 
-/* The admission lock keeps others from taking the label meanwhile. */
+/* The admission lock keeps other threads from taking the name meanwhile. */
 int
 dm_mirror_rename (struct dm_mirror *m, unsigned int leg, const char *label, char **error)
 {
@@ -701,8 +701,8 @@ dm_mirror_rename (struct dm_mirror *m, unsigned int leg, const char *label, char
   return r < 0 ? -1 : 0;
 }
 
-/* The log records all that is new as chunks that may differ between legs (R2).  What is being
- * copied meanwhile is copied again, as its last chunk may have been shorter then.
+/* The log records the new chunks as unreconciled (R2).  A copy that is under way is made again,
+ * since its last chunk may have been shorter then.
  */
 int
 members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
@@ -719,7 +719,7 @@ members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   if (r == 0) {
     STORE (ms->may_differ, true);
     STORE (m->sectors, volume);
-    /* Whoever has made the last chunk equal meanwhile has left out what is new of it. */
+    /* A reconcile of the last chunk in the meantime has left out its new part. */
     if (volume > before && before % dm_log_chunk (m->log) != 0)
       dm_log_unreconcile (m->log, before, 1);
     members_copy_again (m);

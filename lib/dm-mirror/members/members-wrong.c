@@ -5,18 +5,18 @@
 
 /* A leg that returns wrong data too often is failed, if the volume can do without it (I4).
  *
- * A repair only counts the place, as it holds a range lock.  The watch job fails the leg; it looks
- * again and again, so a leg that had to stay is failed when the reason for that has gone.
+ * A repair only counts the range, since it holds a range lock.  The watch job fails the leg.  It
+ * checks in every round, so a leg that had to stay is failed as soon as it can be spared.
  */
 
 #include <config.h>
 
 #include "dm-mirror/members/members-private.h"
 
-/* A leg with so many places cannot stand in for another.  If all have, the fault is probably in
- * what they share, and each has blocks that the others need.
+/* A leg with this many wrong ranges cannot stand in for another.  If all legs have as many, the
+ * fault is probably in a part that they share, and each leg has blocks that the others need.
  */
-#define DOUBTFUL_PLACES (WRONG_RANGES_LIMIT / 16)
+#define DOUBTFUL_RANGES (WRONG_RANGES_LIMIT / 16)
 
 void
 members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
@@ -35,7 +35,7 @@ members_count_wrong (struct dm_mirror *m, unsigned int leg, sector_t sector, sec
 
 /* Called with the lock. */
 static unsigned long
-find_with_places (const struct members *ms, unsigned int at_least)
+find_with_wrong_ranges (const struct members *ms, unsigned int at_least)
 {
   unsigned long legs = 0;
 
@@ -53,12 +53,12 @@ is_needed (const struct dm_mirror *m, unsigned int leg)
   const unsigned long others = ms->in_sync & ~(1UL << leg | ms->unflushed | members_offline (m));
 
   return COUNT (others) < mirror_quorum (m) ||
-         (others & ~find_with_places (ms, DOUBTFUL_PLACES)) == 0 || ms->may_differ ||
+         (others & ~find_with_wrong_ranges (ms, DOUBTFUL_RANGES)) == 0 || ms->may_differ ||
          ms->recovering != 0 || (ms->in_doubt & others) != 0;
 }
 
-/* Called with the lock.  What was found is only a sample, so all of the leg is compared if it
- * returns; and then it begins with no places.
+/* Called with the lock.  The known ranges are only a sample, so all of the leg is compared if it
+ * returns.  Its count then begins at zero.
  */
 static void
 condemn (struct dm_mirror *m, unsigned int leg)
@@ -76,7 +76,7 @@ members_fail_wrong (struct dm_mirror *m)
 {
   unsigned long failed = 0;
 
-  FOR_EACH_LEG (i, find_with_places (members_lock (m), WRONG_RANGES_LIMIT))
+  FOR_EACH_LEG (i, find_with_wrong_ranges (members_lock (m), WRONG_RANGES_LIMIT))
     if (!is_needed (m, i)) {
       condemn (m, i);
       failed |= 1UL << i;

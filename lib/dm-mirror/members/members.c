@@ -3,16 +3,16 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The states of legs, the sets that follow from them, and the answers to questions about them.
+/* The states of legs, the sets that follow from them, and queries about them.
  *
- * A leg is in sync until it misses a write or a flush, and the set of those is never empty.
+ * A leg is in sync until it misses a write or a flush.  At least one leg is always in sync.
  *
- * A recovering leg on which only chunks in doubt (S5) are out of sync has the same data as those in
- * sync in all other chunks.  There it is read, and counts for the quorum: it is used in part.  But
- * a write that all legs in sync refuse has failed, even if this leg has done it; then the leg is
- * dropped.  A reader that has got the data of such a write must discard it, even if the leg is used
- * in part again by then: partial_changes shows that.  No leg is used in part while one in sync is
- * unflushed: it may have writes which that one has lost.
+ * A recovering leg on which only chunks in doubt (S5) are out of sync has the same data as the legs
+ * in sync in all other chunks.  There it is read, and counts for the quorum: it is used in part.
+ * But a write that all legs in sync refuse has failed, even if this leg has done it; then the leg
+ * is dropped.  A reader that has got the data of such a write must discard it, even if the leg is
+ * used in part again by then: partial_changes shows that.  No leg is used in part while a leg in
+ * sync is unflushed, since it may have writes which the unflushed leg has lost.
  */
 
 #include <config.h>
@@ -89,8 +89,8 @@ members_set_partial (struct members *ms, unsigned long legs)
   STORE (ms->partial_changes, ms->partial_changes + 1);
 }
 
-/* A leg that joins enters in_sync before it leaves partial and recovering, so that who reads these
- * first sees it in one of them.
+/* A leg that joins enters in_sync before it leaves partial and recovering.  So a thread that reads
+ * those two sets first finds the leg in at least one set.
  */
 void
 members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
@@ -101,7 +101,7 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   const struct io_region *region = &l->member.region;
 
   g_assert (states[l->state].next & 1U << state);
-  /* If only unflushed legs stay, this was the only one sure to have all writes. */
+  /* If only unflushed legs stay, this was the only leg that surely had all writes. */
   if ((ms->in_sync & ~ms->unflushed) == 1UL << leg && ms->unflushed != 0)
     members_note_loss (m);
   STORE (ms->in_sync, with (ms->in_sync, leg, state == DM_MIRROR_IN_SYNC));
@@ -124,7 +124,7 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   members_mark_changed (ms, leg);
   pthread_cond_broadcast (&ms->changed);
   jobs_wake (m, JOB_WATCH | JOB_RETRY);
-  if (members_suspect (m) != 0) /* it matters for them which legs are in sync */
+  if (members_suspect (m) != 0) /* their check depends on which legs are in sync */
     jobs_wake (m, JOB_OUTSIDE_CHECK | JOB_CHECKPOINT);
 }
 
@@ -134,8 +134,8 @@ members_set_suspect (struct dm_mirror *m, unsigned long legs)
   STORE (m->members->suspect, legs);
 }
 
-/* Why W6 holds: chunks become clean only after a flush of all legs, so all that a leg took since
- * its last good flush is in dirty chunks; and these become out of sync on a leg that is dropped.
+/* Chunks become clean only after a flush of all legs.  So all that a leg may have lost from its
+ * cache is in dirty chunks, and these become out of sync on a leg that is dropped (W6).
  */
 void
 members_set_failed (struct dm_mirror *m, unsigned long legs, const char *reason)
@@ -172,7 +172,7 @@ members_note_changed (struct dm_mirror *m, unsigned int leg, uint64_t ago)
 }
 
 /*----------------------------------------------------------------------
- * Questions.  Each write asks those that are marked inline.
+ * Queries.  Those that are marked inline are on the path of each write.
  */
 
 #define GETTER(type, field)                                                                        \
@@ -354,7 +354,7 @@ members_end_read (struct dm_mirror *m, const struct members_read *r, unsigned in
          LOAD (m->members->partial_changes) == r->partial_changes;
 }
 
-/* No leg is used in part while one is resuming, and they are again if that fails. */
+/* No leg is used in part while a leg is resuming.  If that fails, they are used again. */
 bool
 members_may_read_again (struct dm_mirror *m, const struct members_read *r)
 {

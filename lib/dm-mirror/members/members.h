@@ -5,9 +5,9 @@
 
 /* The legs of a mirror: the only owner of their states, and of the sets that they are in.
  *
- * Each change of a state has one function here, which also updates the log and reports it.  Those
- * wait for the log's commit, but hold no lock meanwhile that a drop, a client or the status needs.
- * A parameter "leg" is a slot.
+ * Each change of a state has one function here, which also updates the log and reports the change.
+ * These functions wait for the log's commit, but hold no lock meanwhile that a drop, a client or
+ * the status needs.  A parameter "leg" is a slot.
  */
 
 #ifndef DMIO_MIRROR_MEMBERS_H
@@ -21,8 +21,9 @@
 
 #define MEMBERS_PULLED "its disk has been removed; it is taken back when it returns, under any name"
 
-/* What does not change of a leg, once it is open.  It stays valid after the leg was removed; its
- * strings for ever. */
+/* The facts of a leg that do not change once it is open.  They stay valid after the leg was
+ * removed, and the strings until the mirror is freed.
+ */
 struct member {
   struct io_region region; /* bdev NULL: not open */
   char *name, *id;
@@ -30,20 +31,20 @@ struct member {
 };
 
 /*----------------------------------------------------------------------
- * Questions.  These never wait.
+ * Queries.  These never wait.
  */
 
-/* Which legs can be read here (R1)?  Those in sync, and those used in part on which none of these
- * chunks is out of sync.  With COUNT 0, only the former.
+/* The legs that can be read here (R1): those in sync, and those used in part on which none of these
+ * chunks is out of sync.  With COUNT 0, only the legs in sync.
  */
 extern unsigned long members_readable (const struct dm_mirror *m, sector_t sector, sector_t count);
-/* Which are written?  Those in sync or recovering. */
+/* The legs that are written: those in sync or recovering. */
 extern unsigned long members_written (const struct dm_mirror *m);
-/* Do enough of LEGS count for the quorum here (W3)?  Those that are readable and not unflushed. */
+/* True if enough of LEGS are readable here, and not unflushed, to make the quorum (W3). */
 extern bool members_have_quorum (const struct dm_mirror *m, unsigned long legs, sector_t sector,
                                  sector_t count);
 
-/* All but removed ones; those that are readable everywhere; and the other written ones. */
+/* All legs that are not removed; the legs in sync; and the other legs that are written. */
 extern unsigned long members_all (const struct dm_mirror *m);
 extern unsigned long members_in_sync (const struct dm_mirror *m);
 extern unsigned long members_recovering (const struct dm_mirror *m);
@@ -55,16 +56,20 @@ extern unsigned long members_unflushed (const struct dm_mirror *m);
 extern unsigned int members_unopened_copies (const struct dm_mirror *m);
 /* Legs with chunks in doubt (S5). */
 extern unsigned long members_in_doubt (const struct dm_mirror *m);
-/* Written legs whose device cannot be reached or has failed.  An outage: all in sync are (W4). */
+/* Written legs whose device cannot be reached or has failed.  In an outage, all legs in sync are
+ * offline (W4).
+ */
 extern unsigned long members_offline (const struct dm_mirror *m);
 extern bool members_is_outage (const struct dm_mirror *m);
 extern unsigned long members_write_mostly (const struct dm_mirror *m);
-/* Legs that are not in sync, and whose caches may show what their media lack, as they left after an
- * error or a crash; and those of them whose flush has failed (E1). */
+/* Legs that left after an error or a crash, so that their caches may show data that their media
+ * lack; and those of them whose flush has failed (E1).
+ */
 extern unsigned long members_stale_cache (const struct dm_mirror *m);
 extern unsigned long members_failed_flush (const struct dm_mirror *m);
-/* Until all is equal after a crash: the legs that are known to have kept their caches, and those
- * that are known to have lost them (E2). */
+/* Until the resync after a crash is done: the legs that are known to have kept their caches, and
+ * those that are known to have lost them (E2).
+ */
 extern unsigned long members_kept_cache (const struct dm_mirror *m);
 extern unsigned long members_lost_cache (const struct dm_mirror *m);
 /* Legs to which another program may have written.  outside-writes.c alone sets them. */
@@ -99,13 +104,14 @@ struct member_state {
   bool is_open;
   bool by_user;     /* it is not retried until the user adds it */
   bool is_new;      /* as far as is known, it has never been in sync */
-  uint64_t to_copy; /* chunks that were out of sync when its last recovery began */
+  uint64_t to_copy; /* chunks that were out of sync when its last resync began */
   uint64_t left;    /* clock_date of the mirror's last write to it, if it is not written (S4) */
 };
 extern struct member_state members_get (struct dm_mirror *m, unsigned int leg);
 
-/* Taken before I/O whose result counts only if the legs have stayed as they were.  A leg changes
- * with its state; and if it becomes unflushed or larger, or chunks have to be copied to it again.
+/* Take a snapshot before I/O whose result counts only if the legs stay as they are.  A leg counts
+ * as changed if its state changes, it becomes unflushed or larger, or chunks have to be copied to
+ * it again.
  */
 struct members_snapshot {
   uint64_t version;
@@ -118,9 +124,9 @@ extern unsigned long members_changed_since (struct dm_mirror *m, uint64_t versio
  * Requests of clients
  */
 
-/* A read of one of LEGS.  members_end_read says if what LEG has returned is valid: if it has been
- * readable all the time (R1).  For that it may wait until writes to these sectors have ended.  If
- * no leg could be read, members_may_read_again says if another try may succeed.
+/* A read from one of the legs.  members_end_read is true if the data from LEG is valid, because the
+ * leg has been readable all the time (R1).  For that it may wait until writes to these sectors have
+ * ended.  If no leg could be read, members_may_read_again says if another try may succeed.
  */
 struct members_read {
   sector_t sector, count;
@@ -132,7 +138,9 @@ extern struct members_read members_begin_read (const struct dm_mirror *m, sector
 extern bool members_end_read (struct dm_mirror *m, const struct members_read *r, unsigned int leg);
 extern bool members_may_read_again (struct dm_mirror *m, const struct members_read *r);
 
-/* Wait while a chunk of these sectors is in doubt on all legs in sync (S5); and would that wait? */
+/* Wait while an old write may still land in these sectors on all legs in sync (S5).  The second
+ * function only says whether the first would wait.
+ */
 extern void members_await_doubt (struct dm_mirror *m, sector_t sector, sector_t count);
 extern bool members_must_await_doubt (const struct dm_mirror *m, sector_t sector, sector_t count);
 /* True if there is no quorum here, but will be when doubts have ended and the chunks have been
@@ -142,27 +150,29 @@ extern bool members_expect_quorum (struct dm_mirror *m, unsigned long stuck, sec
                                    sector_t count);
 /* The legs that are used in part, if there is no quorum without them. */
 extern unsigned long members_needed_for_quorum (const struct dm_mirror *m);
-/* A change of a leg that is no longer written has ended, so many nanoseconds AGO. */
+/* A write to a leg that has left the mirror has ended, AGO nanoseconds ago. */
 extern void members_note_changed (struct dm_mirror *m, unsigned int leg, uint64_t ago);
 
-/* How often legs that stayed in sync may have lost writes (F1).  members_report_loss is true if
- * the client has not been told of the last: the caller does that now, by failing its flush.
+/* How often legs that stayed in sync may have lost writes (F1).  members_report_loss is true if the
+ * client has not been notified of the last loss: the caller does that by failing its flush.
  */
 extern unsigned int members_losses (const struct dm_mirror *m);
 extern bool members_report_loss (struct dm_mirror *m, struct dm_mirror_client *client);
 
-/* Q3: tell clients of the last server, who return, of a loss that the log has, or that IS_NEW.  And
- * every second: see to it that the next server would.  Both are for dm_log_commit. */
+/* Notify returning clients of the last server of a loss that the log has recorded, or that IS_NEW
+ * (Q3).  members_record_loss is called regularly, so that the next server would do the same.  The
+ * caller of either function commits the log.
+ */
 extern void members_inherit_loss (struct dm_mirror *m, bool is_new);
-/* Clients are told of no loss while a leg in sync has kept its cache.  Their next flush then covers
- * writes of the last server that perhaps no checksum has.  If only these legs are IN_SYNC, record
- * that no other may undo those, also after another crash (Q3).  False if the log cannot.  No range
- * may be locked.
+/* While a leg in sync has kept its cache, clients are notified of no loss.  Their next flush then
+ * covers writes of the last server that may have no checksum.  So unless all legs are IN_SYNC,
+ * record that no other leg may undo those writes, even after another crash (Q3).  False if the log
+ * cannot record that.  No range may be locked.
  */
 extern bool members_adopt_cached_writes (struct dm_mirror *m, unsigned long in_sync);
 extern void members_record_loss (struct dm_mirror *m);
 
-/* True if chunks may differ between legs in sync; how many writes all of these have refused. */
+/* True if chunks may differ between legs in sync; and how many writes all of these legs refused. */
 extern bool members_may_differ (const struct dm_mirror *m);
 extern unsigned int members_differences (const struct dm_mirror *m);
 /* How many of these sectors come before the first chunk that may differ. */
@@ -177,9 +187,9 @@ struct leg_failure {
   enum dm_io_op op;
   sector_t sector, count;
   bool fua;
-  unsigned long source; /* if legs in sync were made equal or repaired: whose data, as a set */
+  unsigned long source; /* of a reconcile or repair: the leg that was read, as a set */
   unsigned long legs;
-  int errors[DM_IO_MAX_REGIONS]; /* of these */
+  int errors[DM_IO_MAX_REGIONS]; /* of these legs */
 };
 
 static inline void
@@ -189,8 +199,9 @@ leg_failure_add (struct leg_failure *failure, unsigned int leg, int error)
   failure->errors[leg] = error;
 }
 
-/* Before a disk is dropped: if the others have been pulled, too, that is an outage (W4).  Does not
- * wait. */
+/* Call this before a disk is dropped.  It finds out whether the other disks have been pulled, too,
+ * which is an outage (W4).  Does not wait.
+ */
 extern void members_notice_pulls (struct dm_mirror *m);
 
 /* Drop the legs that failed, but never all that are in sync (W4).  Returns 0 when that is durable
@@ -203,7 +214,8 @@ extern void members_drop_unflushed (struct dm_mirror *m, unsigned int leg, int e
 extern int members_await_drops (struct dm_mirror *m);
 /* As dm_mirror_fail.  LASTING: also after a restart. */
 extern int members_fail (struct dm_mirror *m, unsigned int leg, bool lasting);
-/* The file of a written leg is not in its place.  False if the leg stays: it is the last. */
+/* The file or disk of a written leg is gone from its location.  False if it is the last, and stays.
+ */
 extern bool members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place);
 
 /* A leg that returns has not passed its checks.  It fails, unless it is the only one in sync or the
@@ -216,20 +228,24 @@ enum rejection {
 };
 extern bool members_reject (struct dm_mirror *m, unsigned int leg, enum rejection how,
                             const char *reason);
-/* Record that all is out of sync on a leg.  False if it is written, or the log cannot be. */
+/* Record that all chunks are out of sync on a leg.  False if it is in use, or the commit fails. */
 extern bool members_write_off (struct dm_mirror *m, unsigned int leg);
-/* The mirror ends: stop writing recovering legs that have stamps, so that these can be recorded. */
+/* At shutdown, stop writing the recovering legs that have stamps, so that these can be recorded. */
 extern void members_stop_recovering (struct dm_mirror *m);
 
-/* In an outage (W4): revive a leg in sync whose device has failed, and drop all others.  Or use one
- * that is back and has lost nothing.  Neither can be compared with anything.  If the first
- * returns true, the second has to follow; in between, the device can be opened again.
+/* In an outage, when no leg in sync can be reached (W4), go on with a leg that cannot be compared
+ * with any other.  members_begin_resume and members_end_resume revive a leg in sync whose device
+ * has failed, and drop all others.  If the first returns true, the second has to follow; in
+ * between, the device can be opened again.  members_resume_unverified is for a leg that is back and
+ * has lost nothing.
  */
 extern bool members_begin_resume (struct dm_mirror *m, unsigned int leg);
 extern void members_end_resume (struct dm_mirror *m, unsigned int leg);
 extern void members_resume_unverified (struct dm_mirror *m, unsigned int leg);
 
-/* Or go on with one that was dropped, but is kept (Q2), and can be reached.  False if it is not. */
+/* Or go on with a leg that was dropped, but that the log keeps in sync for the quorum (Q2).  False
+ * if the leg is not kept, or cannot be reached.
+ */
 extern bool members_resume_kept (struct dm_mirror *m, unsigned int leg);
 
 /* True if a leg is known to have kept, or to have lost, the cache that the log knows (Q3). */
@@ -242,12 +258,12 @@ extern void members_accept_cache (struct dm_mirror *m, unsigned int leg);
 extern bool members_trust_source (struct dm_mirror *m, unsigned int source, unsigned int leg,
                                   bool equal);
 
-/* Those of LEGS that are in sync become unflushed.  That is a loss, if any was not before. */
+/* The LEGS that are in sync become unflushed.  That is a loss, unless all were so already. */
 extern void members_distrust (struct dm_mirror *m, unsigned long legs);
-/* The dirty chunks are about to be written again to the unflushed legs, which it returns. */
+/* The dirty chunks are about to be written again to the unflushed legs.  Returns those legs. */
 extern unsigned long members_begin_rewrite (struct dm_mirror *m);
-/* If that has been DONE, and members_losses is still LOSSES, these LEGS are no longer unflushed,
- * and it returns true.  EXCEPT is for the report.
+/* If the rewrite is DONE, and members_losses is still LOSSES, these LEGS are no longer unflushed,
+ * and the result is true.  EXCEPT is for the report.
  */
 extern bool members_end_rewrite (struct dm_mirror *m, unsigned long legs, unsigned int losses,
                                  bool done, const char *except);
@@ -256,21 +272,21 @@ extern void members_note_undone (struct dm_mirror *m, unsigned int leg, sector_t
 /* These chunks, which are dirty, may differ between legs in sync from now on. */
 extern void members_unreconcile (struct dm_mirror *m, sector_t sector, sector_t count);
 
-/* members-slow.c.  Fail a leg that hangs, and give its device up; false if it is used, and none of
- * the ANSWERING legs can stand in.  That never waits, and is for dm_log_commit.
+/* members-slow.c: fail a leg that hangs, and abandon its requests.  False if it is in use, and none
+ * of the ANSWERING legs can stand in.  Never waits; the caller commits the log.
  */
 extern bool members_drop_hung (struct dm_mirror *m, unsigned int leg, unsigned long answering);
 /* Fail a slow leg, with its copy of the log; false unless NEEDED of the QUICK ones can stand in. */
 extern bool members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick,
                                unsigned int needed);
-/* Fail a disk whose own copy of the log has lapsed (E6); false if it is in sync, and the quorum
- * cannot do with the OTHERS.  For members_await_drops.
+/* Fail a disk whose own log copy is out of use (E6).  False if the leg is in sync, and the OTHERS
+ * are too few for the quorum.  The caller calls members_await_drops.
  */
 extern bool members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others,
                                  const char *reason);
 
-/* members-wrong.c.  Fail the legs of which members_report_corrected has told too often, as far as
- * the others can stand in for them (I4).  They wait for the user.
+/* members-wrong.c: fail the legs that have returned wrong data too often, as far as the others can
+ * stand in for them (I4).  They stay failed until the user acts.
  */
 extern void members_fail_wrong (struct dm_mirror *m);
 
@@ -278,18 +294,18 @@ extern void members_fail_wrong (struct dm_mirror *m);
  * Legs that return: members-return.c
  */
 
-/* True if it is time to try a leg that is FAILED or OUT_OF_SYNC.  The try lasts until
- * members_retry_later (JOB_NEVER: it is stuck), or until the leg's state changes.  If the user adds
- * the leg meanwhile it is due at once, and the next two functions do nothing.  members_hold makes
- * the leg FAILED; true if it had another reason before.
+/* members_begin_retry is true if it is time to try a leg that is FAILED or OUT_OF_SYNC.  The try
+ * lasts until members_retry_later (JOB_NEVER: the leg is stuck), or until the leg's state changes.
+ * If the user adds the leg meanwhile, it is due at once, and the next two functions do nothing.
+ * members_hold makes the leg FAILED, and is true if the REASON is new.
  */
 extern bool members_begin_retry (struct dm_mirror *m, unsigned int leg);
 extern bool members_hold (struct dm_mirror *m, unsigned int leg, const char *reason);
 extern void members_retry_later (struct dm_mirror *m, unsigned int leg, uint64_t delay);
 
-/* Write the leg again, or let it be in sync if no chunk is out of sync on it (S1).  STAMP was taken
- * after VERSION, and nothing happens if the leg has changed since.  True if it is recovering now.
- * PAUSED is for the message.
+/* members_recover begins to write the leg again, and is true if the leg is recovering now; PAUSED
+ * is for the message.  members_join puts the leg in sync if no chunk is out of sync on it (S1).
+ * STAMP was taken after VERSION, and nothing happens if the leg has changed since.
  */
 extern bool members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
                              const struct bdev_stamp *stamp, bool paused);
@@ -304,13 +320,14 @@ extern void members_end_doubts (struct dm_mirror *m);
 struct chunk_run {
   uint64_t first, end;
   unsigned long targets; /* recovering legs; 0: they are reconciled */
-  unsigned int differs;  /* then: dm_log_differs of each before the copy */
+  unsigned int differs;  /* for a reconcile: dm_log_differs of each chunk before the copy */
 };
-/* A version, once the log has recorded all legs that are recovering, so that they may be written.
+/* Wait until the log has recorded all recovering legs, so that they may be written.  Returns a
+ * version for members_end_copy.
  */
 extern uint64_t members_begin_copy (struct dm_mirror *m);
-/* RUN has been copied from SOURCES since then, and flushed: tell the log, as far as the legs have
- * not changed.
+/* RUN has been copied from SOURCES since VERSION, and flushed.  Record that in the log for the legs
+ * that have not changed meanwhile.
  */
 extern void members_end_copy (struct dm_mirror *m, uint64_t version, unsigned long sources,
                               const struct chunk_run *run);
@@ -334,14 +351,15 @@ extern void members_stamp_left (struct dm_mirror *m, unsigned int leg);
 extern void members_init (struct dm_mirror *m, unsigned int num_legs,
                           const struct dm_mirror_leg *legs);
 extern void members_fini (struct dm_mirror *m);
-/* Then, with a log: the user has named this leg; its first state; and all have one.  Writes of the
- * last server may still land on the legs IN_DOUBT, for LATE after the start.
+/* Then, with a log: members_give for each leg that the user has named, members_start_leg for the
+ * first state of each leg, and at last members_start.  Writes of the last server may still land on
+ * the legs IN_DOUBT, for LATE nanoseconds after the start.
  */
 extern void members_give (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *given);
 extern void members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
                                const char *reason, bool is_new);
 extern void members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late);
-/* Before that: what the questions about caches are to answer. */
+/* Before members_start: set what the queries about caches return. */
 extern void members_set_caches (struct dm_mirror *m, unsigned long stale_cache, unsigned long kept,
                                 unsigned long lost);
 
@@ -354,35 +372,35 @@ extern bool members_may_add (struct dm_mirror *m, const struct dm_mirror_leg *le
 /* Let a leg that is FAILED or MISSING be retried at once. */
 struct readmission {
   struct io_region region; /* used if the leg has none open */
-  uint64_t date;           /* clock_date before that was checked */
+  uint64_t date;           /* clock_date before the region was checked */
   enum dm_mirror_add add;
-  bool only_missing; /* if it is not, fail without a message */
+  bool only_missing; /* if the leg is not MISSING, fail without a message */
   bool replaces;     /* the user takes it for a new leg, so it is refused */
 };
 extern bool members_readmit (struct dm_mirror *m, unsigned int leg, const struct readmission *how,
                              char **error);
 
 extern bool members_remove (struct dm_mirror *m, unsigned int leg, char **error);
-/* The slots of removed legs on which no doubt is left; and let a new leg have one of them. */
+/* The slots of removed legs on which no old write can land any more; and free such a slot. */
 extern unsigned long members_removed (struct dm_mirror *m);
 extern void members_free_slot (struct dm_mirror *m, unsigned int slot);
 /* The legs whose successor is in sync. */
 extern unsigned long members_replaced (struct dm_mirror *m);
 
-/* BUSY: a request is under way on the leg.  It may be in use for members_may_move, but not for
+/* BUSY: a request is under way on the leg.  The leg may be in use for members_may_move, but not for
  * members_move, which returns the new slot or -1.
  */
 struct leg_move {
   const struct dm_mirror_leg *to;
   bool busy;
-  bool vouched;  /* TO lacks only what the leg has missed; else all chunks are out of sync on it */
+  bool verified; /* TO lacks only what the leg has missed; else all chunks are out of sync on it */
   uint64_t date; /* clock_date before that was checked */
 };
 extern bool members_may_move (struct dm_mirror *m, unsigned int leg, bool busy,
                               const struct dm_mirror_leg *to, char **error);
 extern int members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how,
                          char **error);
-/* As dm_mirror_grow, but for the checksums. */
+/* Like dm_mirror_grow, except that it leaves the checksums alone. */
 extern int members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors);
 
 static inline const char *
@@ -395,15 +413,15 @@ members_id_of (const struct dm_mirror_leg *leg)
  * Messages and status: members-report.c
  */
 
-/* Tell what happened to a leg: "region 1 (b.img)" and the text, which begins with a space or a
- * colon.  members_report is for its state.  It puts the space, and appends how many legs are in
- * sync and what that means for the volume.
+/* Report what happened to a leg: "region 1 (b.img)" and the text, which begins with a space or a
+ * colon.  members_report is for changes of state.  It inserts the space itself, and appends how
+ * many legs are in sync and what that means for the volume.
  */
 extern void members_notify (struct dm_mirror *m, unsigned int leg, enum notice_kind kind,
                             const char *fmt, ...) G_GNUC_PRINTF (4, 5);
 extern void members_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind,
                             const char *fmt, ...) G_GNUC_PRINTF (4, 5);
-/* Count and tell that sectors have been written again which could not be read, or were wrong. */
+/* Count and report sectors that were written again because they were unreadable, or wrong. */
 extern void members_report_rewritten (struct dm_mirror *m, unsigned int leg, sector_t sector,
                                       sector_t count);
 extern void members_report_corrected (struct dm_mirror *m, unsigned int leg, sector_t sector,
@@ -413,8 +431,8 @@ extern void members_log_unread (struct dm_mirror *m, unsigned int leg, sector_t 
                                 sector_t count, int error, const char *consequence);
 /* The same for a write that is refused, as these legs have no room (E10). */
 extern void members_log_full (struct dm_mirror *m, const struct leg_failure *failure);
-/* From time to time: tell of each tenth of a recovery, and of lines that were left out; and whether
- * writes are refused.
+/* Call these regularly.  The first reports each tenth of a resync, and suppressed messages; the
+ * second reports when writes begin or cease to be refused.
  */
 extern void members_report_progress (struct dm_mirror *m);
 extern void members_report_refusal (struct dm_mirror *m);

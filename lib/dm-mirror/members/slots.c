@@ -17,8 +17,8 @@
 
 /* How long a new leg waits for a slot if there is no other. */
 #define WAIT_NSEC (2 * NSEC_PER_SEC)
-/* A command may hold on to the slot of a leg that another removes.  So as long as there are other
- * slots, so many stay retired.
+/* A command may still refer to the slot of a leg that another command removes.  So this many slots
+ * stay retired, as long as there are others.
  */
 #define KEPT_SLOTS 4
 
@@ -50,7 +50,7 @@ void
 dm_mirror_before_close (struct dm_mirror *m, unsigned int leg)
 {
   outside_writes_stamp_left (m, leg);
-  clock_await_tick (); /* so that an edit from now on changes the file's time */
+  clock_await_tick (); /* so that a later outside write changes the file's mtime */
 }
 
 bool

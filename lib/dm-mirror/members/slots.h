@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The slots of removed legs are used again once nothing refers to them.  One thread at a time may
- * call the last two functions.
+/* The slots of removed legs are used again once nothing refers to them.  Only one thread at a time
+ * may call dm_mirror_free_slot.
  */
 
 #ifndef DMIO_MIRROR_MEMBERS_SLOTS_H
@@ -20,7 +20,7 @@ struct slots {
   } queue[DM_IO_MAX_REGIONS]; /* the oldest first */
 };
 
-/* True of the slot of a removed leg whose device may be gone: see JOBS_VISIT. */
+/* True for the slot of a removed leg whose device may be gone: see JOBS_VISIT. */
 extern bool slots_is_retired (const struct dm_mirror *m, unsigned int leg);
 
 #endif /* DMIO_MIRROR_MEMBERS_SLOTS_H */

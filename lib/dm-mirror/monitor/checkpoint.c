@@ -18,16 +18,16 @@
 
 /* The delay between two rounds while the mirror is idle. */
 #define IDLE_NSEC (10 * NSEC_PER_SEC)
-/* In every how many rounds failed copies of the log are restored. */
+/* Failed copies of the log are restored once in this many rounds. */
 #define RESTORE_ROUNDS 5
-/* Under random writes a few chunks are idle by chance in each round.  Less than this part of the
- * dirty ones is not worth a flush of all legs, except in every so many rounds; nor is any
- * number while writes go all over the volume, and soon make as many dirty again.
+/* Under random writes a few chunks are idle by chance in each round.  Cleaning them is not worth a
+ * flush of all legs if they are less than this fraction of the dirty chunks, or if writes go all
+ * over the volume and would soon dirty as many again.  Once in THOROUGH_ROUNDS it is done anyway.
  */
 #define WORTHWHILE_PART 8
 #define THOROUGH_ROUNDS 15
 
-/* The look comes after the stamps, so that these include no edit that it has not seen. */
+/* The legs are checked after they are stamped, so that no stamp hides an unseen outside write. */
 bool
 checkpoint_stamp (struct dm_mirror *m)
 {
@@ -43,9 +43,9 @@ checkpoint_stamp (struct dm_mirror *m)
   outside_writes_examine (m, before.written, begun);
   const unsigned long unstamped = outside_writes_unstamped (m);
   FOR_EACH_LEG (i, unstamped)
-    stamps[i] =
-      (struct bdev_stamp){ true, outside_writes_certain (m) & 1UL << i ? EDITED_SIZE : SUSPECT_SIZE,
-                           stamps[i].mtime };
+    stamps[i] = (struct bdev_stamp){
+      true, outside_writes_certain (m) & 1UL << i ? WRITTEN_SIZE : SUSPECT_SIZE, stamps[i].mtime
+    };
   if (!members_record_stamps (m, &before, stamps))
     return false;
   m->checkpoint->outside_writes = outside_writes;
@@ -53,9 +53,9 @@ checkpoint_stamp (struct dm_mirror *m)
   return true;
 }
 
-/* The log has to follow what is noticed and cleared, also if no chunk becomes clean. */
+/* The log has to record which legs are suspect, even if no chunk becomes clean. */
 static void
-follow_edits (struct dm_mirror *m)
+record_suspects (struct dm_mirror *m)
 {
   outside_writes_examine (m, members_written (m), 0);
   if (m->checkpoint->outside_writes != outside_writes_version (m) ||
@@ -84,8 +84,8 @@ checkpoint_clean (struct dm_mirror *m, bool thorough)
     return;
 
   const unsigned long legs = members_snapshot (m).written;
-  if (leg_io_flush_with_sums (m, legs) < 0 || !leg_io_mark (m, legs) || !checkpoint_stamp (m) ||
-      members_unflushed (m) != 0)
+  if (leg_io_flush_with_sums (m, legs) < 0 || !leg_io_advance_generation (m, legs) ||
+      !checkpoint_stamp (m) || members_unflushed (m) != 0)
     return;
   if (m->sums == NULL)
     dm_log_clean_end (m->log);
@@ -162,12 +162,12 @@ checkpoint_job (struct dm_mirror *m)
   resync_measure_rate (m, CHECKPOINT_NSEC);
   members_report_progress (m);
   check_files (m); /* first, as a server may have returned that the log needs */
-  follow_edits (m);
+  record_suspects (m);
   mirror_damage_record (m);
   checkpoint_clean (m, round % THOROUGH_ROUNDS == 0);
   recent_checkpoint (m, round % THOROUGH_ROUNDS == 0);
   dm_log_narrow (m->log, round % THOROUGH_ROUNDS == 0);
-  /* With a majority, one more copy that fails stops the volume: so none is kept waiting. */
+  /* With a majority log, one more failed copy may stop the volume, so restore copies at once. */
   if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&
       dm_log_copies (m->log, &all) < all)
     dm_log_restore (m->log);
@@ -194,9 +194,11 @@ checkpoint_lease_job (struct dm_mirror *m)
   return clock_now () + CHECKPOINT_NSEC;
 }
 
-/* Chunks stay dirty, so the stamps have to stay.  But the mirror has made no later time. */
+/* Chunks stay dirty, so the stamps have to stay.  But the mtime windows can end at the present
+ * mtimes.
+ */
 static void
-end_leases (struct dm_mirror *m)
+end_mtime_windows (struct dm_mirror *m)
 {
   struct bdev_stamp now;
 
@@ -213,23 +215,23 @@ checkpoint_final (struct dm_mirror *m)
   mirror_damage_record (m);
   checkpoint_clean (m, true);
   checkpoint_clean (m, true);
-  if (dm_sum_is_on (m->sums) && dm_sum_sync (m->sums)) /* those that were taken of clean chunks */
+  if (dm_sum_is_on (m->sums) && dm_sum_sync (m->sums)) /* it may have new ones for clean chunks */
     dm_sum_give_back (m->sums);
   if (dm_log_is_dirty (m->log))
-    end_leases (m);
+    end_mtime_windows (m);
   else
     checkpoint_stamp (m);
-  follow_edits (m);
+  record_suspects (m);
   members_stop_recovering (m);
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
     outside_writes_stamp_left (m, i);
     if (members_all (m) & 1UL << i && members_bdev (m, i) != NULL && members_awaits_stamp (m, i) &&
-        bdev_shows_changes (members_bdev (m, i))) /* it hangs: its lease would hide an edit */
+        bdev_shows_changes (members_bdev (m, i))) /* it hangs: end its mtime window now */
       dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, clock_date ());
     if (!(members_all (m) & 1UL << i) && members_bdev (m, i) != NULL)
       dm_log_note_late (m->log, members_bdev (m, i)->late_until);
   }
-  dm_log_sync (m->log); /* so that the next one writes only the superblock */
+  dm_log_sync (m->log); /* so that the next commit writes only the superblock */
   dm_log_quiesce (m->log);
   dm_log_sync (m->log);
   clock_await_tick (); /* so that a later change of a file shows in its mtime */

@@ -9,15 +9,16 @@
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/monitor/free-space.h"
 
-/* Space is low below a tenth of the file system, until there is an eighth again.  But not if the
- * leg needs no more, or if so much would be left after all that it can need.
+/* Space is low below a tenth of the file system, until an eighth is free again.  It is not low if
+ * the leg needs no more space, or if MARGIN would be left after all that the leg can need.
  */
 #define LOW_PART 10
 #define ENOUGH_PART 8
 #define MARGIN (UINT64_C (1) << 30)
 
 #define ROUND_NSEC (2 * NSEC_PER_SEC)
-/* A leg server is asked by a new connection: so rarely, unless the volume is being written. */
+/* Asking a leg server takes a new connection, so that is rare unless the volume is being written.
+ */
 #define SERVER_NSEC (10 * NSEC_PER_SEC)
 /* How long a write that has found no room counts, if nothing else shows that. */
 #define FULL_NSEC (60 * NSEC_PER_SEC)
@@ -29,7 +30,7 @@ struct leg_space {
 };
 
 struct space {
-  pthread_mutex_t looking;    /* never waited for */
+  pthread_mutex_t measuring;  /* never waited for */
   pthread_mutex_t reclaiming; /* held over I/O */
   unsigned long unfit;        /* atomic */
   pthread_mutex_t lock;       /* owns the legs; a leaf */
@@ -41,7 +42,7 @@ space_new (void)
 {
   struct space *space = g_new0 (struct space, 1);
 
-  pthread_mutex_init (&space->looking, NULL);
+  pthread_mutex_init (&space->measuring, NULL);
   pthread_mutex_init (&space->reclaiming, NULL);
   pthread_mutex_init (&space->lock, NULL);
   return space;
@@ -52,7 +53,7 @@ space_free (struct space *space)
 {
   pthread_mutex_destroy (&space->lock);
   pthread_mutex_destroy (&space->reclaiming);
-  pthread_mutex_destroy (&space->looking);
+  pthread_mutex_destroy (&space->measuring);
   g_free (space);
 }
 
@@ -64,13 +65,13 @@ is_low (const struct bdev_space *s, bool was_low)
 }
 
 static void
-look (struct dm_mirror *m, unsigned int leg)
+measure (struct dm_mirror *m, unsigned int leg)
 {
   struct block_device *bdev = members_bdev (m, leg);
   struct leg_space *l = &m->space->legs[leg];
   const uint64_t now = clock_now ();
 
-  if (bdev != NULL && bdev_is_released (bdev)) { /* nothing would ever renew what is known */
+  if (bdev != NULL && bdev_is_released (bdev)) { /* the old figures would never be updated */
     pthread_mutex_lock (&m->space->lock);
     l->known = (struct bdev_space){ 0 };
     l->is_low = false;
@@ -99,11 +100,11 @@ look (struct dm_mirror *m, unsigned int leg)
 uint64_t
 space_job (struct dm_mirror *m)
 {
-  if (pthread_mutex_trylock (&m->space->looking) == 0) {
+  if (pthread_mutex_trylock (&m->space->measuring) == 0) {
     FOR_EACH_LEG (i, members_all (m))
       if (!jobs_are_stopping (m))
-        look (m, i);
-    pthread_mutex_unlock (&m->space->looking);
+        measure (m, i);
+    pthread_mutex_unlock (&m->space->measuring);
   }
   return clock_now () + ROUND_NSEC;
 }
@@ -137,14 +138,14 @@ space_note_unfit (struct dm_mirror *m, unsigned long legs)
 }
 
 unsigned long
-space_begin_shedding (struct dm_mirror *m, unsigned long legs)
+space_begin_reclaim (struct dm_mirror *m, unsigned long legs)
 {
   pthread_mutex_lock (&m->space->reclaiming);
   return __atomic_fetch_and (&m->space->unfit, ~legs, __ATOMIC_RELAXED) & legs;
 }
 
 void
-space_end_shedding (struct dm_mirror *m)
+space_end_reclaim (struct dm_mirror *m)
 {
   pthread_mutex_unlock (&m->space->reclaiming);
 }

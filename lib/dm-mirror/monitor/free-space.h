@@ -15,18 +15,19 @@
 extern struct space *space_new (void);
 extern void space_free (struct space *space);
 
-/* Look at the legs.  One thread at a time does that; another returns at once. */
+/* Measure the free space of the legs.  If another thread is doing that, return at once. */
 extern uint64_t space_job (struct dm_mirror *m);
-/* These LEGS have had no room for a write.  That shows a quota, and servers that tell nothing. */
+/* These LEGS had no room for a write.  That reveals quotas, and servers that report no space. */
 extern void space_note_full (struct dm_mirror *m, unsigned long legs);
 /* True if one of LEGS is known to have more holes than its file system has room. */
 extern bool space_may_run_out (struct dm_mirror *m, unsigned long legs);
 /* These LEGS have had no room for what was copied to them. */
 extern void space_note_unfit (struct dm_mirror *m, unsigned long legs);
-/* Those of LEGS of which that was said since it was last asked.  One thread at a time is between
- * the two. */
-extern unsigned long space_begin_shedding (struct dm_mirror *m, unsigned long legs);
-extern void space_end_shedding (struct dm_mirror *m);
+/* Returns the LEGS for which space_note_unfit was called since the last call.  Only one thread at a
+ * time is between these two functions.
+ */
+extern unsigned long space_begin_reclaim (struct dm_mirror *m, unsigned long legs);
+extern void space_end_reclaim (struct dm_mirror *m);
 /* The slot is to get another leg. */
 extern void space_forget (struct dm_mirror *m, unsigned int leg);
 /* Add what is known to the status of a leg.  Does not wait. */

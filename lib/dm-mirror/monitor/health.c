@@ -261,7 +261,7 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
 static void
 assess_checksums (struct health *health, const struct dm_mirror_status *status)
 {
-  unsigned int planned = 0; /* such a leg gets its copy while it is recovered */
+  unsigned int planned = 0; /* such a leg gets its copy during its resync */
 
   for (unsigned int i = 0; i < status->num_legs; i++)
     planned += status->legs[i].state != DM_MIRROR_IN_SYNC &&

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* How healthy a volume is, and why (H1, H2).  Status, wait, events, metrics and alerts show this
- * answer, and have no other.  It is a function of the mirror's status alone.
+/* How healthy a volume is, and why (H1, H2).  Status, wait, events, metrics and alerts all show
+ * this one answer.  It is a function of the mirror's status alone.
  */
 
 #ifndef DMIO_MIRROR_MONITOR_HEALTH_H
@@ -54,7 +54,7 @@ enum health_cause {
 /* A leg with so many faults in 24 hours is unreliable. */
 #define HEALTH_FAULTS 10
 
-/* A device hangs if a request is so old: as old as TIMEOUT, and at least 5 seconds. */
+/* A device hangs if a request is as old as TIMEOUT, and at least 5 seconds old. */
 static inline uint64_t
 health_hanging_after (uint64_t timeout)
 {

@@ -23,14 +23,14 @@
 #define OUTAGE_NSEC (5 * NSEC_PER_SEC)
 /* How long the return of a leg waits for a copy of the log that cannot be reached. */
 #define UNREACHED_NSEC (30 * NSEC_PER_SEC)
-/* Between two looks at a leg that somebody else uses. */
+/* The delay between two checks of a leg that another program uses. */
 #define IN_USE_NSEC (3 * NSEC_PER_SEC)
 
 /*----------------------------------------------------------------------
  * Legs in use
  */
 
-/* In an outage: true if a leg may go on that may have lost writes.  One that has only lost its
+/* In an outage: true if a leg that may have lost writes may go on.  A leg that has only lost its
  * connection has all acknowledged writes, so it gets some time to come back first.
  */
 static bool
@@ -44,7 +44,7 @@ may_resume (const struct dm_mirror *m)
   return true;
 }
 
-/* The same for a leg that is kept (Q2). */
+/* The same for a leg that was dropped, but that the log keeps in sync for the quorum (Q2). */
 static bool
 may_reinstate (const struct dm_mirror *m, unsigned int leg)
 {
@@ -73,7 +73,7 @@ watch_legs (struct dm_mirror *m)
       members_displace (m, i, BDEV_PULLED);
     else if (members_recovering (m) & 1UL << i || !members_is_outage (m))
       members_drop_unflushed (m, i, ENOTCONN);
-    /* A file that has replaced that of the leg has none of its data. */
+    /* A file that has replaced the leg's file has none of its data. */
     else if (may_resume (m) && bdev_place (members_bdev (m, i)) == BDEV_IN_PLACE &&
              members_begin_resume (m, i))
       members_end_resume (m, i);
@@ -93,8 +93,7 @@ watch_caches (struct dm_mirror *m)
     }
 }
 
-/* A leg stays, however wrong or slow, while it may have a block that the others are known to lack.
- */
+/* However wrong or slow a leg is, it stays while it may have a block that the others lack. */
 static void
 watch_quality (struct dm_mirror *m)
 {
@@ -134,23 +133,23 @@ monitor_watch_job (struct dm_mirror *m)
  * Is a leg that returns what it was?
  */
 
-/* H4: a leg is tried again and again, but why it stays out is told once. */
+/* A leg is tried again and again, but each reason why it stays out is reported once (H4). */
 static bool
 is_news (struct dm_mirror *m, unsigned int leg, const char *why)
 {
-  const unsigned int before = m->monitor->told[leg];
+  const unsigned int before = m->monitor->reported[leg];
 
-  m->monitor->told[leg] = g_str_hash (why);
-  return m->monitor->told[leg] != before;
+  m->monitor->reported[leg] = g_str_hash (why);
+  return m->monitor->reported[leg] != before;
 }
 
 #define DIFFERS_FROM_PEER                                                                          \
   "it differs from a leg that was away at the same time: see the log of the server"
 
 /* Compare samples of a leg that has no stamps with a leg in sync.  Returns 0 if they are equal; 1
- * if not, or if a block cannot be read: then all of the leg is to be compared; or a negative errno:
- * -ESTALE if neither checksums nor anybody else can tell which of the two is right.  IN_USE: bad
- * sectors are no difference.
+ * if they differ or a block cannot be read, so that all of the leg has to be compared; or a
+ * negative errno, -ESTALE if nothing shows which of the two legs is right.  If the leg is IN_USE,
+ * bad sectors are no difference.
  */
 static int
 find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
@@ -163,7 +162,7 @@ find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
     return -ENOTCONN;
   const unsigned int source = FIRST (sources), number = dm_mirror_leg_number (m, source);
   const int r = examine_samples (m, source, leg, &members_leg (m, leg)->region, 0, &at);
-  /* What could not be read of a source that was lost meanwhile was skipped, as bad sectors are. */
+  /* If the source was lost meanwhile, its samples were skipped like bad sectors. */
   if (bdev_is_away (members_bdev (m, source)) || members_changed_since (m, version) & 1UL << source)
     return -ENOTCONN;
   if (in_use && (r == -EIO || r == -ENXIO))
@@ -201,7 +200,7 @@ check_reconnected (struct dm_mirror *m, unsigned int leg)
   STORE (bdev_whole (bdev)->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
   if (!bdev_has_returned (bdev) || members_is_outage (m))
     return;
-  /* Its label says nothing of dirty chunks, nor do samples. */
+  /* Neither its replica label nor samples say anything about dirty chunks. */
   if (m->has_majority && members_has_other_cache (m, leg) && dm_log_is_dirty (m->log)) {
     if (members_reject (m, leg, REJECT_FOR_NOW, "its server was restarted"))
       members_report (m, leg, NOTICE_LEG_FAILED, "is recovered, as its server was restarted");
@@ -221,16 +220,16 @@ check_reconnected (struct dm_mirror *m, unsigned int leg)
   bdev_revive (bdev);
 }
 
-/* If somebody else has written to a leg while it was not used, or it is another disk now, all
- * chunks become out of sync on it.  False if the leg cannot be used now; or if it has changed since
- * VERSION, as it may have been closed, and then nothing is proved.
+/* If a leg had an outside write while it was not used, or is another disk now, all chunks become
+ * out of sync on it.  False if the leg cannot be used now; or if it has changed since VERSION,
+ * since it may have been closed, and then the check proves nothing.
  */
 static bool
 check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
 {
   if (dm_log_out_of_sync (m->log, leg) == mirror_chunks (m))
     return true;
-  const int r = bdev_shows_changes (members_bdev (m, leg)) ? examine_was_edited (m, leg) :
+  const int r = bdev_shows_changes (members_bdev (m, leg)) ? examine_has_outside_write (m, leg) :
                                                              find_difference (m, leg, false);
   if (r == -ENOTCONN || members_changed_since (m, version) & 1UL << leg)
     return false;
@@ -253,7 +252,7 @@ check_returning (struct dm_mirror *m, unsigned int leg, uint64_t version)
  * Legs that are not used
  */
 
-/* Returns 0 if the leg may be written, and lacks what its bitmap says now; else the delay. */
+/* Returns 0 if the leg may be written, and its bitmap now shows what it lacks; else the delay. */
 static uint64_t
 follow_verdict (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_admission *a)
 {
@@ -271,21 +270,23 @@ follow_verdict (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_ad
   if (dm_log_out_of_sync (m->log, leg) < mirror_chunks (m))
     members_notify (m, leg, NOTICE_LEG_CHANGED, " is unverified (%s): all of it is compared",
                     verdict.why);
-  /* Also if all its bits are set: dirty chunks alone would leave it kept (Q2). */
+  /* Even if all its bits are set: with dirty chunks alone the log would keep it in sync (Q2). */
   dm_log_set_all_out_of_sync (m->log, leg);
   return dm_log_commit (m->log) == 0 ? 0 : ROUND_NSEC;
 }
 
 /* The leg is examined before bdev_stamp, which forgets that bdev_revive has opened another file;
- * and again after it, so that the stamp does not include a change by somebody else.
+ * and again afterwards, so that the stamp hides no outside write.
  */
 static bool
-begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
+begin_resync (struct dm_mirror *m, unsigned int leg, uint64_t version)
 {
   const struct member *l = members_leg (m, leg);
   struct bdev_stamp stamp;
 
-  /* A proof would hide an edit from the file's time, but not from samples, which take long. */
+  /* A probation would hide an outside write in a file's mtime, so files are checked first.  It
+   * hides nothing from samples, which take long.
+   */
   if (!bdev_shows_changes (l->region.bdev) && probation_begin (m, leg, version))
     return false;
   if (!check_returning (m, leg, version) || probation_begin (m, leg, version))
@@ -308,7 +309,7 @@ begin_recovery (struct dm_mirror *m, unsigned int leg, uint64_t version)
          members_recover (m, leg, version, &stamp, dm_mirror_is_paused (m));
 }
 
-/* Then the leg is FAILED until a later try.  That is told once. */
+/* If another program uses the leg, the leg is FAILED until a later try.  That is reported once. */
 static bool
 is_used_elsewhere (struct dm_mirror *m, unsigned int leg, const char *how)
 {
@@ -361,7 +362,7 @@ ask_log_copies (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_ad
 }
 
 /* A file is short for a while when another is copied over it, and a leg server may be back with
- * another disk: the judge sees both.  Returns what bdev_revive does.
+ * another disk.  The admission check sees both.  Returns what bdev_revive does.
  */
 static int
 revive (struct dm_mirror *m, unsigned int leg)
@@ -414,11 +415,11 @@ retry (struct dm_mirror *m, unsigned int leg)
       g_strerror (-r));
   if (delay == 0 && may_reinstate (m, leg) && members_resume_kept (m, leg))
     return;
-  if (delay == 0 && !members_get (m, leg).by_user && begin_recovery (m, leg, version))
-    dm_log_restore (m->log); /* the copy beside the leg may have been away with it */
+  if (delay == 0 && !members_get (m, leg).by_user && begin_resync (m, leg, version))
+    dm_log_restore (m->log); /* the leg's own log copy may have been away with it */
 }
 
-/* No leg gives way to one whose file has just been deleted. */
+/* A leg is not replaced by a leg whose file has just been deleted. */
 unsigned long
 dm_mirror_replaced (struct dm_mirror *m)
 {
@@ -441,7 +442,7 @@ monitor_retry_job (struct dm_mirror *m)
       m->monitor->waiting_since[i] = 0;
     }
     if ((members_in_sync (m) | ~members_all (m)) & 1UL << i)
-      m->monitor->told[i] = 0;
+      m->monitor->reported[i] = 0;
     outside_writes_stamp_left (m, i);
     if (members_written (m) & 1UL << i)
       check_reconnected (m, i);

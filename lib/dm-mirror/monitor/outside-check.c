@@ -24,47 +24,46 @@ outside_check_left (const struct dm_mirror *m)
 }
 
 static void
-tell_news (struct dm_mirror *m, struct outside_check *c)
+report_suspects (struct dm_mirror *m, struct outside_check *c)
 {
   const unsigned long in_sync = members_in_sync (m), legs = members_suspect (m) & in_sync;
   const unsigned long last = COUNT (in_sync) == 1 ? legs & outside_writes_certain (m) : 0;
 
-  FOR_EACH_LEG (i, last & ~c->told_last)
+  FOR_EACH_LEG (i, last & ~c->reported_last)
     members_notify (
       m, i, NOTICE_LEG_CHANGED,
       " WAS WRITTEN BY ANOTHER PROGRAM while it was in use, and no other region is in "
       "sync: CLIENTS MAY GET WRONG DATA; the next start takes it for changed; bring "
       "another region back, or check the volume and restore it from a backup");
-  FOR_EACH_LEG (i, legs & ~last & ~c->told)
+  FOR_EACH_LEG (i, legs & ~last & ~c->reported)
     members_notify (m, i, NOTICE_LEG_CHANGED, " %s by another program: %s",
                     outside_writes_certain (m) & 1UL << i ? "was written" : "may have been written",
                     COUNT (in_sync) == 1 ?
                       "no other region is in sync, so it is read all the same" :
                       "all of it is compared, and it is not read meanwhile if another can be");
-  c->told = legs;
-  c->told_last = last;
+  c->reported = legs;
+  c->reported_last = last;
 }
 
-/* The questioned legs that the survey proves wrong.  Sets *DIFFERS if legs differ in another way.
- */
+/* Returns the suspect legs that the comparison proves wrong.  Sets *DIFFERS if any legs differ. */
 static unsigned long
-find_edited (const struct comparison *s, unsigned long suspect, bool *differs)
+find_written (const struct comparison *s, unsigned long suspect, bool *differs)
 {
-  unsigned long edited = 0;
+  unsigned long written = 0;
 
   for (const struct finding *f = s->findings; f < s->findings + s->n; f++) {
-    if (f->wrong == 0 || compare_may_differ (s, f)) /* it is made equal anyway */
+    if (f->wrong == 0 || compare_may_differ (s, f)) /* it will be reconciled anyway */
       continue;
     if (f->listed == DAMAGE_NONE && f->right & s->legs &&
         (f->verdict == VERDICT_PROVED || f->verdict == VERDICT_MAJORITY))
-      edited |= f->wrong & suspect;
+      written |= f->wrong & suspect;
     *differs = true;
   }
-  return edited;
+  return written;
 }
 
 static void
-fail_edited (struct dm_mirror *m, unsigned long legs, sector_t sector)
+fail_written (struct dm_mirror *m, unsigned long legs, sector_t sector)
 {
   FOR_EACH_LEG (i, legs)
     if (members_reject (m, i, REJECT_DATA, "another program has written to it"))
@@ -73,8 +72,8 @@ fail_edited (struct dm_mirror *m, unsigned long legs, sector_t sector)
                       BYTES (sector));
 }
 
-/* Compare these sectors.  What no edit explains is dealt with as by a scrub that repairs.  Returns
- * 0; -EAGAIN; or -ENODATA if they have to be read block by block.
+/* Compare these sectors.  Differences that no outside write explains are repaired as in a scrub.
+ * Returns 0, -EAGAIN, or -ENODATA if the sectors have to be read block by block.
  */
 static int
 compare (struct repair *r, unsigned long suspect, sector_t sector, sector_t count)
@@ -87,11 +86,11 @@ compare (struct repair *r, unsigned long suspect, sector_t sector, sector_t coun
   range_lock (m->ranges, &range, sector, count);
   const bool done = compare_run (&s, sector, count) == 0 && s.away == 0 && COUNT (s.legs) > 1;
   const int result = !done ? -EAGAIN : s.n == 0 ? -ENODATA : 0;
-  const unsigned long edited = result == 0 ? find_edited (&s, suspect, &differs) : 0;
+  const unsigned long written = result == 0 ? find_written (&s, suspect, &differs) : 0;
   range_unlock (m->ranges, &range);
   compare_clear (&s);
-  fail_edited (m, edited, sector);
-  if (edited != 0 || (differs && repair_range (r, sector, count) == -EAGAIN))
+  fail_written (m, written, sector);
+  if (written != 0 || (differs && repair_range (r, sector, count) == -EAGAIN))
     return -EAGAIN;
   return result;
 }
@@ -121,7 +120,8 @@ step (struct dm_mirror *m, struct outside_check *c)
   return result != -EAGAIN;
 }
 
-/* A last look, since whoever writes to a leg may still be at it.  The next pass takes such a leg.
+/* Stat the legs once more, since the other program may still be writing.  The next pass then takes
+ * that leg again.
  */
 static void
 end_pass (struct dm_mirror *m, struct outside_check *c)
@@ -130,7 +130,7 @@ end_pass (struct dm_mirror *m, struct outside_check *c)
   const unsigned long cleared = outside_writes_clear (m, c->legs, c->version);
   FOR_EACH_LEG (i, cleared)
     members_notify (m, i, NOTICE_LEG_USED, " has been compared in full, and is read again");
-  c->told &= ~cleared;
+  c->reported &= ~cleared;
   c->legs = 0;
   jobs_wake (m, JOB_CHECKPOINT); /* for their stamps */
 }
@@ -142,7 +142,7 @@ outside_check_job (struct dm_mirror *m)
   const uint64_t version = outside_writes_version (m);
   const unsigned long legs = outside_writes_to_compare (m);
 
-  tell_news (m, c);
+  report_suspects (m, c);
   c->legs &= legs;
   if (c->legs == 0) {
     c->legs = legs;

@@ -3,10 +3,11 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Each look at a file is compared with the last.  If the mirror has not written in between, its
- * times must be the same; else they must not be later than the end of the mirror's last write.  So
- * a write of another program is hidden only if one of ours follows before the next look, or comes
- * in the same tick.  That program has had the file open for writing, which shows when it closes it.
+/* Each stat of a file is compared with the previous one.  If the mirror has not written in between,
+ * the file's times must be the same; else they must not be later than the end of the mirror's last
+ * write.  So an outside write is hidden only if a write of the mirror follows before the next stat,
+ * or comes in the same clock tick.  Even then, inotify reports when the other program closes the
+ * file.
  */
 
 #include <config.h>
@@ -24,8 +25,8 @@
 
 enum sign { NO_SIGN, PERHAPS, CERTAIN };
 
-/* A look, and when it was taken. */
-struct sight {
+/* The result of a stat, and when it was taken. */
+struct observation {
   bool valid;
   struct bdev_look look;
   uint64_t at;      /* clock_now before it */
@@ -37,16 +38,16 @@ struct watched {
   unsigned int writing; /* atomic: own changes under way, */
   uint64_t written;     /* atomic: and clock_now when the last one ended */
 
-  pthread_mutex_t lock; /* owns the next three; held over a look, and above that of struct edits */
-  struct sight last;
+  pthread_mutex_t lock; /* owns the next three; held over a stat; taken before the leaf below */
+  struct observation last;
   uint64_t tick; /* clock_tick before it */
   bool hidden;   /* a write of whoever has the file open may not have shown */
 };
 
 struct outside_writes {
-  uint64_t tick;       /* atomic: all local files were looked at in this one */
-  unsigned long files; /* atomic: legs that can be looked at, */
-  unsigned long local; /* atomic: and for which that never waits */
+  uint64_t tick;       /* atomic: the clock tick of the last stat of all local files */
+  unsigned long files; /* atomic: legs that have a file to stat, */
+  unsigned long local; /* atomic: and those for which a stat never waits */
 
   pthread_mutex_t lock; /* owns members_suspect and the next three, atomic to read; a leaf */
   unsigned long certain;
@@ -76,7 +77,7 @@ outside_writes_free (struct outside_writes *e)
 }
 
 /*----------------------------------------------------------------------
- * Legs that are questioned
+ * Suspect legs
  */
 
 static void
@@ -145,7 +146,9 @@ outside_writes_to_compare (const struct dm_mirror *m)
   return COUNT (in_sync) > 1 ? in_sync & members_suspect (m) : 0;
 }
 
-/* A start needs one leg that it believes.  It is denied that only for a write to the last one. */
+/* A start needs one leg that it believes.  So one leg keeps a true stamp, unless it is the last in
+ * sync and has certainly been written.
+ */
 unsigned long
 outside_writes_unstamped (const struct dm_mirror *m)
 {
@@ -158,10 +161,10 @@ outside_writes_unstamped (const struct dm_mirror *m)
 }
 
 /*----------------------------------------------------------------------
- * Looking
+ * Checking the files
  */
 
-/* touch(1) sets both times alike, and a file is made larger for grow. */
+/* touch(1) sets both times alike, and a file is enlarged for grow.  Neither need be a write. */
 static enum sign
 weigh (const struct bdev_look *then, const struct bdev_look *now)
 {
@@ -170,23 +173,23 @@ weigh (const struct bdev_look *then, const struct bdev_look *now)
   return is_touched || now->size > then->size ? PERHAPS : CERTAIN;
 }
 
-/* True if the file was written after WRITTEN, when the mirror did that last. */
+/* True if the file was written after WRITTEN, the time of the mirror's last write. */
 static bool
-is_later (const struct sight *then, const struct sight *now, uint64_t written)
+is_later (const struct observation *then, const struct observation *now, uint64_t written)
 {
   return now->look.is_local && llabs (now->offset - then->offset) < STEP_NSEC &&
          now->look.mtime != then->look.mtime &&
          now->look.mtime > written + now->offset + 2 * STEP_NSEC;
 }
 
-/* The ctime alone also changes with the name, mode or owner; but it is all that is left of a write
- * whose time was set back.
+/* The ctime alone also changes with the name, mode or owner.  But it is the only trace of a write
+ * whose mtime was set back.
  */
 static enum sign
-judge (struct watched *w, const struct sight *now)
+judge (struct watched *w, const struct observation *now)
 {
-  const struct sight *then = &w->last;
-  const bool writing = LOAD (w->writing) != 0; /* before written, and both after the look */
+  const struct observation *then = &w->last;
+  const bool writing = LOAD (w->writing) != 0; /* read before written, and both after the stat */
   const uint64_t written = LOAD (w->written);
   const bool quiet = !writing && written < then->settled;
   const bool has_ctime = now->look.ctime != then->look.ctime;
@@ -210,12 +213,12 @@ set_bit (unsigned long *set, unsigned int leg, bool member) /* NOLINT(*-non-cons
     __atomic_and_fetch (set, ~(1UL << leg), __ATOMIC_RELEASE);
 }
 
-/* With the lock of the leg.  A file server may set the time of a write only when it is flushed. */
+/* Called with the leg's lock.  A file server may set the mtime only when a write is flushed. */
 static void
-look (struct dm_mirror *m, unsigned int leg, uint64_t flushed)
+stat_leg (struct dm_mirror *m, unsigned int leg, uint64_t flushed)
 {
   struct watched *w = &m->outside_writes->legs[leg];
-  struct sight now = { .at = clock_now () };
+  struct observation now = { .at = clock_now () };
 
   now.offset = clock_date () - now.at;
   w->tick = clock_tick ();
@@ -236,7 +239,7 @@ outside_writes_examine (struct dm_mirror *m, unsigned long legs, uint64_t flushe
 {
   FOR_EACH_LEG (i, legs & LOAD (m->outside_writes->files)) {
     pthread_mutex_lock (&m->outside_writes->legs[i].lock);
-    look (m, i, flushed);
+    stat_leg (m, i, flushed);
     pthread_mutex_unlock (&m->outside_writes->legs[i].lock);
   }
 }
@@ -249,7 +252,7 @@ outside_writes_stamp_left (struct dm_mirror *m, unsigned int leg)
   members_stamp_left (m, leg);
 }
 
-/* Requests that come together after a pause all wait for the one look. */
+/* Requests that come together after a pause all wait for one stat. */
 inline void
 outside_writes_stat (struct dm_mirror *m)
 {
@@ -262,7 +265,7 @@ outside_writes_stat (struct dm_mirror *m)
   FOR_EACH_LEG (i, local & members_written (m)) {
     pthread_mutex_lock (&e->legs[i].lock);
     if (e->legs[i].tick != tick)
-      look (m, i, 0);
+      stat_leg (m, i, 0);
     pthread_mutex_unlock (&e->legs[i].lock);
   }
   STORE (e->tick, tick);
@@ -281,7 +284,7 @@ outside_writes_restart (struct dm_mirror *m, unsigned int leg, bool is_compared)
   if (is_compared)
     outside_writes_clear (m, 1UL << leg, UINT64_MAX);
   if (is_file)
-    look (m, leg, 0);
+    stat_leg (m, leg, 0);
   pthread_mutex_unlock (&w->lock);
 }
 

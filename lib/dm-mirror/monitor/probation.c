@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The proof writes back what the leg has at the start of the volume.  For the log that is a write
+/* A probation writes back what the leg has at the start of the volume.  For the log that is a write
  * like any other: its chunk is dirty, out of sync on the leg, and in doubt if the write may land
  * late (S5).  Nothing else touches the leg meanwhile, so no range is locked, and no client waits.
  */
@@ -17,10 +17,10 @@
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/slow-legs.h"
 
-/* So many writes have to be in time before as many are not. */
+/* A leg passes if this many writes are in time before as many are late. */
 #define VOTES 3
 
-/* One at a time, so that no leg is written long after its checks. */
+/* Only one leg is on probation at a time, so that no leg is written long after its checks. */
 bool
 probation_is_awaited (struct dm_mirror *m, unsigned int leg)
 {
@@ -44,7 +44,7 @@ probation_begin (struct dm_mirror *m, unsigned int leg, uint64_t version)
   return true;
 }
 
-/* False if it has failed, or the leg is not to be written any more; else it has taken *NSEC. */
+/* False if the request has failed, or the leg must not be written any more.  Else sets *NSEC. */
 static bool
 run (struct dm_mirror *m, unsigned int leg, const struct dm_io_request *request, uint64_t *nsec)
 {
@@ -61,7 +61,7 @@ run (struct dm_mirror *m, unsigned int leg, const struct dm_io_request *request,
   return failure.legs == 0;
 }
 
-/* The time of our write would hide that of an edit (S4). */
+/* Not after an outside write, which the mtime of the mirror's write would hide (S4). */
 static bool
 may_write (struct dm_mirror *m, unsigned int leg)
 {
@@ -70,7 +70,7 @@ may_write (struct dm_mirror *m, unsigned int leg)
           !bdev_touched (members_bdev (m, leg), members_get (m, leg).left));
 }
 
-/* A bad sector is for the recovery to mend, so it fails no proof. */
+/* The resync repairs a bad sector, so that does not fail the probation. */
 static bool
 time_writes (struct dm_mirror *m, unsigned int leg, const struct probation_terms *probation,
              void *data)

@@ -3,14 +3,14 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* All legs get the same writes and flushes, so each request is a fair race.  A leg *lags* in one if
- * it takes far longer than the others (base/lag.h).  It is suspected if it lags in most,
- * for some rounds, and clients lose a good part of their time by that.
+/* All legs get the same writes and flushes, so their times can be compared.  A leg lags in a
+ * request if it takes far longer than the others (base/lag.h).  It is a candidate if it lags in
+ * most requests for several rounds, and clients lose a good part of their time by that.
  *
- * But all of a deep queue gathers at the slowest leg, however little slower that is.  So writes
- * convict a leg only if it also lags in a few that have all legs to themselves.  Flushes share
- * their work, and form no such queue.  Nor does a queue explain a *stall*, in which nothing ends on
- * a leg: stalls convict it although most requests are quick.
+ * But a deep queue gathers at the slowest leg, however small the difference is.  So writes mark a
+ * leg as slow only if it also lags in a few lone writes, which run while no other write does.
+ * Flushes share their work, and form no such queue.  Nor does a queue explain a stall, in which no
+ * request ends on a leg: stalls mark a leg as slow even if most requests are quick.
  */
 
 #include <config.h>
@@ -26,16 +26,17 @@
 #define ROUND_NSEC (NSEC_PER_SEC * 9 / 10)
 #define ROUND_REQUESTS 3
 #define LOST_PART 4
-#define SUSPECT_ROUNDS 4
+#define CANDIDATE_ROUNDS 4
 #define LONE_WRITES 8
-/* After lone writes have cleared a leg, nobody is suspected for so long. */
+/* After lone writes have cleared a leg, no leg becomes a candidate for this long. */
 #define CLEARED_NSEC (15 * NSEC_PER_SEC)
-/* A leg that stays in sync is not slow any more after so many good rounds, or so long without a bad
- * one. */
+/* A slow leg that stays in sync is cleared after this many good rounds, or this long without a bad
+ * round.
+ */
 #define GOOD_ROUNDS 10
 #define SLOW_NSEC (600 * NSEC_PER_SEC)
 
-/* The longest pause between two proofs. */
+/* The longest pause between two probations. */
 #define PAUSE_NSEC (30 * NSEC_PER_SEC)
 #define MOST_PROBATION_SECTORS 2048
 
@@ -52,20 +53,20 @@ struct timed_leg {
   struct lag_meter stalls;
   uint64_t slow_until; /* atomic to read */
   enum slow_legs_request slow_in;
-  struct lag evidence; /* of that */
+  struct lag evidence; /* the lags that showed it to be slow */
 
   bool owes_probation, is_taken_out;
   struct probation_terms probation;
-  uint64_t out_since, judged_at, ban, back_since;
+  uint64_t out_since, judged_at, backoff, back_since;
 };
 
 struct slow_legs {
   uint64_t requests[TIMED_REQUESTS]; /* atomic: in this round */
   uint64_t reading;                  /* atomic: nsec of long reads for writes, in their round */
-  unsigned long suspects, slow;      /* atomic to read */
+  unsigned long candidates, slow;    /* atomic to read */
 
   pthread_mutex_t lock;   /* owns the rest; a leaf */
-  unsigned long stalling; /* legs that stalls have convicted since the last review */
+  unsigned long stalling; /* legs that stalls have marked as slow since the last review */
   uint64_t round_since[TIMED_REQUESTS], cleared_until;
   struct timed_leg legs[DM_IO_MAX_REGIONS];
 };
@@ -93,14 +94,14 @@ slow_legs_free (struct slow_legs *p)
 inline bool
 slow_legs_wants_lone_write (const struct dm_mirror *m)
 {
-  return LOAD (m->slow_legs->suspects) != 0 &&
+  return LOAD (m->slow_legs->candidates) != 0 &&
          LOAD (m->slow_legs->requests[TIMED_LONE_WRITE]) < LONE_WRITES;
 }
 
-/* With the lock. */
+/* Called with the lock. */
 static void
-convict (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind,
-         const struct lag *evidence)
+mark_slow (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind,
+           const struct lag *evidence)
 {
   p->legs[leg].slow_in = kind;
   p->legs[leg].evidence = *evidence;
@@ -123,15 +124,15 @@ note_long (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind, s
 
   pthread_mutex_lock (&p->lock);
   const uint64_t now = clock_now ();
-  const uint64_t silence = MIN (one.own_nsec, now - l->heard_at);
+  const uint64_t stall = MIN (one.own_nsec, now - l->heard_at);
 
   l->heard_at = now;
   if (lag_is_far (one.own_nsec, one.others_nsec))
     *lag = (struct lag){ lag->requests + 1, lag->sectors + count, lag->own_nsec + one.own_nsec,
                          lag->others_nsec + one.others_nsec };
-  if (silence >= STALL_NSEC && lag_is_far (silence, one.others_nsec) &&
-      lag_meter_note (&l->stalls, silence - one.others_nsec)) {
-    convict (p, leg, kind, &one);
+  if (stall >= STALL_NSEC && lag_is_far (stall, one.others_nsec) &&
+      lag_meter_note (&l->stalls, stall - one.others_nsec)) {
+    mark_slow (p, leg, kind, &one);
     p->stalling |= 1UL << leg;
   }
   pthread_mutex_unlock (&p->lock);
@@ -154,7 +155,7 @@ slow_legs_note_reading (struct dm_mirror *m, uint64_t nsec)
     __atomic_add_fetch (&m->slow_legs->reading, nsec, __ATOMIC_RELAXED);
 }
 
-/* When a server is given up, not all of its requests get ETIMEDOUT. */
+/* When a server times out, not all of its requests get ETIMEDOUT. */
 inline void
 slow_legs_note_failures (struct dm_mirror *m, unsigned long failed,
                          const struct dm_io_result *results)
@@ -188,13 +189,13 @@ review_leg (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind, 
   else if ((kind == TIMED_FLUSH) == (l->slow_in == TIMED_FLUSH) && ++l->good_rounds >= GOOD_ROUNDS)
     STORE (p->slow, p->slow & ~(1UL << leg));
 
-  if (kind == TIMED_LONE_WRITE ? !lags || !(p->suspects & 1UL << leg) :
-                                 l->bad_rounds[kind] < SUSPECT_ROUNDS)
+  if (kind == TIMED_LONE_WRITE ? !lags || !(p->candidates & 1UL << leg) :
+                                 l->bad_rounds[kind] < CANDIDATE_ROUNDS)
     return false;
   if (kind != TIMED_WRITE)
-    convict (p, leg, kind, lag);
+    mark_slow (p, leg, kind, lag);
   else if (!(p->slow & 1UL << leg) && now >= p->cleared_until)
-    STORE (p->suspects, p->suspects | 1UL << leg);
+    STORE (p->candidates, p->candidates | 1UL << leg);
   return kind != TIMED_WRITE || p->slow & 1UL << leg;
 }
 
@@ -220,32 +221,33 @@ end_round (struct slow_legs *p, enum slow_legs_request kind, unsigned long legs,
   if (kind == TIMED_WRITE)
     STORE (p->reading, 0);
   if (kind == TIMED_LONE_WRITE) {
-    STORE (p->suspects, 0);
+    STORE (p->candidates, 0);
     p->cleared_until = found == 0 ? now + CLEARED_NSEC : 0;
   }
   return found;
 }
 
-/* A leg that passes its proof and still fails its clients stays out longer each time. */
+/* A leg that passes its probation and is slow again stays out longer each time. */
 static void
-begin_ban (struct timed_leg *l, uint64_t first)
+begin_backoff (struct timed_leg *l, uint64_t first)
 {
   const uint64_t now = clock_now ();
 
-  l->ban = lag_next_backoff (l->ban, l->back_since, first);
+  l->backoff = lag_next_backoff (l->backoff, l->back_since, first);
   l->owes_probation = true;
   l->out_since = l->judged_at = now;
-  l->probation = (struct probation_terms){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->ban };
+  l->probation =
+    (struct probation_terms){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->backoff };
 }
 
 static void
-ban_slow (struct timed_leg *l)
+back_off_slow (struct timed_leg *l)
 {
   const struct lag *e = &l->evidence;
   const uint64_t n = MAX (e->requests, 1);
   const uint64_t limit = lag_limit (e->others_nsec / n);
 
-  begin_ban (l, LAG_BACKOFF_NSEC);
+  begin_backoff (l, LAG_BACKOFF_NSEC);
   l->is_taken_out = true;
   l->probation.count = CLAMP (e->sectors / n, DM_SUM_SECTORS, MOST_PROBATION_SECTORS);
   *(l->slow_in == TIMED_FLUSH ? &l->probation.flush_nsec : &l->probation.write_nsec) = limit;
@@ -274,7 +276,7 @@ count_needed (const struct dm_mirror *m)
   return MAX (mirror_quorum (m), m->options.slow == DM_MIRROR_SLOW_DROP ? 1 : 2);
 }
 
-/* The ban comes first, so that the leg is not back before it. */
+/* The back-off is set first, so that the leg cannot come back at once. */
 static void
 take_out (struct dm_mirror *m, unsigned int leg)
 {
@@ -282,14 +284,14 @@ take_out (struct dm_mirror *m, unsigned int leg)
   struct timed_leg *l = &p->legs[leg];
 
   pthread_mutex_lock (&p->lock);
-  const uint64_t ban = l->ban;
-  ban_slow (l);
+  const uint64_t backoff = l->backoff;
+  back_off_slow (l);
   pthread_mutex_unlock (&p->lock);
   if (members_drop_slow (m, leg, ~slow_legs_kept (m), count_needed (m)))
     return;
   pthread_mutex_lock (&p->lock);
   l->owes_probation = l->is_taken_out = false;
-  l->ban = ban;
+  l->backoff = backoff;
   pthread_mutex_unlock (&p->lock);
 }
 
@@ -331,7 +333,7 @@ slow_legs_review (struct dm_mirror *m, bool may_drop)
 }
 
 /*----------------------------------------------------------------------
- * Proofs
+ * Probation
  */
 
 void
@@ -341,7 +343,7 @@ slow_legs_demand_probation (struct dm_mirror *m, unsigned int leg)
 
   pthread_mutex_lock (&m->slow_legs->lock);
   if (!l->owes_probation)
-    begin_ban (l, 0);
+    begin_backoff (l, 0);
   pthread_mutex_unlock (&m->slow_legs->lock);
 }
 
@@ -387,6 +389,6 @@ slow_legs_forget (struct dm_mirror *m, unsigned int leg)
 
   pthread_mutex_lock (&m->slow_legs->lock);
   l->owes_probation = l->is_taken_out = false;
-  l->ban = l->back_since = 0;
+  l->backoff = l->back_since = 0;
   pthread_mutex_unlock (&m->slow_legs->lock);
 }

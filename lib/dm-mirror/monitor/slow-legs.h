@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which legs hold clients up (P3)?  Finds those that are much slower than the others, takes them
- * out, and knows what a leg has to prove before clients wait for it again.
+/* Slow-leg detection (P3).  Finds legs that are much slower than the others, takes them out, and
+ * sets the probation that a leg has to pass before clients wait for it again.
  */
 
 #ifndef DMIO_MIRROR_MONITOR_SLOW_LEGS_H
@@ -24,29 +24,29 @@ extern void slow_legs_note (struct dm_mirror *m, enum slow_legs_request kind, se
                             unsigned long legs, const struct dm_io_result *results);
 /* A client's write has first had to read, which took NSEC. */
 extern void slow_legs_note_reading (struct dm_mirror *m, uint64_t nsec);
-/* Any request has FAILED on these legs. */
+/* A request of any kind has FAILED on these legs. */
 extern void slow_legs_note_failures (struct dm_mirror *m, unsigned long failed,
                                      const struct dm_io_result *results);
 
-/* About once a second, by one job.  MAY_DROP is false while a leg may have what the others lack. */
+/* One job calls this about once a second.  MAY_DROP is false while a leg may have unique data. */
 extern void slow_legs_review (struct dm_mirror *m, bool may_drop);
 /* Legs that are slow, and stay in sync. */
 extern unsigned long slow_legs_kept (const struct dm_mirror *m);
 
-/* What a leg has to do: writes of COUNT sectors, each with a flush. */
+/* The probation of a leg consists of writes of COUNT sectors, each with a flush. */
 struct probation_terms {
   sector_t count;
-  uint64_t write_nsec, flush_nsec; /* that most of them may take */
+  uint64_t write_nsec, flush_nsec; /* the time that most of them may take */
   uint64_t not_before;             /* clock_now */
 };
-/* The leg has let a request wait in vain. */
+/* A request to the leg has timed out. */
 extern void slow_legs_demand_probation (struct dm_mirror *m, unsigned int leg);
-/* False if it need not prove anything, or the mirror cannot do without it. */
+/* False if the leg needs no probation, or the mirror cannot do without it. */
 extern bool slow_legs_get_probation (struct dm_mirror *m, unsigned int leg,
                                      struct probation_terms *probation);
-/* It has PASSED, or not. */
+/* The leg has PASSED its probation, or not. */
 extern void slow_legs_end_probation (struct dm_mirror *m, unsigned int leg, bool passed);
-/* The user wants it back, or the slot gets another leg. */
+/* The user wants the leg back, or the slot gets another leg. */
 extern void slow_legs_forget (struct dm_mirror *m, unsigned int leg);
 
 #endif /* DMIO_MIRROR_MONITOR_SLOW_LEGS_H */

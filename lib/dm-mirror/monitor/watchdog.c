@@ -12,14 +12,13 @@
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
 
-/* Between two rounds; and while a device is silent. */
+/* The time between two rounds: normally, and while a device stalls. */
 #define ROUND_NSEC (NSEC_PER_SEC / 2)
 #define ALERT_NSEC (NSEC_PER_SEC / 10)
 /* If a round is so late, the process or its machine was stopped, or the mirror was idle. */
 #define SLEPT_NSEC NSEC_PER_SEC
 
-/* What was left behind may change a file at any time until it has ended.  That is no edit (S4, S6).
- */
+/* An abandoned write may change a file until it has ended.  That is no outside write (S4, S6). */
 static void
 watch_legs (struct dm_mirror *m, struct hang_watch *watch)
 {

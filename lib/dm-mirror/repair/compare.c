@@ -3,28 +3,28 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The one judge (E2), in this order:
+/* Which data of a block is right (E2)?  The first rule that applies decides:
  *
- * 1. A leg whose block has its checksum is right, even if the log says that the leg is behind.  A
- *    checksum from before a crash overrules no legs that all agree, and a weak one none at all
- * (E3).
- * 2. Else the majority of the legs that have missed nothing.  Those that may have lost writes from
- *    their caches do not outvote one that has kept its cache.
- * 3. Else, where a write may have been in flight, any of them.
- * 4. Else nobody knows.
+ * 1. A leg that matches the checksum is right, even if the log says that the leg is behind.  But a
+ *    checksum from before a crash does not overrule legs that all agree, and a weak checksum
+ *    overrules no leg (E3).
+ * 2. The majority of the legs that have missed nothing is right.  Legs that may have lost writes
+ *    from their caches do not outvote a leg that has kept its cache.
+ * 3. Where a write may have been in flight, any of these legs will do.
+ * 4. Otherwise the block is undecided.
  *
  * The range is locked, so no write can be the reason for a difference (I3).  But a leg may have
- * lost unflushed writes without anybody having heard of it yet.  So the legs are flushed before any
- * is blamed: then such a leg is dropped; or it stays, and the checksums of dirty chunks are no
- * longer sure.  Either way the survey has to be made again.
+ * lost unflushed writes without an error so far.  So the legs are flushed before any is blamed:
+ * then such a leg is dropped; or it stays, and the checksums of dirty chunks are no longer sure.
+ * Either way the comparison has to be made again.
  *
  * The list of damage is evidence, too (H3).  A block that is listed as lost is judged by its
- * checksum, even if that is no longer sure or known; and on one that is listed as undecided no
- * majority counts, as it may consist of copies.
+ * checksum, even if that is no longer sure or known.  For a block that is listed as undecided no
+ * majority counts, since it may consist of copies of one leg.
  *
- * A block is disputed if two legs agree against its checksum after a crash, while another is stale
- * (E8).  It is listed as lost, and its checksum is weak.  Reads of it fail, and each leg
- * keeps what it has, until it is written or the user names the leg that is right.
+ * A block is disputed if two legs agree against its checksum after a crash, while another leg is
+ * stale (E8).  It is listed as lost, and its checksum is weak.  Reads of it fail, and each leg
+ * keeps what it has, until the block is written or the user names the leg that is right.
  */
 
 #include <config.h>
@@ -73,14 +73,15 @@ compare_may_differ (const struct comparison *s, const struct finding *f)
  * Reading the legs
  */
 
-/* The memory that follows that of these legs.  Behind the last is room for rescued blocks. */
+/* The buffer that follows the buffers of LEGS.  Behind the last buffer is room for rescued blocks.
+ */
 static unsigned char *
 room_behind (const struct comparison *s, unsigned long legs, sector_t sector)
 {
   return s->data + BYTES (COUNT (legs & (s->legs | s->targets)) * s->count + sector - s->sector);
 }
 
-/* Of an empty leg, only one block. */
+/* For an empty leg, the result has only one block. */
 static const unsigned char *
 data_of (const struct comparison *s, unsigned int leg, sector_t sector)
 {
@@ -175,7 +176,8 @@ having_sum (const struct comparison *s, const struct finding *f, unsigned long l
   return 0;
 }
 
-/* Those of LEGS whose block no fewer of them have than any other; *COUNT is how many have each. */
+/* Returns the LEGS that have the most common data, or one of several.  *COUNT is how common it is.
+ */
 static unsigned long
 most_alike (const struct comparison *s, const struct finding *f, unsigned long legs,
             unsigned int *count)
@@ -191,7 +193,7 @@ most_alike (const struct comparison *s, const struct finding *f, unsigned long l
   return most;
 }
 
-/* More than half of LEGS, which have the same block; or 0. */
+/* Returns the legs that have the same block, if they are more than half of LEGS; else 0. */
 static unsigned long
 majority (const struct comparison *s, const struct finding *f, unsigned long legs)
 {
@@ -222,9 +224,9 @@ conclude_for (const struct comparison *s, struct finding *f, enum verdict verdic
   conclude (s, f, verdict, source, data_of (s, source, f->sector));
 }
 
-/* What the block had before is better than something that nobody may have written, and so is what
- * more legs have; and data is better than zeroes, which would take space away from a file that has
- * all of its own.
+/* Choose among LEGS where any will do.  Prefer the block's previous data to something that nobody
+ * may have written; then the data that more legs have; then data to zeroes, which would take space
+ * away from a fully allocated file.
  */
 static unsigned long
 choose (const struct comparison *s, const struct finding *f, unsigned long legs,
@@ -246,8 +248,8 @@ choose (const struct comparison *s, const struct finding *f, unsigned long legs,
   return legs;
 }
 
-/* Not if the legs were known to differ before, or may have (L4), or the journal does not know the
- * write.
+/* A write in flight explains no difference if the legs were known to differ before, are unverified
+ * (L4), or the journal does not know the write.
  */
 static bool
 may_have_been_in_flight (const struct comparison *s, const struct finding *f)
@@ -257,8 +259,8 @@ may_have_been_in_flight (const struct comparison *s, const struct finding *f)
          (f->trust != DM_SUM_WEAK || !dm_sum_is_exact (s->mirror->sums));
 }
 
-/* Legs that have lost their caches have no say where a write may have been in flight; unless they
- * make a majority with another leg, or against none that is known to have kept its cache.
+/* Legs that have lost their caches have no vote where a write may have been in flight.  They do
+ * count in a majority that includes another leg, or if no leg is known to have kept its cache.
  */
 static unsigned long
 find_voters (const struct comparison *s, const struct finding *f, unsigned long legs,
@@ -310,7 +312,8 @@ is_disputed (const struct finding *f)
   return f->trust == DM_SUM_WEAK && f->listed == DAMAGE_LOST;
 }
 
-/* Zeroes do not count, as a blank disk has them, too. */
+/* True if a weak checksum may reveal corruption.  That of zeroes cannot: a blank disk matches it.
+ */
 static bool
 may_show_rot (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
@@ -318,7 +321,7 @@ may_show_rot (const struct comparison *s, const struct finding *f, uint64_t sum)
          dm_sum_none_was_stale (s->mirror->sums) && !may_have_been_in_flight (s, f);
 }
 
-/* Does it matter if another leg has the checksum, as none of those in sync has? */
+/* True if no leg in sync matches the checksum, and it would matter if another leg did. */
 static bool
 is_outranked (const struct comparison *s, const struct finding *f)
 {
@@ -329,7 +332,7 @@ is_outranked (const struct comparison *s, const struct finding *f)
   return f->trust == DM_SUM_EARLIER && !f->matches && COUNT (f->right & s->legs) < 2;
 }
 
-/* No leg in sync that was read has the checksum; or some have, and it is disputed. */
+/* No leg in sync that was read matches the checksum; or some do, and the block is disputed. */
 static void
 conclude_lost (const struct comparison *s, struct finding *f, uint64_t sum)
 {
@@ -431,8 +434,8 @@ find_rescuers (struct dm_mirror *m)
 }
 
 /* Read the block from LEG, with the help of OTHERS, to DATA.  True if it has this checksum.  A
- * target that does not answer must not be overwritten, so it is dropped.  One that cannot be read
- * there may have the block, and does not get data that is known to be wrong.
+ * target that does not answer must not be overwritten, so it is dropped.  A target that cannot be
+ * read there may have the block, so it does not get data that is known to be wrong.
  */
 static bool
 has_block (const struct comparison *s, struct finding *f, unsigned int leg, unsigned long others,
@@ -461,9 +464,10 @@ has_block (const struct comparison *s, struct finding *f, unsigned int leg, unsi
   return error == 0 && dm_sum_of (data, f->count) == sum;
 }
 
-/* One that is behind may have the block, whatever the log says; a leg may return the right data
- * the second time; and legs may have bad sectors at different places of the block.  A checksum that
- * is not weak proves any of that.  A weak one only keeps those legs from being overwritten.
+/* Search further for data that matches the checksum.  A leg that is behind may have the block,
+ * whatever the log says; a leg may return the right data the second time; and legs may have
+ * different bad sectors in the block.  A weak checksum proves no such data right, but keeps the
+ * legs that match it from being overwritten.
  */
 static void
 rescue (const struct comparison *s, struct finding *f, uint64_t sum)
@@ -490,7 +494,8 @@ rescue (const struct comparison *s, struct finding *f, uint64_t sum)
 }
 
 /* After a crash, the copies of the checksums may have lost their last writes.  Two legs that agree
- * against them are then as likely to be right as a stale leg is (E8).  One of the two may be late.
+ * against a checksum are then as likely to be right as a stale leg is (E8).  One of the two may
+ * have returned only later.
  */
 static bool
 must_dispute (const struct comparison *s, const struct finding *f)
@@ -504,7 +509,9 @@ must_dispute (const struct comparison *s, const struct finding *f)
                                           f->data != NULL && !dm_log_ended_in_order (m->log);
 }
 
-/* No later write explains why the legs in sync lack a checksum from before the crash (E7). */
+/* True if the legs in sync fail a checksum from before the crash, and their servers know of no
+ * later write that would explain it (E7).
+ */
 static bool
 is_known_damage (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
@@ -563,8 +570,9 @@ judge_all (struct comparison *s, const struct dm_sum_entry *entries, bool verifi
   }
 }
 
-/* The further legs in sync that have to be heard after one.  Where no checksum vouches for it, the
- * others are asked before data of a target is overwritten; but no write-mostly leg for that alone.
+/* Only one leg in sync was read: returns the legs that have to be read, too.  Where no checksum
+ * confirms the data, the others are read before a target's data is overwritten; but no write-mostly
+ * leg is read for that alone.
  */
 static unsigned long
 find_witnesses (const struct comparison *s)

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A survey reads a range from the legs, and judges each block: which data is right (E2).  Writes no
- * data, and has no state.  Called with the range locked; also for a mirror without checksums.
+/* A comparison reads a range from the legs, and judges for each block which data is right (E2).  It
+ * writes no data, and has no state.  It is made with the range locked, also without checksums.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_COMPARE_H
@@ -14,12 +14,12 @@
 
 enum verdict {
   /* By the checksums: */
-  VERDICT_PROVED,   /* the data has them */
-  VERDICT_LOST,     /* they are sure, and no leg has them */
-  VERDICT_UNPROVED, /* they are sure, and no leg that can be read has them */
+  VERDICT_PROVED,   /* the data matches them */
+  VERDICT_LOST,     /* they are sure, and no leg matches them */
+  VERDICT_UNPROVED, /* they are sure, and no leg that can be read matches them */
   /* By the legs that have missed nothing: */
   VERDICT_AGREED,    /* all that can be read have the data */
-  VERDICT_MAJORITY,  /* most of them have */
+  VERDICT_MAJORITY,  /* most of them have the data */
   VERDICT_CHOSEN,    /* they differ, as a write may have been in flight: any of them will do */
   VERDICT_UNDECIDED, /* they differ, and the data is that of the first */
   VERDICT_UNREAD,    /* none can be read */
@@ -29,16 +29,16 @@ enum verdict {
 struct finding {
   sector_t sector, count;
   enum verdict verdict;
-  const unsigned char *data; /* in the memory of the survey; NULL: zeroes, or there is none */
+  const unsigned char *data; /* in the comparison's memory; NULL: zeroes, or none */
   unsigned int source;       /* the leg that it was read from, which may be recovering */
   unsigned long right;       /* legs that have returned it */
   unsigned long wrong;       /* legs that have missed nothing, and have returned something else */
   unsigned long stale;       /* targets that lack it */
   enum damage_kind listed;   /* what the list of damage said of exactly these blocks before */
-  enum dm_sum_trust trust;   /* of their checksums; */
-  bool matches;              /* and the data has these */
-  bool was_before;           /* or those from before a write that was not flushed */
-  bool keeps_sum;            /* or it lacks weak ones that a stale leg may yet show to be right */
+  enum dm_sum_trust trust;   /* of the checksums of these blocks */
+  bool matches;              /* the data matches the checksums */
+  bool was_before;           /* it matches those from before a write that was not flushed */
+  bool keeps_sum;            /* it fails weak checksums that a stale leg may yet confirm */
   bool unverified;           /* the checksums cannot be read now */
   bool by_user;              /* see compare_overrule */
 };
@@ -48,17 +48,17 @@ struct comparison {
   struct dm_mirror *mirror;
   unsigned long targets; /* recovering legs that are to get the data, */
   unsigned long forced;  /* and those of them that are not compared, as that would prove nothing */
-  bool sparing;          /* one leg in sync is enough, unless something speaks against it */
+  bool sparing;          /* read only one leg in sync, unless there is a doubt */
   bool in_part;          /* also read legs that are in sync for this range only */
 
   sector_t sector, count;
   uint64_t ticket;         /* see verify_ticket */
   unsigned long legs;      /* those that have missed nothing here */
   unsigned long read;      /* of these and the targets: those whose data is known, */
-  unsigned long empty;     /* some from their extents alone; */
+  unsigned long empty;     /* of these: known to be zero from their extents alone */
   unsigned long away, bad; /* those that cannot be reached, and others that cannot be read */
   unsigned long unflushed; /* see members_unflushed */
-  bool bad_sector;         /* one of legs may be able to read a part */
+  bool bad_sector;         /* one of the legs may be able to read a part */
   unsigned int n;          /* 0 if there is a bad sector, and more than one block */
   struct finding *findings;
 
@@ -66,9 +66,9 @@ struct comparison {
   size_t size;
 };
 
-/* Survey COUNT sectors from the beginning of a block on, or a part of one block.  Returns 0;
- * -EAGAIN if legs have changed their states or lost writes meanwhile; -ENOMEM.  compare_clear frees
- * the memory.
+/* Compare COUNT sectors from the beginning of a block on, or a part of one block.  Returns 0;
+ * -EAGAIN if legs have changed their states or lost writes meanwhile; or -ENOMEM.  compare_clear
+ * frees the memory.
  */
 extern int compare_run (struct comparison *s, sector_t sector, sector_t count);
 extern void compare_clear (struct comparison *s);
@@ -77,10 +77,10 @@ extern void compare_clear (struct comparison *s);
 extern void compare_overrule (const struct comparison *s, struct finding *f, unsigned int leg);
 /* True if the legs may differ there without a fault: after a crash, or a write that has failed. */
 extern bool compare_may_differ (const struct comparison *s, const struct finding *f);
-/* True if one of its chunks is dirty. */
+/* True if one of the finding's chunks is dirty. */
 extern bool compare_is_dirty (const struct comparison *s, const struct finding *f);
 
-/* The leg of LEGS, which are in sync, that is read if one is enough. */
+/* Choose the leg of LEGS, which are in sync, that is read if one leg is enough. */
 extern unsigned int compare_choose_source (const struct dm_mirror *m, unsigned long legs);
 
 #endif /* DMIO_MIRROR_REPAIR_COMPARE_H */

@@ -18,10 +18,10 @@
  * Checksums
  */
 
-/* Sure, if two legs have agreed, or a leg has what a checksum from before a crash says, or no leg
- * is left that could say otherwise.  A target that was empty is no witness; one that could not be
- * read may have been lost as a whole, and come back with the block.  So may one that was dropped
- * before it got what was chosen.
+/* True if the checksum of the data may be sure: two legs have agreed, a leg matches a checksum from
+ * before a crash, or no leg is left that could disagree.  A target that was empty is no witness.  A
+ * target that could not be read may have been lost as a whole, and come back with the block; so may
+ * a leg that was dropped before it got the chosen data.
  */
 static bool
 is_proved (const struct comparison *s, const struct finding *f)
@@ -63,7 +63,7 @@ evidence_learn (const struct comparison *s, const struct finding *f, bool served
 
   const bool is_dirty = compare_is_dirty (s, f);
 
-  /* A weak one tells the next start that no write explains a difference between legs in sync. */
+  /* A weak checksum says to the next start that no write explains a difference between legs. */
   if (!sure && is_dirty && members_await_drops (m) < 0)
     return true;
   if (replaces && served)
@@ -81,7 +81,7 @@ evidence_learn (const struct comparison *s, const struct finding *f, bool served
 
 enum digest_finding { DIGEST_NO_NEWS, DIGEST_CONFIRMS, DIGEST_REPLACES, DIGEST_OPEN };
 
-/* As a survey would, where that needs neither the data nor another leg. */
+/* Judge as a comparison would, where that needs neither the data nor another leg. */
 static enum digest_finding
 judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long legs)
 {
@@ -96,8 +96,8 @@ judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long l
            DIGEST_REPLACES;
 }
 
-/* A block that lacks the checksum with which it was last written is damaged, whatever other legs
- * have (E7).  It loses its digest, and is left to a survey.
+/* A block that fails the checksum of its last write is damaged, whatever other legs have (E7).  It
+ * loses its digest, and is left to a comparison.
  */
 static void
 open_damaged (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
@@ -142,7 +142,7 @@ evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs
   }
 }
 
-/* Those that are sure already stay out of the journal, whose replay would make them less so. */
+/* Checksums that are sure already stay out of the journal, whose replay would lower their trust. */
 static void
 learn_zeroes (struct dm_mirror *m, uint64_t ticket, uint64_t first, uint64_t end)
 {
@@ -157,7 +157,7 @@ learn_zeroes (struct dm_mirror *m, uint64_t ticket, uint64_t first, uint64_t end
   }
 }
 
-/* The hole of one leg alone gives no checksum: a weak one would only take room. */
+/* A hole on one leg alone gives no checksum: a weak checksum would only take room. */
 sector_t
 evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
                       sector_t count, bool all)
@@ -182,8 +182,8 @@ evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, 
  * Damage
  */
 
-/* Of a finding that is not repaired.  DAMAGE_NONE if it shows none, or nothing: a leg that is away
- * or hangs may have the block.
+/* The damage of a finding that is not repaired.  DAMAGE_NONE if there is none, or if it is not
+ * known, since a leg that is away or hangs may have the block.
  */
 static enum damage_kind
 damage_of (const struct comparison *s, const struct finding *f)
@@ -209,8 +209,8 @@ damage_of (const struct comparison *s, const struct finding *f)
   }
 }
 
-/* A difference may be on a leg that was not read, and come back with it.  Nor is it found right by
- * a target that has just been written.
+/* A difference may be on a leg that was not read, and come back with that leg.  A target that has
+ * just been written does not prove the block right either.
  */
 void
 evidence_list (const struct comparison *s, const struct finding *f, bool repaired)
@@ -225,8 +225,8 @@ evidence_list (const struct comparison *s, const struct finding *f, bool repaire
     mirror_damage_remove (s->mirror, all ? DAMAGE_ANY : DAMAGE_FAILS_READS, f->sector, f->count);
 }
 
-/* What a block had before its last write is expected of legs that agree.  One alone may have lost a
- * write that was flushed just before the crash.
+/* Legs that agree on the data from before the last write are normal after a crash.  A single leg
+ * with that data may have lost a write that was flushed just before the crash.
  */
 void
 evidence_report_unverified (const struct comparison *s, const struct finding *f, bool is_used)
@@ -256,7 +256,7 @@ evidence_report_lost (const struct comparison *s, const struct finding *f)
 }
 
 /* If only legs that have kept their caches over the crash had the other data, that may have been an
- * acknowledged write (E2); unless the journal has them all.
+ * acknowledged write (E2), unless the journal has all writes.
  */
 void
 evidence_note_overruled (const struct comparison *s, const struct finding *f)

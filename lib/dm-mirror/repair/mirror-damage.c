@@ -155,7 +155,7 @@ mirror_damage_follow_sums (struct dm_mirror *m)
   pthread_mutex_unlock (&damage->lock);
 }
 
-/* A leg that fails this is dropped, and then the others count. */
+/* Flush the writes that have cured blocks.  A leg that fails is dropped, and the others count. */
 static bool
 flush_cures (struct dm_mirror *m)
 {

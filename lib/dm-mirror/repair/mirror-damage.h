@@ -24,7 +24,7 @@ extern void mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, secto
                                sector_t count);
 extern void mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector,
                                   sector_t count);
-/* A block was needed that has its checksum on no leg. */
+/* Count that a block was needed which matches its checksum on no leg. */
 extern void mirror_damage_count_hit (struct dm_mirror *m);
 /* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
 extern void mirror_damage_follow_sums (struct dm_mirror *m);
@@ -45,7 +45,7 @@ extern enum damage_kind mirror_damage_at (struct dm_mirror *m, sector_t sector, 
  * leg. */
 extern sector_t mirror_damage_count_sound (struct dm_mirror *m, sector_t sector, sector_t count);
 
-/* Set the members about damage. */
+/* Set the fields about damage. */
 extern void mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status);
 
 #endif /* DMIO_MIRROR_REPAIR_MIRROR_DAMAGE_H */

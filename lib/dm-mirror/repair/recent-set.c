@@ -3,11 +3,11 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A leg server notes each block before it changes it.  It forgets those that it had noted when a
- * checkpoint began, once it hears that this has ended.  In between, the mirror sees to it that all
- * those writes have ended, are flushed on all legs in sync, and have their checksums durably; and
- * that no chunk is unreconciled for another reason.  A server that has heard of no checkpoint, as
- * under an earlier release, knows nothing.
+/* A leg server notes each block before it changes the block.  When it hears that a checkpoint has
+ * ended, it forgets the blocks that it had noted before the checkpoint began.  In between, the
+ * mirror ensures that all those writes have ended, are flushed on all legs in sync, and have
+ * durable checksums, and that no chunk is unreconciled for another reason.  A server that has heard
+ * of no checkpoint, as under an earlier release, has no set.
  */
 
 #include <config.h>
@@ -24,7 +24,7 @@
  * The start
  */
 
-/* All of the export, and *SIZE its bytes; NULL if it cannot be such a list. */
+/* Read the whole export of the recent set, and set *SIZE to its bytes.  NULL if it is not valid. */
 static void *
 read_list (struct dm_mirror *m, unsigned int leg, uint64_t *size)
 {
@@ -69,7 +69,7 @@ add_entry (const struct dm_mirror *m, unsigned int leg, GArray *blocks,
   }
 }
 
-/* False if the leg's server does not know. */
+/* False if the leg's server has no set. */
 static bool
 add_leg (struct dm_mirror *m, unsigned int leg, GArray *blocks)
 {
@@ -188,7 +188,7 @@ are_legs_equal (const struct dm_mirror *m)
          !dm_log_is_short (m->log);
 }
 
-/* Make all writes durable that have begun until now.  Those of clean chunks are. */
+/* Make all writes durable that have begun until now.  Writes to clean chunks are so already. */
 static bool
 flush_writes (struct dm_mirror *m)
 {
@@ -212,7 +212,7 @@ is_worthwhile (struct dm_mirror *m, unsigned long legs, bool thorough)
   return legs != 0 && r->is_due && (thorough || (!is_dirty && members_recovering (m) == 0));
 }
 
-/* A leg that misses one of the two messages only keeps more. */
+/* A leg server that misses one of the two messages only keeps a larger set. */
 void
 recent_checkpoint (struct dm_mirror *m, bool thorough)
 {

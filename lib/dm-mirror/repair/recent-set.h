@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The recent set (E7): the blocks that a crash can have left different, or with other checksums.
- * Leg servers keep it.  This module tells them of checkpoints, and owns the set that a start finds.
+/* The recent set is the blocks that were written since the last checkpoint.  Only they can differ
+ * between legs, or from their checksums, after a crash (E7).  Leg servers keep the set.  This
+ * module notifies them of checkpoints, and owns the set that a start finds.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_RECENT_SET_H
@@ -23,14 +24,14 @@ struct recent {
   uint64_t caches[DM_IO_MAX_REGIONS]; /* bdev_cache_id of each leg at its last checkpoint */
 };
 
-/* At a start after a crash: ask LEGS, which were in sync and have kept their caches.  Returns those
- * that know; the set is the union of theirs.
+/* At a start after a crash: ask the servers of LEGS, which were in sync and have kept their caches.
+ * Returns the legs whose servers have a set; the result is the union of these sets.
  */
 extern unsigned long recent_load (struct dm_mirror *m, unsigned long legs);
 /* Still at the start: the set as a block-list.h, or NULL. */
 extern const GArray *recent_blocks (const struct dm_mirror *m);
 
-/* It is not needed any more, or a leg is in sync that has had no part in it. */
+/* The set is not needed any more, or a leg is in sync that has not contributed to it. */
 extern void recent_forget (struct dm_mirror *m);
 
 /* How many of these sectors come before the first chunk that has become unreconciled since the
@@ -38,12 +39,12 @@ extern void recent_forget (struct dm_mirror *m);
  */
 extern sector_t recent_count_inherited (struct dm_mirror *m, sector_t sector, sector_t count);
 
-/* Of *COUNT sectors from the beginning of a block on, in chunks that are unreconciled: returns how
- * many are equal on the legs in sync all the same, and sets *COUNT to how many follow that may not
- * be.  Without a set those are 0 and all.  Does not wait.
+/* *COUNT sectors begin at a block, in unreconciled chunks.  Returns how many of them, from the
+ * first on, are outside the set and so equal on the legs in sync.  Sets *COUNT to how many follow
+ * that may differ.  Without a set these numbers are 0 and all.  Does not wait.
  */
 extern sector_t recent_skip (struct dm_mirror *m, sector_t sector, sector_t *count);
-/* False if that would be without a set. */
+/* False if there is no set that recent_skip could use. */
 extern bool recent_is_known (struct dm_mirror *m);
 
 /* If it is time, have the leg servers forget what has been written until now; while chunks are

@@ -61,9 +61,9 @@ reclaim (struct dm_mirror *m, unsigned long legs)
 void
 reclaim_trimmed (struct dm_mirror *m)
 {
-  const unsigned long legs = space_begin_shedding (m, members_recovering (m));
+  const unsigned long legs = space_begin_reclaim (m, members_recovering (m));
 
   if (legs != 0)
     reclaim (m, legs);
-  space_end_shedding (m);
+  space_end_reclaim (m);
 }

@@ -15,7 +15,7 @@
 #define AGREE_SECTORS 512
 
 struct reconcile {
-  struct range_locks chunks; /* those that a reader is making equal; taken before rewriting */
+  struct range_locks chunks; /* that a reader is reconciling; taken before rewriting */
   pthread_mutex_t rewriting; /* owns the rest; taken before the ranges */
   uint64_t next_try, delay;  /* of the rewrite (clock_now), and the delay after it */
   unsigned int losses;       /* members_losses when these two were last reset */
@@ -55,7 +55,7 @@ reconcile_excuse (struct dm_mirror *m, int result)
   return 0;
 }
 
-/* For a client that waits, so without the throttle. */
+/* A client is waiting, so the throttle does not apply. */
 static int
 repair_now (struct dm_mirror *m, enum repair_kind kind, sector_t sector, sector_t count)
 {
@@ -73,7 +73,7 @@ repair_now (struct dm_mirror *m, enum repair_kind kind, sector_t sector, sector_
 }
 
 /*----------------------------------------------------------------------
- * Rewriting.  An unflushed leg may show data that it has not kept, and later flushes succeed.
+ * Rewriting.  An unflushed leg may show data that is not durable, although later flushes succeed.
  */
 
 /* Returns 0, or 1 if some chunks cannot be read now, or a negative errno.  Such a chunk stays
@@ -99,15 +99,16 @@ rewrite_dirty (struct dm_mirror *m)
   return leg_io_flush_with_sums (m, members_in_sync (m)) == 0 ? unread : -EIO;
 }
 
-/* A leg that recovers has to be copied completely between two tries. */
+/* While a leg is recovering the delay has no limit, since its resync has to fit between two tries.
+ */
 static uint64_t
 longest_delay (const struct dm_mirror *m)
 {
   return members_recovering (m) == 0 ? RETRY_LAST_DELAY : UINT64_MAX / 4;
 }
 
-/* A try that fails delays the next one, so none is wasted while no leg in sync can be reached, or
- * no copy of the log can be written.  A new loss is tried at once, whatever has failed before it.
+/* A try that fails delays the next, so no try is wasted while no leg in sync can be reached, or no
+ * copy of the log can be written.  A new loss is tried at once, whatever has failed before.
  */
 static bool
 is_worth_a_try (struct dm_mirror *m, unsigned int losses)
@@ -126,8 +127,8 @@ is_worth_a_try (struct dm_mirror *m, unsigned int losses)
 }
 
 /* bdev_flush_again comes first: if any thread's flush of these legs fails after it, the device
- * remembers that, and the flush at the end of rewrite_dirty fails, too.  That one also covers what
- * clients write to the legs meanwhile.
+ * remembers that, and the flush at the end of rewrite_dirty fails, too.  That flush also covers
+ * what clients write to the legs meanwhile.
  */
 static void
 try_to_rewrite (struct dm_mirror *m)
@@ -144,7 +145,7 @@ try_to_rewrite (struct dm_mirror *m)
   if (members_end_rewrite (m, legs, losses, result >= 0,
                            result > 0 ? ", except what cannot be read" : "")) {
     r->delay = RETRY_FIRST_DELAY;
-    if (dm_sum_is_on (m->sums)) /* only now a flush makes them sure after a crash, too (E4) */
+    if (dm_sum_is_on (m->sums)) /* only now does a flush make them sure after a crash (E4) */
       leg_io_flush_with_sums (m, members_in_sync (m));
   }
   else {
@@ -189,7 +190,7 @@ reconcile_flush (struct dm_mirror *m, unsigned long legs)
  * leg must not be the source after another crash.
  */
 static int
-make_equal (struct dm_mirror *m, sector_t sector, sector_t count)
+reconcile_range (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   for (;;) {
     const unsigned long legs = members_in_sync (m);
@@ -213,7 +214,7 @@ reconcile_chunk (struct dm_mirror *m, uint64_t chunk)
     const unsigned int differs = dm_log_differs (m->log, chunk);
 
     reconcile_prepare (m);
-    r = make_equal (m, chunk * dm_log_chunk (m->log), dm_log_chunk (m->log));
+    r = reconcile_range (m, chunk * dm_log_chunk (m->log), dm_log_chunk (m->log));
     if (r == 0)
       dm_log_reconciled (m->log, chunk, differs);
   }
@@ -247,8 +248,8 @@ is_only_unflushed (struct dm_mirror *m, sector_t sector, sector_t count)
          (members_in_sync (m) & ~members_kept_cache (m)) == 0 && members_unflushed (m) == 0;
 }
 
-/* True if no reconcile will change this piece.  What the last server has failed to flush leaves the
- * caches first; what stays there is still going to be written.
+/* True if no reconcile will change this piece.  Data that the last server failed to flush is
+ * dropped from the caches first; what stays there is still going to be written.
  */
 static bool
 piece_agrees (struct comparison *s, sector_t sector, sector_t count)
@@ -283,8 +284,8 @@ agrees_in_cache (struct dm_mirror *m, sector_t sector, sector_t count)
   return agrees && members_await_drops (m) == 0 && is_only_unflushed (m, sector, count);
 }
 
-/* If the chunks cannot be made equal, other sectors of them may be unreadable.  Then only these
- * are, which the log does not record.
+/* If the whole chunks cannot be reconciled, other sectors of them may be unreadable.  Then only
+ * these sectors are reconciled, which the log does not record.
  */
 int
 reconcile_for_read (struct dm_mirror *m, sector_t sector, sector_t count)
@@ -292,5 +293,5 @@ reconcile_for_read (struct dm_mirror *m, sector_t sector, sector_t count)
   if (members_count_equal (m, sector, count) == count || agrees_in_cache (m, sector, count) ||
       reconcile_chunks (m, sector, count) == 0)
     return 0;
-  return make_equal (m, sector, count);
+  return reconcile_range (m, sector, count);
 }

@@ -64,7 +64,8 @@ remote_compare_legs (struct dm_mirror *m, unsigned long legs)
   return legs;
 }
 
-/* NULL unless they are those of the very replica that the leg is. */
+/* Returns the leg's export of digests; NULL unless it belongs to the very replica that the leg is.
+ */
 static struct block_device *
 digests_of (struct dm_mirror *m, unsigned int leg, enum digest_scope scope)
 {
@@ -99,7 +100,7 @@ fetch (struct dm_mirror *m, unsigned int leg, enum digest_scope scope, bool of_m
   return bdev != NULL && digests_fetch (bdev, of_medium, first, dm_sum_blocks (count), digests);
 }
 
-/* Leave in DIGESTS those that a leg has among its OWN, too; all of these if it IS_FIRST. */
+/* Keep the DIGESTS that a leg has among its OWN, too.  If it IS_FIRST, take all of its own. */
 static void
 keep_common (uint64_t *digests, const uint64_t *own, uint64_t n, bool is_first)
 {
@@ -157,7 +158,7 @@ remote_compare_uncache (struct dm_mirror *m, unsigned long legs, sector_t sector
   return legs;
 }
 
-/* True if digests can say anything of so many sectors on LEGS. */
+/* True if all LEGS have digests, and COUNT is whole blocks. */
 static bool
 can_compare (struct dm_mirror *m, unsigned long legs, enum digest_scope scope, sector_t count)
 {
@@ -169,7 +170,7 @@ can_compare (struct dm_mirror *m, unsigned long legs, enum digest_scope scope, s
   return true;
 }
 
-/* Where damage is listed, only a survey can judge. */
+/* Where damage is listed, only a comparison can judge. */
 static void
 leave_out_damage (struct dm_mirror *m, sector_t sector, sector_t count, uint64_t *digests)
 {

@@ -12,10 +12,10 @@
 #include "dm-mirror/io/verify.h"
 #include "dm-mirror/repair/repair-io.h"
 
-/* How long a new time of the files counts. */
+/* For this long after a touch, no other is needed. */
 #define TOUCH_NSEC (10 * NSEC_PER_SEC)
 
-/* A file that has all its space keeps it, unless the source has given up its own there. */
+/* A fully allocated file stays so, unless the source has a hole there. */
 static bool
 keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
 {
@@ -25,8 +25,8 @@ keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
 }
 
 /* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
- * has a hole; but the extents of a leg in sync that is forced prove as little as its data, unless
- * no request can have made a hole.
+ * has a hole.  But the extents of a forced leg in sync prove as little as its data, unless no
+ * request can have made a hole there.
  */
 static int
 write_zeroes (const struct comparison *s, const struct finding *f, unsigned long legs)
@@ -63,8 +63,8 @@ repair_io_write (const struct comparison *s, const struct finding *f, unsigned l
            leg_io_write_copy (s->mirror, legs, 1UL << f->source, 0, f->data, f->sector, f->count);
 }
 
-/* Nothing shows if a hole of the source was ever filled.  So a file that has all its space keeps
- * it, unless it has missed something in a chunk that is all a hole, which only a trim explains.
+/* Nothing shows whether a hole of the source ever had data.  So a fully allocated file stays so,
+ * unless it has missed a change in a chunk that is one hole, which only a trim explains.
  */
 static bool
 has_missed_trim (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t sector)
@@ -120,7 +120,9 @@ repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t secto
   return result;
 }
 
-/* That lasts until stamps are recorded, or it is long ago.  Like a write, it needs the lease. */
+/* A touch lasts until stamps are recorded, or for TOUCH_NSEC.  Like a write, it has to be within
+ * the mtime window.
+ */
 void
 repair_io_touch_others (struct dm_mirror *m, unsigned long legs)
 {
@@ -142,7 +144,7 @@ repair_io_touch_others (struct dm_mirror *m, unsigned long legs)
 }
 
 /* Read back what has been written to LEGS.  A leg that is still wrong, or cannot be read, has
- * failed (I4, R1).  True if none of those stays in use.
+ * failed (I4, R1).  True if no such leg stays in use.
  */
 static bool
 read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)

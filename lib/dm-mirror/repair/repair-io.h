@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Writes the data of a finding to legs that lack it.  The caller has decided which, and has locked
- * the blocks.  Owns the time when the legs were last touched for that.
+/* Writes the data of a finding to legs that lack it.  The caller has chosen the legs, and has
+ * locked the blocks.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_IO_H
@@ -20,16 +20,16 @@ struct repair_io {
   uint64_t touched_at, touched_version;
 };
 
-/* Without a flush.  Returns as leg_io_write_copy. */
+/* Does not flush.  Returns what leg_io_write_copy does. */
 extern int repair_io_write (const struct comparison *s, const struct finding *f,
                             unsigned long legs);
-/* Before LEGS, which are in sync, are written alone, all get a new time.  Else a start after a
- * crash would take the others for old copies, and make all dirty chunks equal to the leg that was
+/* Before only LEGS of those in sync are written, give all legs a new mtime.  Else a start after a
+ * crash would take the others for old copies, and copy all dirty chunks from the leg that was
  * wrong.
  */
 extern void repair_io_touch_others (struct dm_mirror *m, unsigned long legs);
-/* Both and a flush, for LEGS that should have had the data.  The FAULTY ones are blamed, and read
- * back.  True if none stays in use without it.
+/* Both steps and a flush, for LEGS that should have had the data.  The FAULTY legs are blamed, and
+ * read back.  True if no leg stays in use without the data.
  */
 extern bool repair_io_write_durably (const struct comparison *s, const struct finding *f,
                                      unsigned long legs, unsigned long faulty);
@@ -41,9 +41,8 @@ worse_result (int a, int b)
   return a == 0 || (a == -ENODATA && b != 0) ? b : a;
 }
 
-/* A resync has made these sectors equal on TARGETS.  Where its source has holes, let files
- * and leg servers that have zeroes there give that room back (E9).  Returns what repair_io_write
- * does.
+/* A resync has copied these sectors to TARGETS.  Where its source has holes, punch them in files
+ * and on leg servers, too (E9).  Returns what repair_io_write does.
  */
 extern int repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector,
                                  sector_t count);

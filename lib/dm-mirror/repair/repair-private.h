@@ -11,8 +11,8 @@
 #include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/compare.h"
 
-/* evidence.c: What is kept of the findings of a survey: checksums (E3) and the list of damage (H3).
- * Called with the range still locked.  Has no state.
+/* evidence.c, which has no state, keeps the findings of a comparison in the checksums (E3) and the
+ * list of damage (H3).  It is called with the range still locked.
  */
 
 /* True if the data of the finding may replace other data on a leg in sync. */
@@ -23,28 +23,28 @@ evidence_is_conclusive (const struct finding *f)
          (f->verdict >= VERDICT_AGREED && f->verdict <= VERDICT_CHOSEN);
 }
 
-/* The data is the volume's from now on: take its checksums, or confirm them.  SERVED: a client gets
- * it, so no older data may come back; false if that cannot be ensured now.
+/* The data is the volume's from now on: compute its checksums, or confirm them.  SERVED: a client
+ * gets the data, so no older data may come back; false if that cannot be ensured now.
  */
 extern bool evidence_learn (const struct comparison *s, const struct finding *f, bool served);
-/* The same for N blocks of a dirty chunk that have had these DIGESTS on LEGS, all that are in sync,
- * since TICKET was taken; 0 stands for one that is left out.  Sets IS_OPEN for those that need a
- * survey, and may clear their digests.
+/* The same for N blocks of a dirty chunk that have had these DIGESTS on LEGS, all legs in sync,
+ * since TICKET was taken.  A digest of 0 leaves a block out.  Sets IS_OPEN for the blocks that need
+ * a comparison, and may clear their digests.
  */
 extern void evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
                                     sector_t sector, unsigned int n, uint64_t *digests,
                                     bool *is_open);
 
-/* These sectors have been found to be holes on LEGS, all that are in sync, since TICKET was taken,
- * and have no other checksums.  Confirm theirs; with ALL, also take those that are missing. Returns
- * how many are dealt with.
+/* Since TICKET was taken, these sectors were found to be holes on LEGS, all legs in sync, and no
+ * checksum contradicts that.  Confirm their checksums; with ALL, also set the missing ones.
+ * Returns how many sectors are dealt with.
  */
 extern sector_t evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
                                       sector_t sector, sector_t count, bool all);
 
 /* Update the list of damage.  REPAIRED: the legs that were wrong have been written again. */
 extern void evidence_list (const struct comparison *s, const struct finding *f, bool repaired);
-/* Report data that lacks its checksums, before it is taken (E8).  IS_USED: it is served or copied.
+/* Report data that fails its checksums, before it is taken (E8).  IS_USED: it is served or copied.
  */
 extern void evidence_report_unverified (const struct comparison *s, const struct finding *f,
                                         bool is_used);
@@ -54,12 +54,12 @@ extern void evidence_report_lost (const struct comparison *s, const struct findi
 /* The legs that were wrong have got the data, though they may only have had a newer write. */
 extern void evidence_note_overruled (const struct comparison *s, const struct finding *f);
 
-/* reclaim.c: E10: a resync goes from the beginning of the volume to its end.  A leg that has found
- * no room for that may still have data further on which the volume has given up.  So it sheds that
- * first.
+/* reclaim.c: a resync goes from the beginning of the volume to its end.  A leg that has run out of
+ * room may still hold data further on which the volume has trimmed.  That room is reclaimed first
+ * (E10).
  */
 
-/* Called by each job of the resync before it copies.  One does it, and the others wait. */
+/* Each resync job calls this before it copies.  One job does the work, and the others wait. */
 extern void reclaim_trimmed (struct dm_mirror *m);
 
 #endif /* DMIO_REPAIR_PRIVATE_H */

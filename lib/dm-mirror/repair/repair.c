@@ -3,18 +3,18 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A piece is surveyed and written with its range locked, so no write to it is in flight (S1).  A
- * chunk may have several pieces.  Writes to the chunk between two of them go to a target as well,
- * since a recovering leg is written, so what was copied stays right.  If the target fails
- * meanwhile, the chunk is dirty or has not been recorded as copied; either way it is out of sync on
- * the leg again.
+/* A range is repaired in pieces of at most COMPARE_SECTORS.  A piece is compared and written with
+ * its range locked, so no write to it is in flight (S1).  Writes to the chunk between two pieces go
+ * to a target as well, since a recovering leg is written, so what was copied stays right.  If the
+ * target fails meanwhile, the chunk is dirty or has not been recorded as copied; either way it is
+ * out of sync on the leg again.
  *
  * Only blocks that differ are written, so holes stay holes and shared extents stay shared.  But
- * after a crash or an error a cache may show what its medium lacks.  Then the medium is read; and a
- * leg where that is not possible, or whose flush has failed, is *forced*: it is written anyway.
+ * after a crash or an error a cache may show data that its medium lacks.  Then the medium is read.
+ * A leg where that is not possible, or whose flush has failed, is forced: it is written anyway.
  *
- * Where a leg cannot read a piece, the blocks are taken one by one; and where no leg can read a
- * block, its sectors (R2).
+ * Where a leg cannot read a piece, its blocks are taken one by one; and where no leg can read a
+ * block, its sectors are (R2).
  */
 
 #include <config.h>
@@ -31,11 +31,11 @@
 #include "dm-mirror/repair/repair-private.h"
 #include "dm-mirror/repair/repair.h"
 
-/* How often a survey is tried while the legs keep changing. */
+/* How often a comparison is tried while the legs keep changing. */
 #define TRIES 10
 /* A piece has at most so many sectors on all legs together. */
 #define ALL_SECTORS (8 * COMPARE_SECTORS)
-/* With checksums, so many sectors of holes are passed under one lock. */
+/* With checksums, up to this many sectors of holes are skipped under one lock. */
 #define HOLE_SECTORS (UINT64_C (1) << 27)
 
 uint64_t
@@ -100,7 +100,7 @@ find_overruled (const struct repair *r, const struct finding *f)
   return f->verdict != VERDICT_MAJORITY || compare_may_differ (&r->comparison, f) ? f->wrong : 0;
 }
 
-/* Those of them that cannot have lost a write, and so are at fault. */
+/* Returns the OVERRULED legs if they cannot just have lost a write, and so are at fault. */
 static unsigned long
 find_faulty (const struct repair *r, const struct finding *f, unsigned long overruled)
 {
@@ -131,8 +131,7 @@ make_right (struct repair *r, const struct finding *f, int *result)
     repair_io_touch_others (r->mirror, later);
     ok = repair_io_write (s, f, later) == 0 && ok;
   }
-  /* A leg that recovers, or has joined since, may have been copied from those that are overruled.
-   */
+  /* A leg that is recovering, or has joined since, may have been copied from overruled legs. */
   const unsigned long copied =
     (members_recovering (r->mirror) | (members_written (r->mirror) & ~s->legs)) & ~s->targets &
     ~(1UL << f->source);
@@ -191,7 +190,7 @@ write_stale (struct repair *r, const struct finding *f)
 
 static int repair_part (struct repair *r, sector_t sector, sector_t count);
 
-/* There is no data.  Each leg may have a bad sector at another place of a block. */
+/* No leg has returned the data.  Each may have a different bad sector in the block. */
 static int
 settle_unread (struct repair *r, struct finding f)
 {
@@ -209,9 +208,9 @@ settle_unread (struct repair *r, struct finding f)
   return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
 }
 
-/* A block that has its checksum on no leg is copied to targets all the same: it cannot be read
- * there either, and without it they would never be in sync, which would leave all other blocks with
- * fewer copies.  But what cannot be verified now overwrites no other data.
+/* A block that matches its checksum on no leg is still copied to targets.  It cannot be read there
+ * either, but without it they would never be in sync, which would leave all other blocks with fewer
+ * copies.  Data that cannot be verified now, however, overwrites no other data.
  */
 static int
 settle (struct repair *r, struct finding *f)
@@ -275,8 +274,8 @@ repair_comparable (const struct dm_mirror *m, enum repair_kind kind)
   return COUNT (legs) > 1 || legs == members_all (m) || dm_sum_is_on (m->sums) ? legs : 0;
 }
 
-/* A difference is no proof where legs may differ since a crash (R2) or an old write may still land
- * (S5), nor on a leg that recovers.  Other jobs end all that.
+/* A difference proves nothing where legs may differ since a crash (R2), where an old write may
+ * still land (S5), or on a recovering leg.  Other jobs end these conditions.
  */
 static bool
 may_scan (const struct repair *r, unsigned long legs, sector_t sector, sector_t count)
@@ -285,8 +284,7 @@ may_scan (const struct repair *r, unsigned long legs, sector_t sector, sector_t 
          members_count_equal (r->mirror, sector, count) == count;
 }
 
-/* Legs that hang, or are in other trouble that may pass, must not leave blocks without checksums.
- */
+/* Legs that hang, or have other temporary errors, must not leave blocks without checksums. */
 static bool
 must_wait (const struct repair *r)
 {
@@ -311,7 +309,7 @@ repair_blocks (struct repair *r, sector_t sector, sector_t end)
 }
 
 /* A leg in sync that has not answered is not known to be equal, and may have the only right copy of
- * a block: so it is neither passed over nor written.  Returns -EAGAIN if there is any.
+ * a block.  So it is neither skipped nor written, but dropped.  Returns -EAGAIN if there is any.
  */
 static int
 drop_away (const struct comparison *s)
@@ -340,11 +338,11 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
   }
   if (result < 0 || (scans (r) && must_wait (r)))
     return scans (r) ? -EAGAIN : -EIO;
-  r->unreadable &= ~s->bad; /* it shows where */
+  r->unreadable &= ~s->bad; /* the comparison shows which blocks are bad */
   if (s->n == 0)
     return repair_blocks (r, sector, sector + count);
   r->sources |= s->read & s->legs;
-  /* A survey of one block may be made again meanwhile, and has no further finding. */
+  /* A comparison of one block may be made again in this loop, but has no further finding. */
   for (unsigned int i = 0, n = s->n; i < n && (result == 0 || !scans (r)); i++) {
     r->failed_at = s->findings[i].sector;
     result = worse_result (result, settle (r, &s->findings[i]));
@@ -352,14 +350,15 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
   return result;
 }
 
-/* Have the media of the legs read whose caches prove nothing, and return those that are forced.
+/* Where a leg's cache proves nothing, make the next read come from its medium.  Returns the legs
+ * where that is not possible, which are forced.
  *
- * Where this server has written, the legs in sync are flushed first.  One that has lost writes
- * fails that and is dropped, so that it cannot be the source; or it stays, and keeps its cache.  A
- * leg in sync has lost nothing that the last server flushed.
+ * Where this server has written, the legs in sync are flushed first.  A leg that has lost writes
+ * fails the flush and is dropped, so that it cannot be the source; or it stays, and keeps its
+ * cache.  A leg in sync has lost nothing that the last server flushed.
  *
- * A leg server that has kept its cache has had no flush fail, so the next one makes durable what it
- * shows.  HOLES are in no cache of data.
+ * On a leg server that has kept its cache no flush has failed, so the next flush makes durable what
+ * it shows.  With HOLES there is no data in any cache.
  */
 static unsigned long
 expose_media (const struct repair *r, sector_t sector, sector_t count, bool holes)
@@ -387,7 +386,7 @@ expose_media (const struct repair *r, sector_t sector, sector_t count, bool hole
               remote_compare_uncache (m, servers & ~members_kept_cache (m), sector, count);
   unsigned long cached = legs & ~exposed & ~leg_io_uncache (m, legs, sector, count);
 
-  FOR_EACH_LEG (i, cached & ~members_offline (m)) /* the last server's writes may keep it there */
+  FOR_EACH_LEG (i, cached & ~members_offline (m)) /* dirty pages of the last server stay cached */
     if (!bdev_is_on_server (members_bdev (m, i)) && leg_io_flush (m, 1UL << i) == 0)
       cached &= ~leg_io_uncache (m, 1UL << i, sector, count);
   return forced | cached | members_unflushed (m);
@@ -410,7 +409,7 @@ prepare_comparison (struct repair *r, sector_t sector, sector_t count)
   s->targets = (all ? ~0UL : r->kind == REPAIR_RESYNC ? r->targets : 0) & members_recovering (m);
 }
 
-/* A leg server that shows its medium need not be written regardless. */
+/* A leg whose server can read its medium need not be forced. */
 static unsigned long
 still_forced (struct dm_mirror *m, unsigned long forced, sector_t sector, sector_t count)
 {
@@ -484,8 +483,8 @@ repair_exposed (struct repair *r, sector_t sector, sector_t count)
   return result;
 }
 
-/* Set IS_OPEN for the blocks of a piece that a crash may have left different, or with other
- * checksums, as far as the recent set and digests do not show that it has not (E9).
+/* Set IS_OPEN for the blocks of a piece that a crash may have left different from each other or
+ * from their checksums, except those that the recent set or digests show to be equal (E9).
  */
 static void
 find_open_blocks (struct repair *r, sector_t sector, sector_t count, bool *is_open)
@@ -611,7 +610,9 @@ repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t sector, sec
  * Holes
  */
 
-/* In whole blocks.  A long hole ends where its checksums take no room. */
+/* Counts whole blocks.  A long hole is cut off where a page of the checksums ends, so that these
+ * take no room.
+ */
 static sector_t
 count_holes (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {

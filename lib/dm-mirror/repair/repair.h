@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The one operation on a range of the volume (E1): survey the legs, write the blocks that differ,
- * and keep what was found in the checksums and the list of damage.  Owns the counts of that work.
+/* The one operation on a range of the volume (E1): compare the legs, write the blocks that differ,
+ * and keep the findings in the checksums and the list of damage.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_H
@@ -23,10 +23,10 @@ extern uint64_t repair_compared (const struct dm_mirror *m);
 /* Report the blocks for which a leg had to be chosen since the last call (E2). */
 extern void repair_report_chosen (struct dm_mirror *m);
 
-/* Who calls.  All have a leg written again that cannot be read, or that a checksum proves wrong. */
+/* The purpose of a repair.  Each kind rewrites a leg that cannot be read, or fails a checksum. */
 enum repair_kind {
   REPAIR_READ,      /* a client needs the data */
-  REPAIR_SCRUB,     /* but it repairs wrong legs only if the user says so */
+  REPAIR_SCRUB,     /* repairs wrong legs only if the user says so */
   REPAIR_FILL,      /* checksums are missing */
   REPAIR_RESYNC,    /* recovering legs are to get the data (S1) */
   REPAIR_RECONCILE, /* all written legs are to have the same on their media (R2) */
@@ -44,7 +44,7 @@ struct repair {
 
   unsigned long sources; /* the legs in sync that were read are added */
   GArray *differences;   /* SCRUB: NULL, or of struct dm_mirror_difference, for scrub->found */
-  sector_t undecided;    /* sectors on which the legs differ without a remedy are added */
+  sector_t undecided;    /* the sectors that differ without a remedy are added */
   sector_t failed_at;    /* SCRUB and FILL end with the first block that fails: its sector */
 
   sector_t first, end; /* of the call */
@@ -52,11 +52,11 @@ struct repair {
   struct burst *burst; /* RESYNC: see leg_io_burst_copy */
 };
 
-/* Do it for the blocks of these sectors, as far as they are in the volume.  They are locked piece
- * by piece, and what is only copied is not flushed.  Returns 0, also if a target has failed, as
- * that is dropped; -ENODATA if some cannot be read from any leg; -EBADMSG if a client cannot have
- * some, as no leg has them right; -EAGAIN if SCRUB or FILL have to wait; -EIO for all other
- * failures.  repair_clear frees the memory of any number of calls.
+/* Repair the blocks of these sectors, as far as they are in the volume.  They are locked piece by
+ * piece, and what is only copied is not flushed.  Returns 0, also if a target has failed and is
+ * dropped; -ENODATA if some blocks cannot be read from any leg; -EBADMSG if a client needs a block
+ * that no leg has right; -EAGAIN if SCRUB or FILL have to wait; -EIO for all other failures.
+ * repair_clear frees the memory of any number of calls.
  */
 extern int repair_range (struct repair *r, sector_t sector, sector_t count);
 extern void repair_clear (struct repair *r);
@@ -68,9 +68,9 @@ extern int repair_read (struct dm_mirror *m, void *data, sector_t sector, sector
 extern void repair_unreadable (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                sector_t count);
 
-/* How many of these sectors, from the beginning of a block on, need none of that, in whole blocks:
- * they are holes on all legs concerned, and nothing says that they should not be; or, for a
- * RECONCILE, they are not in the recent set.  Locks them.
+/* How many of these sectors, from the beginning of a block on, need no repair, in whole blocks:
+ * they are holes on all legs concerned, and no checksum contradicts that; or, for a RECONCILE, they
+ * are not in the recent set.  Locks them meanwhile.
  */
 extern sector_t repair_skip_holes (struct repair *r, sector_t sector, sector_t count);
 

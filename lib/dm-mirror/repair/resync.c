@@ -5,9 +5,9 @@
 
 /* The jobs go through the volume together, pass after pass.  Each takes the next chunks that have
  * to be copied, and records what it has copied in batches, after a flush of the targets and
- * sources. At the end of a pass, recovering legs on which no chunk is out of sync join.  If chunks
+ * sources.  At the end of a pass, recovering legs on which no chunk is out of sync join.  If chunks
  * are left, because they were written or a copy failed meanwhile, another pass follows.  While
- * clients are active only one job works, a third of the time.  While recovery is paused, passes
+ * clients are active only one job works, a third of the time.  While the resync is paused, passes
  * find nothing to copy, but legs that lack nothing still join.
  */
 
@@ -33,10 +33,10 @@
 #define BATCH_RUNS 256
 #define BATCH_BYTES (256 * 1024 * 1024)
 #define BATCH_NSEC NSEC_PER_SEC
-/* With a majority, its end costs a new connection and a commit over the network. */
+/* With a majority log, the end of a batch costs a new connection and a commit over the network. */
 #define FAR_BATCH_NSEC (4 * NSEC_PER_SEC)
 
-/* The delay before the next pass; and before it if some chunks could not be copied. */
+/* The delay before the next pass: normally, and if some chunks could not be copied. */
 #define PAUSE_NSEC (NSEC_PER_SEC / 10)
 #define STUCK_NSEC (10 * NSEC_PER_SEC)
 
@@ -98,8 +98,8 @@ unlock (struct dm_mirror *m)
  * Pause and rate
  */
 
-/* The legs to which may be copied now: all; or, while that is paused, only those for which requests
- * may wait in resync_await_quorum.  If there are none, no chunks are reconciled either.
+/* The legs that may be copied to now: all, or during a pause only those for which requests may wait
+ * in resync_await_quorum.  If there are none, no chunks are reconciled either.
  */
 static unsigned long
 may_copy_to (const struct dm_mirror *m)
@@ -169,8 +169,8 @@ find_differing (struct dm_mirror *m, uint64_t first, uint64_t end)
   return run;
 }
 
-/* False if there is none from the cursor on; or if a leg in sync has chunks in doubt (S5), since an
- * old write may still change what would be copied from it.
+/* Find the next chunks from the cursor on.  False if there are none; or if a leg in sync has chunks
+ * in doubt (S5), since an old write may still change what would be copied from it.
  */
 static bool
 find_run (struct dm_mirror *m, struct chunk_run *run)
@@ -261,7 +261,7 @@ end_batch (struct batch *b)
     legs |= b->runs[i].targets != 0 ? b->runs[i].targets : members_in_sync (m);
   const bool flushed =
     reconcile_flush (m, legs & members_written (m)) && members_await_drops (m) == 0;
-  leg_io_mark (m, legs & members_recovering (m));
+  leg_io_advance_generation (m, legs & members_recovering (m));
   for (unsigned int i = 0; i < b->n && !offline; i++)
     if (flushed || b->runs[i].targets != 0)
       members_end_copy (m, b->version, b->repair.sources, &b->runs[i]);
@@ -285,7 +285,7 @@ add_to_batch (struct batch *b, const struct chunk_run *run)
     end_batch (b);
 }
 
-/* A chunk that cannot be made equal is not copied to recovering legs either. */
+/* A chunk that cannot be reconciled is not copied to recovering legs either. */
 static void
 note_stuck (struct dm_mirror *m, struct chunk_run run)
 {
@@ -325,15 +325,15 @@ scan_chunks (struct batch *b, struct chunk_run *run)
   return r;
 }
 
-/* If that fails, try each of its chunks; unless all targets have been dropped.  Returns the chunk
- * that is next.
+/* Copy the first chunks of RUN.  If that fails, try each chunk alone, unless all targets have been
+ * dropped.  Returns the next chunk.
  */
 static uint64_t
 copy_into_batch (struct batch *b, struct chunk_run run)
 {
   struct dm_mirror *m = b->mirror;
 
-  /* What is found or copied must be of the recovery that the batch is for. */
+  /* A batch must not span two resyncs of a leg. */
   if (b->n > 0 && members_changed_since (m, b->version) & run.targets)
     end_batch (b);
   if (run.targets == 0)
@@ -383,10 +383,10 @@ copy_run (struct batch *b, const struct chunk_run *run)
  * Passes
  */
 
-/* Called before a new leg joins.  A copy of the log that is not in use may not have that leg; a
- * start with only that copy would trust it if the stamps of all legs that it has were unchanged
- * (S2).  A chunk is dirty meanwhile, or after a crash the new times would look like somebody else's
- * change.  False if the log cannot be written: then the leg must not join yet.
+/* Called before a new leg joins.  A copy of the log that is not in use may not know that leg, and a
+ * start with only that copy would trust it if the stamps of all legs that it knows were unchanged
+ * (S2).  A chunk is dirty meanwhile, since after a crash the new mtimes would else look like
+ * outside writes.  False if the log cannot be written: then the leg must not join yet.
  */
 static bool
 bump_in_sync_mtimes (struct dm_mirror *m)

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The jobs that copy chunks to recovering legs (S1) and reconcile chunks in the background (R2),
- * and let a leg join when it has everything.  Owns their position.
+/* The jobs that copy chunks to recovering legs (S1), reconcile chunks in the background (R2), and
+ * let a leg join when it has everything.  Owns their position.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_RESYNC_H

@@ -17,7 +17,7 @@ struct throttle {
   pthread_mutex_t lock; /* owns the rest; a leaf */
   pthread_cond_t changed;
   uint64_t limit;          /* bytes per second; 0: none */
-  uint64_t next_at;        /* it allows the next step then */
+  uint64_t next_at;        /* when the limit allows the next step */
   unsigned int interrupts; /* calls of scan_interrupt */
 };
 
@@ -40,8 +40,8 @@ scan_throttle_free (struct throttle *t)
   g_free (t);
 }
 
-/* UNTIL is when a limit of OLD, which is not 0 if that is still to come, allows the next step.
- * Returns when LIMIT does: what was done already counts.
+/* UNTIL is when the OLD limit allows the next step; OLD is not 0 if that time is still to come.
+ * Returns when the new LIMIT allows it, counting what was done already.
  */
 static uint64_t
 convert_rate (uint64_t until, uint64_t old, uint64_t limit)
@@ -57,9 +57,11 @@ scan_gives_way (struct dm_mirror *m)
   return jobs_clients_are_active (m) && members_needed_for_quorum (m) == 0;
 }
 
-/* A step has taken since BEGUN; BYTES of it count for the limit.  INTERRUPTS is of that time. */
+/* Wait after a step that has run since BEGUN, and of which BYTES count for the limit.  INTERRUPTS
+ * is the count from before the step.
+ */
 static void
-slow_legs (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts)
+wait_after_step (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts)
 {
   struct throttle *t = m->throttle;
   const uint64_t now = clock_now ();
@@ -82,7 +84,7 @@ slow_legs (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int int
 void
 scan_throttle (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
 {
-  slow_legs (m, begun, bytes, LOAD (m->throttle->interrupts));
+  wait_after_step (m, begun, bytes, LOAD (m->throttle->interrupts));
 }
 
 void
@@ -144,6 +146,6 @@ scan_step (struct repair *r, sector_t sector, sector_t *count)
   if (r->kind == REPAIR_SCRUB)
     leg_io_uncache (m, members_in_sync (m), sector, *count);
   const int result = repair_range (r, sector, *count);
-  slow_legs (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts);
+  wait_after_step (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts);
   return result;
 }

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Drives repair_range through the volume, for all that works in the background: passes over holes,
- * and leaves clients their share.  Owns the throttle.
+/* Drives repair_range through the volume for all background jobs.  It skips holes, and leaves
+ * clients their share of the time.  Owns the throttle.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_SCAN_H

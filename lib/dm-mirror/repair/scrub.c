@@ -18,17 +18,17 @@
 #include "dm-mirror/repair/scrub.h"
 
 /* The delay of the job if it can do nothing; how long its progress may wait until it is durable;
- * and how long a checkpoint retakes checksums.
+ * and how long a checkpoint may spend on computing checksums again.
  */
 #define FILL_NSEC (2 * NSEC_PER_SEC)
 #define KEEP_NSEC (10 * NSEC_PER_SEC)
 #define RETAKE_NSEC NSEC_PER_SEC
-/* So many sectors that have their checksums are passed at once. */
+/* This many sectors that have sure checksums are skipped at once. */
 #define SURE_SECTORS (UINT64_C (1) << 21)
 
 /* Set *COUNT to how many of the sectors from SECTOR on can be compared.  If their chunk may differ
- * since a crash: returns -EAGAIN until the resync has made it equal; or if that cannot, as no leg
- * can read all of it, -EIO, and *COUNT is up to its end.
+ * since a crash, returns -EAGAIN until it is reconciled.  If it cannot be, because no leg can read
+ * all of it, returns -EIO, and *COUNT reaches to the end of the chunk.
  */
 static int
 find_alike (struct dm_mirror *m, sector_t sector, sector_t *count)
@@ -43,7 +43,7 @@ find_alike (struct dm_mirror *m, sector_t sector, sector_t *count)
 }
 
 /* RESULT is that of the *COUNT sectors from SECTOR on.  If some were done before one failed, only
- * these count: the next step tells of the rest.
+ * these count: the next step reports the rest.
  */
 static int
 cut_at_failure (const struct repair *r, int result, sector_t sector, sector_t *count)
@@ -68,7 +68,7 @@ step (struct repair *r, sector_t sector, sector_t *count)
   return result < 0 ? result : cut_at_failure (r, scan_step (r, sector, count), sector, count);
 }
 
-/* SECTOR is inside a block if the volume ended there, and has grown: that block is compared again.
+/* SECTOR is inside a block if the volume ended there and has grown.  That block is compared again.
  */
 int
 dm_mirror_scrub (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, sector_t sector,
@@ -140,7 +140,7 @@ fill_make_sum_copies (struct dm_mirror *m)
 }
 
 static void
-tell_complete (struct dm_mirror *m, struct sum_fill *fill, bool alone)
+report_complete (struct dm_mirror *m, struct sum_fill *fill, bool alone)
 {
   if (fill->without > 0)
     notice (&m->options.sink, NOTICE_SUMS_COMPLETE, -1, NULL,
@@ -158,7 +158,7 @@ tell_complete (struct dm_mirror *m, struct sum_fill *fill, bool alone)
   fill->resumed = false;
 }
 
-/* Those of dirty chunks are sure after a crash only if the legs were flushed. */
+/* Checksums of dirty chunks are sure after a crash only if the legs were flushed. */
 static bool
 make_durable (struct dm_mirror *m)
 {
@@ -167,7 +167,9 @@ make_durable (struct dm_mirror *m)
   return dm_sum_sync (m->sums);
 }
 
-/* Returns true if there may be more to do now.  A resync from the only leg takes them itself. */
+/* Returns true if there may be more to do now.  A resync from the only leg computes checksums
+ * itself.
+ */
 static bool
 fill_next (struct dm_mirror *m, struct sum_fill *fill)
 {
@@ -187,7 +189,7 @@ fill_next (struct dm_mirror *m, struct sum_fill *fill)
   const int result = count > 0 ? 0 : step (&r, sector, &count);
 
   repair_clear (&r);
-  /* The status does not call them complete before they are durable. */
+  /* The status does not call the checksums complete before they are durable. */
   if (result == -EAGAIN || (sector + count >= mirror_sectors (m) && !make_durable (m)))
     return false;
   dm_sum_fill (m->sums, ticket, status.filled, dm_sum_blocks (sector + count));
@@ -200,7 +202,7 @@ fill_next (struct dm_mirror *m, struct sum_fill *fill)
   }
   dm_sum_get_status (m->sums, &status);
   if (complete)
-    tell_complete (m, fill, status.alone);
+    report_complete (m, fill, status.alone);
   return true;
 }
 
@@ -250,7 +252,7 @@ retake (struct dm_mirror *m, sector_t sector, sector_t end)
   return result != -EAGAIN;
 }
 
-/* Chunks that are not reconciled stay dirty anyway.  An empty write keeps the others so. */
+/* Unreconciled chunks stay dirty anyway.  An empty write keeps the other chunks dirty. */
 void
 fill_retake_sums (struct dm_mirror *m)
 {

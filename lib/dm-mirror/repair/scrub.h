@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Scans legs that should be alike: for dm_mirror_scrub, and to take the checksums that are missing.
- * Owns the progress of the job that fills these in.
+/* Scans legs that should be equal: for dm_mirror_scrub, and to compute missing checksums.  Owns the
+ * progress of the job that fills these in.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_SCRUB_H
@@ -15,18 +15,18 @@
 /* To be freed with g_free. */
 extern struct sum_fill *fill_new (struct dm_sum *sums, sector_t sectors);
 
-/* A job.  It tends the copies of the checksums, and takes the next checksums that have not been
- * filled in yet; after a restart it goes on where it was.
+/* A job.  It maintains the copies of the checksums, and computes the next missing checksums.  After
+ * a restart it goes on where it was.
  */
 extern uint64_t fill_job (struct dm_mirror *m);
-/* The sectors that it has yet to go through. */
+/* The sectors that the job has yet to go through. */
 extern sector_t fill_sectors_left (const struct dm_mirror *m);
-/* Checksums are on: make their copies now, so that what clients write gets them at once. */
+/* Checksums are on: make their copies now, so that clients' writes get checksums at once. */
 extern void fill_make_sum_copies (struct dm_mirror *m);
 
-/* Call this after dm_log_clean_begin.  Makes the checksums sure again that chunks have lost: by a
- * loss of writes, or by a write to a part of a block whose rest could not be read.  A chunk for
- * which that has to wait stays dirty, so that the next server would do it.
+/* Call this after dm_log_clean_begin.  Computes the checksums again that have stopped being sure,
+ * by a loss of writes, or by a write to a part of a block whose rest could not be read.  A chunk
+ * for which that has to wait stays dirty, so that the next server would do it.
  */
 extern void fill_retake_sums (struct dm_mirror *m);
 

@@ -4,7 +4,7 @@
  */
 
 /* A crash may leave any number of writes that no journal knows.  Data on which two legs agree is
- * most likely such a write, so few of those places get an event of their own.
+ * most likely such a write, so only a few of those ranges get an event of their own.
  */
 
 #include <config.h>
@@ -14,9 +14,9 @@
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/unverified.h"
 
-/* So many places get an event each: of those that one leg has, and of the others. */
-#define LONE_PLACES 1000
-#define AGREED_PLACES 32
+/* This many ranges get an event each: of those that only one leg has, and of the others. */
+#define LONE_RANGES 1000
+#define AGREED_RANGES 32
 
 /* Called with the lock. */
 static bool
@@ -33,20 +33,20 @@ is_news (struct unverified *u, sector_t sector, sector_t count)
   return true;
 }
 
-/* Called with the lock.  True if the place is to have an event of its own. */
+/* Called with the lock.  True if the range is to have an event of its own. */
 static bool
-count_place (struct unverified *u, bool is_lone, sector_t sector, sector_t count)
+count_range (struct unverified *u, bool is_lone, sector_t sector, sector_t count)
 {
-  unsigned int *told = is_lone ? &u->lone : &u->agreed;
+  unsigned int *reported = is_lone ? &u->lone : &u->agreed;
 
   STORE (u->bytes, u->bytes + BYTES (count));
-  if (*told < (is_lone ? LONE_PLACES : AGREED_PLACES)) {
-    ++*told;
+  if (*reported < (is_lone ? LONE_RANGES : AGREED_RANGES)) {
+    ++*reported;
     return true;
   }
-  u->first = u->untold == 0 ? sector : MIN (u->first, sector);
-  u->end = u->untold == 0 ? sector + count : MAX (u->end, sector + count);
-  u->untold += count;
+  u->first = u->unreported == 0 ? sector : MIN (u->first, sector);
+  u->end = u->unreported == 0 ? sector + count : MAX (u->end, sector + count);
+  u->unreported += count;
   return false;
 }
 
@@ -65,10 +65,10 @@ unverified_add (struct dm_mirror *m, enum unverified_cause cause, unsigned long 
   struct unverified *u = m->unverified;
 
   pthread_mutex_lock (&u->lock);
-  const bool tells =
-    is_news (u, sector, count) && count_place (u, COUNT (legs) == 1, sector, count);
+  const bool reports =
+    is_news (u, sector, count) && count_range (u, COUNT (legs) == 1, sector, count);
   pthread_mutex_unlock (&u->lock);
-  if (tells)
+  if (reports)
     members_notify (m, FIRST (legs), NOTICE_DATA_UNVERIFIED,
                     ": %" PRIu64 " bytes at offset %" PRIu64 " %s; %s", BYTES (count),
                     BYTES (sector), texts[cause],
@@ -93,12 +93,12 @@ unverified_report (struct dm_mirror *m)
   struct unverified *u = m->unverified;
 
   pthread_mutex_lock (&u->lock);
-  const sector_t untold = u->untold, first = u->first, end = u->end;
-  u->untold = 0;
+  const sector_t unreported = u->unreported, first = u->first, end = u->end;
+  u->unreported = 0;
   pthread_mutex_unlock (&u->lock);
-  if (untold > 0)
+  if (unreported > 0)
     notice (&m->options.sink, NOTICE_DATA_UNVERIFIED, -1, NULL,
             "%" PRIu64 " bytes between offsets %" PRIu64 " and %" PRIu64
             " are also used without their checksums",
-            BYTES (untold), BYTES (first), BYTES (end));
+            BYTES (unreported), BYTES (first), BYTES (end));
 }

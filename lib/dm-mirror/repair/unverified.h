@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Reports and counts the blocks that are served, copied or taken although they do not have their
+/* Reports and counts the blocks that are served, copied or taken although they do not match their
  * checksums (E8).  Any thread can call these functions, and none waits.
  */
 
@@ -15,10 +15,10 @@
 struct unverified {
   uint64_t bytes; /* atomic: for the status */
 
-  pthread_mutex_t lock;        /* owns the rest; a leaf */
-  unsigned int lone, agreed;   /* ranges that have had an event */
-  sector_t untold, first, end; /* how many sectors have had none, and between which they are */
-  struct damage_list *seen;    /* the ranges so far, as some are met again; or NULL */
+  pthread_mutex_t lock;            /* owns the rest; a leaf */
+  unsigned int lone, agreed;       /* ranges that have had an event */
+  sector_t unreported, first, end; /* how many sectors have had none, and between which they are */
+  struct damage_list *seen;        /* the ranges so far, as some are met again; or NULL */
 };
 
 enum unverified_cause {
@@ -27,14 +27,14 @@ enum unverified_cause {
   UNVERIFIED_UNREAD,   /* they cannot be read now */
 };
 
-/* Before the data is used.  LEGS, a set that is not empty, have it. */
+/* Call this before the data is used.  LEGS, a set that is not empty, have the data. */
 extern void unverified_add (struct dm_mirror *m, enum unverified_cause cause, unsigned long legs,
                             sector_t sector, sector_t count);
 
-/* They have been written: if they lack their checksums again, that is news. */
+/* These sectors have been written.  If they fail their checksums again, that is reported again. */
 extern void unverified_forget (struct dm_mirror *m, sector_t sector, sector_t count);
 
-/* Every second: tell of the places that were too many for an event each. */
+/* Call this every second.  It reports the ranges that were too many for an event each. */
 extern void unverified_report (struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_REPAIR_UNVERIFIED_H */
