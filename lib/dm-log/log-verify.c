@@ -209,7 +209,7 @@ static void
 judge_run (struct pass *p, unsigned int at, unsigned int n)
 {
   struct dm_log *log = p->log;
-  g_autofree uint64_t *wrong = g_new0 (uint64_t, log->block_words);
+  uint64_t *wrong = g_new0 (uint64_t, log->block_words);
   const unsigned int before = p->damaged;
 
   for (unsigned int i = 0; i < n; i++) {
@@ -227,6 +227,7 @@ judge_run (struct pass *p, unsigned int at, unsigned int n)
     p->failed |= log_write_blocks (log, &log->writer, 1UL << p->copy, wrong, LOG_AS_ON_DISK) != 0;
     pthread_mutex_lock (&log->lock);
   }
+  g_free (wrong);
 }
 
 /* Locked, but for the I/O. */

@@ -236,7 +236,7 @@ static bool
 merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
 {
   const uint64_t seed = r->header->journal_seed, tail = r->header->tail / STRIDE;
-  g_autofree unsigned char *data = g_malloc0 (r->size * SUM_RECORD);
+  unsigned char *data = g_malloc0 (r->size * SUM_RECORD);
   const bool ok = sum_io (s, copy, DM_IO_READ, 0, r->header->journal_pages, data) == 0;
   struct record found;
 
@@ -253,6 +253,7 @@ merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
         (record->number == 0 || is_newer (found.words, record->words)))
       *record = found;
   }
+  g_free (data);
   return ok;
 }
 

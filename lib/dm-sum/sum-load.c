@@ -315,9 +315,10 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
 bool
 sum_load (struct dm_sum *s, const struct dm_sum_past *past, char **error)
 {
-  g_autofree struct found *f = g_new0 (struct found, 1);
+  struct found *f = g_new0 (struct found, 1);
   const bool ok = load (s, f, *past, error);
 
   s->opening = 0;
+  g_free (f);
   return ok;
 }

@@ -172,7 +172,7 @@ store (struct dm_sum *s, struct upgrade *u, uint64_t blocks)
 static bool
 convert (struct dm_sum *s, struct upgrade *u, enum dm_sum_trust trust)
 {
-  g_autofree struct step *step = g_new (struct step, 1);
+  struct step *step = g_new (struct step, 1);
   bool ok = true;
 
   for (uint64_t at = 0, n; ok && at < s->blocks; at += n) {
@@ -187,6 +187,7 @@ convert (struct dm_sum *s, struct upgrade *u, enum dm_sum_trust trust)
       store_step (s, at, n, step, trust);
     ok = ok && (s->num_dirty < s->max_pages || store (s, u, at + n));
   }
+  g_free (step);
   return ok;
 }
 

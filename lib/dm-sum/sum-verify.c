@@ -96,7 +96,7 @@ static void
 verify_journal (struct dm_sum *s, unsigned int copy)
 {
   const uint64_t n = s->journal.pages;
-  g_autofree unsigned char *data = g_malloc (n * SUM_PAGE);
+  unsigned char *data = g_malloc (n * SUM_PAGE);
 
   sum_drop_cache (s, copy, 0, n);
   const bool is_read =
@@ -104,6 +104,7 @@ verify_journal (struct dm_sum *s, unsigned int copy)
   for (uint64_t i = 0; i < n; i++)
     if (!is_read || !is_journal_page (i, data + i * SUM_PAGE))
       repair_journal_page (s, copy, i);
+  g_free (data);
 }
 
 /* Read N pages AT that position of each copy.  Sets WRONG[i] to the copies on which page i is
@@ -112,7 +113,7 @@ verify_journal (struct dm_sum *s, unsigned int copy)
 static void
 compare_copies (struct dm_sum *s, uint64_t at, uint64_t n, unsigned long *wrong)
 {
-  g_autofree unsigned char *data = g_malloc (n * SUM_PAGE);
+  unsigned char *data = g_malloc (n * SUM_PAGE);
   uint64_t best[STEP] = { 0 };
   unsigned long seen = 0;
 
@@ -128,6 +129,7 @@ compare_copies (struct dm_sum *s, uint64_t at, uint64_t n, unsigned long *wrong)
     }
     seen |= 1UL << copy;
   }
+  g_free (data);
 }
 
 static void

@@ -216,12 +216,13 @@ read_verified (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
   if (all == count)
     return read_settled (m, data, sector, count, true, results);
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
-  g_autofree unsigned char *blocks = g_try_malloc (BYTES (all));
+  unsigned char *blocks = g_try_malloc (BYTES (all));
   if (blocks == NULL)
     g_warning ("no memory to read whole blocks, which could be verified");
   const bool ok = blocks != NULL && read_settled (m, blocks, first, all, true, results);
   if (ok)
     memcpy (data, blocks + BYTES (sector - first), BYTES (count));
+  g_free (blocks);
   return ok;
 }
 

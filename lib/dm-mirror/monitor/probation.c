@@ -101,9 +101,10 @@ passes (struct dm_mirror *m, unsigned int leg, struct probation_terms *probation
   probation->count = MIN ((probation->count + block - 1) / block * block, mirror_sectors (m));
   if (dm_log_begin_lone (m->log, 0, probation->count, &absent) < 0)
     return false;
-  g_autofree void *data = g_malloc (BYTES (probation->count));
+  void *data = g_malloc (BYTES (probation->count));
   const bool ok = absent & 1UL << leg && time_writes (m, leg, probation, data);
 
+  g_free (data);
   dm_log_end (m->log, 0, probation->count);
   return ok;
 }

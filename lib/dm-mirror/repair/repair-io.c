@@ -150,7 +150,7 @@ static bool
 read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
 {
   struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = 1UL << f->source };
-  g_autofree unsigned char *buffer = g_try_malloc (BYTES (f->count));
+  unsigned char *buffer = g_try_malloc (BYTES (f->count));
 
   if (buffer == NULL)
     return false;
@@ -168,6 +168,7 @@ read_back (struct dm_mirror *m, const struct finding *f, unsigned long legs)
     else
       members_report_rewritten (m, i, f->sector, f->count);
   }
+  g_free (buffer);
   if (failure.legs != 0)
     members_drop (m, &failure);
   return (failure.legs & members_written (m)) == 0;
