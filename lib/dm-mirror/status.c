@@ -3,23 +3,23 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a mirror says of itself and its legs: gathered from the modules, without waiting for I/O. */
+/* The status of a mirror and its legs, gathered from the modules without waiting for I/O. */
 
 #include <config.h>
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/monitor/free-space.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/jobs.h"
-#include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/resync.h"
 #include "dm-mirror/repair/scan.h"
-#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/scrub.h"
 #include "dm-mirror/repair/unverified.h"
 
 static void
@@ -29,7 +29,7 @@ get_log_status (struct dm_mirror *m, struct dm_mirror_status *s)
   uint64_t differing = 0;
   unsigned int n = 0;
 
-  s->log_copies_unopened = members_unopened_copies (m); /* before the open ones */
+  s->log_copies_unopened = members_unopened_copies (m); /* read before the open copies */
   for (uint64_t i = 0; i < end && (i = dm_log_next_unreconciled (m->log, i, end)) < end; i++)
     differing++;
   s->to_reconcile = MAX (mirror_chunk_bytes (m, differing), BYTES (outside_check_left (m)));
@@ -80,12 +80,12 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->rate_limit = scan_rate_limit (m);
   s->timeout = m->watcher.timeout;
   s->reconciling = members_may_differ (m);
-  s->unverified = unverified_bytes (m);
+  s->unverified = LOAD (m->unverified->bytes);
   mirror_damage_get_status (m, s);
   if (m->log != NULL)
     get_log_status (m, s);
   members_get_status (m, s);
-  if (m->sums != NULL) /* after the legs, as one that joins leaves checksums to be taken */
+  if (m->sums != NULL) /* after the legs, as a leg that joins may lack checksums */
     get_sums_status (m, s);
   for (struct dm_mirror_leg_status *l = s->legs; l < s->legs + s->num_legs; l++) {
     space_get_status (m, l);
@@ -109,7 +109,7 @@ dm_mirror_status_clear (struct dm_mirror_status *s)
   }
 }
 
-/* Unflushed legs are asked for first: they may leave when a leg joins. */
+/* The unflushed legs are read first, because they may be dropped when a leg joins. */
 bool
 dm_mirror_is_in_sync (struct dm_mirror *m)
 {

@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <string.h>
 
-#include <glib.h>
 #include <xxhash.h>
 #ifdef HAVE_XXH3_64BITS_DISPATCH
 #include <xxh_x86dispatch.h> /* the same functions, with the processor's vector instructions */
@@ -20,7 +19,7 @@
 
 #include "dm-sum/sum-format.h"
 
-/* A header and a record are one sector each, of numbers of 64 bits.  These are their places. */
+/* A header and a record are one sector each, of numbers of 64 bits.  These are their positions. */
 enum { AT_MAGIC = 0, AT_UUID = 6, AT_SEQUENCE = SUM_WORDS, AT_CHECKSUM };
 
 static const struct {

@@ -8,14 +8,12 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "dm-mirror/io/io-private.h"
-#include "dm-mirror/members/members.h"
 
 static bool
 can_write (struct dm_mirror *m)
 {
-  const unsigned long legs = members_in_sync (m) & ~members_offline (m) & ~members_unflushed (m);
+  const unsigned long legs = members_reachable (m) & ~members_unflushed (m);
   struct dm_sum_status sums = { 0 };
 
   if (dm_sum_is_on (m->sums))
@@ -24,7 +22,7 @@ can_write (struct dm_mirror *m)
          COUNT (legs) >= mirror_quorum (m);
 }
 
-/* With readonly=yes no kept leg is ever recovered, so reads do not wait for one. */
+/* With readonly=yes no leg is ever resynced, so reads do not wait for a leg that is kept (Q2). */
 bool
 hold_is_ready (struct hold *h)
 {
@@ -90,7 +88,7 @@ pause_once (struct hold *h)
 }
 
 static void
-await_old_lease (const struct dm_mirror *m)
+await_old_read_lease (const struct dm_mirror *m)
 {
   const uint64_t end = dm_log_old_lease_ends (m->log);
 
@@ -104,7 +102,7 @@ hold_next_try (struct hold *h)
   struct dm_mirror *m = h->mirror;
 
   if (m->has_majority && h->op != DM_IO_READ && h->op != DM_IO_FLUSH)
-    await_old_lease (m);
+    await_old_read_lease (m);
   if (!m->has_majority || m->options.pause == NULL)
     return h->tries++ == 0;
   if (h->tries > 0 && (has_failed_for_good (h) || !pause_once (h)))

@@ -8,11 +8,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/io/io-private.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/read-balance.h"
-#include "dm-mirror/monitor/free-space.h"
 
 #define MAX_EXTENTS 16
 /* How much later than the others a part of a request may have begun. */
@@ -21,9 +21,9 @@
 /* All fields are atomic. */
 struct leg_io {
   unsigned int in_flight[DM_IO_MAX_REGIONS]; /* requests of leg_io_run */
-  struct read_balance balance;               /* has those of leg_io_read */
+  struct read_balance balance;               /* counts those of leg_io_read */
   uint64_t copied;
-  unsigned long untouchable; /* legs whose time cannot be set, as a warning has said */
+  unsigned long untouchable; /* legs whose mtime cannot be set; a warning was logged */
 };
 
 struct leg_io *
@@ -33,12 +33,6 @@ leg_io_new (void)
 
   read_balance_init (&io->balance);
   return io;
-}
-
-void
-leg_io_free (struct leg_io *io)
-{
-  g_free (io);
 }
 
 static struct io_region
@@ -67,8 +61,8 @@ leg_io_begin (struct dm_mirror *m, enum dm_io_op op, unsigned long legs, sector_
   return n;
 }
 
-/* A leg that has left may have answered long before one that hangs.  What has happened to its file
- * since then is an edit (S4).  Only the watchdog sees the end of what was given up.
+/* A leg that has left may have answered long before a leg that hangs.  Any change of its file since
+ * then is an outside write (S4).  Only the watchdog sees the end of an abandoned request.
  */
 static void
 note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result *some)
@@ -78,11 +72,11 @@ note_changed (struct dm_mirror *m, unsigned long legs, const struct dm_io_result
   for (int i = 0; i < __builtin_popcountl (legs); i++)
     longest = MAX (longest, some[i].nsec);
   FOR_EACH_LEG (i, legs) {
-    const bool was_given_up = some->error == ETIMEDOUT && bdev_is_guarded (members_bdev (m, i));
+    const bool was_abandoned = some->error == ETIMEDOUT && bdev_is_guarded (members_bdev (m, i));
     const uint64_t ended = some++->nsec + SKEW_NSEC;
 
     if (!(members_written (m) & 1UL << i))
-      members_note_changed (m, i, was_given_up ? UINT64_MAX : longest - MIN (longest, ended));
+      members_note_changed (m, i, was_abandoned ? UINT64_MAX : longest - MIN (longest, ended));
   }
 }
 
@@ -128,12 +122,9 @@ leg_io_read (struct dm_mirror *m, unsigned int leg, void *data, sector_t sector,
 {
   struct io_region where = on_leg (m, leg, sector, count);
   struct dm_io_result own;
-  const struct dm_io_request req = {
-    .op = DM_IO_READ,
-    .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = data },
-    .results = result != NULL ? result : &own,
-  };
+  struct dm_io_request req = leg_io_request (DM_IO_READ, 0, data, count);
 
+  req.results = result != NULL ? result : &own;
   read_balance_begin (&m->leg_io->balance, leg);
   dm_io (&req, 1, &where, NULL);
   read_balance_end (&m->leg_io->balance, leg, req.results->error == 0, req.results->nsec);
@@ -235,9 +226,9 @@ leg_io_flush (struct dm_mirror *m, unsigned long legs)
   struct leg_failure failure = { .op = DM_IO_FLUSH };
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 
-  return legs == 0 || drop (m, &failure, leg_io_run (m, &req, legs, 0, 0, results), results) == 0 ?
-           0 :
-           -EIO;
+  if (legs != 0 && drop (m, &failure, leg_io_run (m, &req, legs, 0, 0, results), results) != 0)
+    return -EIO;
+  return 0;
 }
 
 int
@@ -258,7 +249,7 @@ leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
 }
 
 bool
-leg_io_mark (struct dm_mirror *m, unsigned long legs)
+leg_io_advance_generation (struct dm_mirror *m, unsigned long legs)
 {
   struct dm_log_leg known;
   bool ok = true;
@@ -270,10 +261,10 @@ leg_io_mark (struct dm_mirror *m, unsigned long legs)
       continue;
     dm_log_get_leg (m->log, i, &known);
 
-    const uint64_t mark = MAX (bdev_mark (bdev), known.label) + 1;
-    const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, mark);
+    const uint64_t generation = MAX (bdev_mark (bdev), known.label) + 1;
+    const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, generation);
     if (r == 0)
-      dm_log_set_label (m->log, i, mark);
+      dm_log_set_label (m->log, i, generation);
     else if (r == -ESTALE || members_recovering (m) & 1UL << i)
       members_drop_unflushed (m, i, r == -ESTALE ? ENOTCONN : -r);
     ok = ok && r == 0;
@@ -281,7 +272,7 @@ leg_io_mark (struct dm_mirror *m, unsigned long legs)
   return ok;
 }
 
-/* Finding that out changes the times of a file for a moment. */
+/* The first test changes the mtime of a file for a moment. */
 bool
 leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
 {
@@ -295,6 +286,16 @@ leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
   return can;
 }
 
+bool
+leg_io_stamp (struct dm_mirror *m, unsigned int leg, struct bdev_stamp *stamp)
+{
+  const int r = bdev_stamp (members_bdev (m, leg), stamp);
+
+  if (r < 0)
+    members_drop_unflushed (m, leg, -r);
+  return r == 0;
+}
+
 void
 leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 {
@@ -305,7 +306,7 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 
     outside_writes_examine (m, 1UL << i, 0);
     outside_writes_begin_own (m, 1UL << i);
-    int r = bdev_touch (leg->region.bdev);
+    const int r = bdev_touch (leg->region.bdev);
     outside_writes_end_own (m, 1UL << i);
     if (bdev_is_released (leg->region.bdev) || bdev_is_given_up (leg->region.bdev))
       continue;
@@ -313,9 +314,7 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
         !(__atomic_fetch_or (&m->leg_io->untouchable, 1UL << i, __ATOMIC_RELAXED) & 1UL << i))
       g_warning ("region %u (%s): its time of modification cannot be set: %s; %s",
                  dm_mirror_leg_number (m, i), leg->name, g_strerror (-r), advice);
-    r = bdev_stamp (leg->region.bdev, &stamp);
-    if (r < 0)
-      members_drop_unflushed (m, i, -r);
+    leg_io_stamp (m, i, &stamp);
   }
 }
 
@@ -335,18 +334,16 @@ int
 leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
                    unsigned int flags, const void *data, sector_t sector, sector_t count)
 {
-  const struct dm_io_request req = {
-    .op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES,
-    .flags = flags,
-    .mem = { .type = DM_IO_VM, .length = data != NULL ? BYTES (count) : 0, .ptr.vm = (void *)data },
-  };
+  const struct dm_io_request req = data != NULL ?
+                                     leg_io_request (DM_IO_WRITE, flags, data, count) :
+                                     leg_io_request (DM_IO_WRITE_ZEROES, flags, NULL, 0);
   struct leg_failure failure = { req.op, sector, count, .source = source };
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 
   targets &= members_written (m);
   if (targets == 0)
     return 0;
-  /* Reading may have taken longer than the lease, and no job renews that while the mirror ends. */
+  /* Reading may have outlasted the mtime window, and no job extends that during a shutdown. */
   if (dm_log_keep_lease (m->log) < 0)
     return -EIO;
   return leg_io_end_copy (m, &failure, leg_io_run (m, &req, targets, sector, count, results),

@@ -8,11 +8,10 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/repair/repair-io.h"
-#include "dm-mirror/monitor/free-space.h"
 #include "dm-mirror/io/io-private.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/repair-io.h"
 
 #define PIECE_BLOCKS 64
 #define PIECE_SECTORS ((sector_t)PIECE_BLOCKS * DM_SUM_SECTORS)
@@ -26,8 +25,8 @@ struct undo {
   /* A piece of whole blocks. */
   sector_t sector, count;
   unsigned long legs, in_sync;
-  unsigned char *read;   /* from each of the legs, one after another */
-  unsigned char *wanted; /* what they are to have */
+  unsigned char *read;   /* from each of the legs, one leg after another */
+  unsigned char *wanted; /* what the legs are to have */
   bool is_new[PIECE_BLOCKS];
 };
 
@@ -65,9 +64,9 @@ count_written (const struct undo *u, unsigned int leg, sector_t sector, sector_t
   return n;
 }
 
-/* Choose what the block is to hold.  It stays old if its old data is at hand: by its checksum, or
- * else on the leg that has taken least.  Rot must not spread, so otherwise the write is completed.
- * Returns true if the block ends new.
+/* Choose what the block is to hold.  It stays old if its old data is available: on a leg that
+ * matches the checksum, or else on the leg that has taken least of the write.  Corruption must not
+ * spread, so otherwise the write is completed.  Returns true if the block ends up new.
  */
 static bool
 choose (const struct undo *u, sector_t sector, sector_t count)
@@ -87,7 +86,7 @@ choose (const struct undo *u, sector_t sector, sector_t count)
     most = n > taken ? i : most;
     fewest = MIN (fewest, n);
     taken = MAX (taken, n);
-    /* One that is not sure may be of an earlier try of this write. */
+    /* A checksum that is not sure may be from an earlier try of this write. */
     if ((old.trust == DM_SUM_SURE || (old.trust != DM_SUM_UNKNOWN && n < whole)) &&
         dm_sum_of (read_from (u, i, sector), count) == old.sum)
       right = (int)i;
@@ -113,7 +112,7 @@ choose (const struct undo *u, sector_t sector, sector_t count)
   return true;
 }
 
-/* Other differences are not of this write, and stay for those who judge them (E2). */
+/* Other differences are not from this write, and are left for a comparison to judge (E2). */
 static bool
 must_change (const struct undo *u, unsigned int leg, sector_t sector)
 {
@@ -130,10 +129,7 @@ put (const struct undo *u, unsigned int leg, sector_t sector, sector_t count)
   struct dm_mirror *m = u->mirror;
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   const struct dm_io_request zero = { .op = DM_IO_WRITE_ZEROES };
-  const struct dm_io_request write = {
-    .op = DM_IO_WRITE,
-    .mem = { .type = DM_IO_VM, .length = BYTES (count), .ptr.vm = wanted_at (u, sector) },
-  };
+  const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, wanted_at (u, sector), count);
 
   if (memory_is_zero (wanted_at (u, sector), BYTES (count)) &&
       !bdev_is_thick (members_bdev (m, leg)) &&
@@ -143,7 +139,7 @@ put (const struct undo *u, unsigned int leg, sector_t sector, sector_t count)
   return results[leg].error;
 }
 
-/* In whole blocks of the device.  Returns as put does. */
+/* Works in whole blocks of the device.  Returns 0 or an errno, positive. */
 static int
 correct_leg (const struct undo *u, unsigned int leg)
 {
@@ -163,7 +159,7 @@ correct_leg (const struct undo *u, unsigned int leg)
   return error;
 }
 
-/* A leg that cannot follow is dropped.  False if the quorum needs it, or that fails. */
+/* Drop a leg that cannot follow.  False if the quorum needs the leg, or the drop fails. */
 static bool
 do_without (struct undo *u, unsigned int leg, int error)
 {
@@ -177,7 +173,7 @@ do_without (struct undo *u, unsigned int leg, int error)
   return members_drop (u->mirror, &failure) == 0;
 }
 
-/* These blocks are what the client wanted. */
+/* These blocks have the client's data: set their checksums. */
 static bool
 keep_new (const struct undo *u, sector_t sector, sector_t count)
 {
@@ -308,13 +304,11 @@ find_sparse (struct dm_mirror *m, const struct finding *f)
 {
   unsigned long legs = 0;
 
-  FOR_EACH_LEG (i, f->wrong & members_in_sync (m) & ~members_offline (m)) {
-    const struct io_region *region = &members_leg (m, i)->region;
+  FOR_EACH_LEG (i, f->wrong & members_reachable (m)) {
     struct bdev_extent extent;
 
-    if (region->bdev->may_fill &&
-        bdev_extents (region->bdev, BYTES (region->sector + f->sector), BYTES (f->count), &extent,
-                      1) == 1 &&
+    if (members_bdev (m, i)->may_fill &&
+        leg_io_extents (m, i, f->sector, f->count, &extent, 1) == 1 &&
         (extent.hole || extent.length < BYTES (f->count)))
       legs |= 1UL << i;
   }
@@ -328,14 +322,11 @@ are_needed (struct dm_mirror *m, unsigned long legs, const struct finding *f)
                                             f->sector, f->count);
 }
 
-/* Only a try tells.  What else goes wrong with it, the caller finds again. */
+/* Only a write shows whether there is room.  The caller will meet any other error again. */
 static bool
 undo_finding (struct dm_mirror *m, const struct finding *f, unsigned long sparse)
 {
-  const struct dm_io_request write = {
-    .op = DM_IO_WRITE,
-    .mem = { .type = DM_IO_VM, .length = BYTES (f->count), .ptr.vm = (void *)f->data },
-  };
+  const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, f->data, f->count);
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   unsigned long absent, full = 0;
 

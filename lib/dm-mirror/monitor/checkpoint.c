@@ -5,50 +5,29 @@
 
 #include <config.h>
 
-#include "dm-mirror/monitor/outside-writes.h"
-#include "dm-mirror/repair/scrub.h"
-#include "dm-mirror/monitor/monitor-private.h"
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/jobs.h"
+#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/resync.h"
-#include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/scrub.h"
 
 /* The delay between two rounds while the mirror is idle. */
 #define IDLE_NSEC (10 * NSEC_PER_SEC)
-/* In every how many rounds failed copies of the log are restored. */
+/* Failed copies of the log are restored once in this many rounds. */
 #define RESTORE_ROUNDS 5
-/* Under random writes a few chunks are idle by chance in each round.  Less than this part of the
- * dirty ones is not worth a flush of all legs, except in every so many rounds; nor is any
- * number while writes go all over the volume, and soon make as many dirty again.
+/* Under random writes a few chunks are idle by chance in each round.  Cleaning them is not worth a
+ * flush of all legs if they are less than this fraction of the dirty chunks, or if writes go all
+ * over the volume and would soon dirty as many again.  Once in THOROUGH_ROUNDS it is done anyway.
  */
 #define WORTHWHILE_PART 8
 #define THOROUGH_ROUNDS 15
 
-/* It belongs to the job. */
-struct checkpoint {
-  unsigned int round;
-  unsigned long displaced; /* legs of which it has warned that their files are not in place */
-  /* outside_writes_version and outside_writes_unstamped when stamps were recorded last. */
-  uint64_t outside_writes;
-  unsigned long unstamped;
-};
-
-struct checkpoint *
-checkpoint_new (void)
-{
-  return g_new0 (struct checkpoint, 1);
-}
-
-void
-checkpoint_free (struct checkpoint *c)
-{
-  g_free (c);
-}
-
-/* The look comes after the stamps, so that these include no edit that it has not seen. */
+/* The legs are checked after they are stamped, so that no stamp hides an unseen outside write. */
 bool
 checkpoint_stamp (struct dm_mirror *m)
 {
@@ -57,21 +36,16 @@ checkpoint_stamp (struct dm_mirror *m)
   const uint64_t outside_writes = outside_writes_version (m), begun = clock_now ();
   bool ok = true;
 
-  FOR_EACH_LEG (i, before.written) {
-    const int r = bdev_stamp (members_bdev (m, i), &stamps[i]);
-
-    if (r < 0)
-      members_drop_unflushed (m, i, -r);
-    ok = ok && r == 0;
-  }
+  FOR_EACH_LEG (i, before.written)
+    ok = leg_io_stamp (m, i, &stamps[i]) && ok;
   if (!ok)
     return false;
   outside_writes_examine (m, before.written, begun);
   const unsigned long unstamped = outside_writes_unstamped (m);
   FOR_EACH_LEG (i, unstamped)
-    stamps[i] =
-      (struct bdev_stamp){ true, outside_writes_certain (m) & 1UL << i ? EDITED_SIZE : SUSPECT_SIZE,
-                           stamps[i].mtime };
+    stamps[i] = (struct bdev_stamp){
+      true, outside_writes_certain (m) & 1UL << i ? WRITTEN_SIZE : SUSPECT_SIZE, stamps[i].mtime
+    };
   if (!members_record_stamps (m, &before, stamps))
     return false;
   m->checkpoint->outside_writes = outside_writes;
@@ -79,20 +53,14 @@ checkpoint_stamp (struct dm_mirror *m)
   return true;
 }
 
-/* The log has to follow what is noticed and cleared, also if no chunk becomes clean. */
+/* The log has to record which legs are suspect, even if no chunk becomes clean. */
 static void
-follow_edits (struct dm_mirror *m)
+record_suspects (struct dm_mirror *m)
 {
   outside_writes_examine (m, members_written (m), 0);
   if (m->checkpoint->outside_writes != outside_writes_version (m) ||
       m->checkpoint->unstamped != outside_writes_unstamped (m))
     checkpoint_stamp (m);
-}
-
-static bool
-is_worthwhile (struct dm_mirror *m, uint64_t chosen)
-{
-  return !dm_log_is_busy (m->log) && chosen >= dm_log_count_dirty (m->log) / WORTHWHILE_PART;
 }
 
 /* Stamps are recorded also if chunks stay dirty.  So if a file is older than its stamp after a
@@ -101,31 +69,28 @@ is_worthwhile (struct dm_mirror *m, uint64_t chosen)
  * A flush that succeeds proves nothing for an unflushed leg: an earlier one has failed, or the leg
  * was revived in an outage.  After members_record_stamps all such legs are known.
  */
-static void
-clean (struct dm_mirror *m, bool thorough)
+void
+checkpoint_clean (struct dm_mirror *m, bool thorough)
 {
   if (reconcile_rewrite (m) < 0)
     return;
   const uint64_t chosen = dm_log_clean_begin (m->log);
   if (dm_sum_is_on (m->sums))
     fill_retake_sums (m);
-  if (chosen == 0 || (!thorough && !is_worthwhile (m, chosen)))
+  if (chosen == 0)
+    return;
+  if (!thorough &&
+      (dm_log_is_busy (m->log) || chosen < dm_log_count_dirty (m->log) / WORTHWHILE_PART))
     return;
 
   const unsigned long legs = members_snapshot (m).written;
-  if (leg_io_flush_with_sums (m, legs) < 0 || !leg_io_mark (m, legs) || !checkpoint_stamp (m) ||
-      members_unflushed (m) != 0)
+  if (leg_io_flush_with_sums (m, legs) < 0 || !leg_io_advance_generation (m, legs) ||
+      !checkpoint_stamp (m) || members_unflushed (m) != 0)
     return;
   if (m->sums == NULL)
     dm_log_clean_end (m->log);
   else
     dm_sum_clean_end (m->sums);
-}
-
-void
-checkpoint_clean (struct dm_mirror *m)
-{
-  clean (m, true);
 }
 
 static void
@@ -197,12 +162,12 @@ checkpoint_job (struct dm_mirror *m)
   resync_measure_rate (m, CHECKPOINT_NSEC);
   members_report_progress (m);
   check_files (m); /* first, as a server may have returned that the log needs */
-  follow_edits (m);
+  record_suspects (m);
   mirror_damage_record (m);
-  clean (m, round % THOROUGH_ROUNDS == 0);
+  checkpoint_clean (m, round % THOROUGH_ROUNDS == 0);
   recent_checkpoint (m, round % THOROUGH_ROUNDS == 0);
   dm_log_narrow (m->log, round % THOROUGH_ROUNDS == 0);
-  /* With a majority, one more copy that fails stops the volume: so none is kept waiting. */
+  /* With a majority log, one more failed copy may stop the volume, so restore copies at once. */
   if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&
       dm_log_copies (m->log, &all) < all)
     dm_log_restore (m->log);
@@ -229,20 +194,17 @@ checkpoint_lease_job (struct dm_mirror *m)
   return clock_now () + CHECKPOINT_NSEC;
 }
 
-/* Chunks stay dirty, so the stamps have to stay.  But the mirror has made no later time. */
+/* Chunks stay dirty, so the stamps have to stay.  But the mtime windows can end at the present
+ * mtimes.
+ */
 static void
-end_leases (struct dm_mirror *m)
+end_mtime_windows (struct dm_mirror *m)
 {
   struct bdev_stamp now;
 
-  FOR_EACH_LEG (i, members_written (m)) {
-    const int r = bdev_stamp (members_bdev (m, i), &now);
-
-    if (r < 0)
-      members_drop_unflushed (m, i, -r);
-    else if (now.valid)
+  FOR_EACH_LEG (i, members_written (m))
+    if (leg_io_stamp (m, i, &now) && now.valid)
       dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, now.mtime);
-  }
 }
 
 void
@@ -251,25 +213,25 @@ checkpoint_final (struct dm_mirror *m)
   members_record_loss (m);
   leg_io_flush_with_sums (m, members_written (m));
   mirror_damage_record (m);
-  checkpoint_clean (m);
-  checkpoint_clean (m);
-  if (dm_sum_is_on (m->sums) && dm_sum_sync (m->sums)) /* those that were taken of clean chunks */
+  checkpoint_clean (m, true);
+  checkpoint_clean (m, true);
+  if (dm_sum_is_on (m->sums) && dm_sum_sync (m->sums)) /* it may have new ones for clean chunks */
     dm_sum_give_back (m->sums);
   if (dm_log_is_dirty (m->log))
-    end_leases (m);
+    end_mtime_windows (m);
   else
     checkpoint_stamp (m);
-  follow_edits (m);
+  record_suspects (m);
   members_stop_recovering (m);
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
     outside_writes_stamp_left (m, i);
     if (members_all (m) & 1UL << i && members_bdev (m, i) != NULL && members_awaits_stamp (m, i) &&
-        bdev_shows_changes (members_bdev (m, i))) /* it hangs: its lease would hide an edit */
+        bdev_shows_changes (members_bdev (m, i))) /* it hangs: end its mtime window now */
       dm_log_left (m->log, i, &(struct bdev_stamp){ .valid = false }, clock_date ());
     if (!(members_all (m) & 1UL << i) && members_bdev (m, i) != NULL)
       dm_log_note_late (m->log, members_bdev (m, i)->late_until);
   }
-  dm_log_sync (m->log); /* so that the next one writes only the superblock */
+  dm_log_sync (m->log); /* so that the next commit writes only the superblock */
   dm_log_quiesce (m->log);
   dm_log_sync (m->log);
   clock_await_tick (); /* so that a later change of a file shows in its mtime */

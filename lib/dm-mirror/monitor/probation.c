@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The proof writes back what the leg has at the start of the volume.  For the log that is a write
+/* A probation writes back what the leg has at the start of the volume.  For the log that is a write
  * like any other: its chunk is dirty, out of sync on the leg, and in doubt if the write may land
  * late (S5).  Nothing else touches the leg meanwhile, so no range is locked, and no client waits.
  */
@@ -12,32 +12,15 @@
 
 #include <errno.h>
 
-#include "dm-mirror/jobs.h"
 #include "dm-mirror/io/leg-io.h"
-#include "dm-mirror/monitor/slow-legs.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/monitor-private.h"
+#include "dm-mirror/monitor/slow-legs.h"
 
-/* So many writes have to be in time before as many are not. */
+/* A leg passes if this many writes are in time before as many are late. */
 #define VOTES 3
 
-struct probations {
-  unsigned long begun; /* atomic: set by the retry job, after the rest; cleared by this one */
-  uint64_t version[DM_IO_MAX_REGIONS];
-};
-
-struct probations *
-probations_new (void)
-{
-  return g_new0 (struct probations, 1);
-}
-
-void
-probations_free (struct probations *p)
-{
-  g_free (p);
-}
-
-/* One at a time, so that no leg is written long after its checks. */
+/* Only one leg is on probation at a time, so that no leg is written long after its checks. */
 bool
 probation_is_awaited (struct dm_mirror *m, unsigned int leg)
 {
@@ -61,7 +44,7 @@ probation_begin (struct dm_mirror *m, unsigned int leg, uint64_t version)
   return true;
 }
 
-/* False if it has failed, or the leg is not to be written any more; else it has taken *NSEC. */
+/* False if the request has failed, or the leg must not be written any more.  Else sets *NSEC. */
 static bool
 run (struct dm_mirror *m, unsigned int leg, const struct dm_io_request *request, uint64_t *nsec)
 {
@@ -78,7 +61,7 @@ run (struct dm_mirror *m, unsigned int leg, const struct dm_io_request *request,
   return failure.legs == 0;
 }
 
-/* The time of our write would hide that of an edit (S4). */
+/* Not after an outside write, which the mtime of the mirror's write would hide (S4). */
 static bool
 may_write (struct dm_mirror *m, unsigned int leg)
 {
@@ -87,16 +70,13 @@ may_write (struct dm_mirror *m, unsigned int leg)
           !bdev_touched (members_bdev (m, leg), members_get (m, leg).left));
 }
 
-/* A bad sector is for the recovery to mend, so it fails no proof. */
+/* The resync repairs a bad sector, so that does not fail the probation. */
 static bool
 time_writes (struct dm_mirror *m, unsigned int leg, const struct probation_terms *probation,
              void *data)
 {
   const struct dm_io_request flush = { .op = DM_IO_FLUSH };
-  const struct dm_io_request write = {
-    .op = DM_IO_WRITE,
-    .mem = { .type = DM_IO_VM, .length = BYTES (probation->count), .ptr.vm = data }
-  };
+  const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, data, probation->count);
   const int error = leg_io_read (m, leg, data, 0, probation->count, NULL);
   unsigned int in_time = 0, late = 0;
   uint64_t write_nsec, flush_nsec;

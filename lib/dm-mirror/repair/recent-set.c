@@ -3,16 +3,15 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A leg server notes each block before it changes it.  It forgets those that it had noted when a
- * checkpoint began, once it hears that this has ended.  In between, the mirror sees to it that all
- * those writes have ended, are flushed on all legs in sync, and have their checksums durably; and
- * that no chunk is unreconciled for another reason.  A server that has heard of no checkpoint, as
- * under an earlier release, knows nothing.
+/* A leg server notes each block before it changes the block.  When it hears that a checkpoint has
+ * ended, it forgets the blocks that it had noted before the checkpoint began.  In between, the
+ * mirror ensures that all those writes have ended, are flushed on all legs in sync, and have
+ * durable checksums, and that no chunk is unreconciled for another reason.  A server that has heard
+ * of no checkpoint, as under an earlier release, has no set.
  */
 
 #include <config.h>
 
-#include <pthread.h>
 #include <string.h>
 
 #include "base/block-list.h"
@@ -21,39 +20,11 @@
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/remote-compare.h"
 
-struct recent {
-  pthread_mutex_t lock; /* owns the next two; a leaf */
-  GArray *blocks;       /* or NULL */
-  unsigned int losses;  /* members_losses when it was loaded */
-
-  /* These belong to recent_checkpoint. */
-  uint64_t checkpoint;                /* the number of the last one */
-  bool is_due;                        /* legs may have been written since that began */
-  uint64_t caches[DM_IO_MAX_REGIONS]; /* bdev_cache_id of each leg when it heard of an end */
-};
-
-struct recent *
-recent_new (void)
-{
-  struct recent *r = g_new0 (struct recent, 1);
-
-  pthread_mutex_init (&r->lock, NULL);
-  return r;
-}
-
-void
-recent_free (struct recent *r)
-{
-  g_clear_pointer (&r->blocks, g_array_unref);
-  pthread_mutex_destroy (&r->lock);
-  g_free (r);
-}
-
 /*----------------------------------------------------------------------
  * The start
  */
 
-/* All of the export, and *SIZE its bytes; NULL if it cannot be such a list. */
+/* Read the whole export of the recent set, and set *SIZE to its bytes.  NULL if it is not valid. */
 static void *
 read_list (struct dm_mirror *m, unsigned int leg, uint64_t *size)
 {
@@ -98,7 +69,7 @@ add_entry (const struct dm_mirror *m, unsigned int leg, GArray *blocks,
   }
 }
 
-/* False if the leg's server does not know. */
+/* False if the leg's server has no set. */
 static bool
 add_leg (struct dm_mirror *m, unsigned int leg, GArray *blocks)
 {
@@ -217,7 +188,7 @@ are_legs_equal (const struct dm_mirror *m)
          !dm_log_is_short (m->log);
 }
 
-/* Make all writes durable that have begun until now.  Those of clean chunks are. */
+/* Make all writes durable that have begun until now.  Writes to clean chunks are so already. */
 static bool
 flush_writes (struct dm_mirror *m)
 {
@@ -241,7 +212,7 @@ is_worthwhile (struct dm_mirror *m, unsigned long legs, bool thorough)
   return legs != 0 && r->is_due && (thorough || (!is_dirty && members_recovering (m) == 0));
 }
 
-/* A leg that misses one of the two messages only keeps more. */
+/* A leg server that misses one of the two messages only keeps a larger set. */
 void
 recent_checkpoint (struct dm_mirror *m, bool thorough)
 {
