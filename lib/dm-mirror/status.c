@@ -80,7 +80,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
   s->rate_limit = scan_rate_limit (m);
   s->timeout = m->watcher.timeout;
   s->reconciling = members_may_differ (m);
-  s->unverified = LOAD (m->unverified->bytes);
+  s->unverified = unverified_bytes (m);
   mirror_damage_get_status (m, s);
   if (m->log != NULL)
     get_log_status (m, s);

@@ -22,6 +22,26 @@
  */
 #define KEPT_SLOTS 4
 
+/* The slots of removed legs that are closed, and that no new request or job uses. */
+struct slots {
+  unsigned long retired; /* atomic to read */
+  struct {
+    unsigned int slot, era;
+  } queue[DM_IO_MAX_REGIONS]; /* the oldest first */
+};
+
+struct slots *
+slots_new (void)
+{
+  return g_new0 (struct slots, 1);
+}
+
+void
+slots_free (struct slots *s)
+{
+  g_free (s);
+}
+
 bool
 slots_is_retired (const struct dm_mirror *m, unsigned int leg)
 {

@@ -12,13 +12,8 @@
 
 #include "dm-mirror/mirror-private.h"
 
-/* The slots of removed legs that are closed, and that no new request or job uses. */
-struct slots {
-  unsigned long retired; /* atomic to read */
-  struct {
-    unsigned int slot, era;
-  } queue[DM_IO_MAX_REGIONS]; /* the oldest first */
-};
+extern struct slots *slots_new (void);
+extern void slots_free (struct slots *s);
 
 /* True for the slot of a removed leg whose device may be gone: see JOBS_VISIT. */
 extern bool slots_is_retired (const struct dm_mirror *m, unsigned int leg);

@@ -27,6 +27,26 @@
 #define WORTHWHILE_PART 8
 #define THOROUGH_ROUNDS 15
 
+struct checkpoint {
+  unsigned int round;
+  unsigned long displaced; /* legs whose files are gone; a warning was logged */
+  /* outside_writes_version and outside_writes_unstamped when stamps were recorded last. */
+  uint64_t outside_writes;
+  unsigned long unstamped;
+};
+
+struct checkpoint *
+checkpoint_new (void)
+{
+  return g_new0 (struct checkpoint, 1);
+}
+
+void
+checkpoint_free (struct checkpoint *c)
+{
+  g_free (c);
+}
+
 /* The legs are checked after they are stamped, so that no stamp hides an unseen outside write. */
 bool
 checkpoint_stamp (struct dm_mirror *m)

@@ -13,13 +13,8 @@
 /* monitor.c: two jobs that check the legs every second.  They are separate because a server that
  * does not answer can make the retry job wait as long as timeout= says.
  */
-struct monitor {
-  uint64_t outage_since; /* when the watch job saw an outage begin; or 0 */
-  /* The rest belongs to the retry job. */
-  unsigned long in_use_elsewhere;            /* legs that another program was using */
-  uint64_t waiting_since[DM_IO_MAX_REGIONS]; /* for a copy of the log */
-  unsigned int reported[DM_IO_MAX_REGIONS];  /* a hash of why the leg does not return; or 0 */
-};
+extern struct monitor *monitor_new (void);
+extern void monitor_free (struct monitor *monitor);
 
 /* Drops legs whose device has failed, ends outages (W4) and doubts (S5), and reports the health. */
 extern uint64_t monitor_watch_job (struct dm_mirror *m);
@@ -36,13 +31,8 @@ extern void monitor_report_health (struct dm_mirror *m);
  */
 #define CHECKPOINT_NSEC (2 * NSEC_PER_SEC)
 
-struct checkpoint {
-  unsigned int round;
-  unsigned long displaced; /* legs whose files are gone; a warning was logged */
-  /* outside_writes_version and outside_writes_unstamped when stamps were recorded last. */
-  uint64_t outside_writes;
-  unsigned long unstamped;
-};
+extern struct checkpoint *checkpoint_new (void);
+extern void checkpoint_free (struct checkpoint *c);
 
 /* A job.  It also notices files of legs and of log copies that are deleted or replaced while they
  * are in use, restores copies of the log that have failed, and finds out when the mirror is idle.
@@ -65,13 +55,8 @@ extern void checkpoint_final (struct dm_mirror *m);
 /* outside-check.c: this job reports suspect legs (outside-writes.h), and compares them in full with
  * the others.  A leg that is found wrong fails, and is then resynced in full.
  */
-struct outside_check {
-  unsigned long reported, reported_last; /* legs reported as suspect; and as the last in sync */
-  unsigned long legs;                    /* those that this pass compares */
-  uint64_t version;                      /* outside_writes_version when this pass began */
-  sector_t at;                           /* atomic to read */
-  sector_t singly_until;                 /* there is a bad sector before this */
-};
+extern struct outside_check *outside_check_new (void);
+extern void outside_check_free (struct outside_check *c);
 
 extern uint64_t outside_check_job (struct dm_mirror *m);
 /* How many sectors are still to be compared.  Never waits. */
@@ -80,10 +65,8 @@ extern sector_t outside_check_left (const struct dm_mirror *m);
 /* probation.c: a leg that was slow or hung has to pass test writes of the mirror's own before
  * clients wait for it again (P3).  That may take long, so it is a separate job.
  */
-struct probations {
-  unsigned long begun; /* atomic: the retry job sets a bit after the version; this job clears it */
-  uint64_t version[DM_IO_MAX_REGIONS];
-};
+extern struct probations *probations_new (void);
+extern void probations_free (struct probations *p);
 
 /* These two are for the retry job.  True if the leg has to be left alone: its probation is under
  * way, or not due yet.
@@ -100,10 +83,8 @@ extern uint64_t probation_job (struct dm_mirror *m);
  * Every other thread may be waiting for such a device, so this job never waits for a device or a
  * commit.  It runs until the mirror is freed.
  */
-struct watchdog {
-  uint64_t due;
-  unsigned long hung; /* legs that this job has abandoned, as opposed to the start */
-};
+extern struct watchdog *watchdog_new (void);
+extern void watchdog_free (struct watchdog *w);
 
 extern uint64_t watchdog_job (struct dm_mirror *m);
 /* Commits the changes of the watchdog. */

@@ -30,6 +30,26 @@
  * Legs in use
  */
 
+struct monitor {
+  uint64_t outage_since; /* when the watch job saw an outage begin; or 0 */
+  /* The rest belongs to the retry job. */
+  unsigned long in_use_elsewhere;            /* legs that another program was using */
+  uint64_t waiting_since[DM_IO_MAX_REGIONS]; /* for a copy of the log */
+  unsigned int reported[DM_IO_MAX_REGIONS];  /* a hash of why the leg does not return; or 0 */
+};
+
+struct monitor *
+monitor_new (void)
+{
+  return g_new0 (struct monitor, 1);
+}
+
+void
+monitor_free (struct monitor *monitor)
+{
+  g_free (monitor);
+}
+
 /* In an outage: true if a leg that may have lost writes may go on.  A leg that has only lost its
  * connection has all acknowledged writes, so it gets some time to come back first.
  */

@@ -15,6 +15,26 @@
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/scan.h"
 
+struct outside_check {
+  unsigned long reported, reported_last; /* legs reported as suspect; and as the last in sync */
+  unsigned long legs;                    /* those that this pass compares */
+  uint64_t version;                      /* outside_writes_version when this pass began */
+  sector_t at;                           /* atomic to read */
+  sector_t singly_until;                 /* there is a bad sector before this */
+};
+
+struct outside_check *
+outside_check_new (void)
+{
+  return g_new0 (struct outside_check, 1);
+}
+
+void
+outside_check_free (struct outside_check *c)
+{
+  g_free (c);
+}
+
 sector_t
 outside_check_left (const struct dm_mirror *m)
 {

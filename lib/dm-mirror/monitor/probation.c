@@ -20,6 +20,23 @@
 /* A leg passes if this many writes are in time before as many are late. */
 #define VOTES 3
 
+struct probations {
+  unsigned long begun; /* atomic: the retry job sets a bit after the version; this job clears it */
+  uint64_t version[DM_IO_MAX_REGIONS];
+};
+
+struct probations *
+probations_new (void)
+{
+  return g_new0 (struct probations, 1);
+}
+
+void
+probations_free (struct probations *p)
+{
+  g_free (p);
+}
+
 /* Only one leg is on probation at a time, so that no leg is written long after its checks. */
 bool
 probation_is_awaited (struct dm_mirror *m, unsigned int leg)

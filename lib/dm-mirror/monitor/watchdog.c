@@ -18,6 +18,23 @@
 /* If a round is so late, the process or its machine was stopped, or the mirror was idle. */
 #define SLEPT_NSEC NSEC_PER_SEC
 
+struct watchdog {
+  uint64_t due;
+  unsigned long hung; /* legs that this job has abandoned, as opposed to the start */
+};
+
+struct watchdog *
+watchdog_new (void)
+{
+  return g_new0 (struct watchdog, 1);
+}
+
+void
+watchdog_free (struct watchdog *w)
+{
+  g_free (w);
+}
+
 /* An abandoned write may change a file until it has ended.  That is no outside write (S4, S6). */
 static void
 watch_legs (struct dm_mirror *m, struct hang_watch *watch)

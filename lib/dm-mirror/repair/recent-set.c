@@ -24,6 +24,34 @@
  * The start
  */
 
+struct recent {
+  pthread_mutex_t lock; /* owns the next two; a leaf */
+  GArray *blocks;       /* or NULL */
+  unsigned int losses;  /* members_losses when it was loaded */
+
+  /* These belong to recent_checkpoint. */
+  uint64_t checkpoint;                /* the number of the last one */
+  bool is_due;                        /* legs may have been written since that began */
+  uint64_t caches[DM_IO_MAX_REGIONS]; /* bdev_cache_id of each leg at its last checkpoint */
+};
+
+struct recent *
+recent_new (void)
+{
+  struct recent *r = g_new0 (struct recent, 1);
+
+  pthread_mutex_init (&r->lock, NULL);
+  return r;
+}
+
+void
+recent_free (struct recent *r)
+{
+  g_clear_pointer (&r->blocks, g_array_unref);
+  pthread_mutex_destroy (&r->lock);
+  g_free (r);
+}
+
 /* Read the whole export of the recent set, and set *SIZE to its bytes.  NULL if it is not valid. */
 static void *
 read_list (struct dm_mirror *m, unsigned int leg, uint64_t *size)

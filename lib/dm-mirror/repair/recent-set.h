@@ -13,16 +13,8 @@
 
 #include "dm-mirror/mirror-private.h"
 
-struct recent {
-  pthread_mutex_t lock; /* owns the next two; a leaf */
-  GArray *blocks;       /* or NULL */
-  unsigned int losses;  /* members_losses when it was loaded */
-
-  /* These belong to recent_checkpoint. */
-  uint64_t checkpoint;                /* the number of the last one */
-  bool is_due;                        /* legs may have been written since that began */
-  uint64_t caches[DM_IO_MAX_REGIONS]; /* bdev_cache_id of each leg at its last checkpoint */
-};
+extern struct recent *recent_new (void);
+extern void recent_free (struct recent *r);
 
 /* At a start after a crash: ask the servers of LEGS, which were in sync and have kept their caches.
  * Returns the legs whose servers have a set; the result is the union of these sets.

@@ -12,6 +12,30 @@
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/remote-compare.h"
 
+struct remote_compare {
+  pthread_mutex_t lock; /* owns the rest; held while a connection is made */
+  unsigned int users;   /* threads that may use the connections */
+  bool is_closing;      /* the last user closes them */
+  unsigned long tried[DIGEST_SCOPES];
+  struct block_device *digests[DIGEST_SCOPES][DM_IO_MAX_REGIONS]; /* or NULL */
+};
+
+struct remote_compare *
+remote_compare_new (void)
+{
+  struct remote_compare *remote_compare = g_new0 (struct remote_compare, 1);
+
+  pthread_mutex_init (&remote_compare->lock, NULL);
+  return remote_compare;
+}
+
+void
+remote_compare_free (struct remote_compare *remote_compare)
+{
+  pthread_mutex_destroy (&remote_compare->lock);
+  g_free (remote_compare);
+}
+
 static struct dm_mirror *
 enter (struct dm_mirror *m)
 {

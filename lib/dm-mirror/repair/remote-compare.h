@@ -15,13 +15,8 @@
 /* The kinds of digests that a leg server exports. */
 enum digest_scope { ALL_BLOCKS, RECENT_BLOCKS, AS_WRITTEN, DIGEST_SCOPES };
 
-struct remote_compare {
-  pthread_mutex_t lock; /* owns the rest; held while a connection is made */
-  unsigned int users;   /* threads that may use the connections */
-  bool is_closing;      /* the last user closes them */
-  unsigned long tried[DIGEST_SCOPES];
-  struct block_device *digests[DIGEST_SCOPES][DM_IO_MAX_REGIONS]; /* or NULL */
-};
+extern struct remote_compare *remote_compare_new (void);
+extern void remote_compare_free (struct remote_compare *remote_compare);
 
 /* In place of a set of legs: the legs in sync disagree, or something cannot be read. */
 #define REMOTE_COMPARE_UNKNOWN (~0UL)

@@ -15,6 +15,28 @@
 /* For this long after a touch, no other is needed. */
 #define TOUCH_NSEC (10 * NSEC_PER_SEC)
 
+/* When repair_io_touch_others last gave the legs a new mtime. */
+struct repair_io {
+  pthread_mutex_t lock; /* owns the rest; a leaf */
+  uint64_t touched_at, touched_version;
+};
+
+struct repair_io *
+repair_io_new (void)
+{
+  struct repair_io *repair_io = g_new0 (struct repair_io, 1);
+
+  pthread_mutex_init (&repair_io->lock, NULL);
+  return repair_io;
+}
+
+void
+repair_io_free (struct repair_io *repair_io)
+{
+  pthread_mutex_destroy (&repair_io->lock);
+  g_free (repair_io);
+}
+
 /* A fully allocated file stays so, unless the source has a hole there. */
 static bool
 keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)

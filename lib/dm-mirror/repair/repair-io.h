@@ -14,11 +14,8 @@
 
 #include "dm-mirror/repair/compare.h"
 
-/* When repair_io_touch_others last gave the legs a new mtime. */
-struct repair_io {
-  pthread_mutex_t lock; /* owns the rest; a leaf */
-  uint64_t touched_at, touched_version;
-};
+extern struct repair_io *repair_io_new (void);
+extern void repair_io_free (struct repair_io *repair_io);
 
 /* Does not flush.  Returns what leg_io_write_copy does. */
 extern int repair_io_write (const struct comparison *s, const struct finding *f,

@@ -38,6 +38,28 @@
 /* With checksums, up to this many sectors of holes are skipped under one lock. */
 #define HOLE_SECTORS (UINT64_C (1) << 27)
 
+struct repair_counts {
+  uint64_t compared;             /* atomic: see repair_compared */
+  pthread_mutex_t lock;          /* owns the rest; a leaf */
+  sector_t chosen, first_chosen; /* see repair_report_chosen */
+};
+
+struct repair_counts *
+repair_counts_new (void)
+{
+  struct repair_counts *counts = g_new0 (struct repair_counts, 1);
+
+  pthread_mutex_init (&counts->lock, NULL);
+  return counts;
+}
+
+void
+repair_counts_free (struct repair_counts *counts)
+{
+  pthread_mutex_destroy (&counts->lock);
+  g_free (counts);
+}
+
 uint64_t
 repair_compared (const struct dm_mirror *m)
 {

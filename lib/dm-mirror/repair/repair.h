@@ -12,11 +12,8 @@
 
 #include "dm-mirror/repair/repair-io.h"
 
-struct repair_counts {
-  uint64_t compared;             /* atomic: see repair_compared */
-  pthread_mutex_t lock;          /* owns the rest; a leaf */
-  sector_t chosen, first_chosen; /* see repair_report_chosen */
-};
+extern struct repair_counts *repair_counts_new (void);
+extern void repair_counts_free (struct repair_counts *counts);
 
 /* Bytes that resync, reconcile and rewrite have gone through since the start, holes left out. */
 extern uint64_t repair_compared (const struct dm_mirror *m);

@@ -18,6 +18,32 @@
 #define LONE_RANGES 1000
 #define AGREED_RANGES 32
 
+struct unverified {
+  uint64_t bytes; /* atomic: for the status */
+
+  pthread_mutex_t lock;            /* owns the rest; a leaf */
+  unsigned int lone, agreed;       /* ranges that have had an event */
+  sector_t unreported, first, end; /* how many sectors have had none, and between which they are */
+  struct damage_list *seen;        /* the ranges so far, as some are met again; or NULL */
+};
+
+struct unverified *
+unverified_new (void)
+{
+  struct unverified *u = g_new0 (struct unverified, 1);
+
+  pthread_mutex_init (&u->lock, NULL);
+  return u;
+}
+
+void
+unverified_free (struct unverified *u)
+{
+  pthread_mutex_destroy (&u->lock);
+  g_free (u->seen);
+  g_free (u);
+}
+
 /* Called with the lock. */
 static bool
 is_news (struct unverified *u, sector_t sector, sector_t count)
@@ -101,4 +127,10 @@ unverified_report (struct dm_mirror *m)
             "%" PRIu64 " bytes between offsets %" PRIu64 " and %" PRIu64
             " are also used without their checksums",
             BYTES (unreported), BYTES (first), BYTES (end));
+}
+
+uint64_t
+unverified_bytes (const struct dm_mirror *m)
+{
+  return LOAD (m->unverified->bytes);
 }

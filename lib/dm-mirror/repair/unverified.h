@@ -12,14 +12,8 @@
 
 #include "dm-mirror/mirror-private.h"
 
-struct unverified {
-  uint64_t bytes; /* atomic: for the status */
-
-  pthread_mutex_t lock;            /* owns the rest; a leaf */
-  unsigned int lone, agreed;       /* ranges that have had an event */
-  sector_t unreported, first, end; /* how many sectors have had none, and between which they are */
-  struct damage_list *seen;        /* the ranges so far, as some are met again; or NULL */
-};
+extern struct unverified *unverified_new (void);
+extern void unverified_free (struct unverified *u);
 
 enum unverified_cause {
   UNVERIFIED_IN_DOUBT, /* a write that was not flushed, or has failed, may be the reason */
@@ -36,5 +30,8 @@ extern void unverified_forget (struct dm_mirror *m, sector_t sector, sector_t co
 
 /* Call this every second.  It reports the ranges that were too many for an event each. */
 extern void unverified_report (struct dm_mirror *m);
+
+/* How many bytes have been reported. */
+extern uint64_t unverified_bytes (const struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_REPAIR_UNVERIFIED_H */
